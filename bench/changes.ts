@@ -14,10 +14,10 @@ import { rackOf, ringed, ringOf } from '../simulations/ringed.js'
 import type { World } from '../simulations/world.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 import { runAgent } from '../src/agent/agent.js'
-import type { Agent } from '../src/agent/running.js'
-import { intentOf, type Newcomer } from '../src/cluster/intent.js'
-import { NO_INPUTS, plan } from '../src/cluster/plan/plan.js'
-import { network } from '../src/ring/replication.js'
+import type { Agent } from '../src/agent/running-agent.js'
+import { createChangeRequest, type JoiningNode } from '../src/cluster/change-request.js'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../src/cluster/plan/plan.js'
+import { networkTopologyStrategy } from '../src/ring/replication.js'
 import { median } from './statistics.js'
 
 const TOKENS = 16
@@ -30,7 +30,7 @@ function cpuMillis(work: () => void): number {
   return (user + system) / 1000
 }
 
-function newcomer(index: number, hostId: string, address: string): Newcomer {
+function newcomer(index: number, hostId: string, address: string): JoiningNode {
   const place = { name: `n${index}`, address, dc: 'dc1', rack: rackOf(index) }
   return { hostId, ...place, tokens: TOKENS, features: 1 }
 }
@@ -55,8 +55,8 @@ function planner(count: number): void {
     },
   } as const
   for (const [what, wish] of Object.entries(wishes)) {
-    const intents = [intentOf(idOf(0), 1, 0, wish)]
-    const millis = cpuMillis(() => plan(parent, { ...NO_INPUTS, intents }))
+    const intents = [createChangeRequest(idOf(0), 1, 0, wish)]
+    const millis = cpuMillis(() => computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents }))
     console.log(`plan a ${what} with ${count} nodes: ${millis.toFixed(0)} ms of CPU`)
   }
 }
@@ -169,7 +169,7 @@ async function joinOnce(): Promise<{ seconds: number; commits: number[]; barrier
   for (let i = 1; i <= 3; i++) agents.push(await start(base, i, agents))
   const epochOf = (agent: Agent): number => agent.node.status(agent.now()).epoch ?? 0
   await until(() => agents.every((agent) => epochOf(agent) >= 1))
-  const replication = network({ dc1: 3 })
+  const replication = networkTopologyStrategy({ dc1: 3 })
   agents[0]?.command({ kind: 'intend', wish: { kind: 'create', name: 'shop', replication } })
   await until(() => agents.every((agent) => epochOf(agent) >= 2))
   const [commits, barriers]: [number[], number[]] = [[], []]

@@ -4,8 +4,18 @@
  * the day can be divided out. Processor time, not the clock's.
  */
 import { Writer } from '../src/base/bytes.js'
-import { claimOf, writeRumor, type Claim } from '../src/gossip/wire/claim.js'
-import { closeSection, decode, openSection, SECTION, writeHead } from '../src/gossip/wire/codec.js'
+import {
+  createMemberUpdate,
+  writeRumor,
+  type MemberUpdate,
+} from '../src/gossip/wire/member-update.js'
+import {
+  closeSection,
+  decodeGossipMessage,
+  openSection,
+  SECTION,
+  writeHeaderAndBody,
+} from '../src/gossip/wire/codec.js'
 import type { MessageBody } from '../src/gossip/wire/message.js'
 import { median } from './statistics.js'
 
@@ -33,13 +43,13 @@ function benchCodec(): CodecFigures {
   let bytes = 0
   const own = (): number => {
     out.reset()
-    writeHead(out, head, body)
+    writeHeaderAndBody(out, head, body)
     const mark = openSection(out, SECTION.rumors)
     for (const update of updates) writeRumor(out, update)
     closeSection(out, mark)
     const sent = out.take()
     bytes = sent.length
-    const got = decode(sent, 1400)
+    const got = decodeGossipMessage(sent, 1400)
     return 'kind' in got ? Number.NaN : got.rumors.length
   }
   const json = (): number => {
@@ -63,8 +73,8 @@ function sample() {
     settled: true,
   }
   const body: MessageBody = { kind: 'ping', seq: 123456, target: 0xabcdef012345 }
-  const updates: Claim[] = Array.from({ length: 6 }, (_, i) =>
-    claimOf(0x10000000000 + i * 77777, i % 2 === 0 ? 'alive' : 'suspect', i * 40),
+  const updates: MemberUpdate[] = Array.from({ length: 6 }, (_, i) =>
+    createMemberUpdate(0x10000000000 + i * 77777, i % 2 === 0 ? 'alive' : 'suspect', i * 40),
   )
   return { head, body, updates }
 }

@@ -11,8 +11,8 @@ import { chromium, type Browser, type Page } from 'playwright-core'
 import { runAgent } from '../src/agent/agent.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 import { silentLog } from '../src/agent/events/log.js'
-import type { Agent } from '../src/agent/running.js'
-import { known } from '../src/base/assert.js'
+import type { Agent } from '../src/agent/running-agent.js'
+import { assertDefined } from '../src/base/assert.js'
 import { browserPath } from '../test/browser.js'
 import { until } from '../test/until.js'
 import { said } from './statistics.js'
@@ -47,9 +47,9 @@ let browser: Browser | undefined
 try {
   for (let i = 0; i < count; i++) agents.push(await start(i))
   const [first] = agents
-  const url = `http://${known(first, 'an agent').api}/`
+  const url = `http://${assertDefined(first, 'an agent').api}/`
   await until(async () => (await nodesIn(url)) === count, 'a ring of all')
-  const executablePath = known(browserPath, 'a browser')
+  const executablePath = assertDefined(browserPath, 'a browser')
   browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] })
   const page = await browser.newPage()
   console.log(`first picture of ${count} nodes: ${said(await loads(page, url), 0)} ms`)
@@ -93,7 +93,7 @@ async function events(page: Page): Promise<number[]> {
   const took: number[] = []
   // The first has the page, and one does not leave alone.
   for (let i = 0; i < EVENTS && agents.length > 2; i++) {
-    const leaver = known(agents.pop(), 'an agent')
+    const leaver = assertDefined(agents.pop(), 'an agent')
     const shown = page.evaluate(heard(leaver.name))
     await leaver.stop('leave')
     took.push(Number(await shown))

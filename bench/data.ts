@@ -11,18 +11,18 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { machineClock } from '../src/agent/system/clock.js'
 import { BufferedHash } from '../src/agent/data/buffered-hash.js'
-import { CopyAnswers } from '../src/rows/copying/copy-answers.js'
-import { CopyJournal } from '../src/rows/copying/copy-journal.js'
+import { StreamingSource } from '../src/rows/copying/streaming-source.js'
+import { StreamingJournal } from '../src/rows/copying/streaming-journal.js'
 import { LevelStorage } from '../src/agent/data/level-storage.js'
 import { LevelWal } from '../src/agent/data/level-wal.js'
-import { Pace } from '../src/rows/pace.js'
-import { copySpan } from '../src/rows/copying/mover.js'
+import { AdaptiveRateLimiter } from '../src/rows/rate-limiter.js'
+import { streamSpan } from '../src/rows/copying/range-streamer.js'
 import { ServiceRouter } from '../src/base/service-router.js'
 import { TcpRpc } from '../src/agent/data/tcp-rpc.js'
 import { compareBytes } from '../src/base/byte-order.js'
 import { VersionedStore } from '../src/rows/store/versioned-store.js'
-import { rowEntry, spanOfKeyspace } from '../src/rows/row.js'
-import type { Piece } from '../src/base/rpc.js'
+import { encodeRowEntry, getKeyspaceSpan } from '../src/rows/row.js'
+import type { StreamChunk } from '../src/base/rpc.js'
 import type { Entry } from '../src/rows/storage.js'
 import { median } from './statistics.js'
 
@@ -71,7 +71,7 @@ function rows(): Entry[] {
     const from = (i * 7919) % (words.length - VALUE)
     const stamp = { millis: i, counter: 0, hostId: '00000000-0000-0000-0000-00000000000a' }
     const value = words.subarray(from, from + VALUE)
-    return rowEntry({ keyspace: 'bench', key: Buffer.from(`row ${i}`), value, stamp })
+    return encodeRowEntry({ keyspace: 'bench', key: Buffer.from(`row ${i}`), value, stamp })
   })
   return entries.sort((a, b) => compareBytes(a.key, b.key))
 }
@@ -93,7 +93,7 @@ async function fill(storage: LevelStorage): Promise<{ bytes: number; perSecond: 
 async function scanned(storage: LevelStorage): Promise<number> {
   const begun = performance.now()
   let bytes = 0
-  for await (const batch of storage.scan(spanOfKeyspace('bench'))) bytes += bytesOf(batch)
+  for await (const batch of storage.scan(getKeyspaceSpan('bench'))) bytes += bytesOf(batch)
   return rate(bytes, begun)
 }
 
@@ -101,7 +101,7 @@ function rate(bytes: number, begun: number): number {
   return Math.round((bytes / (performance.now() - begun)) * 1000)
 }
 
-async function* bulk(): AsyncGenerator<Piece, void, undefined> {
+async function* bulk(): AsyncGenerator<StreamChunk, void, undefined> {
   const bytes = Buffer.alloc(PIECE, 7)
   for (let sent = 0; sent < BULK; sent += PIECE)
     yield await Promise.resolve({ position: Uint8Array.of(1), bytes })
@@ -114,9 +114,9 @@ async function source(directory: string): Promise<void> {
   const scan = await scanned(storage)
   const versions = new VersionedStore(storage)
   const services = new ServiceRouter()
-  const pace = new Pace(0, machineClock)
+  const pace = new AdaptiveRateLimiter(0, machineClock)
   const hash = () => new BufferedHash()
-  services.add('copy', new CopyAnswers({ storage, versions, sight, pace, hash }))
+  services.add('copy', new StreamingSource({ storage, versions, sight, pace, hash }))
   services.add('bulk', { answer: () => Promise.resolve(Buffer.alloc(0)), stream: () => bulk() })
   const rpc = rpcAt()
   rpc.serve(services)
@@ -219,15 +219,20 @@ async function move(directory: string, to: string) {
   let copied = begun
   const parts = {
     ...{ storage, versions: new VersionedStore(storage), rpc, paces: [] },
-    journal: await CopyJournal.open(wal),
-    isWanted: () => true,
+    journal: await StreamingJournal.open(wal),
+    isMoveActive: () => true,
     onRows: (size: number): void => {
       bytes += size
       copied = performance.now()
     },
   }
   const leg = { move: MOVE, part: 'all', source: 'source' }
-  await copySpan(to, { of: 'source', move: MOVE, epoch: 1, ...spanOfKeyspace('bench') }, leg, parts)
+  await streamSpan(
+    to,
+    { of: 'source', move: MOVE, epoch: 1, ...getKeyspaceSpan('bench') },
+    leg,
+    parts,
+  )
   const whole = rate(bytes, begun)
   const copy = Math.round((bytes / (copied - begun)) * 1000)
   await rpc.close()

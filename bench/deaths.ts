@@ -12,11 +12,11 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect, parseArgs } from 'node:util'
-import { known } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.js'
 import { Random } from '../src/base/random.js'
-import { ask } from '../src/cli/client/api.js'
-import { listed } from '../src/cli/local/cluster.js'
-import { freeBase } from '../src/cli/local/ports.js'
+import { callAgent } from '../src/cli/client/api.js'
+import { listLocalAgents } from '../src/cli/local/cluster.js'
+import { findFreeBasePort } from '../src/cli/local/ports.js'
 import { buildCommand, LiveCluster } from '../test/cli/live-cluster.js'
 import { Client } from '../test/cli/proof/client.js'
 import { until } from '../test/cli/proof/course.js'
@@ -100,12 +100,12 @@ async function request(...args: readonly string[]): Promise<void> {
   })
 }
 
-const buildOf = (name: string): Build => known(members.get(name), name)
+const buildOf = (name: string): Build => assertDefined(members.get(name), name)
 const called = (name: string): string => `${name} (${buildOf(name)})`
 
 /** Starts an agent, and does not wait until it owns anything. */
 async function start(build: Build, ...flags: readonly string[]): Promise<string> {
-  const name = `n${listed(cluster.dir).length + 1}`
+  const name = `n${listLocalAgents(cluster.dir).length + 1}`
   cluster.program = builds[build]
   cluster.start('local', 'add', ...(flags.length === 0 ? [] : ['--', ...flags]))
   await until(`the process of ${name}`, () => Promise.resolve(cluster.pid(name) > 0))
@@ -144,8 +144,8 @@ async function settled(): Promise<void> {
   })
 }
 
-const ringAt = (name: string) => ask(cluster.url(name), 'GET /v1/cluster', {})
-const movesAt = (name: string) => ask(cluster.url(name), 'GET /v1/moves', {})
+const ringAt = (name: string) => callAgent(cluster.url(name), 'GET /v1/cluster', {})
+const movesAt = (name: string) => callAgent(cluster.url(name), 'GET /v1/moves', {})
 
 /** Something moves, or did since this epoch, while a busy machine did not let us look. */
 async function moving(since: number): Promise<void> {
@@ -277,7 +277,7 @@ async function refill(): Promise<void> {
 }
 
 async function found(): Promise<void> {
-  const port = String(await freeBase(FIRST_PORT + random.int(PORTS), AGENTS))
+  const port = String(await findFreeBasePort(FIRST_PORT + random.int(PORTS), AGENTS))
   const flags = ['--expect', String(2 * EACH), '--kv', '--data-reserve', '1', '--copy-rate', '1']
   await done('old', 'local', 'up', '-n', String(EACH), '--base-port', port, '-d', '--', ...flags)
   for (let i = 1; i <= EACH; i++) members.set(`n${i}`, 'old')
@@ -294,7 +294,7 @@ async function found(): Promise<void> {
 async function readAll(): Promise<void> {
   for (const build of BUILDS) {
     const at = cluster.url(
-      known(
+      assertDefined(
         asked().find((name) => buildOf(name) === build),
         build,
       ),
@@ -309,7 +309,7 @@ async function readAll(): Promise<void> {
 
 /** An agent ends only where it is told to, and logs no error. */
 function complaints(): void {
-  for (const { name, running } of listed(cluster.dir)) {
+  for (const { name, running } of listLocalAgents(cluster.dir)) {
     if (!running && members.has(name)) wrong.push(`${name} ended by itself`)
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
     for (const line of log.split('\n')) if (line.includes(' error ')) wrong.push(`${name}: ${line}`)

@@ -15,9 +15,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect, parseArgs } from 'node:util'
 import { splitAddress } from '../src/base/address.js'
 import { Random } from '../src/base/random.js'
-import { ask } from '../src/cli/client/api.js'
-import { listed } from '../src/cli/local/cluster.js'
-import { ENCRYPTION_FACT } from '../src/cluster/reports/encryption-fact.js'
+import { callAgent } from '../src/cli/client/api.js'
+import { listLocalAgents } from '../src/cli/local/cluster.js'
+import { ENCRYPTION_METADATA_KEY } from '../src/cluster/reports/encryption-metadata.js'
 import { buildCommand, ending, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
 import { Client } from '../test/cli/proof/client.js'
 import { Course, until } from '../test/cli/proof/course.js'
@@ -82,19 +82,19 @@ async function change(names: readonly string[], ...lines: readonly string[]): Pr
 
 /** As the first agent has heard it. */
 async function saidBy(name: string): Promise<string | undefined> {
-  const { members } = await ask(cluster.url('n1'), 'GET /v1/gossip', {})
+  const { members } = await callAgent(cluster.url('n1'), 'GET /v1/gossip', {})
   const facts = members.find((member) => member.name === name)?.facts
-  return facts?.find(({ key }) => key === ENCRYPTION_FACT)?.text
+  return facts?.find(({ key }) => key === ENCRYPTION_METADATA_KEY)?.text
 }
 
 async function findingsAt(name: string): Promise<string[]> {
-  const { findings } = await ask(cluster.url(name), 'GET /v1/doctor', {})
+  const { findings } = await callAgent(cluster.url(name), 'GET /v1/doctor', {})
   return findings.map(({ code = '' }) => code)
 }
 
 /** Datagrams that look sealed and are not, at the pace that the issue of a flood is judged by. */
 async function flood(name: string): Promise<void> {
-  const bind = listed(cluster.dir).find((agent) => agent.name === name)?.bind ?? ''
+  const bind = listLocalAgents(cluster.dir).find((agent) => agent.name === name)?.bind ?? ''
   const { port = 0 } = splitAddress(bind) ?? {}
   const socket = createSocket('udp4')
   const forged = randomBytes(300)

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
-import { listed } from '../src/cli/local/cluster.js'
+import { listLocalAgents } from '../src/cli/local/cluster.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
 import { done, figuresOf, inWords, keyOf, load, type Kind } from './clients.js'
 import { median } from './statistics.js'
@@ -49,7 +49,8 @@ async function founded(cluster: LiveCluster): Promise<string[]> {
 async function add(cluster: LiveCluster): Promise<void> {
   const name = `n${agents + 1}`
   const command = cluster.start('local', 'add')
-  while (!listed(cluster.dir).some((agent) => agent.name === name && agent.running)) await sleep(20)
+  while (!listLocalAgents(cluster.dir).some((agent) => agent.name === name && agent.running))
+    await sleep(20)
   command.kill('SIGKILL')
 }
 

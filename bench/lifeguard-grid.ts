@@ -16,7 +16,7 @@ import { availableParallelism } from 'node:os'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import * as v from 'valibot'
-import { known } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.js'
 import { Random } from '../src/base/random.js'
 import type { GossipSettings } from '../src/gossip/settings.js'
 import { draw, ink } from '../simulations/laboratory/report/drawing.js'
@@ -123,7 +123,7 @@ async function whole(): Promise<Row[]> {
   const parts = Math.min(availableParallelism(), missing(cells).length)
   const rows = await Promise.all(Array.from({ length: parts }, (_, k) => ofPart(`${k}/${parts}`)))
   const all = new Map([...kept(), ...rows.flat()].map((row) => [nameOf(row), row]))
-  return cells.map((cell) => known(all.get(nameOf(cell)), nameOf(cell)))
+  return cells.map((cell) => assertDefined(all.get(nameOf(cell)), nameOf(cell)))
 }
 
 async function ofPart(part: string): Promise<Row[]> {

@@ -14,9 +14,9 @@ import { parseArgs } from 'node:util'
 import { runAgent } from '../src/agent/agent.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 import { LevelStorage } from '../src/agent/data/level-storage.js'
-import type { Agent } from '../src/agent/running.js'
-import { known } from '../src/base/assert.js'
-import { rowEntry } from '../src/rows/row.js'
+import type { Agent } from '../src/agent/running-agent.js'
+import { assertDefined } from '../src/base/assert.js'
+import { encodeRowEntry } from '../src/rows/row.js'
 import { until } from '../test/until.js'
 import { keyOf } from './clients.js'
 
@@ -60,7 +60,7 @@ const epochs = (): (number | null)[] =>
 async function found(): Promise<string> {
   for (const name of NAMES) await start(name)
   await until(() => epochs().every((epoch) => epoch === 1), 'founded')
-  const { api } = known(agents.get('n1'), 'n1')
+  const { api } = assertDefined(agents.get('n1'), 'n1')
   const body = JSON.stringify({ kind: 'create', keyspace: 'shop', replication: { dc1: 3 } })
   await fetch(`http://${api}/v1/changes`, { method: 'POST', body })
   await until(() => epochs().every((epoch) => epoch === 2), 'a keyspace')
@@ -73,7 +73,7 @@ async function write(keyspace: string, step: number, millis: number): Promise<vo
   const stamp = { millis, counter: 0, hostId: '00000000-0000-0000-0000-00000000000a' }
   const entries = Array.from({ length: Math.ceil(rows / step) }, (_, i) => {
     const key = Buffer.from(keyOf(i * step))
-    return rowEntry({ keyspace, key, stamp, value: randomBytes(bytes) })
+    return encodeRowEntry({ keyspace, key, stamp, value: randomBytes(bytes) })
   }).sort((a, b) => Buffer.compare(a.key, b.key))
   const storage = await LevelStorage.open(join(base, 'n1', 'rows'))
   for (let from = 0; from < entries.length; from += BATCH)

@@ -5,15 +5,15 @@
  */
 import { parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
-import { allocate, randomTokens } from '../src/ring/allocate.js'
+import { allocateTokens, randomTokens } from '../src/ring/allocate.js'
 import type { Member } from '../src/ring/member.js'
-import { imbalanceOf } from '../src/ring/ownership.js'
+import { getImbalance } from '../src/ring/ownership.js'
 import { Placement } from '../src/ring/placement.js'
 import { rebalance } from '../src/ring/rebalance.js'
-import { network, type Replication } from '../src/ring/replication.js'
+import { networkTopologyStrategy, type Replication } from '../src/ring/replication.js'
 import { Ring } from '../src/ring/ring.js'
 
-const RF3 = network({ dc1: 3 })
+const RF3 = networkTopologyStrategy({ dc1: 3 })
 const TOP = 100
 const SHOWN = [6, 12, 24, 50, 100]
 
@@ -38,16 +38,16 @@ function growth(racks: number, seed: number, tokensFor: typeof allocated): Ring[
   return rings
 }
 
-function allocated(ring: Ring, joiner: Member, seed: number): ReturnType<typeof allocate> {
-  return allocate(ring, RF3, { joiner }, `seed ${seed}`)
+function allocated(ring: Ring, joiner: Member, seed: number): ReturnType<typeof allocateTokens> {
+  return allocateTokens(ring, RF3, { joiner }, `seed ${seed}`)
 }
 
-function byChance(ring: Ring, joiner: Member, seed: number): ReturnType<typeof allocate> {
+function byChance(ring: Ring, joiner: Member, seed: number): ReturnType<typeof allocateTokens> {
   return randomTokens(ring, 16, `seed ${seed} ${joiner.id}`)
 }
 
 function imbalance(ring: Ring, replication: Replication = RF3): number {
-  return imbalanceOf(new Placement(ring, replication))
+  return getImbalance(new Placement(ring, replication))
 }
 
 /** Half of each rack leaves, drawn from the seed. */

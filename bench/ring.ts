@@ -6,19 +6,19 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { allocate, randomTokens } from '../src/ring/allocate.js'
-import type { TokenClaim } from '../src/ring/member.js'
-import { ownershipOf } from '../src/ring/ownership.js'
+import { allocateTokens, randomTokens } from '../src/ring/allocate.js'
+import type { TokenAssignment } from '../src/ring/member.js'
+import { getOwnership } from '../src/ring/ownership.js'
 import { Placement } from '../src/ring/placement.js'
-import { network } from '../src/ring/replication.js'
+import { networkTopologyStrategy } from '../src/ring/replication.js'
 import { Ring } from '../src/ring/ring.js'
 import { formatToken, tokenInto } from '../src/ring/token.js'
-import { transfer } from '../src/ring/transfer.js'
+import { computeTransfers } from '../src/ring/transfer.js'
 import { driverTokens, peers } from './ring-peers.mjs'
 
 const KEYS = 16384
 const ROUNDS = 7
-const RF3 = network({ dc1: 3 })
+const RF3 = networkTopologyStrategy({ dc1: 3 })
 
 setFlagsFromString('--expose-gc')
 
@@ -87,17 +87,19 @@ async function printKept(name: string, nodes: number): Promise<void> {
 }
 
 /** With the table of replicas that the first question makes. */
-function askedPlacement(all: readonly TokenClaim[]): Placement {
+function askedPlacement(all: readonly TokenAssignment[]): Placement {
   const placement = new Placement(Ring.of(all), RF3)
   placement.replicasAt(0)
   return placement
 }
 
-function forPeers(all: readonly TokenClaim[]): { name: string; rack: string; tokens: string[] }[] {
+function forPeers(
+  all: readonly TokenAssignment[],
+): { name: string; rack: string; tokens: string[] }[] {
   return all.map(({ id, rack, tokens }) => ({ name: id, rack, tokens: tokens.map(formatToken) }))
 }
 
-function claims(nodes: number, tokens: number): TokenClaim[] {
+function claims(nodes: number, tokens: number): TokenAssignment[] {
   const empty = Ring.of([])
   return Array.from({ length: nodes }, (_, i) => ({
     id: `10.0.${i >> 8}.${i & 255}:7946`,
@@ -212,9 +214,9 @@ function planning(): { racks: number; first: number; best: number }[] {
     const plan = (): unknown => {
       const joiner = { id: 'zz', dc: 'dc1', rack: 'r0' }
       const before = new Placement(ring, RF3)
-      const own = allocate(ring, RF3, { joiner })
+      const own = allocateTokens(ring, RF3, { joiner })
       const after = new Placement(ring.with({ ...joiner, tokens: own }), RF3)
-      return [ownershipOf(before), ownershipOf(after), transfer(before, after)]
+      return [getOwnership(before), getOwnership(after), computeTransfers(before, after)]
     }
     const first = cost(1, plan)
     return { racks, first, best: cost(5, plan) }

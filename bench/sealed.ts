@@ -8,9 +8,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { keyLine, newKey } from '../src/agent/keys/keyring.js'
+import { formatKeyLine, generateKey } from '../src/agent/keys/keyring.js'
 import { ClusterKey } from '../src/agent/encryption/session.js'
-import { tunnelTo } from '../src/agent/encryption/tunnels.js'
+import { connectTunnel } from '../src/agent/encryption/tunnels.js'
 import { besidePlain } from './beside.js'
 import { measure, numberAt } from './lab.js'
 
@@ -47,9 +47,9 @@ export type SealedFigures = Readonly<
 /** @param rounds clusters of each kind, and storms */
 export async function sealed(rounds: number): Promise<SealedFigures> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-sealed-'))
-  const key = newKey([])
+  const key = generateKey([])
   const keyring = join(folder, 'keyring')
-  writeFileSync(keyring, keyLine(key), { mode: 0o600 })
+  writeFileSync(keyring, formatKeyLine(key), { mode: 0o600 })
   const none = (): SealedFigures['plain'] => ({ bytes: [], cpu: [], memory: [] })
   const figures = { plain: none(), sealed: none(), serf: none() }
   const turns: number[] = []
@@ -96,7 +96,7 @@ async function storm(dataDir: string, keyring: string, key: ClusterKey): Promise
   await sleep(100)
   longest = 0
   const connected = Array.from({ length: PEERS }, () => {
-    const socket = tunnelTo({ host: '127.0.0.1', port: PORT }, key)
+    const socket = connectTunnel({ host: '127.0.0.1', port: PORT }, key)
     // On a busy machine the agent ends some that have waited too long for their turn.
     socket.on('error', () => undefined)
     return new Promise((resolve) => socket.once('secureConnect', resolve).once('close', resolve))

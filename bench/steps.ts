@@ -8,28 +8,32 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { known } from '../src/base/assert.js'
-import { awayFrom } from '../src/cluster/reports/away.js'
-import { dataDangers } from '../src/cluster/reports/data-dangers.js'
-import { intentOf, type Newcomer, type RingChange } from '../src/cluster/intent.js'
-import { changePreview } from '../src/cluster/changes/preview.js'
-import { firstRecord } from '../src/cluster/plan/first.js'
-import { NO_INPUTS, planned, type Planned } from '../src/cluster/plan/plan.js'
-import { sparesOf, tasksOf } from '../src/cluster/changes/copies.js'
-import { expendable, isWorthLevelling } from '../src/cluster/changes/rules.js'
-import { hashBy } from '../src/cluster/record/digest.js'
-import { FEATURES } from '../src/cluster/record/features.js'
+import { assertDefined } from '../src/base/assert.js'
+import { assessOutage } from '../src/cluster/reports/outage.js'
+import { checkDataRisks } from '../src/cluster/reports/data-risks.js'
+import {
+  createChangeRequest,
+  type JoiningNode,
+  type RingChange,
+} from '../src/cluster/change-request.js'
+import { createChangePreview } from '../src/cluster/changes/preview.js'
+import { createFirstRecord } from '../src/cluster/plan/first-record.js'
+import { EMPTY_PLANNER_INPUTS, getPlan, type PlannerResult } from '../src/cluster/plan/plan.js'
+import { findObsoleteRanges, planStreamTasks } from '../src/cluster/changes/stream-tasks.js'
+import { findSafelyRemovable, isWorthRebalancing } from '../src/cluster/changes/rules.js'
+import { setSha256Implementation } from '../src/cluster/record/digest.js'
+import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
 import {
   encodeRecord,
   decodeRecord,
   type EncodedRecord,
-} from '../src/cluster/record/record-bytes.js'
-import { reserveOf } from '../src/cluster/reports/stopping.js'
+} from '../src/cluster/record/record-codec.js'
+import { computeFailureTolerance } from '../src/cluster/reports/stop-safety.js'
 import type { RingView } from '../src/cluster/reports/ring-view.js'
-import { ringStatusOf } from '../src/cluster/reports/ring-status.js'
-import { statusOf } from '../src/cluster/reports/status.js'
+import { createRingStatus } from '../src/cluster/reports/ring-status.js'
+import { createClusterStatus } from '../src/cluster/reports/status.js'
 import type { GossipView, MemberView } from '../src/gossip/view.js'
-import { simple } from '../src/ring/replication.js'
+import { simpleStrategy } from '../src/ring/replication.js'
 import { median } from './statistics.js'
 
 const SIZES = [
@@ -67,7 +71,7 @@ function runOf(size: { readonly nodes: number; readonly tokens: number }): Costs
 
 /** The life of a ring, step by step, as one agent meets it. */
 function measure(count: number, tokens: number): Costs {
-  hashBy((bytes) => createHash('sha256').update(bytes).digest())
+  setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
   const costs: Costs = {}
   const step = <T>(name: string, work: () => T): T => {
     const before = spent()
@@ -75,51 +79,59 @@ function measure(count: number, tokens: number): Costs {
     costs[name] = Math.max(costs[name] ?? 0, spent() - before)
     return made
   }
-  const plan = (name: string, parent: EncodedRecord, wish: RingChange): Planned => {
-    const intents = [intentOf(idOf(0), parent.record.epoch, 0, wish)]
-    return step(name, () => planned(parent, { ...NO_INPUTS, intents }))
+  const plan = (name: string, parent: EncodedRecord, wish: RingChange): PlannerResult => {
+    const intents = [createChangeRequest(idOf(0), parent.record.epoch, 0, wish)]
+    return step(name, () => getPlan(parent, { ...EMPTY_PLANNER_INPUTS, intents }))
   }
   const next = (name: string, parent: EncodedRecord, wish: RingChange): EncodedRecord => {
     const made = plan(name, parent, wish)
     if (made.kind === 'nothing') throw new Error(`${name}: ${JSON.stringify(made.blocked)}`)
-    return known(encodeRecord(made.record), 'a record that fits')
+    return assertDefined(encodeRecord(made.record), 'a record that fits')
   }
   const founders = Array.from({ length: count }, (_, i) => newcomer(i, tokens))
   const view = viewOf(founders)
 
-  const first = step('found', () => firstRecord(founders, 0))
-  const read = known(
+  const first = step('found', () => createFirstRecord(founders, 0))
+  const read = assertDefined(
     step('read a record', () => decodeRecord(first.bytes)),
     'a record',
   )
-  step('status', () => statusOf(view, undefined, undefined))
-  const create: RingChange = { kind: 'create', name: 'shop', replication: simple(3) }
+  step('status', () => createClusterStatus(view, undefined, undefined))
+  const create: RingChange = { kind: 'create', name: 'shop', replication: simpleStrategy(3) }
   const ring = next('create a keyspace', read, create)
   step('write a record', () => encodeRecord(ring.record))
   step('ring', () =>
-    ringStatusOf(view, { name: 'shop', replication: simple(3), from: 'record' }, ring),
+    createRingStatus(view, { name: 'shop', replication: simpleStrategy(3), from: 'record' }, ring),
   )
   const seen = { peers: [], foreigners: [] } as Partial<RingView> as RingView
   const [, ...others] = view.members
   const oneAway = { ...view, members: others }
-  step('doctor', () => dataDangers(ring.record, awayFrom(ring.record, oneAway, seen), oneAway, 0))
-  step('what may fail', () => reserveOf(ring.record, view, seen))
+  step('doctor', () =>
+    checkDataRisks(ring.record, assessOutage(ring.record, oneAway, seen), oneAway, 0),
+  )
+  step('what may fail', () => computeFailureTolerance(ring.record, view, seen))
   const joiner = newcomer(count, tokens)
   const joining = next('plan a join', ring, { kind: 'join', who: joiner })
-  step('preview a join', () => changePreview(ring.record, joining.record, new Map()))
+  step('preview a join', () => createChangePreview(ring.record, joining.record, new Map()))
   const [move] = joining.record.moves
-  step('copies of a joiner', () => tasksOf(joining.record, known(move, 'a move'), joiner.hostId))
+  step('copies of a joiner', () =>
+    planStreamTasks(joining.record, assertDefined(move, 'a move'), joiner.hostId),
+  )
   plan('plan a second join', joining, { kind: 'join', who: newcomer(count + 1, tokens) })
   next('plan a leave', ring, { kind: 'leave', hostId: idOf(2), force: true })
   next('plan a removal', ring, { kind: 'remove', hostIds: [idOf(3)], loseData: false })
   const by = newcomer(count + 2, tokens)
   next('plan a replacement', ring, { kind: 'replace', hostId: idOf(1), by, loseData: false })
-  next('plan another number of copies', ring, { ...create, kind: 'alter', replication: simple(2) })
-  step('spare ranges', () => sparesOf(ring.record, idOf(1)))
-  step('who may be given up', () => expendable(ring.record, [idOf(1)], new Set([idOf(1)])))
-  step('levelling, looked at', () => isWorthLevelling(ring.record))
+  next('plan another number of copies', ring, {
+    ...create,
+    kind: 'alter',
+    replication: simpleStrategy(2),
+  })
+  step('spare ranges', () => findObsoleteRanges(ring.record, idOf(1)))
+  step('who may be given up', () => findSafelyRemovable(ring.record, [idOf(1)], new Set([idOf(1)])))
+  step('levelling, looked at', () => isWorthRebalancing(ring.record))
   const uneven = { ...ring.record, members: ring.record.members.filter((_, i) => i % 4 !== 1) }
-  step('levelling after leaves', () => isWorthLevelling(uneven))
+  step('levelling after leaves', () => isWorthRebalancing(uneven))
   return costs
 }
 
@@ -134,12 +146,12 @@ function idOf(i: number): string {
   return digits.slice(0, 32).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
-function newcomer(i: number, tokens: number): Newcomer {
+function newcomer(i: number, tokens: number): JoiningNode {
   const place = { address: `10.0.${i >> 8}.${i & 255}:7946`, dc: 'dc1', rack: 'rack1' }
-  return { hostId: idOf(i), name: `n${i}`, ...place, tokens, features: FEATURES }
+  return { hostId: idOf(i), name: `n${i}`, ...place, tokens, features: MAX_FEATURE_LEVEL }
 }
 
-function viewOf(members: readonly Newcomer[]): GossipView {
+function viewOf(members: readonly JoiningNode[]): GossipView {
   const seen = members.map(({ hostId, name, address, dc, rack, tokens }): MemberView => ({
     ...{ hostId, name, address, dc, rack, tokenCount: tokens, liveness: 'up', gone: null },
     ...{ generation: 1, incarnation: 0, phi: null, rtt: null, since: 0, version: 1 },

@@ -21,7 +21,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { configurationOf, runAgent } from 'murmuration-cluster'
 import type { GrantedLock } from '../src/agent/locks/locks.js'
-import { ENDING } from '../src/cluster/locks/times.js'
+import { WORK_STOP_MS } from '../src/cluster/locks/timing.js'
 import { freeBasePort } from '../test/cli/live-cluster.js'
 import { said } from './statistics.js'
 
@@ -122,7 +122,7 @@ async function lookAtLease(lock: Partial<GrantedLock>, seconds: number): Promise
   for (let second = 0; second < seconds; second++) {
     let left = Infinity
     for (const end = performance.now() + 1000; performance.now() < end;) {
-      left = Math.min(left, (lock.left?.() ?? 0) - ENDING)
+      left = Math.min(left, (lock.remainingMs?.() ?? 0) - WORK_STOP_MS)
       await sleep(LOOK)
     }
     least.push(Math.round(left))

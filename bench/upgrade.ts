@@ -13,7 +13,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
-import { listed } from '../src/cli/local/cluster.js'
+import { listLocalAgents } from '../src/cli/local/cluster.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
 import { Client } from '../test/cli/proof/client.js'
 import { until } from '../test/cli/proof/course.js'
@@ -131,7 +131,7 @@ function upgrade(name: string): Promise<void> {
 }
 
 function joins(build: Build): Promise<void> {
-  const name = `n${listed(cluster.dir).length + 1}`
+  const name = `n${listLocalAgents(cluster.dir).length + 1}`
   return step(`${name} joins (${build})`, async () => {
     // A port may be taken for a moment by the near end of somebody's connection.
     await until('a joined node', async () => (await run(build, 'local', 'add')) !== '')
@@ -186,7 +186,7 @@ async function begin(): Promise<void> {
 
 /** Nobody may call a node down that was not killed: those that are stopped say so before. */
 function falseAlarms(): void {
-  for (const { name } of listed(cluster.dir)) {
+  for (const { name } of listLocalAgents(cluster.dir)) {
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
     for (const line of log.split('\n')) {
       const [, of = ''] = / member\.down +(\S+) .* by=[^-]/.exec(line) ?? []

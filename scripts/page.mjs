@@ -58,7 +58,7 @@ async function colours() {
   const { code } = await transform(source, { loader: 'ts' })
   /** @type {typeof import('../src/ring/theme.ts')} */
   const theme = await import(`data:text/javascript,${encodeURIComponent(code)}`)
-  return theme.coloursFor(':root')
+  return theme.themeVariablesCss(':root')
 }
 
 /**

@@ -3,9 +3,16 @@
  * over links with delay and loss, and simulates disks, pauses, crashes and restarts in virtual time. The seed
  * decides every random choice, and a hash over all events shows whether two runs were the same.
  */
-import { assertNever, at, known } from '../src/base/assert.js'
+import { assertNever, at, assertDefined } from '../src/base/assert.js'
 import { NEVER } from '../src/base/machine.js'
-import type { Address, Channel, Effect, Ending, Machine, Millis } from '../src/base/machine.js'
+import type {
+  Address,
+  Channel,
+  Effect,
+  StreamCloseReason,
+  Machine,
+  Millis,
+} from '../src/base/machine.js'
 import type { Ticket } from '../src/base/machine.js'
 import { Random } from '../src/base/random.js'
 import { hostIdFromWords, type HostId } from '../src/gossip/identity.js'
@@ -49,7 +56,7 @@ interface Write {
 
 interface Closing {
   readonly peer: Address
-  readonly why: Ending
+  readonly why: StreamCloseReason
 }
 
 type Payload = Uint8Array | Closing | Write | (() => void) | undefined
@@ -137,7 +144,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
   }
 
   host(name: string): VirtualHost<M> {
-    return known(this.byName.get(name), `host ${name}`)
+    return assertDefined(this.byName.get(name), `host ${name}`)
   }
 
   /** Starts the process of a host: makes its machine from what is on the disk, and gives it its first commands. */

@@ -2,7 +2,7 @@
  * What happens to messages on their way. Datagrams may be delayed, lost, repeated, reordered and queued. Frames on a
  * stream are never lost; packet loss only delays them. A link connects two datacenters.
  */
-import { known } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.js'
 import { NEVER, type Millis } from '../src/base/machine.js'
 import type { Random } from '../src/base/random.js'
 import { microsOf, type Micros } from './clock.js'
@@ -122,7 +122,7 @@ export class Links {
     )
     const link = merged(this.base, meant)
     if (!this.effective.has(from)) this.effective.set(from, new Map())
-    known(this.effective.get(from), 'a row').set(to, link)
+    assertDefined(this.effective.get(from), 'a row').set(to, link)
     return link
   }
 

@@ -4,8 +4,8 @@ import {
   NEVER,
   type Address,
   type Channel,
-  type Ending,
-  type Hold,
+  type StreamCloseReason,
+  type StreamHoldMode,
   type Millis,
 } from '../src/base/machine.js'
 import type { Node } from '../src/cluster/node.js'
@@ -39,7 +39,7 @@ export interface Sent<M = Node> {
 /** How the network plans events in the kernel. Addresses are given by their numbers. */
 export interface Carriage<M> {
   deliver(at: Micros, via: Channel, to: number, from: number, bytes: Uint8Array): void
-  close(at: Micros, host: VirtualHost<M>, peer: Address, why: Ending): void
+  close(at: Micros, host: VirtualHost<M>, peer: Address, why: StreamCloseReason): void
 }
 
 export class Network<M> {
@@ -117,7 +117,13 @@ export class Network<M> {
     this.carriage.deliver(second + lag, 'datagram', there, from.addressNumber, bytes)
   }
 
-  frame(from: VirtualHost<M>, to: Address, bytes: Uint8Array, now: Micros, hold?: Hold): void {
+  frame(
+    from: VirtualHost<M>,
+    to: Address,
+    bytes: Uint8Array,
+    now: Micros,
+    hold?: StreamHoldMode,
+  ): void {
     const target = this.at(to)
     const open = hold !== undefined && target !== undefined && this.lines.isOpen(from, target)
     const size = bytes.length + (open ? SEGMENT_OVERHEAD : STREAM_OVERHEAD)
@@ -180,7 +186,7 @@ export class Network<M> {
     return links.frame(link, from, target, { loss, lag }, left)
   }
 
-  private close(host: VirtualHost<M>, peer: Address, why: Ending, now: Micros): void {
+  private close(host: VirtualHost<M>, peer: Address, why: StreamCloseReason, now: Micros): void {
     const { links } = this
     const other = this.at(peer)
     if (other !== undefined) this.lines.close(host, other)

@@ -3,8 +3,8 @@
  * Serf and Consul run on, and the letters of the papers. All become settings of our one protocol,
  * whose own names are taken as well.
  */
-import { findKey, settle, settleGiven, suggestName } from '../src/base/settings.js'
-import type { Declarations, Problem, Values } from '../src/base/settings.js'
+import { findKey, resolveSettings, resolveOverrides, suggestName } from '../src/base/settings.js'
+import type { SettingDeclarations, SettingProblem, SettingValues } from '../src/base/settings.js'
 import { gossipSettings, type GossipSettings } from '../src/gossip/settings.js'
 import { configurations, type OwnCode, type ProtocolVariant } from './configurations.js'
 import type { BuiltIn } from './protocols/built-in.js'
@@ -89,9 +89,9 @@ export const memberlistSettings = {
     max: 32,
     why: 'Each update is sent this times ceil(log10(N + 1)) times (lambda).',
   },
-} as const satisfies Declarations
+} as const satisfies SettingDeclarations
 
-type Memberlist = Values<typeof memberlistSettings>
+type Memberlist = SettingValues<typeof memberlistSettings>
 type Name = keyof Memberlist
 
 /** The letters of the papers. */
@@ -129,7 +129,7 @@ const NEEDS: Partial<Record<Name, keyof GossipSettings>> = {
 
 export type Tuned =
   | { readonly kind: 'tuned'; readonly configuration: ProtocolVariant }
-  | { readonly kind: 'refused'; readonly problems: readonly Problem[] }
+  | { readonly kind: 'refused'; readonly problems: readonly SettingProblem[] }
 
 /**
  * The protocol with settings of its own: `swim:suspicionMult=4`. Ours takes our own names; SWIM, and
@@ -138,7 +138,7 @@ export type Tuned =
 function tuned(protocol: ProtocolVariant, given: Given): Tuned {
   const theirs: Partial<Record<Name, string>> = {}
   const ours: Record<string, string> = {}
-  const problems: Problem[] = []
+  const problems: SettingProblem[] = []
   for (const [asked, value] of Object.entries(given)) {
     const name = protocol.isSwim === true ? (LETTERS[asked] ?? asked) : asked
     if (protocol.isSwim === true && isTheirs(name)) {
@@ -149,8 +149,8 @@ function tuned(protocol: ProtocolVariant, given: Given): Tuned {
     } else if (findKey(gossipSettings, name) !== undefined) ours[name] = value
     else problems.push(problem(name, `unknown setting, ${hintFor(name, protocol)}`))
   }
-  const settled = settle(memberlistSettings, theirs)
-  const own = settleGiven(gossipSettings, ours)
+  const settled = resolveSettings(memberlistSettings, theirs)
+  const own = resolveOverrides(gossipSettings, ours)
   problems.push(...settled.problems, ...own.problems)
   if (problems.length > 0) return { kind: 'refused', problems }
 
@@ -172,7 +172,7 @@ export function configured(
   code: OwnCode,
   given: Given,
 ): Tuned {
-  const settled = settle(declared, given)
+  const settled = resolveSettings(declared, given)
   const problems = settled.problems.length > 0 ? settled.problems : conflicts(settled.values)
   if (problems.length > 0) return { kind: 'refused', problems }
   const words = Object.entries(given).map(([key, value]) => `${key}=${value}`)
@@ -196,7 +196,7 @@ function isTheirs(name: string): name is Name {
   return Object.hasOwn(memberlistSettings, name)
 }
 
-function problem(setting: string, why: string): Problem {
+function problem(setting: string, why: string): SettingProblem {
   return { setting, says: `${setting}: ${why}` }
 }
 

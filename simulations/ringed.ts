@@ -2,14 +2,14 @@
  * A large cluster that starts with a ring: its members know each other, and have the first record on their disks. To
  * let them meet and found the ring would take far longer than the change that a test is about.
  */
-import { known } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.js'
 import { ringKeys } from '../src/cluster/durable-ring.js'
-import type { Newcomer } from '../src/cluster/intent.js'
-import { FEATURES } from '../src/cluster/record/features.js'
-import { firstRecord } from '../src/cluster/plan/first.js'
-import { encodeRecord, type EncodedRecord } from '../src/cluster/record/record-bytes.js'
+import type { JoiningNode } from '../src/cluster/change-request.js'
+import { MAX_FEATURE_LEVEL } from '../src/cluster/record/features.js'
+import { createFirstRecord } from '../src/cluster/plan/first-record.js'
+import { encodeRecord, type EncodedRecord } from '../src/cluster/record/record-codec.js'
 import type { ConfigEntry } from '../src/cluster/record/record.js'
-import { network } from '../src/ring/replication.js'
+import { networkTopologyStrategy } from '../src/ring/replication.js'
 import { World } from './world.js'
 
 export interface Ringed {
@@ -31,8 +31,8 @@ export function rackOf(index: number): string {
 export function ringed({ nodes, seed = 1, tokens = TOKENS, config = [] }: Ringed): World {
   const world = new World({ seed, tokens })
   for (let i = 0; i < nodes; i++) world.add(`n${i}`, { rack: rackOf(i) })
-  const founders = world.hosts.map(({ name, hostId, address, dc, rack }): Newcomer => {
-    return { hostId, name, address, dc, rack, tokens, features: FEATURES }
+  const founders = world.hosts.map(({ name, hostId, address, dc, rack }): JoiningNode => {
+    return { hostId, name, address, dc, rack, tokens, features: MAX_FEATURE_LEVEL }
   })
   const { bytes } = ringOf(founders, config)
   for (const host of world.hosts) host.disk.set(ringKeys.record, bytes)
@@ -42,10 +42,10 @@ export function ringed({ nodes, seed = 1, tokens = TOKENS, config = [] }: Ringed
 
 /** A first record with a keyspace of three copies, and settings. */
 export function ringOf(
-  founders: readonly Newcomer[],
+  founders: readonly JoiningNode[],
   config: readonly ConfigEntry[] = [],
 ): EncodedRecord {
-  const { record } = firstRecord(founders, 0)
-  const keyspaces = [{ name: 'shop', replication: network({ dc1: 3 }), born: 1 }]
-  return known(encodeRecord({ ...record, keyspaces, config }), 'a record that fits')
+  const { record } = createFirstRecord(founders, 0)
+  const keyspaces = [{ name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }), born: 1 }]
+  return assertDefined(encodeRecord({ ...record, keyspaces, config }), 'a record that fits')
 }

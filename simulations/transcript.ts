@@ -1,9 +1,9 @@
 /** Records the messages of a run as text, one line a message, in the words of the golden scripts. */
 import type { Channel, Millis } from '../src/base/machine.js'
-import { declaredWords, wireWords } from '../src/cluster/message-words.js'
+import { formatTaggedObject, formatWireMessage } from '../src/cluster/message-format.js'
 import { Node } from '../src/cluster/node.js'
-import type { HostId, Tag } from '../src/gossip/identity.js'
-import type { Legend } from '../src/gossip/wire/wording.js'
+import type { HostId, InstanceId } from '../src/gossip/identity.js'
+import type { MessageLabels } from '../src/gossip/wire/format-message.js'
 import { isOfData, readFrame } from './data/frames.js'
 import { readSaying } from './data/virtual-rpc.js'
 import type { VirtualHost } from './host.js'
@@ -95,11 +95,13 @@ export class Transcript {
 }
 
 /** A line such as `   0.424  a -> b  ping 1 for b`. The arrow is `=>` for a stream. */
-export function messageLine({ at, from, to, via, bytes }: Said, legend: Legend): string {
+export function messageLine({ at, from, to, via, bytes }: Said, legend: MessageLabels): string {
   const frame = isOfData(bytes) ? readFrame(bytes) : undefined
   const said = frame?.kind === 'rpc' ? readSaying(frame.bytes) : frame
   const words =
-    said === undefined ? wireWords(bytes, legend) : `rows: ${declaredWords(said, legend)}`
+    said === undefined
+      ? formatWireMessage(bytes, legend)
+      : `rows: ${formatTaggedObject(said, legend)}`
   return `${clockText(at)}  ${from} ${via === 'stream' ? '=>' : '->'} ${to}  ${words}`
 }
 
@@ -109,10 +111,10 @@ export function clockText(now: Millis): string {
 }
 
 /** Names for the tags and host ids in messages, for all generations that the hosts have had. */
-export class HostLegend<M> implements Legend {
+export class HostLegend<M> implements MessageLabels {
   private readonly hosts: () => Iterable<readonly [label: string, host: VirtualHost<M>]>
   /** Names by tag; bounded by the starts of the hosts. */
-  private readonly tags = new Map<Tag, string>()
+  private readonly tags = new Map<InstanceId, string>()
   /** Names by host id; bounded by the disks of the hosts. */
   private readonly hostIds = new Map<HostId, string>()
   /** Short numbers for the sequence numbers of probes; bounded by the probes in the transcript. */
@@ -128,7 +130,7 @@ export class HostLegend<M> implements Legend {
     if (node instanceof Node) this.tags.set(node.table.identity(0).tag, label)
   }
 
-  readonly tag = (tag: Tag): string => {
+  readonly tag = (tag: InstanceId): string => {
     if (!this.tags.has(tag)) this.learnAll()
     return this.tags.get(tag) ?? 'somebody'
   }

@@ -1,13 +1,13 @@
 /** A simulated cluster, whose hosts run the same `Node` class as agents do. */
-import { known } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.js'
 import type { Address, Millis } from '../src/base/machine.js'
 import type { Random } from '../src/base/random.js'
 import { NOTHING_RESTORED, restoreRing } from '../src/cluster/durable-ring.js'
 import { Node } from '../src/cluster/node.js'
 import type { NodeCommand, NodeEvent, NodeOptions } from '../src/cluster/node.js'
-import { restore } from '../src/gossip/table/durable.js'
-import { settingsFor, type GossipSettings, type Profile } from '../src/gossip/settings.js'
-import type { Settler } from '../src/gossip/membership/preset-members.js'
+import { restoreGossipState } from '../src/gossip/table/persisted-state.js'
+import { createGossipSettings, type GossipSettings, type Profile } from '../src/gossip/settings.js'
+import type { PresetMember } from '../src/gossip/membership/preset-members.js'
 import type { VirtualHost } from './host.js'
 import { Kernel } from './kernel.js'
 import type { Link, Override } from './links.js'
@@ -40,7 +40,7 @@ const SEEDS = 3
 
 export class World extends Kernel<Node, NodeCommand, NodeEvent> {
   constructor(options: WorldOptions) {
-    const settings = settingsFor(options.profile ?? 'lan', options.settings)
+    const settings = createGossipSettings(options.profile ?? 'lan', options.settings)
     const common = {
       settings,
       cluster: options.cluster ?? 'world',
@@ -60,7 +60,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
   /** Adds and starts a cluster of `count` hosts, with the first one as seed. */
   boot(count: number): VirtualHost[] {
     const hosts = Array.from({ length: count }, (_, index) => this.add(`n${index + 1}`))
-    const seed = known(hosts[0], 'a first host')
+    const seed = assertDefined(hosts[0], 'a first host')
     for (const host of hosts) this.start(host, host === seed ? [] : [seed.address])
     return hosts
   }
@@ -69,8 +69,8 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
   settle(hosts: readonly VirtualHost[]): void {
     for (const host of hosts) this.start(host)
     this.run(GENERATION_STORED)
-    const settlers = hosts.map((host): Settler => {
-      const table = known(host.node, `running node of ${host.name}`).table
+    const settlers = hosts.map((host): PresetMember => {
+      const table = assertDefined(host.node, `running node of ${host.name}`).table
       return { identity: table.identity(0), facts: table.facts(0), version: table.version(0) }
     })
     const first = hosts[0]?.node
@@ -104,7 +104,7 @@ interface Common {
 
 function birth(common: Common, host: VirtualHost, now: Millis, random: Random): Node {
   const cluster = host.cluster ?? common.cluster
-  const found = restore(host.disk, cluster)
+  const found = restoreGossipState(host.disk, cluster)
   const ring = restoreRing(host.disk)
   return common.make(
     {

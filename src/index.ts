@@ -9,12 +9,12 @@ export type { AgentSettings } from './agent/configuration/agent-settings.js'
 export { runAgent } from './agent/agent.js'
 export type { AgentOptions } from './agent/agent.js'
 export type { OpenEngine } from './agent/data/open-storage.js'
-export type { Agent } from './agent/running.js'
+export type { Agent } from './agent/running-agent.js'
 export type { Share, ShareOptions } from './agent/locks/shared-group.js'
-export type { Tenure } from './agent/locks/shared-group.js'
+export type { ShardLease as Tenure } from './agent/locks/shared-group.js'
 export type { AskOptions } from './agent/locks/shared-group.js'
 export { ShareError } from './agent/locks/share-error.js'
-export type { ShareTrouble } from './agent/locks/share-error.js'
+export type { ShareErrorCode as ShareTrouble } from './agent/locks/share-error.js'
 export type {
   ChannelOptions,
   ChannelReply,
@@ -23,35 +23,40 @@ export type {
   SendOptions,
 } from './agent/programs/channels.js'
 export { ChannelError } from './agent/programs/channel-error.js'
-export type { ChannelTrouble } from './agent/programs/channel-error.js'
-export type { Announcement, Detail, LogLevel as Level } from './agent/events/saying.js'
+export type { ChannelErrorCode as ChannelTrouble } from './agent/programs/channel-error.js'
+export type { Announcement, Detail, LogLevel as Level } from './agent/events/event-types.js'
 export type { AgentEvent, EventDetails, EventName } from './agent/events/events.js'
 export type { LockOptions } from './agent/locks/locks.js'
 export type { Lock } from './agent/locks/locks.js'
 export type { Leadership, LeadOptions, LeaderRun } from './agent/locks/lead.js'
 export { LockError } from './agent/locks/lock-error.js'
-export type { LockHolder, LockTrouble } from './agent/locks/lock-error.js'
-export { openLog } from './agent/events/own-log.js'
-export type { LogOptions } from './agent/events/own-log.js'
+export type { LockHolder, LockErrorCode as LockTrouble } from './agent/locks/lock-error.js'
+export { openLog } from './agent/events/agent-log.js'
+export type { LogOptions } from './agent/events/agent-log.js'
 export type { LogFile } from './agent/events/log-file.js'
 export type { Log, LogEntry, PinoLogger, WinstonLogger } from './agent/events/log.js'
 export { OperatorError } from './agent/failure.js'
-export { apiHeaders } from './agent/api/own-token.js'
+export { apiHeaders } from './agent/api/user-token.js'
 
 export { Node } from './cluster/node.js'
 export type { NodeCommand, NodeEvent, NodeOptions } from './cluster/node.js'
 export type { Endpoint, Endpoints } from './cluster/reports/endpoints.js'
 export type { Keyspace } from './cluster/keyspace.js'
-export type { OwnSettings } from './cluster/cluster-settings.js'
+export type { CustomSettings as OwnSettings } from './cluster/cluster-settings.js'
 export type { RingClash, RingNode, RingStatus } from './cluster/reports/ring-status.js'
 export type { ClusterStatus, NodeState, NodeStatus } from './cluster/reports/status.js'
 export type { Waiting } from './cluster/reports/waiting.js'
-export { gossipSettings, settingsFor } from './gossip/settings.js'
+export { gossipSettings, createGossipSettings as settingsFor } from './gossip/settings.js'
 export type { GossipSettings, Profile } from './gossip/settings.js'
 export type { Accuser, GossipEvent } from './gossip/event.js'
 export type { GossipCommand } from './gossip/command.js'
 export type { HostId, Identity } from './gossip/identity.js'
-export type { Evidence, FactView, GossipView, Liveness } from './gossip/view.js'
+export type {
+  Evidence,
+  MetadataEntryView as FactView,
+  GossipView,
+  Liveness,
+} from './gossip/view.js'
 export type { MemberView, SeedView } from './gossip/view.js'
 
 export { Ring } from './ring/ring.js'
@@ -59,26 +64,49 @@ export { Placement } from './ring/placement.js'
 export { formatToken, parseToken, tokenOf } from './ring/token.js'
 export type { Token } from './ring/token.js'
 export type { Member } from './ring/member.js'
-export { network, readReplication, simple } from './ring/replication.js'
+export {
+  networkTopologyStrategy as network,
+  parseReplication as readReplication,
+  simpleStrategy as simple,
+} from './ring/replication.js'
 export type { Replication } from './ring/replication.js'
-export { allocate, allocateAll } from './ring/allocate.js'
+export { allocateTokens as allocate, allocateTokensForAll as allocateAll } from './ring/allocate.js'
 export { rebalance } from './ring/rebalance.js'
-export { transfer } from './ring/transfer.js'
+export { computeTransfers as transfer } from './ring/transfer.js'
 export { pendingRanges, writeReplicas } from './ring/pending.js'
-export { ownershipOf } from './ring/ownership.js'
+export { getOwnership as ownershipOf } from './ring/ownership.js'
 export { planChange } from './ring/plan.js'
 
-export { CREDIT_BYTES, PIECE_BYTES, RpcError } from './base/rpc.js'
-export type { CallOptions, Piece, Rpc, RpcTrouble, Service } from './base/rpc.js'
-export { KEY_BYTES, SCAN_BYTES, StorageError, VALUE_BYTES } from './rows/storage.js'
+export {
+  STREAM_WINDOW_BYTES as CREDIT_BYTES,
+  MAX_RPC_PAYLOAD_BYTES as PIECE_BYTES,
+  RpcError,
+} from './base/rpc.js'
+export type {
+  CallOptions,
+  StreamChunk as Piece,
+  Rpc,
+  RpcErrorKind as RpcTrouble,
+  Service,
+} from './base/rpc.js'
+export {
+  MAX_STORAGE_KEY_BYTES as KEY_BYTES,
+  MAX_SCAN_BATCH_BYTES as SCAN_BYTES,
+  StorageError,
+  MAX_STORAGE_VALUE_BYTES as VALUE_BYTES,
+} from './rows/storage.js'
 export type { Change, Digest, Engine, Entry, Span, Storage } from './rows/storage.js'
-export type { StorageTrouble } from './rows/storage.js'
-export { RECORD_BYTES } from './rows/wal.js'
+export type { StorageErrorCode as StorageTrouble } from './rows/storage.js'
+export { MAX_WAL_RECORD_BYTES as RECORD_BYTES } from './rows/wal.js'
 export type { Logged, Position, Wal } from './rows/wal.js'
 export { Digester } from './rows/digester.js'
 export type { Hash } from './rows/digester.js'
 export { ContractError } from './rows/contract/case.js'
-export type { Case, Make, Trial } from './rows/contract/case.js'
+export type {
+  ContractCase as Case,
+  ContractFixtureFactory as Make,
+  ContractFixture as Trial,
+} from './rows/contract/case.js'
 export { batchesForever, checkBatches, engineContract } from './rows/contract/engine-contract.js'
 export { storageContract } from './rows/contract/storage-contract.js'
 export { walContract } from './rows/contract/wal-contract.js'
@@ -89,48 +117,99 @@ export { LevelWal } from './agent/data/level-wal.js'
 export type { LevelOptions } from './agent/disk/level-file.js'
 export { TcpRpc } from './agent/data/tcp-rpc.js'
 export type { RpcOptions } from './agent/data/tcp-rpc.js'
-export type { Introduction } from './agent/data/rpc-hello.js'
-export type { Traffic } from './agent/data/rpc-wire.js'
+export type { RpcHandshake as Introduction } from './agent/data/rpc-handshake.js'
+export type { Traffic } from './agent/data/rpc-socket.js'
 export { MemoryStorage } from './rows/memory-storage.js'
 export { VersionedStore as Merging } from './rows/store/versioned-store.js'
-export { newer, readRow, rowEntry, rowKey, rowPlace, spansOf, tokenIn } from './rows/row.js'
-export { ROW_KEY_BYTES, ROW_VALUE_BYTES } from './rows/row.js'
+export {
+  pickNewerVersion as newer,
+  decodeRowEntry as readRow,
+  encodeRowEntry as rowEntry,
+  encodeRowKey as rowKey,
+  decodeRowLocation as rowPlace,
+  getRangeSpans as spansOf,
+  decodeRowToken as tokenIn,
+} from './rows/row.js'
+export {
+  MAX_ROW_KEY_BYTES as ROW_KEY_BYTES,
+  MAX_ROW_VALUE_BYTES as ROW_VALUE_BYTES,
+} from './rows/row.js'
 export type { Row } from './rows/row.js'
-export type { FenceToken as Bid, Fence, Guard, Stamp, Version } from './rows/version.js'
+export type {
+  FenceToken as Bid,
+  Fence,
+  RowGuard as Guard,
+  RowTimestamp as Stamp,
+  Version,
+} from './rows/version.js'
 export { HostedPlane as DataPlane } from './rows/requests/hosted-plane.js'
 export type {
-  HostedBegun as Begun,
+  HostedStartResult as Begun,
   HostedOutcome as Outcome,
   HostedEffect as PlaneEffect,
 } from './rows/requests/hosted-plane.js'
-export type { Put, Serial, Wall } from './rows/requests/data-plane.js'
-export type { Failure, RingReader, Trouble } from './rows/requests/coordinator.js'
+export type { PutRequest as Put, Serial, WallClock as Wall } from './rows/requests/data-plane.js'
+export type {
+  RowOperationFailure as Failure,
+  RingReader,
+  RowErrorCode as Trouble,
+} from './rows/requests/coordinator.js'
 /** Aliases from earlier releases. */
 export type { RingReader as Outlook } from './rows/requests/coordinator.js'
 export type { RingAccess as Standing } from './rows/requests/replica.js'
-export { needsOf } from './rows/requests/consistency.js'
-export { LEVELS } from './base/level.js'
-export type { Need, Shortfall } from './rows/requests/consistency.js'
-export type { Level as ConsistencyLevel } from './base/level.js'
+export { getAckRequirements as needsOf } from './rows/requests/consistency.js'
+export { CONSISTENCY_LEVELS as LEVELS } from './base/consistency-level.js'
+export type {
+  AckRequirement as Need,
+  AckShortfall as Shortfall,
+} from './rows/requests/consistency.js'
+export type { ConsistencyLevel } from './base/consistency-level.js'
 export { HybridClock } from './rows/hybrid-clock.js'
-export type { Moment } from './rows/hybrid-clock.js'
-export { NodeSight } from './rows/node-sight.js'
-export { placesOf } from './cluster/plan/places.js'
-export type { Copies, Places, RowPlace } from './cluster/plan/places.js'
+export type { HlcTime as Moment } from './rows/hybrid-clock.js'
+export { NodeSight } from './rows/cluster-view.js'
+export { getReplicaPlan as placesOf } from './cluster/plan/replica-plan.js'
+export type {
+  ReplicaSet as Copies,
+  ReplicaPlan as Places,
+  RowLocation as RowPlace,
+} from './cluster/plan/replica-plan.js'
 export type { RingAccess } from './rows/requests/replica.js'
-export type { Answer, Ask, Reply, Request } from './rows/requests/request.js'
-export { readReply, readRequest, replyBytes, requestBytes } from './rows/requests/request-bytes.js'
+export type {
+  ReplicaResponse as Answer,
+  ReplicaCommand as Ask,
+  ReplicaReply as Reply,
+  ReplicaRowRequest as Request,
+} from './rows/requests/request.js'
+export {
+  decodeReplicaReply as readReply,
+  decodeReplicaRequest as readRequest,
+  encodeReplicaReply as replyBytes,
+  encodeReplicaRequest as requestBytes,
+} from './rows/requests/request-codec.js'
 
 export { NEVER } from './base/machine.js'
-export type { Address, Channel, Effect, Ending, Machine, Millis, Ticket } from './base/machine.js'
+export type {
+  Address,
+  Channel,
+  Effect,
+  StreamCloseReason as Ending,
+  Machine,
+  Millis,
+  Ticket,
+} from './base/machine.js'
 export type {
   SimulatedEffect,
   SimulatedMachine,
   SimulatedMember,
-  SimulatedNews,
+  SimulatedMemberEvent as SimulatedNews,
   SimulatedNode,
   SimulatedProtocol,
 } from './base/simulated-protocol.js'
 export { Random } from './base/random.js'
-export { settle, withDefaults } from './base/settings.js'
-export type { Declarations, Problem, Setting, Values } from './base/settings.js'
+export { resolveSettings as settle, withDefaults } from './base/settings.js'
+export type {
+  SettingDeclarations as Declarations,
+  SettingProblem as Problem,
+  Setting,
+  SettingValues as Values,
+} from './base/settings.js'

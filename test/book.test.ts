@@ -15,10 +15,10 @@ import { headings } from '../book/workshop/links.js'
 import { experimentsOf } from '../book/workshop/recordings.js'
 import { rules } from '../book/workshop/rules.js'
 import { PART_ONE } from '../book/workshop/shape.js'
-import { known } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.js'
 import { Random } from '../src/base/random.js'
 import { Placement } from '../src/ring/placement.js'
-import { network } from '../src/ring/replication.js'
+import { networkTopologyStrategy } from '../src/ring/replication.js'
 import { Ring } from '../src/ring/ring.js'
 import { tokenOf } from '../src/ring/token.js'
 import { replicasOf } from '../simulations/lessons/toys/walk.js'
@@ -42,7 +42,7 @@ describe('a rule of the book', () => {
   })
 
   test.each(planted)('$rule: sees $fault', async ({ rule, plant, says }) => {
-    const { check } = known(
+    const { check } = assertDefined(
       rules.find(({ name }) => name === rule),
       rule,
     )
@@ -166,7 +166,7 @@ test('the plain walk of the book takes the replicas that the agents take', () =>
       const { id, rack } = ring.ownerAt(at)
       return { node: id, rack }
     })
-    const placement = new Placement(ring, network({ dc1: 3 }))
+    const placement = new Placement(ring, networkTopologyStrategy({ dc1: 3 }))
     for (let at = 0; at < ring.size; at++) {
       const plain = replicasOf(places, at, 3).map(({ node }) => node)
       expect(plain).toEqual(placement.replicasAt(at).map(({ id }) => id))

@@ -8,12 +8,12 @@ import { join } from 'node:path'
 import * as v from 'valibot'
 import { parse } from 'yaml'
 import { routes as declared } from '../src/client/routes.js'
-import { exitCodeOf } from '../src/agent/process/exit-codes.js'
+import { getExitCode } from '../src/agent/process/exit-codes.js'
 import { runAgent } from '../src/agent/agent.js'
-import { EXIT_CODES } from '../src/agent/process/agent-process.js'
+import { SIGNAL_EXIT_CODES } from '../src/agent/process/agent-process.js'
 import { configurationOf, loadConfiguration } from '../src/agent/configuration/configuration.js'
 import type { Configuration } from '../src/agent/configuration/configuration.js'
-import { TOKEN_VARIABLE } from '../src/client/own-token.js'
+import { TOKEN_VARIABLE } from '../src/client/user-token.js'
 import { agentSettings } from '../src/agent/configuration/settings.js'
 import { environmentName } from '../src/base/settings.js'
 import { buildProgram } from '../src/cli/program.js'
@@ -259,9 +259,9 @@ test('a container has as long to stop as a service', () => {
 })
 
 test('the systemd unit leaves an agent alone that no restart mends, or that was told to end', async () => {
-  const lasting = ['api.open', 'self.banned', 'identity.conflict', 'data.foreign'].map(exitCodeOf)
+  const lasting = ['api.open', 'self.banned', 'identity.conflict', 'data.foreign'].map(getExitCode)
   expect(unit().get('RestartPreventExitStatus')).toBe(lasting.join(' '))
-  expect(unit().get('SuccessExitStatus')).toBe(Object.values(EXIT_CODES).sort().join(' '))
+  expect(unit().get('SuccessExitStatus')).toBe(Object.values(SIGNAL_EXIT_CODES).sort().join(' '))
   const { dataDir } = await agentWith({}, 'examples/agent.yaml')
   expect(dataDir).toBe(`/var/lib/${unit().get('StateDirectory') ?? ''}`)
 })

@@ -2,41 +2,50 @@
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { maxHeaderSize } from 'node:http'
-import { FACT_BODY } from '../src/agent/api/body.js'
-import { AHEAD_BYTES, READ_AHEAD, ROWS_BYTES, UNTAKEN_BYTES } from '../src/agent/api/kv.js'
-import { BATCH_MAX } from '../src/client/wishes.js'
-import { LOCK_STREAMS, SESSION_LOCKS, SESSIONS } from '../src/agent/api/lock-clients.js'
-import { LOCK_WATCHERS, WATCHED_LOCKS } from '../src/agent/api/lock-reports.js'
-import { API_CONNECTIONS, API_SILENCE } from '../src/agent/api/reception.js'
-import { UNDER_WAY } from '../src/rows/requests/key-value.js'
-import { QUESTION_BYTES, HELLO_TIMEOUT } from '../src/agent/data/rpc-server.js'
-import { UNTAKEN } from '../src/agent/data/rpc-wire.js'
-import { ANSWERED } from '../src/agent/data/tcp-rpc.js'
-import { ASK_MAX } from '../src/agent/locks/share-bytes.js'
-import { CHANNELS_MAX, MESSAGE_MAX } from '../src/agent/programs/channel-bytes.js'
-import { UNANSWERED_MAX } from '../src/agent/programs/channels.js'
-import { PIECE_BYTES } from '../src/base/rpc.js'
-import { ownSettings } from '../src/agent/configuration/settings.js'
-import { COPY_LISTENERS } from '../src/agent/api/copy-handlers.js'
-import { FRAME_LIMIT } from '../src/agent/net/frames.js'
-import { SNAPSHOT_BYTES } from '../src/agent/recording/segment.js'
-import { BATCH_BYTES } from '../src/agent/disk/store.js'
-import { STREAMS, UNFINISHED } from '../src/agent/net/streams.js'
-import { GROUP_BYTES } from '../src/rows/store/versioned-store.js'
-import { CONFIGURATION_BYTES } from '../src/agent/configuration/configuration-file.js'
-import { DEEPEST } from '../src/base/json.js'
-import { TOPOLOGY_BYTES } from '../src/cli/plan/plan-answers.js'
+import { MAX_BODY_BYTES } from '../src/agent/api/body.js'
+import {
+  READ_AHEAD_BYTES,
+  READ_AHEAD_ROWS,
+  MAX_IN_FLIGHT_ROW_BYTES,
+  MAX_UNSENT_BATCH_BYTES,
+} from '../src/agent/api/kv.js'
+import { MAX_API_BATCH_ROWS } from '../src/client/request-schemas.js'
+import {
+  MAX_LOCK_STREAMS,
+  MAX_LOCKS_PER_SESSION,
+  MAX_SESSIONS,
+} from '../src/agent/api/lock-clients.js'
+import { MAX_LOCK_WATCHERS, MAX_WATCHED_LOCKS } from '../src/agent/api/lock-reports.js'
+import { MAX_API_CONNECTIONS, API_IDLE_TIMEOUT_MS } from '../src/agent/api/connection-gate.js'
+import { MAX_IN_FLIGHT_BYTES_PER_REPLICA } from '../src/rows/requests/key-value.js'
+import { MAX_IN_FLIGHT_REQUEST_BYTES, HANDSHAKE_TIMEOUT_MS } from '../src/agent/data/rpc-server.js'
+import { SEND_STALL_TIMEOUT_MS } from '../src/agent/data/rpc-socket.js'
+import { MAX_INBOUND_RPC_CONNECTIONS } from '../src/agent/data/tcp-rpc.js'
+import { MAX_SHARE_PAYLOAD_BYTES } from '../src/agent/locks/share-messages.js'
+import { MAX_CHANNELS, MAX_CHANNEL_MESSAGE_BYTES } from '../src/agent/programs/channel-codec.js'
+import { MAX_IN_FLIGHT_BYTES } from '../src/agent/programs/channels.js'
+import { MAX_RPC_PAYLOAD_BYTES } from '../src/base/rpc.js'
+import { coreAgentSettings } from '../src/agent/configuration/settings.js'
+import { MAX_STORE_SUBSCRIBERS } from '../src/agent/api/external-store-handlers.js'
+import { MAX_FRAME_BYTES } from '../src/agent/net/frames.js'
+import { MAX_SNAPSHOT_BYTES } from '../src/agent/recording/segment.js'
+import { MAX_STATE_BATCH_BYTES } from '../src/agent/disk/state-store.js'
+import { MAX_CONNECTIONS, MAX_PARTIAL_FRAME_BYTES } from '../src/agent/net/streams.js'
+import { MAX_GROUP_COMMIT_BYTES } from '../src/rows/store/versioned-store.js'
+import { MAX_CONFIGURATION_BYTES } from '../src/agent/configuration/configuration-file.js'
+import { MAX_NESTING_DEPTH } from '../src/base/json.js'
+import { MAX_TOPOLOGY_BYTES } from '../src/cli/plan/plan-actions.js'
 import { SCENARIO_BYTES } from '../simulations/laboratory/scenario-file.js'
-import { HELD } from '../src/base/machine.js'
-import { ROW_KEY_BYTES, ROW_VALUE_BYTES } from '../src/rows/row.js'
-import { HOSTS_MAX } from '../src/cluster/intent.js'
-import { BANNED_KEPT } from '../src/cluster/plan/stages.js'
-import { LIST_MAX } from '../src/cluster/record/record.js'
-import { GROUPS_MAX, PARTS_MAX } from '../src/cluster/locks/sharing.js'
-import { BYTES_MAX } from '../src/cluster/record/fields.js'
-import { HINT_BYTES } from '../src/rows/repair/hints.js'
-import { NAME_MAX } from '../src/gossip/identity.js'
-import { VALUE_MAX } from '../src/gossip/wire/claim.js'
+import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../src/base/machine.js'
+import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../src/rows/row.js'
+import { MAX_HOSTS_PER_REQUEST } from '../src/cluster/change-request.js'
+import { MAX_BANNED_NODES } from '../src/cluster/plan/stages.js'
+import { MAX_RECORD_LIST_LENGTH } from '../src/cluster/record/record.js'
+import { MAX_SHARED_GROUPS, MAX_SHARDS } from '../src/cluster/locks/shard-assignment.js'
+import { MAX_RING_MESSAGE_BYTES } from '../src/cluster/record/fields.js'
+import { MAX_HINT_BYTES_PER_REPLICA } from '../src/rows/repair/hints.js'
+import { MAX_NAME_BYTES } from '../src/gossip/identity.js'
+import { MAX_METADATA_VALUE_BYTES } from '../src/gossip/wire/member-update.js'
 import { gossipSettings } from '../src/gossip/settings.js'
 
 const formatCount = (count: number): string => count.toLocaleString('en-US')
@@ -50,55 +59,57 @@ function formatBytes(bytes: number): string {
 
 /** The expected limit of each row of the page. */
 const limits: Readonly<Record<string, string>> = {
-  'Row value': formatBytes(ROW_VALUE_BYTES),
-  'Row key': formatBytes(ROW_KEY_BYTES),
-  'Batch size': formatCount(BATCH_MAX),
-  'Concurrent reads per batch': formatCount(READ_AHEAD),
-  'Read-ahead per batch': formatBytes(AHEAD_BYTES),
-  'Client data in flight': formatBytes(ROWS_BYTES),
-  'Writes in flight to one replica': formatBytes(UNDER_WAY),
-  'Unread batch responses': formatBytes(UNTAKEN_BYTES),
-  'Hints per replica, on each coordinator': formatBytes(HINT_BYTES),
-  'Rows per disk write': formatBytes(GROUP_BYTES),
+  'Row value': formatBytes(MAX_ROW_VALUE_BYTES),
+  'Row key': formatBytes(MAX_ROW_KEY_BYTES),
+  'Batch size': formatCount(MAX_API_BATCH_ROWS),
+  'Concurrent reads per batch': formatCount(READ_AHEAD_ROWS),
+  'Read-ahead per batch': formatBytes(READ_AHEAD_BYTES),
+  'Client data in flight': formatBytes(MAX_IN_FLIGHT_ROW_BYTES),
+  'Writes in flight to one replica': formatBytes(MAX_IN_FLIGHT_BYTES_PER_REPLICA),
+  'Unread batch responses': formatBytes(MAX_UNSENT_BATCH_BYTES),
+  'Hints per replica, on each coordinator': formatBytes(MAX_HINT_BYTES_PER_REPLICA),
+  'Rows per disk write': formatBytes(MAX_GROUP_COMMIT_BYTES),
   'Request path and headers': formatBytes(maxHeaderSize),
-  'Request body, before and after decompression': formatBytes(FACT_BODY),
-  'API connections': formatCount(API_CONNECTIONS),
-  'API idle timeout': formatSeconds(API_SILENCE),
-  'Event streams, and ring watches (`apiStreams`)': formatCount(ownSettings.apiStreams.default),
-  'Subscribers to `/v1/moves/events`': formatCount(COPY_LISTENERS),
-  'Locks held by individual HTTP streams': formatCount(LOCK_STREAMS),
-  'Lock sessions': formatCount(SESSIONS),
-  'Locks per session': formatCount(SESSION_LOCKS),
-  'Lock watchers': formatCount(LOCK_WATCHERS),
-  'Locks visible to a watcher': formatCount(WATCHED_LOCKS),
-  'Shards per group': formatCount(PARTS_MAX),
-  'Shard groups': formatCount(GROUPS_MAX),
-  'Shard request or response': formatBytes(ASK_MAX),
-  Channels: formatCount(CHANNELS_MAX),
-  'Channel message': formatBytes(MESSAGE_MAX),
-  'Channel response': formatBytes(PIECE_BYTES),
-  'Unanswered messages to one instance': formatBytes(UNANSWERED_MAX),
-  'Ring record': formatBytes(BYTES_MAX),
-  'Settings in the ring record': formatCount(LIST_MAX),
-  'Banned nodes in the ring record': formatCount(BANNED_KEPT),
-  'Nodes per `murmur remove`': formatCount(HOSTS_MAX),
-  'Node state per disk write': formatBytes(BATCH_BYTES),
-  'Metadata key': formatBytes(NAME_MAX),
-  'Metadata value': formatBytes(VALUE_MAX),
+  'Request body, before and after decompression': formatBytes(MAX_BODY_BYTES),
+  'API connections': formatCount(MAX_API_CONNECTIONS),
+  'API idle timeout': formatSeconds(API_IDLE_TIMEOUT_MS),
+  'Event streams, and ring watches (`apiStreams`)': formatCount(
+    coreAgentSettings.apiStreams.default,
+  ),
+  'Subscribers to `/v1/moves/events`': formatCount(MAX_STORE_SUBSCRIBERS),
+  'Locks held by individual HTTP streams': formatCount(MAX_LOCK_STREAMS),
+  'Lock sessions': formatCount(MAX_SESSIONS),
+  'Locks per session': formatCount(MAX_LOCKS_PER_SESSION),
+  'Lock watchers': formatCount(MAX_LOCK_WATCHERS),
+  'Locks visible to a watcher': formatCount(MAX_WATCHED_LOCKS),
+  'Shards per group': formatCount(MAX_SHARDS),
+  'Shard groups': formatCount(MAX_SHARED_GROUPS),
+  'Shard request or response': formatBytes(MAX_SHARE_PAYLOAD_BYTES),
+  Channels: formatCount(MAX_CHANNELS),
+  'Channel message': formatBytes(MAX_CHANNEL_MESSAGE_BYTES),
+  'Channel response': formatBytes(MAX_RPC_PAYLOAD_BYTES),
+  'Unanswered messages to one instance': formatBytes(MAX_IN_FLIGHT_BYTES),
+  'Ring record': formatBytes(MAX_RING_MESSAGE_BYTES),
+  'Settings in the ring record': formatCount(MAX_RECORD_LIST_LENGTH),
+  'Banned nodes in the ring record': formatCount(MAX_BANNED_NODES),
+  'Nodes per `murmur remove`': formatCount(MAX_HOSTS_PER_REQUEST),
+  'Node state per disk write': formatBytes(MAX_STATE_BATCH_BYTES),
+  'Metadata key': formatBytes(MAX_NAME_BYTES),
+  'Metadata value': formatBytes(MAX_METADATA_VALUE_BYTES),
   'Metadata per node (`maxMetadataBytes`)': formatBytes(gossipSettings.factQuota.default),
-  'Gossip connections': formatCount(STREAMS),
-  'Liveness connection idle timeout': formatSeconds(HELD),
-  'Gossip frame': formatBytes(FRAME_LIMIT),
-  'Partially received gossip frames': formatBytes(UNFINISHED),
-  'Inbound RPC connections': formatCount(ANSWERED),
-  'RPC handshake timeout': formatSeconds(HELLO_TIMEOUT),
-  'RPC requests in flight per peer': formatBytes(QUESTION_BYTES),
-  'Unread RPC response timeout': formatSeconds(UNTAKEN),
-  'Configuration file': formatBytes(CONFIGURATION_BYTES),
+  'Gossip connections': formatCount(MAX_CONNECTIONS),
+  'Liveness connection idle timeout': formatSeconds(HELD_STREAM_IDLE_TIMEOUT_MS),
+  'Gossip frame': formatBytes(MAX_FRAME_BYTES),
+  'Partially received gossip frames': formatBytes(MAX_PARTIAL_FRAME_BYTES),
+  'Inbound RPC connections': formatCount(MAX_INBOUND_RPC_CONNECTIONS),
+  'RPC handshake timeout': formatSeconds(HANDSHAKE_TIMEOUT_MS),
+  'RPC requests in flight per peer': formatBytes(MAX_IN_FLIGHT_REQUEST_BYTES),
+  'Unread RPC response timeout': formatSeconds(SEND_STALL_TIMEOUT_MS),
+  'Configuration file': formatBytes(MAX_CONFIGURATION_BYTES),
   'Scenario file': formatBytes(SCENARIO_BYTES),
-  'Topology file': formatBytes(TOPOLOGY_BYTES),
-  'Nesting in these files': formatCount(DEEPEST),
-  'Snapshot in a recording': formatBytes(SNAPSHOT_BYTES),
+  'Topology file': formatBytes(MAX_TOPOLOGY_BYTES),
+  'Nesting in these files': formatCount(MAX_NESTING_DEPTH),
+  'Snapshot in a recording': formatBytes(MAX_SNAPSHOT_BYTES),
 }
 
 test('docs/limits.md lists each limit with its value in the code and the result of exceeding it', () => {

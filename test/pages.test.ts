@@ -25,7 +25,7 @@ import { PART_ONE } from '../book/workshop/shape.js'
 import { complains } from '../scripts/book.mjs'
 import { present } from '../scripts/mdbook.mjs'
 import { bundleToys } from '../scripts/toys.mjs'
-import { known } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.js'
 import { brokenLinks } from './book/built.js'
 import { browserPath } from './browser.js'
 import { sample, soaking } from './soak.js'
@@ -72,17 +72,21 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'murmur-book-'))
-    const built = spawnSync(known(mdbook, 'mdbook'), ['build', 'book', '--dest-dir', folder], {
-      encoding: 'utf8',
-      timeout: PATIENCE,
-    })
+    const built = spawnSync(
+      assertDefined(mdbook, 'mdbook'),
+      ['build', 'book', '--dest-dir', folder],
+      {
+        encoding: 'utf8',
+        timeout: PATIENCE,
+      },
+    )
     said = `${built.stdout}${built.stderr}`
     if (built.status !== 0) throw built.error ?? new Error(said)
     await bundleToys(folder)
     server = await serve(folder)
     const address = server.address()
     home = `http://127.0.0.1:${typeof address === 'object' ? (address?.port ?? 0) : 0}`
-    const executablePath = known(browserPath, 'a browser')
+    const executablePath = assertDefined(browserPath, 'a browser')
     browser = await chromium.launch({ executablePath, args: ['--no-sandbox'], timeout: PATIENCE })
   })
 
@@ -192,7 +196,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
   describe('"Change it", from the disk and on a phone', () => {
     const book = readBook()
     const changes = changesIn(book)
-    const first = known(changes[0], 'a change')
+    const first = assertDefined(changes[0], 'a change')
     let page: Page
 
     beforeAll(async () => {

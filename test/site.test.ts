@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { present } from '../scripts/mdbook.mjs'
 import { buildManual } from '../scripts/site.mjs'
-import { known } from '../src/base/assert.js'
+import { assertDefined } from '../src/base/assert.js'
 import { brokenLinks } from './book/built.js'
 
 const MAX_MANUAL_WORDS = 55_000
@@ -30,7 +30,7 @@ const withMdbook = mdbook === null ? test.skip : test
 withMdbook('every link of the built manual leads to a page, heading or file (needs mdBook)', () => {
   const site = mkdtempSync(join(tmpdir(), 'murmur-manual-'))
   try {
-    buildManual(known(mdbook, 'mdBook'), site)
+    buildManual(assertDefined(mdbook, 'mdBook'), site)
     // `npm run site` adds the book and the library reference, which take too long to build here.
     expect(brokenLinks(site).sort()).toEqual([
       'companions.html: api/index.html',

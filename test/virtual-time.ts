@@ -1,6 +1,6 @@
 /** Time that passes only when nobody has anything else to do. */
 import { setImmediate as turn } from 'node:timers/promises'
-import type { Stop, WorkerClock } from '../src/base/timers.js'
+import type { StopSignal, WorkerClock } from '../src/base/timers.js'
 
 interface Timer {
   readonly at: number
@@ -22,10 +22,10 @@ export class VirtualTime {
   clock(late = 0): WorkerClock {
     return {
       now: () => this.now,
-      sleep: (span: number, stop?: Stop) =>
+      sleep: (span: number, stop?: StopSignal) =>
         new Promise<void>((resolve) => {
           this.after(span + late, resolve)
-          stop?.onEnd(resolve)
+          stop?.onStop(resolve)
         }),
     }
   }

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Etcd } from './etcd.js'
 import { quantile, type Figure } from './figure.js'
 import { Voters } from './voters.js'
@@ -96,7 +96,7 @@ async function see(store: Store): Promise<Seen> {
     await sleep(PACE)
   }
   await Promise.all(writes)
-  return { times, inTurn, gap: known(gap, 'a write') }
+  return { times, inTurn, gap: assertDefined(gap, 'a write') }
 }
 
 /** @param member through which to write */

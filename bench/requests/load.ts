@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as v from 'valibot'
-import { ask } from '../../src/cli/client/api.js'
-import { known } from '../../src/base/assert.js'
+import { callAgent } from '../../src/cli/client/api.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { freeBasePort } from '../../test/cli/live-cluster.js'
 import { until } from '../../test/until.js'
 import { BareReplicas } from './bare.js'
@@ -79,7 +79,7 @@ export async function emptyRequests(rounds: number): Promise<Figure[]> {
       const bare = spawn(process.execPath, ['-e', BARE, body, String(port)], { stdio: 'inherit' })
       try {
         await until(() => fetch(url).then(({ ok }) => ok, () => false), 'a bare server') // prettier-ignore
-        const pids = [known(bare.pid, 'the bare server')]
+        const pids = [assertDefined(bare.pid, 'the bare server')]
         const duel: Duel = {
           ...{ what: '`/readyz` beside a bare Node server', question: 'get', clients: 16, rows: 1 },
           ...{ ours: { kind: 'http', urls: [ours], pids: [voters.pid('n1')] }, share: 0.6 },
@@ -151,7 +151,7 @@ export async function founded(voters: Voters): Promise<void> {
   const api = `http://${voters.api('n1')}`
   const body = { kind: 'create', keyspace: 'bench', replication: { dc1: 3 } } as const
   const create = (): Promise<boolean> =>
-    ask(api, 'POST /v1/changes', { body }).then(
+    callAgent(api, 'POST /v1/changes', { body }).then(
       () => true,
       () => false,
     )

@@ -2,7 +2,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 
 export class Members {
   protected readonly folder: string
@@ -16,7 +16,7 @@ export class Members {
   }
 
   get pids(): readonly number[] {
-    return this.processes.map(({ pid }) => known(pid, 'process of a member'))
+    return this.processes.map(({ pid }) => assertDefined(pid, 'process of a member'))
   }
 
   async close(): Promise<void> {

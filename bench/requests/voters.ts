@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { configurationOf, runAgent, type Agent } from '../../src/index.js'
 import { freeBasePort } from '../../test/cli/live-cluster.js'
 import { until } from '../../test/until.js'
@@ -97,7 +97,7 @@ export class Voters {
   }
 
   pid(name: VoterName): number {
-    return known(this.processes.get(name)?.pid, `process of ${name}`)
+    return assertDefined(this.processes.get(name)?.pid, `process of ${name}`)
   }
 
   /** Sends it a signal. Resolves when it has ended. */

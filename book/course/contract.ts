@@ -1,5 +1,5 @@
 /** Holds a log of the reader's to the cases that the shipped one has to pass. */
-import type { Make } from '../../src/rows/contract/case.js'
+import type { ContractFixtureFactory } from '../../src/rows/contract/case.js'
 import { walContract } from '../../src/rows/contract/wal-contract.js'
 import type { Verdict } from './chapter.js'
 import type { Wal } from './given/log.js'
@@ -7,7 +7,7 @@ import { answerOf } from './waiting.js'
 
 /** @param isTried by the name of a case */
 export async function keepsContract(
-  make: Make<Wal>,
+  make: ContractFixtureFactory<Wal>,
   seed: number,
   isTried = (_name: string): boolean => true,
 ): Promise<Verdict> {

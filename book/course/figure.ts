@@ -1,5 +1,5 @@
 /** The figure of each chapter of Parts II and III, drawn from a run of somebody's code. */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Chapter, Subject } from './chapter.js'
 import { ofDesign } from './figures/design.js'
 import { ofMembers } from './figures/members.js'
@@ -12,5 +12,5 @@ const FIGURES = { ...ofDesign, ...ofMembers, ...ofRing, ...ofRows, ...ofRunning 
 
 /** As SVG. The book shows that of its own node as it is after the chapter. */
 export async function figureOf({ number }: Chapter, subject: Subject): Promise<string> {
-  return known(FIGURES[number], `the figure of chapter ${number}`)(subject, SEED)
+  return assertDefined(FIGURES[number], `the figure of chapter ${number}`)(subject, SEED)
 }

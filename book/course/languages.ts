@@ -2,7 +2,7 @@
 import { cpSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Chapter } from './chapter.js'
 import type { Recipe } from './given/program.js'
 import { classOf } from './node-text.js'
@@ -69,7 +69,7 @@ export function standIn({ part }: Chapter, recipe: Recipe): string {
   return `/** This part is a program: see the appendix "Parts in other languages". */
 import { program } from '../book/course/given/program.js'
 
-export const ${classOf(known(part, 'a part'))} = program({
+export const ${classOf(assertDefined(part, 'a part'))} = program({
 ${fields.join('\n')}
 })
 `

@@ -1,6 +1,6 @@
 /** One call of a lesson: its name and flags in, its text, measures and figure out. */
-import { nearest } from '../../src/base/nearest.js'
-import { flagName, validRange } from '../../src/base/settings.js'
+import { findClosestName } from '../../src/base/closest-name.js'
+import { flagName, describeValidRange } from '../../src/base/settings.js'
 import type { Lesson } from '../../simulations/lessons/lesson.js'
 import { wrapped } from '../../simulations/lessons/lesson.js'
 import { lessons } from '../../simulations/lessons/lessons.js'
@@ -65,7 +65,7 @@ function readFlags(flags: readonly string[]): Record<string, string> {
 
 function unknownLesson(name: string): string {
   const names = lessons.map((each) => each.name)
-  const near = nearest(name, names)
+  const near = findClosestName(name, names)
   const hint = near === undefined ? `give one of ${names.join(', ')}` : `did you mean ${near}?`
   return `there is no lesson ${name}: ${hint}`
 }
@@ -81,7 +81,7 @@ function overview(): string {
 function helpOf({ name, about, options }: Lesson): string {
   const rows = Object.entries(options).map(([key, setting]) => [
     `  ${flagName(key)}`,
-    `${setting.why} (${validRange(setting)}; default ${String(setting.default)})`,
+    `${setting.why} (${describeValidRange(setting)}; default ${String(setting.default)})`,
   ])
   const list = rows.map(([flag = '', why = '']) => `${flag.padEnd(16)}${why}\n`).join('')
   return `${name}: ${about}.\n\n${list}`

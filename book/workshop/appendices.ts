@@ -1,12 +1,12 @@
 /** The appendices that are made, not written: every setting, and every command with its flags. */
-import { settingsPage } from '../../src/cli/settings-reference.js'
+import { renderSettingsPage } from '../../src/cli/settings-reference.js'
 import type { Book, Breach, Rule } from './book.js'
 import { commandsPage } from './command-reference.js'
 
 /** By path under book/src. */
 export function appendicesNow(): Map<string, string> {
   return new Map([
-    ['appendix/settings.md', settingsPage()],
+    ['appendix/settings.md', renderSettingsPage()],
     ['appendix/commands.md', commandsPage()],
   ])
 }

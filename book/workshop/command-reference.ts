@@ -3,7 +3,7 @@ import type { Command, Option } from 'commander'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
 import { agentSettings } from '../../src/agent/configuration/settings.js'
 import { findKey } from '../../src/base/settings.js'
-import { ownContext } from '../../src/cli/command-context.js'
+import { createProcessContext } from '../../src/cli/command-context.js'
 import { DEPRECATED_HEADING } from '../../src/cli/deprecated-names.js'
 import { buildProgram } from '../../src/cli/program.js'
 
@@ -21,7 +21,7 @@ Without \`--api\` or \`MURMUR_API\`, a command contacts the local cluster in \`.
 127.0.0.1:7980. It reads its API token from the file that \`MURMUR_TOKEN_FILE\` names.`
 
 export function commandsPage(): string {
-  const context = ownContext()
+  const context = createProcessContext()
   const program = buildProgram(context)
   addSimulations(program, context)
   const commands = listDescendants(program)

@@ -2,7 +2,7 @@
  * The commands that the book shows, and what they print: a lesson or an offline command of murmur, run
  * in this very process, so that a hundred of them are compared in seconds.
  */
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import type { Output } from '../../src/cli/command-context.js'
 import { figureOf } from '../course/figure.js'
 import { reportOf } from '../course/report.js'
@@ -50,7 +50,7 @@ async function murmur(args: readonly string[]): Promise<string> {
   }
   const never = (): (() => void) => () => undefined
   const world = { typed: false, env: {}, cwd: root, wall: () => 0, onStop: never, onKey: never }
-  const code = await run(args, { out, err: out, ...world })
+  const code = await runCli(args, { out, err: out, ...world })
   if (code !== 0) throw new Error(`murmur ${args.join(' ')} ended with ${code}: ${text}`)
   return text
 }

@@ -3,7 +3,7 @@
  * their newest facts, and all tables have the same digest.
  */
 import type { Node } from '../../src/cluster/node.js'
-import { SELF, type Table } from '../../src/gossip/table/members.js'
+import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
 import type { Check } from './check.js'
@@ -12,7 +12,7 @@ import type { CheckContext } from './check-context.js'
 /** A host whose node runs, with its member table. */
 export interface Living {
   readonly host: VirtualHost
-  readonly table: Table
+  readonly table: ReadonlyMemberTable
 }
 
 export class Agreement implements Check {
@@ -64,7 +64,7 @@ function suspects({ table }: Living): boolean {
 }
 
 /** The errors in a member table, in words. */
-function misbeliefs(table: Table, living: readonly Living[]): string[] {
+function misbeliefs(table: ReadonlyMemberTable, living: readonly Living[]): string[] {
   const wrong: string[] = []
   const expected = new Map(living.map((other) => [other.table.identity(SELF).hostId, other]))
   for (let row = SELF; row < table.end; row++) {
@@ -83,7 +83,7 @@ function misbeliefs(table: Table, living: readonly Living[]): string[] {
   return wrong
 }
 
-function sameFacts(table: Table, row: number, own: Table): boolean {
+function sameFacts(table: ReadonlyMemberTable, row: number, own: ReadonlyMemberTable): boolean {
   if (table.version(row) !== own.version(SELF)) return false
   const [held, said] = [table.facts(row), own.facts(SELF)]
   return held.length === said.length && held.every((fact, i) => fact.version === said[i]?.version)

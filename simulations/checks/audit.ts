@@ -3,7 +3,7 @@
  * their bounds, and the events that the node has given lead to the same members as the table.
  */
 import type { Node, NodeEvent } from '../../src/cluster/node.js'
-import { SELF, type Table } from '../../src/gossip/table/members.js'
+import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
 import type { Check, HostStep } from './check.js'
@@ -89,7 +89,11 @@ export class Audit implements Check {
     )
   }
 
-  private compare(host: VirtualHost, table: Table, told: ReadonlyMap<string, boolean>): void {
+  private compare(
+    host: VirtualHost,
+    table: ReadonlyMemberTable,
+    told: ReadonlyMap<string, boolean>,
+  ): void {
     const settled = host.life === 1 && this.settled.has(host.name)
     for (let row = SELF + 1; row < table.end; row++) {
       if (!table.has(row)) continue

@@ -2,9 +2,9 @@
  * Checks that what a node believes of another comes from that node: it existed, it had this incarnation and version, and
  * it published exactly these facts up to that version.
  */
-import type { Fact } from '../../src/gossip/wire/fact-set.js'
+import type { MetadataEntry } from '../../src/gossip/wire/metadata-set.js'
 import type { Identity } from '../../src/gossip/identity.js'
-import { SELF, type Stood } from '../../src/gossip/table/members.js'
+import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.js'
 import type { VirtualHost } from '../host.js'
 import { inWords, type Check, type RowChange } from './check.js'
 import type { CheckContext } from './check-context.js'
@@ -43,7 +43,12 @@ export class Authority implements Check {
       this.context.report(host, `holds ${identity.name} for ${held.name} at ${held.address}`)
   }
 
-  private sameFacts(host: VirtualHost, row: number, after: Stood, instance: Instance): void {
+  private sameFacts(
+    host: VirtualHost,
+    row: number,
+    after: MemberSnapshot,
+    instance: Instance,
+  ): void {
     const held = host.node?.table.facts(row) ?? []
     for (const fact of held) {
       if (!equal(instance.published.get(fact.version), fact))
@@ -60,7 +65,7 @@ export class Authority implements Check {
   }
 }
 
-function equal(a: Fact | undefined, b: Fact): boolean {
+function equal(a: MetadataEntry | undefined, b: MetadataEntry): boolean {
   if (a?.version !== b.version || a.key !== b.key) return false
   if (a.value === null || b.value === null) return a.value === b.value
   const other = b.value

@@ -1,7 +1,7 @@
 /** The interface of a check, which watches a run and reports when one property of the protocol is violated. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Node, NodeEvent } from '../../src/cluster/node.js'
-import type { TableChange, Stood } from '../../src/gossip/table/members.js'
+import type { TableChange, MemberSnapshot } from '../../src/gossip/table/members.js'
 import type { VirtualHost } from '../host.js'
 import type { Sent } from '../network.js'
 
@@ -44,7 +44,7 @@ export interface Violation {
 }
 
 /** A row in words, for a violation. */
-export function inWords(stood: Stood | null): string {
+export function inWords(stood: MemberSnapshot | null): string {
   if (stood === null) return 'nothing'
   const { identity, state, incarnation, version } = stood
   const numbers = `${identity.generation}.${incarnation}, version ${version}`

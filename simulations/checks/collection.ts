@@ -2,9 +2,9 @@
  * Checks that a node drops a tombstone only when all members have it. Otherwise one of them, even one that is down now,
  * could bring the dead member back.
  */
-import type { Tag } from '../../src/gossip/identity.js'
-import { restore } from '../../src/gossip/table/durable.js'
-import { SELF, type Table } from '../../src/gossip/table/members.js'
+import type { InstanceId } from '../../src/gossip/identity.js'
+import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
+import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import { isGone } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
 import type { Check, RowChange } from './check.js'
@@ -31,10 +31,10 @@ export class Collection implements Check {
   }
 
   /** Whether a host, or its disk if it is down, has this member as one that is not gone. */
-  private lacks(host: VirtualHost, life: number, tag: Tag): boolean {
+  private lacks(host: VirtualHost, life: number, tag: InstanceId): boolean {
     if (host.life !== life) return false
     if (host.node !== undefined) return holds(host.node.table, tag)
-    const found = restore(host.disk, host.cluster ?? this.context.cluster)
+    const found = restoreGossipState(host.disk, host.cluster ?? this.context.cluster)
     if (found.kind !== 'restored') return false
     return found.restored.members.some(
       (member) => member.identity.tag === tag && !isGone(member.state),
@@ -42,7 +42,7 @@ export class Collection implements Check {
   }
 }
 
-function holds(table: Table, tag: Tag): boolean {
+function holds(table: ReadonlyMemberTable, tag: InstanceId): boolean {
   const row = table.rowOfTag(tag)
   return row > SELF && !isGone(table.state(row))
 }

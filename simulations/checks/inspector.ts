@@ -1,6 +1,6 @@
 /** Calls the hooks of all checks as things happen in a world, and collects the violations. */
 import type { Millis } from '../../src/base/machine.js'
-import { settingsFor } from '../../src/gossip/settings.js'
+import { createGossipSettings } from '../../src/gossip/settings.js'
 import type { VirtualHost } from '../host.js'
 import type { Scenario } from '../scenario.js'
 import type { World } from '../world.js'
@@ -33,7 +33,7 @@ export class Inspector {
   ) {
     this.world = world
     const { profile, ...changes } = scenario.settings
-    const common = { scenario, settings: settingsFor(profile, changes), cluster }
+    const common = { scenario, settings: createGossipSettings(profile, changes), cluster }
     const truth = new Truth()
     const made = makers.map((make) => {
       const report = (host: VirtualHost, what: string): void => this.note(check, host, what)

@@ -1,6 +1,6 @@
 /** Checks that a crash makes no node forget a tombstone: it stores each one soon, and restores it when it starts. */
 import type { Millis } from '../../src/base/machine.js'
-import { keys, restore } from '../../src/gossip/table/durable.js'
+import { GOSSIP_STORAGE_KEYS, restoreGossipState } from '../../src/gossip/table/persisted-state.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import { isBanned, isGone } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
@@ -30,7 +30,7 @@ export class Memory implements Check {
 
   began({ host, node: { table } }: HostStep): void {
     this.owed.delete(host)
-    const found = restore(host.disk, host.cluster ?? this.context.cluster)
+    const found = restoreGossipState(host.disk, host.cluster ?? this.context.cluster)
     if (found.kind !== 'restored') return
     for (const { identity, state } of found.restored.members) {
       const row = table.rowOfHost(identity.hostId)
@@ -44,7 +44,7 @@ export class Memory implements Check {
     if (row === SELF || after === null || !isGone(after.state)) return
     if (host.storing !== 'works') return
     const { hostId, name } = after.identity
-    const owed = { life: host.life, key: keys.member(hostId), name, since: now }
+    const owed = { life: host.life, key: GOSSIP_STORAGE_KEYS.member(hostId), name, since: now }
     this.owed.set(host, [...(this.owed.get(host) ?? []), owed])
   }
 
@@ -67,7 +67,7 @@ export class Memory implements Check {
 
   private isBuried(host: VirtualHost, key: string): boolean {
     const kept = [...host.disk].filter(([name]) => !name.startsWith('member/') || name === key)
-    const found = restore(new Map(kept), host.cluster ?? this.context.cluster)
+    const found = restoreGossipState(new Map(kept), host.cluster ?? this.context.cluster)
     return found.kind === 'restored' && found.restored.members.some((m) => isGone(m.state))
   }
 }

@@ -3,7 +3,7 @@
  * somebody first suspected it. An ended process may be found dead sooner, but not before a quick restart would be over.
  */
 import type { Millis } from '../../src/base/machine.js'
-import type { Tag } from '../../src/gossip/identity.js'
+import type { InstanceId } from '../../src/gossip/identity.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
@@ -19,9 +19,9 @@ export class Patience implements Check {
   /** Hosts whose clocks jump forward, so that their suspicions end early; bounded by the hosts. */
   private readonly jumped: ReadonlySet<string>
   /** The incarnations that these hosts declared down, which others then believe; bounded by the refutations. */
-  private readonly hasty = new Map<Tag, Set<number>>()
+  private readonly hasty = new Map<InstanceId, Set<number>>()
   /** When each incarnation was first suspected; bounded by the refutations. */
-  private readonly accused = new Map<Tag, Map<number, Millis>>()
+  private readonly accused = new Map<InstanceId, Map<number, Millis>>()
 
   constructor(context: CheckContext) {
     this.context = context
@@ -93,12 +93,12 @@ export class Patience implements Check {
   }
 
   /** A clock that has jumped forward ends suspicions early, and others believe it. */
-  private believe(tag: Tag, incarnation: number): void {
+  private believe(tag: InstanceId, incarnation: number): void {
     this.context.excuses.allow('a clock that has jumped ends suspicions early')
     this.hasty.set(tag, (this.hasty.get(tag) ?? new Set()).add(incarnation))
   }
 
-  private accuse(tag: Tag, incarnation: number, now: Millis): void {
+  private accuse(tag: InstanceId, incarnation: number, now: Millis): void {
     const first = this.accused.get(tag) ?? new Map<number, Millis>()
     this.accused.set(tag, first)
     if (!first.has(incarnation)) first.set(incarnation, now)

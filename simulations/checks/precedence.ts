@@ -2,7 +2,7 @@
  * Checks that within a generation a state is replaced only by one that takes precedence (SWIM, section 4.2). The rules
  * are written here a second time, and independently of the code of the node.
  */
-import { SELF, type Stood } from '../../src/gossip/table/members.js'
+import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.js'
 import { inWords, type Check, type RowChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 
@@ -22,7 +22,7 @@ export class Precedence implements Check {
   }
 }
 
-function outranks(after: Stood, before: Stood): boolean {
+function outranks(after: MemberSnapshot, before: MemberSnapshot): boolean {
   const later = after.incarnation > before.incarnation
   const asLate = after.incarnation >= before.incarnation
   switch (after.state) {

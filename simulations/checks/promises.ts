@@ -3,7 +3,7 @@
  * twice.
  */
 import { Reader } from '../../src/base/bytes.js'
-import { keys } from '../../src/gossip/table/durable.js'
+import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.js'
 import type { HostId, Identity } from '../../src/gossip/identity.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import type { VirtualHost } from '../host.js'
@@ -63,7 +63,7 @@ export class Promises implements Check {
   }
 
   private generationOf(host: VirtualHost): number {
-    const bytes = host.disk.get(keys.generation)
+    const bytes = host.disk.get(GOSSIP_STORAGE_KEYS.generation)
     if (bytes === undefined) return 0
     const last = this.stored[host.index]
     if (last?.bytes === bytes) return last.generation

@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
-import { SELF, type Table } from '../../src/gossip/table/members.js'
+import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
 import { isPresent } from '../../src/gossip/precedence.js'
 import { microsOf } from '../clock.js'
 import type { VirtualHost } from '../host.js'
@@ -55,7 +55,7 @@ export class Trust implements Check {
    * Whether at most one of the members in a table has ended, and enough others live to relay. A member that was declared
    * down in this very step still counts, because the node had probed it before.
    */
-  private canBeHelped(table: Table, now: Millis): boolean {
+  private canBeHelped(table: ReadonlyMemberTable, now: Millis): boolean {
     let [there, missing] = [0, 0]
     for (let row = SELF; row < table.end; row++) {
       const counts = isPresent(table.state(row)) || table.since(row) === now

@@ -1,8 +1,8 @@
 /** What has really happened in a run, with which the checks compare what nodes believe. */
 import type { Millis } from '../../src/base/machine.js'
-import type { Fact, Facts } from '../../src/gossip/wire/fact-set.js'
-import type { Identity, Tag } from '../../src/gossip/identity.js'
-import { noFacts } from '../../src/gossip/wire/fact-set.js'
+import type { MetadataEntry, MetadataSet } from '../../src/gossip/wire/metadata-set.js'
+import type { Identity, InstanceId } from '../../src/gossip/identity.js'
+import { NO_METADATA } from '../../src/gossip/wire/metadata-set.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import type { VirtualHost } from '../host.js'
 import type { Check, HostStep, RowChange } from './check.js'
@@ -15,9 +15,9 @@ export interface Instance {
   incarnation: number
   version: number
   /** Its newest facts. */
-  facts: Facts
+  facts: MetadataSet
   /** All facts that it has published, by version; bounded by the scenario. */
-  readonly published: Map<number, Fact>
+  readonly published: Map<number, MetadataEntry>
   /** When it made its last step. */
   lastAt: Millis
   /** When it announced that it leaves or drains. */
@@ -27,11 +27,11 @@ export interface Instance {
 export class Truth implements Check {
   readonly name = 'truth'
   /** Bounded by the generations of the run. */
-  private readonly instances = new Map<Tag, Instance>()
+  private readonly instances = new Map<InstanceId, Instance>()
   /** The last instance of each host, by its index; bounded by the hosts. */
   private readonly latest: Instance[] = []
 
-  of(tag: Tag): Instance | undefined {
+  of(tag: InstanceId): Instance | undefined {
     return this.instances.get(tag)
   }
 
@@ -83,7 +83,7 @@ export class Truth implements Check {
       life: host.life,
       incarnation: 0,
       version: 0,
-      facts: noFacts,
+      facts: NO_METADATA,
       published: new Map(),
       lastAt: now,
       endedAt: null,

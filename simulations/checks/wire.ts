@@ -2,9 +2,12 @@
  * Checks that messages can be decoded, are within the size limit, and have the incarnation of their sender. That
  * incarnation makes up for a refutation that was lost.
  */
-import { decode } from '../../src/gossip/wire/codec.js'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { SELF } from '../../src/gossip/table/members.js'
-import { ENCRYPTION_RESERVE, FRAME_MAX } from '../../src/gossip/dissemination/message-sender.js'
+import {
+  ENCRYPTION_OVERHEAD_BYTES,
+  MAX_SENT_FRAME_BYTES,
+} from '../../src/gossip/dissemination/message-sender.js'
 import type { Sent } from '../network.js'
 import type { Check } from './check.js'
 import type { CheckContext } from './check-context.js'
@@ -23,13 +26,16 @@ export class WireCheck implements Check {
 
   sent(sent: Sent): void {
     const { from, bytes, via } = sent
-    const limit = via === 'stream' ? FRAME_MAX : this.context.settings.datagram - ENCRYPTION_RESERVE
+    const limit =
+      via === 'stream'
+        ? MAX_SENT_FRAME_BYTES
+        : this.context.settings.datagram - ENCRYPTION_OVERHEAD_BYTES
     if (bytes.length > limit) this.context.report(from, `a ${via} of ${bytes.length} bytes`)
     if (this.count++ % SAMPLE === 0) this.read(sent, limit)
   }
 
   private read({ from, bytes }: Sent, limit: number): void {
-    const message = decode(bytes, limit)
+    const message = decodeGossipMessage(bytes, limit)
     if ('kind' in message) return this.context.report(from, `sends junk: ${message.reason}`)
     const table = from.node?.table
     if (message.sender !== table?.identity(SELF).tag) return

@@ -2,11 +2,11 @@
  * Somebody who does at night what the doctor says, word by word, at virtual hosts. Only what a step leaves open is
  * decided by how things are: whether a node runs, whether its disk is gone, whether a change is still wanted.
  */
-import { commandOf, type AdvisedStep } from '../../src/base/advice.js'
-import { known } from '../../src/base/assert.js'
+import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { objectionsTo } from '../../src/cluster/reports/stopping.js'
+import { findStopObjections } from '../../src/cluster/reports/stop-safety.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 
@@ -118,7 +118,7 @@ export class Operator {
         return true
       }
       case 'join': {
-        const host = known(this.stopped, 'a host that was stopped')
+        const host = assertDefined(this.stopped, 'a host that was stopped')
         world.loseDisk(host)
         world.start(host, [this.at.address])
         return true
@@ -128,7 +128,7 @@ export class Operator {
         // What another agent says counts from now on.
         if (step.argv.join(' ') === 'murmur doctor') this.at = at
         const others = hosts.filter((host) => host !== at).map(({ address }) => address)
-        const argv = commandOf(step) ?? []
+        const argv = getStepCommand(step) ?? []
         const typed = argv.flatMap((word) => (word.startsWith('HOST:PORT') ? others : [word]))
         const refused = await this.type(at, typed)
         if (refused !== '') throw new Error(`refused: ${step.argv.join(' ')}: ${refused}`)
@@ -165,14 +165,14 @@ export class Operator {
   private stop(called: string): void {
     if (this.kept.includes(called)) throw new Error(`${called} was to be left as it is`)
     const { world } = this.site
-    const host = known(
+    const host = assertDefined(
       world.hosts.find(({ name, node }) => name === called && node !== undefined),
       `${called}, which runs`,
     )
     world.crash(host)
     this.stopped = host
     if (this.at === host)
-      this.at = known(
+      this.at = assertDefined(
         world.hosts.find(({ node }) => node !== undefined),
         'a host that runs',
       )
@@ -185,12 +185,12 @@ export class Operator {
     flags = [],
   }: Extract<AdvisedStep, { do: 'restart' }>): void {
     const { world } = this.site
-    const host = known(
+    const host = assertDefined(
       world.hosts.find(({ name }) => name === called),
       called,
     )
-    const node = known(host.node, `${called}, which runs`)
-    if (!halts && objectionsTo(node.view(world.now), node.ringView()).length > 0) return
+    const node = assertDefined(host.node, `${called}, which runs`)
+    if (!halts && findStopObjections(node.view(world.now), node.ringView()).length > 0) return
     this.stop(called)
     // Keys are given to an agent that runs, all other settings before its start.
     const isKeyed = flags.includes('--keyring')
@@ -212,7 +212,7 @@ export class Operator {
     )
     const survivors = section === 'voter.mute' ? votes.slice(0, 1) : votes
     const [first] = survivors
-    const held = known(first?.node?.record, 'a record of a survivor')
+    const held = assertDefined(first?.node?.record, 'a record of a survivor')
     for (const host of live) world.crash(host)
     const ids = survivors.map(({ hostId }) => hostId)
     const made = recoverRing(held, ids)
@@ -221,12 +221,12 @@ export class Operator {
       host.disk.set(ringKeys.record, made.sealed.bytes)
       world.start(host, [])
     }
-    const seeds = [known(first, 'a survivor').address]
+    const seeds = [assertDefined(first, 'a survivor').address]
     for (const host of live) {
       if (survivors.includes(host) || gone?.has(host.hostId) === true) continue
       world.loseDisk(host)
       world.start(host, seeds)
     }
-    this.at = known(first, 'a survivor')
+    this.at = assertDefined(first, 'a survivor')
   }
 }

@@ -1,9 +1,9 @@
 /** An operator who knows nothing but what the doctor says at one agent, and does that, one finding after the other. */
-import { POLICY_BAR } from '../../src/cluster/changes/rules.js'
+import { AUTO_REBALANCE_MAX_IMBALANCE } from '../../src/cluster/changes/rules.js'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
-import type { RingChange } from '../../src/cluster/intent.js'
-import { FEATURES } from '../../src/cluster/record/features.js'
+import type { RingChange } from '../../src/cluster/change-request.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
@@ -115,9 +115,9 @@ function wishOf(
       return { kind: 'replace', hostId, by, loseData }
     }
     case 'rebalance':
-      return { kind: 'rebalance', bar: POLICY_BAR }
+      return { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE }
     case 'config':
-      return { kind: 'upgrade', features: FEATURES }
+      return { kind: 'upgrade', features: MAX_FEATURE_LEVEL }
     case 'doctor':
     case 'status':
     case 'repair':

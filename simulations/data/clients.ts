@@ -2,24 +2,29 @@
  * Simulated clients that read and write rows through random coordinators, one operation at a time each, and check every
  * answer with the `History`.
  */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { levelWithFence } from '../../src/rows/store/guard.js'
-import type { Level } from '../../src/base/level.js'
-import type { KeyValue, Wrote } from '../../src/rows/requests/key-value.js'
-import type { Outcome } from '../../src/rows/requests/coordinator.js'
+import { levelWithFence } from '../../src/rows/store/row-fence.js'
+import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
+import type { KeyValue, PutResult } from '../../src/rows/requests/key-value.js'
+import type { RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
 import {
-  compareMoments,
+  compareHlcTimes,
   isTooFarAhead,
-  NO_MOMENT,
-  type Moment,
+  MIN_HLC_TIME,
+  type HlcTime,
 } from '../../src/rows/hybrid-clock.js'
-import { keeps, placesOf } from '../../src/cluster/plan/places.js'
-import { labelOf } from '../../src/cluster/record/record.js'
-import { readRow, rowEntry, rowKey, rowPlace } from '../../src/rows/row.js'
-import { readVersion, type Fence, type Stamp } from '../../src/rows/version.js'
+import { includesReplica, getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
+import {
+  decodeRowEntry,
+  encodeRowEntry,
+  encodeRowKey,
+  decodeRowLocation,
+} from '../../src/rows/row.js'
+import { decodeRowVersion, type Fence, type RowTimestamp } from '../../src/rows/version.js'
 import type { Excuses } from '../checks/excuses.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
@@ -28,7 +33,7 @@ import { DataNode } from './data-node.js'
 import { KEYSPACE } from './keyspace.js'
 import type { RingCheck } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
-import { placeOf } from '../../src/rows/store/write-rules.js'
+import { getWatermarkTime } from '../../src/rows/store/write-rules.js'
 import type { TokenOrder } from './token-order.js'
 import type { Trying } from './watched-plane.js'
 
@@ -74,7 +79,7 @@ const SILENCE: Millis = 3000
 /** The time between two attempts to read a row at the end of a run. */
 const AGAIN: Millis = 500
 /** The consistency levels to draw from: mostly quorums, because the others promise little. */
-const LEVELS: readonly Level[] = [
+const LEVELS: readonly ConsistencyLevel[] = [
   'QUORUM',
   'QUORUM',
   'QUORUM',
@@ -87,14 +92,14 @@ const LEVELS: readonly Level[] = [
 ]
 
 /** Reads at these levels see everything that a holder of the lock was answered. */
-const MEETS_ALL: ReadonlySet<Level> = new Set(['QUORUM', 'EACH_QUORUM', 'ALL'])
+const MEETS_ALL: ReadonlySet<ConsistencyLevel> = new Set(['QUORUM', 'EACH_QUORUM', 'ALL'])
 const LOCK = 'till'
 /** The length of a key that is too long for some engines. */
 const LONG = 80
 
 interface Session {
   /** The newest stamp that the client has seen. */
-  seen: Moment
+  seen: HlcTime
   /** The number of its last operation, which is under way while `busy`. */
   turn: number
   busy: boolean
@@ -105,12 +110,12 @@ interface Writing {
   readonly text: string | null
   readonly fence?: Fence | undefined
   /** For a write that is repeated, because its outcome is unknown. */
-  readonly first?: { readonly stamp: Stamp; readonly floor: ReadFloor }
+  readonly first?: { readonly stamp: RowTimestamp; readonly floor: ReadFloor }
 }
 
 interface Reading {
   readonly fence?: Fence | undefined
-  readonly then?: (outcome: Outcome) => void
+  readonly then?: (outcome: RowOperationOutcome) => void
 }
 
 export class Clients {
@@ -152,7 +157,7 @@ export class Clients {
   }
 
   /** Reads every key that a client has written, and tries again until it succeeds. @returns the keys still unread */
-  readAll(level: Level): { readonly unread: ReadonlySet<string> } {
+  readAll(level: ConsistencyLevel): { readonly unread: ReadonlySet<string> } {
     const unread = new Set(this.history.keys)
     for (const key of unread) this.readUntil(key, level, unread)
     return { unread }
@@ -167,10 +172,10 @@ export class Clients {
     }
   }
 
-  private readUntil(key: string, level: Level, unread: Set<string>): void {
+  private readUntil(key: string, level: ConsistencyLevel, unread: Set<string>): void {
     let ended = false
     const again = (): void => this.readUntil(key, level, unread)
-    const then = (outcome: Outcome): void => {
+    const then = (outcome: RowOperationOutcome): void => {
       ended = true
       if (outcome.kind === 'row') unread.delete(key)
       else this.world.after(AGAIN, again)
@@ -220,7 +225,7 @@ export class Clients {
   private write(
     session: Session,
     key: string,
-    asked: Level,
+    asked: ConsistencyLevel,
     host: VirtualHost | undefined,
     fence: Fence | undefined,
   ): void {
@@ -231,7 +236,7 @@ export class Clients {
   private put(
     session: Session,
     key: string,
-    asked: Level,
+    asked: ConsistencyLevel,
     host: VirtualHost | undefined,
     writing: Writing,
   ): void {
@@ -246,9 +251,9 @@ export class Clients {
     if (host === undefined || !(node instanceof DataNode)) return
     const floor = first?.floor ?? this.history.floor(key, level, coordinatingOf(host, node))
     const began = this.world.now
-    const versionOf = (stamp: Stamp): Uint8Array =>
-      rowEntry({ ...row, stamp, ...(guard && { guard }) }).value
-    const tried = (stamp: Stamp): void => {
+    const versionOf = (stamp: RowTimestamp): Uint8Array =>
+      encodeRowEntry({ ...row, stamp, ...(guard && { guard }) }).value
+    const tried = (stamp: RowTimestamp): void => {
       this.history.tried(key, versionOf(stamp))
       this.tokenOrder.tried(key, text, fence)
     }
@@ -270,7 +275,7 @@ export class Clients {
       }
       const isSound = !outcome.missed.includes(host.hostId) && this.world.now - began < PATIENCE - 1
       if (isSound) this.checkOwnDisk(host, node, key, outcome.version)
-      session.seen = keyValue.followed(stamp)
+      session.seen = keyValue.getSessionTimestamp(stamp)
       if (!this.counter.binds(host)) return outcome
       const { version, epoch } = outcome
       if (fence !== undefined) this.tokenOrder.answeredTo(fence, key, text)
@@ -286,8 +291,8 @@ export class Clients {
   private checkServed(
     host: VirtualHost,
     key: string,
-    level: Level,
-    outcome: Outcome,
+    level: ConsistencyLevel,
+    outcome: RowOperationOutcome,
     began: Millis,
   ): void {
     if (this.load.isServed !== true || outcome.kind !== 'failed') return
@@ -308,7 +313,7 @@ export class Clients {
   }
 
   /** The client tries a write again, perhaps through another coordinator. */
-  private repeat(session: Session, key: string, level: Level, writing: Writing): void {
+  private repeat(session: Session, key: string, level: ConsistencyLevel, writing: Writing): void {
     this.counter.count('writes repeated')
     this.world.after(this.random.between(0, AGAIN), () => {
       if (!this.stopped) this.put(session, key, level, this.anybody(), writing)
@@ -320,12 +325,14 @@ export class Clients {
     const record = node.record?.record
     const keyspace = record?.keyspaces.find(({ name }) => name === KEYSPACE)
     if (record === undefined || keyspace === undefined || this.counter.isOutside) return
-    const stored = rowKey(labelOf(keyspace), encodeUtf8(key))
-    const [copies, moving] = placesOf(record, known(rowPlace(stored), 'a place'))?.writes ?? []
-    if (copies === undefined || moving !== undefined || !keeps(copies, host.hostId)) return
+    const stored = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(key))
+    const [copies, moving] =
+      getReplicaPlan(record, assertDefined(decodeRowLocation(stored), 'a place'))?.writes ?? []
+    if (copies === undefined || moving !== undefined || !includesReplica(copies, host.hostId))
+      return
     const rows = this.counter.rowsOf(host.hostId)
     // A disk that was slow may have promised a round of repair meanwhile to take no more of that time.
-    const isLate = placeOf(version) <= rows.bounds.at(stored).promise
+    const isLate = getWatermarkTime(version) <= rows.bounds.at(stored).promise
     if (rows.fills > 0 || isLate || rows.isRotten(stored) || rows.knows(stored, version)) return
     this.counter.broken(
       'own disk',
@@ -337,7 +344,7 @@ export class Clients {
   private read(
     session: Session,
     key: string,
-    asked: Level,
+    asked: ConsistencyLevel,
     host: VirtualHost | undefined,
     { fence, then }: Reading,
   ): void {
@@ -376,10 +383,13 @@ export class Clients {
     if (wrong !== undefined && this.counter.binds(host))
       this.counter.broken('history', host, `${wrong}, read by a client`)
     if (value === null) return
-    const row = known(readRow({ key: rowKey(KEYSPACE, encodeUtf8(key)), value }), 'a row')
+    const row = assertDefined(
+      decodeRowEntry({ key: encodeRowKey(KEYSPACE, encodeUtf8(key)), value }),
+      'a row',
+    )
     // Clients, like coordinators, do not follow a stamp that is too far ahead.
     const isFollowed = !isTooFarAhead(row.stamp, host.node?.time(this.world.now) ?? 0)
-    if (isFollowed && compareMoments(row.stamp, session.seen) > 0) session.seen = row.stamp
+    if (isFollowed && compareHlcTimes(row.stamp, session.seen) > 0) session.seen = row.stamp
   }
 
   /** Checks that a read does not show a write with a lower token than one whose holder had an answer before. */
@@ -391,8 +401,8 @@ export class Clients {
     host: VirtualHost,
   ): void {
     if (!this.counter.binds(host)) return
-    const value = version && readVersion(version)?.value
-    const text = value ? known(readUtf8(value), 'what a client wrote') : null
+    const value = version && decodeRowVersion(version)?.value
+    const text = value ? assertDefined(readUtf8(value), 'what a client wrote') : null
     if (text !== null && this.undone.has(text))
       this.counter.broken(
         'undone',
@@ -409,7 +419,7 @@ export class Clients {
     host: VirtualHost,
     node: DataNode,
     session: Session,
-    operate: (keyValue: KeyValue) => Promise<Outcome | undefined>,
+    operate: (keyValue: KeyValue) => Promise<RowOperationOutcome | undefined>,
   ): void {
     const turn = ++session.turn
     session.busy = true
@@ -420,7 +430,7 @@ export class Clients {
       this.served.delete(session)
     }
     this.world.after(SILENCE, free)
-    const ended = (outcome: Outcome | undefined): void => {
+    const ended = (outcome: RowOperationOutcome | undefined): void => {
       free()
       if (outcome !== undefined) this.countOutcome(outcome)
     }
@@ -429,7 +439,7 @@ export class Clients {
     )
   }
 
-  private countOutcome(outcome: Outcome): void {
+  private countOutcome(outcome: RowOperationOutcome): void {
     const { counter } = this
     if (outcome.kind === 'failed') return counter.count(`operations ${outcome.trouble}`)
     counter.count(outcome.kind === 'row' ? 'reads' : 'writes')
@@ -439,7 +449,7 @@ export class Clients {
 }
 
 /** Whether the client was told that nothing was done. */
-function isUndone(wrote: Wrote | undefined): boolean {
+function isUndone(wrote: PutResult | undefined): boolean {
   if (wrote?.kind !== 'ended') return true
   return wrote.outcome.kind === 'failed' && wrote.outcome.trouble === 'unavailable'
 }
@@ -451,7 +461,7 @@ function belongs({ node }: VirtualHost): boolean {
 
 /** The datacenter of a coordinator, and the record by which it chooses replicas. */
 function coordinatingOf({ dc }: VirtualHost, { serving }: DataNode): Coordinating {
-  return { dc, record: known(serving, 'a record of its own') }
+  return { dc, record: assertDefined(serving, 'a record of its own') }
 }
 
 function isMember({ node, hostId }: VirtualHost): boolean {
@@ -459,5 +469,5 @@ function isMember({ node, hostId }: VirtualHost): boolean {
 }
 
 function newSession(): Session {
-  return { seen: NO_MOMENT, turn: 0, busy: false }
+  return { seen: MIN_HLC_TIME, turn: 0, busy: false }
 }

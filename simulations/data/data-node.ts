@@ -1,18 +1,21 @@
 /** A node with its data plane as one machine of the simulator. Both are the classes that agents run. */
 import { createFinding } from '../../src/cluster/reports/finding.js'
-import type { Address, Channel, Effect, Ending, Millis } from '../../src/base/machine.js'
+import type { Address, Channel, Effect, StreamCloseReason, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { KeyValue } from '../../src/rows/requests/key-value.js'
 import type { Entry } from '../../src/rows/storage.js'
-import type { Spare } from '../../src/cluster/ring-event.js'
-import { NodeSight } from '../../src/rows/node-sight.js'
+import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
+import { NodeSight } from '../../src/rows/cluster-view.js'
 import { Node } from '../../src/cluster/node.js'
 import type { NodeCommand, NodeEvent, NodeOptions } from '../../src/cluster/node.js'
-import type { Request } from '../../src/rows/requests/request.js'
-import type { Ruling } from '../../src/rows/requests/fence.js'
+import type { ReplicaRowRequest } from '../../src/rows/requests/request.js'
+import type { EpochFenceDecision } from '../../src/rows/requests/epoch-fence.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { FINDINGS_FACT, findingsFactBytes } from '../../src/cluster/reports/findings-fact.js'
-import { StoreSight } from '../../src/rows/repair/external-store.js'
+import {
+  FINDINGS_METADATA_KEY,
+  encodeFindings,
+} from '../../src/cluster/reports/findings-metadata.js'
+import { ExternalStoreView } from '../../src/rows/repair/external-store.js'
 import { STREAM_PATIENCE } from '../links.js'
 import { isOfData, readFrame } from './frames.js'
 import type { RingCount } from './ring-counts.js'
@@ -61,7 +64,7 @@ export interface DataNodeOptions {
   /** Called for each piece of a copy. @param piece names the rows, their source and the movement */
   readonly onCopied: (piece: string) => void
   /** Called when rows of other owners were deleted. */
-  readonly onDropped: (spare: Spare, gone: readonly Entry[], record?: RingRecord) => void
+  readonly onDropped: (spare: ObsoleteRange, gone: readonly Entry[], record?: RingRecord) => void
   /** Called when promises of this node can go on. The caller then lets them, and calls `flush`. */
   readonly stir: () => void
   /** Called for each message that the node sends. */
@@ -108,7 +111,7 @@ export class DataNode extends Node {
               storeRing,
               node: this,
               nodeSight: sight,
-              sight: new StoreSight(this, options.hostId, options.dc),
+              sight: new ExternalStoreView(this, options.hostId, options.dc),
             },
             origin,
           )
@@ -144,11 +147,11 @@ export class DataNode extends Node {
   private tellDisk(isFailing: boolean, now: Millis): Effects {
     if (this.isFailing === isFailing) return []
     this.isFailing = isFailing
-    const value = findingsFactBytes(isFailing ? [FAILING] : [])
-    return [...super.command({ kind: 'publish', key: FINDINGS_FACT, value }, now)]
+    const value = encodeFindings(isFailing ? [FAILING] : [])
+    return [...super.command({ kind: 'publish', key: FINDINGS_METADATA_KEY, value }, now)]
   }
 
-  override closed(peer: Address, why: Ending, now: Millis): Effects {
+  override closed(peer: Address, why: StreamCloseReason, now: Millis): Effects {
     const { process } = this
     process.now = now
     const step = super.closed(peer, why, now)
@@ -202,7 +205,7 @@ export class DataNode extends Node {
   }
 
   /** What the external store does with a request; undefined without one, or while it is away. */
-  ruling(request: Request): Ruling | undefined {
+  ruling(request: ReplicaRowRequest): EpochFenceDecision | undefined {
     return this.storeRing?.trusted === true ? this.storeRing.rule(request) : undefined
   }
 

@@ -4,10 +4,20 @@
  */
 import { compareBytes } from '../../src/base/byte-order.js'
 import type { Millis } from '../../src/base/machine.js'
-import { placeOf, settled } from '../../src/rows/store/write-rules.js'
-import { keeps, placesOf, type Places, type RowPlace } from '../../src/cluster/plan/places.js'
-import { compareVersions, hasGuard, isPlainMark, millisIn } from '../../src/rows/version.js'
-import { labelOf, majority, type RingRecord } from '../../src/cluster/record/record.js'
+import { getWatermarkTime, purgeIfBelowWatermark } from '../../src/rows/store/write-rules.js'
+import {
+  includesReplica,
+  getReplicaPlan,
+  type ReplicaPlan,
+  type RowLocation,
+} from '../../src/cluster/plan/replica-plan.js'
+import {
+  compareVersions,
+  hasGuardOrToken,
+  isUnguardedTombstone,
+  decodeVersionMillis,
+} from '../../src/rows/version.js'
+import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import type { RunningDisks } from './known-misses.js'
 import type { Placed, RowStore } from './row-store.js'
 
@@ -38,7 +48,7 @@ export function unknownBelowFloors(
     // Rows that a lock protects are ordered by its tokens, and not by time.
     const versions = holders
       .flatMap((rows) => rows.valueOf(row) ?? [])
-      .filter((version) => !hasGuard(version))
+      .filter((version) => !hasGuardOrToken(version))
     const [first = null] = versions
     const isFirst = (value: Uint8Array | null): boolean => value !== null && areSame(value, first)
     // A quick way out for the usual case, in which all replicas are equal.
@@ -54,8 +64,10 @@ export function unknownBelowFloors(
       const [held, { floor }] = [rows.valueOf(row), rows.bounds.at(key)]
       return due.some((version) => {
         // A replica without a tombstone may have dropped it, and a row over an older one may still be on its way.
-        const isSettled = (held === null) === isPlainMark(version)
-        return placeOf(version) <= floor && !isSettled && compareVersions(version, held) > 0
+        const isSettled = (held === null) === isUnguardedTombstone(version)
+        return (
+          getWatermarkTime(version) <= floor && !isSettled && compareVersions(version, held) > 0
+        )
       })
     })
     return isLacking ? [`${nameOf(key)} is unknown to a replica whose floor lies above it`] : []
@@ -76,7 +88,7 @@ export function unequal(
     const name = nameOf(key)
     const [first = null] = held
     if (held.some((value) => !areSame(value, first))) found.add(`the replicas of ${name} differ`)
-    else if (first !== null && settled(first, time + AHEAD) !== first)
+    else if (first !== null && purgeIfBelowWatermark(first, time + AHEAD) !== first)
       found.add(`the tombstone of ${name} remains`)
   }
   return [...found]
@@ -91,7 +103,7 @@ export function leftBehind(record: RingRecord, { live, rowsOf }: RunningDisks): 
   const found = members.flatMap((hostId) =>
     [...rowsOn(record, [rowsOf(hostId)])].flatMap(([row, { key, place }]) => {
       const places = placesIn(record, row, place)
-      return places === undefined || keeps(places.reads, hostId) ? [] : [nameOf(key)]
+      return places === undefined || includesReplica(places.reads, hostId) ? [] : [nameOf(key)]
     }),
   )
   return [...new Set(found)].map((name) => `a former replica has ${name}`)
@@ -99,7 +111,7 @@ export function leftBehind(record: RingRecord, { live, rowsOf }: RunningDisks): 
 
 /** Whether a row is stamped so far ahead that repair leaves it alone. */
 export function isAhead(held: readonly (Uint8Array | null)[], time: Millis): boolean {
-  return held.some((value) => value !== null && millisIn(value) > time + AHEAD)
+  return held.some((value) => value !== null && decodeVersionMillis(value) > time + AHEAD)
 }
 
 function areSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
@@ -110,17 +122,17 @@ function areSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
 function rowsOn(record: RingRecord, stores: readonly RowStore[]): ReadonlyMap<string, Placed> {
   const rows = new Map<string, Placed>()
   for (const keyspace of record.keyspaces)
-    for (const store of stores) store.addTo(rows, labelOf(keyspace))
+    for (const store of stores) store.addTo(rows, getKeyspaceLabel(keyspace))
   return rows
 }
 
 /** The replicas of rows under each record, by the text of their keys. Kept, because every check needs them. */
-const placed = new WeakMap<RingRecord, Map<string, Places | undefined>>()
+const placed = new WeakMap<RingRecord, Map<string, ReplicaPlan | undefined>>()
 
-function placesIn(record: RingRecord, row: string, place: RowPlace): Places | undefined {
-  const held = placed.get(record) ?? new Map<string, Places | undefined>()
+function placesIn(record: RingRecord, row: string, place: RowLocation): ReplicaPlan | undefined {
+  const held = placed.get(record) ?? new Map<string, ReplicaPlan | undefined>()
   placed.set(record, held)
-  if (!held.has(row)) held.set(row, placesOf(record, place))
+  if (!held.has(row)) held.set(row, getReplicaPlan(record, place))
   return held.get(row)
 }
 

@@ -4,24 +4,24 @@
  * whose order is that of their stamps.
  */
 import { compareBytes } from '../../src/base/byte-order.js'
-import { compareMoments } from '../../src/rows/hybrid-clock.js'
-import type { Level } from '../../src/base/level.js'
-import { readRow, rowKey } from '../../src/rows/row.js'
-import { isWritten } from '../../src/rows/store/guard.js'
+import { compareHlcTimes } from '../../src/rows/hybrid-clock.js'
+import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
+import { decodeRowEntry, encodeRowKey } from '../../src/rows/row.js'
+import { isWritten } from '../../src/rows/store/row-fence.js'
 import {
   compareVersions,
-  hasGuard,
-  isMark,
-  millisIn,
-  readVersion,
-  versionBytes,
+  hasGuardOrToken,
+  isTombstoneVersion,
+  decodeVersionMillis,
+  decodeRowVersion,
+  encodeRowVersion,
 } from '../../src/rows/version.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { meets } from './meeting.js'
 import { TokenOrder } from './token-order.js'
 
 /** Any key, to decode a version without its own. */
-const ANY = rowKey('any', new Uint8Array())
+const ANY = encodeRowKey('any', new Uint8Array())
 
 /** What a read must return at least. */
 export interface ReadFloor {
@@ -80,7 +80,7 @@ export class History {
   }
 
   /** A client has read a version. Later reads must return it or a later one. */
-  read(key: string, level: Level, by: Coordinating, version: Uint8Array): void {
+  read(key: string, level: ConsistencyLevel, by: Coordinating, version: Uint8Array): void {
     // While a range moves, a read at ALL needs only a majority of the replicas that are not read from.
     this.raise(key, this.reachOf(level === 'ALL' ? 'QUORUM' : level, by.dc), version)
   }
@@ -88,7 +88,7 @@ export class History {
   /** A write was acknowledged. @param first the version that the client tried, if the coordinator wrote a later one */
   acknowledged(
     key: string,
-    level: Level,
+    level: ConsistencyLevel,
     by: Coordinating,
     version: Uint8Array,
     first = version,
@@ -107,7 +107,7 @@ export class History {
   }
 
   /** What a read that begins now must return at least. */
-  floor(key: string, level: Level, by: Coordinating): ReadFloor {
+  floor(key: string, level: ConsistencyLevel, by: Coordinating): ReadFloor {
     const { keyspace, losses } = this
     const everywhere = (this.everywhere.get(key) ?? []).filter(({ record: written }) =>
       meets({ keyspace, key, read: by.record, written }),
@@ -123,7 +123,7 @@ export class History {
   wrong(key: string, floor: ReadFloor, got: Uint8Array | null): string | undefined {
     const version = floor.losses === this.losses ? floor.version : null
     // When an old disk has brought a deleted row back, its new tombstone has the old stamp of that row.
-    const isGone = got === null || isMark(got)
+    const isGone = got === null || isTombstoneVersion(got)
     if (isGone && version !== null && this.mayBeGone(key, version)) return undefined
     if (version !== null && (got === null || compareBytes(got, version) < 0)) {
       const what = got === null ? 'nothing' : 'a stale row'
@@ -149,20 +149,20 @@ export class History {
   unsaved(key: string, got: Uint8Array | null): string | undefined {
     const promised = this.promised(key)
     // A read may have found a bid alone, which is no row.
-    const held = promised && readVersion(promised)
+    const held = promised && decodeRowVersion(promised)
     const version = promised && held && isWritten(held) ? promised : null
     return this.wrong(key, { version, losses: this.losses }, got)
   }
 
   /** Whether a version may be gone, because somebody tried to delete it and the tombstone was dropped. */
   mayBeGone(key: string, version: Uint8Array): boolean {
-    return this.forgets && (isMark(version) || this.isDeleted(key, version))
+    return this.forgets && (isTombstoneVersion(version) || this.isDeleted(key, version))
   }
 
   private isDeleted(key: string, version: Uint8Array): boolean {
     const tried = this.written.get(key) ?? []
     return tried.some(({ version: mark, told }) => {
-      return isMark(mark) && (told === undefined || compareBytes(told, version) >= 0)
+      return isTombstoneVersion(mark) && (told === undefined || compareBytes(told, version) >= 0)
     })
   }
 
@@ -174,7 +174,7 @@ export class History {
   hidden(key: string, { version, losses }: ReadFloor, written: Uint8Array): string | undefined {
     const isHidden = version !== null && compareBytes(version, written) > 0
     if (!isHidden || losses !== this.losses) return undefined
-    const by = millisIn(version) - millisIn(written)
+    const by = decodeVersionMillis(version) - decodeVersionMillis(written)
     return `a write of ${key} hidden behind an earlier one, which was stamped ${by} ms later`
   }
 
@@ -211,7 +211,7 @@ export class History {
   }
 
   /** The majorities that a read or a write at a level includes. Two operations overlap if they have one in common. */
-  private reachOf(level: Level, dc: string): Reach[] {
+  private reachOf(level: ConsistencyLevel, dc: string): Reach[] {
     switch (level) {
       case 'ONE':
       case 'TWO':
@@ -230,26 +230,26 @@ export class History {
 /** Whether a version is this write, perhaps with a later stamp that its coordinator gave it. */
 function isOf({ version, told }: Write, got: Uint8Array): boolean {
   if (compareBytes(version, got) === 0) return true
-  if (told !== undefined && !hasGuard(got) && compareBytes(got, told) > 0) return false
-  const [then, now] = [version, got].map((value) => readRow({ key: ANY, value }))
+  if (told !== undefined && !hasGuardOrToken(got) && compareBytes(got, told) > 0) return false
+  const [then, now] = [version, got].map((value) => decodeRowEntry({ key: ANY, value }))
   // A new holder of the lock writes the row again with its own stamp.
   if (now?.guard?.own === false) return compareVersions(then?.value ?? null, now.value) === 0
   if (then === undefined || then.stamp.hostId !== now?.stamp.hostId) return false
-  const isSame = compareMoments(now.stamp, then.stamp) === 0 && hasGuard(got)
-  const isLater = compareMoments(now.stamp, then.stamp) > 0
+  const isSame = compareHlcTimes(now.stamp, then.stamp) === 0 && hasGuardOrToken(got)
+  const isLater = compareHlcTimes(now.stamp, then.stamp) > 0
   return (isSame || isLater) && compareVersions(then.value, now.value) === 0
 }
 
 /** Whether a version is the tombstone for a deleted row that an old disk has brought back, which has its stamp. */
 function isEndOf(write: Write, got: Uint8Array): boolean {
-  const [then, now] = [readVersion(write.version), readVersion(got)]
+  const [then, now] = [decodeRowVersion(write.version), decodeRowVersion(got)]
   if (then === undefined || now?.value !== null) return false
-  return isOf(write, versionBytes({ ...now, value: then.value }))
+  return isOf(write, encodeRowVersion({ ...now, value: then.value }))
 }
 
 /** Whether a version only says that there was no row when a new holder of the lock took it over. */
 function isNothing(got: Uint8Array): boolean {
-  const version = readVersion(got)
+  const version = decodeRowVersion(got)
   if (version?.value !== null) return false
   return version.guard === undefined ? !isWritten(version) : !version.guard.own
 }

@@ -2,10 +2,14 @@
  * Checks that replicas that lack acknowledged writes are known: when one was asked to take such a write and does not have
  * it, the cluster must report that this replica may lack rows.
  */
-import { keeps, placesOf, type Places } from '../../src/cluster/plan/places.js'
-import { rowPlace, rowKey } from '../../src/rows/row.js'
-import { known } from '../../src/base/assert.js'
-import { labelOf, majority, type RingRecord } from '../../src/cluster/record/record.js'
+import {
+  includesReplica,
+  getReplicaPlan,
+  type ReplicaPlan,
+} from '../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -39,10 +43,16 @@ export class KnownMisses {
     const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
     if (keyspace === undefined) return []
     return [...new Set(this.written.map(({ key }) => key))].flatMap((name) => {
-      const key = rowKey(labelOf(keyspace), encodeUtf8(name))
-      const places = placesOf(record, known(rowPlace(key), 'the place of a key'))
+      const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
+      const places = getReplicaPlan(
+        record,
+        assertDefined(decodeRowLocation(key), 'the place of a key'),
+      )
       return live
-        .filter((id) => places !== undefined && keeps(places.reads, id) && rowsOf(id).isRotten(key))
+        .filter(
+          (id) =>
+            places !== undefined && includesReplica(places.reads, id) && rowsOf(id).isRotten(key),
+        )
         .map((id) => `${name} is corrupt at ${id} though it was read from all`)
     })
   }
@@ -74,10 +84,10 @@ export class KnownMisses {
     const { live } = disks
     const found = new Set<string>()
     for (const { key: name, version, by, record: then } of this.written) {
-      const key = rowKey(labelOf(keyspace), encodeUtf8(name))
-      const place = known(rowPlace(key), 'the place of a key')
-      const asked = placesOf(then, place)?.writes ?? []
-      const keepers = placesOf(record, place)?.reads.members ?? []
+      const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
+      const place = assertDefined(decodeRowLocation(key), 'the place of a key')
+      const asked = getReplicaPlan(then, place)?.writes ?? []
+      const keepers = getReplicaPlan(record, place)?.reads.members ?? []
       const { unheard, isSetBack } = disks.rowsOf(by).notes
       if (!live.includes(by) || isSetBack) continue
       // Former replicas give the keepers what these lack, before they delete it.
@@ -86,13 +96,13 @@ export class KnownMisses {
         const held = disks.rowsOf(hostId).get(key)
         return held !== null && compareBytes(held, version) >= 0
       })
-      if (isComing || isLost(key, version, placesOf(then, place), disks)) continue
+      if (isComing || isLost(key, version, getReplicaPlan(then, place), disks)) continue
       const ids = keepers.map(({ id }) => id)
       for (const id of ids) {
         const store = disks.rowsOf(id)
         // A replica that has copied the range since then has only what its sources had.
         const isOwn = then.epoch >= store.filledAt && !store.hasDropped(key)
-        const isAsked = isOwn && asked.some((copies) => keeps(copies, id))
+        const isAsked = isOwn && asked.some((copies) => includesReplica(copies, id))
         if (!isAsked || unheard.has(id) || !counts(id, ids) || store.isRotten(key)) continue
         if (!store.knows(key, version))
           found.add(`${id} lacks a write of ${name} that ${by} acknowledged`)
@@ -110,11 +120,13 @@ export class KnownMisses {
 function isLost(
   key: Uint8Array,
   version: Uint8Array,
-  then: Places | undefined,
+  then: ReplicaPlan | undefined,
   { live, rowsOf }: RunningDisks,
 ): boolean {
   const isNew = (id: HostId): boolean =>
-    then !== undefined && !keeps(then.reads, id) && then.writes.some((copies) => keeps(copies, id))
+    then !== undefined &&
+    !includesReplica(then.reads, id) &&
+    then.writes.some((copies) => includesReplica(copies, id))
   const had = live.filter((hostId) => rowsOf(hostId).hasDamaged(key, version))
   const others = live.filter((hostId) => !had.includes(hostId) && !isNew(hostId))
   return had.length > 0 && others.every((hostId) => !rowsOf(hostId).knows(key, version))

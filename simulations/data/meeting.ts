@@ -2,11 +2,15 @@
  * Says whether a read at ONE must see a write at ALL. It must if every replica that it may read from was written to. A
  * coordinator with an old record may read from a former replica, because the end of a movement waits only for a majority.
  */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { keeps, placesOf, type Places } from '../../src/cluster/plan/places.js'
-import { rowPlace, rowKey } from '../../src/rows/row.js'
-import { labelOf, type RingRecord } from '../../src/cluster/record/record.js'
+import {
+  includesReplica,
+  getReplicaPlan,
+  type ReplicaPlan,
+} from '../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
+import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
 
 /** A read and a write of a key, with the records of their coordinators. */
 export interface Meeting {
@@ -21,12 +25,14 @@ export function meets({ keyspace, key, read, written }: Meeting): boolean {
   const from = placesIn(read, keyspace, key)
   const to = placesIn(written, keyspace, key)
   if (from === undefined || to === undefined) return true
-  return from.reads.members.every(({ id }) => to.writes.some((copies) => keeps(copies, id)))
+  return from.reads.members.every(({ id }) =>
+    to.writes.some((copies) => includesReplica(copies, id)),
+  )
 }
 
-function placesIn(record: RingRecord, keyspace: string, key: string): Places | undefined {
+function placesIn(record: RingRecord, keyspace: string, key: string): ReplicaPlan | undefined {
   const held = record.keyspaces.find(({ name }) => name === keyspace)
   if (held === undefined) return undefined
-  const row = rowKey(labelOf(held), encodeUtf8(key))
-  return placesOf(record, known(rowPlace(row), 'the place of a key'))
+  const row = encodeRowKey(getKeyspaceLabel(held), encodeUtf8(key))
+  return getReplicaPlan(record, assertDefined(decodeRowLocation(row), 'the place of a key'))
 }

@@ -1,15 +1,15 @@
 /** What the checks know of the notes of a host on replicas that may lack writes, over all its lives. */
 import type { Millis } from '../../src/base/machine.js'
-import { ASK } from '../../src/rows/requests/key-value.js'
+import { REPLICA_REQUEST_METHOD } from '../../src/rows/requests/key-value.js'
 import { MissedLog, type StoredMisses } from '../../src/rows/requests/missed-log.js'
 import type { ServiceClock } from '../../src/base/timers.js'
-import type { NodeSight } from '../../src/rows/node-sight.js'
-import { readRequest } from '../../src/rows/requests/request-bytes.js'
+import type { NodeSight } from '../../src/rows/cluster-view.js'
+import { decodeReplicaRequest } from '../../src/rows/requests/request-codec.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { NodeCommand } from '../../src/cluster/node.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { WatchedPlane } from './watched-plane.js'
-import { readMissed } from '../../src/cluster/reports/missed-fact.js'
+import { decodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
 
 interface NotesHost {
   /** The clock and the timers of the host. */
@@ -66,7 +66,7 @@ export class MissedNotes {
 
   /** The replicas that may lack rows according to the node. */
   get told(): readonly HostId[] {
-    return this.said === null ? [] : readMissed(this.said).map(({ hostId }) => hostId)
+    return this.said === null ? [] : decodeMissedWrites(this.said).map(({ hostId }) => hostId)
   }
 
   /** Whether some replica has not answered yet. */
@@ -77,7 +77,7 @@ export class MissedNotes {
   /** Asks a replica, and notes a write that it has not answered yet. */
   ask(rpc: Rpc, ...question: Parameters<Rpc['ask']>): Promise<Uint8Array> {
     const [, method, body] = question
-    const request = method === ASK ? readRequest(body) : undefined
+    const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
     const answer = rpc.ask(...question)
     return request?.ask.kind === 'write' ? this.until(request.to, answer) : answer
   }

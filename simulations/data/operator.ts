@@ -5,13 +5,18 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { newcomersOf } from '../../src/cluster/plan/stages.js'
-import { footprintOf } from '../../src/cluster/plan/footprint.js'
-import { replicationsOf, ringOf } from '../../src/cluster/plan/layout.js'
+import { getJoiningHosts } from '../../src/cluster/plan/stages.js'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
+import { listReplications, getTokenRing } from '../../src/cluster/plan/layout.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { hasFeature } from '../../src/cluster/record/features.js'
-import { majority, memberOf, votersOf, type RingRecord } from '../../src/cluster/record/record.js'
-import { Placement, placeOf } from '../../src/ring/placement.js'
+import {
+  majority,
+  findRingMember,
+  getRingVoters,
+  type RingRecord,
+} from '../../src/cluster/record/record.js'
+import { Placement, getEffectiveLocation } from '../../src/ring/placement.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 
@@ -41,7 +46,7 @@ export function tidyUp(world: World, record: RingRecord): void {
     if (stays(hostId)) continue
     // An operator has to confirm this for a newcomer of such a movement, because it might only be cut off.
     const loseData = record.moves.some(
-      (move) => move.stage === 'back' && newcomersOf(move).includes(hostId),
+      (move) => move.stage === 'back' && getJoiningHosts(move).includes(hostId),
     )
     const wish = { kind: 'remove', hostIds: [hostId], loseData } as const
     world.tell(asked, { kind: 'intend', wish })
@@ -61,22 +66,22 @@ function groupsOf(record: RingRecord, stays: Stays): (readonly HostId[])[] {
   const isNeeded = (hostId: HostId): boolean =>
     stays(hostId) ||
     !hasFeature(record.features, 'removalDuringMovement') ||
-    memberOf(record, hostId)?.state !== 'joining'
+    findRingMember(record, hostId)?.state !== 'joining'
   const hasSome = ({ length }: readonly HostId[]): boolean => length > 0
-  const groups: (readonly HostId[])[] = [votersOf(record).map(({ hostId }) => hostId)]
+  const groups: (readonly HostId[])[] = [getRingVoters(record).map(({ hostId }) => hostId)]
   for (const move of record.moves) {
     // A movement in its first stage can always be turned back.
     if (move.stage === 'prepare') continue
-    const { olds, news } = footprintOf(record, move)
-    groups.push(...olds, ...news.map((group) => group.filter(isNeeded)).filter(hasSome))
+    const { oldGroups, newGroups } = getAffectedReplicas(record, move)
+    groups.push(...oldGroups, ...newGroups.map((group) => group.filter(isNeeded)).filter(hasSome))
   }
-  const ring = ringOf(record)
-  for (const replication of replicationsOf(record)) {
+  const ring = getTokenRing(record)
+  for (const replication of listReplications(record)) {
     const placement = new Placement(ring, replication)
     for (let i = 0; i < ring.size; i++) {
       const byPlace = new Map<string, HostId[]>()
       for (const member of placement.replicasAt(i)) {
-        const { dc } = placeOf(member, replication)
+        const { dc } = getEffectiveLocation(member, replication)
         byPlace.set(dc, [...(byPlace.get(dc) ?? []), member.id])
       }
       groups.push(...byPlace.values())

@@ -4,18 +4,18 @@
  * under two placements can still succeed, writes of the one must reach the replicas that the other reads. Third, after a
  * movement has passed a barrier, no request from before the stage that waited for it may succeed.
  */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import {
-  placesOf,
-  sameMembers,
-  samePlaces,
-  type Copies,
-  type Places,
-  type RowPlace,
-} from '../../src/cluster/plan/places.js'
-import { rowPlace, rowKey } from '../../src/rows/row.js'
-import { labelOf, majority, type RingRecord } from '../../src/cluster/record/record.js'
+  getReplicaPlan,
+  hasSameReplicas,
+  isSameReplicaPlan,
+  type ReplicaSet,
+  type ReplicaPlan,
+  type RowLocation,
+} from '../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
+import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { KEYSPACE } from './keyspace.js'
 
@@ -23,7 +23,7 @@ import { KEYSPACE } from './keyspace.js'
 interface Era {
   readonly since: number
   until: number
-  readonly places: Places
+  readonly places: ReplicaPlan
   /** Whether a cancelled movement was on its way back. */
   readonly isBack: boolean
   /** Whether there was a barrier before this era. */
@@ -45,7 +45,7 @@ export interface Replicas {
 
 interface Watched {
   readonly key: Uint8Array
-  readonly place: RowPlace
+  readonly place: RowLocation
   /** Oldest first; bounded by the records of the run. */
   readonly eras: Era[]
   /** How many records the eras include. */
@@ -72,7 +72,7 @@ export class Overlap {
     const keyspace = record?.keyspaces.find((each) => each.name === KEYSPACE)
     if (record === undefined || keyspace === undefined) return []
     const newest = record.epoch
-    const { key, eras } = this.upToDate(labelOf(keyspace), name)
+    const { key, eras } = this.upToDate(getKeyspaceLabel(keyspace), name)
     const last = (era: Era): number => Math.min(era.until - 1, newest)
     const readable = eras.filter((era) => can('read', era.places.reads, last(era), key, replicas))
     const writable = eras.filter((era) =>
@@ -95,9 +95,9 @@ export class Overlap {
     this.watched.set(`${label} ${name}`, watched)
     const { place, eras } = watched
     for (const record of this.records.slice(watched.seen)) {
-      const places = placesOf(record, place)
+      const places = getReplicaPlan(record, place)
       const last = eras.at(-1)
-      if (places === undefined || samePlaces(last?.places, places)) continue
+      if (places === undefined || isSameReplicaPlan(last?.places, places)) continue
       if (last !== undefined) last.until = record.epoch
       eras.push(eraAfter(last, places, record.epoch))
     }
@@ -107,8 +107,13 @@ export class Overlap {
 }
 
 function newWatched(label: string, name: string): Watched {
-  const key = rowKey(label, encodeUtf8(name))
-  return { key, place: known(rowPlace(key), 'the place of a key'), eras: [], seen: 0 }
+  const key = encodeRowKey(label, encodeUtf8(name))
+  return {
+    key,
+    place: assertDefined(decodeRowLocation(key), 'the place of a key'),
+    eras: [],
+    seen: 0,
+  }
 }
 
 /** Pairs of placements of which one can be read and the other written, but the reads do not see the writes. */
@@ -116,7 +121,8 @@ function strangers(readable: readonly Era[], writable: readonly Era[]): string[]
   return readable.flatMap((reading) =>
     writable
       .filter(
-        ({ places }) => !places.writes.some((copies) => sameMembers(copies, reading.places.reads)),
+        ({ places }) =>
+          !places.writes.some((copies) => hasSameReplicas(copies, reading.places.reads)),
       )
       .map(({ since }) => `epoch ${since} can write what epoch ${reading.since} cannot read`),
   )
@@ -136,25 +142,27 @@ function undead(eras: readonly Era[], alive: readonly Era[]): string[] {
     .map(({ since }) => `epoch ${since} outlives the barrier before epoch ${barrier.since}`)
 }
 
-function eraAfter(before: Era | undefined, places: Places, since: number): Era {
+function eraAfter(before: Era | undefined, places: ReplicaPlan, since: number): Era {
   const until = Infinity
   const moved = before !== undefined && before.places.writes.length > 1
   if (!moved) return { since, until, places, isBack: false, behindBarrier: false }
   const readNew = readsNew(before.places)
-  const goesOn = before.places.writes.every((copies, i) => sameMembers(copies, places.writes[i]))
+  const goesOn = before.places.writes.every((copies, i) =>
+    hasSameReplicas(copies, places.writes[i]),
+  )
   const isBack = goesOn && readNew && places.writes.length > 1 && !readsNew(places)
   const behindBarrier = goesOn && places.writes.length > 1 ? !readNew : readNew || before.isBack
   return { since, until, places, isBack, behindBarrier }
 }
 
-function readsNew({ reads, writes }: Places): boolean {
-  return writes.length > 1 && sameMembers(reads, writes[1])
+function readsNew({ reads, writes }: ReplicaPlan): boolean {
+  return writes.length > 1 && hasSameReplicas(reads, writes[1])
 }
 
 /** Whether a majority of the replicas would serve a request of an epoch. */
 function can(
   kind: 'read' | 'write',
-  copies: Copies,
+  copies: ReplicaSet,
   epoch: number,
   key: Uint8Array,
   replicas: Replicas,
@@ -165,7 +173,7 @@ function can(
 
 /** Whether a majority would serve a read of an epoch without a version that it should know. */
 function canMiss(
-  copies: Copies,
+  copies: ReplicaSet,
   epoch: number,
   key: Uint8Array,
   promised: Uint8Array,
@@ -178,6 +186,6 @@ function canMiss(
   return blind >= majority(copies.members.length)
 }
 
-function countOf({ members }: Copies, holds: (id: HostId) => boolean): number {
+function countOf({ members }: ReplicaSet, holds: (id: HostId) => boolean): number {
   return members.reduce((sum, { id }) => sum + (holds(id) ? 1 : 0), 0)
 }

@@ -7,14 +7,14 @@
  * - policies: every automatic policy finishes once the faults have ended.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { isWorthLevelling } from '../../src/cluster/changes/rules.js'
-import { settingsIn } from '../../src/cluster/cluster-settings.js'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules.js'
+import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
 import {
-  bannedIn,
+  findBannedNode,
   majority,
-  memberOf,
-  nameIn,
-  votersOf,
+  findRingMember,
+  getNodeName,
+  getRingVoters,
   type RingRecord,
 } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -68,8 +68,8 @@ export class PolicyChecks {
     // No node takes a step while all are off, so that time is left out here.
     const elapsed = Math.min(now - this.sampledAt, 2 * SAMPLE_INTERVAL)
     this.sampledAt = now
-    const { autoReplace, autoReplaceAfter } = settingsIn(record.config)
-    const voters = votersOf(record).map(({ hostId }) => hostId)
+    const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
+    const voters = getRingVoters(record).map(({ hostId }) => hostId)
     const running = this.hosts().flatMap(({ node, hostId }) =>
       node !== undefined && voters.includes(hostId) ? [node] : [],
     )
@@ -87,14 +87,14 @@ export class PolicyChecks {
   /** Checks the removals that begin with a new record. */
   checkRemovals(parent: RingRecord, record: RingRecord, now: Millis): void {
     const [host] = this.hosts()
-    if (host === undefined || !settingsIn(parent.config).autoReplace) return
+    if (host === undefined || !parseClusterSettings(parent.config).autoReplace) return
     for (const { id, kind, nodes } of record.moves) {
       const isNew = parent.moves.every((move) => move.id !== id)
       if (kind !== 'remove' || !isNew || this.operatorRequests.has(id)) continue
       for (const hostId of nodes) {
         if (now - (this.lastDueAt.get(hostId) ?? -Infinity) <= TOLERANCE) continue
         const downtime = Math.round(this.downtimes.get(hostId) ?? 0)
-        const what = `${nameIn(parent, hostId)} is removed after ${downtime} ms of observed downtime`
+        const what = `${getNodeName(parent, hostId)} is removed after ${downtime} ms of observed downtime`
         this.report('downtime', host, what)
       }
     }
@@ -103,7 +103,7 @@ export class PolicyChecks {
   /** Checks that no node joins beside the member that it was before it lost its disk. */
   checkJoins(record: RingRecord): void {
     for (const host of this.hosts()) {
-      const predecessor = memberOf(record, host.lostDisk?.hostId ?? '')
+      const predecessor = findRingMember(record, host.lostDisk?.hostId ?? '')
       const joins = record.moves.some(({ kind, nodes }) => {
         return kind === 'join' && nodes.includes(host.hostId)
       })
@@ -117,7 +117,8 @@ export class PolicyChecks {
     const live = this.hosts().filter(({ node }) => node !== undefined)
     const dead = record.members.filter((member) => live.every((it) => it.hostId !== member.hostId))
     const outside = live.filter(({ hostId }) => {
-      const isKnown = (memberOf(record, hostId) ?? bannedIn(record, hostId)) !== undefined
+      const isKnown =
+        (findRingMember(record, hostId) ?? findBannedNode(record, hostId)) !== undefined
       return !isKnown && !this.rejected.has(hostId)
     })
     const unfinished = [
@@ -126,7 +127,7 @@ export class PolicyChecks {
       ...record.moves.map(({ kind }) => `a ${kind} is in progress`),
     ]
     if (unfinished.length > 0) return unfinished
-    const isUneven = settingsIn(record.config).autoRebalance && isWorthLevelling(record)
+    const isUneven = parseClusterSettings(record.config).autoRebalance && isWorthRebalancing(record)
     return isUneven ? ['the ring is not rebalanced'] : []
   }
 }

@@ -6,16 +6,21 @@
  * Cancelling a join bans the joining node, so the same quorum is required unless an operator asked for it.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { givenUpBy, NOBODY_ASKED, type Intent } from '../../src/cluster/intent.js'
+import { getRemovedHosts, NO_AUTHOR, type ChangeRequest } from '../../src/cluster/change-request.js'
 import type { Ballot } from '../../src/cluster/changes/message.js'
-import type { ChainMessage } from '../../src/cluster/changes/message.js'
+import type { RingMessage } from '../../src/cluster/changes/message.js'
 import { digestHex } from '../../src/cluster/record/digest.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RecordDigest } from '../../src/cluster/record/digest.js'
-import { majority, nameIn, votersOf, type RingRecord } from '../../src/cluster/record/record.js'
-import { acksOf, NO_INPUTS } from '../../src/cluster/plan/plan.js'
-import { cannotEndWithout, newcomersOf } from '../../src/cluster/plan/stages.js'
-import { cancelOfMove, isCancelled } from '../../src/cluster/changes/requests.js'
+import {
+  majority,
+  getNodeName,
+  getRingVoters,
+  type RingRecord,
+} from '../../src/cluster/record/record.js'
+import { indexAcks, EMPTY_PLANNER_INPUTS } from '../../src/cluster/plan/plan.js'
+import { cannotCompleteWithout, getJoiningHosts } from '../../src/cluster/plan/stages.js'
+import { createVoterRollback, isCancelled } from '../../src/cluster/changes/requests.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 
@@ -33,7 +38,7 @@ interface Value {
 
 /** A request to remove or replace members. */
 interface Asked {
-  readonly intent: Intent
+  readonly intent: ChangeRequest
   readonly host: VirtualHost
   readonly life: number
   wasGone: boolean
@@ -50,7 +55,7 @@ export class RemovalChecks {
   private readonly asked = new Map<string, Asked>()
 
   /** An operator has made a request to a host. */
-  intended(host: VirtualHost, intent: Intent): void {
+  intended(host: VirtualHost, intent: ChangeRequest): void {
     const { life } = host
     const begun = { wasGone: false, backSince: null, overAt: null }
     this.asked.set(intent.id, { intent, host, life, ...begun })
@@ -60,7 +65,7 @@ export class RemovalChecks {
   isGivenUp(hostId: HostId): boolean {
     return [...this.asked.values()].some(
       ({ intent: { wish } }) =>
-        'loseData' in wish && wish.loseData && givenUpBy(wish).includes(hostId),
+        'loseData' in wish && wish.loseData && getRemovedHosts(wish).includes(hostId),
     )
   }
 
@@ -73,7 +78,7 @@ export class RemovalChecks {
         asked.overAt = now
         continue
       }
-      const isThere = givenUpBy(asked.intent.wish).some((hostId) => node.isPresent(hostId))
+      const isThere = getRemovedHosts(asked.intent.wish).some((hostId) => node.isPresent(hostId))
       if (!isThere) [asked.wasGone, asked.backSince] = [true, null]
       else if (asked.wasGone) asked.backSince ??= now
       if (asked.backSince !== null && now - asked.backSince >= BACK) asked.overAt = now
@@ -81,7 +86,7 @@ export class RemovalChecks {
   }
 
   /** Takes a message that a host sends. @param parent the agreed record that it builds on */
-  said(host: VirtualHost, { head, body }: ChainMessage, parent: EncodedRecord, now: Millis): void {
+  said(host: VirtualHost, { head, body }: RingMessage, parent: EncodedRecord, now: Millis): void {
     if (body.kind === 'accept') {
       const value = this.valueOf(body.value, parent, () =>
         findAbandonedJoiners(host, body.inputs?.intents ?? [], parent.record),
@@ -92,7 +97,7 @@ export class RemovalChecks {
       this.agrees(host, head.epoch, ballot, now)
     } else if (body.kind === 'accepted') this.agrees(host, head.epoch, body.ballot, now)
     // This answer to a ballot means that the voter has no objection to its value.
-    else if (body.kind === 'bound' && body.ballot.by === NOBODY_ASKED)
+    else if (body.kind === 'bound' && body.ballot.by === NO_AUTHOR)
       this.agrees(host, head.epoch, body.by, now)
   }
 
@@ -100,8 +105,8 @@ export class RemovalChecks {
   problems(parent: EncodedRecord, held: EncodedRecord): string[] {
     const { record } = held
     const gone = this.values.get(held.digest)?.gone ?? givenUpIn(parent.record, record)
-    const names = gone.map((hostId) => nameIn(parent.record, hostId)).join(', ')
-    const voters = votersOf(parent.record)
+    const names = gone.map((hostId) => getNodeName(parent.record, hostId)).join(', ')
+    const voters = getRingVoters(parent.record)
     // A single voter sends no messages, so there is nothing to check.
     if (gone.length === 0 || voters.length === 1) return []
     const by = this.values.get(held.digest)?.by ?? new Map<HostId, Millis>()
@@ -116,7 +121,7 @@ export class RemovalChecks {
       known.has(id) ? [] : (this.asked.get(id) ?? []),
     )
     return intents.flatMap(({ intent, overAt }) => {
-      if (!givenUpBy(intent.wish).some((hostId) => gone.includes(hostId))) return []
+      if (!getRemovedHosts(intent.wish).some((hostId) => gone.includes(hostId))) return []
       if (isCancelled(intent, parent.record))
         return [`${names} removed although the request was cancelled`]
       if (overAt === null || at <= overAt + TOLD) return []
@@ -159,22 +164,24 @@ function nameOf(epoch: number, { round, by }: Ballot): string {
  */
 function findAbandonedJoiners(
   proposer: VirtualHost,
-  intents: readonly Intent[],
+  intents: readonly ChangeRequest[],
   record: RingRecord,
 ): HostId[] {
   const known = [...record.members, ...record.banned].map(({ hostId }) => hostId)
   const pending = proposer.node?.ringView().intents ?? []
   return record.moves.flatMap((move) => {
-    const isAutomaticCancel = ({ id, author, stamp, wish }: Intent): boolean => {
-      const isBySuccessor = stamp === 0 && author !== NOBODY_ASKED && !known.includes(author)
+    const isAutomaticCancel = ({ id, author, stamp, wish }: ChangeRequest): boolean => {
+      const isBySuccessor = stamp === 0 && author !== NO_AUTHOR && !known.includes(author)
       const isOfMove = wish.kind === 'cancel' && wish.move === move.id
-      return isOfMove && (isBySuccessor || id === cancelOfMove(move.id).id)
+      return isOfMove && (isBySuccessor || id === createVoterRollback(move.id).id)
     }
     if (move.stage === 'back' || !intents.some(isAutomaticCancel)) return []
-    const joiners = newcomersOf(move)
-    const removed = pending.flatMap(({ wish }) => givenUpBy(wish))
+    const joiners = getJoiningHosts(move)
+    const removed = pending.flatMap(({ wish }) => getRemovedHosts(wish))
     const others = new Set(removed.filter((hostId) => !joiners.includes(hostId)))
-    return cannotEndWithout(record, move, others, acksOf(NO_INPUTS)) ? [] : joiners
+    return cannotCompleteWithout(record, move, others, indexAcks(EMPTY_PLANNER_INPUTS))
+      ? []
+      : joiners
   })
 }
 

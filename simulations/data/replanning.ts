@@ -3,17 +3,17 @@
  * of its inputs and with these in another order. The nodes of a simulation cannot check that themselves, because they
  * share a cache of plans.
  */
-import { plan, type Inputs } from '../../src/cluster/plan/plan.js'
-import type { ChainMessage } from '../../src/cluster/changes/message.js'
+import { computePlan, type PlannerInputs } from '../../src/cluster/plan/plan.js'
+import type { RingMessage } from '../../src/cluster/changes/message.js'
 import { digestHex } from '../../src/cluster/record/digest.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 
 export class Replanning {
   /** The last proposal checked. Each goes to several voters one after the other, and needs only one check. */
   private last = ''
 
   /** Checks a message. @param parent the agreed record that it builds on @returns what is wrong with it */
-  problemOf({ head, body }: ChainMessage, parent: EncodedRecord): string | undefined {
+  problemOf({ head, body }: RingMessage, parent: EncodedRecord): string | undefined {
     // An accept without inputs is that of Paxos itself: its record was judged when the inputs went round.
     if (body.kind !== 'accept' || body.inputs === null) return undefined
     const name = `${head.epoch} ${body.ballot.round} ${body.ballot.by}`
@@ -26,13 +26,13 @@ export class Replanning {
   }
 }
 
-function madeAnew(parent: EncodedRecord, inputs: Inputs): string | undefined {
+function madeAnew(parent: EncodedRecord, inputs: PlannerInputs): string | undefined {
   const { intents, applied, copied } = structuredClone(inputs)
   const turned = {
     intents: intents.toReversed(),
     applied: applied.toReversed(),
     copied: copied.toReversed(),
   }
-  const made = plan(structuredClone(parent), turned)
+  const made = computePlan(structuredClone(parent), turned)
   return made.kind === 'next' ? encodeRecord(made.record)?.digest : undefined
 }

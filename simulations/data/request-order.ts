@@ -4,15 +4,19 @@
  * its agent. The order of requests comes from the simulator's clock, not from their timestamps.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { cancelOfMove } from '../../src/cluster/changes/requests.js'
-import { sayChange, type Intent, type RingChange } from '../../src/cluster/intent.js'
+import { createVoterRollback } from '../../src/cluster/changes/requests.js'
+import {
+  formatChangeLabel,
+  type ChangeRequest,
+  type RingChange,
+} from '../../src/cluster/change-request.js'
 import { hasFeature } from '../../src/cluster/record/features.js'
-import { bannedIn, type RingRecord } from '../../src/cluster/record/record.js'
+import { findBannedNode, type RingRecord } from '../../src/cluster/record/record.js'
 import type { Excuses } from '../checks/excuses.js'
 import type { VirtualHost } from '../host.js'
 
 interface Submission {
-  readonly intent: Intent
+  readonly intent: ChangeRequest
   /** When the operator made the request, even if an agent has resubmitted it since. */
   readonly at: Millis
 }
@@ -30,7 +34,7 @@ export class RequestOrder {
     this.excuses = excuses
   }
 
-  submitted(intent: Intent, now: Millis): void {
+  submitted(intent: ChangeRequest, now: Millis): void {
     const isOriginal = ({ intent: { author, stamp } }: Submission): boolean =>
       author === intent.author && stamp === intent.stamp
     const original = [...this.submissions.values()].find(isOriginal)
@@ -46,14 +50,16 @@ export class RequestOrder {
       if (request === undefined || epoch !== record.epoch || outcome !== 'done') continue
       const later = this.applied.find((other) => this.overrides(request, other, parent))
       if (later !== undefined) {
-        const [first, second] = [request, later].map(({ intent }) => sayChange(intent.wish, parent))
+        const [first, second] = [request, later].map(({ intent }) =>
+          formatChangeLabel(intent.wish, parent),
+        )
         violations.push(`epoch ${epoch} applies "${first}" after the later request "${second}"`)
       }
       this.applied.push(request)
     }
     for (const { id, kind } of parent.moves) {
       const request = this.submissions.get(id)
-      const rollback = record.settled.find((each) => each.id === cancelOfMove(id).id)
+      const rollback = record.settled.find((each) => each.id === createVoterRollback(id).id)
       if (request === undefined || kind !== 'leave' || rollback?.epoch !== record.epoch) continue
       const isRunning = ({ hostId, node }: VirtualHost): boolean =>
         hostId === request.intent.author && node !== undefined
@@ -68,10 +74,11 @@ export class RequestOrder {
       [...this.submissions.values()].some(({ intent }) => cancelledBy(intent.wish) === id)
     return this.orphaned
       .filter(({ intent: { id, author, wish } }) => {
-        const isObsolete = wish.kind === 'leave' && bannedIn(record, wish.hostId) !== undefined
-        return bannedIn(record, author) !== undefined && !isObsolete && !isCancelled(id)
+        const isObsolete =
+          wish.kind === 'leave' && findBannedNode(record, wish.hostId) !== undefined
+        return findBannedNode(record, author) !== undefined && !isObsolete && !isCancelled(id)
       })
-      .map(({ intent }) => `"${sayChange(intent.wish, record)}" was lost with its agent`)
+      .map(({ intent }) => `"${formatChangeLabel(intent.wish, record)}" was lost with its agent`)
   }
 
   /** Whether `request` undoes `other`, which was made later and applied earlier. */

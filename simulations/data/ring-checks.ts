@@ -3,20 +3,20 @@
  * themselves are in files of their own.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { footprintOf } from '../../src/cluster/plan/footprint.js'
-import { keeps, placesOf } from '../../src/cluster/plan/places.js'
-import { rowPlace, readRow, rowKey } from '../../src/rows/row.js'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
+import { includesReplica, getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation, decodeRowEntry, encodeRowKey } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
-import { isMark } from '../../src/rows/version.js'
-import type { Spare } from '../../src/cluster/ring-event.js'
+import { isTombstoneVersion } from '../../src/rows/version.js'
+import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
-import { isOfChain, readMessage } from '../../src/cluster/changes/message.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { labelOf, type Move, type RingRecord } from '../../src/cluster/record/record.js'
-import { cancelOfRequest } from '../../src/cluster/changes/requests.js'
-import { givenUpBy } from '../../src/cluster/intent.js'
+import { isRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { getKeyspaceLabel, type Move, type RingRecord } from '../../src/cluster/record/record.js'
+import { createRequestCancellation } from '../../src/cluster/changes/requests.js'
+import { getRemovedHosts } from '../../src/cluster/change-request.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../checks/check.js'
 import { Excuses } from '../checks/excuses.js'
@@ -119,8 +119,8 @@ export class RingChecks implements ClientCounter, Replicas {
   /** A coordinator with a wrong clock has written a row again. */
   restamped(key: Uint8Array, value: Uint8Array): void {
     this.counts['rows stamped ahead']++
-    const row = known(readRow({ key, value }), 'a row')
-    this.history.tried(known(readUtf8(row.key), 'the key of a client'), value)
+    const row = assertDefined(decodeRowEntry({ key, value }), 'a row')
+    this.history.tried(assertDefined(readUtf8(row.key), 'the key of a client'), value)
   }
 
   /** A disk has lost rows, or was replaced by an earlier copy. */
@@ -169,7 +169,7 @@ export class RingChecks implements ClientCounter, Replicas {
 
   /** Takes a message that a node sends. */
   said(host: VirtualHost, bytes: Uint8Array): void {
-    const message = isOfChain(bytes) ? readMessage(bytes) : undefined
+    const message = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
     const now = this.now()
     if (message === undefined) this.exceeded(host, this.work.sends(host, now))
     else if (message.body.kind === 'prepare')
@@ -203,8 +203,8 @@ export class RingChecks implements ClientCounter, Replicas {
     this.wishes.asked(host, intent)
     this.requestOrder.submitted(intent, this.now())
     // To cancel the intent makes another one, which is expected as well.
-    this.watch.intended(cancelOfRequest(intent).id)
-    if (givenUpBy(intent.wish).length > 0) this.removals.intended(host, intent)
+    this.watch.intended(createRequestCancellation(intent).id)
+    if (getRemovedHosts(intent.wish).length > 0) this.removals.intended(host, intent)
   }
 
   /** Checks a host after a step of its node. */
@@ -315,8 +315,14 @@ export class RingChecks implements ClientCounter, Replicas {
       return
     const keyspace = newest.keyspaces.find(({ name }) => name === KEYSPACE)
     for (const name of history.keys) {
-      const key = rowKey(keyspace === undefined ? KEYSPACE : labelOf(keyspace), encodeUtf8(name))
-      const places = placesOf(newest, known(rowPlace(key), 'the place of a row'))
+      const key = encodeRowKey(
+        keyspace === undefined ? KEYSPACE : getKeyspaceLabel(keyspace),
+        encodeUtf8(name),
+      )
+      const places = getReplicaPlan(
+        newest,
+        assertDefined(decodeRowLocation(key), 'the place of a row'),
+      )
       const held = (places?.reads.members ?? []).map(({ id }) => this.rowsOf(id).get(key))
       const [first] = held
       if (first === undefined || isAhead(held, time)) continue
@@ -333,7 +339,7 @@ export class RingChecks implements ClientCounter, Replicas {
       const value = this.history.promised(name)
       return value === undefined
         ? []
-        : [{ key: rowKey(labelOf(keyspace), encodeUtf8(name)), value }]
+        : [{ key: encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name)), value }]
     })
   }
 
@@ -414,7 +420,7 @@ export class RingChecks implements ClientCounter, Replicas {
    */
   dropped(
     host: VirtualHost,
-    { keyspace, owners }: Spare,
+    { keyspace, owners }: ObsoleteRange,
     gone: readonly Entry[],
     record = host.node?.record?.record,
   ): void {
@@ -423,10 +429,13 @@ export class RingChecks implements ClientCounter, Replicas {
       this.broken('deletion', host, `deleted rows of ${keyspace} ${why}`)
     if (record === undefined) return say('without a record')
     for (const { key } of gone) {
-      const places = placesOf(record, known(rowPlace(key), 'the place of a row'))
+      const places = getReplicaPlan(
+        record,
+        assertDefined(decodeRowLocation(key), 'the place of a row'),
+      )
       if (places === undefined) return say('that are of no keyspace')
       if (places.writes.length > 1) return say('while their range moves')
-      if (keeps(places.reads, host.hostId)) return say('that it keeps')
+      if (includesReplica(places.reads, host.hostId)) return say('that it keeps')
       const ids = places.reads.members.map(({ id }) => id)
       const late = ids.find((id) => (this.confirmed.get(id) ?? 0) < record.epoch)
       if (late !== undefined) return say(`before ${late} had confirmed`)
@@ -462,7 +471,7 @@ export class RingChecks implements ClientCounter, Replicas {
   knows(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean {
     const rows = this.stores.get(hostId)
     // An external store has only one floor for a copied range, so it may have dropped a tombstone above that.
-    const isForgotten = this.isOutside && rows?.get(key) === null && isMark(version)
+    const isForgotten = this.isOutside && rows?.get(key) === null && isTombstoneVersion(version)
     return isForgotten || (rows?.knows(key, version) ?? false)
   }
 
@@ -490,8 +499,8 @@ export class RingChecks implements ClientCounter, Replicas {
       !move.loseData &&
       move.stage === 'read-new' &&
       record.moves.every(({ id }) => id !== move.id) &&
-      footprintOf(parent, move)
-        .olds.flat()
+      getAffectedReplicas(parent, move)
+        .oldGroups.flat()
         .some((id) => this.removals.isGivenUp(id) && (this.confirmed.get(id) ?? 0) < move.since)
     if (!record.moves.some(gives) && !parent.moves.some(passesOver)) return
     // From this record on the new replicas are read, which may lack acknowledged writes.

@@ -3,18 +3,18 @@
  * must hold at every moment. In the second there are none: all live nodes must agree on the ring, every acknowledged row
  * must be readable, and repair must make all replicas equal.
  */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { FEATURES } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
 import { Random } from '../../src/base/random.js'
-import type { Level } from '../../src/base/level.js'
+import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
 import type { Entry } from '../../src/rows/storage.js'
-import { clusterIdOf, type RingRecord } from '../../src/cluster/record/record.js'
-import type { Spare } from '../../src/cluster/ring-event.js'
+import { getClusterId, type RingRecord } from '../../src/cluster/record/record.js'
+import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { RunOutcome } from '../run.js'
 import type { VirtualHost } from '../host.js'
@@ -150,7 +150,7 @@ export class RingRun {
           onScanned: (rows: number) => checks.scanned(host, rows),
           onCopied: (piece: string) => checks.copied(host, piece),
           onSaid: (bytes: Uint8Array) => checks.said(host, bytes),
-          onDropped: (spare: Spare, gone: readonly Entry[], record?: RingRecord) =>
+          onDropped: (spare: ObsoleteRange, gone: readonly Entry[], record?: RingRecord) =>
             checks.dropped(host, spare, gone, record),
           stir: () => this.promises.stir(host.name, () => this.flush(host)),
         }
@@ -333,7 +333,7 @@ export class RingRun {
   }
 
   private get features(): number {
-    return this.scenario.features ?? FEATURES
+    return this.scenario.features ?? MAX_FEATURE_LEVEL
   }
 
   /** Upgrades a node to the present build. */
@@ -597,7 +597,7 @@ export class RingRun {
   }
 
   /** Reads all rows. @returns how many could not be read */
-  private async readAt(level: Level): Promise<number> {
+  private async readAt(level: ConsistencyLevel): Promise<number> {
     const { unread } = this.clients.readAll(level)
     await this.world.flowUntil(() => unread.size === 0, READING, 250)
     return unread.size
@@ -654,9 +654,9 @@ function withSettings({ record, digest }: EncodedRecord, count: number): Encoded
   const chained = {
     epoch: record.epoch + 1,
     parent: digest,
-    clusterId: clusterIdOf(record, digest),
+    clusterId: getClusterId(record, digest),
   }
-  return known(encodeRecord({ ...record, ...chained, config }), 'a record that fits')
+  return assertDefined(encodeRecord({ ...record, ...chained, config }), 'a record that fits')
 }
 
 function isSetting({ act }: RingStep): boolean {

@@ -1,7 +1,7 @@
 /** A scenario of ring changes as a value: the nodes, the load, the faults and the requests of operators. */
 import type { Millis } from '../../src/base/machine.js'
-import type { RingChange } from '../../src/cluster/intent.js'
-import { network, type Replication } from '../../src/ring/replication.js'
+import type { RingChange } from '../../src/cluster/change-request.js'
+import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.js'
 import { inflict, type Fault } from '../fault.js'
 import type { Override } from '../links.js'
 import type { PlannedNode } from '../scenario.js'
@@ -198,7 +198,8 @@ function wishOf(world: World, request: OperatorRequest, by: string): RingChange 
       return {
         kind,
         name,
-        replication: dc === undefined ? inEach(world, copies) : network({ [dc]: copies }),
+        replication:
+          dc === undefined ? inEach(world, copies) : networkTopologyStrategy({ [dc]: copies }),
       }
     }
     case 'drop keyspace':
@@ -251,5 +252,5 @@ export function createWish(world: World, name: string, copies: number): RingChan
 function inEach(world: World, copies: number): Replication {
   const members = world.live.flatMap(({ node }) => node?.record?.record.members ?? [])
   const dcs = [...new Set(members.map(({ dc }) => dc))].sort()
-  return network(Object.fromEntries(dcs.map((dc) => [dc, copies])))
+  return networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, copies])))
 }

@@ -6,20 +6,24 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { restoreRing, ringKeys, type RestoredRing } from '../../src/cluster/durable-ring.js'
-import { cancelOfMove } from '../../src/cluster/changes/requests.js'
-import { settingsIn } from '../../src/cluster/cluster-settings.js'
-import { ringOf } from '../../src/cluster/plan/layout.js'
-import { footprintOf, placementsOf, transfersOf } from '../../src/cluster/plan/footprint.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { createVoterRollback } from '../../src/cluster/changes/requests.js'
+import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import {
-  labelOf,
+  getAffectedReplicas,
+  getMovePlacements,
+  computeMoveTransfers,
+} from '../../src/cluster/plan/affected-ranges.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import {
+  getKeyspaceLabel,
   majority,
-  votersOf,
+  getRingVoters,
   type Move,
   type RingRecord,
 } from '../../src/cluster/record/record.js'
 import { Placement } from '../../src/ring/placement.js'
-import { differences } from '../../src/ring/transfer.js'
+import { diffPlacements } from '../../src/ring/transfer.js'
 import type { Token } from '../../src/ring/token.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Excuses } from '../checks/excuses.js'
@@ -88,7 +92,7 @@ export class RingWatch {
     const newest = this.agreed.at(-1)
     if (newest === undefined) return false
     const { epoch } = newest.record
-    const voters = votersOf(newest.record)
+    const voters = getRingVoters(newest.record)
     const forgot = voters.filter(({ hostId }) => (this.excused.get(hostId) ?? 0) >= epoch)
     const holds = ({ node }: VirtualHost): boolean => node?.record?.digest === newest.digest
     return forgot.length >= majority(voters.length) && !this.hosts().some(holds)
@@ -133,7 +137,7 @@ export class RingWatch {
       this.listener.broken('giving up', host, what)
     if (parent.digest !== record.parent) this.say(host, `epoch ${record.epoch} has another parent`)
     for (const what of successorProblems(parent.record, record)) this.say(host, what)
-    const voters = votersOf(parent.record).map(({ hostId }) => hostId)
+    const voters = getRingVoters(parent.record).map(({ hostId }) => hostId)
     const behind = voters.filter((hostId) => this.hasAccepted(hostId, held))
     if (behind.length < majority(voters.length))
       this.say(host, `epoch ${record.epoch} has ${behind.length} of ${voters.length} voters`)
@@ -161,7 +165,7 @@ export class RingWatch {
     const known = new Set([...parent.moves, ...parent.settled].map(({ id }) => id))
     const begun = [...record.moves, ...record.settled.filter(({ outcome }) => outcome === 'done')]
     const ids = new Set(begun.map(({ id }) => id).filter((id) => !known.has(id)))
-    const turned = new Set(parent.moves.map(({ id }) => cancelOfMove(id).id))
+    const turned = new Set(parent.moves.map(({ id }) => createVoterRollback(id).id))
     const unasked = [...ids].filter((id) => !this.asked.has(id) && !turned.has(id))
     const programs = new Map(parent.members.map((member) => [member.hostId, member.features]))
     const news = record.members.filter((member) => programs.get(member.hostId) !== member.features)
@@ -178,7 +182,7 @@ export class RingWatch {
 
   /** What the policies of the ring ask for. */
   private due(parent: RingRecord, record: RingRecord): readonly unknown[] {
-    const { autoReplace, autoReplaceAfter, autoRebalance, rebalancePause } = settingsIn(
+    const { autoReplace, autoReplaceAfter, autoRebalance, rebalancePause } = parseClusterSettings(
       parent.config,
     )
     const isLongAgo = (time: Millis, seconds: number): boolean =>
@@ -210,7 +214,7 @@ export class RingWatch {
     return record.moves
       .filter(({ since, stage }) => since === record.epoch && stage === 'read-new')
       .flatMap((move) =>
-        footprintOf(parent.record, move)
+        getAffectedReplicas(parent.record, move)
           .targets.filter((hostId) => !this.hasCopied(hostId, move.id))
           .map((hostId) => `${hostId} is read from before the streamed rows are on its disk`),
       )
@@ -227,7 +231,7 @@ export class RingWatch {
       ({ since, stage }) => since === record.epoch && stage === 'prepare',
     )
     return begun.flatMap((move) =>
-      footprintOf(record, move)
+      getAffectedReplicas(record, move)
         .targets.filter(isDead)
         .map((hostId) => `epoch ${record.epoch} begins to wait for ${hostId}, which is dead`),
     )
@@ -319,16 +323,18 @@ function replicaProblems(before: RingRecord, after: RingRecord): string[] {
   )
   return before.keyspaces.flatMap((keyspace) => {
     const { name } = keyspace
-    const then = after.keyspaces.find((each) => labelOf(each) === labelOf(keyspace))
+    const then = after.keyspaces.find(
+      (each) => getKeyspaceLabel(each) === getKeyspaceLabel(keyspace),
+    )
     if (then === undefined) return []
     const copied = done.flatMap((move) =>
-      transfersOf(before, move, keyspace).map(({ target }) => target.id),
+      computeMoveTransfers(before, move, keyspace).map(({ target }) => target.id),
     )
-    const old = new Placement(ringOf(before), keyspace.replication)
-    const changed = [...differences(old, new Placement(ringOf(after), then.replication))]
-    return changed.flatMap(({ parties: { olds, news } }) =>
-      news
-        .filter(({ id }) => olds.every((member) => member.id !== id) && !copied.includes(id))
+    const old = new Placement(getTokenRing(before), keyspace.replication)
+    const changed = [...diffPlacements(old, new Placement(getTokenRing(after), then.replication))]
+    return changed.flatMap(({ replicas: { oldReplicas, newReplicas } }) =>
+      newReplicas
+        .filter(({ id }) => oldReplicas.every((member) => member.id !== id) && !copied.includes(id))
         .map(({ id }) => `${id} is read from in ${name} without having streamed the range`),
     )
   })
@@ -338,7 +344,7 @@ function replicaProblems(before: RingRecord, after: RingRecord): string[] {
 function sharedRanges(record: RingRecord): string[] {
   if (record.moves.length < 2) return []
   return record.keyspaces.flatMap((keyspace) => {
-    const pairs = record.moves.map((move) => placementsOf(record, move, keyspace))
+    const pairs = record.moves.map((move) => getMovePlacements(record, move, keyspace))
     const tokens = pairs
       .flat()
       .flatMap(({ ring }) => Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)))

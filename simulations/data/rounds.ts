@@ -7,8 +7,8 @@ import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { Repairer, RepairTimes } from '../../src/rows/repair/repairer.js'
 import type { ServiceClock } from '../../src/base/timers.js'
-import type { BoundsMap } from '../../src/rows/store/bounds.js'
-import { spansOf } from '../../src/rows/row.js'
+import type { WatermarkMap } from '../../src/rows/store/repair-watermarks.js'
+import { getRangeSpans } from '../../src/rows/row.js'
 import type { Span } from '../../src/rows/storage.js'
 
 /** How far back the promise of a round lies. With shorter times more writes come too late for it. */
@@ -22,14 +22,14 @@ const TOKEN_BYTES = 8
 /** The times of a `Repairer`, drawn anew whenever it asks. @param pause the present mean time between two rounds */
 export function roundTimes(random: Random, pause: () => Millis): RepairTimes {
   return {
-    get look() {
+    get pollInterval() {
       return random.between(0, pause())
     },
-    get settling() {
+    get startupGrace() {
       return random.pick(SETTLING)
     },
     pause: 0,
-    get behind() {
+    get barrierLag() {
       return random.pick(BEHIND)
     },
   }
@@ -41,23 +41,23 @@ export function promptRounds(
   time: ServiceClock,
   random: Random,
   pause: () => Millis,
-  bounds: () => BoundsMap,
+  bounds: () => WatermarkMap,
 ): void {
   const prompt = (): void => {
-    const { pieces } = repairer
-    if (pieces.length > 0) {
-      const floors = pieces.map(({ keyspace, range }) =>
-        Math.min(...spansOf(keyspace, range).map((span) => bounds().least(span).floor)),
+    const { segments } = repairer
+    if (segments.length > 0) {
+      const floors = segments.map(({ keyspace, range }) =>
+        Math.min(...getRangeSpans(keyspace, range).map((span) => bounds().least(span).floor)),
       )
       // Mostly the piece with the lowest floor, as an agent does.
       const least = floors.indexOf(Math.min(...floors))
       const { keyspace, range } = at(
-        pieces,
-        random.int(3) === 0 ? random.int(pieces.length) : least,
+        segments,
+        random.int(3) === 0 ? random.int(segments.length) : least,
       )
       repairer.hasten(keyspace, range)
       // Only a disputed piece is compared by others than its first replica.
-      if (random.int(2) === 0) repairer.dispute(keyIn(at(spansOf(keyspace, range), 0)))
+      if (random.int(2) === 0) repairer.dispute(keyIn(at(getRangeSpans(keyspace, range), 0)))
     }
     plan()
   }

@@ -1,7 +1,7 @@
 /** Faults of disks and clocks that affect stored rows. No client may notice them, and no write may be lost. */
 import type { Millis } from '../../src/base/machine.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { LATEST_KEY } from '../../src/rows/store/latest.js'
+import { TIMESTAMP_BOUND_KEY } from '../../src/rows/store/latest-timestamp.js'
 import type { World } from '../world.js'
 import { DataNode } from './data-node.js'
 import type { RowStore } from './row-store.js'
@@ -83,7 +83,7 @@ export function applyRowFault(world: World, stores: Stores, act: RowFault): void
           else {
             storeOf(name).merge(entry)
             // No store takes a stamp above its bound. Without one, as older releases leave it, it looks at all rows.
-            storeOf(name).write([{ key: LATEST_KEY, value: null }])
+            storeOf(name).write([{ key: TIMESTAMP_BOUND_KEY, value: null }])
           }
         }
   }

@@ -2,31 +2,35 @@
  * The simulated disk under the rows of a host, which outlives its crashes. The storage of an agent changes rows with
  * `write`. An external store uses `merge`, `bid`, `drop` and `settle` instead.
  */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import type { Millis } from '../../src/base/machine.js'
-import { refusal, withBid } from '../../src/rows/store/guard.js'
-import { readRow, rowEntry, rowPlace } from '../../src/rows/row.js'
-import type { RowPlace } from '../../src/cluster/plan/places.js'
+import { findRejectingFence, withPresentedToken } from '../../src/rows/store/row-fence.js'
+import { decodeRowEntry, encodeRowEntry, decodeRowLocation } from '../../src/rows/row.js'
+import type { RowLocation } from '../../src/cluster/plan/replica-plan.js'
 import type { Change, Entry, Span } from '../../src/rows/storage.js'
-import { isMark, millisIn, type FenceToken } from '../../src/rows/version.js'
-import { outlived } from '../../src/rows/copying/mover.js'
+import { isTombstoneVersion, decodeVersionMillis, type FenceToken } from '../../src/rows/version.js'
+import { findPurgedRows } from '../../src/rows/copying/range-streamer.js'
 import type { Position } from '../../src/rows/wal.js'
-import { BOUNDS_SPAN, BoundsMap, type Bounded } from '../../src/rows/store/bounds.js'
+import {
+  WATERMARK_KEYS_SPAN,
+  WatermarkMap,
+  type WatermarkSpan,
+} from '../../src/rows/store/repair-watermarks.js'
 import {
   decideWrite,
-  placeOf,
-  settled,
-  type Origin,
+  getWatermarkTime,
+  purgeIfBelowWatermark,
+  type WriteOrigin,
   type WriteResult,
 } from '../../src/rows/store/write-rules.js'
 import { MissedNotes } from './missed-notes.js'
 import type { StoreRing } from './store-ring.js'
-import { holds, type Range } from '../../src/ring/range.js'
+import { rangeContains, type Range } from '../../src/ring/range.js'
 
 /** A row with its place on the ring, which is kept because every search for a range needs it. */
 export interface Placed extends Entry {
-  readonly place: RowPlace
+  readonly place: RowLocation
 }
 
 /** The records of a write-ahead log on the disk. */
@@ -60,7 +64,7 @@ export class RowStore {
   storeRing: StoreRing | undefined
   /** The log of the mover, which has how far its copies are. */
   readonly copies: LogRecords = { first: 0, all: [] }
-  private numbers: BoundsMap | undefined
+  private numbers: WatermarkMap | undefined
   /** Whether the disk was replaced by an earlier copy. */
   isEarlier = false
   readonly notes = new MissedNotes()
@@ -72,11 +76,11 @@ export class RowStore {
   hangsUntil: Millis = 0
 
   /** The promises and floors of the rows. */
-  get bounds(): BoundsMap {
-    return (this.numbers ??= BoundsMap.of(this.between(BOUNDS_SPAN)))
+  get bounds(): WatermarkMap {
+    return (this.numbers ??= WatermarkMap.fromEntries(this.between(WATERMARK_KEYS_SPAN)))
   }
 
-  set bounds(next: BoundsMap) {
+  set bounds(next: WatermarkMap) {
     this.write(next.changesFrom(this.bounds))
     this.numbers = next
   }
@@ -116,7 +120,7 @@ export class RowStore {
   }
 
   /** Does the same as `VersionedStore.put`. */
-  merge({ key, value }: Entry, origin: Origin = 'copy'): WriteResult {
+  merge({ key, value }: Entry, origin: WriteOrigin = 'copy'): WriteResult {
     const name = nameOf(key)
     const verdict = decideWrite(value, this.rows.get(name)?.value, this.bounds.at(key), origin)
     if (verdict.value !== undefined) this.set(name, key, verdict.value)
@@ -142,7 +146,7 @@ export class RowStore {
   /** Loses one of so many rows below the floors. @returns how many it has lost */
   lose(oneIn: number): number {
     const proved = [...this.rows].filter(([, { key, value }]) => {
-      return placeOf(value) <= this.bounds.at(key).floor
+      return getWatermarkTime(value) <= this.bounds.at(key).floor
     })
     const gone = proved.filter((_, i) => i % oneIn === 0)
     for (const [name] of gone) this.rows.delete(name)
@@ -150,18 +154,19 @@ export class RowStore {
   }
 
   /** Deletes rows that the source of a copy knows to be deleted. @param entries the rows of the source */
-  shed(entries: readonly Entry[], source: readonly Bounded[]): void {
+  shed(entries: readonly Entry[], source: readonly WatermarkSpan[]): void {
     const theirs = new Set(entries.map(({ key }) => nameOf(key)))
     const extra = [...this.rows].flatMap(([name, entry]) => (theirs.has(name) ? [] : [entry]))
-    for (const { key, left = null } of outlived(extra, source)) this.set(nameOf(key), key, left)
+    for (const { key, left = null } of findPurgedRows(extra, source))
+      this.set(nameOf(key), key, left)
   }
 
   /** Does the same as `VersionedStore.bid`. @returns the row afterwards */
   bid(key: Uint8Array, bid: FenceToken): Uint8Array {
     const name = nameOf(key)
     const held = this.rows.get(name)?.value
-    if (held !== undefined && refusal(held, bid) !== undefined) return held
-    const value = withBid(held ?? null, bid)
+    if (held !== undefined && findRejectingFence(held, bid) !== undefined) return held
+    const value = withPresentedToken(held ?? null, bid)
     this.set(name, key, value)
     return value
   }
@@ -170,12 +175,12 @@ export class RowStore {
   later(oneIn: number, by: Millis): readonly Entry[] {
     const found: Entry[] = []
     for (const [name, { key, value }] of this.rows) {
-      const row = readRow({ key, value })
+      const row = decodeRowEntry({ key, value })
       // Chosen by the key, so that it is the same rows on all replicas.
       const isMeant = (key.at(-1) ?? 0) % oneIn === 0 && !this.rotten.has(name)
       if (row === undefined || !isMeant) continue
       const stamp = { ...row.stamp, millis: row.stamp.millis + by }
-      found.push({ key, value: rowEntry({ ...row, stamp }).value })
+      found.push({ key, value: encodeRowEntry({ ...row, stamp }).value })
     }
     return found
   }
@@ -223,7 +228,7 @@ export class RowStore {
 
   within(keyspace: string, range: Range): Entry[] {
     return [...this.rows.values()].filter(
-      ({ place }) => place.keyspace === keyspace && holds(range, place.token),
+      ({ place }) => place.keyspace === keyspace && rangeContains(range, place.token),
     )
   }
 
@@ -248,7 +253,7 @@ export class RowStore {
     for (const { key, value } of marks) {
       const name = nameOf(key)
       const held = this.rows.get(name)?.value
-      const left = settled(value, this.bounds.at(key).floor)
+      const left = purgeIfBelowWatermark(value, this.bounds.at(key).floor)
       if (held === undefined || compareBytes(held, value) !== 0 || this.rotten.has(name)) continue
       if (left === null) forgotten++
       this.set(name, key, left)
@@ -261,8 +266,8 @@ export class RowStore {
     const held = this.get(key)
     if (held !== null && compareBytes(held, version) >= 0) return true
     // Of a row that was deleted there may be left the token of a lock that was shown for it.
-    const isGone = held === null || millisIn(held) === 0
-    return isGone && placeOf(version) <= this.bounds.at(key).floor
+    const isGone = held === null || decodeVersionMillis(held) === 0
+    return isGone && getWatermarkTime(version) <= this.bounds.at(key).floor
   }
 
   /** @param value null to delete the row */
@@ -286,12 +291,12 @@ export class RowStore {
   }
 }
 
-function placeIn(key: Uint8Array): RowPlace {
-  return known(rowPlace(key), 'the place of a row')
+function placeIn(key: Uint8Array): RowLocation {
+  return assertDefined(decodeRowLocation(key), 'the place of a row')
 }
 
 function isDeleted(held: Entry | undefined): boolean {
-  return held === undefined || isMark(held.value)
+  return held === undefined || isTombstoneVersion(held.value)
 }
 
 /** Whether an entry is no row. No keyspace begins with this character. */

@@ -2,9 +2,9 @@
  * Answers whether a replica would serve a request, with the rules that agents use. The answers are kept, because the
  * checks ask often, and an answer depends only on the records of the replica, which never change.
  */
-import { known } from '../../src/base/assert.js'
-import { changedSince, rule } from '../../src/rows/requests/fence.js'
-import { rowPlace } from '../../src/rows/row.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { hasPlanChangedSince, checkEpochFence } from '../../src/rows/requests/epoch-fence.js'
+import { decodeRowLocation } from '../../src/rows/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 
@@ -29,7 +29,7 @@ export class Rulings {
     const rulings = entryOf(byKey, key, (): ByRequest => new Map())
     return entryOf(rulings, `${kind} ${epoch} ${by}`, () => {
       const ask = kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
-      const ruling = rule({ epoch, by, to: by, ask }, by, history)
+      const ruling = checkEpochFence({ epoch, by, to: by, ask }, by, history)
       return ruling.kind === 'serve' || ruling.kind === 'behind'
     })
   }
@@ -40,7 +40,11 @@ export class Rulings {
     const rulings = entryOf(this.past, key, (): ByRequest => new Map())
     return entryOf(rulings, `${applied} ${epoch}`, () => {
       const history = records.filter((record) => record.epoch <= applied)
-      return changedSince(history, known(rowPlace(key), 'the place of a key'), epoch)
+      return hasPlanChangedSince(
+        history,
+        assertDefined(decodeRowLocation(key), 'the place of a key'),
+        epoch,
+      )
     })
   }
 }

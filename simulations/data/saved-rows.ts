@@ -1,7 +1,7 @@
 /** Takes a snapshot of the cluster at a simulated node, as `murmur snapshot save` does, for the checks of its rows. */
 import { readUtf8 } from '../../src/base/utf8.js'
 import type { Snapshots } from '../../src/rows/copying/snapshots.js'
-import { readRow } from '../../src/rows/row.js'
+import { decodeRowEntry } from '../../src/rows/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { KEYSPACE } from './keyspace.js'
 
@@ -10,12 +10,12 @@ export type Saved = ReadonlyMap<string, Uint8Array> | undefined
 
 /** Resolves with undefined where too few nodes can be asked, or one breaks off. */
 export async function savedRows(snapshots: Snapshots, record: RingRecord): Promise<Saved> {
-  const { there, short } = snapshots.holders(record, false)
+  const { there, short } = snapshots.checkCoverage(record, false)
   if (short.length > 0) return undefined
   const saved = new Map<string, Uint8Array>()
   try {
-    for await (const entry of snapshots.rowsOf(there)) {
-      const row = readRow(entry)
+    for await (const entry of snapshots.mergeRows(there)) {
+      const row = decodeRowEntry(entry)
       const key = row?.keyspace.startsWith(`${KEYSPACE}@`) === true ? readUtf8(row.key) : undefined
       if (key !== undefined) saved.set(key, entry.value)
     }

@@ -1,6 +1,6 @@
 /** The timers of a simulated node. They end with it when it crashes. */
 import { NEVER, type Effect, type Millis } from '../../src/base/machine.js'
-import { countFirst } from '../../src/base/place.js'
+import { partitionPoint } from '../../src/base/binary-search.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
 
 /** The effects of a step of a node, to which callbacks add theirs. */
@@ -22,7 +22,7 @@ export class Schedule {
   add(time: Millis, act: Act): () => void {
     const { waiting } = this
     const due = { at: time, act }
-    const place = countFirst(waiting, (other) => other.at > time)
+    const place = partitionPoint(waiting, (other) => other.at > time)
     waiting.splice(place, 0, due)
     this.next = Math.min(this.next, time)
     return () => this.remove(due)

@@ -6,22 +6,26 @@ import type { Address, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { KeyValue } from '../../src/rows/requests/key-value.js'
 import type { MissedLog } from '../../src/rows/requests/missed-log.js'
-import { RepairService, type Answering } from '../../src/rows/repair/repair-service.js'
+import { RepairService, type RepairResponder } from '../../src/rows/repair/repair-service.js'
 import { Repairer } from '../../src/rows/repair/repairer.js'
 import { ServiceRouter } from '../../src/base/service-router.js'
-import type { NodeSight } from '../../src/rows/node-sight.js'
+import type { NodeSight } from '../../src/rows/cluster-view.js'
 import { RpcError } from '../../src/base/rpc.js'
 import type { Entry } from '../../src/rows/storage.js'
-import { ToldMoves } from '../../src/cluster/changes/copies.js'
+import { MoveNotifier } from '../../src/cluster/changes/stream-tasks.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { piecesOf, type RepairPiece } from '../../src/rows/repair/piece.js'
-import type { Question, RepairAnswer } from '../../src/rows/repair/question.js'
-import { STORE_FACT, ExternalStore, type StoreSight } from '../../src/rows/repair/external-store.js'
-import type { Spare } from '../../src/cluster/ring-event.js'
+import { computeRepairSegments, type RepairSegment } from '../../src/rows/repair/segment.js'
+import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
+import {
+  EXTERNAL_STORE_METADATA_KEY,
+  ExternalStore,
+  type ExternalStoreView,
+} from '../../src/rows/repair/external-store.js'
+import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { keyspaceIn } from '../../src/cluster/keyspace.js'
-import { rangesOf } from '../../src/cluster/reports/ranges.js'
+import { findKeyspace } from '../../src/cluster/keyspace.js'
+import { createRangesReport } from '../../src/cluster/reports/ranges.js'
 import { KEYSPACE } from './keyspace.js'
 import { frameBytes, type StoreFrame } from './frames.js'
 import { promptRounds, roundTimes } from './rounds.js'
@@ -47,14 +51,14 @@ interface Judge {
   /** A store has connected to its agent. */
   began(hostId: HostId): void
   /** A store is said to have all writes to these pieces from before it connected. */
-  current(hostId: HostId, pieces: readonly RepairPiece[]): void
+  current(hostId: HostId, pieces: readonly RepairSegment[]): void
   /** All replicas under this record are said to be equal, up to the promise of the question. */
-  proved(question: Question, record: RingRecord): void
+  proved(question: RepairRoundRequest, record: RingRecord): void
 }
 
 export interface StoreAgentHost {
   readonly process: VirtualProcess
-  readonly sight: StoreSight
+  readonly sight: ExternalStoreView
   /** The cluster as the agent itself sees it. */
   readonly nodeSight: NodeSight
   readonly storeRing: StoreRing
@@ -69,7 +73,7 @@ export interface StoreAgentHost {
   readonly latency: () => Millis
   readonly claims: Judge
   readonly command: (command: NodeCommand) => void
-  onDropped(spare: Spare, gone: readonly Entry[]): void
+  onDropped(spare: ObsoleteRange, gone: readonly Entry[]): void
   count: StoreHost['count'] & ((what: 'rows refused' | 'floors raised') => void)
 }
 
@@ -87,7 +91,9 @@ export class StoreAgent implements AgentOfStore {
   private readonly exchanges = new Map<number, (answer?: Exchanged) => void>()
   private numbers: number
   /** The pieces of this node under a record. Kept, because they are needed after each comparison. */
-  private cut: { readonly record: RingRecord; readonly pieces: readonly RepairPiece[] } | undefined
+  private cut:
+    | { readonly record: RingRecord; readonly pieces: readonly RepairSegment[] }
+    | undefined
 
   /** @param origin questions are numbered from here on: above all of earlier starts, whose answers may still come */
   constructor(host: StoreAgentHost, origin: number) {
@@ -98,13 +104,16 @@ export class StoreAgent implements AgentOfStore {
     this.external = new ExternalStore({
       sight,
       command: (command) => this.publish(command),
-      pieces: () => this.pieces,
-      returned: (hostId) => repairer.returned(hostId),
+      segments: () => this.pieces,
+      onReconnected: (hostId) => repairer.onReplicaReturned(hostId),
       wall: () => Math.floor(sight.time(process.now)),
       after: time.after,
     })
     const { replica } = this.external
-    const answers: Answering = { marks: { of: () => 0 }, said: (question) => this.said(question) }
+    const answers: RepairResponder = {
+      tombstones: { getTotal: () => 0 },
+      handleRequest: (question) => this.said(question),
+    }
     const repairer = new Repairer({
       sight,
       rpc,
@@ -142,9 +151,9 @@ export class StoreAgent implements AgentOfStore {
       random: random.fork('store'),
       after: (span, act) => time.after(span, act),
       ask: (to, exchange, then) => this.exchange(to, exchange, then),
-      ringChanged: () => this.keyValue.look(),
+      ringChanged: () => this.keyValue.tick(),
     })
-    repairer.begin()
+    repairer.start()
     promptRounds(repairer, time, random.fork('repair'), repairs, () => replica.bounds)
   }
 
@@ -160,12 +169,12 @@ export class StoreAgent implements AgentOfStore {
   }
 
   hear(event: NodeEvent): void {
-    this.external.hear(event)
-    this.misses.hear(event, this.own.sight.record)
+    this.external.handleEvent(event)
+    this.misses.handleEvent(event, this.own.sight.record)
     if (event.kind === 'ring.served') this.taken(event.epoch ?? 0)
     if (event.kind === 'command.refused' && event.command === 'served') this.taken(0)
     if (event.kind.startsWith('ring.')) this.tell?.()
-    if (event.kind === 'member.down') this.keyValue.look()
+    if (event.kind === 'member.down') this.keyValue.tick()
     this.own.process.stir()
   }
 
@@ -177,9 +186,9 @@ export class StoreAgent implements AgentOfStore {
   }
 
   /** Answers a question of a round for the store. */
-  private said(question: Question): Promise<RepairAnswer | undefined> {
+  private said(question: RepairRoundRequest): Promise<RepairResponse | undefined> {
     return new Promise((resolve) => {
-      this.external.replica.answer(question, (said) => {
+      this.external.replica.handleRequest(question, (said) => {
         const { record } = this.own.sight
         if (said?.kind === 'raised') {
           this.own.count('floors raised')
@@ -215,10 +224,15 @@ export class StoreAgent implements AgentOfStore {
 
   ranges(): ToldRanges | undefined {
     const { node } = this.own
-    const keyspace = node.record && keyspaceIn(node.record.record, KEYSPACE)
+    const keyspace = node.record && findKeyspace(node.record.record, KEYSPACE)
     if (node.record === undefined || keyspace === undefined) return undefined
     const { history } = node.ringView()
-    const ranges = rangesOf(node.view(this.own.process.now), keyspace, node.record, history)
+    const ranges = createRangesReport(
+      node.view(this.own.process.now),
+      keyspace,
+      node.record,
+      history,
+    )
     return { ranges, features: node.record.record.features }
   }
 
@@ -228,17 +242,21 @@ export class StoreAgent implements AgentOfStore {
   }
 
   follow(listener: (told: Heard) => void): () => void {
-    const moves = new ToldMoves()
+    const moves = new MoveNotifier()
     let known = 0
     this.tell = () => {
       if (this.epoch !== known) listener({ kind: 'record' })
       known = this.epoch
       moves
-        .news(this.own.node.ringView(), this.external.replica.cleaned, this.own.process.now)
+        .takeNotifications(
+          this.own.node.ringView(),
+          this.external.replica.cleaned,
+          this.own.process.now,
+        )
         .forEach(listener)
     }
     this.tell()
-    const unfollow = this.external.replica.follow(listener)
+    const unfollow = this.external.replica.subscribe(listener)
     return () => {
       this.tell = undefined
       unfollow()
@@ -251,11 +269,11 @@ export class StoreAgent implements AgentOfStore {
   }
 
   dropped(epoch: number): void {
-    if (this.own.node.ringView().drop?.epoch === epoch) this.external.replica.clean(epoch)
+    if (this.own.node.ringView().drop?.epoch === epoch) this.external.replica.reportCleaned(epoch)
   }
 
   compared(round: string, reached: readonly HostId[]): void {
-    this.external.replica.compared(round, reached)
+    this.external.replica.reportCompared(round, reached)
   }
 
   /** Confirms the epochs that are on disk now. @param upTo 0 where the command was refused */
@@ -277,7 +295,8 @@ export class StoreAgent implements AgentOfStore {
 
   private publish(command: NodeCommand): void {
     const isSaid = command.kind === 'publish' && command.value !== null
-    if (isSaid && command.key === STORE_FACT) this.own.claims.began(this.own.sight.self)
+    if (isSaid && command.key === EXTERNAL_STORE_METADATA_KEY)
+      this.own.claims.began(this.own.sight.self)
     this.own.command(command)
   }
 
@@ -287,10 +306,11 @@ export class StoreAgent implements AgentOfStore {
     })
   }
 
-  private get pieces(): readonly RepairPiece[] {
+  private get pieces(): readonly RepairSegment[] {
     const { record, self } = this.own.sight
     if (record === undefined) return []
-    if (this.cut?.record !== record) this.cut = { record, pieces: piecesOf(record, self, 1) }
+    if (this.cut?.record !== record)
+      this.cut = { record, pieces: computeRepairSegments(record, self, 1) }
     return this.cut.pieces
   }
 

@@ -1,16 +1,21 @@
 /** Checks what agents say of external stores: that all replicas of a range are equal, and that one is up to date. */
 import { compareBytes } from '../../src/base/byte-order.js'
-import { known } from '../../src/base/assert.js'
-import { placeOf } from '../../src/rows/store/write-rules.js'
-import { placesOf } from '../../src/cluster/plan/places.js'
-import { rowPlace } from '../../src/rows/row.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { getWatermarkTime } from '../../src/rows/store/write-rules.js'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
-import { hasGuard, isMark, readVersion, versionBytes } from '../../src/rows/version.js'
+import {
+  hasGuardOrToken,
+  isTombstoneVersion,
+  decodeRowVersion,
+  encodeRowVersion,
+} from '../../src/rows/version.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import type { RepairPiece } from '../../src/rows/repair/piece.js'
-import type { Question } from '../../src/rows/repair/question.js'
+import type { RepairSegment } from '../../src/rows/repair/segment.js'
+import type { RepairRoundRequest } from '../../src/rows/repair/repair-messages.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { holds } from '../../src/ring/range.js'
+import { rangeContains } from '../../src/ring/range.js'
 import { nameOf } from './equality.js'
 import type { History } from './history.js'
 import type { RingCount } from './ring-counts.js'
@@ -42,16 +47,16 @@ export class StoreClaims {
   }
 
   /** A store is said to have all writes to these pieces from before it connected. */
-  current(hostId: HostId, pieces: readonly RepairPiece[]): void {
+  current(hostId: HostId, pieces: readonly RepairSegment[]): void {
     const { truth, before } = this
     const rows = truth.rowsOf(hostId)
     // There are no promises after an operator has given up data.
     if (pieces.length === 0 || truth.promises.length === 0) return
     truth.count('stores up to date')
     for (const { key, value } of before.get(hostId) ?? []) {
-      const place = known(rowPlace(key), 'the place of a row')
+      const place = assertDefined(decodeRowLocation(key), 'the place of a row')
       const isMeant = pieces.some(({ keyspace, range }) => {
-        return keyspace === place.keyspace && holds(range, place.token)
+        return keyspace === place.keyspace && rangeContains(range, place.token)
       })
       const held = rows.get(key)
       // The row may have been deleted since, and its tombstone dropped.
@@ -63,27 +68,30 @@ export class StoreClaims {
 
   /** All replicas under this record are said to be equal, up to the promise of the question. */
   proved(
-    { keyspace, range, promise }: Pick<Question, 'keyspace' | 'range' | 'promise'>,
+    { keyspace, range, promise }: Pick<RepairRoundRequest, 'keyspace' | 'range' | 'promise'>,
     record: RingRecord,
   ): void {
-    const places = placesOf(record, { keyspace, token: range.right })
+    const places = getReplicaPlan(record, { keyspace, token: range.right })
     const stores = (places?.reads.members ?? []).map(({ id }) => this.truth.rowsOf(id))
     for (const { key, value } of stores.flatMap((rows) => rows.within(keyspace, range)))
-      if (placeOf(value) <= promise && stores.some((rows) => isOlder(rows.get(key), value)))
+      if (
+        getWatermarkTime(value) <= promise &&
+        stores.some((rows) => isOlder(rows.get(key), value))
+      )
         this.truth.lied(`${nameOf(key)} differs although all replicas are reported as equal`)
   }
 }
 
 /** Whether a replica lacks a version. It may have dropped a tombstone already. */
 function isOlder(held: Uint8Array | null, value: Uint8Array): boolean {
-  if (isMark(value) && (held === null || isMark(held))) return false
+  if (isTombstoneVersion(value) && (held === null || isTombstoneVersion(held))) return false
   return held === null || compareBytes(withoutBid(held), withoutBid(value)) < 0
 }
 
 /** A version without the token of a new holder of the lock, which replicas take at any time, one before the other. */
 function withoutBid(bytes: Uint8Array): Uint8Array {
-  const version = hasGuard(bytes) ? readVersion(bytes) : undefined
+  const version = hasGuardOrToken(bytes) ? decodeRowVersion(bytes) : undefined
   if (version === undefined) return bytes
   const { stamp, value, guard } = version
-  return versionBytes({ stamp, value, ...(guard && { guard }) })
+  return encodeRowVersion({ stamp, value, ...(guard && { guard }) })
 }

@@ -5,13 +5,18 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { raised, type Bounds } from '../../src/rows/store/bounds.js'
-import { nextSource } from '../../src/rows/copying/mover.js'
-import { spansOf } from '../../src/rows/row.js'
+import { raiseWatermarksTo, type RepairWatermarks } from '../../src/rows/store/repair-watermarks.js'
+import { selectNextSource } from '../../src/rows/copying/range-streamer.js'
+import { getRangeSpans } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
-import type { MoveNews } from '../../src/cluster/changes/copies.js'
-import type { Order } from '../../src/rows/repair/store-replica.js'
-import type { CopyTask, Droppable, PendingCopy, Spare } from '../../src/cluster/ring-event.js'
+import type { MoveNotification } from '../../src/cluster/changes/stream-tasks.js'
+import type { StoreRepairOrder } from '../../src/rows/repair/store-replica.js'
+import type {
+  RangeStreamTask,
+  CleanupPermission,
+  PendingStream,
+  ObsoleteRange,
+} from '../../src/cluster/ring-event.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Range } from '../../src/ring/range.js'
 import { formatToken } from '../../src/ring/token.js'
@@ -47,12 +52,12 @@ export interface Exchange extends Part {
   readonly given: readonly Entry[]
 }
 
-export interface Exchanged extends Bounds {
+export interface Exchanged extends RepairWatermarks {
   readonly entries: readonly Entry[]
 }
 
 /** News from the agent. `record` says that there is a new ring record, as `GET /v1/watch` does. */
-export type Heard = MoveNews | Order | { readonly kind: 'record' }
+export type Heard = MoveNotification | StoreRepairOrder | { readonly kind: 'record' }
 
 /** The API of the agent, as far as a store needs it. */
 export interface AgentOfStore {
@@ -85,7 +90,7 @@ export interface StoreHost {
   /** @param then called without an answer where none came */
   ask(to: HostId, exchange: Exchange, then: (answer?: Exchanged) => void): void
   /** Called when rows of other owners were deleted. */
-  onDropped(spare: Spare, gone: readonly Entry[]): void
+  onDropped(spare: ObsoleteRange, gone: readonly Entry[]): void
   count(what: 'stores broken off' | 'stores compared' | 'marks forgotten', more?: number): void
 }
 
@@ -107,7 +112,7 @@ export class StoreProcess {
   /** The last epoch that it has confirmed on this connection. */
   private said = 0
   /** The ranges to copy, by movement; bounded by the movements of the record. */
-  private readonly copies = new Map<string, readonly CopyTask[]>()
+  private readonly copies = new Map<string, readonly RangeStreamTask[]>()
 
   constructor(host: StoreHost) {
     this.host = host
@@ -226,24 +231,24 @@ export class StoreProcess {
     this.isWorking = false
   }
 
-  private *copy({ move, epoch, tasks }: PendingCopy): Work {
+  private *copy({ move, epoch, tasks }: PendingStream): Work {
     const { agent, rows } = this.host
     yield tasks.map((task) => this.copyRange(move, epoch, task))
-    const isHere = (task: CopyTask): boolean => rows.copied.has(nameOf(move, task))
+    const isHere = (task: RangeStreamTask): boolean => rows.copied.has(nameOf(move, task))
     // If the connection broke, the agent orders the copy again, which then goes on after these ranges.
     if (this.copies.get(move)?.every(isHere) !== true) return
     rows.filledAt = Math.max(rows.filledAt, epoch)
     this.say(() => agent.copied(move))
   }
 
-  private *copyRange(move: string, epoch: number, task: CopyTask): Work {
+  private *copyRange(move: string, epoch: number, task: RangeStreamTask): Work {
     const { rows } = this.host
     const { keyspace, range } = task
     const floors = new Map<HostId, Millis>()
     const entries: Entry[] = []
     const silent = new Set<HostId>()
     const isDown = (hostId: HostId): boolean => silent.has(hostId) || this.host.agent.isDown(hostId)
-    const next = () => nextSource(task, new Set(floors.keys()), isDown)
+    const next = () => selectNextSource(task, new Set(floors.keys()), isDown)
     if (rows.copied.has(nameOf(move, task))) return
     for (let from = next(); from.kind !== 'copied'; from = next()) {
       if (this.copies.get(move)?.includes(task) !== true) return
@@ -264,7 +269,7 @@ export class StoreProcess {
     }
     if (floors.size > 0) {
       const bounds = { promise: 0, floor: Math.min(...floors.values()) }
-      const spans = spansOf(keyspace, range).map((span) => ({ ...span, bounds }))
+      const spans = getRangeSpans(keyspace, range).map((span) => ({ ...span, bounds }))
       if (task.refills !== true) rows.shed(entries, spans)
       // Only when all rows are here, because a row that is missing below the floor counts as deleted.
       this.bind(task, bounds)
@@ -272,7 +277,7 @@ export class StoreProcess {
     rows.copied.add(nameOf(move, task))
   }
 
-  private *drop(drop: Droppable): Work {
+  private *drop(drop: CleanupPermission): Work {
     const { host } = this
     const isOver = (): boolean => host.agent.epoch !== drop.epoch
     for (const spare of drop.spares) {
@@ -287,7 +292,7 @@ export class StoreProcess {
         }
       if (isOver()) return
       // Without the rows, a floor would mean that all of them were deleted.
-      for (const span of spansOf(keyspace, range))
+      for (const span of getRangeSpans(keyspace, range))
         host.rows.bounds = host.rows.bounds.with(span, () => ({ promise: 0, floor: 0 }))
       host.onDropped(spare, host.rows.drop(given))
     }
@@ -295,7 +300,7 @@ export class StoreProcess {
   }
 
   /** Merges the rows of the other replicas, and tells the agent which of them have answered. */
-  private *compare(order: Extract<Order, { kind: 'promise' }>): Work {
+  private *compare(order: Extract<StoreRepairOrder, { kind: 'promise' }>): Work {
     const { round, epoch, upTo, replicas, keyspace, range } = order
     this.bind(order, { promise: upTo })
     const reached: HostId[] = []
@@ -308,7 +313,7 @@ export class StoreProcess {
   }
 
   /** All replicas are equal up to a time, so the tombstones up to it are dropped. */
-  private settle(order: Extract<Order, { kind: 'raise' }>): void {
+  private settle(order: Extract<StoreRepairOrder, { kind: 'raise' }>): void {
     this.bind(order, { floor: order.upTo })
     const forgotten = this.host.rows.settle(this.within(order).entries)
     this.host.count('marks forgotten', forgotten)
@@ -339,7 +344,7 @@ export class StoreProcess {
 
   private within({ keyspace, range }: Part): Exchanged {
     const { rows } = this.host
-    const bounds = spansOf(keyspace, range).flatMap((span) => rows.bounds.within(span))
+    const bounds = getRangeSpans(keyspace, range).flatMap((span) => rows.bounds.within(span))
     return {
       promise: Math.max(...bounds.map((each) => each.bounds.promise)),
       floor: Math.min(...bounds.map((each) => each.bounds.floor)),
@@ -347,9 +352,10 @@ export class StoreProcess {
     }
   }
 
-  private bind({ keyspace, range }: Part, by: Partial<Bounds>): void {
+  private bind({ keyspace, range }: Part, by: Partial<RepairWatermarks>): void {
     const { rows } = this.host
-    for (const span of spansOf(keyspace, range)) rows.bounds = rows.bounds.with(span, raised(by))
+    for (const span of getRangeSpans(keyspace, range))
+      rows.bounds = rows.bounds.with(span, raiseWatermarksTo(by))
   }
 
   /** Continues some work, unless the process has ended since it began. */

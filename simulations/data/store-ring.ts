@@ -2,20 +2,20 @@
  * The ring as an external store knows it, from its last answer of `GET /v1/ranges` alone. The rules for such stores are
  * in docs/own-data.md.
  */
-import { known } from '../../src/base/assert.js'
-import type { Copies, Places, RowPlace } from '../../src/cluster/plan/places.js'
+import { assertDefined } from '../../src/base/assert.js'
+import type { ReplicaSet, ReplicaPlan, RowLocation } from '../../src/cluster/plan/replica-plan.js'
 import type { RingReader } from '../../src/rows/requests/coordinator.js'
-import type { Ruling } from '../../src/rows/requests/fence.js'
-import { rowPlace } from '../../src/rows/row.js'
+import type { EpochFenceDecision } from '../../src/rows/requests/epoch-fence.js'
+import { decodeRowLocation } from '../../src/rows/row.js'
 import type { RingAccess } from '../../src/rows/requests/replica.js'
-import { keyOf, type Request } from '../../src/rows/requests/request.js'
+import { getCommandKey, type ReplicaRowRequest } from '../../src/rows/requests/request.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import type { KeyspaceRanges } from '../../src/cluster/reports/ranges.js'
 import type { ServedRange } from '../../src/cluster/reports/served-ranges.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Member } from '../../src/ring/member.js'
-import { holds, type Range } from '../../src/ring/range.js'
-import { network, simple } from '../../src/ring/replication.js'
+import { rangeContains, type Range } from '../../src/ring/range.js'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
 import { parseToken } from '../../src/ring/token.js'
 
 /** An empty record. Of the real ones a store learns only the epoch, the feature level and its keyspace. */
@@ -44,7 +44,7 @@ export interface ToldRanges {
   readonly features: number
 }
 
-interface Piece extends Places {
+interface Piece extends ReplicaPlan {
   readonly range: Range
   readonly since: number
 }
@@ -92,22 +92,22 @@ export class StoreRing implements RingReader, RingAccess {
     this.keyspace = label ?? ''
     this.pieces = piecesOf(ranges)
     const [piece] = this.pieces
-    const replication = piece?.reads.replication ?? simple(1)
+    const replication = piece?.reads.replication ?? simpleStrategy(1)
     const born = Number(this.keyspace.split('@')[1])
     const keyspaces = label === null ? [] : [{ name, replication, born }]
     this.record = { ...UNTOLD, epoch, features, keyspaces }
     return true
   }
 
-  placesOf(place: RowPlace): Places | undefined {
+  placesOf(place: RowLocation): ReplicaPlan | undefined {
     return this.pieceOf(place)
   }
 
   /** What the store does with a request. */
-  rule({ epoch, to, ask }: Request): Ruling {
+  rule({ epoch, to, ask }: ReplicaRowRequest): EpochFenceDecision {
     if (to !== this.self) return { kind: 'refuse', why: `it is meant for ${to}` }
     if (epoch > this.epoch) return { kind: 'behind' }
-    const place = rowPlace(keyOf(ask))
+    const place = decodeRowLocation(getCommandKey(ask))
     const piece = place && this.pieceOf(place)
     if (piece === undefined) return { kind: 'refuse', why: 'it knows no such keyspace' }
     if (epoch < piece.since) return { kind: 'stale', epoch: this.epoch }
@@ -117,21 +117,21 @@ export class StoreRing implements RingReader, RingAccess {
       : { kind: 'refuse', why: `this node does not keep the key at epoch ${this.epoch}` }
   }
 
-  private pieceOf({ keyspace, token }: RowPlace): Piece | undefined {
+  private pieceOf({ keyspace, token }: RowLocation): Piece | undefined {
     if (keyspace !== this.keyspace) return undefined
-    return this.pieces.find(({ range }) => holds(range, token))
+    return this.pieces.find(({ range }) => rangeContains(range, token))
   }
 }
 
 function piecesOf({ served, writers, replication }: KeyspaceRanges): Piece[] {
   const members = new Map(writers.map(({ hostId: id, dc, rack }) => [id, { id, dc, rack }]))
-  const memberOf = (hostId: HostId): Member => known(members.get(hostId), 'a writer')
+  const memberOf = (hostId: HostId): Member => assertDefined(members.get(hostId), 'a writer')
   const dcs = [...new Set(writers.map(({ dc }) => dc))]
   // The number of copies does not matter here, because the sets of replicas are given.
   const kept = replication.startsWith('Simple')
-    ? simple(1)
-    : network(Object.fromEntries(dcs.map((dc) => [dc, 1])))
-  const copiesOf = (set: readonly HostId[]): Copies => ({
+    ? simpleStrategy(1)
+    : networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, 1])))
+  const copiesOf = (set: readonly HostId[]): ReplicaSet => ({
     members: set.map(memberOf),
     replication: kept,
   })
@@ -139,10 +139,10 @@ function piecesOf({ served, writers, replication }: KeyspaceRanges): Piece[] {
     const sets = writes.map(copiesOf)
     const read = sets.find((_, i) => writes[i]?.join() === reads.join())
     const range = { left: tokenIn(left), right: tokenIn(right) }
-    return { range, writes: sets, reads: known(read, 'a set that is read from'), since }
+    return { range, writes: sets, reads: assertDefined(read, 'a set that is read from'), since }
   })
 }
 
 function tokenIn(text: string) {
-  return known(parseToken(text), 'a token')
+  return assertDefined(parseToken(text), 'a token')
 }

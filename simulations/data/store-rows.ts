@@ -1,6 +1,6 @@
 /** The rows of an external store, as the coordinators beside it read and write them. */
-import type { KeyValueParts } from '../../src/rows/requests/key-value.js'
-import { LAST_MOMENT } from '../../src/rows/hybrid-clock.js'
+import type { KeyValueDeps } from '../../src/rows/requests/key-value.js'
+import { MAX_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import { StorageError } from '../../src/rows/storage.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { RowStore } from './row-store.js'
@@ -16,14 +16,14 @@ export function storeRows(
   self: HostId,
   turn: Turn,
   refused: () => void,
-): Pick<KeyValueParts, 'storage' | 'versions'> {
+): Pick<KeyValueDeps, 'storage' | 'versions'> {
   const inTurn = async <T>(act: () => T): Promise<T> => {
     await turn()
     if (rows.fills === 0) return act()
     refused()
     throw new StorageError('full', 'The disk is full.', 'Free some space.')
   }
-  const put: KeyValueParts['versions']['put'] = (entry, origin) => {
+  const put: KeyValueDeps['versions']['put'] = (entry, origin) => {
     const taken = inTurn(() => rows.merge(entry, origin))
     return origin === 'client' ? rows.notes.until(self, taken) : taken
   }
@@ -37,7 +37,7 @@ export function storeRows(
       replace: () => Promise.reject(new Error('an external store reports no damaged rows')),
       bid: (key, bid) => inTurn(() => rows.bid(key, bid)),
       knowsGuards: () => Promise.resolve(true),
-      moment: () => LAST_MOMENT,
+      moment: () => MAX_HLC_TIME,
     },
   }
 }

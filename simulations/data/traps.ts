@@ -8,7 +8,7 @@ import { inflict } from '../fault.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 import { perform, type RingAct, type Snare } from './ring-scenario.js'
-import { givenUpBy } from '../../src/cluster/intent.js'
+import { getRemovedHosts } from '../../src/cluster/change-request.js'
 
 type Ambush = Extract<RingAct, { kind: 'ambush' }>
 type Trap = Extract<RingAct, { kind: 'trap' }>
@@ -82,7 +82,7 @@ export class Traps {
     const { world } = this
     if (this.returns.length === 0) return
     const pending = world.host(by).node?.ringView().intents ?? []
-    const removed = pending.flatMap(({ wish }) => givenUpBy(wish))
+    const removed = pending.flatMap(({ wish }) => getRemovedHosts(wish))
     const place = this.returns.findIndex(({ node }) => removed.includes(world.host(node).hostId))
     for (const each of place < 0 ? [] : this.returns.splice(place, 1))
       this.world.after(0, () => comeBack(this.world, each, by))

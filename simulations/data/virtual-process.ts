@@ -37,7 +37,7 @@ export class VirtualProcess {
             forget?.()
             resolve()
           })
-          const forget = stop?.onEnd(() => {
+          const forget = stop?.onStop(() => {
             disarm()
             this.after(0, resolve)
           })

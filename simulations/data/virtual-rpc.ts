@@ -4,12 +4,12 @@
  */
 import { Reader, Writer } from '../../src/base/bytes.js'
 import type { Address, Millis } from '../../src/base/machine.js'
-import { OpenCalls, type OpenCall } from '../../src/base/open-calls.js'
-import { resumed } from '../../src/base/resumed.js'
-import { refusalIn, refusalParts } from '../../src/rows/refusal.js'
+import { PendingCalls, type PendingCall } from '../../src/base/pending-calls.js'
+import { openResumableStream } from '../../src/base/resumable-stream.js'
+import { decodeRpcRejection, encodeRpcRejection } from '../../src/rows/rpc-rejection.js'
 import type { ServiceClock } from '../../src/base/timers.js'
-import { RpcError, unknownQuestion } from '../../src/base/rpc.js'
-import type { CallOptions, Piece, Rpc, Service } from '../../src/base/rpc.js'
+import { RpcError, unknownMethodError } from '../../src/base/rpc.js'
+import type { CallOptions, StreamChunk, Rpc, Service } from '../../src/base/rpc.js'
 
 /** The most pieces of a stream that are sent and not read yet. */
 const WINDOW = 2
@@ -42,7 +42,7 @@ interface Asked {
 
 /** A connection for questions. */
 interface Connection {
-  readonly calls: OpenCalls<OpenCall>
+  readonly calls: PendingCalls<PendingCall>
   /** How many answers have come over it. */
   received: number
 }
@@ -72,7 +72,7 @@ export class VirtualRpc implements Rpc {
   /** Called when a question is given up although its time is not over and the network has not lost it. */
   onCut: (what: string) => void = () => undefined
   /** Called for each piece of a stream that this side has asked for, by its method and body. */
-  onPiece: (method: string, body: Uint8Array, piece: Piece) => void = () => undefined
+  onPiece: (method: string, body: Uint8Array, piece: StreamChunk) => void = () => undefined
 
   /** @param origin questions are numbered from here on: above all of earlier starts, whose answers may still come */
   constructor(time: ServiceClock, origin: number, send: (to: Address, bytes: Uint8Array) => void) {
@@ -107,7 +107,7 @@ export class VirtualRpc implements Rpc {
         this.onCut(`${text} after ${Math.round(this.time.now() - at)} of ${timeout} ms`)
         hear(error)
       }
-      calls.begin(id, { until: at + timeout, late: () => hear(late()), fail })
+      calls.add(id, { deadline: at + timeout, onTimeout: () => hear(late()), fail })
       this.asked.set(id, { to, at, connection, hear })
       this.say(to, { kind: 'ask', id, text, body })
     })
@@ -118,9 +118,9 @@ export class VirtualRpc implements Rpc {
     text: string,
     body: Uint8Array,
     { timeout }: CallOptions,
-  ): AsyncIterable<Piece> {
+  ): AsyncIterable<StreamChunk> {
     const from = (place: Uint8Array) => this.pieces(to, { text, place, body }, timeout)
-    return resumed(from, timeout, this.time)
+    return openResumableStream(from, timeout, this.time)
   }
 
   close(): Promise<void> {
@@ -173,15 +173,19 @@ export class VirtualRpc implements Rpc {
       this.connections.delete(key)
       connection.calls.retire()
     }
-    const owner = { received: () => connection.received, silent, idle: () => undefined }
-    const connection: Connection = { received: 0, calls: new OpenCalls(this.time, owner) }
+    const owner = {
+      receivedCount: () => connection.received,
+      onUnresponsive: silent,
+      onDrained: () => undefined,
+    }
+    const connection: Connection = { received: 0, calls: new PendingCalls(this.time, owner) }
     this.connections.set(key, connection)
     return connection
   }
 
   private async answer({ id, text = '', body = NONE }: Saying, to: Address): Promise<void> {
     try {
-      if (this.service === undefined) throw unknownQuestion(text)
+      if (this.service === undefined) throw unknownMethodError(text)
       this.say(to, { kind: 'answer', id, body: await this.service.answer(text, body, to) })
     } catch (error) {
       this.say(to, refusing(id, error))
@@ -197,7 +201,7 @@ export class VirtualRpc implements Rpc {
     this.flows.set(name, flow)
     let turn = 0
     try {
-      if (this.service === undefined) throw unknownQuestion(text)
+      if (this.service === undefined) throw unknownMethodError(text)
       for await (const piece of this.service.stream(text, body, place, to)) {
         this.say(to, { kind: 'piece', id, turn: turn++, place: piece.position, body: piece.bytes })
         flow.room--
@@ -219,7 +223,7 @@ export class VirtualRpc implements Rpc {
     to: Address,
     what: Omit<Saying, 'kind' | 'id'>,
     timeout: Millis,
-  ): AsyncGenerator<Piece, void, undefined> {
+  ): AsyncGenerator<StreamChunk, void, undefined> {
     for await (const heard of this.draw(to, what, timeout)) {
       const piece = { position: heard.place ?? NONE, bytes: heard.body ?? NONE }
       this.onPiece(what.text ?? '', what.body ?? NONE, piece)
@@ -289,11 +293,11 @@ function late(): RpcError {
 }
 
 function refusalOf({ place = NONE, body = NONE }: Saying): RpcError {
-  return refusalIn(place, body)
+  return decodeRpcRejection(place, body)
 }
 
 function refusing(id: number, error: unknown): Saying {
-  const [place, body] = refusalParts(error)
+  const [place, body] = encodeRpcRejection(error)
   return { kind: 'refuse', id, place, body }
 }
 

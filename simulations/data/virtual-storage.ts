@@ -4,11 +4,11 @@
  * LevelDB.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { BOUNDS_SPAN, readStep } from '../../src/rows/store/bounds.js'
+import { WATERMARK_KEYS_SPAN, decodeWatermarkStep } from '../../src/rows/store/repair-watermarks.js'
 import { Digester } from '../../src/rows/digester.js'
 import {
   DamagedRow,
-  KEY_BYTES,
+  MAX_STORAGE_KEY_BYTES,
   StorageError,
   type Change,
   type Digest,
@@ -59,7 +59,7 @@ export class VirtualStorage implements Storage {
   private readonly keyBytes: number
 
   /** @param keyBytes the longest key that it takes */
-  constructor(rows: RowStore, turns: StorageTurns, watch: Watch, keyBytes = KEY_BYTES) {
+  constructor(rows: RowStore, turns: StorageTurns, watch: Watch, keyBytes = MAX_STORAGE_KEY_BYTES) {
     this.rows = rows
     this.turns = turns
     this.watch = watch
@@ -139,7 +139,7 @@ export class VirtualStorage implements Storage {
   /** Whether a change raises a floor. */
   private raises({ key, value }: Change): boolean {
     if (value === null || !isBound(key)) return false
-    const step = readStep({ key, value })
+    const step = decodeWatermarkStep({ key, value })
     return step !== undefined && step.bounds.floor > this.rows.bounds.at(step.from).floor
   }
 
@@ -150,7 +150,7 @@ export class VirtualStorage implements Storage {
 }
 
 function isBound(key: Uint8Array): boolean {
-  return BOUNDS_SPAN.from.every((byte, i) => key[i] === byte)
+  return WATERMARK_KEYS_SPAN.from.every((byte, i) => key[i] === byte)
 }
 
 export class VirtualWal implements Wal {

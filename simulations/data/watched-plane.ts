@@ -1,38 +1,38 @@
 /** The `DataPlane` of a simulated node, which tells the checks what it does. */
 import type { Millis } from '../../src/base/machine.js'
-import type { Caller } from '../../src/rows/requests/key-value.js'
-import { DataPlane, type Put } from '../../src/rows/requests/data-plane.js'
-import type { Reply } from '../../src/rows/requests/request.js'
-import { stampIn } from '../../src/rows/row.js'
+import type { ReplyCallback } from '../../src/rows/requests/key-value.js'
+import { DataPlane, type PutRequest } from '../../src/rows/requests/data-plane.js'
+import type { ReplicaReply } from '../../src/rows/requests/request.js'
+import { decodeVersionTimestamp } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
-import type { Stamp } from '../../src/rows/version.js'
+import type { RowTimestamp } from '../../src/rows/version.js'
 
 /** A write whose client hears of each attempt before any replica does. */
-export interface Trying extends Put {
-  readonly tried?: (stamp: Stamp) => void
+export interface Trying extends PutRequest {
+  readonly tried?: (stamp: RowTimestamp) => void
 }
 
 type Shift<All extends readonly unknown[]> = All extends [unknown, ...infer Rest] ? Rest : never
 
-export class WatchedPlane extends DataPlane<Caller> {
+export class WatchedPlane extends DataPlane<ReplyCallback> {
   /** Called when a replica has refused a request because it has a newer record. */
   onStale: () => void = () => undefined
 
   override stamped(
     what: Trying,
-    ...how: Shift<Parameters<DataPlane<Caller>['stamped']>>
+    ...how: Shift<Parameters<DataPlane<ReplyCallback>['stamped']>>
   ): Entry | undefined {
     const entry = super.stamped(what, ...how)
-    const stamp = entry && stampIn(entry.value)
+    const stamp = entry && decodeVersionTimestamp(entry.value)
     if (stamp !== undefined) what.tried?.(stamp)
     return entry
   }
 
   override replied(
     call: number,
-    reply: Reply,
+    reply: ReplicaReply,
     now: Millis,
-  ): ReturnType<DataPlane<Caller>['replied']> {
+  ): ReturnType<DataPlane<ReplyCallback>['replied']> {
     if (reply.answer.kind === 'stale') this.onStale()
     return super.replied(call, reply, now)
   }

@@ -4,10 +4,15 @@
  * node that is down are made soon, whatever else waits.
  */
 import type { Millis } from '../../src/base/machine.js'
-import type { Intent } from '../../src/cluster/intent.js'
-import { majority, memberOf, votersOf, type RingRecord } from '../../src/cluster/record/record.js'
+import type { ChangeRequest } from '../../src/cluster/change-request.js'
+import {
+  majority,
+  findRingMember,
+  getRingVoters,
+  type RingRecord,
+} from '../../src/cluster/record/record.js'
 import type { VirtualHost } from '../host.js'
-import type { EndCode } from '../../src/cluster/changes/request-texts.js'
+import type { RequestEndCode } from '../../src/cluster/changes/request-texts.js'
 
 /** A value that an operator gives to a setting, and since when a majority of the voters could have agreed on it. */
 interface Setting {
@@ -36,13 +41,13 @@ export class Wishes {
   private readonly told = new Map<VirtualHost, number>()
 
   /** An operator has asked a host for this. */
-  asked(by: VirtualHost, { id, wish }: Intent): void {
+  asked(by: VirtualHost, { id, wish }: ChangeRequest): void {
     if (wish.kind === 'configure')
       this.settings.set(wish.name, { id, value: wish.value, by, since: null })
   }
 
   /** A host has given up a wish of its own. */
-  withdrawn(host: VirtualHost, wish: string, code: EndCode): void {
+  withdrawn(host: VirtualHost, wish: string, code: RequestEndCode): void {
     if (wish === 'join' && code.startsWith('cancel')) this.cancelled.set(host, host.life)
     this.refused(host)
   }
@@ -57,7 +62,7 @@ export class Wishes {
     const open = [...this.settings].filter(([name, setting]) => isOpen(record, name, setting))
     if (open.length === 0) return []
     const up = new Set(hosts.flatMap(({ node, hostId }) => (node === undefined ? [] : [hostId])))
-    const voters = votersOf(record)
+    const voters = getRingVoters(record)
     const isPossible =
       voters.filter(({ hostId }) => up.has(hostId)).length >= majority(voters.length)
     return open.flatMap(([name, setting]) => {
@@ -77,13 +82,13 @@ export class Wishes {
       return isOpen(record, name, setting) ? [{ host: by, what }] : []
     })
     const nodes = hosts.flatMap((host) => {
-      const member = memberOf(record, host.hostId)
+      const member = findRingMember(record, host.hostId)
       if (member === undefined) return []
       const found: string[] = []
       if (this.cancelled.get(host) === host.life) found.push('joined after its join was cancelled')
       if (member.rack !== host.rack)
         found.push(`is in ${member.rack}, and was started for ${host.rack}`)
-      if (memberOf(record, host.replaces) !== undefined)
+      if (findRingMember(record, host.replaces) !== undefined)
         found.push('joined beside the node that it replaces')
       return found.map((what) => ({ host, what }))
     })

@@ -1,22 +1,27 @@
 /** The `RowServices` of an agent on a simulated disk, with what the checks need to know of their work. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { ROWS } from '../../src/rows/copying/copy-answers.js'
-import { readRequest } from '../../src/rows/copying/copy-bytes.js'
-import { CopyJournal } from '../../src/rows/copying/copy-journal.js'
+import { STREAM_ROWS_METHOD } from '../../src/rows/copying/streaming-source.js'
+import { decodeStreamingRequest } from '../../src/rows/copying/streaming-codec.js'
+import { StreamingJournal } from '../../src/rows/copying/streaming-journal.js'
 import type { KeyValue } from '../../src/rows/requests/key-value.js'
-import { HINTS_WAIT, RowServices } from '../../src/rows/row-services.js'
-import type { Origin, WriteResult } from '../../src/rows/store/write-rules.js'
+import { HINT_FLUSH_DELAY_MS, RowServices } from '../../src/rows/row-services.js'
+import type { WriteOrigin, WriteResult } from '../../src/rows/store/write-rules.js'
 import { VersionedStore, type Removal } from '../../src/rows/store/versioned-store.js'
-import type { NodeSight } from '../../src/rows/node-sight.js'
-import { rowPlace } from '../../src/rows/row.js'
-import { UNKNOWN_SERVICE, ServiceRefusal, type Rpc, type Service } from '../../src/base/rpc.js'
+import type { NodeSight } from '../../src/rows/cluster-view.js'
+import { decodeRowLocation } from '../../src/rows/row.js'
+import {
+  UNKNOWN_SERVICE_CODE,
+  ServiceRejection,
+  type Rpc,
+  type Service,
+} from '../../src/base/rpc.js'
 import type { Entry } from '../../src/rows/storage.js'
 import type { NodeCommand, NodeEvent } from '../../src/cluster/node.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { Hints } from '../../src/rows/repair/hints.js'
-import type { Spare } from '../../src/cluster/ring-event.js'
-import { holds } from '../../src/ring/range.js'
+import type { ObsoleteRange } from '../../src/cluster/ring-event.js'
+import { rangeContains } from '../../src/ring/range.js'
 import type { MissedNotes } from './missed-notes.js'
 import type { RingCount } from './ring-counts.js'
 import { promptRounds, roundTimes } from './rounds.js'
@@ -66,7 +71,7 @@ export interface WorkersHost {
   /** Called for each piece of a copy. @param piece names the rows, their source and the movement */
   readonly onCopied: (piece: string) => void
   /** Called when rows of other owners were deleted. @param record the record by which that was decided */
-  readonly dropped: (spare: Spare, gone: readonly Entry[], record: RingRecord) => void
+  readonly dropped: (spare: ObsoleteRange, gone: readonly Entry[], record: RingRecord) => void
 }
 
 export class Workers {
@@ -76,7 +81,7 @@ export class Workers {
   private readonly opening: Promise<void>
   private services: RowServices | undefined
   /** Ranges of other owners, whose rows may be deleted; bounded by the ranges of the record. */
-  private spares: readonly Spare[] = []
+  private spares: readonly ObsoleteRange[] = []
   private forgotten = 0
   /** The epoch at which the copy of each movement began here; bounded by the movements of a run. */
   private readonly epochs = new Map<string, number>()
@@ -102,22 +107,23 @@ export class Workers {
     const stored = new VirtualStorage(rows, turns, host, keyBytes)
     this.versions = new WatchedStore(stored, rows.notes, sight.self)
     process.rpc.onPiece = (method, body, { position, bytes }) => {
-      const asked = method === ROWS && bytes.length > 0 ? readRequest(body) : undefined
+      const asked =
+        method === STREAM_ROWS_METHOD && bytes.length > 0 ? decodeStreamingRequest(body) : undefined
       if (asked !== undefined) host.onCopied(`${asked.move} ${asked.of} ${position.join()}`)
     }
     const misses = rows.notes.log(host, async () => {
       await write()
       if (rows.fills > 0) throw new Error('the disk is full')
     })
-    const journal = CopyJournal.open(new VirtualWal(rows.copies, write))
+    const journal = StreamingJournal.open(new VirtualWal(rows.copies, write))
     const wall = (): Millis => sight.time(process.now)
-    const hints = Hints.open(stored, { pause: () => time.sleep(HINTS_WAIT), time: wall })
+    const hints = Hints.open(stored, { pause: () => time.sleep(HINT_FLUSH_DELAY_MS), time: wall })
     this.opening = Promise.all([journal, hints]).then((opened) => {
       this.services = new RowServices({
         sight,
         stored,
         versions: this.versions,
-        handingOver: {
+        cleanupStore: {
           bind: (...what) => this.versions.bind(...what),
           boundsNow: () => this.versions.boundsNow(),
           flush: () => this.versions.flush(),
@@ -131,7 +137,7 @@ export class Workers {
         time,
         plane: host.plane,
         // Above 0, which in a question stands for a replica that has not answered yet.
-        life: host.life + 1,
+        sessionId: host.life + 1,
         ...(host.repairs && { repairTimes: roundTimes(random.fork('times'), host.repairs) }),
         size: () => 0,
         command: (command) => this.command(command),
@@ -149,7 +155,7 @@ export class Workers {
   hear(event: NodeEvent): void {
     if (event.kind === 'ring.copy') this.epochs.set(event.move, event.epoch)
     if (event.kind === 'ring.drop') this.spares = event.spares
-    this.whenOpen((services) => services.hear(event))
+    this.whenOpen((services) => services.handleEvent(event))
   }
 
   /** Has this node coordinate operations of a client. */
@@ -169,9 +175,10 @@ export class Workers {
 
   /** Counts what has been done since the last call. */
   count(): void {
-    const { forgotten = 0 } = this.services?.answers ?? {}
-    if (forgotten > this.forgotten) this.host.count('marks forgotten', forgotten - this.forgotten)
-    this.forgotten = forgotten
+    const { purgedTombstones = 0 } = this.services?.repairReplica ?? {}
+    if (purgedTombstones > this.forgotten)
+      this.host.count('marks forgotten', purgedTombstones - this.forgotten)
+    this.forgotten = purgedTombstones
   }
 
   private whenOpen(act: (services: RowServices) => void): void {
@@ -184,7 +191,7 @@ export class Workers {
   private beginRounds({ repairer }: RowServices): void {
     const { repairs, isReleased, process, random, rows } = this.host
     if (repairs === undefined || isReleased) return
-    repairer.begin()
+    repairer.start()
     promptRounds(repairer, process.time, random.fork('repair'), repairs, () => rows.bounds)
   }
 
@@ -228,7 +235,7 @@ export class Workers {
       ask: (...question) => rows.notes.ask(rpc, ...question),
       close: () => rpc.close(),
       open: (to, method, body, options) => {
-        const request = method === ROWS ? readRequest(body) : undefined
+        const request = method === STREAM_ROWS_METHOD ? decodeStreamingRequest(body) : undefined
         if (request !== undefined) {
           const parts = sources.get(request.move) ?? new Map<string, Set<string>>()
           const part = request.to?.join() ?? ''
@@ -251,14 +258,15 @@ class WatchedStore extends VersionedStore {
     this.self = self
   }
 
-  override put(entry: Entry, origin?: Origin): Promise<WriteResult> {
+  override put(entry: Entry, origin?: WriteOrigin): Promise<WriteResult> {
     const taken = super.put(entry, origin)
     return origin === 'client' ? this.notes.until(this.self, taken) : taken
   }
 }
 
 function olderThan(service: Service): Service {
-  const refused = (): ServiceRefusal => new ServiceRefusal(UNKNOWN_SERVICE, 'this build is older')
+  const refused = (): ServiceRejection =>
+    new ServiceRejection(UNKNOWN_SERVICE_CODE, 'this build is older')
   return {
     answer: (method, ...rest) =>
       NEWER.test(method) ? Promise.reject(refused()) : service.answer(method, ...rest),
@@ -266,7 +274,7 @@ function olderThan(service: Service): Service {
   }
 }
 
-function isOf({ keyspace, range }: Spare, key: Uint8Array): boolean {
-  const place = rowPlace(key)
-  return place?.keyspace === keyspace && holds(range, place.token)
+function isOf({ keyspace, range }: ObsoleteRange, key: Uint8Array): boolean {
+  const place = decodeRowLocation(key)
+  return place?.keyspace === keyspace && rangeContains(range, place.token)
 }

@@ -5,7 +5,7 @@
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
 import { catalogue } from '../scenarios/catalogue.js'
 import type { NamedScenario } from '../scenarios/named.js'
-import { flagOf } from '../../src/cli/agent-command.js'
+import { createSettingOption } from '../../src/cli/agent-command.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
 import type { SimulateOptions } from './options.js'
 import { addShow } from './show.js'
@@ -61,7 +61,7 @@ function scenarioCommand(
 ): void {
   const command = simulate.command(scenario.name).description(scenario.asks)
   for (const [key, setting] of Object.entries(scenario.options))
-    command.addOption(flagOf(key, setting))
+    command.addOption(createSettingOption(key, setting))
   withCommon(command).action(async (options: SimulateOptions & Record<string, unknown>) => {
     const { simulateNamed } = await import('./simulation.js')
     await simulateNamed(scenario, options, context)

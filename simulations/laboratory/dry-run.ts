@@ -1,7 +1,7 @@
 /** `--dry-run`: says in words what a simulation would do, and runs nothing. */
-import { listed } from '../../src/base/listed.js'
+import { formatList } from '../../src/base/format-list.js'
 import { endOfTrouble, type Scenario } from '../scenario.js'
-import { trimmedLines } from '../../src/cli/layout/table.js'
+import { formatTable } from '../../src/cli/layout/table.js'
 import { faultWords, linkWords, timeText } from './fault-words.js'
 import type { RehearsalPlan } from './plan.js'
 
@@ -44,7 +44,7 @@ export function dryRunText(plan: RehearsalPlan, { combinations, seeds }: SweepEx
 
 function clusterWords({ nodes, settled }: Scenario): string {
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
-  const places = dcs.length === 1 ? '' : ` in the datacenters ${listed(dcs)}`
+  const places = dcs.length === 1 ? '' : ` in the datacenters ${formatList(dcs)}`
   const knowing =
     settled === true ? 'that start as a formed cluster' : 'that start and discover each other'
   return `${nodes.length} nodes${places} ${knowing}`
@@ -59,7 +59,7 @@ function stepLines({ steps }: Scenario, which: string): string[] {
   const rest = steps.length - rows.length
   return [
     `${which} has ${steps.length} step${steps.length === 1 ? '' : 's'}:`,
-    ...trimmedLines(rows),
+    ...formatTable(rows),
     ...(rest > 0 ? [`  and ${rest} more`] : []),
   ]
 }

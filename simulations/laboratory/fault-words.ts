@@ -1,6 +1,6 @@
 /** The faults of a scenario in words, for `--dry-run`. */
 import { assertNever } from '../../src/base/assert.js'
-import { listed } from '../../src/base/listed.js'
+import { formatList } from '../../src/base/format-list.js'
 import type { Fault } from '../fault.js'
 import type { Delay } from '../delay.js'
 import type { Override } from '../links.js'
@@ -48,15 +48,15 @@ function happening(fault: Fault): string {
     case 'crowd':
       return `${does(fault.nodes, 'has', 'share')} ${fault.cores} cores, with ${timeText(fault.step)} for each step`
     case 'clock':
-      return `the clock of ${listed(fault.nodes)} jumps by ${timeText(fault.jump)}`
+      return `the clock of ${formatList(fault.nodes)} jumps by ${timeText(fault.jump)}`
     case 'wall':
-      return `the wall clock of ${listed(fault.nodes)} is ${timeText(fault.off)} ahead from now on`
+      return `the wall clock of ${formatList(fault.nodes)} is ${timeText(fault.off)} ahead from now on`
     case 'drift':
-      return `the clock of ${listed(fault.nodes)} runs at ${fault.rate} times the speed`
+      return `the clock of ${formatList(fault.nodes)} runs at ${fault.rate} times the speed`
     case 'disk':
-      return `the disk of ${listed(fault.nodes)} ${fault.storing}`
+      return `the disk of ${formatList(fault.nodes)} ${fault.storing}`
     case 'writes':
-      return `writes of ${listed(fault.nodes)} take up to ${timeText(fault.most)}`
+      return `writes of ${formatList(fault.nodes)} take up to ${timeText(fault.most)}`
     case 'cut':
       return `traffic ${wayOf(fault)} is dropped`
     case 'flipflop':
@@ -69,14 +69,14 @@ function happening(fault: Fault): string {
     case 'refuse':
       return `connections ${wayOf(fault)} are refused`
     case 'partition':
-      return `${fault.sides.map((side) => listed(side)).join(' | ')}: the network is partitioned`
+      return `${fault.sides.map((side) => formatList(side)).join(' | ')}: the network is partitioned`
     case 'lossy':
       return (
         `${does(fault.nodes, 'loses', 'lose')} ${percent(fault.share)} of packets going ` +
         WAYS[fault.way]
       )
     case 'echo':
-      return `${percent(fault.share)} of the stream messages to ${listed(fault.nodes)} arrive twice`
+      return `${percent(fault.share)} of the stream messages to ${formatList(fault.nodes)} arrive twice`
     case 'link':
       return linkWords(fault)
     default:
@@ -88,8 +88,8 @@ function happening(fault: Fault): string {
 export function linkWords({ between, from, to, link }: Override): string {
   const ends = [
     between === undefined ? '' : ` between ${between.join(' and ')}`,
-    from === undefined ? '' : ` from ${listed(from)}`,
-    to === undefined ? '' : ` to ${listed(to)}`,
+    from === undefined ? '' : ` from ${formatList(from)}`,
+    to === undefined ? '' : ` to ${formatList(to)}`,
   ].join('')
   const { delay, loss, repeated, late, capacity } = link
   const parts = [
@@ -129,11 +129,11 @@ const DISKS = {
 const WAYS = { in: 'in', out: 'out', both: 'in and out' } as const
 
 function does(nodes: readonly string[], one: string, several: string): string {
-  return `${listed(nodes)} ${nodes.length === 1 ? one : several}`
+  return `${formatList(nodes)} ${nodes.length === 1 ? one : several}`
 }
 
 function wayOf({ from, to }: { readonly from: readonly string[]; readonly to: readonly string[] }) {
-  return `from ${listed(from)} to ${listed(to)}`
+  return `from ${formatList(from)} to ${formatList(to)}`
 }
 
 function listedAsGiven(parts: readonly string[]): string {

@@ -1,6 +1,6 @@
 /** What can be wrong with a scenario file: each problem with its path and its reason. */
 import * as v from 'valibot'
-import { nearest } from '../../src/base/nearest.js'
+import { findClosestName } from '../../src/base/closest-name.js'
 import type { Fault } from '../fault.js'
 import type { PlannedNode } from '../scenario.js'
 
@@ -19,7 +19,7 @@ export function problemOf(issue: Issue, kinds: readonly string[]): FileProblem {
     return { path, says: 'unknown field' }
   }
   if (issue.type === 'variant' && /\.(fault|act)\.kind$/.test(path)) {
-    const near = nearest(String(issue.input), kinds)
+    const near = findClosestName(String(issue.input), kinds)
     const hint =
       near === undefined ? `expected one of ${kinds.join(', ')}` : `did you mean ${near}?`
     return { path, says: `unknown fault ${issue.received}, ${hint}` }
@@ -48,7 +48,7 @@ export function strangeNames(
 }
 
 function unknown(name: string, known: ReadonlySet<string>): string {
-  const near = nearest(name, [...known])
+  const near = findClosestName(name, [...known])
   return `unknown node ${name}${near === undefined ? '' : `, did you mean ${near}?`}`
 }
 

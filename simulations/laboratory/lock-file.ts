@@ -3,8 +3,8 @@
  * `voters`.
  */
 import * as v from 'valibot'
-import type { LockAct, LockScenario } from '../locks/lock-scenario.js'
-import { LOCK_VOTERS_MAX } from '../../src/cluster/record/record.js'
+import type { LockFault, LockScenario } from '../locks/lock-scenario.js'
+import { MAX_LOCK_VOTERS } from '../../src/cluster/record/record.js'
 import {
   namesIn,
   problemOf,
@@ -33,7 +33,7 @@ const shape = v.strictObject({
   name: v.optional(name),
   agents: names,
   /** How many of the agents, from the first, are voters. */
-  voters: whole(1, LOCK_VOTERS_MAX),
+  voters: whole(1, MAX_LOCK_VOTERS),
   load: v.strictObject({
     callers: whole(0, 1000),
     names: whole(1, 10_000),
@@ -87,11 +87,11 @@ function planOf(agent: string) {
   return { name: agent, dc: 'dc1', rack: 'rack1', startAt: 0 }
 }
 
-function namedIn({ act }: { readonly act: LockAct }, index: number) {
+function namedIn({ act }: { readonly act: LockFault }, index: number) {
   return { path: `steps.${index}.act`, names: namesOf(act) }
 }
 
-function namesOf(act: LockAct): NamedNode[] {
+function namesOf(act: LockFault): NamedNode[] {
   switch (act.kind) {
     case 'hand over':
     case 'reborn':

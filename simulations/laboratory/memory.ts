@@ -7,7 +7,7 @@ import { freemem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import type { ProtocolVariant } from '../configurations.js'
 import type { Scenario } from '../scenario.js'
-import { wrongUse } from '../../src/cli/failure.js'
+import { usageError } from '../../src/cli/failure.js'
 
 /**
  * Bytes, fitted to the largest size of the process in these runs: `detection` with 300 and 1,500 nodes, a
@@ -36,7 +36,7 @@ export function refuseTooLarge(cluster: Cluster, limit = memoryLimit()): void {
   const needed = memoryFor(nodes, share)
   if (needed <= limit) return
   const fits = largestWithin(limit, share)
-  throw wrongUse(
+  throw usageError(
     `${nodes} nodes need about ${gigabytes(needed)} of memory, but only ` +
       `${gigabytes(limit)} is available: at most ${fits} nodes fit. Use fewer nodes, a ` +
       'larger machine, or a larger heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES).',

@@ -2,8 +2,8 @@
 import { resolve } from 'node:path'
 import type { CommandContext } from '../../src/cli/command-context.js'
 import { CommandFailure } from '../../src/cli/failure.js'
-import { writeWhole } from '../../src/cli/text.js'
-import { errorText } from '../../src/base/thrown.js'
+import { writeFileAtomically } from '../../src/cli/text-files.js'
+import { errorMessage } from '../../src/base/error-details.js'
 import type { ShowOptions } from './show.js'
 import type { SeedSeries } from './sweep/seeds.js'
 
@@ -28,7 +28,7 @@ export async function writeReport(
   content: string | Uint8Array,
   { cwd }: CommandContext,
 ): Promise<void> {
-  await writeWhole(resolve(cwd, file), content).catch((thrown: unknown) => {
-    throw new CommandFailure(`cannot write ${file}: ${errorText(thrown)}.`)
+  await writeFileAtomically(resolve(cwd, file), content).catch((thrown: unknown) => {
+    throw new CommandFailure(`cannot write ${file}: ${errorMessage(thrown)}.`)
   })
 }

@@ -1,7 +1,7 @@
 /**
  * The outcome of a simulation as other programs read it; docs/simulations.md describes the shape.
  */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { RunOutcome } from '../run.js'
 import type { Summary } from '../measures/summary.js'
 import type { RehearsalPlan } from './plan.js'
@@ -16,7 +16,7 @@ export function outcomeOf(plan: RehearsalPlan, arms: readonly Arm[]): SimulateJs
   const [shipped, ...others] = arms
   if (shipped === undefined) throw new RangeError('a plan runs at least one configuration')
   const { measured } = shipped
-  const outcome = known(measured.outcome, 'the outcome of the protocol as shipped')
+  const outcome = assertDefined(measured.outcome, 'the outcome of the protocol as shipped')
   return {
     ...outcome,
     passed: measured.complete && outcome.passed,

@@ -1,10 +1,10 @@
 /** Loads protocols from the modules that `--compare ./mine.mjs` names. */
 import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { errorText } from '../../src/base/thrown.js'
+import { errorMessage } from '../../src/base/error-details.js'
 import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
 import { configured } from '../protocol-names.js'
-import { wrongUse } from '../../src/cli/failure.js'
+import { usageError } from '../../src/cli/failure.js'
 import { protocolsIn, type ComparedProtocol, type Modules } from './plan.js'
 
 /** The protocols of `--compare` that are files. @throws {CommandFailure} where one cannot be used */
@@ -14,7 +14,7 @@ export async function modulesIn(compare: string | undefined, cwd: string): Promi
   const modules = files.map(async (file) => {
     const { href } = pathToFileURL(resolve(cwd, file))
     const protocol = await protocolAt(href).catch((thrown: unknown) => {
-      throw wrongUse(`--compare ${file} cannot be loaded: ${errorText(thrown)}.`)
+      throw usageError(`--compare ${file} cannot be loaded: ${errorMessage(thrown)}.`)
     })
     const described = {
       name: basename(file).replace(/\.m?js$/, ''),

@@ -2,10 +2,10 @@
 import { papers } from '../papers/catalogue.js'
 import type { Paper } from '../papers/paper.js'
 import type { Summary } from '../measures/summary.js'
-import { nearest } from '../../src/base/nearest.js'
-import { coloursFor, type CommandContext } from '../../src/cli/command-context.js'
-import { CommandFailure, wrongUse } from '../../src/cli/failure.js'
-import { tableLines } from '../../src/cli/layout/table.js'
+import { findClosestName } from '../../src/base/closest-name.js'
+import { createColours, type CommandContext } from '../../src/cli/command-context.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
+import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
 import { fitSideBySide } from './memory.js'
 import type { SimulateOptions } from './options.js'
@@ -22,9 +22,9 @@ export async function simulatePaper(
 ): Promise<void> {
   if (name === undefined) {
     if (options.figure !== undefined)
-      throw wrongUse('--figure needs an experiment: murmur simulate paper lists them.')
+      throw usageError('--figure needs an experiment: murmur simulate paper lists them.')
     const rows = papers.map((each) => [`murmur simulate paper ${each.name}`, each.shows])
-    context.out.write(lines(tableLines(rows)))
+    context.out.write(lines(formatPaddedTable(rows)))
     return
   }
   const paper = paperNamed(name)
@@ -59,10 +59,10 @@ export async function simulatePaper(
     )
     return
   }
-  const colours = coloursFor(context)
+  const colours = createColours(context)
   const text = (words: string): string[] =>
     wrap(words, context.out.terminal ? Math.min(MEASURE, context.out.columns) : MEASURE)
-  const [head = '', ...rows] = tableLines([table.head, ...table.rows])
+  const [head = '', ...rows] = formatPaddedTable([table.head, ...table.rows])
   context.out.write(
     lines([
       ...text(shows).map((line) => colours.bold(line)),
@@ -78,9 +78,9 @@ function paperNamed(name: string): Paper {
   const found = papers.find((each) => each.name === name)
   if (found !== undefined) return found
   const names = papers.map((each) => each.name)
-  const near = nearest(name, names)
+  const near = findClosestName(name, names)
   const hint = near === undefined ? `expected one of ${names.join(', ')}` : `did you mean ${near}?`
-  throw wrongUse(`unknown experiment ${name}: ${hint}`)
+  throw usageError(`unknown experiment ${name}: ${hint}`)
 }
 
 function lines(all: readonly string[]): string {

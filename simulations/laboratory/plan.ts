@@ -1,15 +1,15 @@
 /** What to simulate: a scenario with its settings, and the configurations of the protocol to run it with. */
-import { listed } from '../../src/base/listed.js'
-import { nearest } from '../../src/base/nearest.js'
-import { findKey, settleGiven, type Problem } from '../../src/base/settings.js'
-import { gossipSettings, settingsFor, type Profile } from '../../src/gossip/settings.js'
+import { formatList } from '../../src/base/format-list.js'
+import { findClosestName } from '../../src/base/closest-name.js'
+import { findKey, resolveOverrides, type SettingProblem } from '../../src/base/settings.js'
+import { gossipSettings, createGossipSettings, type Profile } from '../../src/gossip/settings.js'
 import { configurations, SHIPPED } from '../configurations.js'
 import type { ProtocolVariant } from '../configurations.js'
 import { protocolNamed, type Tuned } from '../protocol-names.js'
 import { builtIns } from '../protocols/catalogue.js'
 import type { Scenario } from '../scenario.js'
 import type { Figure } from '../scenarios/named.js'
-import { wrongUse } from '../../src/cli/failure.js'
+import { usageError } from '../../src/cli/failure.js'
 import type { SimulateOptions } from './options.js'
 
 export interface RehearsalPlan {
@@ -53,16 +53,16 @@ export function withSettings(scenario: Scenario, options: SimulateOptions): Scen
   const settings = { ...scenario.settings, ...changed, ...given }
   const { profile, ...rest } = settings
   try {
-    settingsFor(profile, rest)
+    createGossipSettings(profile, rest)
   } catch (thrown) {
-    if (thrown instanceof RangeError) throw wrongUse(`${thrown.message}.`)
+    if (thrown instanceof RangeError) throw usageError(`${thrown.message}.`)
     throw thrown
   }
   return { ...scenario, settings }
 }
 
 /** All problems in one sentence, whose last words may be a question. */
-export function problemsText(problems: readonly Problem[]): string {
+export function problemsText(problems: readonly SettingProblem[]): string {
   const text = problems.map(({ says }) => says).join('; ')
   return text.endsWith('?') ? text : `${text}.`
 }
@@ -72,11 +72,11 @@ function settingsGiven(texts: readonly string[]): Record<string, unknown> {
   for (const text of texts) {
     const [, key, value] = /^([^=]+)=(.*)$/.exec(text) ?? []
     if (key === undefined)
-      throw wrongUse(`--set ${text}: expected KEY=VALUE, such as indirectProbes=2.`)
+      throw usageError(`--set ${text}: expected KEY=VALUE, such as indirectProbes=2.`)
     given[key] = value
   }
-  const { values, problems } = settleGiven(gossipSettings, given)
-  if (problems.length > 0) throw wrongUse(problemsText(problems))
+  const { values, problems } = resolveOverrides(gossipSettings, given)
+  if (problems.length > 0) throw usageError(problemsText(problems))
   return values
 }
 
@@ -105,7 +105,7 @@ export function protocolsIn(text: string): ComparedProtocol[] {
     const [, key = setting, value] = /^([^=]+)=(.*)$/.exec(setting) ?? []
     const last = asked.at(-1)
     if (last === undefined || value === undefined)
-      throw wrongUse(`--compare ${part}: expected NAME:KEY=VALUE, such as swim:suspicionMult=4.`)
+      throw usageError(`--compare ${part}: expected NAME:KEY=VALUE, such as swim:suspicionMult=4.`)
     last.settings[key] = value
   }
   return asked
@@ -118,21 +118,21 @@ function configurationOf(
   if (name === 'all' && Object.keys(settings).length === 0) return VARIANTS
   const made = modules.get(name)?.(settings) ?? protocolNamed(name, settings) ?? unknown(name)
   if (made.kind === 'tuned') return [made.configuration]
-  throw wrongUse(`--compare ${name}: ${problemsText(made.problems)}`)
+  throw usageError(`--compare ${name}: ${problemsText(made.problems)}`)
 }
 
 function unknown(name: string): never {
   if (name === 'all' || name === 'none')
-    throw wrongUse(
+    throw usageError(
       `--compare ${name} is not a protocol: use it on its own, or list protocols by name.`,
     )
   const names = [...VARIANTS, ...builtIns].map((each) => each.name)
-  const near = nearest(name, ['all', 'none', ...names])
+  const near = findClosestName(name, ['all', 'none', ...names])
   const hint =
     near === undefined
       ? `expected all, none or some of ${names.join(', ')}`
       : `did you mean ${near}?`
-  throw wrongUse(`--compare: unknown protocol ${name}: ${hint}`)
+  throw usageError(`--compare: unknown protocol ${name}: ${hint}`)
 }
 
 /** Warnings about `--set` for the protocols that keep a value of their own for that setting. */
@@ -143,6 +143,6 @@ export function unaffected(set: readonly string[], compared: readonly ProtocolVa
     const isOther = ({ settings, own }: ProtocolVariant): boolean =>
       own !== undefined || (key in settings && String(Reflect.get(settings, key)) !== value)
     const names = compared.filter(isOther).map(({ name }) => name)
-    return names.length === 0 ? [] : [`--set ${text} does not apply to ${listed(names)}`]
+    return names.length === 0 ? [] : [`--set ${text} does not apply to ${formatList(names)}`]
   })
 }

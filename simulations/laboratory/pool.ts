@@ -4,7 +4,7 @@
  */
 import { setFlagsFromString } from 'node:v8'
 import { Worker } from 'node:worker_threads'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 
 /**
  * Flags of V8. Each thread compiles the protocol for itself, and by default 40% of the processor time of
@@ -58,7 +58,7 @@ export class Pool<Task, Answer> {
     while (this.waiting.length > 0) {
       const worker = this.idle.pop() ?? this.start()
       if (worker === undefined) return
-      const order = known(this.waiting.shift(), 'a task that waits')
+      const order = assertDefined(this.waiting.shift(), 'a task that waits')
       this.busy.set(worker, order)
       worker.postMessage(order.task)
     }

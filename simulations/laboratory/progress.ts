@@ -1,6 +1,6 @@
 /** How far simulations are, on stderr: a bar in a terminal, and elsewhere a line from time to time. */
 import type { CommandContext } from '../../src/cli/command-context.js'
-import { progressFor, type Progress } from '../../src/cli/terminal/progress.js'
+import { createProgress, type Progress } from '../../src/cli/terminal/progress.js'
 
 /** Between two lines, and before the first: short work prints none. */
 const LINE_MS = 10_000
@@ -8,11 +8,11 @@ const LINE_MS = 10_000
 /** Does work with its progress shown. `stopped` tells it of Ctrl-C. */
 export async function withProgress<T>(
   context: CommandContext,
-  work: (progress: Pick<Progress, 'at'>, stopped: () => boolean) => Promise<T>,
+  work: (progress: Pick<Progress, 'update'>, stopped: () => boolean) => Promise<T>,
 ): Promise<T> {
   let isStopped = false
   const forget = context.onStop(() => (isStopped = true))
-  const progress = context.err.terminal ? await progressFor(context) : inLines(context)
+  const progress = context.err.terminal ? await createProgress(context) : inLines(context)
   try {
     return await work(progress, () => isStopped)
   } finally {
@@ -25,7 +25,7 @@ function inLines(context: CommandContext): Progress {
   const began = context.wall()
   let toldAt = began
   return {
-    at: (share = 0, name) => {
+    update: (share = 0, name) => {
       const now = context.wall()
       if (now - toldAt < LINE_MS) return
       toldAt = now

@@ -1,15 +1,15 @@
 /** `murmur simulate protocols`: lists the protocols and settings that `--compare` knows. */
-import { validRange, type Declarations } from '../../src/base/settings.js'
+import { describeValidRange, type SettingDeclarations } from '../../src/base/settings.js'
 import { configurations } from '../configurations.js'
 import { memberlistSettings } from '../protocol-names.js'
 import { builtIns } from '../protocols/catalogue.js'
-import { trimmedLines } from '../../src/cli/layout/table.js'
+import { formatTable } from '../../src/cli/layout/table.js'
 
-function settingLines(settings: Declarations): string[] {
-  return trimmedLines(
+function settingLines(settings: SettingDeclarations): string[] {
+  return formatTable(
     Object.entries(settings).map(([name, setting]) => [
       `  ${name}`,
-      `${validRange(setting)}, default ${String(setting.default)}`,
+      `${describeValidRange(setting)}, default ${String(setting.default)}`,
       setting.why,
     ]),
   )
@@ -18,7 +18,7 @@ function settingLines(settings: Declarations): string[] {
 export function protocolsText(): string {
   const lines = [
     'Protocols:',
-    ...trimmedLines([...configurations, ...builtIns].map(({ name, says }) => [`  ${name}`, says])),
+    ...formatTable([...configurations, ...builtIns].map(({ name, says }) => [`  ${name}`, says])),
     '',
     'Settings of the SWIM and Lifeguard variants, named as in memberlist and the papers:',
     ...settingLines(memberlistSettings),

@@ -1,6 +1,6 @@
 /** The shape of a file with a scenario of ring changes, such as the swarm writes of a failure. */
 import * as v from 'valibot'
-import { FEATURES } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { links, name, names, span, whole } from './common-shape.js'
 import { faults, KINDS } from './fault-shape.js'
 import { listed } from './scenario-shape.js'
@@ -127,7 +127,7 @@ export const ringShape = v.strictObject({
       ),
     }),
   ),
-  features: v.exactOptional(whole(1, FEATURES)),
+  features: v.exactOptional(whole(1, MAX_FEATURE_LEVEL)),
   /** No operator intervenes after the faults, and the automatic policies must finish in time. */
   policies: v.exactOptional(
     v.strictObject({

@@ -3,11 +3,11 @@ import { flagName } from '../../src/base/settings.js'
 import type { RingScenario } from '../data/ring-scenario.js'
 import { tryRing } from '../data/ring-trial.js'
 import type { LockScenario } from '../locks/lock-scenario.js'
-import { tryLocks } from '../locks/lock-trial.js'
+import { runLockTrial } from '../locks/lock-trial.js'
 import type { SeedTrial } from '../swarm/trial.js'
 import { Transcript } from '../transcript.js'
-import { CommandFailure, wrongUse } from '../../src/cli/failure.js'
-import { coloursFor, type Colours, type CommandContext } from '../../src/cli/command-context.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
+import { createColours, type Colours, type CommandContext } from '../../src/cli/command-context.js'
 import type { SimulateOptions } from './options.js'
 import { saidText, shownOf } from './show.js'
 import { countLines } from './swarm/swarm-text.js'
@@ -30,13 +30,18 @@ export async function simulateLocks(
   context: CommandContext,
 ): Promise<void> {
   refuseGossipOptions(options, 'locks')
-  await runTrial(locks, (transcript) => tryLocks(locks, options.seed, transcript), options, context)
+  await runTrial(
+    locks,
+    (transcript) => runLockTrial(locks, options.seed, transcript),
+    options,
+    context,
+  )
 }
 
 function refuseGossipOptions(options: SimulateOptions, what: string): void {
   const strange = GOSSIP_ONLY.find((name) => options[name] !== undefined)
   if (strange !== undefined)
-    throw wrongUse(`${flagName(strange)} does not apply to a scenario of ${what}. Remove it.`)
+    throw usageError(`${flagName(strange)} does not apply to a scenario of ${what}. Remove it.`)
 }
 
 async function runTrial(
@@ -51,7 +56,7 @@ async function runTrial(
   const passed = trial.violation === null
   const json = JSON.stringify({ scenario: scenario.name, passed, ...trial })
   context.out.write(saidText(transcript?.lines() ?? []))
-  context.out.write(options.json ? `${json}\n` : textOf(scenario, trial, coloursFor(context)))
+  context.out.write(options.json ? `${json}\n` : textOf(scenario, trial, createColours(context)))
   if (!passed) throw new CommandFailure(`${scenario.name} failed: see the violation.`)
 }
 

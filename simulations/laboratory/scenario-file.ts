@@ -4,10 +4,10 @@
  */
 import { basename, extname, resolve } from 'node:path'
 import * as v from 'valibot'
-import { errorText } from '../../src/base/thrown.js'
-import { nearest } from '../../src/base/nearest.js'
+import { errorMessage } from '../../src/base/error-details.js'
+import { findClosestName } from '../../src/base/closest-name.js'
 import { Random } from '../../src/base/random.js'
-import { settleGiven } from '../../src/base/settings.js'
+import { resolveOverrides } from '../../src/base/settings.js'
 import { gossipSettings, type Profile } from '../../src/gossip/settings.js'
 import type { RingScenario } from '../data/ring-scenario.js'
 import type { LockScenario } from '../locks/lock-scenario.js'
@@ -16,10 +16,10 @@ import type { PlannedNode, Scenario } from '../scenario.js'
 import { catalogue } from '../scenarios/catalogue.js'
 import { nodesOf } from '../scenarios/cluster.js'
 import { comings } from '../scenarios/comings.js'
-import { invisibleIn } from '../../src/client/text-file.js'
-import { documentOf, valueOf } from '../../src/agent/configuration/yaml-text.js'
-import { readText, sentenceOf } from '../../src/cli/text.js'
-import { wrongUse } from '../../src/cli/failure.js'
+import { describeInvisibleSpace } from '../../src/client/text-file.js'
+import { parseYamlDocument, toPlainValue } from '../../src/agent/configuration/bounded-yaml.js'
+import { readTextFile, errorAsSentence } from '../../src/cli/text-files.js'
+import { usageError } from '../../src/cli/failure.js'
 import { listedIn, namesIn, problemOf, strangeNames, type FileProblem } from './file-problems.js'
 import { isOfLocks, readLocks, type ReadLocks } from './lock-file.js'
 import { isOfRing, readRing, type ReadRing } from './ring-file.js'
@@ -50,10 +50,10 @@ export type OfFile =
 /** @throws {CommandFailure} with every problem of the file */
 export async function readScenarioFile(file: string, cwd: string): Promise<OfFile> {
   if (!/\.(ya?ml|json)$/i.test(file)) throw unknownScenario(file)
-  const text = await readText(resolve(cwd, file), SCENARIO_BYTES).catch((thrown: unknown) => {
-    throw wrongUse(`cannot read the scenario: ${sentenceOf(thrown)}`)
+  const text = await readTextFile(resolve(cwd, file), SCENARIO_BYTES).catch((thrown: unknown) => {
+    throw usageError(`cannot read the scenario: ${errorAsSentence(thrown)}`)
   })
-  if (text.trim() === '') throw wrongUse(`${file} is empty.`)
+  if (text.trim() === '') throw usageError(`${file} is empty.`)
   const value = parsed(text, file)
   const fallback = basename(file, extname(file))
   const read: ReadScenario | ReadRing | ReadLocks = isOfRing(value)
@@ -66,7 +66,7 @@ export async function readScenarioFile(file: string, cwd: string): Promise<OfFil
   const lines = problems.slice(0, MOST_TOLD).map(({ path, says }) => `  ${path}: ${says}`)
   if (problems.length > lines.length) lines.push(`  and ${problems.length - lines.length} more`)
   const count = `${problems.length} problem${problems.length === 1 ? '' : 's'}`
-  throw wrongUse(`${file} has ${count}:\n${lines.join('\n')}`)
+  throw usageError(`${file} has ${count}:\n${lines.join('\n')}`)
 }
 
 /** @param fallback the scenario's name if the file gives none */
@@ -106,7 +106,7 @@ export function strangePlaces({ nodes, links }: Scenario): string[] {
     between
       .filter((name) => !dcs.includes(name))
       .map((name) => {
-        const near = nearest(name, dcs)
+        const near = findClosestName(name, dcs)
         const hint = near === undefined ? 'the link has no effect.' : `did you mean ${near}?`
         return `links.${i}.between: no node is in the datacenter ${name}, ${hint}`
       }),
@@ -129,25 +129,25 @@ function tooMuchChurn({ steps }: ScenarioShape): FileProblem[] {
 function parsed(text: string, file: string): unknown {
   try {
     // YAML holds JSON too.
-    const document = documentOf(text)
+    const document = parseYamlDocument(text)
     const [error] = document.errors
     if (error !== undefined) throw error
-    return valueOf(document)
+    return toPlainValue(document)
   } catch (thrown) {
-    throw wrongUse(
-      `${file} is neither YAML nor JSON: ${errorText(thrown).split('\n')[0] ?? ''}${invisibleIn(text)}`,
+    throw usageError(
+      `${file} is neither YAML nor JSON: ${errorMessage(thrown).split('\n')[0] ?? ''}${describeInvisibleSpace(text)}`,
     )
   }
 }
 
 function unknownScenario(given: string): Error {
-  const near = nearest(given, [...catalogue.map(({ name }) => name), 'swarm'])
+  const near = findClosestName(given, [...catalogue.map(({ name }) => name), 'swarm'])
   const next =
     near === undefined
       ? '`murmur simulate --help` lists the scenarios. A scenario file must be named *.yaml or ' +
         '*.json.'
       : `did you mean ${near}?`
-  return wrongUse(`unknown scenario ${given}: ${next}`)
+  return usageError(`unknown scenario ${given}: ${next}`)
 }
 
 function plansOf(nodes: ScenarioShape['nodes']): readonly PlannedNode[] {
@@ -158,7 +158,7 @@ function plansOf(nodes: ScenarioShape['nodes']): readonly PlannedNode[] {
 /** The settings that the file gives, apart from the profile, which is in the same field. */
 function settingsIn({ settings }: ScenarioShape) {
   const { profile = 'lan', ...given } = settings
-  const { values: chosen, problems } = settleGiven(gossipSettings, given)
+  const { values: chosen, problems } = resolveOverrides(gossipSettings, given)
   return { profile: PROFILES.find((each) => each === profile), chosen, problems }
 }
 

@@ -1,6 +1,11 @@
 /** `murmur simulate schema`: the shape of a scenario file as JSON schema, by which editors complete and check one. */
 import { toJsonSchema, type ConversionConfig } from '@valibot/to-json-schema'
-import { acceptedNames, documentedName, validRange, type Setting } from '../../src/base/settings.js'
+import {
+  acceptedNames,
+  documentedName,
+  describeValidRange,
+  type Setting,
+} from '../../src/base/settings.js'
 import { gossipSettings } from '../../src/gossip/settings.js'
 import { NODE_FORMS, scenarioShape, settings } from './scenario-shape.js'
 
@@ -55,7 +60,7 @@ function settingsSchema() {
 }
 
 function schemaOf(setting: Setting): object {
-  const about = `${setting.why} (${validRange(setting)})`
+  const about = `${setting.why} (${describeValidRange(setting)})`
   const common = { description: about, default: setting.default }
   switch (setting.kind) {
     case 'number':

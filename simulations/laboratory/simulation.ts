@@ -6,8 +6,8 @@ import { ProtocolError } from '../own/own-node.js'
 import type { Scenario } from '../scenario.js'
 import type { NamedScenario } from '../scenarios/named.js'
 import { Transcript } from '../transcript.js'
-import { CommandFailure, wrongUse } from '../../src/cli/failure.js'
-import { coloursFor, type CommandContext } from '../../src/cli/command-context.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
+import { createColours, type CommandContext } from '../../src/cli/command-context.js'
 import { largestOf, refuseTooLarge } from './memory.js'
 import { writeReport, type SimulateOptions } from './options.js'
 import { outcomeOf } from './outcome.js'
@@ -43,7 +43,7 @@ export async function simulateNamed(
     compare: string | undefined,
   ): RehearsalPlan => {
     const built = named.build(combination.given, Random.from(seed))
-    if (built.kind === 'refused') throw wrongUse(problemsText(built.problems))
+    if (built.kind === 'refused') throw usageError(problemsText(built.problems))
     const { name, asks, figure } = named
     const told = Object.entries(named.options).map(
       ([key, setting]) => [key, textOf(combination.given[key] ?? setting.default)] as const,
@@ -77,7 +77,7 @@ export async function simulateFile(
   const read = await readScenarioFile(file, context.cwd)
   if (read.kind !== 'scenario') {
     if (options.seeds !== undefined)
-      throw wrongUse(
+      throw usageError(
         `--seeds: ${file} runs with a single seed. For many seeds, use murmur simulate swarm.`,
       )
     const { simulateRing, simulateLocks } = await import('./ring-simulation.js')
@@ -169,7 +169,7 @@ async function simulateAll(
     return
   }
   if (!isSweep) {
-    if (options.data !== undefined) throw wrongUse('--data applies only to sweeps: add --seeds.')
+    if (options.data !== undefined) throw usageError('--data applies only to sweeps: add --seeds.')
     return simulate(plan, options, context)
   }
   const { runSweep } = await import('./sweep/sweep.js')
@@ -192,7 +192,7 @@ async function simulate(
   const shown = shownOf(options)
   const transcript = shown && new Transcript(shown)
   const arms = await withProgress(context, (progress, stopped) =>
-    rehearse(plan, transcript, { at: (share, name) => progress.at(share, name), stopped }),
+    rehearse(plan, transcript, { at: (share, name) => progress.update(share, name), stopped }),
   ).catch((thrown: unknown) => {
     throw thrown instanceof ProtocolError ? new CommandFailure(thrown.message) : thrown
   })
@@ -210,7 +210,7 @@ async function simulate(
   else if (options.csv) context.out.write(csvOf(arms))
   else {
     context.out.write(saidText(transcript?.lines() ?? []))
-    context.out.write(summaryText(plan, arms, outcome, coloursFor(context)))
+    context.out.write(summaryText(plan, arms, outcome, createColours(context)))
   }
   if (outcome.measures['complete'] !== true) throw new CommandFailure('interrupted.')
   if (!outcome.passed) throw new CommandFailure(`${plan.scenario.name} failed: see the violations.`)

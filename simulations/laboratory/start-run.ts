@@ -1,5 +1,5 @@
 /** Starts a measured run, of our protocol or of one from a module. */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { OwnSource } from '../configurations.js'
 import { MeasuredRun, type Measuring } from '../measures/measured.js'
 import { OwnRun } from '../own/own-run.js'
@@ -24,6 +24,6 @@ export async function startRun(
 ): Promise<Measuring> {
   if (own === undefined) return new MeasuredRun(scenario, seed, { checked, transcript })
   const protocol =
-    'url' in own ? await protocolAt(own.url) : known(builtInNamed(own.builtIn), own.builtIn)
+    'url' in own ? await protocolAt(own.url) : assertDefined(builtInNamed(own.builtIn), own.builtIn)
   return new OwnRun(scenario, seed, { protocol, settings: own.settings })
 }

@@ -1,6 +1,6 @@
 /** The outcome of a simulation as text: figures, a comparison of configurations, and how to repeat it. */
 import { measureWords, comparedIn, figureText } from '../measures/words.js'
-import { tableLines } from '../../src/cli/layout/table.js'
+import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
 import { describeConclusion, describeTradeOffs } from './conclusion.js'
@@ -45,7 +45,7 @@ function figureLines(arms: readonly Arm[]): string[] {
   const rows = Object.entries(measureWords).flatMap(([key, { words, unit }]) =>
     summary[key] === undefined ? [] : [[words, figureText(summary[key], unit)]],
   )
-  return tableLines(rows).map((line) => `  ${line}`)
+  return formatPaddedTable(rows).map((line) => `  ${line}`)
 }
 
 function comparisonLines(arms: readonly Arm[], colours: Colours): string[] {
@@ -57,13 +57,13 @@ function comparisonLines(arms: readonly Arm[], colours: Colours): string[] {
       figureText(measured.summary[key], measureWords[key]?.unit ?? 'count'),
     ),
   ])
-  const [first = '', ...rest] = tableLines([head, ...rows])
+  const [first = '', ...rest] = formatPaddedTable([head, ...rows])
   return [colours.dim(first), ...rest].map((line) => `  ${line}`)
 }
 
 function legendLines(arms: readonly Arm[]): string[] {
   const rows = arms.map(({ configuration }) => [configuration.name, configuration.says])
-  return tableLines(rows).map((line) => `  ${line.trimEnd()}`)
+  return formatPaddedTable(rows).map((line) => `  ${line.trimEnd()}`)
 }
 
 /** Fixed, so that the output of a run is the same on every terminal. */

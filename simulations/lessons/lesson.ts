@@ -2,7 +2,12 @@
  * A lesson is an experiment for the book. It has options, and gives a text, numbers that the book can quote, and a figure.
  * The same options give the same result, byte for byte.
  */
-import { settle, type Declarations, type Problem, type Values } from '../../src/base/settings.js'
+import {
+  resolveSettings,
+  type SettingDeclarations,
+  type SettingProblem,
+  type SettingValues,
+} from '../../src/base/settings.js'
 
 export interface Told {
   readonly kind: 'told'
@@ -17,28 +22,28 @@ export interface Lesson {
   readonly name: string
   /** What it shows, in one sentence without a full stop. */
   readonly about: string
-  readonly options: Declarations
+  readonly options: SettingDeclarations
   tell(given: Readonly<Record<string, unknown>>): Told | Refused
 }
 
 export interface Refused {
   readonly kind: 'refused'
-  readonly problems: readonly Problem[]
+  readonly problems: readonly SettingProblem[]
 }
 
 /** Makes a lesson, whose `run` gets checked options. */
-export function lesson<const D extends Declarations>(
+export function lesson<const D extends SettingDeclarations>(
   name: string,
   about: string,
   options: D,
-  run: (values: Values<D>) => Omit<Told, 'kind'>,
+  run: (values: SettingValues<D>) => Omit<Told, 'kind'>,
 ): Lesson {
   return {
     name,
     about,
     options,
     tell(given) {
-      const { values, problems } = settle(options, given)
+      const { values, problems } = resolveSettings(options, given)
       return problems.length > 0 ? { kind: 'refused', problems } : { kind: 'told', ...run(values) }
     },
   }

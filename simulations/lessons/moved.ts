@@ -3,7 +3,7 @@ import { at } from '../../src/base/assert.js'
 import { scramble } from '../../src/base/random.js'
 import { randomTokens } from '../../src/ring/allocate.js'
 import { Ring } from '../../src/ring/ring.js'
-import { hashOf } from '../../src/ring/token.js'
+import { hashKey } from '../../src/ring/token.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { fixed, lesson, seed, page } from './lesson.js'
 import { plot } from './plot.js'
@@ -73,7 +73,7 @@ function grown(nodes: number, tokens: number, chance: number): Ring {
 }
 
 function hash(key: string): number {
-  return hashOf(encodeUtf8(key)).lo
+  return hashKey(encodeUtf8(key)).lo
 }
 
 /** The share of keys that have another node when one more has joined. */

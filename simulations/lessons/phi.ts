@@ -5,7 +5,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { ln } from '../../src/base/math.js'
 import { Random } from '../../src/base/random.js'
-import { Accrual } from '../../src/gossip/probes/phi.js'
+import { PhiAccrual } from '../../src/gossip/probes/phi.js'
 import { fixed, lesson, seed, page } from './lesson.js'
 import { plot } from './plot.js'
 
@@ -105,12 +105,12 @@ function arrivals(stream: Stream): Millis[] {
 /** Feeds the arrivals to the detector and reads phi twenty times a second. */
 export function phiCurve(stream: Stream): Curve {
   const settings = { phiWindow: WINDOW, phiFloor: stream.floor, phiPause: stream.allowed }
-  const detector = new Accrual(settings, INTERVAL, 0)
+  const detector = new PhiAccrual(settings, INTERVAL, 0)
   const waiting = arrivals(stream)
   const points: [number, number][] = []
   let [falseAlarms, detection, above] = [0, Infinity, false]
   for (let now = 0; now <= END; now += STEP) {
-    while ((waiting[0] ?? Infinity) <= now) detector.arrive(waiting.shift() ?? now)
+    while ((waiting[0] ?? Infinity) <= now) detector.recordHeartbeat(waiting.shift() ?? now)
     const phi = detector.phi(now)
     points.push([now / 1000, phi])
     if (phi >= stream.threshold && !above && now < DEATH_AT) falseAlarms++

@@ -2,7 +2,7 @@
  * Plots as SVG, the same on every machine. Colours come from the page (`--series-0` and so on), with defaults for a file
  * that is opened alone.
  */
-import { element, escape, text, title } from '../../src/ring/svg.js'
+import { svgElement, escapeXml, svgText, svgTooltip } from '../../src/ring/svg.js'
 
 export interface Axis {
   readonly label: string
@@ -70,7 +70,7 @@ export function sheet(
     'font-family': 'system-ui, sans-serif',
     'font-size': 14,
   }
-  const svg = element('svg', attributes, [title(heading), look(), ...parts])
+  const svg = svgElement('svg', attributes, [svgTooltip(heading), look(), ...parts])
   return `${svg.replaceAll('><', '>\n<')}\n`
 }
 
@@ -118,11 +118,11 @@ function grid(figure: Plot, place: Placing, top: number): string[] {
   const [bottom, right] = [HEIGHT - BOTTOM, WIDTH - RIGHT]
   const across = figure.y.ticks.flatMap((tick) => [
     line(LEFT, place.y(tick), right, place.y(tick), 'grid'),
-    text(LEFT - 6, place.y(tick) + 5, String(tick), { 'text-anchor': 'end' }),
+    svgText(LEFT - 6, place.y(tick) + 5, String(tick), { 'text-anchor': 'end' }),
   ])
   const upright = figure.x.ticks.flatMap((tick) => [
     line(place.x(tick), bottom, place.x(tick), bottom + 4, 'axis'),
-    text(place.x(tick), bottom + 19, String(tick), { 'text-anchor': 'middle' }),
+    svgText(place.x(tick), bottom + 19, String(tick), { 'text-anchor': 'middle' }),
   ])
   const middle = (top + bottom) / 2
   const turned = { 'text-anchor': 'middle', transform: `rotate(-90 14 ${middle})` }
@@ -130,13 +130,13 @@ function grid(figure: Plot, place: Placing, top: number): string[] {
     ...across,
     ...upright,
     line(LEFT, bottom, right, bottom, 'axis'),
-    text((LEFT + right) / 2, HEIGHT - 8, figure.x.label, { 'text-anchor': 'middle' }),
-    text(14, middle, figure.y.label, turned),
+    svgText((LEFT + right) / 2, HEIGHT - 8, figure.x.label, { 'text-anchor': 'middle' }),
+    svgText(14, middle, figure.y.label, turned),
   ]
 }
 
 function line(x1: number, y1: number, x2: number, y2: number, look: string): string {
-  return element('line', {
+  return svgElement('line', {
     x1: tenth(x1),
     y1: tenth(y1),
     x2: tenth(x2),
@@ -146,7 +146,7 @@ function line(x1: number, y1: number, x2: number, y2: number, look: string): str
 }
 
 function markAt(x: number, label: string, top: number): string {
-  const upright = element('line', {
+  const upright = svgElement('line', {
     x1: tenth(x),
     y1: top,
     x2: tenth(x),
@@ -154,19 +154,19 @@ function markAt(x: number, label: string, top: number): string {
     class: 'axis',
     'stroke-dasharray': '3 3',
   })
-  return upright + text(tenth(x) + 4, top + 12, label)
+  return upright + svgText(tenth(x) + 4, top + 12, label)
 }
 
 function curve({ points, as, words }: Series, index: number, place: Placing): string {
   const at = points.map(([x, y]) => [tenth(place.x(x)), tenth(place.y(y))] as const)
   if (as === 'dots') {
-    const dots = at.map(([cx, cy]) => element('circle', { cx, cy, r: 3, class: `f${index}` }))
-    const beside = at.map(([x, y], i) => text(x + 6, y - 5, words?.[i] ?? ''))
+    const dots = at.map(([cx, cy]) => svgElement('circle', { cx, cy, r: 3, class: `f${index}` }))
+    const beside = at.map(([x, y], i) => svgText(x + 6, y - 5, words?.[i] ?? ''))
     return [...dots, ...(words === undefined ? [] : beside)].join('')
   }
   const steps = as === 'steps'
   const path = at.map(([x, y], i) => (i === 0 ? `M${x} ${y}` : steps ? `H${x}V${y}` : `L${x} ${y}`))
-  return element('path', { d: path.join(''), class: `line s${index}`, ...dash(index) })
+  return svgElement('path', { d: path.join(''), class: `line s${index}`, ...dash(index) })
 }
 
 /** The dash pattern of a series, to tell them apart without colours. */
@@ -179,9 +179,13 @@ function legend({ name, as }: Series, index: number): string {
   const [x, y] = [LEFT + (index % 2) * 195, 15 + LEGEND * Math.floor(index / 2)]
   const sign =
     as === 'dots'
-      ? element('circle', { cx: x + 11, cy: y - 4, r: 3, class: `f${index}` })
-      : element('path', { d: `M${x} ${y - 4}H${x + 22}`, class: `line s${index}`, ...dash(index) })
-  return `${sign}<text x="${x + 28}" y="${y}">${escape(name)}</text>`
+      ? svgElement('circle', { cx: x + 11, cy: y - 4, r: 3, class: `f${index}` })
+      : svgElement('path', {
+          d: `M${x} ${y - 4}H${x + 22}`,
+          class: `line s${index}`,
+          ...dash(index),
+        })
+  return `${sign}<text x="${x + 28}" y="${y}">${escapeXml(name)}</text>`
 }
 
 function tenth(value: number): number {

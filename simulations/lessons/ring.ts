@@ -2,8 +2,8 @@
 import { at } from '../../src/base/assert.js'
 import { randomTokens } from '../../src/ring/allocate.js'
 import { Ring } from '../../src/ring/ring.js'
-import { element, text, title } from '../../src/ring/svg.js'
-import { MIN_TOKEN, shareBetween, tokenOf } from '../../src/ring/token.js'
+import { svgElement, svgText, svgTooltip } from '../../src/ring/svg.js'
+import { MIN_TOKEN, fractionBetween, tokenOf } from '../../src/ring/token.js'
 import { fixed, lesson, page, seed } from './lesson.js'
 import { COLOURS, sheet } from './plot.js'
 import { replicasOf, type Place } from './toys/walk.js'
@@ -61,7 +61,7 @@ export const ring = lesson(
     const spots = Array.from({ length: drawn.size }, (_, i): Spot => {
       const { left, right } = drawn.rangeAt(i)
       const { id, rack } = drawn.ownerAt(i)
-      return { node: id, rack, from: shareBetween(MIN_TOKEN, left), to: placeOf(right) }
+      return { node: id, rack, from: fractionBetween(MIN_TOKEN, left), to: placeOf(right) }
     })
     const kept = KEYS.map((key) => replicasOf(spots, drawn.findKey(key), copies))
     const places = KEYS.map((key) => placeOf(tokenOf(key)))
@@ -95,7 +95,7 @@ export const ring = lesson(
 )
 
 function placeOf(token: ReturnType<typeof tokenOf>): number {
-  return shareBetween(MIN_TOKEN, token)
+  return fractionBetween(MIN_TOKEN, token)
 }
 
 function percent(share: number): string {
@@ -138,8 +138,8 @@ function picture(
       ...spots.map((spot) => arc(spot, names.indexOf(spot.node))),
       ...spots.flatMap(({ to, node }) => [tick(to), turned(to, RADIUS + 32, node)]),
       ...keys.flatMap((place, i) => [dot(place), turned(place, RADIUS - 54, at(KEYS, i))]),
-      text(X, 16, '0 %, clockwise ↻', { 'text-anchor': 'middle' }),
-      element('path', { d: `M${X} 24V36`, class: 'axis' }),
+      svgText(X, 16, '0 %, clockwise ↻', { 'text-anchor': 'middle' }),
+      svgElement('path', { d: `M${X} 24V36`, class: 'axis' }),
     ],
   )
 }
@@ -153,8 +153,10 @@ function arc(spot: Spot, colour: number): string {
     transform: `rotate(-90 ${X} ${Y})`,
   }
   const place = { cx: X, cy: Y, r: RADIUS, fill: 'none', 'stroke-width': BAND }
-  const says = title(`${percent(spot.from)} to ${percent(spot.to)}: ${spot.node} in ${spot.rack}`)
-  return element('circle', { ...place, ...dashes, class: `s${colour % COLOURS.length}` }, [says])
+  const says = svgTooltip(
+    `${percent(spot.from)} to ${percent(spot.to)}: ${spot.node} in ${spot.rack}`,
+  )
+  return svgElement('circle', { ...place, ...dashes, class: `s${colour % COLOURS.length}` }, [says])
 }
 
 function turn(place: number): string {
@@ -164,17 +166,17 @@ function turn(place: number): string {
 function tick(place: number): string {
   const [y1, y2] = [Y - RADIUS - BAND / 2 - 5, Y - RADIUS + BAND / 2]
   const line = { x1: X, x2: X, y1, y2, class: 'axis', 'stroke-width': 2 }
-  return element('line', { ...line, transform: turn(place) })
+  return svgElement('line', { ...line, transform: turn(place) })
 }
 
 function dot(place: number): string {
   const spot = { cx: X, cy: Y - RADIUS + BAND / 2 + 7, r: 4, class: 'key' }
-  return element('circle', { ...spot, fill: 'var(--fg,#222)', transform: turn(place) })
+  return svgElement('circle', { ...spot, fill: 'var(--fg,#222)', transform: turn(place) })
 }
 
 /** A label at a place of the circle. It is turned back, so that it stands upright. */
 function turned(place: number, radius: number, words: string): string {
   const back = `rotate(${(-place * 360).toFixed(2)} ${X} ${Y - radius})`
   const style = { 'text-anchor': 'middle', transform: `${turn(place)} ${back}` }
-  return text(X, Y - radius + 5, words, style)
+  return svgText(X, Y - radius + 5, words, style)
 }

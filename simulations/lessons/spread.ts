@@ -1,10 +1,10 @@
 /** How evenly tokens divide a ring, when they are random, and when they are chosen for the ring. */
 import { at } from '../../src/base/assert.js'
-import { allocate, randomTokens } from '../../src/ring/allocate.js'
+import { allocateTokens, randomTokens } from '../../src/ring/allocate.js'
 import type { Member } from '../../src/ring/member.js'
-import { imbalanceOf } from '../../src/ring/ownership.js'
+import { getImbalance } from '../../src/ring/ownership.js'
 import { Placement } from '../../src/ring/placement.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 import type { Token } from '../../src/ring/token.js'
 import { fixed, lesson, measuresOf, seed, page } from './lesson.js'
@@ -46,7 +46,7 @@ const MOST_CHOSEN = 16
 type Choice = (ring: Ring, joiner: Member, tokens: number, purpose: string) => Token[]
 
 function imbalance(ring: Ring, copies: number): number {
-  return imbalanceOf(new Placement(ring, network({ dc1: copies })))
+  return getImbalance(new Placement(ring, networkTopologyStrategy({ dc1: copies })))
 }
 
 function grown(nodes: number, tokens: number, choose: Choice, purpose: string): Ring {
@@ -67,7 +67,12 @@ export const spread = lesson(
   options,
   ({ nodes, copies, rings, seed }) => {
     const chosen: Choice = (ring, joiner, tokens, purpose) =>
-      allocate(ring, network({ dc1: copies }), { joiner, count: tokens }, purpose)
+      allocateTokens(
+        ring,
+        networkTopologyStrategy({ dc1: copies }),
+        { joiner, count: tokens },
+        purpose,
+      )
     const mean = (tokens: number, choose: Choice): number => {
       const all = Array.from({ length: rings }, (_, i) => `seed ${seed} ring ${i}`)
       const each = all.map((purpose) => imbalance(grown(nodes, tokens, choose, purpose), copies))

@@ -1,5 +1,5 @@
 /** Draws what several observers believe over time, as SVG with a row for each. */
-import { box, element, text, title } from '../../src/ring/svg.js'
+import { svgRect, svgElement, svgText, svgTooltip } from '../../src/ring/svg.js'
 import { sheet } from './plot.js'
 
 export interface Band {
@@ -38,18 +38,24 @@ export function timeline(figure: Timeline): string {
     ...states.map((name, i) => key(name, i)),
     ...rows.flatMap((row, i) => band(row, TOP + i * ROW, x, states)),
     ...(figure.marks ?? []).map(({ x: at, label }) => mark(x(at), label, bottom)),
-    element('line', { x1: LEFT, y1: bottom + 3, x2: WIDTH - RIGHT, y2: bottom + 3, class: 'axis' }),
+    svgElement('line', {
+      x1: LEFT,
+      y1: bottom + 3,
+      x2: WIDTH - RIGHT,
+      y2: bottom + 3,
+      class: 'axis',
+    }),
     ...figure.ticks.map((tick) =>
-      text(x(tick), bottom + 20, String(tick), { 'text-anchor': 'middle' }),
+      svgText(x(tick), bottom + 20, String(tick), { 'text-anchor': 'middle' }),
     ),
-    text((LEFT + WIDTH - RIGHT) / 2, bottom + 40, 'seconds', { 'text-anchor': 'middle' }),
+    svgText((LEFT + WIDTH - RIGHT) / 2, bottom + 40, 'seconds', { 'text-anchor': 'middle' }),
   ]
   return sheet(figure.title, WIDTH, bottom + 44, parts)
 }
 
 function key(name: string, index: number): string {
   const left = LEFT + index * 135
-  return box(left, 6, 14, 11, { class: `f${index}` }) + text(left + 20, 17, name)
+  return svgRect(left, 6, 14, 11, { class: `f${index}` }) + svgText(left + 20, 17, name)
 }
 
 function band(
@@ -59,13 +65,13 @@ function band(
   states: readonly string[],
 ): string[] {
   const bands = row.bands.map(({ from, to, state }) =>
-    element(
+    svgElement(
       'rect',
       { x: x(from), y, width: x(to) - x(from), height: ROW - 4, class: `f${state}` },
-      [title(`${row.name}: ${states[state] ?? ''} from ${from} to ${to}`)],
+      [svgTooltip(`${row.name}: ${states[state] ?? ''} from ${from} to ${to}`)],
     ),
   )
-  return [text(LEFT - 6, y + 13, row.name, { 'text-anchor': 'end' }), ...bands]
+  return [svgText(LEFT - 6, y + 13, row.name, { 'text-anchor': 'end' }), ...bands]
 }
 
 function mark(at: number, label: string, bottom: number): string {
@@ -77,5 +83,5 @@ function mark(at: number, label: string, bottom: number): string {
     class: 'axis',
     'stroke-dasharray': '3 3',
   }
-  return element('line', upright) + text(at + 3, TOP - 8, label)
+  return svgElement('line', upright) + svgText(at + 3, TOP - 8, label)
 }

@@ -2,12 +2,12 @@
 
 export class FencedCounter {
   private value = 0
-  private highest = 0
+  private highestToken = 0
 
   /** @returns the value, or undefined if a higher token has already been used */
   read(token: number): number | undefined {
-    if (token < this.highest) return undefined
-    this.highest = token
+    if (token < this.highestToken) return undefined
+    this.highestToken = token
     return this.value
   }
 
@@ -17,8 +17,8 @@ export class FencedCounter {
    *   read (a lost update)
    */
   write(token: number, value: number): 'written' | 'refused' | 'lost' {
-    if (token < this.highest) return 'refused'
-    this.highest = token
+    if (token < this.highestToken) return 'refused'
+    this.highestToken = token
     if (this.value !== value) return 'lost'
     this.value++
     return 'written'

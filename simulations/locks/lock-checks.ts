@@ -3,14 +3,14 @@
  * tokens increase, and a counter that checks tokens loses no update.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { DRIFT, ENDING } from '../../src/cluster/locks/times.js'
+import { MAX_CLOCK_DRIFT, WORK_STOP_MS } from '../../src/cluster/locks/timing.js'
 import type { Violation } from '../checks/check.js'
 import { Excuses } from '../checks/excuses.js'
 import { FencedCounter } from './fenced-counter.js'
-import { NOTHING_YET, type LockCount, type LockCounts } from './lock-counts.js'
+import { ZERO_LOCK_COUNTS, type LockCount, type LockCounts } from './lock-counts.js'
 
 /** A lock that a client has been granted and has not yet lost or released. */
-export interface Holding {
+export interface HeldLock {
   readonly host: string
   readonly claim: number
   readonly name: string
@@ -20,11 +20,11 @@ export interface Holding {
 }
 
 /** The observed history of one lock. */
-interface Grants {
+interface GrantHistory {
   /** The highest token so far. */
   token: number
   /** The current holders. A correct run has at most one that is running. */
-  readonly holders: Set<Holding>
+  readonly holders: Set<HeldLock>
   readonly counter: FencedCounter
   /** The host whose lease expired most recently, and when. */
   expired: { readonly host: string; readonly at: Millis } | undefined
@@ -32,130 +32,131 @@ interface Grants {
 
 /**
  * Minimum time from the loss of a lock to its next grant, allowing for a holder's clock that runs 2
- * % fast (`PROMISED_DRIFT`).
+ * % fast (`MAX_TOLERATED_DRIFT`).
  */
-const MARGIN: Millis = ENDING * (1 - DRIFT)
+const MIN_TAKEOVER_DELAY_MS: Millis = WORK_STOP_MS * (1 - MAX_CLOCK_DRIFT)
 /**
  * Maximum number of violations recorded. The first matters most, because later ones may be its
  * consequences.
  */
-const KEPT = 20
+const MAX_VIOLATIONS = 20
 
 export class LockChecks {
-  /** Bounded by `KEPT`. */
+  /** Bounded by `MAX_VIOLATIONS`. */
   readonly violations: Violation[] = []
-  readonly counts: LockCounts = { ...NOTHING_YET }
+  readonly counts: LockCounts = { ...ZERO_LOCK_COUNTS }
   readonly excuses = new Excuses()
   /** Keyed by lock name; bounded by the names of the scenario. */
-  private readonly grants = new Map<string, Grants>()
+  private readonly grants = new Map<string, GrantHistory>()
   /**
    * Names of locks with several holders, which is legal while all but one are paused; bounded by
    * the names of the scenario.
    */
-  private readonly doubtful = new Set<string>()
+  private readonly multiplyHeld = new Set<string>()
   private readonly now: () => Millis
   /**
    * Whether the scenario's clocks and disks meet the assumptions under which mutual exclusion is
    * guaranteed.
    */
-  private readonly isPromised: boolean
+  private readonly isSafetyGuaranteed: boolean
   /**
    * Whether a process is running and has handled its due timers. A paused process cannot use its
    * lock.
    */
   private readonly isAwake: (host: string) => boolean
 
-  constructor(now: () => Millis, isPromised: boolean, isAwake: (host: string) => boolean) {
+  constructor(now: () => Millis, isSafetyGuaranteed: boolean, isAwake: (host: string) => boolean) {
     this.now = now
-    this.isPromised = isPromised
+    this.isSafetyGuaranteed = isSafetyGuaranteed
     this.isAwake = isAwake
   }
 
-  granted(holding: Holding): void {
+  recordGrant(holding: HeldLock): void {
     const { host, name, token } = holding
-    const grants = this.grantsOf(name)
+    const grants = this.getHistory(name)
     this.count('grants')
     if (token <= grants.token)
-      this.unlessExcused('tokens', host, `token ${token} of ${name} after ${grants.token}`)
+      this.reportIfGuaranteed('tokens', host, `token ${token} of ${name} after ${grants.token}`)
     grants.token = Math.max(grants.token, token)
     grants.holders.add(holding)
     if (grants.holders.size > 1) {
-      this.doubtful.add(name)
-      if ([...grants.holders].some((each) => !this.works(each)))
+      this.multiplyHeld.add(name)
+      if ([...grants.holders].some((each) => !this.isRunning(each)))
         this.excuses.allow('a former holder stands still, and so does nothing with its lock')
     }
-    this.look()
+    this.checkMutualExclusion()
     const { expired } = grants
     grants.expired = undefined
     if (expired === undefined || expired.host === host) return
     this.count('taken over from the silent')
     const since = this.now() - expired.at
-    if (since < MARGIN) {
+    if (since < MIN_TAKEOVER_DELAY_MS) {
       const what = `${name} is granted ${since} ms after ${expired.host} lost it`
-      this.unlessExcused('margin', host, what)
+      this.reportIfGuaranteed('margin', host, what)
     }
   }
 
   /**
-   * Records that the holder's lease expired. No other host may be granted the lock for `MARGIN`.
+   * Records that the holder's lease expired. No other host may be granted the lock for `MIN_TAKEOVER_DELAY_MS`.
    */
-  expired({ name, host }: Holding): void {
-    this.grantsOf(name).expired = { host, at: this.now() }
+  recordExpiry({ name, host }: HeldLock): void {
+    this.getHistory(name).expired = { host, at: this.now() }
   }
 
   /** Records that the work protected by the lock has ended. */
-  ended(holding: Holding): void {
-    this.grantsOf(holding.name).holders.delete(holding)
+  recordWorkEnd(holding: HeldLock): void {
+    this.getHistory(holding.name).holders.delete(holding)
   }
 
   /**
    * Checks for locks with two running holders. Called after every step, because a paused holder may
    * resume.
    */
-  look(): void {
-    for (const name of this.doubtful) {
-      const { holders } = this.grantsOf(name)
-      if (holders.size < 2) this.doubtful.delete(name)
-      const awake = [...holders].filter((each) => this.works(each))
+  checkMutualExclusion(): void {
+    for (const name of this.multiplyHeld) {
+      const { holders } = this.getHistory(name)
+      if (holders.size < 2) this.multiplyHeld.delete(name)
+      const awake = [...holders].filter((each) => this.isRunning(each))
       const [first] = awake
       if (first === undefined || awake.length < 2) continue
       const all = awake.map(({ host, token }) => `${host} with token ${token}`)
-      this.unlessExcused('two holders', first.host, `${name}: ${all.join(', ')}`)
+      this.reportIfGuaranteed('two holders', first.host, `${name}: ${all.join(', ')}`)
     }
   }
 
-  private works({ host, isCommand }: Holding): boolean {
+  private isRunning({ host, isCommand }: HeldLock): boolean {
     return isCommand || this.isAwake(host)
   }
 
-  counterOf(name: string): FencedCounter {
-    return this.grantsOf(name).counter
+  getCounter(name: string): FencedCounter {
+    return this.getHistory(name).counter
   }
 
   count(what: LockCount): void {
     this.counts[what]++
   }
 
-  broken(check: string, host: string, what: string): void {
-    if (this.violations.length < KEPT) this.violations.push({ at: this.now(), check, host, what })
+  reportViolation(check: string, host: string, what: string): void {
+    if (this.violations.length < MAX_VIOLATIONS)
+      this.violations.push({ at: this.now(), check, host, what })
   }
 
   /** Reports a violation, unless the scenario's clocks or disks void the safety guarantee. */
-  private unlessExcused(check: string, host: string, what: string): void {
-    if (this.isPromised) this.broken(check, host, what)
+  private reportIfGuaranteed(check: string, host: string, what: string): void {
+    if (this.isSafetyGuaranteed) this.reportViolation(check, host, what)
     else this.excuses.allow('clocks or disks are worse than the promise of locks allows')
   }
 
-  private grantsOf(name: string): Grants {
+  private getHistory(name: string): GrantHistory {
     const found = this.grants.get(name)
     if (found !== undefined) return found
-    const made: Grants = {
+    const created: GrantHistory = {
       token: 0,
       holders: new Set(),
       counter: new FencedCounter(),
       expired: undefined,
     }
-    this.grants.set(name, made)
-    return made
+    this.grants.set(name, created)
+    return created
   }
 }

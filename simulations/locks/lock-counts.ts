@@ -2,7 +2,7 @@
  * Coverage counters of a lock simulation. If a counter stays 0 across a whole swarm, the swarm has
  * not tested that case.
  */
-export const NOTHING_YET = {
+export const ZERO_LOCK_COUNTS = {
   grants: 0,
   'locks given back': 0,
   'attempts given up': 0,
@@ -29,5 +29,5 @@ export const NOTHING_YET = {
   'changes outrun': 0,
 } as const
 
-export type LockCount = keyof typeof NOTHING_YET
+export type LockCount = keyof typeof ZERO_LOCK_COUNTS
 export type LockCounts = Record<LockCount, number>

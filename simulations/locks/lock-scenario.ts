@@ -19,14 +19,14 @@ export interface LockLoad {
 }
 
 /** The read and write load on one value register. */
-export interface TextLoad {
+export interface ValueLoad {
   /** Number of writers per agent. */
   readonly writers: number
   /** The longest time between two requests of a writer. */
   readonly pause: Millis
 }
 
-export type LockAct =
+export type LockFault =
   | Disturbance
   /** These agents release their locks, exit, and restart after `span`. */
   | { readonly kind: 'hand over'; readonly nodes: readonly string[]; readonly span: Millis }
@@ -46,7 +46,7 @@ export type LockAct =
 
 export interface LockStep {
   readonly at: Millis
-  readonly act: LockAct
+  readonly act: LockFault
 }
 
 export interface LockScenario {
@@ -55,7 +55,7 @@ export interface LockScenario {
   /** Number of initial voters, taken from the start of `agents`. */
   readonly voters: number
   readonly load: LockLoad
-  readonly texts: TextLoad
+  readonly texts: ValueLoad
   readonly ttl: Millis
   readonly link: Partial<Link>
   /** Whether stream messages are sent as datagrams, which may be lost, duplicated or reordered. */
@@ -78,22 +78,22 @@ export interface LockScenario {
  * Maximum relative difference between two clock rates. Beyond it a lock may have two holders, and
  * only fencing tokens protect the data.
  */
-export const PROMISED_DRIFT = 0.02
+export const MAX_TOLERATED_DRIFT = 0.02
 
 /**
  * Whether the scenario's clocks and disks meet the assumptions under which mutual exclusion is
  * guaranteed.
  */
-export function isPromised(scenario: LockScenario): boolean {
+export function isSafetyGuaranteed(scenario: LockScenario): boolean {
   const rates = [1, ...scenario.clocks]
   const differ = Math.max(...rates) / Math.min(...rates) - 1
-  return differ <= PROMISED_DRIFT && keepsDisks(scenario)
+  return differ <= MAX_TOLERATED_DRIFT && hasNoStaleDisks(scenario)
 }
 
 /**
  * Whether no agent restarts with a stale disk. If so, value registers must be linearizable
  * regardless of clock drift.
  */
-export function keepsDisks({ steps }: LockScenario): boolean {
+export function hasNoStaleDisks({ steps }: LockScenario): boolean {
   return !steps.some(({ act }) => act.kind === 'restart' && act.disk === 'old')
 }

@@ -2,31 +2,35 @@
 import { shrinkSteps, type Fails } from '../swarm/shrink.js'
 import { shrunk, thrownTrial, type Shrunk, type SeedTrial } from '../swarm/trial.js'
 import type { Transcript } from '../transcript.js'
-import { drawLocks } from './draw-locks.js'
-import { runLocks } from './lock-run.js'
+import { generateLockScenario } from './generate-lock-scenario.js'
+import { runLockScenario } from './lock-run.js'
 import type { LockScenario } from './lock-scenario.js'
 
 /** Maximum number of runs spent on shrinking one scenario. */
-const SHRINKING_RUNS = 400
+const MAX_SHRINK_RUNS = 400
 
 /** Runs the scenario of a seed. */
-export function tryLockSeed(seed: number, transcript?: Transcript): SeedTrial {
-  return tryLocks(drawLocks(seed), seed, transcript)
+export function runLockSeed(seed: number, transcript?: Transcript): SeedTrial {
+  return runLockTrial(generateLockScenario(seed), seed, transcript)
 }
 
 /** Finds a simpler scenario that fails the same check with the same seed. */
 export function shrinkLockSeed(seed: number): Promise<Shrunk<LockScenario>> {
-  const attempt = (scenario: LockScenario): SeedTrial => tryLocks(scenario, seed)
-  return shrunk(drawLocks(seed), attempt, (drawn, fails) =>
-    shrinkSteps(drawn, fails, SHRINKING_RUNS, plainer),
+  const attempt = (scenario: LockScenario): SeedTrial => runLockTrial(scenario, seed)
+  return shrunk(generateLockScenario(seed), attempt, (scenario, fails) =>
+    shrinkSteps(scenario, fails, MAX_SHRINK_RUNS, simplifyEnvironment),
   )
 }
 
 /** Runs a scenario. A thrown error counts as a violation. */
-export function tryLocks(scenario: LockScenario, seed: number, transcript?: Transcript): SeedTrial {
+export function runLockTrial(
+  scenario: LockScenario,
+  seed: number,
+  transcript?: Transcript,
+): SeedTrial {
   const nodes = scenario.agents.length
   try {
-    const outcome = runLocks(scenario, seed, transcript)
+    const outcome = runLockScenario(scenario, seed, transcript)
     const { violations, counts, excused, nodeHours, servedAfter } = outcome
     const violation = violations[0] ?? null
     return { seed, nodes, violation, counts, excused, nodeHours, agreedAfter: servedAfter }
@@ -36,7 +40,10 @@ export function tryLocks(scenario: LockScenario, seed: number, transcript?: Tran
 }
 
 /** Simplifies the load, the network and the clocks as long as the scenario still fails. */
-async function plainer(scenario: LockScenario, fails: Fails<LockScenario>): Promise<LockScenario> {
+async function simplifyEnvironment(
+  scenario: LockScenario,
+  fails: Fails<LockScenario>,
+): Promise<LockScenario> {
   const { load, link } = scenario
   const simpler: readonly Partial<LockScenario>[] = [
     { clocks: [] },

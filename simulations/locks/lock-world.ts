@@ -1,18 +1,22 @@
 /** A simulated cluster whose agents run only the lock subsystem. */
-import { assert, known } from '../../src/base/assert.js'
+import { assert, assertDefined } from '../../src/base/assert.js'
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { DRIFT, sessionTtl, SILENCE } from '../../src/cluster/locks/times.js'
-import { DATAGRAM_MAX } from '../../src/gossip/dissemination/message-sender.js'
-import { NO_LOCKS, restoreLocks } from '../../src/cluster/locks/voter.js'
+import {
+  MAX_CLOCK_DRIFT,
+  computeSessionTtl,
+  CLIENT_HEARTBEAT_TIMEOUT_MS,
+} from '../../src/cluster/locks/timing.js'
+import { MAX_DATAGRAM_BYTES } from '../../src/gossip/dissemination/message-sender.js'
+import { EMPTY_LOCK_STATE, restoreLocks } from '../../src/cluster/locks/acceptor.js'
 import type { LockEvent } from '../../src/cluster/locks/lock-event.js'
 import { majority, type LockVoters } from '../../src/cluster/record/record.js'
 import { microsOf } from '../clock.js'
 import type { VirtualHost } from '../host.js'
 import { Kernel } from '../kernel.js'
 import type { Link } from '../links.js'
-import { Committees } from './committees.js'
+import { VoterConfigurations } from './voter-configurations.js'
 import { LockAgent, type LockInput } from './lock-agent.js'
 
 export type VirtualLockHost = VirtualHost<LockAgent>
@@ -34,52 +38,54 @@ export interface LockWorldOptions {
 }
 
 /** Delay until an agent fetches a newer voter configuration after a message has revealed it. */
-const CATCHING_UP: Millis = 20
+const CATCH_UP_DELAY_MS: Millis = 20
 /** How often an agent that is cut off tries to fetch a newer ring record. */
 const RECORD_RETRY_MS: Millis = 100
 /** Interval between checks of whether a paused process has resumed. */
-const AGAIN: Millis = 1
+const PAUSE_POLL_INTERVAL_MS: Millis = 1
 /** A timer handled within this time of its deadline is not considered late. */
-const ON_TIME = microsOf(1)
+const TIMER_TOLERANCE_MICROS = microsOf(1)
 /** Generation numbers reserved for each start of a host; more than any run uses. */
-const GENERATIONS = 1000
+const GENERATIONS_PER_START = 1000
 /** Wall time at the start of the simulation, in epoch milliseconds. */
-const EPOCH = 1_700_000_000_000
+const START_WALL_TIME_MS = 1_700_000_000_000
 
 export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   /** The voter configurations of the newest ring. */
-  committees: Committees
+  configurations: VoterConfigurations
   /** Number of rings that were lost before the newest one. */
-  private ended = 0
+  private lostRingCount = 0
   /**
    * The agents that are still in a lost ring, with that ring's configurations; bounded by the
    * agents.
    */
-  private readonly former = new Map<VirtualLockHost, Committees>()
+  private readonly hostsInLostRings = new Map<VirtualLockHost, VoterConfigurations>()
   /**
    * The start count (`life`) at which a host first ran under its current host ID; bounded by the
    * agents.
    */
-  private readonly born = new Map<HostId, number>()
+  private readonly firstLifeByHostId = new Map<HostId, number>()
   private readonly settings: LockWorldOptions
-  private readonly chance: Random
+  private readonly deliveryRandom: Random
   /**
    * The newest ring record that each agent has, as an index into the configuration history; bounded
    * by the agents.
    */
-  private readonly acted = new Map<VirtualLockHost, number>()
+  private readonly recordIndexByHost = new Map<VirtualLockHost, number>()
   /** Bounded by the agents. */
   private readonly addresses = new Map<HostId, Address>()
 
   constructor(options: LockWorldOptions) {
-    super({ ...options, birth: (host, now, random) => this.birth(host, now, random) })
+    super({ ...options, birth: (host, now, random) => this.createAgent(host, now, random) })
     this.settings = options
-    this.chance = this.random.fork('news')
+    this.deliveryRandom = this.random.fork('news')
     for (const name of options.agents) {
       const { hostId, address } = this.add(name)
       this.addresses.set(hostId, address)
     }
-    this.committees = new Committees(this.idsOf(options.agents.slice(0, options.voters)))
+    this.configurations = new VoterConfigurations(
+      this.getHostIds(options.agents.slice(0, options.voters)),
+    )
   }
 
   /**
@@ -88,37 +94,40 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    *
    * @param voters maximum number of initial voters
    */
-  foundAnew(hosts: readonly VirtualLockHost[], voters: number): void {
-    const { committees } = this
-    for (const host of this.hosts) if (!this.former.has(host)) this.former.set(host, committees)
-    this.ended++
-    for (const host of hosts) this.renew(host)
-    this.committees = new Committees(hosts.slice(0, voters).map(({ hostId }) => hostId))
+  bootstrapNewRing(hosts: readonly VirtualLockHost[], voters: number): void {
+    const { configurations } = this
+    for (const host of this.hosts)
+      if (!this.hostsInLostRings.has(host)) this.hostsInLostRings.set(host, configurations)
+    this.lostRingCount++
+    for (const host of hosts) this.assignNewIdentity(host)
+    this.configurations = new VoterConfigurations(
+      hosts.slice(0, voters).map(({ hostId }) => hostId),
+    )
   }
 
   /** The wall clock of all agents, in epoch milliseconds. */
   get wallTime(): number {
-    return EPOCH + this.now
+    return START_WALL_TIME_MS + this.now
   }
 
   /** Whether an agent still belongs to a ring that has been replaced. */
-  isBehind(host: VirtualLockHost): boolean {
-    return this.former.has(host)
+  isInLostRing(host: VirtualLockHost): boolean {
+    return this.hostsInLostRings.has(host)
   }
 
   /**
    * Gives a stopped agent an empty disk and a new host ID, and makes it a member of the newest
    * ring.
    */
-  renew(host: VirtualLockHost): void {
+  assignNewIdentity(host: VirtualLockHost): void {
     this.loseDisk(host)
-    this.born.set(host.hostId, host.life + 1)
+    this.firstLifeByHostId.set(host.hostId, host.life + 1)
     this.addresses.set(host.hostId, host.address)
-    this.former.delete(host)
-    this.acted.delete(host)
+    this.hostsInLostRings.delete(host)
+    this.recordIndexByHost.delete(host)
   }
 
-  idsOf(names: readonly string[]): HostId[] {
+  getHostIds(names: readonly string[]): HostId[] {
     return names.map((name) => this.host(name).hostId)
   }
 
@@ -127,36 +136,36 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    * delay.
    */
   start(host: VirtualLockHost): void {
-    this.begin(host, [{ kind: 'seat', seats: this.seatsOf(host) }])
-    this.hearNews(host)
+    this.begin(host, [{ kind: 'seat', seats: this.getConfiguration(host) }])
+    this.scheduleRecordDelivery(host)
   }
 
   /** Delivers the newest ring record to every agent after a random delay. */
-  announce(): void {
-    for (const host of this.hosts) this.hearNews(host)
+  broadcastRecord(): void {
+    for (const host of this.hosts) this.scheduleRecordDelivery(host)
   }
 
   /** Delivers the newest ring record to every running agent at once, also through partitions. */
-  learnAll(): void {
-    for (const host of this.live) this.learn(host, true)
+  deliverRecordToAll(): void {
+    for (const host of this.live) this.deliverNewestRecord(host, true)
   }
 
   /**
    * Delivers one ring record, by its index in the configuration history, regardless of the network.
    */
   deliverRecord(host: VirtualLockHost, index: number): void {
-    this.acted.set(host, index)
-    this.tell(host, { kind: 'seat', seats: this.seatsOf(host) })
+    this.recordIndexByHost.set(host, index)
+    this.tell(host, { kind: 'seat', seats: this.getConfiguration(host) })
   }
 
   /** Makes the next start of an agent use an earlier ring record, as a stale disk does. */
   rollBackRecord(host: VirtualLockHost, index: number): void {
-    this.acted.set(host, Math.min(index, this.recordIndex(host)))
+    this.recordIndexByHost.set(host, Math.min(index, this.recordIndex(host)))
   }
 
   /** Returns the index in the configuration history of the newest ring record that an agent has. */
   recordIndex(host: VirtualLockHost): number {
-    return this.acted.get(host) ?? 0
+    return this.recordIndexByHost.get(host) ?? 0
   }
 
   /**
@@ -167,7 +176,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     this.after(span, () => {
       if (host.node === undefined || host.life !== life) return
       if (this.isAwake(host)) act()
-      else this.whenAwake(host, life, AGAIN, act)
+      else this.whenAwake(host, life, PAUSE_POLL_INTERVAL_MS, act)
     })
   }
 
@@ -180,38 +189,47 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
   /** Whether a process is handling a timer late, or has just resumed from a pause. */
   isLate({ heldUntil, dueAt }: VirtualLockHost): boolean {
     const now = microsOf(this.now)
-    return now - dueAt > ON_TIME || (heldUntil > 0 && now - heldUntil < microsOf(AGAIN))
+    return (
+      now - dueAt > TIMER_TOLERANCE_MICROS ||
+      (heldUntil > 0 && now - heldUntil < microsOf(PAUSE_POLL_INTERVAL_MS))
+    )
   }
 
   /**
    * Whether an agent may send its clients a heartbeat, which lets them rely on their locks for
-   * another `SILENCE`.
+   * another `CLIENT_HEARTBEAT_TIMEOUT_MS`.
    */
-  mayBeat(host: VirtualLockHost): boolean {
+  canSendHeartbeat(host: VirtualLockHost): boolean {
     const { node, clock } = host
     const now = clock.at(microsOf(this.now))
-    return node !== undefined && this.isAwake(host) && node.locks.heldUntil >= now + SILENCE
+    return (
+      node !== undefined &&
+      this.isAwake(host) &&
+      node.locks.heldUntil >= now + CLIENT_HEARTBEAT_TIMEOUT_MS
+    )
   }
 
-  private seatsOf(host: VirtualLockHost): LockVoters {
-    const { seats } = this.former.get(host) ?? this.committees
-    return known(seats[this.recordIndex(host)], 'a voter configuration exists')
+  private getConfiguration(host: VirtualLockHost): LockVoters {
+    const { history } = this.hostsInLostRings.get(host) ?? this.configurations
+    return assertDefined(history[this.recordIndex(host)], 'a voter configuration exists')
   }
 
-  private hearNews(host: VirtualLockHost): void {
-    this.after(this.chance.between(0, this.settings.news), () => this.learn(host))
+  private scheduleRecordDelivery(host: VirtualLockHost): void {
+    this.after(this.deliveryRandom.between(0, this.settings.news), () =>
+      this.deliverNewestRecord(host),
+    )
   }
 
   /** Delivers the newest ring record as soon as the agent is awake and the network allows it. */
-  private learn(host: VirtualLockHost, ignoresNetwork = false): void {
-    const { committees } = this
+  private deliverNewestRecord(host: VirtualLockHost, ignoresNetwork = false): void {
+    const { configurations } = this
     const { life } = host
     this.whenAwake(host, life, 0, () => {
-      const newest = committees.seats.length - 1
-      if (this.recordIndex(host) === newest || this.isBehind(host)) return
-      if (committees !== this.committees) return
-      if (ignoresNetwork || this.canLearn(host, newest)) this.deliverRecord(host, newest)
-      else this.whenAwake(host, life, RECORD_RETRY_MS, () => this.learn(host))
+      const newest = configurations.history.length - 1
+      if (this.recordIndex(host) === newest || this.isInLostRing(host)) return
+      if (configurations !== this.configurations) return
+      if (ignoresNetwork || this.canReceiveRecord(host, newest)) this.deliverRecord(host, newest)
+      else this.whenAwake(host, life, RECORD_RETRY_MS, () => this.deliverNewestRecord(host))
     })
   }
 
@@ -219,8 +237,8 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    * Whether a ring record can reach an agent: from a running agent that has it, or from a majority
    * of the members, which is where records are decided.
    */
-  private canLearn(host: VirtualLockHost, index: number): boolean {
-    const members = this.hosts.filter((each) => !this.isBehind(each))
+  private canReceiveRecord(host: VirtualLockHost, index: number): boolean {
+    const members = this.hosts.filter((each) => !this.isInLostRing(each))
     const reachable = members.filter(
       (each) => each === host || (this.isLinkUp(host, each) && this.isLinkUp(each, host)),
     )
@@ -235,8 +253,8 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
     return passes(from, to) && barriers.loss(from.index, to.index, microsOf(this.now)) < 1
   }
 
-  private birth(host: VirtualLockHost, now: Millis, random: Random): LockAgent {
-    const restored = host.disk.size === 0 ? NO_LOCKS : restoreLocks(host.disk)
+  private createAgent(host: VirtualLockHost, now: Millis, random: Random): LockAgent {
+    const restored = host.disk.size === 0 ? EMPTY_LOCK_STATE : restoreLocks(host.disk)
     assert(typeof restored !== 'string', 'the stored lock state is readable')
     return new LockAgent(
       {
@@ -244,20 +262,21 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
         ttl: this.settings.ttls?.[host.name] ?? this.settings.ttl,
         usualTtl: this.settings.usualTtl,
         restored,
-        isNew: host.life === (this.born.get(host.hostId) ?? 1),
-        forgotten: sessionTtl(this.settings.ttl) * (1 + DRIFT),
-        ring: this.ended.toString(16),
-        datagram: DATAGRAM_MAX,
+        isNew: host.life === (this.firstLifeByHostId.get(host.hostId) ?? 1),
+        lostRingLeaseMs: computeSessionTtl(this.settings.ttl) * (1 + MAX_CLOCK_DRIFT),
+        ring: this.lostRingCount.toString(16),
+        datagram: MAX_DATAGRAM_BYTES,
         random,
         members: {
           addressOf: (hostId) => this.addresses.get(hostId),
           isPresent: () => true,
-          isForgetful: () => this.ended > 0,
+          isForgetful: () => this.lostRingCount > 0,
           time: () => this.wallTime,
         },
-        generation: host.life * GENERATIONS,
-        isWild: this.settings.isWild,
-        onBehind: () => this.after(CATCHING_UP, () => this.learn(host)),
+        generation: host.life * GENERATIONS_PER_START,
+        unreliableStreams: this.settings.isWild,
+        onOutdatedConfiguration: () =>
+          this.after(CATCH_UP_DELAY_MS, () => this.deliverNewestRecord(host)),
       },
       now,
     )

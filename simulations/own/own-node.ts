@@ -2,13 +2,13 @@
  * A node that runs a protocol from a module. It calls the module, checks what comes back, and keeps the set of members
  * that the node believes to be up.
  */
-import type { Address, Channel, Ending, Millis } from '../../src/base/machine.js'
+import type { Address, Channel, StreamCloseReason, Millis } from '../../src/base/machine.js'
 import type { Machine } from '../../src/base/machine.js'
 import { scramble } from '../../src/base/random.js'
 import type {
   SimulatedEffect,
   SimulatedMachine,
-  SimulatedNews,
+  SimulatedMemberEvent,
 } from '../../src/base/simulated-protocol.js'
 
 /** What the scenario asks of a node. */
@@ -25,7 +25,7 @@ export class ProtocolError extends Error {
   override readonly name = 'ProtocolError'
 }
 
-export class OwnNode implements Machine<ScenarioOrder, SimulatedNews> {
+export class OwnNode implements Machine<ScenarioOrder, SimulatedMemberEvent> {
   private readonly name: string
   private readonly machine: SimulatedMachine
   /** The members that are up as far as this node knows, itself included; bounded by the nodes of the scenario. */
@@ -77,7 +77,7 @@ export class OwnNode implements Machine<ScenarioOrder, SimulatedNews> {
     return this.heed('publish', () => machine.publish?.(order.key, order.value, now) ?? [])
   }
 
-  closed(peer: Address, why: Ending, now: Millis): Effects {
+  closed(peer: Address, why: StreamCloseReason, now: Millis): Effects {
     return this.heed('closed', () => this.machine.closed?.(peer, why, now) ?? [])
   }
 

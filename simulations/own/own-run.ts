@@ -7,7 +7,7 @@ import type { Address, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type {
   SimulatedMember,
-  SimulatedNews,
+  SimulatedMemberEvent,
   SimulatedProtocol,
 } from '../../src/base/simulated-protocol.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -38,7 +38,7 @@ export class OwnRun implements Measuring {
   private readonly scenario: Scenario
   private readonly own: OwnProtocol
   private readonly recorder: RunRecorder
-  private readonly kernel: Kernel<OwnNode, ScenarioOrder, SimulatedNews>
+  private readonly kernel: Kernel<OwnNode, ScenarioOrder, SimulatedMemberEvent>
   /** The nodes that know each other from the beginning; bounded by the scenario. */
   private settled: readonly SimulatedMember[] = []
   /** The names of all nodes; bounded by the scenario. */
@@ -53,7 +53,7 @@ export class OwnRun implements Measuring {
     this.own = own
     this.names = new Set(scenario.nodes.map(({ name }) => name))
     this.recorder = new RunRecorder({ troubled: troubledBy(scenario), followed: undefined })
-    this.kernel = new Kernel<OwnNode, ScenarioOrder, SimulatedNews>({
+    this.kernel = new Kernel<OwnNode, ScenarioOrder, SimulatedMemberEvent>({
       seed,
       links: scenario.links,
       birth: (host, now, random) => this.birth(host, now, random),
@@ -163,7 +163,7 @@ export class OwnRun implements Measuring {
     }
   }
 
-  private told(by: Host, { kind, member: name, started }: SimulatedNews, at: Millis): void {
+  private told(by: Host, { kind, member: name, started }: SimulatedMemberEvent, at: Millis): void {
     if (!this.names.has(name))
       throw new ProtocolError(`${by.name} reported an event about the unknown node ${name}`)
     const isFormer = started !== undefined && started < (this.starts.get(name) ?? 0)

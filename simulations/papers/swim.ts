@@ -1,6 +1,6 @@
 /** The time until a crash is first detected does not grow with the group: Figure 3(a) of SWIM. */
 import { Random } from '../../src/base/random.js'
-import { suspicionTime } from '../../src/gossip/detector/failure-detector.js'
+import { suspicionTimeout } from '../../src/gossip/detector/failure-detector.js'
 import { mean } from '../measures/figures.js'
 import type { Summary } from '../measures/summary.js'
 import { detection } from '../scenarios/detection.js'
@@ -47,7 +47,7 @@ export const swim: Paper = {
     head: ['nodes', 'periods, mean', 'paper, expected', 'paper, measured'],
     rows: PUBLISHED.map(([nodes, published], i) => {
       const some = of.slice(i * SEEDS, (i + 1) * SEEDS).map(detectedAfter)
-      const suspicion = suspicionTime(PLAIN_SUSPICION, nodes, 1)
+      const suspicion = suspicionTimeout(PLAIN_SUSPICION, nodes, 1)
       const periods = ((mean(some) ?? 0) - suspicion) / PERIOD
       return [String(nodes), periods.toFixed(2), '1.58', published]
     }),

@@ -2,15 +2,20 @@
  * What the protocols of other authors have in common here. Each is written anew from its sources, against the contract
  * of a protocol of one's own, and is measured as such a one is.
  */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Writer } from '../../src/base/bytes.js'
-import { parse, text, type Codec } from '../../src/base/codec.js'
+import { decodeBytes, text, type Codec } from '../../src/base/codec.js'
 import type { Address, Millis } from '../../src/base/machine.js'
-import { settle, type Declarations, type Problem, type Values } from '../../src/base/settings.js'
+import {
+  resolveSettings,
+  type SettingDeclarations,
+  type SettingProblem,
+  type SettingValues,
+} from '../../src/base/settings.js'
 import type {
   SimulatedEffect,
   SimulatedMachine,
-  SimulatedNews,
+  SimulatedMemberEvent,
   SimulatedNode,
   SimulatedProtocol,
 } from '../../src/base/simulated-protocol.js'
@@ -18,24 +23,24 @@ import type {
 export interface BuiltIn extends SimulatedProtocol {
   readonly name: string
   readonly says: string
-  readonly settings: Declarations
+  readonly settings: SettingDeclarations
   /** What is wrong with values that are valid one by one. */
-  readonly conflicts: (given: SimulatedNode['settings']) => readonly Problem[]
+  readonly conflicts: (given: SimulatedNode['settings']) => readonly SettingProblem[]
 }
 
-interface Declared<D extends Declarations> extends Pick<BuiltIn, 'name' | 'says'> {
+interface Declared<D extends SettingDeclarations> extends Pick<BuiltIn, 'name' | 'says'> {
   readonly settings: D
-  readonly conflicts?: (settings: Values<D>) => readonly Problem[]
-  readonly start: (node: SimulatedNode, settings: Values<D>) => SimulatedMachine
+  readonly conflicts?: (settings: SettingValues<D>) => readonly SettingProblem[]
+  readonly start: (node: SimulatedNode, settings: SettingValues<D>) => SimulatedMachine
 }
 
 /** Makes a protocol whose functions get their settings with types. */
-export function builtIn<const D extends Declarations>(declared: Declared<D>): BuiltIn {
+export function builtIn<const D extends SettingDeclarations>(declared: Declared<D>): BuiltIn {
   const { settings, conflicts = () => [], start } = declared
   return {
     ...declared,
-    conflicts: (given) => conflicts(settle(settings, given).values),
-    start: (node) => start(node, settle(settings, node.settings).values),
+    conflicts: (given) => conflicts(resolveSettings(settings, given).values),
+    start: (node) => start(node, resolveSettings(settings, node.settings).values),
   }
 }
 
@@ -64,7 +69,7 @@ export class StepEffects<M> {
 
   /** The virtual network loses bytes and repeats them, and never changes them. */
   read(bytes: Uint8Array): M {
-    return known(parse(this.codec, bytes), 'a message')
+    return assertDefined(decodeBytes(this.codec, bytes), 'a message')
   }
 
   send(addresses: Iterable<Address>, message: M): void {
@@ -79,7 +84,7 @@ export class StepEffects<M> {
       )
   }
 
-  tell(kind: SimulatedNews['kind'], { name, started }: Life): void {
+  tell(kind: SimulatedMemberEvent['kind'], { name, started }: Life): void {
     this.effects.push({ kind: 'event', event: { kind, member: name, started } })
   }
 

@@ -9,7 +9,7 @@
 import { blob, list, struct, union, varint, type Infer } from '../../src/base/codec.js'
 import type { Address, Millis } from '../../src/base/machine.js'
 import { ln } from '../../src/base/math.js'
-import type { Declarations, Values } from '../../src/base/settings.js'
+import type { SettingDeclarations, SettingValues } from '../../src/base/settings.js'
 import type {
   SimulatedEffect,
   SimulatedMachine,
@@ -40,9 +40,9 @@ const declared = {
     default: 5000,
     why: 'After a longer local pause, a node marks no peer down for this long.',
   },
-} as const satisfies Declarations
+} as const satisfies SettingDeclarations
 
-type Settings = Values<typeof declared>
+type Settings = SettingValues<typeof declared>
 
 export const cassandra = builtIn({
   name: 'cassandra',

@@ -9,7 +9,7 @@
 import { struct, varint, type Infer } from '../../src/base/codec.js'
 import type { Address, Millis } from '../../src/base/machine.js'
 import { exp, log10 } from '../../src/base/math.js'
-import type { Declarations, Values } from '../../src/base/settings.js'
+import type { SettingDeclarations, SettingValues } from '../../src/base/settings.js'
 import type {
   SimulatedEffect,
   SimulatedMachine,
@@ -54,9 +54,9 @@ const declared = {
     fraction: true,
     why: 'Minimum standard deviation, as in Akka; the report has none.',
   },
-} as const satisfies Declarations
+} as const satisfies SettingDeclarations
 
-type Settings = Values<typeof declared>
+type Settings = SettingValues<typeof declared>
 
 export const phiAccrual = builtIn({
   name: 'phi-accrual',

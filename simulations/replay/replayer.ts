@@ -4,9 +4,9 @@
  */
 import type { Effect, Millis } from '../../src/base/machine.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
-import type { End, Recording } from '../../src/agent/recording/recording.js'
-import { hashText, TraceHash } from '../../src/agent/recording/segment.js'
-import { failedBy, outcomeOf, TraceWriter } from '../../src/agent/recording/trace.js'
+import type { SegmentEnd, Recording } from '../../src/agent/recording/recording.js'
+import { formatTraceHash, TraceHash } from '../../src/agent/recording/segment.js'
+import { toStepFailure, toStepOutcome, TraceWriter } from '../../src/agent/recording/trace.js'
 import type { Input, StepOutcome, Trace } from '../../src/agent/recording/trace.js'
 
 export type Until =
@@ -32,7 +32,7 @@ export interface ReplayDifference extends Replayed {
 }
 
 export type ReplayStop =
-  | { readonly kind: 'end'; readonly end: End }
+  | { readonly kind: 'end'; readonly end: SegmentEnd }
   | { readonly kind: 'time' }
   | { readonly kind: 'event' }
   | { readonly kind: 'difference'; readonly difference: ReplayDifference }
@@ -72,7 +72,7 @@ export class Replayer {
       const stop = this.step(until, onStep)
       if (stop === undefined) continue
       const { steps, now } = this
-      return { stop, steps, now, traceHash: hashText(this.hash.bytes()) }
+      return { stop, steps, now, traceHash: formatTraceHash(this.hash.bytes()) }
     }
   }
 
@@ -98,9 +98,9 @@ export class Replayer {
     const number = this.recording.head.steps + this.steps + 1
     try {
       const effects = this.perform(input, now)
-      return { number, now, input, effects, outcome: outcomeOf(effects) }
+      return { number, now, input, effects, outcome: toStepOutcome(effects) }
     } catch (error) {
-      return { number, now, input, effects: [], outcome: failedBy(error) }
+      return { number, now, input, effects: [], outcome: toStepFailure(error) }
     }
   }
 

@@ -1,8 +1,8 @@
 /** The report of a replay as text: how far it went and why it stopped, then the node at that moment. */
-import { phiText } from '../../src/cli/layout/phi.js'
-import { statusLines } from '../../src/cli/layout/status.js'
-import { tableLines, trimmedLines } from '../../src/cli/layout/table.js'
-import { clockTime, dayAndTime, duration } from '../../src/cli/layout/time.js'
+import { formatPhi } from '../../src/cli/layout/phi.js'
+import { formatStatus } from '../../src/cli/layout/status.js'
+import { formatPaddedTable, formatTable } from '../../src/cli/layout/table.js'
+import { formatClockTime, formatDateTime, formatElapsed } from '../../src/cli/layout/time.js'
 import type { Colours } from '../../src/cli/command-context.js'
 import type { DifferenceReport, Report } from './report.js'
 
@@ -11,11 +11,11 @@ const EVIDENCE_SHOWN = 20
 
 export function reportLines(report: Report, colours: Colours): string[] {
   return [
-    `${colours.bold(report.node)} at ${dayAndTime(Date.parse(report.at))}, ${progress(report)}`,
+    `${colours.bold(report.node)} at ${formatDateTime(Date.parse(report.at))}, ${progress(report)}`,
     verdict(report, colours),
     ...(report.difference === null ? [] : ['', ...differenceLines(report.difference, colours)]),
     '',
-    ...statusLines(report.status, { names: true, colours }),
+    ...formatStatus(report.status, { names: true, colours }),
     '',
     ...evidenceLines(report, colours),
     '',
@@ -24,7 +24,7 @@ export function reportLines(report: Report, colours: Colours): string[] {
 }
 
 function progress({ step, steps, segment, began, at }: Report): string {
-  const span = duration(Date.parse(at) - Date.parse(began))
+  const span = formatElapsed(Date.parse(at) - Date.parse(began))
   return `step ${step}: ${steps} steps in ${span}, segment ${segment}`
 }
 
@@ -52,7 +52,7 @@ function differenceLines(difference: DifferenceReport, colours: Colours): string
   const list = (effects: readonly string[]): string[] =>
     effects.length === 0 ? ['  nothing'] : effects.map((effect) => `  ${effect}`)
   return [
-    `Step ${difference.step} at ${clockTime(Date.parse(difference.at))}: ${difference.input}`,
+    `Step ${difference.step} at ${formatClockTime(Date.parse(difference.at))}: ${difference.input}`,
     colours.dim('recorded'),
     ...list(difference.expected),
     colours.dim('found'),
@@ -67,20 +67,23 @@ function evidenceLines(report: Report, colours: Colours): string[] {
   if (all.length === 0) return ['There is no evidence yet.']
   const shown = all.slice(-EVIDENCE_SHOWN)
   const rows = shown.map((entry) => [
-    clockTime(Date.parse(entry.time)),
+    formatClockTime(Date.parse(entry.time)),
     entry.node,
     entry.kind,
     entry.by,
-    phiText(entry.phi),
+    formatPhi(entry.phi),
     entry.detail,
   ])
   const columns = ['Time', 'Node', 'Event', 'Source', 'Phi', 'Reason']
-  const [head = '', ...lines] = trimmedLines([columns, ...rows])
+  const [head = '', ...lines] = formatTable([columns, ...rows])
   const of = all.length > shown.length ? ` (the last ${shown.length} of ${all.length})` : ''
   return [`Evidence, oldest first${of}:`, colours.dim(head), ...lines]
 }
 
 function counterLines({ counters, health }: Report): string[] {
   const entries = Object.entries({ 'health score': health, ...counters })
-  return ['Counters:', ...tableLines(entries.map(([name, count]) => [`  ${name}`, String(count)]))]
+  return [
+    'Counters:',
+    ...formatPaddedTable(entries.map(([name, count]) => [`  ${name}`, String(count)])),
+  ]
 }

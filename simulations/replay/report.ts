@@ -1,5 +1,5 @@
 /** The report of a replay: the JSON that `murmur replay --json` prints (docs/recording.md). */
-import { explanationOf } from '../../src/agent/api/explain.js'
+import { createExplanation } from '../../src/agent/api/explain.js'
 import type { Recording } from '../../src/agent/recording/recording.js'
 import type { Replay, Replayer } from './replayer.js'
 import type { ClusterStatus } from '../../src/cluster/reports/status.js'
@@ -25,7 +25,7 @@ export interface Report {
   readonly recordedHash: string | null
   readonly difference: DifferenceReport | null
   readonly status: ClusterStatus
-  readonly evidence: readonly ReturnType<typeof explanationOf>[]
+  readonly evidence: readonly ReturnType<typeof createExplanation>[]
   readonly health: number
   readonly counters: Readonly<Record<string, number>>
 }
@@ -62,7 +62,7 @@ export function reportOf(
     recordedHash: end?.kind === 'whole' ? end.hash : null,
     difference: stop.kind === 'difference' ? differenceOf(stop, node, iso) : null,
     status: node.status(now),
-    evidence: view.members.map((member) => explanationOf(member, node.evidence(member.hostId))),
+    evidence: view.members.map((member) => createExplanation(member, node.evidence(member.hostId))),
     health: view.health,
     counters: view.counters,
   }

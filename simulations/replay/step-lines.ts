@@ -1,29 +1,29 @@
 /** One step of a replay in words: its time and input, and below them its effects. */
-import { sayingOf } from '../../src/agent/events/events.js'
-import type { StepOutcome, Print } from '../../src/agent/recording/trace.js'
+import { toEventPayload } from '../../src/agent/events/events.js'
+import type { StepOutcome, EffectFingerprint } from '../../src/agent/recording/trace.js'
 import type { Replayed } from './replayer.js'
 import type { Effect, Millis } from '../../src/base/machine.js'
 import { isLockEvent, type LockEvent } from '../../src/cluster/locks/lock-event.js'
-import { wireWords } from '../../src/cluster/message-words.js'
+import { formatWireMessage } from '../../src/cluster/message-format.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
-import { tagOf, type HostId, type Tag } from '../../src/gossip/identity.js'
-import type { Legend } from '../../src/gossip/wire/wording.js'
-import { eventWords } from '../../src/cli/layout/event-words.js'
+import { computeInstanceId, type HostId, type InstanceId } from '../../src/gossip/identity.js'
+import type { MessageLabels } from '../../src/gossip/wire/format-message.js'
+import { formatEventSummary } from '../../src/cli/layout/event-text.js'
 
 /** Names for the tags in messages. The members of the node are read again when an unknown tag comes. */
-export class NodeLegend implements Legend {
+export class NodeLegend implements MessageLabels {
   private readonly node: Node
   /** Bounded by the members of the node, each with all generations that were seen. */
-  private readonly names = new Map<Tag, string>()
+  private readonly names = new Map<InstanceId, string>()
 
   constructor(node: Node) {
     this.node = node
   }
 
-  readonly tag = (tag: Tag): string => {
+  readonly tag = (tag: InstanceId): string => {
     if (!this.names.has(tag)) {
       for (const { hostId, generation, name } of this.node.view(0).members)
-        this.names.set(tagOf(hostId, generation), name)
+        this.names.set(computeInstanceId(hostId, generation), name)
     }
     return this.names.get(tag) ?? `somebody (${tag.toString(16)})`
   }
@@ -34,13 +34,13 @@ export class NodeLegend implements Legend {
 }
 
 /** @param began the time of the node at the beginning of the file */
-export function stepLines(step: Replayed, began: Millis, legend: Legend): string[] {
+export function stepLines(step: Replayed, began: Millis, legend: MessageLabels): string[] {
   const head = `${String(step.number).padStart(6)}  ${sinceText(step.now - began)}`
   const effects = step.outcome.kind === 'failed' ? [step.outcome.why] : effectLines(step, legend)
   return [`${head}  ${inputWords(step, legend)}`, ...effects.map((line) => `        ${line}`)]
 }
 
-export function effectLines({ effects }: Replayed, legend: Legend): string[] {
+export function effectLines({ effects }: Replayed, legend: MessageLabels): string[] {
   return effects.map((effect) => effectWords(effect, legend))
 }
 
@@ -49,12 +49,12 @@ export function outcomeLines(outcome: StepOutcome): string[] {
   return outcome.kind === 'failed' ? [outcome.why] : outcome.prints.map(printWords)
 }
 
-function printWords(print: Print): string {
+function printWords(print: EffectFingerprint): string {
   return `${print.kind} ${print.name}, ${checksumWords(print)}`
 }
 
 /** `checksum 0badcafe` */
-export function checksumWords({ sum }: Print): string {
+export function checksumWords({ sum }: EffectFingerprint): string {
   return `checksum ${sum.toString(16).padStart(8, '0')}`
 }
 
@@ -63,11 +63,11 @@ export function sinceText(millis: Millis): string {
   return `+${(millis / 1000).toFixed(3)} s`
 }
 
-export function inputWords({ input }: Pick<Replayed, 'input'>, legend: Legend): string {
+export function inputWords({ input }: Pick<Replayed, 'input'>, legend: MessageLabels): string {
   switch (input.kind) {
     case 'receive': {
       const by = input.via === 'stream' ? ' by stream' : ''
-      return `from ${input.from}${by}: ${wireWords(input.bytes, legend)}`
+      return `from ${input.from}${by}: ${formatWireMessage(input.bytes, legend)}`
     }
     case 'command':
       return commandWords(input.command)
@@ -119,19 +119,19 @@ function commandWords(command: NodeCommand): string {
   }
 }
 
-function effectWords(effect: Effect<NodeEvent>, legend: Legend): string {
+function effectWords(effect: Effect<NodeEvent>, legend: MessageLabels): string {
   switch (effect.kind) {
     case 'send':
     case 'stream': {
       const by = effect.kind === 'stream' ? ' by stream' : ''
-      return `to ${effect.to}${by}: ${wireWords(effect.bytes, legend)}`
+      return `to ${effect.to}${by}: ${formatWireMessage(effect.bytes, legend)}`
     }
     case 'persist':
       return `store ${effect.key}, write ${effect.ticket}`
     case 'event': {
       if (isLockEvent(effect.event)) return `event ${lockWords(effect.event)}`
-      const { event, about, details } = sayingOf(effect.event)
-      return `event ${eventWords({ time: '', event, node: about?.name, ...details })}`
+      const { event, about, details } = toEventPayload(effect.event)
+      return `event ${formatEventSummary({ time: '', event, node: about?.name, ...details })}`
     }
   }
 }

@@ -1,13 +1,13 @@
 /** `murmur replay`: reads a segment of a recording, runs it again, and prints the report. */
-import { errorText } from '../../src/base/thrown.js'
-import { allShown, shown } from '../../src/base/shown.js'
+import { errorMessage } from '../../src/base/error-details.js'
+import { escapeDeep, escapeText } from '../../src/base/escape-text.js'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Recording } from '../../src/agent/recording/recording.js'
 import { Replayer, type Until } from './replayer.js'
-import { release } from '../../src/agent/system/release.js'
-import { CommandFailure, wrongUse } from '../../src/cli/failure.js'
-import { coloursFor, type CommandContext } from '../../src/cli/command-context.js'
+import { getVersion } from '../../src/agent/system/release.js'
+import { CommandFailure, usageError } from '../../src/cli/failure.js'
+import { createColours, type CommandContext } from '../../src/cli/command-context.js'
 import type { ReplayFlags } from './flags.js'
 import { reportLines } from './report-lines.js'
 import { reportOf, type Report } from './report.js'
@@ -19,7 +19,7 @@ export async function replayFile(
   flags: ReplayFlags,
   context: CommandContext,
 ): Promise<void> {
-  const recording = Recording.open(await contentOf(file, context.cwd), file, release())
+  const recording = Recording.open(await contentOf(file, context.cwd), file, getVersion())
   const replayer = new Replayer(recording)
   const replay = replayer.run(
     untilOf(flags, replayer, recording.head.now),
@@ -28,7 +28,7 @@ export async function replayFile(
   const report = reportOf(file, recording, replayer, replay)
   const lines = flags.json
     ? [JSON.stringify(report, null, 2)]
-    : reportLines(allShown(report), coloursFor(context))
+    : reportLines(escapeDeep(report), createColours(context))
   context.out.write(`${lines.join('\n')}\n`)
   const sentence = failureOf(report, flags)
   if (sentence !== undefined) throw new CommandFailure(sentence)
@@ -38,13 +38,13 @@ async function contentOf(file: string, cwd: string): Promise<Uint8Array> {
   try {
     return await readFile(resolve(cwd, file))
   } catch (error) {
-    throw new CommandFailure(`cannot read ${file}: ${errorText(error)}.`)
+    throw new CommandFailure(`cannot read ${file}: ${errorMessage(error)}.`)
   }
 }
 
 function untilOf({ until, untilEvent }: ReplayFlags, replayer: Replayer, began: number): Until {
   if (until !== undefined && untilEvent !== undefined)
-    throw wrongUse('--until and --until-event cannot be combined.')
+    throw usageError('--until and --until-event cannot be combined.')
   if (untilEvent !== undefined) return { kind: 'event', event: untilEvent }
   if (until === undefined) return { kind: 'end' }
   const start = replayer.wall(began)
@@ -65,7 +65,7 @@ function stepPrinter(
   if (!flags.trace) return undefined
   const legend = new NodeLegend(node)
   const out = flags.json ? context.err : context.out
-  return (step) => out.write(`${stepLines(step, head.now, legend).map(shown).join('\n')}\n`)
+  return (step) => out.write(`${stepLines(step, head.now, legend).map(escapeText).join('\n')}\n`)
 }
 
 /** Why the command ends with a failure after it has printed the report; undefined where it does not. */

@@ -1,5 +1,10 @@
 /** A named scenario: the question that it answers, its options, and how to make a scenario of them. */
-import { settle, type Declarations, type Problem, type Values } from '../../src/base/settings.js'
+import {
+  resolveSettings,
+  type SettingDeclarations,
+  type SettingProblem,
+  type SettingValues,
+} from '../../src/base/settings.js'
 import type { NumberSetting } from '../../src/base/settings.js'
 import type { Random } from '../../src/base/random.js'
 import type { Scenario } from '../scenario.js'
@@ -14,26 +19,26 @@ interface Described {
   readonly figure: Figure
 }
 
-interface Making<D extends Declarations> extends Described {
+interface Making<D extends SettingDeclarations> extends Described {
   readonly options: D
-  readonly make: (options: Values<D>, random: Random) => Scenario
+  readonly make: (options: SettingValues<D>, random: Random) => Scenario
 }
 
 export interface NamedScenario extends Described {
-  readonly options: Declarations
+  readonly options: SettingDeclarations
   /** Checks the given options, and makes a scenario. Options that are not given have their defaults. */
   readonly build: (given: Readonly<Record<string, unknown>>, random: Random) => Built
 }
 
 export type Built =
   | { readonly kind: 'scenario'; readonly scenario: Scenario }
-  | { readonly kind: 'refused'; readonly problems: readonly Problem[] }
+  | { readonly kind: 'refused'; readonly problems: readonly SettingProblem[] }
 
 /** Makes a named scenario, whose `make` gets checked options. */
-export function named<const D extends Declarations>(making: Making<D>): NamedScenario {
+export function named<const D extends SettingDeclarations>(making: Making<D>): NamedScenario {
   const { name, asks, figure, options, make } = making
   const build = (given: Readonly<Record<string, unknown>>, random: Random): Built => {
-    const { values, problems } = settle(options, given)
+    const { values, problems } = resolveSettings(options, given)
     return problems.length > 0
       ? { kind: 'refused', problems }
       : { kind: 'scenario', scenario: make(values, random) }

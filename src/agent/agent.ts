@@ -10,57 +10,88 @@ import { splitAddress } from '../base/address.js'
 import type { Address } from '../base/machine.js'
 import { Node } from '../cluster/node.js'
 import type { Finding } from '../cluster/reports/finding.js'
-import { hashBy } from '../cluster/record/digest.js'
-import { openAccess, type Access } from './api/access.js'
+import { setSha256Implementation } from '../cluster/record/digest.js'
+import { openAccessControl, type AccessControl } from './api/access.js'
 import type { Certificate, CertificateFiles } from './api/certificate.js'
 import { openApi, type Api } from './api/server.js'
 import type { ApiSources } from './api/sources.js'
 import type { AgentDataPlane } from './data/agent-data-plane.js'
-import { bothClocks } from './system/clock.js'
-import { formerOf, ownKeyring, startAnew, uselessReplace } from './configuration/come-back.js'
+import { readBothClocks } from './system/clock.js'
+import {
+  getPreviousMembership,
+  getManagedKeyringPath,
+  adviseFreshStart,
+  checkReplaceSetting,
+} from './configuration/rejoin-advice.js'
 import type { Configuration } from './configuration/configuration.js'
 import type { ConsulListener } from './consul/listener.js'
 import type { DnsServer } from './dns/server.js'
 import type { OpenEngine } from './data/open-storage.js'
-import type { Opened } from './disk/data-directory.js'
+import type { OpenedDataDirectory } from './disk/data-directory.js'
 import { deferred } from './system/deferred.js'
 import type { Encryption } from './encryption/encryption.js'
-import { entropy, sha256 } from './system/entropy.js'
+import { createSystemRandom, sha256 } from './system/entropy.js'
 import { OperatorError } from './failure.js'
-import { inUse } from './process/fatal.js'
-import { speakerOf } from './disk/witness.js'
-import { openWithReleasedNames, type Misread } from './disk/released-names.js'
-import { belongsTo, checkFounder, memberBeside } from './joining/lone-founder.js'
-import { atFreePort, inFreeDirectory, isUnplaced, meetNeighbours } from './joining/neighbours.js'
-import type { Neighbourhood } from './joining/neighbours.js'
+import { createIdentityInUseError } from './process/fatal.js'
+import { readLogIdentity } from './disk/node-manifest.js'
+import { openWithLegacyNames, type LegacyNameValues } from './disk/legacy-names.js'
+import {
+  createEmptyDirectoryFinding,
+  checkBootstrapIsSafe,
+  findMemberOfPreviousRing,
+} from './joining/bootstrap-guard.js'
+import {
+  withFreePort,
+  withFreeDataDirectory,
+  usesDefaultBind,
+  discoverLocalPeers,
+} from './joining/local-discovery.js'
+import type { LocalPeers } from './joining/local-discovery.js'
 import { command, msg, setting, type MessageText } from '../base/message.js'
-import { logMessage, logOf, withStyle, silentLog } from './events/log.js'
+import { logMessage, adaptLogger, withStyle, silentLog } from './events/log.js'
 import type { Log, PinoLogger, WinstonLogger } from './events/log.js'
-import { keepHealthFile } from './process/health-file.js'
-import { checkOpenApi, isBeyondLoopback, isOpenApi } from './health/open-api.js'
-import { errorInWordsOf, isGiven, styleOf } from './configuration/origins.js'
-import { checkRingPlace, nameOf } from './configuration/ring-place.js'
+import { maintainHealthFile } from './process/health-file.js'
+import {
+  checkApiExposure,
+  isBeyondLoopback,
+  isUnauthenticatedApi,
+} from './health/unauthenticated-api.js'
+import {
+  renderErrorForOrigins,
+  isExplicitlySet,
+  createMessageStyle,
+} from './configuration/origins.js'
+import { checkPlacementUnchanged, getNodeName } from './configuration/ring-placement.js'
 import type { Recorder } from './recording/recorder.js'
-import { checkRows, isMarked } from './disk/rows-directory.js'
-import { RunningAgent, type Agent } from './running.js'
+import { checkRowsDirectory, hasEngineIdFile } from './disk/rows-directory.js'
+import { RunningAgent, type Agent } from './running-agent.js'
 import { systemResolver, type Resolver } from './net/seeds.js'
-import { checkServer, lastRequestsOf, type HttpServer } from './process/last-requests.js'
-import { tellUrlOf } from './process/server-url.js'
-import { handOverAtSignals } from './process/signals.js'
-import { apiPlace, ownSettings, type ApiPlace } from './configuration/settings.js'
-import { checkKeys, hasWayIn, keepKey, wayInOf } from './joining/way-in.js'
-import { heldBy, whoLivesAt } from './net/identity-check.js'
-import { advertised, hostAndPort } from './net/own-address.js'
-import { bindSockets, type Bound } from './net/sockets.js'
-import { closeOpened } from './process/close-opened.js'
-import { Wires } from './net/wires.js'
+import { checkServer, prepareGracefulShutdown, type HttpServer } from './process/server-shutdown.js'
+import { publishServerUrl } from './process/server-url.js'
+import { stopOnSignals } from './process/signals.js'
+import {
+  parseApiAddress,
+  coreAgentSettings,
+  type ApiListenAddress,
+} from './configuration/settings.js'
+import {
+  checkKeyringNotLost,
+  hasBootstrapOptions,
+  ensureKeyring,
+  resolveBootstrapOptions,
+} from './joining/bootstrap-options.js'
+import { queryPeersForIdentity, identifyNodeAt } from './net/identity-check.js'
+import { resolveAdvertisedAddress, splitValidAddress } from './net/advertised-address.js'
+import { bindSockets, type BoundSockets } from './net/sockets.js'
+import { undoStartupSteps } from './process/close-opened.js'
+import { AgentTransport } from './net/transport.js'
 
 /** End of the warning logged if other hosts can reach an API that uses tokens without HTTPS. */
-const PLAIN_TOKENS = msg`accepts API tokens over plain HTTP, so they can be read on the network. Set
+const PLAIN_HTTP_API_WARNING = msg`accepts API tokens over plain HTTP, so they can be read on the network. Set
     ${setting('apiCert')} and ${setting('apiKey')} to enable HTTPS.`
 
 /** The equivalent warning for the Consul-compatible API, which does not support HTTPS. */
-const PLAIN_PATRONI =
+const PLAIN_HTTP_CONSUL_WARNING =
   'accepts API tokens over plain HTTP, so they can be read on the network. ' +
   'Bind it to 127.0.0.1 and point each Patroni at its local agent.'
 
@@ -76,7 +107,7 @@ export interface AgentOptions {
   readonly log?: Log | WinstonLogger | PinoLogger | undefined
   readonly resolver?: Resolver | undefined
   /** Setting values as older versions parsed them. Pass on what `loadConfiguration` returns. */
-  readonly misread?: Misread | undefined
+  readonly misread?: LegacyNameValues | undefined
   /**
    * Whether SIGINT, SIGTERM and SIGHUP release the agent's locks and leaderships before the process
    * exits, which takes about a second. Defaults to true. The agent ignores a signal that the
@@ -95,8 +126,8 @@ export interface AgentOptions {
   readonly storage?: OpenEngine | undefined
 }
 
-function isConfiguration(given: unknown): given is Configuration {
-  return typeof given === 'object' && given !== null && 'origins' in given
+function isConfiguration(value: unknown): value is Configuration {
+  return typeof value === 'object' && value !== null && 'origins' in value
 }
 
 /**
@@ -109,95 +140,125 @@ function isConfiguration(given: unknown): given is Configuration {
  *   const agent = await runAgent(configurationOf({ name: 'worker-1', dataDir: './data' }))
  *   await agent.ready
  */
-export async function runAgent(given: Configuration, options: AgentOptions = {}): Promise<Agent> {
+export async function runAgent(
+  requested: Configuration,
+  options: AgentOptions = {},
+): Promise<Agent> {
   // JavaScript callers have no type check and may pass raw settings by mistake.
-  if (!isConfiguration(given))
+  if (!isConfiguration(requested))
     throw new TypeError(
       'runAgent expects the result of configurationOf: runAgent(configurationOf({ ... }))',
     )
   try {
-    return await inFreeDirectory(given, (configuration) => startAgent(configuration, options))
+    return await withFreeDataDirectory(requested, (configuration) =>
+      startAgent(configuration, options),
+    )
   } catch (error) {
-    throw errorInWordsOf(given.origins, error)
+    throw renderErrorForOrigins(requested.origins, error)
   }
 }
 
-async function startAgent(asked: Configuration, options: AgentOptions): Promise<Agent> {
+async function startAgent(requested: Configuration, options: AgentOptions): Promise<Agent> {
   const { resolver = systemResolver, misread = {} } = options
-  const shared = options.log === undefined ? silentLog : logOf(options.log)
-  const speaker = await speakerOf(asked)
-  const log = withStyle(shared.child?.(speaker) ?? shared, styleOf(asked.origins))
+  const shared = options.log === undefined ? silentLog : adaptLogger(options.log)
+  const logIdentity = await readLogIdentity(requested)
+  const log = withStyle(
+    shared.child?.(logIdentity) ?? shared,
+    createMessageStyle(requested.origins),
+  )
   if (options.server !== undefined) checkServer(options.server)
   const warn = (text: MessageText): void => logMessage(log, 'warn', text)
   // Cleanup actions, one per startup step. They run in reverse order if a later step fails.
   const undo: (() => Promise<void> | void)[] = []
   let hasStarted = false
   try {
-    const way = hasWayIn(asked) ? await wayInOf(asked) : undefined
-    const placed = way?.configuration ?? asked
-    const bound = await bindAt(placed)
-    const wires = new Wires(bound)
-    undo.push(() => wires.close())
-    const address = await advertised(placed, bound, resolver, (text) =>
+    const bootstrap = hasBootstrapOptions(requested)
+      ? await resolveBootstrapOptions(requested)
+      : undefined
+    const initial = bootstrap?.configuration ?? requested
+    const bound = await bindNodeSockets(initial)
+    const transport = new AgentTransport(bound)
+    undo.push(() => transport.close())
+    const address = await resolveAdvertisedAddress(initial, bound, resolver, (text) =>
       logMessage(log, 'info', text),
     )
     const sources = deferred<ApiSources>()
-    const access = await accessOf(placed, log)
+    const access = await loadAccessControl(initial, log)
     undo.push(() => access?.close())
-    const api = await openApiAt(placed, sources.promise, access, log)
+    const api = await openApiWithFallback(initial, sources.promise, access, log)
     undo.push(() => api?.close())
-    const consul = await openConsulAt(placed, sources.promise, access, log)
+    const consul = await openConsulIfEnabled(initial, sources.promise, access, log)
     undo.push(() => consul?.close())
-    const dns = await openDnsAt(placed, sources.promise)
+    const dns = await openDnsIfEnabled(initial, sources.promise)
     undo.push(() => dns?.close())
-    const { opened, configuration: held } = await openWithReleasedNames(placed, misread, warn)
+    const { opened, configuration: withStoredNames } = await openWithLegacyNames(
+      initial,
+      misread,
+      warn,
+    )
     undo.push(() => opened.database.close())
     /** Whether a newly created data directory and key must survive a failed start. */
-    const isNeeded = (): boolean =>
-      hasStarted || (opened.restored === null && isMarked(held.dataDir))
+    const mustKeepFiles = (): boolean =>
+      hasStarted || (opened.restored === null && hasEngineIdFile(withStoredNames.dataDir))
     // Remove the directory while still holding its lock, so that no other process can have written
     // to it.
     undo.push(async () => {
-      if (opened.isMade && !isNeeded()) await rm(held.dataDir, { recursive: true, force: true })
+      if (opened.wasCreated && !mustKeepFiles())
+        await rm(withStoredNames.dataDir, { recursive: true, force: true })
     })
     // Register for local discovery only after locking the data directory. Otherwise other agents
     // could wait for one that never starts to bootstrap the ring.
     const neighbours =
-      !way && hasNeighbours(placed) ? await meetNeighbours(placed.cluster, address) : undefined
-    undo.push(() => neighbours?.leave())
-    const given = neighbours ? among(neighbours, held) : held
-    const made = (file: string): void => {
-      undo.push(() => (isNeeded() ? undefined : rm(file, { force: true })))
+      !bootstrap && usesLocalDiscovery(initial)
+        ? await discoverLocalPeers(initial.cluster, address)
+        : undefined
+    undo.push(() => neighbours?.unregister())
+    const withSeeds = neighbours
+      ? withNeighboursAsSeeds(neighbours, withStoredNames)
+      : withStoredNames
+    const removeOnFailure = (file: string): void => {
+      undo.push(() => (mustKeepFiles() ? undefined : rm(file, { force: true })))
     }
-    const configuration = way
-      ? await keepKey({ ...way, configuration: given }, opened, { warn, made })
-      : given
-    checkKeys(configuration, opened, warn)
-    checkRingPlace(configuration, address, opened)
-    const useless = uselessReplace(configuration, opened)
-    if (useless !== undefined)
+    const configuration = bootstrap
+      ? await ensureKeyring({ ...bootstrap, configuration: withSeeds }, opened, {
+          warn,
+          onKeyringCreated: removeOnFailure,
+        })
+      : withSeeds
+    checkKeyringNotLost(configuration, opened, warn)
+    checkPlacementUnchanged(configuration, address, opened)
+    const ignoredReplace = checkReplaceSetting(configuration, opened)
+    if (ignoredReplace !== undefined)
       logMessage(
         log,
         'warn',
-        msg`${useless.reason}. ${describeSteps(useless.steps)}`,
-        useless.steps,
+        msg`${ignoredReplace.reason}. ${describeSteps(ignoredReplace.steps)}`,
+        ignoredReplace.steps,
       )
-    checkOpenApi(api?.address ?? '', configuration, opened)
-    const encryption = await encryptionOf(configuration, log)
+    checkApiExposure(api?.address ?? '', configuration, opened)
+    const encryption = await openEncryption(configuration, log)
     undo.push(() => encryption?.close())
     const elsewhere =
       opened.restoredRing.record === null && configuration.seeds.length === 0
-        ? await elsewhereOf(configuration, address, wires, encryption, log)
+        ? await findBootstrapObstacle(configuration, address, transport, encryption, log)
         : undefined
-    if (encryption !== undefined) wires.guard(encryption.shield)
-    await checkAlone(configuration, opened, address, bound, wires)
-    const self = nodeOf(configuration, opened, address)
-    speaker.name = self.name
+    if (encryption !== undefined) transport.setCipher(encryption.shield)
+    await checkNoDuplicateInstance(configuration, opened, address, bound, transport)
+    const self = createLocalNode(configuration, opened, address)
+    logIdentity.name = self.name
     // A getter, because an ephemeral node can change its host ID while running.
-    Object.defineProperty(speaker, 'hostId', { get: () => self.node.self })
-    const recorder = await recorderOf(configuration, self, log)
+    Object.defineProperty(logIdentity, 'hostId', { get: () => self.node.self })
+    const recorder = await startRecorder(configuration, self, log)
     undo.push(() => recorder?.close())
-    const data = await dataOf(configuration, self, opened, wires, address, log, options.storage)
+    const data = await openDataPlane(
+      configuration,
+      self,
+      opened,
+      transport,
+      address,
+      log,
+      options.storage,
+    )
     undo.push(() => data?.close())
     const agent = new RunningAgent({
       ...self,
@@ -207,9 +268,9 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
       api,
       consul,
       dns,
-      wires,
+      transport,
       opened,
-      elsewhere,
+      bootstrapObstacle: elsewhere,
       recorder,
       data,
       encryption,
@@ -220,15 +281,15 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
     sources.resolve(agent.sources)
     agent.start()
     hasStarted = true
-    if (options.server !== undefined) tellUrlOf(options.server, agent)
-    if (options.signals !== false) handOverAtSignals(agent, closingOf(agent, options.server))
-    if (neighbours) void agent.ended.catch(() => undefined).then(() => neighbours.leave())
+    if (options.server !== undefined) publishServerUrl(options.server, agent)
+    if (options.signals !== false) stopOnSignals(agent, createServerShutdown(agent, options.server))
+    if (neighbours) void agent.ended.catch(() => undefined).then(() => neighbours.unregister())
     if (configuration.healthFile !== '') {
-      void keepHealthFile(configuration.healthFile, agent, warn)
+      void maintainHealthFile(configuration.healthFile, agent, warn)
     }
     return agent
   } catch (error) {
-    await closeOpened(undo, warn)
+    await undoStartupSteps(undo, warn)
     throw error
   }
 }
@@ -237,23 +298,23 @@ async function startAgent(asked: Configuration, options: AgentOptions): Promise<
  * Returns a shutdown function that drains the application's services first, so that load balancers
  * stop routing to the server before it stops accepting connections.
  */
-function closingOf(
+function createServerShutdown(
   agent: RunningAgent,
   server: HttpServer | undefined,
 ): (() => Promise<void>) | undefined {
   if (server === undefined) return undefined
-  const answerLast = lastRequestsOf(server)
-  return () => agent.drainServices().then(answerLast)
+  const finishRequests = prepareGracefulShutdown(server)
+  return () => agent.drainServices().then(finishRequests)
 }
 
 /**
  * Binds to the `bind` address if one is configured, otherwise to the default port or the next free
  * one.
  */
-function bindAt(configuration: Configuration): Promise<Bound> {
-  const [host, port] = hostAndPort(configuration.bind)
-  return isUnplaced(configuration)
-    ? atFreePort(port, (free) => bindSockets(host, free))
+function bindNodeSockets(configuration: Configuration): Promise<BoundSockets> {
+  const [host, port] = splitValidAddress(configuration.bind)
+  return usesDefaultBind(configuration)
+    ? withFreePort(port, (free) => bindSockets(host, free))
     : bindSockets(host, port)
 }
 
@@ -261,17 +322,20 @@ function bindAt(configuration: Configuration): Promise<Bound> {
  * Uses the agents discovered on this machine as seeds. Every instance of an application may set
  * `expect: 1`, so only the first keeps it and bootstraps a ring, which the others join.
  */
-function among({ seeds, isFirst }: Neighbourhood, placed: Configuration): Configuration {
-  const expect = isFirst || placed.expect !== 1 ? placed.expect : 0
-  return Object.freeze({ ...placed, seeds, expect })
+function withNeighboursAsSeeds(
+  { seeds, isFirst }: LocalPeers,
+  configuration: Configuration,
+): Configuration {
+  const expect = isFirst || configuration.expect !== 1 ? configuration.expect : 0
+  return Object.freeze({ ...configuration, seeds, expect })
 }
 
 /**
  * Whether to discover other agents on this machine: true if neither an address nor seeds are
  * configured.
  */
-function hasNeighbours(configuration: Configuration): boolean {
-  return isUnplaced(configuration) && !isGiven(configuration.origins, 'seeds')
+function usesLocalDiscovery(configuration: Configuration): boolean {
+  return usesDefaultBind(configuration) && !isExplicitlySet(configuration.origins, 'seeds')
 }
 
 /**
@@ -279,23 +343,23 @@ function hasNeighbours(configuration: Configuration): boolean {
  *
  * @throws {OperatorError} if `new` is set but bootstrapping is unsafe
  */
-async function elsewhereOf(
+async function findBootstrapObstacle(
   configuration: Configuration,
   address: Address,
-  wires: Wires,
+  wires: AgentTransport,
   encryption: Encryption | undefined,
   log: Log,
 ): Promise<Finding | undefined> {
   if (configuration.new)
-    await checkFounder(configuration, address, wires, encryption?.shield, (reason, steps) =>
+    await checkBootstrapIsSafe(configuration, address, wires, encryption?.shield, (reason, steps) =>
       logMessage(log, 'warn', msg`${reason}. ${describeSteps(steps)}`, steps),
     )
-  const member = await memberBeside(configuration, address)
-  return member === undefined ? undefined : belongsTo(member, configuration)
+  const member = await findMemberOfPreviousRing(configuration, address)
+  return member === undefined ? undefined : createEmptyDirectoryFinding(member, configuration)
 }
 
 /** Imports and opens the encryption layer only if a keyring is configured. */
-async function encryptionOf(
+async function openEncryption(
   { keyring, encryption, cluster, dataDir }: Configuration,
   log: Log,
 ): Promise<Encryption | undefined> {
@@ -307,23 +371,23 @@ async function encryptionOf(
     )
   if (keyring === '' || encryption === 'off') return undefined
   const { Encryption } = await import('./encryption/encryption.js')
-  const isOwn = keyring === ownKeyring(dataDir)
+  const isOwn = keyring === getManagedKeyringPath(dataDir)
   return Encryption.open({ keyring, encryption, cluster, isOwn }, (level, text) =>
     log.say(level, text),
   )
 }
 
 /** This agent's node with its host ID and name. */
-interface Self {
+interface LocalNode {
   readonly node: Node
   readonly hostId: string
   readonly name: string
 }
 
 /** Imports and opens the recorder only if `record` is set. */
-async function recorderOf(
+async function startRecorder(
   { record, recordSize, recordKeep }: Configuration,
-  self: Self,
+  self: LocalNode,
   log: Log,
 ): Promise<Recorder | undefined> {
   if (record === '') return undefined
@@ -335,11 +399,11 @@ async function recorderOf(
  * Imports and opens a data plane only if the built-in key-value store or an external store is
  * configured.
  */
-async function dataOf(
+async function openDataPlane(
   configuration: Configuration,
-  { node, hostId }: Self,
-  { witness, restoredRing }: Opened,
-  wires: Wires,
+  { node, hostId }: LocalNode,
+  { manifest, restoredRing }: OpenedDataDirectory,
+  wires: AgentTransport,
   address: Address,
   log: Log,
   storage?: OpenEngine,
@@ -358,8 +422,15 @@ async function dataOf(
       msg`${setting('storage')} is set, but the key-value store is not enabled.`,
       msg`Add ${setting('kv')}, or remove ${setting('storage')}.`,
     )
-  const anew = startAnew(configuration, formerOf(restoredRing.record?.record, hostId))
-  checkRows(dataDir, { kv, keptRows: witness?.keepsRows === true, anew })
+  const resetAdvice = adviseFreshStart(
+    configuration,
+    getPreviousMembership(restoredRing.record?.record, hostId),
+  )
+  checkRowsDirectory(dataDir, {
+    kv,
+    hadRows: manifest?.keepsRows === true,
+    rebuildSteps: resetAdvice,
+  })
   if (kv && ownData)
     throw new OperatorError(
       'data.twice',
@@ -368,12 +439,12 @@ async function dataOf(
       'Choose one, and use the same on every node of the ring.',
     )
   if (ownData) {
-    const { openOwnData } = await import('./data/own-data.js')
-    return openOwnData(configuration, node, wires, address, hostId)
+    const { openExternalDataPlane } = await import('./data/external-data-plane.js')
+    return openExternalDataPlane(configuration, node, wires, address, hostId)
   }
   if (!kv) return undefined
-  const { openData } = await import('./data/rows-data-plane.js')
-  return openData(configuration, node, wires, address, hostId, log, storage)
+  const { openEmbeddedDataPlane } = await import('./data/rows-data-plane.js')
+  return openEmbeddedDataPlane(configuration, node, wires, address, hostId, log, storage)
 }
 
 /**
@@ -382,92 +453,108 @@ async function dataOf(
  *
  * @throws {OperatorError} identity.in-use
  */
-async function checkAlone(
+async function checkNoDuplicateInstance(
   configuration: Configuration,
-  { restored, witness }: Opened,
+  { restored, manifest }: OpenedDataDirectory,
   address: Address,
-  { host }: Bound,
-  wires: Wires,
+  { host }: BoundSockets,
+  wires: AgentTransport,
 ): Promise<void> {
   if (restored === null) return
   const { cluster, dataDir, seeds } = configuration
   const { hostId, members, seen } = restored
   const others = [...seeds, ...members.map(({ identity }) => identity.address)]
-  const name = nameOf(configuration) || hostId.slice(0, 8)
-  const held = await heldBy(others, { hostId, name, address }, cluster, wires)
-  for (const place of new Set([witness?.address, held?.address])) {
-    if (place === undefined || place === address) continue
-    const who = await whoLivesAt(place, cluster, host, wires.datagrams.shield)
-    if (who?.hostId === hostId) throw inUse(dataDir, seen, who)
+  const name = getNodeName(configuration) || hostId.slice(0, 8)
+  const knownToPeers = await queryPeersForIdentity(
+    others,
+    { hostId, name, address },
+    cluster,
+    wires,
+  )
+  for (const candidate of new Set([manifest?.address, knownToPeers?.address])) {
+    if (candidate === undefined || candidate === address) continue
+    const occupant = await identifyNodeAt(candidate, cluster, host, wires.datagrams.cipher)
+    if (occupant?.hostId === hostId) throw createIdentityInUseError(dataDir, seen, occupant)
   }
 }
 
-function nodeOf(configuration: Configuration, opened: Opened, address: Address): Self {
-  hashBy(sha256)
+function createLocalNode(
+  configuration: Configuration,
+  opened: OpenedDataDirectory,
+  address: Address,
+): LocalNode {
+  setSha256Implementation(sha256)
   const { cluster, dc, rack, tokens, gossip, expect, replace, ring } = configuration
   const { lockTtl, ephemeral } = configuration
   const { restored, restoredRing } = opened
   const hostId = restored?.hostId ?? randomUUID()
-  const name = nameOf(configuration) || hostId.slice(0, 8)
+  const name = getNodeName(configuration) || hostId.slice(0, 8)
   const identity = { cluster, hostId, name, address, dc, rack, tokens }
   const keepsData = configuration.kv || configuration.ownData
-  const part = { expect, replaces: replace, ephemeral, keepsData, lockTtl }
-  const chain = { ...part, ringSettings: ring, restoredRing }
-  const { wall, now } = bothClocks()
-  const around = { settings: gossip, restored, wall, random: entropy() }
-  return { node: new Node({ ...identity, ...chain, ...around }, now), hostId, name }
+  const role = { expect, replaces: replace, ephemeral, keepsData, lockTtl }
+  const ringOptions = { ...role, ringSettings: ring, restoredRing }
+  const { wall, now } = readBothClocks()
+  const environment = { settings: gossip, restored, wall, random: createSystemRandom() }
+  return { node: new Node({ ...identity, ...ringOptions, ...environment }, now), hostId, name }
 }
 
 /** Opens the API at `api`, and falls back to `apiElse` if that fails. See `Configuration`. */
-async function openApiAt(
-  given: Configuration,
+async function openApiWithFallback(
+  configuration: Configuration,
   sources: Promise<ApiSources>,
-  access: Access | undefined,
+  access: AccessControl | undefined,
   log: Log,
 ): Promise<Api | undefined> {
   try {
-    return await openApiWhere(given, given.api, sources, access, log)
+    return await openApiAtAddress(configuration, configuration.api, sources, access, log)
   } catch (error) {
-    if (given.apiElse === '' || !(error instanceof OperatorError)) throw error
-    const opened = await openApiWhere(given, given.apiElse, sources, access, log)
+    if (configuration.apiElse === '' || !(error instanceof OperatorError)) throw error
+    const opened = await openApiAtAddress(
+      configuration,
+      configuration.apiElse,
+      sources,
+      access,
+      log,
+    )
     const place = opened ? `The API listens on ${opened.address}` : 'The API is disabled'
     const next = msg`${place}; to change that, set ${setting('api')} or MURMUR_AGENT_API.`
     logMessage(
       log,
       'info',
-      msg`Cannot listen on MURMUR_API=${given.api}, so that variable applies only
+      msg`Cannot listen on MURMUR_API=${configuration.api}, so that variable applies only
       to CLI commands. ${next}`,
     )
     return opened
   }
 }
 
-async function openApiWhere(
-  given: Configuration,
+async function openApiAtAddress(
+  configuration: Configuration,
   api: string,
   sources: Promise<ApiSources>,
-  access: Access | undefined,
+  access: AccessControl | undefined,
   log: Log,
 ): Promise<Api | undefined> {
-  const { apiHosts, apiOpen, apiCert, apiKey } = given
+  const { apiHosts, apiOpen, apiCert, apiKey } = configuration
   // An agent without a configured address uses the next free port if the default is taken.
-  const isChosen = isGiven(given.origins, 'api') && given.apiElse === ''
-  const isFree = isUnplaced(given) && !isChosen && api === ownSettings.api.default
-  const place = api === 'off' ? undefined : apiPlace(api)
+  const isChosen = isExplicitlySet(configuration.origins, 'api') && configuration.apiElse === ''
+  const isFree =
+    usesDefaultBind(configuration) && !isChosen && api === coreAgentSettings.api.default
+  const place = api === 'off' ? undefined : parseApiAddress(api)
   if (place === undefined) return undefined
-  const certificate = await certificateOf({ apiCert, apiKey }, log)
+  const certificate = await loadCertificate({ apiCert, apiKey }, log)
   // With tokens, DNS rebinding is harmless because a foreign page has no token. Without --api-open,
   // non-browser clients may use any host name, for backward compatibility.
   const anyName = access !== undefined || !apiOpen
   try {
     const options = { names: apiHosts, anyName, isFree, access, certificate }
-    const open = (at: ApiPlace): Promise<Api> => openApi(at, sources, options)
+    const open = (at: ApiListenAddress): Promise<Api> => openApi(at, sources, options)
     const opened =
       'port' in place && isFree
-        ? await atFreePort(place.port, (port) => open({ ...place, port }))
+        ? await withFreePort(place.port, (port) => open({ ...place, port }))
         : await open(place)
     if (access && !certificate && isBeyondLoopback(opened.address))
-      logMessage(log, 'warn', msg`The API at ${opened.address} ${PLAIN_TOKENS}`)
+      logMessage(log, 'warn', msg`The API at ${opened.address} ${PLAIN_HTTP_API_WARNING}`)
     return opened
   } catch (error) {
     certificate?.close()
@@ -480,10 +567,10 @@ async function openApiWhere(
  *
  * @throws {OperatorError} consul.open
  */
-async function openConsulAt(
+async function openConsulIfEnabled(
   { consul, apiOpen, tokensFile }: Configuration,
   sources: Promise<ApiSources>,
-  access: Access | undefined,
+  access: AccessControl | undefined,
   log: Log,
 ): Promise<ConsulListener | undefined> {
   const place = splitAddress(consul)
@@ -491,8 +578,8 @@ async function openConsulAt(
   const { openConsul } = await import('./consul/listener.js')
   const opened = await openConsul(place, sources, access)
   if (tokensFile !== '' && isBeyondLoopback(opened.address))
-    log.say('warn', `The Consul-compatible API at ${opened.address} ${PLAIN_PATRONI}`)
-  if (!isOpenApi(opened.address, { tokensFile }) || apiOpen) return opened
+    log.say('warn', `The Consul-compatible API at ${opened.address} ${PLAIN_HTTP_CONSUL_WARNING}`)
+  if (!isUnauthenticatedApi(opened.address, { tokensFile }) || apiOpen) return opened
   await opened.close()
   throw new OperatorError(
     'consul.open',
@@ -504,18 +591,18 @@ async function openConsulAt(
 }
 
 /** Imports and opens the DNS server only if `dns` is set. */
-async function openDnsAt(
+async function openDnsIfEnabled(
   { dns, dnsZone }: Configuration,
   sources: Promise<ApiSources>,
 ): Promise<DnsServer | undefined> {
   const place = splitAddress(dns)
   if (place === undefined) return undefined
   const names = sources.then(async ({ services: { known } }) => {
-    await known.acquainted
+    await known.warmedUp
     return {
       zone: dnsZone.toLowerCase(),
-      named: (service: string) => known.named(service),
-      hostOf: (node: string) => known.hostOf(node),
+      getInstances: (service: string) => known.getInstances(service),
+      getNodeHost: (node: string) => known.getNodeHost(node),
     }
   })
   const { openDns } = await import('./dns/server.js')
@@ -523,17 +610,20 @@ async function openDnsAt(
 }
 
 /** Imports the TLS code only if a certificate or key file is configured. */
-async function certificateOf(files: CertificateFiles, log: Log): Promise<Certificate | undefined> {
+async function loadCertificate(
+  files: CertificateFiles,
+  log: Log,
+): Promise<Certificate | undefined> {
   if (files.apiCert === '' && files.apiKey === '') return undefined
   const { openCertificate } = await import('./api/certificate.js')
   return openCertificate(files, (level, text) => log.say(level, text))
 }
 
 /** Loads the tokens file, unless none is configured or both HTTP listeners are disabled. */
-async function accessOf(
+async function loadAccessControl(
   { tokensFile, api, consul }: Configuration,
   log: Log,
-): Promise<Access | undefined> {
+): Promise<AccessControl | undefined> {
   if (tokensFile === '' || (api === 'off' && splitAddress(consul) === undefined)) return undefined
-  return openAccess(tokensFile, (level, text) => log.say(level, text))
+  return openAccessControl(tokensFile, (level, text) => log.say(level, text))
 }

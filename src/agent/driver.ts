@@ -3,55 +3,55 @@
  * in order, and keeps one timer for its next deadline. After a process pause, pending socket input
  * is read before deadlines fire.
  */
-import { forAll } from '../base/for-all.js'
+import { forEachDeferringErrors } from '../base/for-all.js'
 import { NEVER, type Address, type Channel, type Effect } from '../base/machine.js'
-import type { Ending, Hold, Machine, Millis, Ticket } from '../base/machine.js'
-import { LONGEST_TIMER, monotonic } from './system/clock.js'
+import type { StreamCloseReason, StreamHoldMode, Machine, Millis, Ticket } from '../base/machine.js'
+import { MAX_TIMER_MS, monotonic } from './system/clock.js'
 
 /**
  * A timer that fires later than this indicates a pause. Datagrams that would have moved the
  * deadline may be waiting in the sockets, so they are read first.
  */
-const LATE: Millis = 4
+const STALL_THRESHOLD_MS: Millis = 4
 /** Limit on the event loop ticks spent reading such datagrams. One tick reads about 32. */
-const TURNS = 64
+const MAX_CATCH_UP_TICKS = 64
 
 /**
- * Performs a machine's effects. In an agent, messages go to `net/wires.ts`, writes to
- * `disk/store.ts`, and events to `running.ts`. A handler must not re-enter the driver
+ * Performs a machine's effects. In an agent, messages go to `net/transport.ts`, writes to
+ * `disk/state-store.ts`, and events to `running-agent.ts`. A handler must not re-enter the driver
  * synchronously, except through `command`.
  */
-export interface Outlets<Event> {
+export interface EffectHandlers<Event> {
   send(to: Address, bytes: Uint8Array): void
-  stream(to: Address, bytes: Uint8Array, hold?: Hold): void
+  stream(to: Address, bytes: Uint8Array, hold?: StreamHoldMode): void
   persist(ticket: Ticket, key: string, bytes: Uint8Array | null): void
   event(event: Event): void
 }
 
 export class Driver<Command, Event> {
   private readonly machine: Machine<Command, Event>
-  private readonly outlets: Outlets<Event>
+  private readonly handlers: EffectHandlers<Event>
   private timer: NodeJS.Timeout | undefined
   /** The deadline for which the timer is set. */
   private armedFor: Millis = NEVER
   /** Counts datagrams and frames. If a tick leaves it unchanged, the sockets are empty. */
-  private heard = 0
+  private receivedCount = 0
   /** True while pending datagrams are read ahead of an overdue deadline. */
-  private yielding = false
+  private isCatchingUp = false
   /** While true, the effects of further commands are deferred to keep their order. */
-  private performing = false
+  private isPerforming = false
   private stopped = false
   /** The deferred effects. Bounded: one entry per re-entrant command. */
-  private waiting: (readonly Effect<Event>[])[] = []
+  private deferredEffects: (readonly Effect<Event>[])[] = []
 
-  constructor(machine: Machine<Command, Event>, outlets: Outlets<Event>) {
+  constructor(machine: Machine<Command, Event>, handlers: EffectHandlers<Event>) {
     this.machine = machine
-    this.outlets = outlets
+    this.handlers = handlers
   }
 
   receive(from: Address, bytes: Uint8Array, via: Channel): void {
     if (this.stopped) return
-    this.heard++
+    this.receivedCount++
     this.perform(this.machine.receive(from, bytes, via, monotonic()))
   }
 
@@ -70,7 +70,7 @@ export class Driver<Command, Event> {
     if (!this.stopped) this.perform(this.machine.stored(ticket, ok, monotonic()))
   }
 
-  closed(peer: Address, why: Ending): void {
+  closed(peer: Address, why: StreamCloseReason): void {
     if (!this.stopped) this.perform(this.machine.closed(peer, why, monotonic()))
   }
 
@@ -81,36 +81,40 @@ export class Driver<Command, Event> {
   }
 
   private perform(effects: readonly Effect<Event>[]): void {
-    if (this.performing) {
-      this.waiting.push(effects)
+    if (this.isPerforming) {
+      this.deferredEffects.push(effects)
       return
     }
-    this.performing = true
+    this.isPerforming = true
     try {
       this.performAll(effects)
-      for (let more = this.waiting.shift(); more !== undefined; more = this.waiting.shift()) {
+      for (
+        let more = this.deferredEffects.shift();
+        more !== undefined;
+        more = this.deferredEffects.shift()
+      ) {
         this.performAll(more)
       }
     } finally {
-      this.performing = false
-      this.arm()
+      this.isPerforming = false
+      this.armTimer()
     }
   }
 
   private performAll(effects: readonly Effect<Event>[]): void {
-    forAll(effects, (effect) => {
+    forEachDeferringErrors(effects, (effect) => {
       switch (effect.kind) {
         case 'send':
-          this.outlets.send(effect.to, effect.bytes)
+          this.handlers.send(effect.to, effect.bytes)
           break
         case 'stream':
-          this.outlets.stream(effect.to, effect.bytes, effect.hold)
+          this.handlers.stream(effect.to, effect.bytes, effect.hold)
           break
         case 'persist':
-          this.outlets.persist(effect.ticket, effect.key, effect.bytes)
+          this.handlers.persist(effect.ticket, effect.key, effect.bytes)
           break
         case 'event':
-          this.outlets.event(effect.event)
+          this.handlers.event(effect.event)
       }
     })
   }
@@ -119,32 +123,32 @@ export class Driver<Command, Event> {
    * If the deadline moved later, the timer is left alone: firing early is cheaper than resetting
    * it.
    */
-  private arm(): void {
+  private armTimer(): void {
     const at = this.machine.wakeAt
-    if (this.yielding || this.stopped || at >= this.armedFor) return
+    if (this.isCatchingUp || this.stopped || at >= this.armedFor) return
     clearTimeout(this.timer)
     this.armedFor = at
     const wait = Math.ceil(at - monotonic())
-    this.timer = setTimeout(this.ring, Math.min(Math.max(wait, 1), LONGEST_TIMER))
+    this.timer = setTimeout(this.onTimer, Math.min(Math.max(wait, 1), MAX_TIMER_MS))
   }
 
-  private readonly ring = (): void => {
+  private readonly onTimer = (): void => {
     this.armedFor = NEVER
     const late = monotonic() - this.machine.wakeAt
-    if (late < 0) this.arm()
-    else if (late > LATE) this.yieldTurn(TURNS)
+    if (late < 0) this.armTimer()
+    else if (late > STALL_THRESHOLD_MS) this.readInputThenWake(MAX_CATCH_UP_TICKS)
     else this.wake()
   }
 
-  private yieldTurn(turns: number): void {
-    const heard = this.heard
-    this.yielding = true
+  private readInputThenWake(ticksLeft: number): void {
+    const countBefore = this.receivedCount
+    this.isCatchingUp = true
     setImmediate(() => {
-      if (this.heard !== heard && turns > 1) {
-        this.yieldTurn(turns - 1)
+      if (this.receivedCount !== countBefore && ticksLeft > 1) {
+        this.readInputThenWake(ticksLeft - 1)
         return
       }
-      this.yielding = false
+      this.isCatchingUp = false
       this.wake()
     })
   }

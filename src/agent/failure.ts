@@ -3,7 +3,7 @@
  * failed and why, and a next step. Bugs use assertions instead, and malformed network input is
  * reported by return value.
  */
-import { advise, describeSteps, type Advice, type AdvisedStep } from '../base/advice.js'
+import { createAdvice, describeSteps, type Advice, type AdvisedStep } from '../base/advice.js'
 import { StructuredMessage, type MessageText } from '../base/message.js'
 
 /** An error that an operator can fix, with a suggested next step. */
@@ -39,7 +39,7 @@ function resolveAdvice(
   advice: MessageText | readonly AdvisedStep[] | Advice,
 ): [next: MessageText, steps: readonly AdvisedStep[]] {
   if (typeof advice === 'string' || advice instanceof StructuredMessage)
-    return [advice, advise(advice).steps]
+    return [advice, createAdvice(advice).steps]
   if (!('next' in advice)) return [describeSteps(advice), advice]
   const described = describeSteps(advice.steps)
   return [described.text === advice.next ? described : advice.next, advice.steps]

@@ -15,7 +15,7 @@ const IPV6 = 6
  */
 export const address: Codec<Address> = {
   write: (out, value) =>
-    value === '' || isAddress(value) ? writeAddress(out, value) : out.refuse(),
+    value === '' || isNumericAddress(value) ? writeAddress(out, value) : out.refuse(),
   read: readAddress,
 }
 
@@ -46,14 +46,14 @@ export function joinAddress(host: string, port: number): Address {
 }
 
 /** Whether the text is an IP address with a port. The wire format cannot carry DNS names. */
-function isAddress(text: string): boolean {
+function isNumericAddress(text: string): boolean {
   const parts = splitAddress(text)
-  return parts !== undefined && hostBytes(parts.host) !== undefined
+  return parts !== undefined && parseIpAddress(parts.host) !== undefined
 }
 
 export function writeAddress(out: Writer, address: Address): void {
   const parts = splitAddress(address)
-  const bytes = parts && hostBytes(parts.host)
+  const bytes = parts && parseIpAddress(parts.host)
   if (parts === undefined || bytes === undefined) return out.u8(0)
   out.u8(bytes.length === 4 ? IPV4 : IPV6)
   for (const byte of bytes) out.u8(byte)
@@ -63,29 +63,29 @@ export function writeAddress(out: Writer, address: Address): void {
 /**
  * Reads an address, or '' for an unknown one. An invalid family byte marks the reader as failed.
  */
-export function readAddress(from: Reader): Address {
-  const family = from.u8()
+export function readAddress(reader: Reader): Address {
+  const family = reader.u8()
   if (family === 0) return ''
   if (family === IPV4) {
-    const host = `${from.u8()}.${from.u8()}.${from.u8()}.${from.u8()}`
-    return `${host}:${from.u16()}`
+    const host = `${reader.u8()}.${reader.u8()}.${reader.u8()}.${reader.u8()}`
+    return `${host}:${reader.u16()}`
   }
-  if (family !== IPV6) from.fail()
-  const groups = Array.from({ length: 8 }, () => from.u16())
-  return from.failed ? '' : `[${compressV6(groups)}]:${from.u16()}`
+  if (family !== IPV6) reader.fail()
+  const groups = Array.from({ length: 8 }, () => reader.u16())
+  return reader.failed ? '' : `[${formatIpv6(groups)}]:${reader.u16()}`
 }
 
-function hostBytes(host: string): readonly number[] | undefined {
-  return host.includes(':') ? bytesOfV6(host) : bytesOfV4(host)
+function parseIpAddress(host: string): readonly number[] | undefined {
+  return host.includes(':') ? parseIpv6(host) : parseIpv4(host)
 }
 
-function bytesOfV4(host: string): readonly number[] | undefined {
+function parseIpv4(host: string): readonly number[] | undefined {
   if (!/^\d{1,3}(\.\d{1,3}){3}$/.test(host)) return undefined
   const bytes = host.split('.').map(Number)
   return bytes.every((byte) => byte < 256) ? bytes : undefined
 }
 
-function bytesOfV6(host: string): readonly number[] | undefined {
+function parseIpv6(host: string): readonly number[] | undefined {
   const halves = host.split('::')
   if (halves.length > 2) return undefined
   const [left = [], right = []] = halves.map((half) => (half === '' ? [] : half.split(':')))
@@ -97,7 +97,7 @@ function bytesOfV6(host: string): readonly number[] | undefined {
 }
 
 /** Formats an IPv6 address as in RFC 5952: the first longest run of zero groups becomes `::`. */
-export function compressV6(groups: readonly number[]): string {
+export function formatIpv6(groups: readonly number[]): string {
   let from = -1
   let size = 1
   for (let i = 0; i < groups.length; i++) {

@@ -3,7 +3,7 @@
  * and this file renders them as text. Steps are ordered by cost: a step that loses data comes last
  * and states the condition under which it applies.
  */
-import { listed } from './listed.js'
+import { formatList } from './format-list.js'
 import {
   command,
   joinMessages,
@@ -15,8 +15,8 @@ import {
   type MessagePart,
   type MessageText,
 } from './message.js'
-import { sentence } from './sentence.js'
-import { shellWord } from './shell-word.js'
+import { toSentence } from './sentence.js'
+import { shellQuote } from './shell-quote.js'
 
 /**
  * An action for the operator. A node is identified by its name, or by its host ID if the name is
@@ -90,7 +90,7 @@ interface StartFlags {
 }
 
 /** The conditions under which a step applies. Only the operator can tell whether they hold. */
-export const CASES = {
+export const STEP_CONDITIONS = {
   running: 'if the agent is already running',
   moved: 'if it now runs at a different address',
   'all moved': 'if they now run at different addresses',
@@ -110,7 +110,7 @@ export const CASES = {
 
 export type AdvisedStep = AdvisedAction & {
   /** The condition under which the step applies. Absent if the step is unconditional. */
-  readonly when?: keyof typeof CASES
+  readonly when?: keyof typeof STEP_CONDITIONS
   /** The purpose of the step, if not obvious, phrased as the start of a sentence. */
   readonly why?: string
   /** Nodes whose unreplicated data this step destroys. Marks the step as a last resort. */
@@ -118,7 +118,7 @@ export type AdvisedStep = AdvisedAction & {
 }
 
 /** Placeholder for a directory that the operator chooses. */
-const EMPTY = 'EMPTY-DIR'
+const EMPTY_DIR_PLACEHOLDER = 'EMPTY-DIR'
 const JOIN_TOKEN_HINT = msg`. Get TOKEN from ${remoteCommand('cluster join-token')} on another host`
 
 /**
@@ -130,13 +130,13 @@ export interface Advice {
 }
 
 /** Builds advice from steps. A text becomes a manual step, and empty strings are skipped. */
-export function advise(...given: readonly (AdvisedStep | MessageText)[]): Advice {
-  const steps = given
+export function createAdvice(...items: readonly (AdvisedStep | MessageText)[]): Advice {
+  const steps = items
     .filter((step) => step !== '')
     .map((step) =>
       typeof step === 'string' || step instanceof StructuredMessage ? manualStep(step) : step,
     )
-  return { next: sayAll(steps), steps }
+  return { next: formatSteps(steps), steps }
 }
 
 /** A step that the operator carries out by hand, following the text. */
@@ -155,22 +155,22 @@ function partsIfNotPlain(text: MessageText): { parts?: readonly MessagePart[] } 
 }
 
 /** The reason why a request was rejected, and the steps that resolve it. */
-export interface AdvisedRefusal {
+export interface AdvisedRejection {
   /** Has no trailing period. */
   readonly reason: string
   readonly steps?: readonly AdvisedStep[]
 }
 
 /** Formats the reason and the steps as one text, for API responses and logs. */
-export function sayRefused({ reason, steps = [] }: AdvisedRefusal): string {
-  return steps.length === 0 ? reason : `${sentence(reason)} ${sayAll(steps)}`
+export function formatRejection({ reason, steps = [] }: AdvisedRejection): string {
+  return steps.length === 0 ? reason : `${toSentence(reason)} ${formatSteps(steps)}`
 }
 
 /**
  * A step as the API and the log show it: with its text in `says`, for clients that do not know its
  * kind. If the text contains commands or settings, `saysParts` has them as values.
  */
-export function toldStep(
+export function toApiStep(
   step: AdvisedStep,
 ): AdvisedStep & { readonly says: string; readonly saysParts?: readonly MessagePart[] } {
   const message = describeStep(step)
@@ -185,7 +185,7 @@ export function withoutParts(step: AdvisedStep): AdvisedStep {
   return parts === undefined ? step : plain
 }
 
-export function sayAll(steps: readonly AdvisedStep[]): string {
+export function formatSteps(steps: readonly AdvisedStep[]): string {
   return describeSteps(steps).text
 }
 
@@ -194,56 +194,62 @@ export function describeSteps(steps: readonly AdvisedStep[]): StructuredMessage 
 }
 
 /** Formats a step as one plain-text sentence. */
-export function say(step: AdvisedStep): string {
+export function formatStep(step: AdvisedStep): string {
   return describeStep(step).text
 }
 
 /** Describes a step in one sentence, keeping commands and settings structured. */
 export function describeStep(step: AdvisedStep): StructuredMessage {
   const { when, why, loses } = step
-  const cases = [when && CASES[when], why, loses && 'as a last resort'].filter(
+  const conditions = [when && STEP_CONDITIONS[when], why, loses && 'as a last resort'].filter(
     (each) => each !== undefined,
   )
-  const told = joinMessages([...cases, sayAction(step)], ', ')
-  const cost = loses && `. Data stored only on ${listed(loses)} will be lost`
+  const body = joinMessages([...conditions, describeAction(step)], ', ')
+  const cost = loses && `. Data stored only on ${formatList(loses)} will be lost`
   // A manual step may start with a node name, whose case must not change.
-  const begun = step.do === 'mend' && cases.length === 0 ? told : capital(told)
-  const whole = msg`${begun}${cost ?? ''}`
-  return sentence(whole.text) === whole.text ? whole : msg`${whole}.`
+  const capitalized = step.do === 'mend' && conditions.length === 0 ? body : capitalize(body)
+  const message = msg`${capitalized}${cost ?? ''}`
+  return toSentence(message.text) === message.text ? message : msg`${message}.`
 }
 
 /** Returns the command line of a step as an argument list, or undefined if the step has none. */
-export function commandOf(step: AdvisedAction): readonly string[] | undefined {
+export function getStepCommand(step: AdvisedAction): readonly string[] | undefined {
   switch (step.do) {
     case 'run':
       return step.argv
     case 'replace':
-      return ['murmur', 'agent', '--replace', step.node, ...flagsOf(step, EMPTY)]
+      return [
+        'murmur',
+        'agent',
+        '--replace',
+        step.node,
+        ...buildStartFlags(step, EMPTY_DIR_PLACEHOLDER),
+      ]
     case 'join':
-      return ['murmur', 'agent', ...flagsOf(step, step.dataDir ?? EMPTY)]
+      return ['murmur', 'agent', ...buildStartFlags(step, step.dataDir ?? EMPTY_DIR_PLACEHOLDER)]
     default:
       return undefined
   }
 }
 
-function capital({ parts: [first = '', ...rest] }: StructuredMessage): StructuredMessage {
+function capitalize({ parts: [first = '', ...rest] }: StructuredMessage): StructuredMessage {
   if (typeof first !== 'string') return new StructuredMessage([first, ...rest])
   return new StructuredMessage([first.charAt(0).toUpperCase(), first.slice(1), ...rest])
 }
 
 function describeCommand(step: AdvisedAction): MessageText {
-  const [program = '', ...args] = commandOf(step) ?? []
-  if (program !== 'murmur') return `\`${[program, ...args].map(shellWord).join(' ')}\``
+  const [program = '', ...args] = getStepCommand(step) ?? []
+  if (program !== 'murmur') return `\`${[program, ...args].map(shellQuote).join(' ')}\``
   return 'on' in step ? remoteCommand('', ...args) : command('', ...args)
 }
 
-function sayAction(step: AdvisedAction): MessageText {
+function describeAction(step: AdvisedAction): MessageText {
   const line = describeCommand(step)
   switch (step.do) {
     case 'start':
       if (step.at !== undefined)
-        return `restart the agent at ${step.at} with the original data directory of ${listed(step.nodes)}`
-      return `start ${listed(step.nodes)} again with ${step.nodes.length === 1 ? 'its existing data directory' : 'their existing data directories'}`
+        return `restart the agent at ${step.at} with the original data directory of ${formatList(step.nodes)}`
+      return `start ${formatList(step.nodes)} again with ${step.nodes.length === 1 ? 'its existing data directory' : 'their existing data directories'}`
     case 'stop':
       return `stop ${step.node}`
     case 'replace':
@@ -252,39 +258,42 @@ function sayAction(step: AdvisedAction): MessageText {
       return msg`start it as a new node, without ${setting('new')}:
         ${line}${step.seeds ? '' : JOIN_TOKEN_HINT}`
     case 'run':
-      return msg`run ${line}${at(step.on)}`
+      return msg`run ${line}${formatHostSuffix(step.on)}`
     case 'wait':
       return msg`wait: ${new StructuredMessage(step.parts ?? [step.for])}`
     case 'keep':
-      return `do not stop or change ${listed(step.nodes, 'or')}: the cluster depends on ${step.nodes.length === 1 ? 'it' : 'them'} now`
+      return `do not stop or change ${formatList(step.nodes, 'or')}: the cluster depends on ${step.nodes.length === 1 ? 'it' : 'them'} now`
     case 'copy keyring':
       return msg`copy the keyring file from ${step.from} to
-        ${listed(step.to)}${step.isFirst ? msg`, and set ${setting('keyring')} there` : ''}`
+        ${formatList(step.to)}${step.isFirst ? msg`, and set ${setting('keyring')} there` : ''}`
     case 'reconnect':
       return msg`do not remove the node. Run ${remoteCommand('info')} on its host. If the agent does
         not respond, kill and restart it. Otherwise check the network and the keyring`
     case 'read':
       return `follow the runbook section ${step.section}`
     case 'restart': {
-      const flags = step.flags === undefined ? '' : ` with ${step.flags.map(shellWord).join(' ')}`
+      const flags = step.flags === undefined ? '' : ` with ${step.flags.map(shellQuote).join(' ')}`
       const caution = step.halts
         ? '. Requests fail until it is back'
         : msg`, once ${remoteCommand('drain --check')} on its host reports that it is safe to stop`
       return msg`restart ${step.node}${flags}${caution}`
     }
     case 'mend':
-      return msg`${new StructuredMessage(step.parts ?? [step.how])}${at(step.on)}`
+      return msg`${new StructuredMessage(step.parts ?? [step.how])}${formatHostSuffix(step.on)}`
   }
 }
 
-function at(node: string | undefined): string {
+function formatHostSuffix(node: string | undefined): string {
   return node === undefined ? '' : ` on the host of ${node}`
 }
 
 /**
  * Without seeds the flags use a join token, which contains the cluster's addresses, name and key.
  */
-function flagsOf({ dc, rack, tokens, seeds, more = [] }: StartFlags, dataDir: string): string[] {
+function buildStartFlags(
+  { dc, rack, tokens, seeds, more = [] }: StartFlags,
+  dataDir: string,
+): string[] {
   return [
     ...(seeds === undefined ? ['--join', 'TOKEN'] : ['--seeds', seeds.join()]),
     ...['--data-dir', dataDir],

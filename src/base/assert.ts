@@ -9,12 +9,12 @@ export class Bug extends Error {
 }
 
 /**
- * @param belief describes the invariant. Use a constant string on hot paths, because the argument
+ * @param invariant describes the invariant. Use a constant string on hot paths, because the argument
  *   is evaluated even if the assertion passes.
  * @throws {Bug} if the condition is false
  */
-export function assert(holds: boolean, belief: string): asserts holds {
-  if (!holds) throw new Bug(`assertion failed: ${belief}`)
+export function assert(condition: boolean, invariant: string): asserts condition {
+  if (!condition) throw new Bug(`assertion failed: ${invariant}`)
 }
 
 /**
@@ -40,7 +40,7 @@ export function at<T>(list: ArrayLike<T>, index: number): T {
  * Returns the value, narrowed to its non-null type.
  * @throws {Bug} if the value is null or undefined
  */
-export function known<T>(value: T | undefined | null, what: string): T {
-  if (value === undefined || value === null) throw new Bug(`missing: ${what}`)
+export function assertDefined<T>(value: T | undefined | null, description: string): T {
+  if (value === undefined || value === null) throw new Bug(`missing: ${description}`)
   return value
 }

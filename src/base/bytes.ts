@@ -6,10 +6,10 @@ import { assert } from './assert.js'
 import { readUtf8, utf8Length, writeUtf8 } from './utf8.js'
 
 /** The largest varint value, equal to the largest safe integer in JavaScript. */
-export const VARINT_LIMIT = Number.MAX_SAFE_INTEGER
+export const MAX_VARINT = Number.MAX_SAFE_INTEGER
 
 /** Multiplying by this extracts the bits above the low 32. */
-const PER_WORD = 1 / 4294967296
+const TWO_POW_MINUS_32 = 1 / 4294967296
 
 /**
  * Size of a slab, a buffer shared by consecutive small messages. A finished message is a view of
@@ -28,7 +28,7 @@ export class Writer {
    * The ArrayBuffer behind `buffer`. Cached because reading it from a typed array costs as much as
    * creating a view.
    */
-  private memory: ArrayBuffer
+  private arrayBuffer: ArrayBuffer
   /** A view of the slab for writing multi-byte integers. */
   private view: DataView
   /** Slab offsets of the start of the current message and of the write position. */
@@ -37,21 +37,21 @@ export class Writer {
   /** Slab offset that writes must not pass, or -1 after an overflow. */
   private limit: number
   /** The end of the space for the current message. Restores `limit` after an overflow. */
-  private bound: number
+  private messageLimit: number
   private readonly capacity: number
   /** Whether the message contains a value that a reader would reject. */
   refused = false
   /** Whether the rest of the slab may be too small for the next message. */
-  private spent = false
+  private needsNewSlab = false
 
   /** @param capacity the maximum message size in bytes */
   constructor(capacity: number) {
     this.capacity = capacity
     this.buffer = new Uint8Array(capacity)
-    this.memory = this.buffer.buffer
-    this.view = new DataView(this.memory)
+    this.arrayBuffer = this.buffer.buffer
+    this.view = new DataView(this.arrayBuffer)
     this.limit = capacity
-    this.bound = capacity
+    this.messageLimit = capacity
   }
 
   /** Whether a value did not fit or was rejected. */
@@ -67,42 +67,42 @@ export class Writer {
   /** Begins the next message, of at most `limit` bytes. */
   reset(limit = this.capacity): this {
     assert(limit <= this.capacity, "the message limit is within the writer's capacity")
-    if (this.spent) this.renew()
+    if (this.needsNewSlab) this.allocateSlab()
     this.end = this.start
-    this.bound = this.start + limit
-    this.limit = this.bound
+    this.messageLimit = this.start + limit
+    this.limit = this.messageLimit
     this.refused = false
     return this
   }
 
   /** Truncates the message to an earlier length and clears `full`. */
-  rewind(mark: number): void {
-    this.end = this.start + mark
-    this.limit = this.bound
+  rewind(offset: number): void {
+    this.end = this.start + offset
+    this.limit = this.messageLimit
     this.refused = false
   }
 
   u8(value: number): void {
-    if (this.claim(1)) this.buffer[this.end++] = value
+    if (this.ensureSpace(1)) this.buffer[this.end++] = value
   }
 
   u16(value: number): void {
-    if (!this.claim(2)) return
+    if (!this.ensureSpace(2)) return
     this.view.setUint16(this.end, value)
     this.end += 2
   }
 
   u32(value: number): void {
-    if (!this.claim(4)) return
+    if (!this.ensureSpace(4)) return
     this.view.setUint32(this.end, value)
     this.end += 4
   }
 
   /** Writes an unsigned 48-bit integer. */
   u48(value: number): void {
-    if (!this.claim(6)) return
+    if (!this.ensureSpace(6)) return
     const { view, end } = this
-    view.setUint16(end, (value * PER_WORD) | 0)
+    view.setUint16(end, (value * TWO_POW_MINUS_32) | 0)
     view.setUint32(end + 2, value >>> 0)
     this.end = end + 6
   }
@@ -112,10 +112,10 @@ export class Writer {
    * with this pair.
    */
   u8u48(first: number, value: number): void {
-    if (!this.claim(7)) return
+    if (!this.ensureSpace(7)) return
     const { view, end } = this
     view.setUint8(end, first)
-    view.setUint16(end + 1, (value * PER_WORD) | 0)
+    view.setUint16(end + 1, (value * TWO_POW_MINUS_32) | 0)
     view.setUint32(end + 3, value >>> 0)
     this.end = end + 7
   }
@@ -129,37 +129,37 @@ export class Writer {
   }
 
   raw(bytes: Uint8Array): void {
-    if (!this.claim(bytes.length)) return
+    if (!this.ensureSpace(bytes.length)) return
     this.buffer.set(bytes, this.end)
     this.end += bytes.length
   }
 
   /**
    * Writes a length-prefixed byte string.
-   * @param most the maximum length that the reader accepts
+   * @param maxBytes the maximum length that the reader accepts
    */
-  blob(bytes: Uint8Array, most = Infinity): void {
-    if (bytes.length > most) return this.refuse()
+  blob(bytes: Uint8Array, maxBytes = Infinity): void {
+    if (bytes.length > maxBytes) return this.refuse()
     this.varint(bytes.length)
     this.raw(bytes)
   }
 
   /**
    * Writes a length-prefixed UTF-8 string.
-   * @param most the maximum encoded length that the reader accepts
+   * @param maxBytes the maximum encoded length that the reader accepts
    */
-  text(value: string, most = Infinity): void {
+  text(value: string, maxBytes = Infinity): void {
     const size = utf8Length(value)
-    if (size > most) return this.refuse()
+    if (size > maxBytes) return this.refuse()
     this.varint(size)
-    if (!this.claim(size)) return
+    if (!this.ensureSpace(size)) return
     writeUtf8(value, this.buffer, this.end)
     this.end += size
   }
 
   /** Marks the message as invalid because a reader would reject it. Also sets `full`. */
   refuse(): void {
-    if (this.spent) this.reset()
+    if (this.needsNewSlab) this.reset()
     this.limit = -1
     this.refused = true
   }
@@ -168,8 +168,8 @@ export class Writer {
    * Returns a view of the message from the given offset to the write position. Valid until the next
    * write.
    */
-  since(mark: number): Uint8Array {
-    return this.buffer.subarray(this.start + mark, this.end)
+  since(offset: number): Uint8Array {
+    return this.buffer.subarray(this.start + offset, this.end)
   }
 
   /**
@@ -191,29 +191,29 @@ export class Writer {
   take(): Uint8Array {
     assert(!this.full, 'a finished message has not overflowed')
     if (this.capacity > SLAB_BYTES / 8) return this.buffer.slice(this.start, this.end)
-    const taken = new Uint8Array(this.memory, this.start, this.length)
+    const message = new Uint8Array(this.arrayBuffer, this.start, this.length)
     this.start = this.end
     this.limit = this.end
-    this.spent = this.start + this.capacity > this.buffer.length
-    if (!this.spent) this.reset()
-    return taken
+    this.needsNewSlab = this.start + this.capacity > this.buffer.length
+    if (!this.needsNewSlab) this.reset()
+    return message
   }
 
   /**
    * Allocates a new slab. Deferred until the next write, so that a writer used for one message
    * never allocates one.
    */
-  private renew(): void {
+  private allocateSlab(): void {
     this.buffer = new Uint8Array(SLAB_BYTES)
-    this.memory = this.buffer.buffer
-    this.view = new DataView(this.memory)
+    this.arrayBuffer = this.buffer.buffer
+    this.view = new DataView(this.arrayBuffer)
     this.start = 0
-    this.spent = false
+    this.needsNewSlab = false
   }
 
   private longVarint(value: number): void {
     assert(
-      value >= 0 && value <= VARINT_LIMIT && Number.isInteger(value),
+      value >= 0 && value <= MAX_VARINT && Number.isInteger(value),
       'a varint is a non-negative integer below 2^53',
     )
     let rest = value
@@ -224,13 +224,13 @@ export class Writer {
     this.u8(rest)
   }
 
-  private claim(size: number): boolean {
+  private ensureSpace(size: number): boolean {
     if (this.end + size <= this.limit) return true
-    return this.overrun(size)
+    return this.handleOverflow(size)
   }
 
-  private overrun(size: number): boolean {
-    if (this.spent) return this.reset().claim(size)
+  private handleOverflow(size: number): boolean {
+    if (this.needsNewSlab) return this.reset().ensureSpace(size)
     this.limit = -1
     return false
   }
@@ -281,7 +281,7 @@ export class Reader {
     const from = this.offset
     if (from + 4 > this.end) return this.fail()
     this.offset = from + 4
-    return wordAt(this.bytes, from)
+    return readUint32(this.bytes, from)
   }
 
   u48(): number {
@@ -290,7 +290,7 @@ export class Reader {
     const bytes = this.bytes
     const high = ((bytes[from] ?? 0) << 8) | (bytes[from + 1] ?? 0)
     this.offset = from + 6
-    return high * 4294967296 + wordAt(bytes, from + 2)
+    return high * 4294967296 + readUint32(bytes, from + 2)
   }
 
   varint(): number {
@@ -301,7 +301,7 @@ export class Reader {
     for (let size = 1; size < 8; size++) {
       const byte = this.u8()
       value += (byte & 127) * scale
-      if (byte < 128) return value > VARINT_LIMIT ? this.fail() : value
+      if (byte < 128) return value > MAX_VARINT ? this.fail() : value
       scale *= 128
     }
     return this.fail()
@@ -352,14 +352,14 @@ export class Reader {
   }
 
   /** Reads a length-prefixed byte string into a copy. */
-  blob(most: number): Uint8Array {
-    return new Uint8Array(this.view(most))
+  blob(maxBytes: number): Uint8Array {
+    return new Uint8Array(this.view(maxBytes))
   }
 
   /** Like `blob`, but returns a view of the input instead of a copy. */
-  view(most: number): Uint8Array {
+  view(maxBytes: number): Uint8Array {
     const size = this.varint()
-    if (size > most) this.exceed()
+    if (size > maxBytes) this.exceed()
     if (size > this.left) this.fail()
     if (this.failed) return new Uint8Array(0)
     this.offset += size
@@ -367,9 +367,9 @@ export class Reader {
   }
 
   /** Reads a length-prefixed UTF-8 string. */
-  text(most: number): string {
+  text(maxBytes: number): string {
     const size = this.varint()
-    if (size > most) this.exceed()
+    if (size > maxBytes) this.exceed()
     if (size > this.left) this.fail()
     if (this.failed) return ''
     const value = readUtf8(this.bytes, this.offset, this.offset + size)
@@ -383,17 +383,17 @@ export class Reader {
    * @returns the previous end, to pass to `resume`
    */
   confine(size: number): number {
-    const outer = this.end
+    const previousEnd = this.end
     if (size > this.left) this.fail()
     else this.end = this.offset + size
-    return outer
+    return previousEnd
   }
 
   /** Ends the limit that `confine` set, and skips the bytes within it that were not read. */
-  resume(outer: number): void {
+  resume(previousEnd: number): void {
     if (this.failed) return
     this.offset = this.end
-    this.end = outer
+    this.end = previousEnd
   }
 
   /** Records that a length or count exceeded its limit. Fails the reader unless it is lenient. */
@@ -409,7 +409,7 @@ export class Reader {
   }
 }
 
-function wordAt(bytes: Uint8Array, from: number): number {
+function readUint32(bytes: Uint8Array, from: number): number {
   const high = ((bytes[from] ?? 0) << 24) | ((bytes[from + 1] ?? 0) << 16)
   return (high | ((bytes[from + 2] ?? 0) << 8) | (bytes[from + 3] ?? 0)) >>> 0
 }

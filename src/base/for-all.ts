@@ -4,14 +4,17 @@
  *
  * @throws the first error, after all items have been processed
  */
-export function forAll<Item>(items: Iterable<Item>, act: (item: Item) => void): void {
-  const thrown: unknown[] = [] // bounded by the items
+export function forEachDeferringErrors<Item>(
+  items: Iterable<Item>,
+  callback: (item: Item) => void,
+): void {
+  const errors: unknown[] = [] // bounded by the items
   for (const item of items) {
     try {
-      act(item)
+      callback(item)
     } catch (error) {
-      thrown.push(error)
+      errors.push(error)
     }
   }
-  if (thrown.length > 0) throw thrown[0]
+  if (errors.length > 0) throw errors[0]
 }

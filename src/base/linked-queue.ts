@@ -4,7 +4,7 @@
  * as deeply as the queue is long.
  */
 
-interface Place<Key, T> {
+interface QueueNode<Key, T> {
   readonly item: T
   before: Key | undefined
   behind: Key | undefined
@@ -12,42 +12,42 @@ interface Place<Key, T> {
 
 export class LinkedQueue<Key, T> {
   /** Bounded by the caller. */
-  private readonly places = new Map<Key | undefined, Place<Key, T>>()
+  private readonly nodes = new Map<Key | undefined, QueueNode<Key, T>>()
   private head: Key | undefined
-  private last: Key | undefined
+  private tail: Key | undefined
 
   get size(): number {
-    return this.places.size
+    return this.nodes.size
   }
 
   get first(): T | undefined {
-    return this.places.get(this.head)?.item
+    return this.nodes.get(this.head)?.item
   }
 
   get(key: Key): T | undefined {
-    return this.places.get(key)?.item
+    return this.nodes.get(key)?.item
   }
 
   /** Appends an item. The key must not already be in the queue. */
   add(key: Key, item: T): void {
-    const before = this.last
-    this.places.set(key, { item, before, behind: undefined })
-    this.link(before, key)
-    this.last = key
+    const previous = this.tail
+    this.nodes.set(key, { item, before: previous, behind: undefined })
+    this.link(previous, key)
+    this.tail = key
   }
 
   /**
    * Removes an item.
    * @returns whether the key was in the queue
    */
-  leave(key: Key): boolean {
-    const place = this.places.get(key)
-    if (place !== undefined) this.link(place.before, place.behind)
-    return this.places.delete(key)
+  remove(key: Key): boolean {
+    const node = this.nodes.get(key)
+    if (node !== undefined) this.link(node.before, node.behind)
+    return this.nodes.delete(key)
   }
 
   /** Returns up to `count` items from the front without removing them. */
-  upTo(count: number): T[] {
+  peekFirst(count: number): T[] {
     const first: T[] = []
     for (const [, item] of this) {
       if (first.length >= count) break
@@ -59,16 +59,16 @@ export class LinkedQueue<Key, T> {
   /** Iterates from front to back. The current item may be removed during iteration. */
   *[Symbol.iterator](): Generator<readonly [Key, T], void, undefined> {
     let key = this.head
-    for (let place; key !== undefined && (place = this.places.get(key)); key = place.behind)
-      yield [key, place.item]
+    for (let node; key !== undefined && (node = this.nodes.get(key)); key = node.behind)
+      yield [key, node.item]
   }
 
   /** Links two nodes as neighbours. Undefined stands for the front or back of the queue. */
-  private link(before: Key | undefined, behind: Key | undefined): void {
-    const [left, right] = [this.places.get(before), this.places.get(behind)]
-    if (left === undefined) this.head = behind
-    else left.behind = behind
-    if (right === undefined) this.last = before
-    else right.before = before
+  private link(previous: Key | undefined, next: Key | undefined): void {
+    const [left, right] = [this.nodes.get(previous), this.nodes.get(next)]
+    if (left === undefined) this.head = next
+    else left.behind = next
+    if (right === undefined) this.tail = previous
+    else right.before = previous
   }
 }

@@ -28,17 +28,17 @@ export type Channel = 'datagram' | 'stream'
  * - `ended`: the peer closed a held stream, as happens when its process exits.
  * - `lost`: any other reason.
  */
-export type Ending = 'refused' | 'lost' | 'ended'
+export type StreamCloseReason = 'refused' | 'lost' | 'ended'
 
 /**
  * Keeps a stream open so that its closing reveals the exit of the peer process.
  * - `own`: open a dedicated stream for this purpose.
  * - `kept`: the message is a reply, and the peer may keep the stream that it opened.
  */
-export type Hold = 'own' | 'kept'
+export type StreamHoldMode = 'own' | 'kept'
 
 /** A held stream may be closed after being idle for this long. */
-export const HELD: Millis = 300_000
+export const HELD_STREAM_IDLE_TIMEOUT_MS: Millis = 300_000
 
 /** An action that a state machine requests from its host. */
 export type Effect<Event> =
@@ -52,7 +52,7 @@ export type Effect<Event> =
       readonly kind: 'stream'
       readonly to: Address
       readonly bytes: Uint8Array
-      readonly hold?: Hold
+      readonly hold?: StreamHoldMode
     }
   /**
    * Writes a key to disk, or deletes it if `bytes` is null. Writes are applied in ticket order.
@@ -81,7 +81,7 @@ export interface Machine<Command, Event> {
    */
   stored(ticket: Ticket, ok: boolean, now: Millis): readonly Effect<Event>[]
   /** Reports that a stream closed. Frames that were still queued on it are lost. */
-  closed(peer: Address, why: Ending, now: Millis): readonly Effect<Event>[]
+  closed(peer: Address, why: StreamCloseReason, now: Millis): readonly Effect<Event>[]
   wake(now: Millis): readonly Effect<Event>[]
   /**
    * The machine's earliest deadline, at which the host calls `wake`. Calling earlier or later is

@@ -6,7 +6,7 @@
  * @example
  *   msg`${setting('dataDir')} is in use. Stop the other agent with ${command('drain')}.`
  */
-import { shellWord } from './shell-word.js'
+import { shellQuote } from './shell-quote.js'
 
 /** A `murmur` command line. */
 export type CommandPart = Readonly<{
@@ -142,5 +142,5 @@ export function formatCommandLine(args: readonly string[]): string {
 
 /** A path under the home directory stays unquoted, so that the shell expands its tilde. */
 function quoteArgument(word: string): string {
-  return /^~\/[\w./-]*$/.test(word) ? word : shellWord(word)
+  return /^~\/[\w./-]*$/.test(word) ? word : shellQuote(word)
 }

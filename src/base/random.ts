@@ -5,7 +5,7 @@
 import { assert, at } from './assert.js'
 
 /** The first outputs are discarded because they are correlated for similar seeds. */
-const WARM_UP = 12
+const WARM_UP_ROUNDS = 12
 
 /** A deterministic generator: the same seed produces the same sequence on every platform. */
 export class Random {
@@ -20,7 +20,7 @@ export class Random {
     this.a = a
     this.b = b
     this.c = c
-    for (let i = 0; i < WARM_UP; i++) this.bits()
+    for (let i = 0; i < WARM_UP_ROUNDS; i++) this.bits()
   }
 
   /** @param seed any integer; only the low 53 bits are used */
@@ -69,23 +69,23 @@ export class Random {
   shuffle<T>(list: { length: number; [index: number]: T }): void {
     for (let i = list.length - 1; i > 0; i--) {
       const j = this.int(i + 1)
-      const held = at(list, i)
+      const swapped = at(list, i)
       list[i] = at(list, j)
-      list[j] = held
+      list[j] = swapped
     }
   }
 
   /** Up to `count` different elements, in random order. */
   sample<T>(list: readonly T[], count: number): T[] {
     const pool = [...list]
-    const taken = Math.min(count, pool.length)
-    for (let i = 0; i < taken; i++) {
+    const sampleSize = Math.min(count, pool.length)
+    for (let i = 0; i < sampleSize; i++) {
       const j = i + this.int(pool.length - i)
-      const held = at(pool, i)
+      const swapped = at(pool, i)
       pool[i] = at(pool, j)
-      pool[j] = held
+      pool[j] = swapped
     }
-    return pool.slice(0, taken)
+    return pool.slice(0, sampleSize)
   }
 }
 

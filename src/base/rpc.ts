@@ -7,16 +7,16 @@
 import type { Address, Millis } from './machine.js'
 
 /** Maximum size of a request, response or stream chunk. */
-export const PIECE_BYTES = 1024 * 1024
+export const MAX_RPC_PAYLOAD_BYTES = 1024 * 1024
 
 /**
  * Flow control window: how many bytes of a stream the server may send ahead of the consumer. The
  * last chunk may exceed it.
  */
-export const CREDIT_BYTES = 2 * 1024 * 1024
+export const STREAM_WINDOW_BYTES = 2 * 1024 * 1024
 
 /** One chunk of a stream. */
-export interface Piece {
+export interface StreamChunk {
   /** Resume position: passed as `from` to reopen the stream after this chunk. */
   readonly position: Uint8Array
   readonly bytes: Uint8Array
@@ -36,7 +36,12 @@ export interface Service {
    * @param from the position of the last chunk that the caller consumed, or empty to start from the
    *   beginning
    */
-  stream(method: string, body: Uint8Array, from: Uint8Array, by: Address): AsyncIterable<Piece>
+  stream(
+    method: string,
+    body: Uint8Array,
+    from: Uint8Array,
+    by: Address,
+  ): AsyncIterable<StreamChunk>
 }
 
 /** Options for a call to another node. */
@@ -62,7 +67,12 @@ export interface Rpc {
    * the last consumed chunk, until nothing has arrived for `timeout`. Ending the iteration early
    * also cancels the stream on the server.
    */
-  open(to: Address, method: string, body: Uint8Array, options: CallOptions): AsyncIterable<Piece>
+  open(
+    to: Address,
+    method: string,
+    body: Uint8Array,
+    options: CallOptions,
+  ): AsyncIterable<StreamChunk>
   /** Closes the transport and aborts all calls in flight. */
   close(): Promise<void>
 }
@@ -77,24 +87,24 @@ export interface Rpc {
  * - refused: the peer rejected the request and gave a reason.
  * - closed: the local transport was closed.
  */
-export type RpcTrouble = 'unreachable' | 'broken' | 'timeout' | 'foreign' | 'refused' | 'closed'
+export type RpcErrorKind = 'unreachable' | 'broken' | 'timeout' | 'foreign' | 'refused' | 'closed'
 // ANCHOR_END: trouble
 
 /**
  * Rejection codes: the peer does not know the method (it runs another release), or lacks the
  * service (it stores no rows).
  */
-export const UNKNOWN_QUESTION = 'question.unknown'
-export const UNKNOWN_SERVICE = 'service.unknown'
+export const UNKNOWN_METHOD_CODE = 'question.unknown'
+export const UNKNOWN_SERVICE_CODE = 'service.unknown'
 
 /** A failed call to another node. */
 export class RpcError extends Error {
   override readonly name = 'RpcError'
-  readonly trouble: RpcTrouble
-  /** The code of the peer's `ServiceRefusal`, or '' if there is none. */
+  readonly trouble: RpcErrorKind
+  /** The code of the peer's `ServiceRejection`, or '' if there is none. */
   readonly code: string
 
-  constructor(trouble: RpcTrouble, message: string, cause?: unknown, code = '') {
+  constructor(trouble: RpcErrorKind, message: string, cause?: unknown, code = '') {
     super(message, { cause })
     this.trouble = trouble
     this.code = code
@@ -102,7 +112,7 @@ export class RpcError extends Error {
 }
 
 /** Thrown by a service to reject a request with a code that the caller can check. */
-export class ServiceRefusal extends Error {
+export class ServiceRejection extends Error {
   readonly code: string
 
   constructor(code: string, message: string) {
@@ -112,11 +122,11 @@ export class ServiceRefusal extends Error {
 }
 
 /** The error that a service throws for an unknown stream method. */
-export function unknownStream(method: string): Error {
+export function unknownStreamError(method: string): Error {
   return new Error(`there is no stream ${method}`)
 }
 
 /** Peers recognize this error by the start of its text, so it must not be reworded. */
-export function unknownQuestion(method: string): ServiceRefusal {
-  return new ServiceRefusal(UNKNOWN_QUESTION, `there is no question ${method}`)
+export function unknownMethodError(method: string): ServiceRejection {
+  return new ServiceRejection(UNKNOWN_METHOD_CODE, `there is no question ${method}`)
 }

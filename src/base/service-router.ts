@@ -4,11 +4,11 @@
  */
 import type { Address } from './machine.js'
 import {
-  ServiceRefusal,
-  UNKNOWN_SERVICE,
-  unknownQuestion,
-  unknownStream,
-  type Piece,
+  ServiceRejection,
+  UNKNOWN_SERVICE_CODE,
+  unknownMethodError,
+  unknownStreamError,
+  type StreamChunk,
   type Service,
 } from './rpc.js'
 
@@ -22,25 +22,30 @@ export class ServiceRouter implements Service {
   }
 
   answer(method: string, body: Uint8Array, by: Address): Promise<Uint8Array> {
-    const service = this.serviceOf(method)
-    if (service === undefined) return Promise.reject(unknown(method))
-    return service.answer?.(method, body, by) ?? Promise.reject(unknownQuestion(method))
+    const service = this.findService(method)
+    if (service === undefined) return Promise.reject(unknownServiceError(method))
+    return service.answer?.(method, body, by) ?? Promise.reject(unknownMethodError(method))
   }
 
-  stream(method: string, body: Uint8Array, from: Uint8Array, by: Address): AsyncIterable<Piece> {
-    const service = this.serviceOf(method)
-    if (service === undefined) throw unknown(method)
-    if (service.stream === undefined) throw unknownStream(method)
+  stream(
+    method: string,
+    body: Uint8Array,
+    from: Uint8Array,
+    by: Address,
+  ): AsyncIterable<StreamChunk> {
+    const service = this.findService(method)
+    if (service === undefined) throw unknownServiceError(method)
+    if (service.stream === undefined) throw unknownStreamError(method)
     return service.stream(method, body, from, by)
   }
 
-  private serviceOf(method: string): Partial<Service> | undefined {
+  private findService(method: string): Partial<Service> | undefined {
     return this.services.get(method.slice(0, method.indexOf('/')))
   }
 }
 
 /** Peers recognize this error by the start of its text, so that must not be reworded. */
-function unknown(method: string): ServiceRefusal {
-  const why = `this node knows no ${method}: is it of another version, or without --kv?`
-  return new ServiceRefusal(UNKNOWN_SERVICE, why)
+function unknownServiceError(method: string): ServiceRejection {
+  const message = `this node knows no ${method}: is it of another version, or without --kv?`
+  return new ServiceRejection(UNKNOWN_SERVICE_CODE, message)
 }

@@ -3,10 +3,10 @@
  * type, validation, flag, `--help` text, environment variable and reference page all derive from
  * that declaration.
  */
-import { described } from './described.js'
-import { nearest } from './nearest.js'
+import { describeValue } from './describe-value.js'
+import { findClosestName } from './closest-name.js'
 
-interface Described {
+interface SettingBase {
   /**
    * The documented name, if it differs from the key. The key then remains as a deprecated alias,
    * and as the name under which code, recordings and JSON output hold the value.
@@ -27,7 +27,7 @@ interface Described {
   readonly single?: boolean
 }
 
-export interface NumberSetting extends Described {
+export interface NumberSetting extends SettingBase {
   readonly kind: 'number'
   readonly unit: string
   readonly default: number
@@ -37,7 +37,7 @@ export interface NumberSetting extends Described {
   readonly fraction?: boolean
 }
 
-export interface TextSetting extends Described {
+export interface TextSetting extends SettingBase {
   readonly kind: 'text'
   readonly default: string
   /** The placeholder shown by `--help`, such as HOST:PORT, FILE or NAME. */
@@ -50,19 +50,19 @@ export interface TextSetting extends Described {
   readonly problem?: (value: string) => string | undefined
 }
 
-export interface ChoiceSetting<C extends string = string> extends Described {
+export interface ChoiceSetting<C extends string = string> extends SettingBase {
   readonly kind: 'choice'
   readonly default: C
   readonly choices: readonly C[]
 }
 
-export interface FlagSetting extends Described {
+export interface FlagSetting extends SettingBase {
   readonly kind: 'flag'
   readonly default: boolean
 }
 
 /** A list of strings, comma-separated on the command line and in the environment. */
-export interface ListSetting extends Described {
+export interface ListSetting extends SettingBase {
   readonly kind: 'list'
   readonly default: readonly string[]
   readonly shape: string
@@ -77,7 +77,7 @@ export interface ListSetting extends Described {
 /** The declaration of one setting: its kind, default, bounds and description. */
 export type Setting = NumberSetting | TextSetting | ChoiceSetting | FlagSetting | ListSetting
 /** A table of setting declarations, by key. */
-export type Declarations = Readonly<Record<string, Setting>>
+export type SettingDeclarations = Readonly<Record<string, Setting>>
 
 type ValueOf<S extends Setting> = S extends NumberSetting
   ? number
@@ -90,64 +90,67 @@ type ValueOf<S extends Setting> = S extends NumberSetting
         : string
 
 /** The value types for a table of setting declarations. */
-export type Values<D extends Declarations> = { readonly [K in keyof D]: ValueOf<D[K]> }
+export type SettingValues<D extends SettingDeclarations> = {
+  readonly [K in keyof D]: ValueOf<D[K]>
+}
 
 /** The documented name of the setting with key `K`. */
 export type DocumentedName<K, S> = S extends { readonly name: infer N extends string } ? N : K
 
 /** A subset of a table's values, each under its key or its documented name. */
-export type GivenValues<D extends Declarations> = Partial<Values<D>> & {
+export type SettingOverrides<D extends SettingDeclarations> = Partial<SettingValues<D>> & {
   readonly [K in keyof D & string as DocumentedName<K, D[K]>]?: ValueOf<D[K]>
 }
 
-type Given = Readonly<Record<string, unknown>>
+type RawSettings = Readonly<Record<string, unknown>>
 
 /** A validation error for one setting. */
-export interface Problem {
+export interface SettingProblem {
   /** The name under which the value was given. */
   readonly setting: string
   /** The error message: one sentence that includes the valid range or the closest known name. */
   readonly says: string
 }
 
-export interface SettledValues<D extends Declarations> {
-  readonly values: Values<D>
-  readonly problems: readonly Problem[]
+export interface ResolvedSettings<D extends SettingDeclarations> {
+  readonly values: SettingValues<D>
+  readonly problems: readonly SettingProblem[]
 }
 
 /**
  * Validates the given values and adds the defaults of the others. A value may be given under its
  * key or its documented name. Returns all problems at once; use `values` only if there are none.
  */
-export function settle<D extends Declarations>(
+export function resolveSettings<D extends SettingDeclarations>(
   declarations: D,
-  given: Readonly<Record<string, unknown>>,
-): SettledValues<D>
-export function settle(
-  declarations: Declarations,
-  given: Readonly<Record<string, unknown>>,
-): { readonly values: unknown; readonly problems: readonly Problem[] } {
-  const problems = Object.keys(given)
+  input: Readonly<Record<string, unknown>>,
+): ResolvedSettings<D>
+export function resolveSettings(
+  declarations: SettingDeclarations,
+  input: Readonly<Record<string, unknown>>,
+): { readonly values: unknown; readonly problems: readonly SettingProblem[] } {
+  const problems = Object.keys(input)
     .filter((name) => findKey(declarations, name) === undefined)
-    .map((name) => unknownSetting(declarations, name))
+    .map((name) => unknownSettingProblem(declarations, name))
   const values: Record<string, unknown> = {}
   for (const [key, setting] of Object.entries(declarations)) {
     values[key] = setting.default
     let validName: string | undefined
     for (const name of acceptedNames(key, setting)) {
-      if (given[name] === undefined) continue
-      const read = readValue(setting, given[name])
+      if (input[name] === undefined) continue
+      const parsed = parseValue(setting, input[name])
       const conflicts =
-        validName !== undefined && JSON.stringify(read.value) !== JSON.stringify(values[key])
-      const problem = read.problem ?? (conflicts ? conflictWith(validName ?? key) : undefined)
-      if (problem === undefined) [values[key], validName] = [read.value, name]
+        validName !== undefined && JSON.stringify(parsed.value) !== JSON.stringify(values[key])
+      const problem =
+        parsed.problem ?? (conflicts ? formatAliasConflict(validName ?? key) : undefined)
+      if (problem === undefined) [values[key], validName] = [parsed.value, name]
       else problems.push({ setting: name, says: `${name}: ${problem}` })
     }
   }
   return { values, problems }
 }
 
-function conflictWith(documented: string): string {
+function formatAliasConflict(documented: string): string {
   return `is a deprecated alias of ${documented}, which is set to a different value; remove one`
 }
 
@@ -162,35 +165,38 @@ export function acceptedNames(key: string, { name }: Setting): readonly string[]
 }
 
 /** The documented names of all settings in a table. */
-export function documentedNames(declarations: Declarations): string[] {
+export function documentedNames(declarations: SettingDeclarations): string[] {
   return Object.entries(declarations).map(([key, setting]) => documentedName(key, setting))
 }
 
 /** The key of the setting that has `name` as its key or documented name. */
-export function findKey(declarations: Declarations, name: string): string | undefined {
+export function findKey(declarations: SettingDeclarations, name: string): string | undefined {
   if (Object.hasOwn(declarations, name)) return name
   return Object.keys(declarations).find((key) => declarations[key]?.name === name)
 }
 
 /**
  * Replaces documented names by keys and drops undefined values, so that sources of settings can be
- * merged. Validate each source with `settle` first: this function does not detect conflicts.
+ * merged. Validate each source with `resolveSettings` first: this function does not detect conflicts.
  */
-export function indexByKey(declarations: Declarations, given: Given): Record<string, unknown> {
+export function indexByKey(
+  declarations: SettingDeclarations,
+  input: RawSettings,
+): Record<string, unknown> {
   return Object.fromEntries(
-    Object.entries(given)
+    Object.entries(input)
       .filter(([, value]) => value !== undefined)
       .map(([name, value]) => [findKey(declarations, name) ?? name, value]),
   )
 }
 
-/** Like `settle`, but returns only the values that were given, without defaults. */
-export function settleGiven(
-  declarations: Declarations,
-  given: Given,
-): { readonly values: Given; readonly problems: readonly Problem[] } {
-  const { values, problems } = settle(declarations, given)
-  const keyed = indexByKey(declarations, given)
+/** Like `resolveSettings`, but returns only the values that were given, without defaults. */
+export function resolveOverrides(
+  declarations: SettingDeclarations,
+  input: RawSettings,
+): { readonly values: RawSettings; readonly problems: readonly SettingProblem[] } {
+  const { values, problems } = resolveSettings(declarations, input)
+  const keyed = indexByKey(declarations, input)
   const chosen = Object.entries(values).filter(([key]) => Object.hasOwn(keyed, key))
   return { values: Object.fromEntries(chosen), problems }
 }
@@ -199,11 +205,11 @@ export function settleGiven(
  * Returns the defaults with the given overrides applied.
  * @throws {RangeError} listing every invalid override
  */
-export function withDefaults<D extends Declarations>(
+export function withDefaults<D extends SettingDeclarations>(
   declarations: D,
-  given?: GivenValues<D> | Partial<Values<D>>,
-): Values<D> {
-  const { values, problems } = settle(declarations, given ?? {})
+  input?: SettingOverrides<D> | Partial<SettingValues<D>>,
+): SettingValues<D> {
+  const { values, problems } = resolveSettings(declarations, input ?? {})
   if (problems.length > 0) throw new RangeError(problems.map((p) => p.says).join('; '))
   return values
 }
@@ -219,12 +225,15 @@ export function environmentName(key: string): string {
 }
 
 /** The environment variable of a setting. @param name one of its `acceptedNames` */
-export function variableOf(name: string, { variable }: Pick<Setting, 'variable'>): string {
+export function getEnvironmentVariable(
+  name: string,
+  { variable }: Pick<Setting, 'variable'>,
+): string {
   return variable ?? environmentName(name)
 }
 
 /** Describes the valid values, such as `100 to 60000 ms` or `one of lan, calm, wan`. */
-export function validRange(setting: Setting): string {
+export function describeValidRange(setting: Setting): string {
   switch (setting.kind) {
     case 'number':
       return `${setting.min} to ${setting.max}${setting.unit === '' ? '' : ` ${setting.unit}`}`
@@ -239,50 +248,50 @@ export function validRange(setting: Setting): string {
   }
 }
 
-interface Read {
+interface ParsedValue {
   readonly value: unknown
   readonly problem?: string
 }
 
-function readValue(setting: Setting, given: unknown): Read {
+function parseValue(setting: Setting, input: unknown): ParsedValue {
   switch (setting.kind) {
     case 'number':
-      return readNumber(setting, given)
+      return parseNumber(setting, input)
     case 'text':
-      return readText(setting, given)
+      return parseText(setting, input)
     case 'choice': {
-      const value = setting.choices.find((choice) => choice === given)
-      return value === undefined ? refuse(setting, given) : { value }
+      const value = setting.choices.find((choice) => choice === input)
+      return value === undefined ? rejectValue(setting, input) : { value }
     }
     case 'flag': {
-      if (given === true || given === 'true' || given === '1') return { value: true }
-      return given === false || given === 'false' || given === '0'
+      if (input === true || input === 'true' || input === '1') return { value: true }
+      return input === false || input === 'false' || input === '0'
         ? { value: false }
-        : refuse(setting, given)
+        : rejectValue(setting, input)
     }
     case 'list':
-      return readList(setting, given)
+      return parseList(setting, input)
   }
 }
 
-function readNumber(setting: NumberSetting, given: unknown): Read {
-  const value = typeof given === 'string' && given.trim() !== '' ? Number(given) : given
-  if (typeof value !== 'number' || !Number.isFinite(value)) return refuse(setting, given)
+function parseNumber(setting: NumberSetting, input: unknown): ParsedValue {
+  const value = typeof input === 'string' && input.trim() !== '' ? Number(input) : input
+  if (typeof value !== 'number' || !Number.isFinite(value)) return rejectValue(setting, input)
   if (setting.fraction !== true && !Number.isInteger(value))
-    return refuse(setting, given, ', as an integer')
-  return value < setting.min || value > setting.max ? refuse(setting, given) : { value }
+    return rejectValue(setting, input, ', as an integer')
+  return value < setting.min || value > setting.max ? rejectValue(setting, input) : { value }
 }
 
-function readText(setting: TextSetting, given: unknown): Read {
-  const value = typeof given === 'number' ? String(given) : given
-  if (typeof value !== 'string') return refuse(setting, given)
+function parseText(setting: TextSetting, input: unknown): ParsedValue {
+  const value = typeof input === 'number' ? String(input) : input
+  if (typeof value !== 'string') return rejectValue(setting, input)
   const problem = setting.problem?.(value)
   return problem === undefined ? { value } : { value: setting.default, problem }
 }
 
-function readList(setting: ListSetting, given: unknown): Read {
-  const parts = typeof given === 'string' ? textsIn(given, setting.between) : given
-  if (!isTextList(parts)) return refuse(setting, given)
+function parseList(setting: ListSetting, input: unknown): ParsedValue {
+  const parts = typeof input === 'string' ? splitList(input, setting.between) : input
+  if (!isStringArray(parts)) return rejectValue(setting, input)
   for (const part of parts) {
     const problem = setting.problem?.(part)
     if (problem !== undefined) return { value: setting.default, problem }
@@ -291,14 +300,14 @@ function readList(setting: ListSetting, given: unknown): Read {
 }
 
 /** Splits a list such as `a, b` into trimmed, non-empty items. */
-function textsIn(list: string, between: RegExp | string = ','): string[] {
-  const parts = list.split(between).map((part) => part.trim())
+function splitList(list: string, separator: RegExp | string = ','): string[] {
+  const parts = list.split(separator).map((part) => part.trim())
   return parts.filter((part) => part !== '')
 }
 
-function refuse(setting: Setting, given: unknown, more = ''): Read {
-  const what = given === null ? 'has no value' : `${quoted(given)} is not valid`
-  const problem = `${what}; expected ${validRange(setting)}${more}`
+function rejectValue(setting: Setting, input: unknown, suffix = ''): ParsedValue {
+  const what = input === null ? 'has no value' : `${quoteValue(input)} is not valid`
+  const problem = `${what}; expected ${describeValidRange(setting)}${suffix}`
   return { value: setting.default, problem }
 }
 
@@ -306,28 +315,34 @@ function refuse(setting: Setting, given: unknown, more = ''): Read {
  * Formats an arbitrary value for an error message. JSON alone cannot represent NaN, bigints or
  * cyclic objects.
  */
-function quoted(given: unknown): string {
-  if (typeof given === 'number') return String(given)
-  if (typeof given === 'function' || typeof given === 'symbol') return described(given)
+function quoteValue(input: unknown): string {
+  if (typeof input === 'number') return String(input)
+  if (typeof input === 'function' || typeof input === 'symbol') return describeValue(input)
   try {
-    return JSON.stringify(given)
+    return JSON.stringify(input)
   } catch {
-    return described(given)
+    return describeValue(input)
   }
 }
 
-function unknownSetting(declarations: Declarations, key: string): Problem {
-  const near = suggestName(declarations, key)
-  const hint = near === undefined ? '' : `, did you mean ${near}?`
+function unknownSettingProblem(declarations: SettingDeclarations, key: string): SettingProblem {
+  const suggestion = suggestName(declarations, key)
+  const hint = suggestion === undefined ? '' : `, did you mean ${suggestion}?`
   return { setting: key, says: `${key}: unknown setting${hint}` }
 }
 
 /** The documented name of the setting that a mistyped name or alias probably means. */
-export function suggestName(declarations: Declarations, mistyped: string): string | undefined {
-  const near = nearest(mistyped, [...documentedNames(declarations), ...Object.keys(declarations)])
-  return near === undefined ? undefined : (declarations[near]?.name ?? near)
+export function suggestName(
+  declarations: SettingDeclarations,
+  mistyped: string,
+): string | undefined {
+  const suggestion = findClosestName(mistyped, [
+    ...documentedNames(declarations),
+    ...Object.keys(declarations),
+  ])
+  return suggestion === undefined ? undefined : (declarations[suggestion]?.name ?? suggestion)
 }
 
-function isTextList(value: unknown): value is readonly string[] {
+function isStringArray(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((part) => typeof part === 'string')
 }

@@ -3,9 +3,9 @@
  * `murmur simulate --compare ./mine.mjs`. It is a subset of the state machine interface in
  * `machine.ts`: messages and time go in, effects come out.
  */
-import type { Address, Channel, Effect, Ending, Millis } from './machine.js'
+import type { Address, Channel, Effect, StreamCloseReason, Millis } from './machine.js'
 import type { Random } from './random.js'
-import type { Declarations } from './settings.js'
+import type { SettingDeclarations } from './settings.js'
 
 /** The exports of a custom protocol module. */
 export interface SimulatedProtocol {
@@ -13,7 +13,7 @@ export interface SimulatedProtocol {
    * The settings that `--compare ./mine.mjs:KEY=VALUE` can override, with their defaults and
    * bounds.
    */
-  readonly settings?: Declarations
+  readonly settings?: SettingDeclarations
   /** Creates a node's state machine. Called on the first start and on every restart. */
   start(node: SimulatedNode): SimulatedMachine
 }
@@ -59,19 +59,19 @@ export interface SimulatedMachine {
   /** Publishes a metadata entry about this node to all members. */
   publish?(key: string, value: Uint8Array, now: Millis): readonly SimulatedEffect[]
   /** Reports that a stream closed or could not be opened. */
-  closed?(peer: Address, why: Ending, now: Millis): readonly SimulatedEffect[]
+  closed?(peer: Address, why: StreamCloseReason, now: Millis): readonly SimulatedEffect[]
 }
 
 /**
  * An effect of a simulated node: `send` a datagram, `stream` bytes over TCP, or emit an `event` for
  * the statistics.
  */
-export type SimulatedEffect = Exclude<Effect<SimulatedNews>, { kind: 'persist' }>
+export type SimulatedEffect = Exclude<Effect<SimulatedMemberEvent>, { kind: 'persist' }>
 
 /**
  * An observation by one node about another. The statistics of a run are computed from these events.
  */
-export interface SimulatedNews {
+export interface SimulatedMemberEvent {
   /**
    * What was observed.
    * - `up`: the member joined or came back.

@@ -8,10 +8,10 @@ import { assert } from './assert.js'
 import { Writer } from './bytes.js'
 
 /** The classes allowed in a snapshot, keyed by the name under which they are serialized. */
-export type Classes = Readonly<Record<string, { readonly prototype: object }>>
+export type SnapshotClasses = Readonly<Record<string, { readonly prototype: object }>>
 
 /** The type byte that starts each serialized value. */
-export const TAG = {
+export const SNAPSHOT_TAG = {
   undefined: 0,
   null: 1,
   false: 2,
@@ -36,135 +36,139 @@ export const TAG = {
 } as const
 
 /** The supported typed arrays. A type is serialized as its index in this list. */
-export const VIEWS = [
+export const TYPED_ARRAY_CLASSES = [
   ...[Uint8Array, Uint8ClampedArray, Int8Array, Uint16Array, Int16Array],
   ...[Uint32Array, Int32Array, Float32Array, Float64Array],
 ]
 
 /** No state machine nests objects this deeply, so a longer reference chain is a bug. */
-export const DEPTH_MAX = 500
+export const MAX_SNAPSHOT_DEPTH = 500
 
 /** If the state does not fit, the writer retries with a buffer eight times as large. */
-const SMALLEST = 1024
+const INITIAL_BUFFER_BYTES = 1024
 /** A larger state is a bug. */
-const LARGEST = 256 * 1024 * 1024
+const MAX_SNAPSHOT_BYTES = 256 * 1024 * 1024
 
 /**
  * Serializes an object graph.
  * @throws {Bug} if the graph is too large or contains an unsupported value
  */
-export function snapshot(root: unknown, classes: Classes = {}): Uint8Array {
-  for (let size = SMALLEST; size <= LARGEST; size *= 8) {
+export function writeSnapshot(root: unknown, classes: SnapshotClasses = {}): Uint8Array {
+  for (let size = INITIAL_BUFFER_BYTES; size <= MAX_SNAPSHOT_BYTES; size *= 8) {
     const out = new Writer(size)
-    new Walk(out, classes).value(root, 0)
+    new SnapshotWriter(out, classes).writeValue(root, 0)
     if (!out.full) return out.take()
   }
-  assert(false, `a snapshot has at most ${LARGEST} bytes`)
+  assert(false, `a snapshot has at most ${MAX_SNAPSHOT_BYTES} bytes`)
 }
 
-class Walk {
+class SnapshotWriter {
   private readonly out: Writer
   /** Class names by prototype; bounded by the registered classes. */
-  private readonly names = new Map<object, string>([[Object.prototype, '']])
+  private readonly classNames = new Map<object, string>([[Object.prototype, '']])
   /** Back-reference indexes; bounded by the objects in the graph. */
   private readonly objects = new Map<object, number>()
   /** Back-reference indexes; bounded by the strings in the graph. */
-  private readonly texts = new Map<string, number>()
+  private readonly strings = new Map<string, number>()
   /** Bounded by the combinations of class and keys in the graph. */
   private readonly shapes = new Map<string, number>()
-  private readonly double = new DataView(new ArrayBuffer(8))
+  private readonly doubleScratch = new DataView(new ArrayBuffer(8))
   /** The class and property being written, for assertion messages. */
-  private name = ''
-  private key = ''
+  private currentClass = ''
+  private currentKey = ''
 
-  constructor(out: Writer, classes: Classes) {
+  constructor(out: Writer, classes: SnapshotClasses) {
     this.out = out
-    for (const [name, { prototype }] of Object.entries(classes)) this.names.set(prototype, name)
+    for (const [name, { prototype }] of Object.entries(classes))
+      this.classNames.set(prototype, name)
   }
 
-  value(value: unknown, depth: number): void {
+  writeValue(value: unknown, depth: number): void {
     switch (typeof value) {
       case 'undefined':
-        return this.out.u8(TAG.undefined)
+        return this.out.u8(SNAPSHOT_TAG.undefined)
       case 'boolean':
-        return this.out.u8(value ? TAG.true : TAG.false)
+        return this.out.u8(value ? SNAPSHOT_TAG.true : SNAPSHOT_TAG.false)
       case 'number':
-        return this.number(value)
+        return this.writeNumber(value)
       case 'string':
-        return this.text(value)
+        return this.writeString(value)
       case 'object':
-        return value === null ? this.out.u8(TAG.null) : this.object(value, depth)
+        return value === null ? this.out.u8(SNAPSHOT_TAG.null) : this.writeObject(value, depth)
       default:
-        assert(false, `${this.key} of ${this.name} is a ${typeof value}, which is no state`)
+        assert(
+          false,
+          `${this.currentKey} of ${this.currentClass} is a ${typeof value}, which is no state`,
+        )
     }
   }
 
-  private number(value: number): void {
-    const whole = Number.isSafeInteger(value) && !Object.is(value, -0)
-    if (whole) {
-      this.out.u8(value < 0 ? TAG.negative : TAG.whole)
+  private writeNumber(value: number): void {
+    const isInteger = Number.isSafeInteger(value) && !Object.is(value, -0)
+    if (isInteger) {
+      this.out.u8(value < 0 ? SNAPSHOT_TAG.negative : SNAPSHOT_TAG.whole)
       return this.out.varint(Math.abs(value))
     }
-    this.out.u8(TAG.double)
-    this.double.setFloat64(0, value)
-    this.out.u32(this.double.getUint32(0))
-    this.out.u32(this.double.getUint32(4))
+    this.out.u8(SNAPSHOT_TAG.double)
+    this.doubleScratch.setFloat64(0, value)
+    this.out.u32(this.doubleScratch.getUint32(0))
+    this.out.u32(this.doubleScratch.getUint32(4))
   }
 
-  private text(value: string): void {
-    const before = this.texts.get(value)
-    if (before !== undefined) {
-      this.out.u8(TAG.sameText)
-      return this.out.varint(before)
+  private writeString(value: string): void {
+    const existingIndex = this.strings.get(value)
+    if (existingIndex !== undefined) {
+      this.out.u8(SNAPSHOT_TAG.sameText)
+      return this.out.varint(existingIndex)
     }
-    this.texts.set(value, this.texts.size)
+    this.strings.set(value, this.strings.size)
     const unpaired = /\p{Surrogate}/u.test(value)
-    this.out.u8(unpaired ? TAG.units : TAG.text)
+    this.out.u8(unpaired ? SNAPSHOT_TAG.units : SNAPSHOT_TAG.text)
     if (!unpaired) return this.out.text(value)
     this.out.varint(value.length)
     for (let i = 0; i < value.length; i++) this.out.u16(value.charCodeAt(i))
   }
 
-  private object(value: object, depth: number): void {
-    assert(depth < DEPTH_MAX, `a state nests less than ${DEPTH_MAX} deep`)
-    const before = this.objects.get(value)
-    if (before !== undefined) {
-      this.out.u8(TAG.same)
-      return this.out.varint(before)
+  private writeObject(value: object, depth: number): void {
+    assert(depth < MAX_SNAPSHOT_DEPTH, `a state nests less than ${MAX_SNAPSHOT_DEPTH} deep`)
+    const existingIndex = this.objects.get(value)
+    if (existingIndex !== undefined) {
+      this.out.u8(SNAPSHOT_TAG.same)
+      return this.out.varint(existingIndex)
     }
     this.objects.set(value, this.objects.size)
-    if (Array.isArray(value)) return this.list(value, depth)
-    if (ArrayBuffer.isView(value)) return this.numbers(value)
-    if (value instanceof Map) return this.map(value, depth)
-    if (value instanceof Set) return this.set(value, depth)
-    return this.record(value, depth)
+    if (Array.isArray(value)) return this.writeArray(value, depth)
+    if (ArrayBuffer.isView(value)) return this.writeTypedArray(value)
+    if (value instanceof Map) return this.writeMap(value, depth)
+    if (value instanceof Set) return this.writeSet(value, depth)
+    return this.writeInstance(value, depth)
   }
 
-  private list(list: readonly unknown[], depth: number): void {
-    this.ordinary(list, Array.prototype)
-    this.out.u8(TAG.list)
+  private writeArray(list: readonly unknown[], depth: number): void {
+    this.assertNotSubclass(list, Array.prototype)
+    this.out.u8(SNAPSHOT_TAG.list)
     this.out.varint(list.length)
     for (let i = 0; i < list.length; i++) {
-      if (Object.hasOwn(list, i)) this.value(list[i], depth + 1)
-      else this.out.u8(TAG.hole)
+      if (Object.hasOwn(list, i)) this.writeValue(list[i], depth + 1)
+      else this.out.u8(SNAPSHOT_TAG.hole)
     }
   }
 
-  private map(map: ReadonlyMap<unknown, unknown>, depth: number): void {
-    this.ordinary(map, Map.prototype)
-    this.out.u8(TAG.map)
+  private writeMap(map: ReadonlyMap<unknown, unknown>, depth: number): void {
+    this.assertNotSubclass(map, Map.prototype)
+    this.out.u8(SNAPSHOT_TAG.map)
     this.out.varint(map.size)
     for (const [key, value] of map) {
-      this.value(key, depth + 1)
-      this.value(value, depth + 1)
+      this.writeValue(key, depth + 1)
+      this.writeValue(value, depth + 1)
     }
   }
 
-  private set(set: ReadonlySet<unknown>, depth: number): void {
-    this.ordinary(set, Set.prototype)
-    this.out.u8(TAG.set)
+  private writeSet(set: ReadonlySet<unknown>, depth: number): void {
+    this.assertNotSubclass(set, Set.prototype)
+    this.out.u8(SNAPSHOT_TAG.set)
     this.out.varint(set.size)
-    for (const value of set) this.value(value, depth + 1)
+    for (const value of set) this.writeValue(value, depth + 1)
   }
 
   /**
@@ -172,10 +176,12 @@ class Walk {
    * CPUs. Arrays that share a buffer are restored as separate copies, so state machines must not
    * rely on such aliasing.
    */
-  private numbers(view: ArrayBufferView): void {
-    const kind = VIEWS.findIndex(({ name }) => name === Reflect.get(view, Symbol.toStringTag))
+  private writeTypedArray(view: ArrayBufferView): void {
+    const kind = TYPED_ARRAY_CLASSES.findIndex(
+      ({ name }) => name === Reflect.get(view, Symbol.toStringTag),
+    )
     assert(kind >= 0, 'a view of bytes is of a kind that is kept')
-    this.out.u8(TAG.numbers)
+    this.out.u8(SNAPSHOT_TAG.numbers)
     this.out.u8(kind)
     this.out.blob(new Uint8Array(view.buffer, view.byteOffset, view.byteLength))
   }
@@ -184,43 +190,46 @@ class Walk {
    * Writes an object's shape (class and keys, or a back-reference to them), followed by its
    * property values.
    */
-  private record(value: object, depth: number): void {
+  private writeInstance(value: object, depth: number): void {
     const prototype = Reflect.getPrototypeOf(value)
-    const name = prototype === null ? undefined : this.names.get(prototype)
-    assert(name !== undefined, `the class ${nameOf(value)} is one that may be kept`)
+    const name = prototype === null ? undefined : this.classNames.get(prototype)
+    assert(name !== undefined, `the class ${getClassName(value)} is one that may be kept`)
     const keys = Object.keys(value)
-    this.out.u8(TAG.record)
-    this.shape(value, name, keys)
+    this.out.u8(SNAPSHOT_TAG.record)
+    this.writeShape(value, name, keys)
     for (const key of keys) {
-      this.name = name
-      this.key = key
-      this.value(Reflect.get(value, key), depth + 1)
+      this.currentClass = name
+      this.currentKey = key
+      this.writeValue(Reflect.get(value, key), depth + 1)
     }
   }
 
-  private shape(value: object, name: string, keys: readonly string[]): void {
-    const words = [name, ...keys].join('\0')
-    const before = this.shapes.get(words)
-    if (before !== undefined) return this.out.varint(before)
+  private writeShape(value: object, name: string, keys: readonly string[]): void {
+    const shapeKey = [name, ...keys].join('\0')
+    const existingIndex = this.shapes.get(shapeKey)
+    if (existingIndex !== undefined) return this.out.varint(existingIndex)
     for (const key of Reflect.ownKeys(value)) {
-      const isValue = Object.getOwnPropertyDescriptor(value, key)?.enumerable === true
-      assert(isValue && keys.some((known) => known === key), `${String(key)} of ${name} is plain`)
+      const isEnumerable = Object.getOwnPropertyDescriptor(value, key)?.enumerable === true
+      assert(
+        isEnumerable && keys.some((known) => known === key),
+        `${String(key)} of ${name} is plain`,
+      )
     }
     this.out.varint(this.shapes.size)
-    this.shapes.set(words, this.shapes.size)
+    this.shapes.set(shapeKey, this.shapes.size)
     this.out.text(name)
     this.out.varint(keys.length)
     for (const key of keys) this.out.text(key)
   }
 
   /** Rejects subclasses of Array, Map and Set, whose extra fields would be lost. */
-  private ordinary(value: object, prototype: object): void {
-    const is = Reflect.getPrototypeOf(value) === prototype
-    assert(is, `the class ${nameOf(value)} is no ordinary collection`)
+  private assertNotSubclass(value: object, prototype: object): void {
+    const isBuiltIn = Reflect.getPrototypeOf(value) === prototype
+    assert(isBuiltIn, `the class ${getClassName(value)} is no ordinary collection`)
   }
 }
 
-function nameOf(value: object): string {
-  const maker: unknown = Reflect.get(value, 'constructor')
-  return typeof maker === 'function' ? maker.name : 'without a name'
+function getClassName(value: object): string {
+  const ctor: unknown = Reflect.get(value, 'constructor')
+  return typeof ctor === 'function' ? ctor.name : 'without a name'
 }

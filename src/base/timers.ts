@@ -9,32 +9,32 @@ import { type Millis, NEVER } from './machine.js'
  * Schedules a callback to run once after a delay, never synchronously.
  * @returns a function that cancels the timer
  */
-export type After = (span: Millis, act: () => void) => () => void
+export type ScheduleTimer = (delay: Millis, callback: () => void) => () => void
 
 /** A cancellation signal for asynchronous work. */
-export class Stop {
-  private over = false
+export class StopSignal {
+  private stopped = false
   /** Bounded by the number of waiting tasks. */
-  private readonly sleepers = new Set<() => void>()
+  private readonly listeners = new Set<() => void>()
 
-  get isOver(): boolean {
-    return this.over
+  get isStopped(): boolean {
+    return this.stopped
   }
 
-  end(): void {
-    this.over = true
-    for (const wake of this.sleepers) wake()
-    this.sleepers.clear()
+  stop(): void {
+    this.stopped = true
+    for (const listener of this.listeners) listener()
+    this.listeners.clear()
   }
 
   /**
    * Registers a listener for the signal, or calls it immediately if already stopped.
    * @returns a function that removes the listener
    */
-  onEnd(wake: () => void): () => void {
-    if (this.over) wake()
-    else this.sleepers.add(wake)
-    return () => this.sleepers.delete(wake)
+  onStop(listener: () => void): () => void {
+    if (this.stopped) listener()
+    else this.listeners.add(listener)
+    return () => this.listeners.delete(listener)
   }
 }
 
@@ -42,43 +42,43 @@ export interface WorkerClock {
   /** Monotonic time. */
   now(): Millis
   /** Resolves after the delay, or earlier if `stop` is signalled. */
-  sleep(span: Millis, stop?: Stop): Promise<unknown>
+  sleep(delay: Millis, stop?: StopSignal): Promise<unknown>
 }
 
 /** A clock that also provides cancellable timers. */
 export interface ServiceClock extends WorkerClock {
-  readonly after: After
+  readonly after: ScheduleTimer
 }
 
 /** Resolves to the promise's value, or to undefined if the promise takes longer than `millis`. */
-export async function inTime<T>(
+export async function withTimeout<T>(
   promise: Promise<T>,
   millis: Millis,
-  after: After,
+  after: ScheduleTimer,
 ): Promise<T | undefined> {
-  let end = (): void => undefined
-  const late = new Promise<undefined>((resolve) => {
-    end = after(millis, () => resolve(undefined))
+  let cancelTimer = (): void => undefined
+  const timedOut = new Promise<undefined>((resolve) => {
+    cancelTimer = after(millis, () => resolve(undefined))
   })
   try {
-    return await Promise.race([promise, late])
+    return await Promise.race([promise, timedOut])
   } finally {
-    end()
+    cancelTimer()
   }
 }
 
 /** Factor by which the retry interval grows once a request has gone unanswered for a while. */
-export const SLOWER = 10
+export const RETRY_SLOWDOWN_FACTOR = 10
 
 /** The timer for a request that is resent until a response arrives. */
-export class Asking {
+export class RetryTimer {
   /** When the next retry is due, or NEVER if no request is pending. */
   wakeAt: Millis
-  private readonly patience: Millis
+  private readonly timeout: Millis
 
-  /** @param patience how long to wait for a response before retrying */
-  constructor(patience: Millis, wakeAt: Millis = NEVER) {
-    this.patience = patience
+  /** @param timeout how long to wait for a response before retrying */
+  constructor(timeout: Millis, wakeAt: Millis = NEVER) {
+    this.timeout = timeout
     this.wakeAt = wakeAt
   }
 
@@ -88,18 +88,18 @@ export class Asking {
 
   /**
    * Restarts the timer after sending a request.
-   * @param times multiplier for the timeout
+   * @param factor multiplier for the timeout
    */
-  wait(now: Millis, times = 1): void {
-    this.wakeAt = now + this.patience * times
+  restart(now: Millis, factor = 1): void {
+    this.wakeAt = now + this.timeout * factor
   }
 
   /**
    * Call after sending a request while others are still pending. May bring the deadline forward,
    * but never postpones it.
    */
-  also(now: Millis): void {
-    this.wakeAt = Math.min(this.wakeAt, now + this.patience)
+  ensureScheduled(now: Millis): void {
+    this.wakeAt = Math.min(this.wakeAt, now + this.timeout)
   }
 
   stop(): void {

@@ -10,7 +10,7 @@ export function utf8Length(text: string): number {
     const unit = text.charCodeAt(i)
     if (unit < 0x80) size += 1
     else if (unit < 0x800) size += 2
-    else if (isPair(text, i)) {
+    else if (isSurrogatePair(text, i)) {
       size += 4
       i++
     } else size += 3
@@ -30,9 +30,9 @@ export function writeUtf8(text: string, into: Uint8Array, offset: number): void 
       into[end++] = unit
       continue
     }
-    const pair = isPair(text, i)
+    const pair = isSurrogatePair(text, i)
     const point = pair ? (text.codePointAt(i++) ?? 0) : isSurrogate(unit) ? 0xfffd : unit
-    end = writePoint(point, into, end)
+    end = writeCodePoint(point, into, end)
   }
 }
 
@@ -46,20 +46,20 @@ export function encodeUtf8(text: string): Uint8Array {
  * ASCII runs of this length are decoded in one call, which is much faster than one character at a
  * time.
  */
-const RUN = 1024
+const ASCII_RUN_BYTES = 1024
 
 /** Decodes UTF-8, or returns undefined if the bytes are malformed. */
 export function readUtf8(bytes: Uint8Array, from = 0, to = bytes.length): string | undefined {
   let text = ''
-  for (let i = from, tried = from; i < to;) {
+  for (let i = from, checkedUpTo = from; i < to;) {
     // Test each byte for the fast path only once. Otherwise every character before a non-ASCII one
     // would rescan a run.
-    if (i >= tried && to - i >= RUN) {
-      tried = i + RUN
-      const run = bytes.subarray(i, tried)
+    if (i >= checkedUpTo && to - i >= ASCII_RUN_BYTES) {
+      checkedUpTo = i + ASCII_RUN_BYTES
+      const run = bytes.subarray(i, checkedUpTo)
       if (run.every((byte) => byte < 0x80)) {
         text += String(Reflect.apply(String.fromCharCode, undefined, run))
-        i += RUN
+        i += ASCII_RUN_BYTES
         continue
       }
     }
@@ -67,7 +67,7 @@ export function readUtf8(bytes: Uint8Array, from = 0, to = bytes.length): string
     const size =
       lead < 0x80 ? 1 : lead >= 0xc2 && lead < 0xe0 ? 2 : lead >= 0xe0 && lead < 0xf0 ? 3 : 4
     if (size === 4 && !(lead >= 0xf0 && lead < 0xf5)) return undefined
-    const point = size === 1 ? lead : readPoint(bytes, i, size, to)
+    const point = size === 1 ? lead : readCodePoint(bytes, i, size, to)
     if (point === undefined) return undefined
     text += String.fromCodePoint(point)
     i += size
@@ -79,9 +79,14 @@ export function readUtf8(bytes: Uint8Array, from = 0, to = bytes.length): string
  * The lowest code point for each encoded length. A lower one is an overlong encoding and is
  * rejected.
  */
-const SMALLEST = [0, 0, 0x80, 0x800, 0x10000] as const
+const MIN_CODE_POINT_BY_LENGTH = [0, 0, 0x80, 0x800, 0x10000] as const
 
-function readPoint(bytes: Uint8Array, from: number, size: number, to: number): number | undefined {
+function readCodePoint(
+  bytes: Uint8Array,
+  from: number,
+  size: number,
+  to: number,
+): number | undefined {
   if (from + size > to) return undefined
   let point = (bytes[from] ?? 0) & (0x7f >> size)
   for (let i = 1; i < size; i++) {
@@ -89,11 +94,11 @@ function readPoint(bytes: Uint8Array, from: number, size: number, to: number): n
     if ((byte & 0xc0) !== 0x80) return undefined
     point = point * 64 + (byte & 0x3f)
   }
-  const overlong = point < (SMALLEST[size] ?? 0)
+  const overlong = point < (MIN_CODE_POINT_BY_LENGTH[size] ?? 0)
   return overlong || point > 0x10ffff || isSurrogate(point) ? undefined : point
 }
 
-function writePoint(point: number, into: Uint8Array, offset: number): number {
+function writeCodePoint(point: number, into: Uint8Array, offset: number): number {
   let end = offset
   if (point < 0x800) into[end++] = 0xc0 | (point >> 6)
   else if (point < 0x10000) {
@@ -112,7 +117,7 @@ function isSurrogate(unit: number): boolean {
   return unit >= 0xd800 && unit < 0xe000
 }
 
-function isPair(text: string, i: number): boolean {
+function isSurrogatePair(text: string, i: number): boolean {
   const next = text.charCodeAt(i + 1)
   const unit = text.charCodeAt(i)
   return unit >= 0xd800 && unit < 0xdc00 && next >= 0xdc00 && next < 0xe000

@@ -25,7 +25,7 @@ interface NewOptions {
   readonly json?: true
 }
 
-export function accessCommand(program: Command, context: CommandContext): void {
+export function addAccessCommand(program: Command, context: CommandContext): void {
   const access = program
     .command('access')
     .description('manage API tokens (authentication)')

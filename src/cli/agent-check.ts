@@ -2,26 +2,26 @@
 import { resolve } from 'node:path'
 import { hostname } from 'node:os'
 import type { Configuration } from '../agent/configuration/configuration.js'
-import { inWordsOf } from '../agent/configuration/origins.js'
-import { hasLeft, readWitness } from '../agent/disk/witness.js'
-import { errorText } from '../base/thrown.js'
+import { renderForOrigins } from '../agent/configuration/origins.js'
+import { hasLeftMarker, readNodeManifest } from '../agent/disk/node-manifest.js'
+import { errorMessage } from '../base/error-details.js'
 import { OperatorError } from '../agent/failure.js'
-import { versionOf } from '../agent/net/endpoints.js'
-import { advertised, hostAndPort } from '../agent/net/own-address.js'
-import { resolvedSeed, systemResolver, type Resolver } from '../agent/net/seeds.js'
-import { numericHost } from '../agent/net/sockets.js'
-import { isUnplaced } from '../agent/joining/neighbours.js'
-import { hasWayIn, wayInOf } from '../agent/joining/way-in.js'
+import { getIpVersion } from '../agent/net/endpoints.js'
+import { resolveAdvertisedAddress, splitValidAddress } from '../agent/net/advertised-address.js'
+import { resolveSeed, systemResolver, type Resolver } from '../agent/net/seeds.js'
+import { resolveHost } from '../agent/net/sockets.js'
+import { usesDefaultBind } from '../agent/joining/local-discovery.js'
+import { hasBootstrapOptions, resolveBootstrapOptions } from '../agent/joining/bootstrap-options.js'
 import { joinAddress } from '../base/address.js'
 
 /**
- * Shown if the agent would choose its ports and data directory automatically (see `neighbours.ts`).
+ * Shown if the agent would choose its ports and data directory automatically (see `local-discovery.ts`).
  */
-const ELSEWHERE =
+const AUTO_PORTS_NOTE =
   'If another agent is running on this host, this one uses the next free ports and, ' +
   'unless --data-dir is set, another data directory.'
 
-const LEFT =
+const LEFT_RING_NOTE =
   'The node in this data directory has permanently left the ring. To join as a new node, ' +
   'use an empty directory.'
 
@@ -29,32 +29,32 @@ const LEFT =
  * Returns the output lines of `--check`.
  * @throws {OperatorError} if a hostname cannot be resolved
  */
-export async function checkLines(
-  given: Configuration,
+export async function formatAgentCheck(
+  initial: Configuration,
   warnings: readonly string[],
   resolver: Resolver = systemResolver,
 ): Promise<string[]> {
-  const notes = [...warnings, ...(isUnplaced(given) ? [ELSEWHERE] : [])]
-  const configuration = await withJoinCode(given, notes)
+  const notes = [...warnings, ...(usesDefaultBind(initial) ? [AUTO_PORTS_NOTE] : [])]
+  const configuration = await withJoinCode(initial, notes)
   const { name, cluster, dc, rack, tokens, bind, seeds, config, dataDir } = configuration
-  if (hasLeft(dataDir)) notes.push(LEFT)
-  const [host, port] = hostAndPort(bind)
-  const numeric = await numericHost(host, 'bind')
-  const bound = { host: numeric, port, version: versionOf(numeric) }
-  const address = await advertised(configuration, bound, resolver, (text) =>
+  if (hasLeftMarker(dataDir)) notes.push(LEFT_RING_NOTE)
+  const [host, port] = splitValidAddress(bind)
+  const numeric = await resolveHost(host, 'bind')
+  const bound = { host: numeric, port, version: getIpVersion(numeric) }
+  const address = await resolveAdvertisedAddress(configuration, bound, resolver, (text) =>
     notes.push(String(text)),
   )
-  const found = await Promise.all(seeds.map((seed) => seedText(seed, resolver)))
+  const found = await Promise.all(seeds.map((seed) => describeSeed(seed, resolver)))
   const rows: (readonly [string, string])[] = [
     ['name', name || hostname()],
     ['cluster', cluster],
     ['location', `${dc}, ${rack}, ${tokens} tokens`],
     ['listens at', `${joinAddress(numeric, port)}, UDP and TCP`],
     ['advertises', address],
-    ['API', apiText(configuration)],
+    ['API', formatApiAddress(configuration)],
     ...found.map((text, i) => [i === 0 ? 'seeds' : '', text] as const),
     ['configuration', config === '' ? 'no file' : resolve(config)],
-    ['data', `${resolve(dataDir)}, ${await ownerText(dataDir)}`],
+    ['data', `${resolve(dataDir)}, ${await describeDataDirOwner(dataDir)}`],
   ]
   return [
     'The agent would start with:',
@@ -68,36 +68,38 @@ export async function checkLines(
  * Merges the settings from the join token into the configuration. The token file may exist only on
  * the agent's host, so an unreadable file adds a note instead of failing.
  */
-async function withJoinCode(given: Configuration, notes: string[]): Promise<Configuration> {
+async function withJoinCode(initial: Configuration, notes: string[]): Promise<Configuration> {
   try {
-    return hasWayIn(given) ? (await wayInOf(given)).configuration : given
+    return hasBootstrapOptions(initial)
+      ? (await resolveBootstrapOptions(initial)).configuration
+      : initial
   } catch (error) {
     if (!(error instanceof OperatorError) || error.code !== 'join.unreadable') throw error
     notes.push(
-      `${inWordsOf(given.origins, error.unrendered.message)} The seeds and the cluster name from the ` +
+      `${renderForOrigins(initial.origins, error.unrendered.message)} The seeds and the cluster name from the ` +
         'join token are not shown.',
     )
-    return given
+    return initial
   }
 }
 
 /** Formats the API address in the form that the `--api` flag of other commands accepts. */
-function apiText({ api, apiCert }: Configuration): string {
+function formatApiAddress({ api, apiCert }: Configuration): string {
   if (api === 'off') return 'none'
   return apiCert === '' || /^(unix|https):/.test(api) ? api : `https://${api}`
 }
 
-async function seedText(seed: string, resolver: Resolver): Promise<string> {
+async function describeSeed(seed: string, resolver: Resolver): Promise<string> {
   try {
-    const addresses = await resolvedSeed(seed, resolver)
+    const addresses = await resolveSeed(seed, resolver)
     return addresses.join() === seed ? seed : `${seed} (${addresses.join(', ')})`
   } catch (error) {
-    return `${seed} (not resolved: ${errorText(error)})`
+    return `${seed} (not resolved: ${errorMessage(error)})`
   }
 }
 
-async function ownerText(dataDir: string): Promise<string> {
-  const witness = await readWitness(dataDir)
-  if (witness === undefined) return 'new node'
-  return `node ${witness.hostId} of cluster ${witness.cluster}`
+async function describeDataDirOwner(dataDir: string): Promise<string> {
+  const manifest = await readNodeManifest(dataDir)
+  if (manifest === undefined) return 'new node'
+  return `node ${manifest.hostId} of cluster ${manifest.cluster}`
 }

@@ -5,7 +5,7 @@
  */
 import type { Command } from 'commander'
 import { CommanderError, Option } from 'commander'
-import { documentedName, flagName, validRange, type Setting } from '../base/settings.js'
+import { documentedName, flagName, describeValidRange, type Setting } from '../base/settings.js'
 import { agentSettings } from '../agent/configuration/settings.js'
 import type { CommandContext } from './command-context.js'
 import { deprecatedOption } from './deprecated-names.js'
@@ -25,15 +25,15 @@ Examples:
   murmur agent --config /etc/murmur/agent.yaml --check   validate the file and resolve its seeds
 `
 
-type Start = (flags: Record<string, unknown>, context: CommandContext) => Promise<void>
+type AgentStarter = (flags: Record<string, unknown>, context: CommandContext) => Promise<void>
 
 /** Loads the agent lazily, because the other commands do not need it. */
-const importAndStart: Start = async (flags, context) => {
+const importAndStart: AgentStarter = async (flags, context) => {
   const { startAgent } = await import('./agent-start.js')
   await startAgent(flags, context)
 }
 
-export function agentCommand(
+export function addAgentCommand(
   program: Command,
   context: CommandContext,
   start = importAndStart,
@@ -45,27 +45,30 @@ export function agentCommand(
     .addHelpText('after', NOTES)
   const settings = Object.entries<Setting>(agentSettings)
   for (const [key, setting] of settings)
-    command.addOption(flagOf(documentedName(key, setting), setting))
+    command.addOption(createSettingOption(documentedName(key, setting), setting))
   command
     .addOption(new Option('--check', 'validate and print the settings without starting the agent'))
     .addOption(new Option('--help-all', 'also show advanced settings'))
-    .on('option:help-all', () => printWholeHelp(command))
+    .on('option:help-all', () => printFullHelp(command))
     .action((flags: Record<string, unknown>) => start(flags, context))
   for (const [key, setting] of settings) {
     if (setting.name !== undefined)
-      command.addOption(deprecatedOption(flagOf(setting.name, setting), flagName(key)))
+      command.addOption(deprecatedOption(createSettingOption(setting.name, setting), flagName(key)))
   }
 }
 
-function printWholeHelp(command: Command): void {
+function printFullHelp(command: Command): void {
   for (const option of command.options) option.hideHelp(false)
   command.outputHelp()
   throw new CommanderError(0, 'commander.helpDisplayed', '')
 }
 
 /** The flag of a setting. A flag for a list may be repeated: `--seeds a --seeds b` is `--seeds a,b`. */
-export function flagOf(key: string, setting: Setting): Option {
-  const option = new Option(`${flagName(key)}${placeholder(setting)}`, helpOf(setting))
+export function createSettingOption(key: string, setting: Setting): Option {
+  const option = new Option(
+    `${flagName(key)}${formatPlaceholder(setting)}`,
+    formatSettingHelp(setting),
+  )
   if (setting.kind === 'list') {
     option.argParser((value: string, before: string | undefined) =>
       before === undefined ? value : `${before}${setting.between ? '\n' : ','}${value}`,
@@ -74,7 +77,7 @@ export function flagOf(key: string, setting: Setting): Option {
   return setting.rare === true ? option.hideHelp() : option
 }
 
-function placeholder(setting: Setting): string {
+function formatPlaceholder(setting: Setting): string {
   switch (setting.kind) {
     case 'number':
       return ` <${setting.unit === '' ? 'N' : setting.unit}>`
@@ -96,9 +99,10 @@ function hasLongChoices(setting: Setting): boolean {
   return setting.kind === 'choice' && setting.choices.join('|').length > MAX_CHOICES_COLUMNS
 }
 
-function helpOf(setting: Setting): string {
-  const range = setting.kind === 'number' || hasLongChoices(setting) ? [validRange(setting)] : []
-  const usual = String(setting.default)
-  const notes = [...range, ...(usual === '' ? [] : [`default ${usual}`])]
+function formatSettingHelp(setting: Setting): string {
+  const range =
+    setting.kind === 'number' || hasLongChoices(setting) ? [describeValidRange(setting)] : []
+  const defaultValue = String(setting.default)
+  const notes = [...range, ...(defaultValue === '' ? [] : [`default ${defaultValue}`])]
   return notes.length === 0 ? setting.why : `${setting.why} (${notes.join('; ')})`
 }

@@ -2,11 +2,11 @@
  * Implements `murmur agent`: validates the flags, environment and configuration file, then runs the
  * agent.
  */
-import { agentProcess } from '../agent/process/agent-process.js'
+import { runAgentProcess } from '../agent/process/agent-process.js'
 import { loadConfiguration } from '../agent/configuration/configuration.js'
-import { readConfiguration } from '../agent/configuration/configuration-file.js'
-import { errorInWordsOf } from '../agent/configuration/origins.js'
-import { CommandFailure, wrongUse } from './failure.js'
+import { readBoundedFile } from '../agent/configuration/configuration-file.js'
+import { renderErrorForOrigins } from '../agent/configuration/origins.js'
+import { CommandFailure, usageError } from './failure.js'
 import type { CommandContext } from './command-context.js'
 
 /**
@@ -22,14 +22,14 @@ export async function startAgent(
   const loaded = await loadConfiguration({
     flags,
     env: context.env,
-    readFile: readConfiguration,
+    readFile: readBoundedFile,
   })
-  if (loaded.kind === 'refused') throw wrongUse(complaint(loaded.problems))
+  if (loaded.kind === 'refused') throw usageError(formatSettingProblems(loaded.problems))
   if (check === true) {
-    const { checkLines } = await import('./agent-check.js')
-    const lines = await checkLines(loaded.configuration, loaded.warnings).catch(
+    const { formatAgentCheck } = await import('./agent-check.js')
+    const lines = await formatAgentCheck(loaded.configuration, loaded.warnings).catch(
       (error: unknown) => {
-        throw errorInWordsOf(loaded.configuration.origins, error)
+        throw renderErrorForOrigins(loaded.configuration.origins, error)
       },
     )
     context.out.write(`${lines.join('\n')}\n`)
@@ -37,13 +37,13 @@ export async function startAgent(
   }
   // LevelDB sets no mode for its files: with this umask only this user can read them.
   process.umask(0o077)
-  const exitCode = await agentProcess(loaded.configuration, process, loaded)
+  const exitCode = await runAgentProcess(loaded.configuration, process, loaded)
   // The agent has already logged the cause, so the failure needs no message.
   if (exitCode !== 0) throw new CommandFailure('', exitCode)
   return loaded.configuration.program !== ''
 }
 
-function complaint(problems: readonly string[]): string {
+function formatSettingProblems(problems: readonly string[]): string {
   const count = problems.length === 1 ? 'one setting is' : `${problems.length} settings are`
   const lines = problems.map((problem) => `  ${problem}`)
   return [`${count} invalid; the agent was not started:`, ...lines].join('\n')

@@ -19,7 +19,7 @@ export interface Output {
    * Subscribes to terminal resizes.
    * @returns a function that unsubscribes
    */
-  onResize(then: () => void): () => void
+  onResize(listener: () => void): () => void
 }
 
 /** Prints a message, which may contain commands, and a line break. */
@@ -45,22 +45,22 @@ export interface CommandContext {
    * Subscribes to SIGINT, SIGTERM and SIGHUP, which then no longer terminate the process.
    * @returns a function that unsubscribes
    */
-  onStop(then: (signal: NodeJS.Signals) => void): () => void
+  onStop(listener: (signal: NodeJS.Signals) => void): () => void
   /**
    * Notifies the listener just before Ctrl-Z suspends the process, and again when the process
    * resumes. Absent if job control is unavailable.
    * @returns a function that unsubscribes
    */
-  onHalt?(then: (isHalted: boolean) => void): () => void
+  onSuspend?(listener: (isSuspended: boolean) => void): () => void
   /**
    * Subscribes to key presses, including Ctrl-C but not Ctrl-Z. Never fires without a terminal.
    * @returns a function that unsubscribes
    */
-  onKey(then: (key: string) => void): () => void
+  onKey(listener: (key: string) => void): () => void
 }
 
 /** Runs `work` with an abort signal that Ctrl-C triggers instead of terminating the process. */
-export async function stoppable<T>(
+export async function runAbortable<T>(
   context: CommandContext,
   work: (stop: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -71,14 +71,14 @@ export async function stoppable<T>(
 export type Colours = ReturnType<typeof pc.createColors>
 
 /** Enables colours on a terminal unless the user has disabled them (see no-color.org). */
-export function coloursFor(context: CommandContext): Colours {
-  const refused = (context.env['NO_COLOR'] ?? '') !== '' || context.env['TERM'] === 'dumb'
-  return pc.createColors(context.out.terminal && !refused)
+export function createColours(context: CommandContext): Colours {
+  const disabled = (context.env['NO_COLOR'] ?? '') !== '' || context.env['TERM'] === 'dumb'
+  return pc.createColors(context.out.terminal && !disabled)
 }
 
-export const plain: Colours = pc.createColors(false)
+export const NO_COLOURS: Colours = pc.createColors(false)
 
-const STOPPING = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /** In raw mode the terminal delivers Ctrl-Z as a character instead of sending a signal. */
 const CTRL_Z = '\u001a'
@@ -86,12 +86,12 @@ const CTRL_Z = '\u001a'
  * The PID that addresses the caller's process group. Like a terminal, Ctrl-Z suspends the whole
  * group, including a calling shell script.
  */
-const OWN_GROUP = 0
+const CURRENT_PROCESS_GROUP = 0
 
-export function ownContext(): CommandContext {
+export function createProcessContext(): CommandContext {
   return {
-    out: outputOf(process.stdout),
-    err: outputOf(process.stderr),
+    out: createOutput(process.stdout),
+    err: createOutput(process.stderr),
     // A getter, because Node opens standard input as soon as `process.stdin` is read.
     get input() {
       return process.stdin
@@ -108,51 +108,51 @@ export function ownContext(): CommandContext {
       }
     },
     wall: () => Date.now(),
-    onStop(then) {
-      for (const signal of STOPPING) process.on(signal, then)
+    onStop(listener) {
+      for (const signal of STOP_SIGNALS) process.on(signal, listener)
       return () => {
-        for (const signal of STOPPING) process.off(signal, then)
+        for (const signal of STOP_SIGNALS) process.off(signal, listener)
       }
     },
-    onHalt(then) {
+    onSuspend(listener) {
       const halt = (): void => {
-        then(true)
+        listener(true)
         // SIGTSTP does not suspend a process that has a handler for it.
         process.kill(process.pid, 'SIGSTOP')
       }
-      const goOn = (): void => then(false)
-      process.on('SIGTSTP', halt).on('SIGCONT', goOn)
-      return () => void process.off('SIGTSTP', halt).off('SIGCONT', goOn)
+      const onResume = (): void => listener(false)
+      process.on('SIGTSTP', halt).on('SIGCONT', onResume)
+      return () => void process.off('SIGTSTP', halt).off('SIGCONT', onResume)
     },
-    onKey(then) {
+    onKey(listener) {
       const { stdin } = process
       if (!isatty(0)) return () => undefined
-      const heard = (text: Buffer): void => {
-        for (const key of keysIn(text.toString()))
+      const onData = (text: Buffer): void => {
+        for (const key of splitKeys(text.toString()))
           if (key === CTRL_Z) {
             stdin.setRawMode(false)
-            process.kill(OWN_GROUP, 'SIGTSTP')
-          } else then(key)
+            process.kill(CURRENT_PROCESS_GROUP, 'SIGTSTP')
+          } else listener(key)
       }
       // The shell reset the terminal during the suspension. Node caches the mode, so toggle it to
       // make raw mode take effect again.
-      const goOn = (): void => void stdin.setRawMode(false).setRawMode(true)
-      process.on('SIGCONT', goOn)
-      stdin.setRawMode(true).on('data', heard)
+      const onResume = (): void => void stdin.setRawMode(false).setRawMode(true)
+      process.on('SIGCONT', onResume)
+      stdin.setRawMode(true).on('data', onData)
       return () => {
-        process.off('SIGCONT', goOn)
-        stdin.off('data', heard).setRawMode(false).pause()
+        process.off('SIGCONT', onResume)
+        stdin.off('data', onData).setRawMode(false).pause()
       }
     },
   }
 }
 
 /** Splits a chunk of input into keys. Some keys, such as the arrows, arrive as escape sequences. */
-function keysIn(text: string): readonly string[] {
+function splitKeys(text: string): readonly string[] {
   return text.match(/\u001b\[[0-9;]*[A-Za-z~]|[^]/g) ?? []
 }
 
-function outputOf(stream: NodeJS.WriteStream): Output {
+function createOutput(stream: NodeJS.WriteStream): Output {
   return {
     write: (text) => void stream.write(text),
     // Despite its type, `isTTY` is undefined on a pipe, and in CI picocolors treats undefined as
@@ -165,9 +165,9 @@ function outputOf(stream: NodeJS.WriteStream): Output {
     get rows() {
       return stream.isTTY && stream.rows > 0 ? stream.rows : 24
     },
-    onResize(then) {
-      stream.on('resize', then)
-      return () => void stream.off('resize', then)
+    onResize(listener) {
+      stream.on('resize', listener)
+      return () => void stream.off('resize', listener)
     },
   }
 }

@@ -3,7 +3,7 @@
  * verbatim, and never evaluate `$(...)` or redirections in it.
  */
 
-const BASH = `# bash completion for murmur
+const BASH_SCRIPT = `# bash completion for murmur
 __murmur_complete() {
     local cur prev words cword typed kept line value
     if declare -F _get_comp_words_by_ref >/dev/null; then
@@ -27,7 +27,7 @@ __murmur_complete() {
 complete -o default -F __murmur_complete murmur
 `
 
-const ZSH = `#compdef murmur
+const ZSH_SCRIPT = `#compdef murmur
 # zsh completion for murmur
 _murmur() {
     local -a found
@@ -53,7 +53,7 @@ fi
 `
 
 /** The scripts by shell name. The completion library generates those for other shells. */
-export const SCRIPTS: ReadonlyMap<string, string> = new Map([
-  ['bash', BASH],
-  ['zsh', ZSH],
+export const COMPLETION_SCRIPTS: ReadonlyMap<string, string> = new Map([
+  ['bash', BASH_SCRIPT],
+  ['zsh', ZSH_SCRIPT],
 ])

@@ -8,15 +8,15 @@ import type { Command } from 'commander'
 import { agentSettings } from '../agent/configuration/settings.js'
 import type { Setting } from '../base/settings.js'
 import { COMPLETION_EXAMPLES } from './completion-examples.js'
-import { SCRIPTS } from './completion-scripts.js'
+import { COMPLETION_SCRIPTS } from './completion-scripts.js'
 import { LOCAL_DIR } from './local/directory.js'
-import { readState } from './local/state.js'
-import { EVENTS } from '../agent/events/event-names.js'
+import { readLocalState } from './local/state.js'
+import { EVENT_NAMES } from '../agent/events/event-names.js'
 import type { CommandContext } from './command-context.js'
-import { ask } from './client/api.js'
-import { targetOf } from './local/target.js'
+import { callAgent } from './client/api.js'
+import { resolveTargetUrl } from './local/target.js'
 
-const TAKING_AGENTS = [
+const COMMANDS_WITH_AGENT_ARGUMENT = [
   ...['leave', 'drain', 'decommission', 'remove', 'forget'],
   ...['local kill', 'local restart'],
 ]
@@ -35,34 +35,34 @@ export async function addCompletion(
   const commands = program.commands.filter((command) => command.name() !== 'completion')
   Object.assign(program, { commands })
   offerChoices(commands.find((command) => command.name() === 'agent'))
-  const known = tab(program, { completionCommandName: 'completion' })
+  const completer = tab(program, { completionCommandName: 'completion' })
   /**
    * Registers completion candidates for a command.
    * @param only the argument that they apply to; all arguments if omitted
    */
   const offer = (command: string, words: readonly string[], only?: string): void => {
-    for (const [name, argument] of known.commands.get(command)?.arguments ?? []) {
+    for (const [name, argument] of completer.commands.get(command)?.arguments ?? []) {
       if (only !== undefined && name !== only) continue
       argument.handler = (complete) => {
         for (const word of words) complete(word, '')
       }
     }
   }
-  const agents = localNames(context)
-  for (const name of TAKING_AGENTS) offer(name, agents)
+  const agents = listLocalAgentNames(context)
+  for (const name of COMMANDS_WITH_AGENT_ARGUMENT) offer(name, agents)
   offer('explain', [...agents, 'lock', 'database'], 'node')
-  const locks = await lockNames(line, context)
+  const locks = await fetchLockNames(line, context)
   for (const name of ['lock', 'explain']) offer(name, locks, 'name')
-  offer('on', ['member.*', ...EVENTS], 'event')
+  offer('on', ['member.*', ...EVENT_NAMES], 'event')
   const completion = program.commands.find((command) => command.name() === 'completion')
   completion?.description('print a shell completion script')
   completion?.addHelpText('after', COMPLETION_EXAMPLES)
   // The library's scripts are unsafe: its bash script evaluates the command line, and its zsh
   // script evaluates part of it.
   completion?.action((shell: string) => {
-    const own = SCRIPTS.get(shell)
-    if (own === undefined) known.setup(program.name(), program.name(), shell)
-    else context.out.write(own)
+    const script = COMPLETION_SCRIPTS.get(shell)
+    if (script === undefined) completer.setup(program.name(), program.name(), shell)
+    else context.out.write(script)
   })
 }
 
@@ -78,39 +78,41 @@ function offerChoices(agent: Command | undefined): void {
   }
 }
 
-function localNames(context: CommandContext): readonly string[] {
+function listLocalAgentNames(context: CommandContext): readonly string[] {
   try {
-    return readState(join(context.cwd, LOCAL_DIR))?.agents.map((agent) => agent.name) ?? []
+    return readLocalState(join(context.cwd, LOCAL_DIR))?.agents.map((agent) => agent.name) ?? []
   } catch {
     return []
   }
 }
 
 /** How long completion waits for an agent. A full second would feel broken. */
-const PATIENCE_MS = 700
+const COMPLETION_TIMEOUT_MS = 700
 /**
  * Names that are safe in a shell without quoting. Any client can choose a lock name, and the shell
  * executes the completed line.
  */
-const PLAIN = /^[\w+:,./][\w+:,./@%-]*$/
+const SHELL_SAFE_NAME = /^[\w+:,./][\w+:,./@%-]*$/
 
 /**
  * Returns the held locks whose names start with the last word of the line, if the command takes a
  * lock name.
  */
-async function lockNames(
+async function fetchLockNames(
   line: readonly string[],
   context: CommandContext,
 ): Promise<readonly string[]> {
   const words = line.filter((word) => !word.startsWith('-'))
-  const wanted = words[0] === 'lock' || (words[0] === 'explain' && words[1] === 'lock')
-  if (!wanted) return []
+  const takesLockName = words[0] === 'lock' || (words[0] === 'explain' && words[1] === 'lock')
+  if (!takesLockName) return []
   const api = line.includes('--api') ? line[line.indexOf('--api') + 1] : undefined
   try {
-    const url = targetOf(api, context)
-    const given = { prefix: line.at(-1) }
-    const { locks } = await ask(url, 'GET /v1/locks', given, { patience: PATIENCE_MS })
-    return locks.map(({ name }) => name).filter((name) => PLAIN.test(name))
+    const url = resolveTargetUrl(api, context)
+    const input = { prefix: line.at(-1) }
+    const { locks } = await callAgent(url, 'GET /v1/locks', input, {
+      patience: COMPLETION_TIMEOUT_MS,
+    })
+    return locks.map(({ name }) => name).filter((name) => SHELL_SAFE_NAME.test(name))
   } catch {
     return []
   }

@@ -1,9 +1,9 @@
 /** Defines `murmur contract`, which runs the conformance tests against a storage engine. */
 import { Option, type Command } from 'commander'
-import { KEY_BYTES } from '../rows/storage.js'
+import { MAX_STORAGE_KEY_BYTES } from '../rows/storage.js'
 import type { CommandContext } from './command-context.js'
 import type { ContractOptions } from './kv/contract.js'
-import { whole } from './numbers.js'
+import { integerParser } from './numbers.js'
 
 const NOTES = `
 The engine must be empty, and is left empty. A module gets a fresh directory for each rule. The last
@@ -18,7 +18,7 @@ Examples:
   murmur contract unix:/run/rows.sock
 `
 
-export function contractCommand(program: Command, context: CommandContext): void {
+export function addContractCommand(program: Command, context: CommandContext): void {
   program
     .command('contract')
     .description('run the conformance tests against a storage engine')
@@ -26,15 +26,15 @@ export function contractCommand(program: Command, context: CommandContext): void
     .option(
       '--key-bytes <N>',
       'longest key to test: your longest row key plus 74 bytes',
-      whole(1, KEY_BYTES),
-      KEY_BYTES,
+      integerParser(1, MAX_STORAGE_KEY_BYTES),
+      MAX_STORAGE_KEY_BYTES,
     )
     .option('--json', 'print JSON: [ { rule, problem } ]; problem is null if the rule passes')
     .addOption(new Option('--until-killed <DIRECTORY>', 'internal: write until killed').hideHelp())
     .addHelpText('after', NOTES)
     .action(async (engine: string, options: ContractOptions) => {
-      const { tryEngine, writeUntilKilled } = await import('./kv/contract.js')
-      if (options.untilKilled === undefined) await tryEngine(engine, options, context)
+      const { testEngine, writeUntilKilled } = await import('./kv/contract.js')
+      if (options.untilKilled === undefined) await testEngine(engine, options, context)
       else await writeUntilKilled(engine, options.untilKilled, context)
     })
 }

@@ -3,7 +3,7 @@
  * names. Settings declare their former names themselves: see `name` in `base/settings.ts`.
  */
 import { Option, type Command } from 'commander'
-import { wrongUse } from './failure.js'
+import { usageError } from './failure.js'
 
 /** The former flag of each renamed flag. */
 const FORMER_FLAGS: Readonly<Record<string, string>> = {
@@ -33,12 +33,12 @@ export function addRenamedOption(command: Command, current: Option): Command {
   const alias = deprecatedOption(current, formerFlag)
   const attribute = alias.attributeName()
   current.attributeName = () => attribute
-  const given = new Map<Option, unknown>()
+  const values = new Map<Option, unknown>()
   for (const option of [current, alias]) {
     command.addOption(option).on(`option:${option.name()}`, () => {
-      given.set(option, command.getOptionValue(attribute))
-      if (new Set(given.values()).size > 1)
-        throw wrongUse(
+      values.set(option, command.getOptionValue(attribute))
+      if (new Set(values.values()).size > 1)
+        throw usageError(
           `${formerFlag} is a deprecated alias of ${flag}, which has a different value. Remove one.`,
         )
     })

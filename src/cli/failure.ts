@@ -4,8 +4,8 @@
  */
 import { command, msg, type MessageText } from '../base/message.js'
 
-export const FAILED = 1
-export const WRONG_USE = 2
+export const EXIT_FAILURE = 1
+export const EXIT_USAGE = 2
 
 export class CommandFailure extends Error {
   override readonly name = 'CommandFailure'
@@ -19,7 +19,7 @@ export class CommandFailure extends Error {
   /** `message` before rendering. Use it to include this failure in another message. */
   readonly unrendered: MessageText
 
-  constructor(sentence: MessageText, exitCode = FAILED, code = '') {
+  constructor(sentence: MessageText, exitCode = EXIT_FAILURE, code = '') {
     super(String(sentence))
     this.unrendered = sentence
     this.exitCode = exitCode
@@ -28,40 +28,40 @@ export class CommandFailure extends Error {
 }
 
 /** No connection could be made to the agent's address. */
-export class AgentAbsent extends CommandFailure {
+export class AgentUnreachable extends CommandFailure {
   readonly url: string
-  private readonly what: string
+  private readonly problem: string
 
-  /** @param what which agent is unreachable and why, as a sentence without its full stop */
+  /** @param problem which agent is unreachable and why, as a sentence without its full stop */
   constructor(
     url: string,
-    what: string,
+    problem: string,
     start: MessageText = msg`Start one with ${command('agent')} or ${command('local up')}`,
   ) {
-    super(msg`${what}. ${start}, or use another agent with --api HOST:PORT.`)
+    super(msg`${problem}. ${start}, or use another agent with --api HOST:PORT.`)
     this.url = url
-    this.what = what
+    this.problem = problem
   }
 
   /** Returns the same failure, with advice to restart this particular agent. */
-  startedBy(restart: MessageText): AgentAbsent {
-    return new AgentAbsent(this.url, this.what, msg`Start it with ${restart}`)
+  withRestartAdvice(restart: MessageText): AgentUnreachable {
+    return new AgentUnreachable(this.url, this.problem, msg`Start it with ${restart}`)
   }
 }
 
 /** The agent's port is reserved for another protocol, so retrying cannot help. */
-export class ReservedPort extends CommandFailure {}
+export class ReservedPortFailure extends CommandFailure {}
 
 /** Creates the failure for a command that was invoked incorrectly and has had no effect. */
-export function wrongUse(sentence: MessageText): CommandFailure {
-  return new CommandFailure(sentence, WRONG_USE)
+export function usageError(sentence: MessageText): CommandFailure {
+  return new CommandFailure(sentence, EXIT_USAGE)
 }
 
 /**
  * What to print when a bug ends the process. Node's own report would begin with the source line, and
  * in a bundle that line is the whole file.
  */
-export function bugReport(thrown: unknown): string {
-  const what = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown)
-  return `murmur: internal error. Please report it with the following lines.\n${what}\n`
+export function formatBugReport(thrown: unknown): string {
+  const problem = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown)
+  return `murmur: internal error. Please report it with the following lines.\n${problem}\n`
 }

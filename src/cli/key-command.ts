@@ -1,8 +1,8 @@
 /** Defines `murmur key`, which manages the keys that encrypt traffic between agents. */
 import type { Command } from 'commander'
 import type { CommandContext } from './command-context.js'
-import { jsonOption } from './asking.js'
-import { query } from './queries/query.js'
+import { jsonOption } from './query-command.js'
+import { defineQueryCommand } from './queries/query.js'
 
 const NOTES = `
 All agents of a cluster use the same keyring file: murmur agent --keyring FILE. Its first key
@@ -25,46 +25,52 @@ Examples:
   murmur key status --json | jq -r '.nodes[] | select(.encryption != "require") | .name'
 `
 
-export function keyCommand(program: Command, context: CommandContext): void {
+export function addKeyCommand(program: Command, context: CommandContext): void {
   const key = program
     .command('key')
     .description('manage the keys that encrypt traffic between agents')
     .addHelpText('after', NOTES)
-  onFile(key, context, 'new', 'create a keyring, or add a key to one', async (file, json) => {
-    const { addKey } = await import('./key/keyring-work.js')
-    return addKey(file, json)
-  })
-  onFile(
+  addKeyringCommand(
+    key,
+    context,
+    'new',
+    'create a keyring, or add a key to one',
+    async (file, json) => {
+      const { addKey } = await import('./key/keyring-commands.js')
+      return addKey(file, json)
+    },
+  )
+  addKeyringCommand(
     key,
     context,
     'check',
     'validate a keyring and list its key fingerprints',
     async (file, json) => {
-      const { checkKeyring } = await import('./key/keyring-work.js')
+      const { checkKeyring } = await import('./key/keyring-commands.js')
       return checkKeyring(file, json)
     },
   )
-  query<object>(
+  defineQueryCommand<object>(
     key,
     'status',
     "show each agent's keys and the next rotation step",
     async (_, options) => {
-      const { keyStatus } = await import('./queries/key-status.js')
-      await keyStatus(options, context)
+      const { printKeyStatus } = await import('./queries/key-status.js')
+      await printKeyStatus(options, context)
     },
   ).addHelpText('after', STATUS_NOTES)
 }
 
 /**
  * Adds a subcommand that works on a keyring file.
- * @param work returns the text to print
+ * @param run returns the text to print
  */
-function onFile(
+function addKeyringCommand(
   key: Command,
   context: CommandContext,
   name: string,
   description: string,
-  work: (file: string, json: boolean) => Promise<string>,
+  run: (file: string, json: boolean) => Promise<string>,
 ): void {
   key
     .command(name)
@@ -72,6 +78,6 @@ function onFile(
     .argument('<file>', 'the keyring file')
     .addOption(jsonOption())
     .action(async (file: string, options: { json?: true }) => {
-      context.out.write(`${await work(file, options.json === true)}\n`)
+      context.out.write(`${await run(file, options.json === true)}\n`)
     })
 }

@@ -1,7 +1,7 @@
 /** Defines the subcommands and flags of `murmur kv`. Their implementations are imported lazily. */
 import { Argument, Option, type Command } from 'commander'
-import { LEVELS } from '../base/level.js'
-import { apiOption, jsonOption } from './asking.js'
+import { CONSISTENCY_LEVELS } from '../base/consistency-level.js'
+import { apiOption, jsonOption } from './query-command.js'
 import { addRenamedOption } from './deprecated-names.js'
 import type { FileOptions, KvOptions } from './kv/options.js'
 import type { CommandContext } from './command-context.js'
@@ -30,32 +30,32 @@ Examples:
   zcat prices.csv.gz | murmur kv import shop -
 `
 
-export function kvCommand(program: Command, context: CommandContext): void {
+export function addKvCommand(program: Command, context: CommandContext): void {
   const kv = program
     .command('kv')
     .description('use the built-in key-value store')
     .addHelpText('after', NOTES)
   const keyspace = new Argument('<keyspace>', 'the keyspace')
-  withFencingToken(sub(kv, 'put', 'write a row'))
+  withFencingToken(addKvSubcommand(kv, 'put', 'write a row'))
     .addArgument(keyspace)
     .argument('<key>', "the row's key")
     .argument('<value>', 'the value to write')
-    .addOption(seen())
+    .addOption(createSeenOption())
     .action(async (space: string, key: string, value: string, options: KvOptions) => {
       const { putRow } = await import('./kv/rows.js')
       await putRow(space, key, value, options, context)
     })
-  withFencingToken(sub(kv, 'get', 'read a row'))
+  withFencingToken(addKvSubcommand(kv, 'get', 'read a row'))
     .addArgument(keyspace)
     .argument('<key>', "the row's key")
     .action(async (space: string, key: string, options: KvOptions) => {
       const { getRow } = await import('./kv/rows.js')
       await getRow(space, key, options, context)
     })
-  withFencingToken(sub(kv, 'delete', 'delete a row'))
+  withFencingToken(addKvSubcommand(kv, 'delete', 'delete a row'))
     .addArgument(keyspace)
     .argument('<key>', "the row's key")
-    .addOption(seen())
+    .addOption(createSeenOption())
     .action(async (space: string, key: string, options: KvOptions) => {
       const { deleteRow } = await import('./kv/rows.js')
       await deleteRow(space, key, options, context)
@@ -70,7 +70,7 @@ export function kvCommand(program: Command, context: CommandContext): void {
       const { printReplicas } = await import('./kv/rows.js')
       await printReplicas(space, key, options, context)
     })
-  ofFile(sub(kv, 'import', 'write all rows of a file'))
+  withFileFormatOptions(addKvSubcommand(kv, 'import', 'write all rows of a file'))
     .addArgument(keyspace)
     .argument('<file>', 'a CSV or TSV file or a list of keys; - for standard input')
     .addHelpText('after', FILE_NOTES)
@@ -79,7 +79,7 @@ export function kvCommand(program: Command, context: CommandContext): void {
       const { closeSource } = await import('./kv/source.js')
       await importFile(space, file, options, context).finally(() => closeSource(file, context))
     })
-  ofFile(sub(kv, 'verify', 'check that all rows of a file are stored'))
+  withFileFormatOptions(addKvSubcommand(kv, 'verify', 'check that all rows of a file are stored'))
     .addArgument(keyspace)
     .argument('<file>', 'the imported file; pass the same format flags as for the import')
     .addHelpText('after', FILE_NOTES)
@@ -90,7 +90,7 @@ export function kvCommand(program: Command, context: CommandContext): void {
     })
 }
 
-function seen(): Option {
+function createSeenOption(): Option {
   return new Option(
     '--seen <TIMESTAMP>',
     'order the write after this timestamp: the `seen` field of an earlier --json response',
@@ -102,7 +102,7 @@ function withFencingToken(command: Command): Command {
   return addRenamedOption(command, new Option('--fencing-token <LOCK:TOKEN>', description))
 }
 
-function ofFile(command: Command): Command {
+function withFileFormatOptions(command: Command): Command {
   return command
     .option('--header', 'the first line holds column names')
     .option('--no-header', 'the first line holds data')
@@ -113,10 +113,10 @@ function ofFile(command: Command): Command {
     .option('--encoding <NAME>', 'file encoding other than UTF-8 or UTF-16, such as windows-1252')
 }
 
-function sub(kv: Command, name: string, description: string): Command {
+function addKvSubcommand(kv: Command, name: string, description: string): Command {
   const level = new Option('--consistency <LEVEL>', 'consistency level')
   const command = kv.command(name).description(description)
-  return addRenamedOption(command, level.choices(LEVELS).default('QUORUM'))
+  return addRenamedOption(command, level.choices(CONSISTENCY_LEVELS).default('QUORUM'))
     .addOption(apiOption())
     .addOption(jsonOption())
 }

@@ -4,15 +4,15 @@
  */
 import type { Command } from 'commander'
 import type { LocalOptions, UpOptions } from './local/options.js'
-import type { LocalWork } from './local/work.js'
+import type { LocalCommands } from './local/commands.js'
 import type { CommandContext } from './command-context.js'
 import { LOCAL_DIR } from './local/directory.js'
-import { seconds, whole } from './numbers.js'
+import { secondsParser, integerParser } from './numbers.js'
 
 /** The limit is far above what one machine runs well. It exists to reject typos such as 5000. */
-const countOf = whole(1, 200)
-const portOf = whole(1024, 65535)
-const secondsOf = seconds(0.1, 86400)
+const parseAgentCount = integerParser(1, 200)
+const parseBasePort = integerParser(1024, 65535)
+const parseRunSeconds = secondsParser(0.1, 86400)
 
 const NOTES = `
 Agents are named n1, n2, ... and run as separate processes, with data and logs in DIR/NAME. n1 uses
@@ -26,49 +26,53 @@ Examples:
   murmur local down
 `
 
-export function localCommand(program: Command, context: CommandContext): void {
+export function addLocalCommand(program: Command, context: CommandContext): void {
   const local = program
     .command('local')
     .description('run a development cluster on this machine')
     .addHelpText('after', NOTES)
-  upCommand(local, context)
+  defineUpCommand(local, context)
   withDir(local.command('down'))
     .description('stop all agents and keep their data')
-    .action(async ({ dir }: LocalOptions) => (await workIn(dir, context)).down())
-  named(local, context, 'kill', 'kill agents with SIGKILL to simulate a crash', (work, names) =>
-    work.kill(names),
+    .action(async ({ dir }: LocalOptions) => (await loadLocalCommands(dir, context)).down())
+  defineAgentListCommand(
+    local,
+    context,
+    'kill',
+    'kill agents with SIGKILL to simulate a crash',
+    (commands, names) => commands.kill(names),
   )
-  named(
+  defineAgentListCommand(
     local,
     context,
     'restart',
     'start agents again, stopping them first if necessary',
-    (work, names) => work.restart(names),
+    (commands, names) => commands.restart(names),
   )
-  addCommand(local, context)
-  listCommand(local, context)
+  defineAddCommand(local, context)
+  defineListCommand(local, context)
 }
 
-function upCommand(local: Command, context: CommandContext): void {
+function defineUpCommand(local: Command, context: CommandContext): void {
   withDir(local.command('up'))
     .description('start a cluster and run it until Ctrl-C')
-    .option('-n, --nodes <N>', 'number of agents (default: as last time, or 5)', countOf)
-    .option('--base-port <P>', 'gossip port of n1 (default: as last time, or 7946)', portOf)
+    .option('-n, --nodes <N>', 'number of agents (default: as last time, or 5)', parseAgentCount)
+    .option('--base-port <P>', 'gossip port of n1 (default: as last time, or 7946)', parseBasePort)
     .option('-d, --detach', 'return once the cluster has formed, and leave it running')
     .option('-w, --watch', 'show a live view of the cluster')
     .option(
       '--expect <N>',
       'bootstrap the ring with the first N agents; later ones join it',
-      countOf,
+      parseAgentCount,
     )
     .option('--secure', 'encrypt traffic between agents, using DIR/keyring')
-    .option('--for <SECONDS>', 'stop after this time and print the final status', secondsOf)
+    .option('--for <SECONDS>', 'stop after this time and print the final status', parseRunSeconds)
     .argument('[flags...]', 'after --: flags for every agent, such as --profile calm')
     .usage('[options] [-- AGENT-FLAGS]')
     .addHelpText('after', UP_EXAMPLES)
     .action(async (flags: string[], options: UpOptions) => {
-      const work = await workIn(options.dir, context)
-      await work.up(options, flags)
+      const commands = await loadLocalCommands(options.dir, context)
+      await commands.up(options, flags)
     })
 }
 
@@ -82,15 +86,15 @@ Examples:
   murmur local up -- --profile calm --log-format json
 `
 
-function addCommand(local: Command, context: CommandContext): void {
+function defineAddCommand(local: Command, context: CommandContext): void {
   withDir(local.command('add'))
     .description('start another agent and wait until it has joined the ring')
     .argument('[flags...]', 'after --: flags for this agent, such as --rack rack2')
     .usage('[options] [-- AGENT-FLAGS]')
     .addHelpText('after', ADD_EXAMPLES)
     .action(async (flags: string[], options: LocalOptions) => {
-      const work = await workIn(options.dir, context)
-      await work.add(flags)
+      const commands = await loadLocalCommands(options.dir, context)
+      await commands.add(flags)
     })
 }
 
@@ -104,28 +108,28 @@ Examples:
   murmur local add -- --replace n3        replace the dead node n3
 `
 
-function listCommand(local: Command, context: CommandContext): void {
+function defineListCommand(local: Command, context: CommandContext): void {
   withDir(local.command('list'))
     .description('list the agents with their state and addresses')
     .option('--json', 'print JSON: [ { name, pid, running, bind, api, dataDir } ]')
     .action(async (options: LocalOptions & { json?: true }) => {
-      const work = await workIn(options.dir, context)
-      work.list(options.json === true)
+      const commands = await loadLocalCommands(options.dir, context)
+      commands.list(options.json === true)
     })
 }
 
-function named(
+function defineAgentListCommand(
   local: Command,
   context: CommandContext,
   name: string,
   description: string,
-  act: (work: LocalWork, names: readonly string[]) => Promise<void>,
+  act: (commands: LocalCommands, names: readonly string[]) => Promise<void>,
 ): void {
   withDir(local.command(name))
     .description(description)
     .argument('<name...>', 'n1, n2, ...')
     .action(async (names: string[], options: LocalOptions) =>
-      act(await workIn(options.dir, context), names),
+      act(await loadLocalCommands(options.dir, context), names),
     )
 }
 
@@ -133,7 +137,7 @@ function withDir(command: Command): Command {
   return command.option('--dir <DIR>', 'directory of the local cluster', LOCAL_DIR)
 }
 
-async function workIn(dir: string, context: CommandContext): Promise<LocalWork> {
-  const { LocalWork } = await import('./local/work.js')
-  return new LocalWork(dir, context)
+async function loadLocalCommands(dir: string, context: CommandContext): Promise<LocalCommands> {
+  const { LocalCommands } = await import('./local/commands.js')
+  return new LocalCommands(dir, context)
 }

@@ -4,16 +4,16 @@
  */
 import { Option, type Command } from 'commander'
 import type { CommandContext } from './command-context.js'
-import type { ListOptions } from './locks/list.js'
+import type { LockListOptions } from './locks/list.js'
 import type { LockFlags } from './locks/lock.js'
 import type { OnOptions } from './locks/on.js'
-import { apiOption, jsonOption } from './asking.js'
-import { seconds, whole } from './numbers.js'
+import { apiOption, jsonOption } from './query-command.js'
+import { secondsParser, integerParser } from './numbers.js'
 
-export function lockCommands(program: Command, context: CommandContext): void {
-  lockCommand(program, context)
-  locksCommand(program, context)
-  onCommand(program, context)
+export function addLockCommands(program: Command, context: CommandContext): void {
+  defineLockCommand(program, context)
+  defineLocksCommand(program, context)
+  defineOnCommand(program, context)
 }
 
 const LOCK_NOTES = `
@@ -39,7 +39,7 @@ Examples:
   murmur lock counter -- sh -c 'echo $(($(cat n) + 1)) > n'
 `
 
-function lockCommand(program: Command, context: CommandContext): void {
+function defineLockCommand(program: Command, context: CommandContext): void {
   program
     .command('lock')
     .description('run a command while holding a cluster-wide lock')
@@ -49,7 +49,7 @@ function lockCommand(program: Command, context: CommandContext): void {
     .addOption(apiOption())
     .addOption(
       new Option('--wait <SECONDS>', 'timeout for acquiring the lock (default: none)')
-        .argParser(seconds())
+        .argParser(secondsParser())
         .conflicts('try'),
     )
     .option('--try', 'fail at once if the lock is held')
@@ -57,7 +57,7 @@ function lockCommand(program: Command, context: CommandContext): void {
       new Option(
         '--keep <SECONDS>',
         'hold the lock at least this long, even if the command exits sooner',
-      ).argParser(seconds()),
+      ).argParser(secondsParser()),
     )
     .option(
       '--note <TEXT>',
@@ -67,12 +67,12 @@ function lockCommand(program: Command, context: CommandContext): void {
       new Option(
         '-E, --conflict-exit-code <N>',
         'exit silently with N if the lock is not acquired (default: 75)',
-      ).argParser(whole(0, 255)),
+      ).argParser(integerParser(0, 255)),
     )
     .addHelpText('after', LOCK_NOTES)
     .action(async (name: string, command: string[], options: LockFlags) => {
-      const { lock } = await import('./locks/lock.js')
-      await lock(name, command, options, context)
+      const { runLockCommand } = await import('./locks/lock.js')
+      await runLockCommand(name, command, options, context)
     })
 }
 
@@ -84,7 +84,7 @@ Examples:
   murmur explain lock nightly-report       the lock's state at each lock voter
 `
 
-function locksCommand(program: Command, context: CommandContext): void {
+function defineLocksCommand(program: Command, context: CommandContext): void {
   program
     .command('locks')
     .description('list held locks with their holders and waiters')
@@ -94,9 +94,9 @@ function locksCommand(program: Command, context: CommandContext): void {
     .option('-w, --watch', 'print changes until Ctrl-C')
     .addOption(jsonOption())
     .addHelpText('after', LOCKS_NOTES)
-    .action(async (options: ListOptions) => {
-      const { locks } = await import('./locks/list.js')
-      await locks(options, context)
+    .action(async (options: LockListOptions) => {
+      const { listLocks } = await import('./locks/list.js')
+      await listLocks(options, context)
     })
 }
 
@@ -114,7 +114,7 @@ Examples:
   murmur on 'member.*' -- jq -r .node
 `
 
-function onCommand(program: Command, context: CommandContext): void {
+function defineOnCommand(program: Command, context: CommandContext): void {
   program
     .command('on')
     .description('run a command for each matching event')
@@ -125,7 +125,7 @@ function onCommand(program: Command, context: CommandContext): void {
     .option('--once', 'run it on only one of the agents that have the same handler')
     .addHelpText('after', ON_NOTES)
     .action(async (event: string, command: string[], options: OnOptions) => {
-      const { on } = await import('./locks/on.js')
-      await on(event, command, options, context)
+      const { runOnEvents } = await import('./locks/on.js')
+      await runOnEvents(event, command, options, context)
     })
 }

@@ -1,22 +1,22 @@
 /** The entry point of the `murmur` executable. */
-import { errorCodes } from '../base/thrown.js'
-import { bugReport, FAILED } from './failure.js'
+import { errorCodes } from '../base/error-details.js'
+import { formatBugReport, EXIT_FAILURE } from './failure.js'
 
 // The reader of a pipe may close it (`murmur events | head`). Commands that run until stopped then
 // stop, as on Ctrl-C. Other commands run to completion, so that they clean up and return the right
 // exit code.
-let isRead = true
+let isStdoutOpen = true
 process.stdout.on('error', (error) => {
   const [code = ''] = errorCodes(error)
-  if (code === 'EPIPE' || !isRead) {
-    if (isRead) process.emit('SIGTERM', 'SIGTERM')
-    isRead = false
+  if (code === 'EPIPE' || !isStdoutOpen) {
+    if (isStdoutOpen) process.emit('SIGTERM', 'SIGTERM')
+    isStdoutOpen = false
     return
   }
   process.stderr.write(
     `murmur: Cannot write the output (${code}). Check whether the disk is full.\n`,
   )
-  process.exit(FAILED)
+  process.exit(EXIT_FAILURE)
 })
 
 // Ignore a closed pipe or full disk on stderr: finishing the command matters more than its
@@ -24,22 +24,22 @@ process.stdout.on('error', (error) => {
 process.stderr.on('error', () => undefined)
 
 process.on('uncaughtException', (error) => {
-  process.stderr.write(bugReport(error))
-  process.exit(FAILED)
+  process.stderr.write(formatBugReport(error))
+  process.exit(EXIT_FAILURE)
 })
 
 // Assume failure until the command returns. There is no top-level await, because old Node versions
 // must be able to parse this file.
-process.exitCode = FAILED
-void called(process.argv.slice(2)).then((code) => {
+process.exitCode = EXIT_FAILURE
+void dispatch(process.argv.slice(2)).then((code) => {
   process.exitCode = code
 })
 
-async function called(args: readonly string[]): Promise<number> {
+async function dispatch(args: readonly string[]): Promise<number> {
   if (args[0] === 'agent') {
-    const { runAgentAlone } = await import('./agent-main.js')
-    return runAgentAlone(args)
+    const { runAgentCommand } = await import('./agent-main.js')
+    return runAgentCommand(args)
   }
-  const { run } = await import('./run.js')
-  return run(args)
+  const { runCli } = await import('./run.js')
+  return runCli(args)
 }

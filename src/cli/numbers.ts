@@ -1,14 +1,20 @@
 /** Parsers for numeric flags. */
 import { InvalidArgumentError } from 'commander'
 
-function between(what: string, least: number, most: number, fits: (value: number) => boolean) {
+function createRangeParser(
+  expected: string,
+  min: number,
+  max: number,
+  isValid: (value: number) => boolean,
+) {
   return (text: string): number => {
     const value = Number(text)
-    if (text.trim() !== '' && fits(value) && value >= least && value <= most) return value
-    throw new InvalidArgumentError(`Expected ${what} from ${least} to ${most}.`)
+    if (text.trim() !== '' && isValid(value) && value >= min && value <= max) return value
+    throw new InvalidArgumentError(`Expected ${expected} from ${min} to ${max}.`)
   }
 }
 
-export const seconds = (least = 0, most = 1e6) => between('seconds', least, most, Number.isFinite)
-export const whole = (least: number, most: number) =>
-  between('an integer', least, most, Number.isInteger)
+export const secondsParser = (min = 0, max = 1e6) =>
+  createRangeParser('seconds', min, max, Number.isFinite)
+export const integerParser = (min: number, max: number) =>
+  createRangeParser('an integer', min, max, Number.isInteger)

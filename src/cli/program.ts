@@ -4,24 +4,24 @@
  */
 import type { Command } from 'commander'
 import { getLocalBuild } from '../agent/system/release.js'
-import { accessCommand } from './access-command.js'
-import { agentCommand } from './agent-command.js'
-import { bareProgram } from './bare-program.js'
-import { changeCommands, reportCommands } from './changes/change-commands.js'
+import { addAccessCommand } from './access-command.js'
+import { addAgentCommand } from './agent-command.js'
+import { createBaseProgram } from './base-program.js'
+import { addChangeCommands, addReportCommands } from './changes/change-commands.js'
 import { COMPLETION_EXAMPLES } from './completion-examples.js'
-import { contractCommand } from './contract-command.js'
-import { formerNames, Program } from './former-names.js'
-import { keyCommand } from './key-command.js'
-import { kvCommand } from './kv-command.js'
-import { localCommand } from './local-command.js'
-import { lockCommands } from './lock-commands.js'
-import { planCommands } from './plan/plan.js'
-import { queryCommands } from './queries/query-commands.js'
-import { replayCommand } from './replay-command.js'
-import { simulateCommand } from './simulate-command.js'
-import { snapshotCommand } from './snapshot-command.js'
+import { addContractCommand } from './contract-command.js'
+import { addForeignCommands, MurmurProgram } from './foreign-commands.js'
+import { addKeyCommand } from './key-command.js'
+import { addKvCommand } from './kv-command.js'
+import { addLocalCommand } from './local-command.js'
+import { addLockCommands } from './lock-commands.js'
+import { addPlanCommands } from './plan/plan.js'
+import { addQueryCommands } from './queries/query-commands.js'
+import { addReplayCommand } from './replay-command.js'
+import { addSimulateCommand } from './simulate-command.js'
+import { addSnapshotCommand } from './snapshot-command.js'
 import type { CommandContext } from './command-context.js'
-import { tokenCommand } from './token.js'
+import { addTokenCommand } from './token.js'
 
 const EXAMPLES = `
 Examples:
@@ -36,43 +36,43 @@ Commands contact the agent given by --api HOST:PORT or MURMUR_API; by default, t
 `
 
 export function buildProgram(context: CommandContext): Command {
-  const program = bareProgram(context, new Program('murmur'))
+  const program = createBaseProgram(context, new MurmurProgram('murmur'))
   program
     .description(
       'A leaderless cluster manager: membership, failure detection, a token ring and locks.',
     )
     .addHelpText('after', EXAMPLES)
   program.commandsGroup('Run:')
-  agentCommand(program, context)
-  localCommand(program, context)
+  addAgentCommand(program, context)
+  addLocalCommand(program, context)
   program.commandsGroup('Inspect and operate:')
-  queryCommands(program, context)
-  reportCommands(program, context)
+  addQueryCommands(program, context)
+  addReportCommands(program, context)
   program.commandsGroup('Change the ring:')
-  changeCommands(program, context)
+  addChangeCommands(program, context)
   program.commandsGroup('Locks:')
-  lockCommands(program, context)
+  addLockCommands(program, context)
   program.commandsGroup('Key-value store:')
-  kvCommand(program, context)
-  snapshotCommand(program, context)
-  contractCommand(program, context)
+  addKvCommand(program, context)
+  addSnapshotCommand(program, context)
+  addContractCommand(program, context)
   program.commandsGroup('Security:')
-  keyCommand(program, context)
-  accessCommand(program, context)
+  addKeyCommand(program, context)
+  addAccessCommand(program, context)
   program.commandsGroup('Plan:')
-  tokenCommand(program, context)
-  planCommands(program, context)
+  addTokenCommand(program, context)
+  addPlanCommands(program, context)
   program.commandsGroup('Simulate and replay:')
-  simulateCommand(program)
-  replayCommand(program, context)
+  addSimulateCommand(program)
+  addReplayCommand(program, context)
   program.commandsGroup('Other:')
-  otherCommands(program, context)
-  formerNames(program)
+  addOtherCommands(program, context)
+  addForeignCommands(program)
   program.helpCommand('help [command]', 'show help for a command')
   return program
 }
 
-function otherCommands(program: Command, context: CommandContext): void {
+function addOtherCommands(program: Command, context: CommandContext): void {
   program
     .command('version')
     .description('print the version, the commit and the highest supported feature level')
@@ -91,8 +91,8 @@ function otherCommands(program: Command, context: CommandContext): void {
     .option('--markdown', 'print Markdown, as in docs/settings.md')
     .option('--json', 'print JSON')
     .action(async (options: { markdown?: true; json?: true }) => {
-      const { settingsText } = await import('./settings-reference.js')
-      context.out.write(settingsText(options))
+      const { renderSettings } = await import('./settings-reference.js')
+      context.out.write(renderSettings(options))
     })
   // A stub for the help text. If completion is requested, `completion.ts` replaces it with the
   // working command.

@@ -16,12 +16,12 @@ Examples:
   murmur replay n1.rec.3 --until 2026-03-01T08:33:12Z --json
 `
 
-export function replayCommand(program: Command, context: CommandContext): void {
+export function addReplayCommand(program: Command, context: CommandContext): void {
   program
     .command('replay')
     .description("replay an agent's recording and inspect its state at any time")
     .argument('<FILE>', 'a segment of a recording')
-    .option('--until <TIME>', 'stop at this time', readTime)
+    .option('--until <TIME>', 'stop at this time', parseReplayTime)
     .option('--until-event <KIND>', 'stop after the first event of this kind, such as member.down')
     .option('--trace', 'print every step')
     .option('--json', 'print JSON (stable; see docs/recording.md)')
@@ -32,7 +32,7 @@ export function replayCommand(program: Command, context: CommandContext): void {
     })
 }
 
-export function readTime(text: string): ReplayFlags['until'] {
+export function parseReplayTime(text: string): ReplayFlags['until'] {
   const seconds = /^\+(\d+(?:\.\d+)?)s?$/.exec(text)?.[1]
   if (seconds !== undefined) return { kind: 'after', millis: Number(seconds) * 1000 }
   // A bare date would be parsed as UTC rather than local time.

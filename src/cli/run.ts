@@ -1,16 +1,19 @@
 /** Runs one invocation of the CLI, from arguments to exit code. */
-import { exitCodeOf } from './ending.js'
-import { withCommandStyle } from './client/typed-here.js'
+import { runToExitCode } from './exit-code.js'
+import { withCommandStyle } from './client/command-style.js'
 import { buildProgram } from './program.js'
-import { ownContext } from './command-context.js'
+import { createProcessContext } from './command-context.js'
 
 /**
  * @param args the command-line arguments after the executable name
  * @returns the exit code
  */
-export function run(args: readonly string[], given = ownContext()): Promise<number> {
-  const context = withCommandStyle(given, args)
-  return exitCodeOf(async () => {
+export function runCli(
+  args: readonly string[],
+  baseContext = createProcessContext(),
+): Promise<number> {
+  const context = withCommandStyle(baseContext, args)
+  return runToExitCode(async () => {
     const program = buildProgram(context)
     const completing = args[0] === 'complete' || args[0] === 'completion'
     if (completing || args.slice(0, 2).includes('simulate')) {

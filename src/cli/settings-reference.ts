@@ -1,42 +1,48 @@
 /** `murmur settings`: renders the declarations as text, as JSON, or as the page docs/settings.md. */
-import { documentedName, flagName, validRange, variableOf, type Setting } from '../base/settings.js'
+import {
+  documentedName,
+  flagName,
+  describeValidRange,
+  getEnvironmentVariable,
+  type Setting,
+} from '../base/settings.js'
 import { command } from '../base/message.js'
 import { liveSettings } from '../agent/configuration/live-settings.js'
-import { ownSettings } from '../agent/configuration/settings.js'
+import { coreAgentSettings } from '../agent/configuration/settings.js'
 import { clusterSettings } from '../cluster/cluster-settings.js'
 import { SETTING_VALUE_BYTES } from '../cluster/record/fields.js'
 import { ringSettings } from '../cluster/ring-settings.js'
 import { gossipSettings } from '../gossip/settings.js'
 
-type Table = Readonly<Record<string, Setting>>
+type SettingsTable = Readonly<Record<string, Setting>>
 
-const PER_AGENT: Table = { ...ownSettings, ...gossipSettings, ...ringSettings }
+const AGENT_SETTINGS: SettingsTable = { ...coreAgentSettings, ...gossipSettings, ...ringSettings }
 
-export function settingsText(as: { readonly markdown?: true; readonly json?: true }): string {
-  if (as.json) return `${JSON.stringify({ ...PER_AGENT, ...clusterSettings }, null, 2)}\n`
-  return as.markdown
-    ? settingsPage()
-    : [ownSettings, gossipSettings, ringSettings].map(plainText).join('\n')
+export function renderSettings(format: { readonly markdown?: true; readonly json?: true }): string {
+  if (format.json) return `${JSON.stringify({ ...AGENT_SETTINGS, ...clusterSettings }, null, 2)}\n`
+  return format.markdown
+    ? renderSettingsPage()
+    : [coreAgentSettings, gossipSettings, ringSettings].map(renderPlainText).join('\n')
 }
 
-function plainText(table: Table): string {
+function renderPlainText(table: SettingsTable): string {
   return Object.entries(table)
     .map(([key, setting]) => {
       const alias = setting.name === undefined ? '' : `; formerly ${flagName(key)}`
-      const values = `${validRange(setting)}; default ${defaultText(setting)}${alias}`
+      const values = `${describeValidRange(setting)}; default ${formatDefault(setting)}${alias}`
       return `${flagName(documentedName(key, setting))}  (${values})\n    ${setting.why}\n`
     })
     .join('')
 }
 
-function defaultText(setting: Setting): string {
+function formatDefault(setting: Setting): string {
   const text = setting.kind === 'list' ? setting.default.join(',') : String(setting.default)
   return text === '' ? 'none' : text
 }
 
-export function settingsPage(): string {
+export function renderSettingsPage(): string {
   const live = Object.entries<Setting>(liveSettings)
-    .map(([key, setting]) => code(documentedName(key, setting)))
+    .map(([key, setting]) => inlineCode(documentedName(key, setting)))
     .join(' and ')
   return `# Settings
 
@@ -49,7 +55,7 @@ first table.
 
 ## Agent
 
-${agentTable(ownSettings)}
+${renderAgentTable(coreAgentSettings)}
 
 ${command('config set NAME VALUE --node NODE').text} changes ${live} on a running
 agent, until it restarts.
@@ -59,20 +65,20 @@ agent, until it restarts.
 Give all agents the same values. The defaults are those of the \`lan\` profile; \`calm\` and \`wan\`
 override some of them.
 
-${agentTable(gossipSettings)}
+${renderAgentTable(gossipSettings)}
 
 ## Ring changes
 
 Give all agents the same values.
 
-${agentTable(ringSettings)}
+${renderAgentTable(ringSettings)}
 
 ## Cluster-wide settings
 
 These are stored in the ring record. ${command('config set NAME VALUE').text} changes one for all nodes, and
 ${command('config get').text} shows them.
 
-${settingsTable(clusterSettings, code)}
+${renderSettingsTable(clusterSettings, inlineCode)}
 
 ## Application settings
 
@@ -93,32 +99,35 @@ are limited to 64 KiB.
 Each former name still works wherever the current one does, including its flag and variable. JSON
 output uses the former name. Setting both to different values in the same place is an error.
 
-${deprecatedTable()}
+${renderDeprecatedTable()}
 `
 }
 
-function agentTable(table: Table): string {
-  return settingsTable(table, (name, setting) =>
-    [name, flagName(name), variableOf(name, setting)].map(code).join('<br>'),
+function renderAgentTable(table: SettingsTable): string {
+  return renderSettingsTable(table, (name, setting) =>
+    [name, flagName(name), getEnvironmentVariable(name, setting)].map(inlineCode).join('<br>'),
   )
 }
 
-function settingsTable(table: Table, label: (name: string, setting: Setting) => string): string {
+function renderSettingsTable(
+  table: SettingsTable,
+  label: (name: string, setting: Setting) => string,
+): string {
   const rows = Object.entries(table).map(([key, setting]) => {
-    const cells = [defaultText(setting), validRange(setting), setting.why].map(escapeCell)
+    const cells = [formatDefault(setting), describeValidRange(setting), setting.why].map(escapeCell)
     return `| ${[label(documentedName(key, setting), setting), ...cells].join(' | ')} |`
   })
   return ['| Setting | Default | Values | Description |', '|---|---|---|---|', ...rows].join('\n')
 }
 
-function deprecatedTable(): string {
-  const rows = Object.entries(PER_AGENT).flatMap(([key, { name }]) =>
-    name === undefined ? [] : [`| ${code(key)} | ${code(name)} |`],
+function renderDeprecatedTable(): string {
+  const rows = Object.entries(AGENT_SETTINGS).flatMap(([key, { name }]) =>
+    name === undefined ? [] : [`| ${inlineCode(key)} | ${inlineCode(name)} |`],
   )
   return ['| Former name | Current name |', '|---|---|', ...rows].join('\n')
 }
 
-function code(text: string): string {
+function inlineCode(text: string): string {
   return `\`${text}\``
 }
 

@@ -16,7 +16,7 @@ Examples:
   murmur simulate faults.yaml --seed 3      your own scenario; see examples/scenarios/
 `
 
-export function simulateCommand(program: Command): void {
+export function addSimulateCommand(program: Command): void {
   program
     .command('simulate')
     .description("run the agent's protocol code in a simulated network with faults")

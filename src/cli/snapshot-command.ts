@@ -1,7 +1,7 @@
 /** Defines `murmur snapshot`, which backs up a cluster to a single file and restores it. */
 import { Option, type Command } from 'commander'
-import { LEVELS } from '../base/level.js'
-import { apiOption, jsonOption } from './asking.js'
+import { CONSISTENCY_LEVELS } from '../base/consistency-level.js'
+import { apiOption, jsonOption } from './query-command.js'
 import { addRenamedOption } from './deprecated-names.js'
 import type { CommandContext } from './command-context.js'
 import type { RestoreOptions, SaveOptions } from './snapshot/options.js'
@@ -27,7 +27,7 @@ Examples:
   murmur snapshot restore blue.snapshot --keyspace shop
 `
 
-export function snapshotCommand(program: Command, context: CommandContext): void {
+export function addSnapshotCommand(program: Command, context: CommandContext): void {
   const snapshot = program
     .command('snapshot')
     .description('back up and restore keyspaces, settings and rows')
@@ -65,5 +65,5 @@ export function snapshotCommand(program: Command, context: CommandContext): void
       await restoreSnapshot(file, options, context)
     })
   const level = new Option('--consistency <LEVEL>', 'consistency level of the writes')
-  addRenamedOption(restore, level.choices(LEVELS).default('QUORUM'))
+  addRenamedOption(restore, level.choices(CONSISTENCY_LEVELS).default('QUORUM'))
 }

@@ -4,9 +4,9 @@
  */
 import type { Command } from 'commander'
 import { encodeUtf8 } from '../base/utf8.js'
-import { formatToken, hashOf, tokenOf } from '../ring/token.js'
-import { wrongUse } from './failure.js'
-import { trimmedLines } from './layout/table.js'
+import { formatToken, hashKey, tokenOf } from '../ring/token.js'
+import { usageError } from './failure.js'
+import { formatTable } from './layout/table.js'
 import type { CommandContext } from './command-context.js'
 
 const NOTES = `
@@ -18,7 +18,7 @@ Examples:
   murmur token --hex 0001610000016200 --json
 `
 
-export function tokenCommand(program: Command, context: CommandContext): void {
+export function addTokenCommand(program: Command, context: CommandContext): void {
   program
     .command('token')
     .description('compute the ring token of a key')
@@ -27,8 +27,8 @@ export function tokenCommand(program: Command, context: CommandContext): void {
     .option('--json', 'print JSON: [ { key, hash, token } ]')
     .addHelpText('after', NOTES)
     .action((keys: readonly string[], options: { hex?: true; json?: true }) => {
-      const rows = keys.map((key) => tokenRow(key, options.hex === true))
-      context.out.write(options.json ? `${JSON.stringify(rows)}\n` : asText(rows))
+      const rows = keys.map((key) => computeTokenRow(key, options.hex === true))
+      context.out.write(options.json ? `${JSON.stringify(rows)}\n` : formatTokenRows(rows))
     })
 }
 
@@ -38,19 +38,19 @@ interface TokenRow {
   readonly token: string
 }
 
-function tokenRow(key: string, hex: boolean): TokenRow {
-  const bytes = hex ? bytesOf(key) : encodeUtf8(key)
-  return { key, hash: formatToken(hashOf(bytes)), token: formatToken(tokenOf(bytes)) }
+function computeTokenRow(key: string, hex: boolean): TokenRow {
+  const bytes = hex ? parseHex(key) : encodeUtf8(key)
+  return { key, hash: formatToken(hashKey(bytes)), token: formatToken(tokenOf(bytes)) }
 }
 
-function bytesOf(hex: string): Uint8Array {
+function parseHex(hex: string): Uint8Array {
   const digits = hex.replace(/^0x/, '')
   if (!/^([0-9a-fA-F]{2})*$/.test(digits))
-    throw wrongUse(`"${hex}" is not valid hexadecimal. Expected pairs of digits, such as 00ff.`)
+    throw usageError(`"${hex}" is not valid hexadecimal. Expected pairs of digits, such as 00ff.`)
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16))
 }
 
-function asText(rows: readonly TokenRow[]): string {
-  const lines = trimmedLines(rows.map(({ key, token }) => [token, key]))
+function formatTokenRows(rows: readonly TokenRow[]): string {
+  const lines = formatTable(rows.map(({ key, token }) => [token, key]))
   return lines.map((line) => `${line}\n`).join('')
 }

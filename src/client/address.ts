@@ -5,12 +5,12 @@ export const DEFAULT_API = '127.0.0.1:7980'
 const DEFAULT_PORT = 7980
 
 /** The metadata key under which a node gossips its API address. */
-export const API_FACT = 'apiAddress'
+export const API_METADATA_KEY = 'apiAddress'
 /**
  * The metadata key whose value is `https` if the API uses TLS. Absent otherwise, and on older
  * agents.
  */
-export const SCHEME_FACT = 'apiScheme'
+export const SCHEME_METADATA_KEY = 'apiScheme'
 
 /**
  * Converts HOST:PORT, a bare host or an HTTP URL to a URL without a trailing slash. `unix:PATH` is
@@ -18,12 +18,12 @@ export const SCHEME_FACT = 'apiScheme'
  *
  * @returns undefined if the address has none of these forms
  */
-export function agentUrl(given: string): string | undefined {
-  if (socketPathOf(given) !== undefined) return given
+export function parseAgentUrl(address: string): string | undefined {
+  if (parseSocketPath(address) !== undefined) return address
   // Reject a bare port: the URL parser would read 7980 as the address 0.0.31.44.
-  if (/^[1-9]\d{0,4}$/.test(given)) return undefined
-  const isUrl = /^https?:\/\//i.test(given)
-  const text = isUrl ? given : `http://${withPort(given)}`
+  if (/^[1-9]\d{0,4}$/.test(address)) return undefined
+  const isUrl = /^https?:\/\//i.test(address)
+  const text = isUrl ? address : `http://${withDefaultPort(address)}`
   // Request paths are appended to the address, so it cannot have a query or a fragment.
   if (/[?#]/.test(text) || !URL.canParse(text)) return undefined
   const { href, origin } = new URL(text)
@@ -31,10 +31,10 @@ export function agentUrl(given: string): string | undefined {
 }
 
 /** Returns the socket path of a `unix:PATH` address, or undefined for any other address. */
-export function socketPathOf(url: string): string | undefined {
+export function parseSocketPath(url: string): string | undefined {
   return /^unix:(.*\/.*)$/.exec(url)?.[1]
 }
 
-function withPort(host: string): string {
+function withDefaultPort(host: string): string {
   return /:\d+$/.test(host) ? host : `${host}:${DEFAULT_PORT}`
 }

@@ -1,9 +1,9 @@
 /** The error type of the client. */
 
-import type { RefusalAnswer } from './answers.js'
+import type { ErrorResponse } from './response-schemas.js'
 
 /** Advice for errors that the client raises itself, by code. */
-const NEXT: Readonly<Record<string, string>> = {
+const DEFAULT_ADVICE: Readonly<Record<string, string>> = {
   'agent.absent': 'Start an agent at that address, or use the address of a running agent.',
   'agent.silent': 'A write may have succeeded. Check before you retry it.',
   'answer.strange': 'Check that a murmur agent listens at that address, and which version it runs.',
@@ -25,13 +25,13 @@ export class ClientError extends Error {
   /** What to do about it, as a sentence. */
   readonly next: string
   /** The advice as structured steps. Empty unless the agent sent them. */
-  readonly steps: NonNullable<RefusalAnswer['error']['steps']>
+  readonly steps: NonNullable<ErrorResponse['error']['steps']>
 
   constructor(
     {
       code,
       message,
-      next = NEXT[code] ?? '',
+      next = DEFAULT_ADVICE[code] ?? '',
       steps = [],
     }: Partial<Pick<ClientError, 'next' | 'steps'>> & Pick<ClientError, 'code' | 'message'>,
     status = 0,
@@ -46,7 +46,7 @@ export class ClientError extends Error {
 }
 
 /** Converts an agent's error response. */
-export function refusalOf({ error }: RefusalAnswer, status = 0): ClientError {
+export function toClientError({ error }: ErrorResponse, status = 0): ClientError {
   const { code, message, next, steps } = error
   return new ClientError(
     { code: code ?? '', message, next: next ?? '', steps: steps ?? [] },

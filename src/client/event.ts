@@ -1,6 +1,6 @@
 /** The schema of an agent's event. Further fields depend on the kind of event. */
 import * as v from 'valibot'
-import { timestamp } from './parts.js'
+import { timestamp } from './common-schemas.js'
 
 export const event = v.objectWithRest(
   {

@@ -2,11 +2,11 @@
  * Follows a stream of server-sent events, reconnecting to the same agent or failing over to
  * another.
  */
-import { isOwnLack, type Agents, type QuestionTo } from './agents.js'
+import { isAgentLocalError, type AgentPool, type RequestFactory } from './agent-pool.js'
 import { ClientError } from './client-error.js'
 import { EventParser, type StreamedEvent } from './event-parser.js'
-import { textOf } from './open-text.js'
-import { pause } from './when-aborted.js'
+import { streamText } from './response-stream.js'
+import { abortableSleep } from './when-aborted.js'
 
 export interface FollowOptions {
   readonly path: string
@@ -27,7 +27,7 @@ export interface FollowOptions {
    */
   readonly once?: true
   /** Called whenever the connection is lost, before reconnecting. */
-  readonly lost?: ((why: ClientError) => void) | undefined
+  readonly onDisconnect?: ((why: ClientError) => void) | undefined
   /** Milliseconds between connection attempts. */
   readonly pause?: number | undefined
   /** Milliseconds without data after which the agent is considered gone. */
@@ -35,9 +35,9 @@ export interface FollowOptions {
 }
 
 /** An agent is considered gone after this long without data. It sends a keepalive every 15 s. */
-const SILENCE_MS = 40_000
-const PATIENCE_MS = 5000
-const PAUSE_MS = 200
+const IDLE_TIMEOUT_MS = 40_000
+const RESPONSE_TIMEOUT_MS = 5000
+const RECONNECT_DELAY_MS = 200
 
 /**
  * Yields each event once and in order. After failing over to an agent that does not know the
@@ -45,52 +45,52 @@ const PAUSE_MS = 200
  *
  * @throws {ClientError} if the first connection fails, or on a permanent error
  */
-export async function* follow(
-  agents: Agents,
-  following: FollowOptions,
+export async function* followEventStream(
+  agents: AgentPool,
+  options: FollowOptions,
 ): AsyncGenerator<StreamedEvent> {
-  const { path, signal, shared, own, all, lost } = following
-  let last = following.after
-  let at: string | undefined
+  const { path, signal, shared, own, all, onDisconnect } = options
+  let last = options.after
+  let currentUrl: string | undefined
   while (signal?.aborted !== true) {
     let body: Response['body'] | undefined
     try {
-      const [from, before] = [last, at]
-      const question: QuestionTo = (url) => {
+      const [from, before] = [last, currentUrl]
+      const buildRequest: RequestFactory = (url) => {
         const headers: Record<string, string> = { accept: 'text/event-stream' }
         if (from !== undefined && (shared || before === undefined || before === url))
           headers['last-event-id'] = from
-        return { headers, signal, patience: PATIENCE_MS }
+        return { headers, signal, patience: RESPONSE_TIMEOUT_MS }
       }
       const { url, response } = await (own === true
-        ? agents.first(path, question)
-        : agents.any(path, question, true, at))
+        ? agents.requestFirst(path, buildRequest)
+        : agents.requestAny(path, buildRequest, true, currentUrl))
       body = response.body
-      if (!shared && at !== undefined && at !== url) yield gapAfter(last)
-      at = url
+      if (!shared && currentUrl !== undefined && currentUrl !== url) yield createGapEvent(last)
+      currentUrl = url
       const parser = new EventParser()
-      for await (const text of textOf(response, following.silence ?? SILENCE_MS)) {
+      for await (const text of streamText(response, options.silence ?? IDLE_TIMEOUT_MS)) {
         // Keep discovering, because a stream may outlive all agents that were known when it began.
-        if (own !== true) void agents.learn(url)
-        for (const arrival of parser.feed(text)) {
+        if (own !== true) void agents.discoverPeers(url)
+        for (const event of parser.feed(text)) {
           // One chunk may hold hundreds of events, and the consumer may be slow on each.
-          if (isOver(signal)) return
-          if (arrival.id !== '') last = arrival.id
-          if (arrival.data !== '' || all === true) yield arrival
+          if (isAborted(signal)) return
+          if (event.id !== '') last = event.id
+          if (event.data !== '' || all === true) yield event
         }
       }
       const message = `${url} closed the event stream.`
       throw new ClientError({ code: 'agent.silent', message })
     } catch (error) {
-      if (isOver(signal)) return
-      const passes = error instanceof ClientError && isPassing(error)
-      if (!passes || at === undefined || following.once === true) throw error
-      lost?.(error)
+      if (isAborted(signal)) return
+      const canRetry = error instanceof ClientError && isTransient(error)
+      if (!canRetry || currentUrl === undefined || options.once === true) throw error
+      onDisconnect?.(error)
     } finally {
       // A consumer that stops at a `gap` event leaves the body unread.
       if (body?.locked === false) body.cancel().catch(() => undefined)
     }
-    await pause(following.pause ?? PAUSE_MS, signal)
+    await abortableSleep(options.pause ?? RECONNECT_DELAY_MS, signal)
   }
 }
 
@@ -98,20 +98,20 @@ export async function* follow(
  * Whether a retry may succeed: the agent is unreachable, shutting down, overloaded or not in a ring
  * yet.
  */
-function isPassing(error: ClientError): boolean {
+function isTransient(error: ClientError): boolean {
   const { status } = error
-  return status === 0 || status === 408 || status >= 500 || isOwnLack(error)
+  return status === 0 || status === 408 || status >= 500 || isAgentLocalError(error)
 }
 
 /**
  * A function rather than an inline test, because the signal may have aborted since it was last
  * checked.
  */
-function isOver(signal: AbortSignal | undefined): boolean {
+function isAborted(signal: AbortSignal | undefined): boolean {
   return signal?.aborted === true
 }
 
-function gapAfter(last: string | undefined): StreamedEvent {
+function createGapEvent(last: string | undefined): StreamedEvent {
   const data = JSON.stringify({ event: 'gap', after: last ?? null, from: null })
   return { id: '', kind: 'gap', data }
 }

@@ -3,35 +3,35 @@
  * open.
  */
 import * as v from 'valibot'
-import { parsedJson } from '../base/json.js'
-import { isOwnLack, type Agents } from './agents.js'
-import { ClientError, refusalOf } from './client-error.js'
-import { checkNames } from './fitting.js'
-import { lockAnswers, type LockObstacle } from './lock-answers.js'
-import { linesOf } from './open-text.js'
-import { questionFor } from './question.js'
-import { pause, whenAborted } from './when-aborted.js'
+import { tryParseJson } from '../base/json.js'
+import { isAgentLocalError, type AgentPool } from './agent-pool.js'
+import { ClientError, toClientError } from './client-error.js'
+import { validatePathParams } from './request-validation.js'
+import { lockSchemas, type LockWaitReason } from './lock-schemas.js'
+import { streamLines } from './response-stream.js'
+import { buildHttpRequest } from './route-types.js'
+import { abortableSleep, onAbort } from './when-aborted.js'
 
 /** The lock is lost after this long without data. The agent sends a heartbeat every 300 ms. */
-const SILENCE_MS = 1000
+const HEARTBEAT_TIMEOUT_MS = 1000
 /**
  * The time within which the response must begin. An attempt with `wait: 0` gets its response only
  * after the voters have replied.
  */
-const PATIENCE_MS = 15_000
+const RESPONSE_TIMEOUT_MS = 15_000
 /**
  * The timeout of the release request. The stream is closed afterwards, which also releases the
  * lock.
  */
-const RETURN_MS = 2000
+const RELEASE_TIMEOUT_MS = 2000
 /**
  * Agents accept a wait of at most twelve digits, or 31 years. Longer waits are sent as unlimited.
  */
-const FOR_EVER_MS = 1e12
+const UNLIMITED_WAIT_MS = 1e12
 /** Agents store only this much of a note, and reject a URL with a very long one. */
-const NOTE_BYTES = 200
+const MAX_NOTE_BYTES = 200
 
-export interface LockWish {
+export interface ClientLockOptions {
   /** Milliseconds to wait for the lock, or 0 to try once. The default is to wait forever. */
   readonly wait?: number | undefined
   /** A description of the holder, shown in lock listings. */
@@ -49,9 +49,9 @@ export interface WaitListener {
   /** Milliseconds within which the agent must accept the request, if shorter than the default. */
   readonly timeout?: number | undefined
   /** Called once an agent has accepted the request and is waiting for the lock. */
-  readonly begun: (url: string) => void
+  readonly onAccepted: (url: string) => void
   /** Called with the reason for waiting, and again when it changes. Throwing closes the stream. */
-  readonly waits: (said: LockObstacle) => void
+  readonly onWaiting: (update: LockWaitReason) => void
 }
 
 /**
@@ -67,18 +67,18 @@ export class HeldLock implements AsyncDisposable {
   readonly token: number
   /** Aborts with the reason when the lock is lost. */
   readonly signal: AbortSignal
-  private readonly giveBack: () => Promise<void>
+  private readonly doRelease: () => Promise<void>
 
-  constructor(name: string, token: number, signal: AbortSignal, giveBack: () => Promise<void>) {
+  constructor(name: string, token: number, signal: AbortSignal, doRelease: () => Promise<void>) {
     this.name = name
     this.token = token
     this.signal = signal
-    this.giveBack = giveBack
+    this.doRelease = doRelease
   }
 
   /** Releases the lock, so that others can acquire it. */
   async release(): Promise<void> {
-    await this.giveBack()
+    await this.doRelease()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -87,7 +87,7 @@ export class HeldLock implements AsyncDisposable {
 }
 
 /** The delay before waiting at another agent. */
-const PAUSE_MS = 200
+const RETRY_DELAY_MS = 200
 
 /**
  * Waits for a lock at any agent, and fails over if that agent goes away. This is safe, because a
@@ -97,12 +97,12 @@ const PAUSE_MS = 200
  * @throws {ClientError} `lock.held` on timeout, or another code if the request is rejected
  */
 export async function waitForLock(
-  agents: Agents,
+  agents: AgentPool,
   name: string,
-  wish: LockWish,
+  options: ClientLockOptions,
   timeout: number | undefined,
 ): Promise<HeldLock> {
-  const { wait, signal } = wish
+  const { wait, signal } = options
   const start = performance.now()
   /**
    * The agents tried so far; bounded by the known agents. An agent that cannot grant locks reports
@@ -112,24 +112,24 @@ export async function waitForLock(
   let first: string | undefined
   for (;;) {
     const left = wait === undefined ? undefined : wait - (performance.now() - start)
-    const course = { hasWaited: false }
-    const begun = (url: string): void => void tried.add(url)
-    const waits = ({ why }: LockObstacle): void => {
-      course.hasWaited = true
-      if (why === 'ring' && agents.next(tried) !== undefined)
+    const progress = { hasWaited: false }
+    const onAccepted = (url: string): void => void tried.add(url)
+    const onWaiting = ({ why }: LockWaitReason): void => {
+      progress.hasWaited = true
+      if (why === 'ring' && agents.pickNext(tried) !== undefined)
         throw new Error('its agent is not a member of a ring.')
     }
     try {
-      const waiting = { anywhere: true, first, timeout, begun, waits } as const
-      return await takeLock(agents, name, { ...wish, wait: left }, waiting)
+      const listener = { anywhere: true, first, timeout, onAccepted, onWaiting } as const
+      return await requestLock(agents, name, { ...options, wait: left }, listener)
     } catch (error) {
       signal?.throwIfAborted()
-      if (!isOfAgent(error)) throw error
-      first = agents.next(tried)
+      if (!isAgentFailure(error)) throw error
+      first = agents.pickNext(tried)
       if (first !== undefined) tried.add(first)
-      else if (!isCutOff(error, course.hasWaited)) throw error
+      else if (!isWorthRetrying(error, progress.hasWaited)) throw error
     }
-    await pause(PAUSE_MS, signal)
+    await abortableSleep(RETRY_DELAY_MS, signal)
   }
 }
 
@@ -137,17 +137,17 @@ export async function waitForLock(
  * Whether the stream ended without a grant because of the agent's own condition, so that another
  * agent may succeed.
  */
-function isOfAgent(error: unknown): error is ClientError {
+function isAgentFailure(error: unknown): error is ClientError {
   if (!(error instanceof ClientError) || error.status !== 0) return false
-  return error.code === 'lock.lost' || isOwnLack(error)
+  return error.code === 'lock.lost' || isAgentLocalError(error)
 }
 
 /**
- * Whether to retry after all agents have been tried. A stream that breaks before any `waiting`
+ * Whether to retry after all agents have been tried. A stream that breaks before any `listener`
  * message would break again every time. Retrying after `lock.closed` cannot loop, since a stopping
  * agent accepts no new request.
  */
-function isCutOff({ code }: ClientError, hasWaited: boolean): boolean {
+function isWorthRetrying({ code }: ClientError, hasWaited: boolean): boolean {
   return code === 'lock.closed' || (code === 'lock.lost' && hasWaited)
 }
 
@@ -155,82 +155,89 @@ function isCutOff({ code }: ClientError, hasWaited: boolean): boolean {
  * Makes one request for a lock.
  * @throws {ClientError} `lock.held` on timeout, or another code if the request is rejected
  */
-export async function takeLock(
-  agents: Agents,
+export async function requestLock(
+  agents: AgentPool,
   name: string,
-  wish: LockWish,
-  waiting: WaitListener,
+  options: ClientLockOptions,
+  listener: WaitListener,
 ): Promise<HeldLock> {
-  const { wait, signal } = wish
-  const note = typeof wish.note === 'string' ? wish.note.slice(0, NOTE_BYTES) : wish.note
+  const { wait, signal } = options
+  const note =
+    typeof options.note === 'string' ? options.note.slice(0, MAX_NOTE_BYTES) : options.note
   const millis =
-    wait === undefined || wait >= FOR_EVER_MS ? undefined : Math.max(0, Math.round(wait))
-  checkNames('POST /v1/locks/:name', { name })
-  const { path, method } = questionFor('POST /v1/locks/:name', { name, wait: millis, note })
-  const end = new AbortController()
-  const giveUp = (): void => end.abort(signal?.reason)
+    wait === undefined || wait >= UNLIMITED_WAIT_MS ? undefined : Math.max(0, Math.round(wait))
+  validatePathParams('POST /v1/locks/:name', { name })
+  const { path, method } = buildHttpRequest('POST /v1/locks/:name', { name, wait: millis, note })
+  const stream = new AbortController()
+  const abortRequest = (): void => stream.abort(signal?.reason)
   signal?.throwIfAborted()
-  const forget = signal && whenAborted(signal, giveUp)
+  const unsubscribe = signal && onAbort(signal, abortRequest)
   try {
-    const patience = millis === 0 ? PATIENCE_MS : Math.min(waiting.timeout ?? Infinity, PATIENCE_MS)
-    const question = { method, signal: end.signal, patience }
-    const { url, response } = await (waiting.anywhere === true
-      ? agents.any(path, () => question, true, waiting.first)
-      : agents.first(path, () => question))
-    waiting.begun(url)
-    const [lost, returned] = [new AbortController(), new AbortController()]
-    const token = await granted(response, name, lost, returned.signal, waiting)
-    const giveBack = async (): Promise<void> => {
-      returned.abort()
-      const given = questionFor('DELETE /v1/locks/:name', { name, token })
+    const patience =
+      millis === 0
+        ? RESPONSE_TIMEOUT_MS
+        : Math.min(listener.timeout ?? Infinity, RESPONSE_TIMEOUT_MS)
+    const requestOptions = { method, signal: stream.signal, patience }
+    const { url, response } = await (listener.anywhere === true
+      ? agents.requestAny(path, () => requestOptions, true, listener.first)
+      : agents.requestFirst(path, () => requestOptions))
+    listener.onAccepted(url)
+    const [lost, released] = [new AbortController(), new AbortController()]
+    const token = await waitForGrant(response, name, lost, released.signal, listener)
+    const doRelease = async (): Promise<void> => {
+      released.abort()
+      const releaseRequest = buildHttpRequest('DELETE /v1/locks/:name', { name, token })
       // If the lock is already lost, there is nothing to release.
       if (!lost.signal.aborted)
         await agents
-          .one(url, given.path, { method: given.method, patience: RETURN_MS })
+          .requestFrom(url, releaseRequest.path, {
+            method: releaseRequest.method,
+            patience: RELEASE_TIMEOUT_MS,
+          })
           .catch(() => undefined)
-      end.abort()
+      stream.abort()
     }
-    return new HeldLock(name, token, lost.signal, giveBack)
+    return new HeldLock(name, token, lost.signal, doRelease)
   } catch (error) {
-    end.abort()
+    stream.abort()
     signal?.throwIfAborted()
     throw error
   } finally {
-    forget?.()
+    unsubscribe?.()
   }
 }
 
 /**
  * Resolves to the fencing token, then keeps reading the stream until the lock is lost or released.
  */
-function granted(
+function waitForGrant(
   response: Response,
   name: string,
   lost: AbortController,
-  returned: AbortSignal,
-  waiting: WaitListener,
+  released: AbortSignal,
+  listener: WaitListener,
 ): Promise<number> {
   return new Promise((resolve, reject) => {
     const lose = (message: string): void => {
       const error = new ClientError({ code: 'lock.lost', message })
       reject(error)
       // Do not signal a loss after the caller has released the lock.
-      if (!returned.aborted) lost.abort(error)
+      if (!released.aborted) lost.abort(error)
     }
-    const hear = async (): Promise<void> => {
-      for await (const line of linesOf(response, SILENCE_MS)) {
-        const { success, output: said } = v.safeParse(lockAnswers.line, parsedJson(line))
+    const readStream = async (): Promise<void> => {
+      for await (const line of streamLines(response, HEARTBEAT_TIMEOUT_MS)) {
+        const { success, output: update } = v.safeParse(lockSchemas.line, tryParseJson(line))
         if (!success) continue
-        if (said.event === 'waiting') waiting.waits(said)
-        if (said.event === 'granted') resolve(said.token)
-        if (said.event === 'refused') reject(refusalOf(said))
+        if (update.event === 'waiting') listener.onWaiting(update)
+        if (update.event === 'granted') resolve(update.token)
+        if (update.event === 'refused') reject(toClientError(update))
         // Keep the stream open: closing it would tell the agent that the protected work has
         // stopped.
-        if (said.event === 'lost') lose(said.why)
+        if (update.event === 'lost') lose(update.why)
       }
       lose(`The lock ${name} was lost: the agent closed the connection.`)
     }
-    hear().catch((error: unknown) => {
+    readStream().catch((error: unknown) => {
       const why = error instanceof Error ? error.message : String(error)
       lose(`The lock ${name} was lost: ${why}`)
     })

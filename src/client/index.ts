@@ -5,12 +5,12 @@
 export { Client } from './client.js'
 export type {
   ClientOptions,
-  CopyOptions as Copies,
+  DataPlaneTaskOptions as Copies,
   DataPlaneTask as Copying,
   KeyspaceQuery,
-  Listening,
+  StreamOptions as Listening,
   RowOptions,
 } from './client.js'
 export { ClientError } from './client-error.js'
 export { HeldLock } from './held-lock.js'
-export type { LockWish } from './held-lock.js'
+export type { ClientLockOptions as LockWish } from './held-lock.js'

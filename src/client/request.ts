@@ -3,16 +3,16 @@
  * file.
  */
 import * as v from 'valibot'
-import { parsedJson } from '../base/json.js'
+import { tryParseJson } from '../base/json.js'
 import { anySignal } from './any-signal.js'
-import { answers } from './answers.js'
-import { ClientError, refusalOf } from './client-error.js'
-import { textOf } from './open-text.js'
+import { responseSchemas } from './response-schemas.js'
+import { ClientError, toClientError } from './client-error.js'
+import { streamText } from './response-stream.js'
 
 /** A `fetch` bound to one agent. Paths are relative to the agent's root URL. */
-export type Via = (path: string, init: Init) => Promise<Response>
+export type HttpTransport = (path: string, init: TransportInit) => Promise<Response>
 
-export interface Init extends Pick<RequestOptions, 'method' | 'headers' | 'body'> {
+export interface TransportInit extends Pick<RequestOptions, 'method' | 'headers' | 'body'> {
   readonly signal: AbortSignal
 }
 
@@ -42,7 +42,7 @@ const BAD_PORT = 'bad port'
  * Errors, besides those of the `connect` system call, that mean no connection was established and
  * so nothing was sent.
  */
-const UNHEARD: readonly string[] = [
+const NOT_SENT_ERROR_CODES: readonly string[] = [
   ...['ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT', BAD_PORT],
   ...['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG'],
   ...['ERR_TLS_CERT_ALTNAME_INVALID', 'CERT_HAS_EXPIRED', 'CERT_NOT_YET_VALID'],
@@ -55,72 +55,77 @@ const UNHEARD: readonly string[] = [
  * @throws {ClientError} if the agent rejects the request or does not respond; the signal's reason
  *   if it aborts
  */
-export async function request(
+export async function sendHttpRequest(
   url: string,
-  via: Via,
+  transport: HttpTransport,
   path: string,
-  { signal, patience, answers: taken = [], whole, ...init }: RequestOptions,
+  { signal, patience, answers: acceptedStatuses = [], whole, ...init }: RequestOptions,
 ): Promise<Response> {
   const stop = new AbortController()
   const timer = patience === undefined ? undefined : setTimeout(() => stop.abort(), patience)
-  const all = anySignal(signal === undefined ? [stop.signal] : [stop.signal, signal])
+  const combinedSignal = anySignal(signal === undefined ? [stop.signal] : [stop.signal, signal])
   try {
-    const response = await via(path, { ...init, signal: all }).finally(() => clearTimeout(timer))
+    const response = await transport(path, { ...init, signal: combinedSignal }).finally(() =>
+      clearTimeout(timer),
+    )
     const { ok, status } = response
-    if (!ok && !taken.includes(status))
-      throw refusal(url, status, await jsonIn(response).catch(() => undefined))
+    if (!ok && !acceptedStatuses.includes(status))
+      throw errorFromResponse(url, status, await readJsonBody(response).catch(() => undefined))
     if (ok && whole !== true) return response
-    const text = await textIn(response)
+    const text = await readTextBody(response)
     // An overloaded agent rejects with 503, even on routes where 503 is also a regular response.
-    if (!ok && v.is(answers.error, parsedJson(text))) throw refusal(url, status, parsedJson(text))
+    if (!ok && v.is(responseSchemas.error, tryParseJson(text)))
+      throw errorFromResponse(url, status, tryParseJson(text))
     return new Response(text || null, { status })
   } catch (error) {
     if (error instanceof ClientError) throw error
     signal?.throwIfAborted()
-    throw unanswered(url, error)
+    throw errorFromTransport(url, error)
   }
 }
 
 /** The longest gap allowed within a response body. A paused agent might never finish it. */
-const SILENCE_MS = 10_000
+const BODY_IDLE_TIMEOUT_MS = 10_000
 
 /**
  * Parses the response body. Returns undefined if it is not JSON.
  * @throws {ClientError} `agent.silent` if the connection breaks
  */
-export async function jsonIn(response: Response): Promise<unknown> {
-  return parsedJson(await textIn(response))
+export async function readJsonBody(response: Response): Promise<unknown> {
+  return tryParseJson(await readTextBody(response))
 }
 
-async function textIn(response: Response): Promise<string> {
+async function readTextBody(response: Response): Promise<string> {
   let text = ''
-  for await (const piece of textOf(response, SILENCE_MS)) text += piece
+  for await (const chunk of streamText(response, BODY_IDLE_TIMEOUT_MS)) text += chunk
   return text
 }
 
 /** Converts an error response to a `ClientError`. */
-export function refusal(url: string, status: number, body: unknown): ClientError {
-  const read = v.safeParse(answers.error, body)
+export function errorFromResponse(url: string, status: number, body: unknown): ClientError {
+  const read = v.safeParse(responseSchemas.error, body)
   if (!read.success) {
     const message = `${url} responded with HTTP status ${status}. Check that it is a murmur agent.`
     return new ClientError({ code: 'answer.strange', message }, status)
   }
-  return refusalOf(read.output, status)
+  return toClientError(read.output, status)
 }
 
 /**
  * Converts a transport failure: `agent.absent` if the request was certainly not sent, otherwise
  * `agent.silent`.
  */
-export function unanswered(url: string, error: unknown): ClientError {
-  const causes = causesOf(error)
+export function errorFromTransport(url: string, error: unknown): ClientError {
+  const causes = findRootCauses(error)
   const codes = causes.map(({ code }) => code)
-  const isUnheard =
+  const wasNotSent =
     causes.length > 0 &&
-    causes.every(({ code, syscall }) => syscall === 'connect' || UNHEARD.includes(code))
-  const code = isUnheard ? 'agent.absent' : 'agent.silent'
+    causes.every(
+      ({ code, syscall }) => syscall === 'connect' || NOT_SENT_ERROR_CODES.includes(code),
+    )
+  const code = wasNotSent ? 'agent.absent' : 'agent.silent'
   const why = codes.length > 0 ? ` (${codes.join(', ')})` : ''
-  const message = isUnheard
+  const message = wasNotSent
     ? `Cannot reach an agent at ${url}${why}.`
     : `The agent at ${url} did not respond${why}.`
   return new ClientError({ code, message }, 0, error)
@@ -133,10 +138,10 @@ interface Cause {
 }
 
 /** Returns the innermost causes. A hostname with several addresses fails once for each. */
-function causesOf(error: unknown): Cause[] {
+function findRootCauses(error: unknown): Cause[] {
   if (typeof error !== 'object' || error === null) return []
-  if ('errors' in error && Array.isArray(error.errors)) return error.errors.flatMap(causesOf)
-  if ('cause' in error && error.cause !== undefined) return causesOf(error.cause)
+  if ('errors' in error && Array.isArray(error.errors)) return error.errors.flatMap(findRootCauses)
+  if ('cause' in error && error.cause !== undefined) return findRootCauses(error.cause)
   if ('message' in error && error.message === BAD_PORT)
     return [{ code: BAD_PORT, syscall: undefined }]
   if (!('code' in error) || typeof error.code !== 'string') return []

@@ -4,7 +4,7 @@
  */
 import type * as v from 'valibot'
 
-export type Shape = v.GenericSchema
+export type Schema = v.GenericSchema
 
 /**
  * The roles of an API token. `rows` is for applications (rows, locks, data plane tasks); `operate`
@@ -15,7 +15,7 @@ export const ROLES = ['read', 'rows', 'operate'] as const
 export type Role = (typeof ROLES)[number]
 
 /** A body that is not JSON, or that the route's handler parses itself. */
-export interface Other {
+export interface MediaBody {
   readonly media:
     | 'application/json'
     | 'text/event-stream'
@@ -24,22 +24,22 @@ export interface Other {
     | 'text/html'
     | 'text/plain'
   /** The schema of the JSON body, or of each event or line. */
-  readonly of?: Shape
+  readonly of?: Schema
 }
 
-type Body = Shape | Other
+type Body = Schema | MediaBody
 
-export interface Declared {
+export interface RouteDeclaration {
   /** The name of the client method that calls this route. */
   readonly name: string
   readonly does: string
   /**
-   * The required role; see `whomOf` for the default. `anyone` needs no token, and is for routes
+   * The required role; see `getRequiredRole` for the default. `anyone` needs no token, and is for routes
    * that reveal nothing sensitive.
    */
   readonly whom?: Role | 'anyone'
   /** The query parameters. */
-  readonly query?: Readonly<Record<string, Shape>>
+  readonly query?: Readonly<Record<string, Schema>>
   /** Query parameters that are accepted but have no effect. */
   readonly ignores?: readonly string[]
   /** Reject unknown query parameters, as every mutating route does. */
@@ -60,6 +60,6 @@ export interface Declared {
  * Returns the role that a route requires. Unless declared, it is `read` for GET and `operate`
  * otherwise.
  */
-export function whomOf(route: string, { whom }: Declared): Role | 'anyone' {
+export function getRequiredRole(route: string, { whom }: RouteDeclaration): Role | 'anyone' {
   return whom ?? (route.startsWith('GET ') ? 'read' : 'operate')
 }

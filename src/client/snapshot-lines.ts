@@ -1,8 +1,8 @@
 /** Schemas of the JSON lines of a snapshot, as an agent streams them and a file stores them. */
 import * as v from 'valibot'
-import { dictionary } from './parts.js'
+import { dictionary } from './common-schemas.js'
 
-const head = v.looseObject({
+const header = v.looseObject({
   snapshot: v.literal(1),
   cluster: v.string(),
   /** ISO 8601. */
@@ -26,17 +26,25 @@ const head = v.looseObject({
  * The line after the rows: the row count, or the error that ended the snapshot early. Released CLIs
  * reject any additional field.
  */
-const end = v.union([v.strictObject({ rows: v.number() }), v.strictObject({ error: v.string() })])
+const trailer = v.union([
+  v.strictObject({ rows: v.number() }),
+  v.strictObject({ error: v.string() }),
+])
 
 /**
  * Further incomplete keyspaces, discovered through corrupt rows. This line follows the trailer,
  * where released CLIs stop reading.
  */
-const short = v.looseObject({ short: v.array(v.string()) })
+const incompleteKeyspaces = v.looseObject({ short: v.array(v.string()) })
 
 const row = v.union([
   v.strictTuple([v.string(), v.string(), v.string()]),
   v.strictTuple([v.string(), v.string(), v.string(), v.literal('base64')]),
 ])
 
-export const snapshotLines = { head, row, end, short } as const
+export const snapshotLines = {
+  head: header,
+  row,
+  end: trailer,
+  short: incompleteKeyspaces,
+} as const

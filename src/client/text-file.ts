@@ -13,7 +13,7 @@ export type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
  * Detects the encoding from the byte-order mark, or from the zero bytes of UTF-16. The default is
  * UTF-8.
  */
-export function encodingOf(start: Uint8Array): Encoding {
+export function detectEncoding(start: Uint8Array): Encoding {
   const [a, b, c, d] = start
   if (a === 0xff && b === 0xfe) return 'utf-16le'
   if (a === 0xfe && b === 0xff) return 'utf-16be'
@@ -25,18 +25,20 @@ export function encodingOf(start: Uint8Array): Encoding {
 /**
  * Decodes a file and normalizes its line endings to line feeds.
  *
- * @param most the maximum size in bytes
+ * @param maxBytes the maximum size in bytes
  * @throws {TypeError} with a message that explains why the file is not valid text
  */
-export function textOf(bytes: Uint8Array, most = Infinity): string {
-  if (bytes.length > most) throw new TypeError(`it is larger than ${most} bytes.`)
+export function decodeTextFile(bytes: Uint8Array, maxBytes = Infinity): string {
+  if (bytes.length > maxBytes) throw new TypeError(`it is larger than ${maxBytes} bytes.`)
   let text = ''
-  for (const { encoding, part } of stretchesOf(bytes)) {
+  for (const { encoding, part } of splitByEncoding(bytes)) {
     try {
       text += new TextDecoder(encoding, { fatal: true }).decode(part)
     } catch {
-      const above = text.split(LINE_END).length - 1
-      throw new TypeError(`${notText(part, encoding, above)} Save it as UTF-8.`)
+      const precedingLines = text.split(LINE_END).length - 1
+      throw new TypeError(
+        `${describeInvalidText(part, encoding, precedingLines)} Save it as UTF-8.`,
+      )
     }
   }
   // Each segment may have its own byte-order mark.
@@ -44,22 +46,22 @@ export function textOf(bytes: Uint8Array, most = Infinity): string {
 }
 
 /** Whether the file has lines in a different encoding from the one that it starts with. */
-export function isMixed(bytes: Uint8Array): boolean {
-  return stretchesOf(bytes).length > 1
+export function hasMixedEncodings(bytes: Uint8Array): boolean {
+  return splitByEncoding(bytes).length > 1
 }
 
-/** Reads up to `most` bytes from the start of a file or pipe. */
-export async function beginningOf(path: string, most: number): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [] // at most `most` bytes
-  for await (const piece of createReadStream(path, { end: most - 1 }))
-    if (piece instanceof Uint8Array) pieces.push(piece)
-  return Buffer.concat(pieces)
+/** Reads up to `maxBytes` bytes from the start of a file or pipe. */
+export async function readFilePrefix(path: string, maxBytes: number): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [] // at most `maxBytes` bytes
+  for await (const chunk of createReadStream(path, { end: maxBytes - 1 }))
+    if (chunk instanceof Uint8Array) chunks.push(chunk)
+  return Buffer.concat(chunks)
 }
 
 /** Encodes a line for appending to a file, in the encoding of the file's last lines. */
-export function lineFor(held: Uint8Array, line: string): Uint8Array {
-  const gap = held.length === 0 || textOf(held).endsWith('\n') ? '' : '\n'
-  const encoding = stretchesOf(held).at(-1)?.encoding ?? 'utf-8'
+export function encodeAppendedLine(existing: Uint8Array, line: string): Uint8Array {
+  const gap = existing.length === 0 || decodeTextFile(existing).endsWith('\n') ? '' : '\n'
+  const encoding = splitByEncoding(existing).at(-1)?.encoding ?? 'utf-8'
   const bytes = Buffer.from(`${gap}${line}\n`, encoding === 'utf-8' ? encoding : 'utf-16le')
   return encoding === 'utf-16be' ? bytes.swap16() : bytes
 }
@@ -68,7 +70,7 @@ export function lineFor(held: Uint8Array, line: string): Uint8Array {
  * Returns a suffix for an error message if the text has a space that is invisible in editors and
  * that parsers do not treat as whitespace.
  */
-export function invisibleIn(text: string): string {
+export function describeInvisibleSpace(text: string): string {
   const line =
     text.split('\n').findIndex((each) => /[\u00a0\u200b\u2028\u2029\ufeff]/.test(each)) + 1
   return line === 0
@@ -79,16 +81,16 @@ export function invisibleIn(text: string): string {
 const LINE_END = /\r\n?|\n/
 
 /** Consecutive lines in one encoding. */
-interface Stretch {
+interface Segment {
   readonly encoding: Encoding
   readonly part: Uint8Array
 }
 
-function stretchesOf(bytes: Uint8Array): readonly Stretch[] {
-  const found: Stretch[] = []
+function splitByEncoding(bytes: Uint8Array): readonly Segment[] {
+  const found: Segment[] = []
   for (let rest = bytes; rest.length > 0;) {
-    const encoding = encodingOf(rest)
-    const end = encoding === 'utf-8' ? endOfBytes(rest) : endOfPairs(rest, encoding)
+    const encoding = detectEncoding(rest)
+    const end = encoding === 'utf-8' ? findUtf8End(rest) : findUtf16End(rest, encoding)
     found.push({ encoding, part: rest.subarray(0, end) })
     rest = rest.subarray(end)
   }
@@ -99,17 +101,21 @@ function stretchesOf(bytes: Uint8Array): readonly Stretch[] {
  * Returns the offset at which UTF-16 begins, detected by its byte-order mark or the zero bytes of
  * two characters.
  */
-function endOfBytes(bytes: Uint8Array): number {
+function findUtf8End(bytes: Uint8Array): number {
   for (let at = 1; at + 4 <= bytes.length; at++)
-    if (isForeign(bytes, at) && encodingOf(bytes.subarray(at)) !== 'utf-8') return at
+    if (isNonUtf8At(bytes, at) && detectEncoding(bytes.subarray(at)) !== 'utf-8') return at
   return bytes.length
 }
 
 /** Returns the offset of the first line that is not UTF-16. */
-function endOfPairs(bytes: Uint8Array, encoding: Encoding): number {
+function findUtf16End(bytes: Uint8Array, encoding: Encoding): number {
   const [first, second] = encoding === 'utf-16le' ? [NEW_LINE, 0] : [0, NEW_LINE]
   for (let at = 0; at + 2 < bytes.length; at += 2)
-    if (bytes[at] === first && bytes[at + 1] === second && beginsWithBytes(bytes.subarray(at + 2)))
+    if (
+      bytes[at] === first &&
+      bytes[at + 1] === second &&
+      startsWithUtf8Lines(bytes.subarray(at + 2))
+    )
       return at + 2
   return bytes.length
 }
@@ -120,8 +126,8 @@ const NEW_LINE = 0x0a
  * Whether the bytes start with complete UTF-8 lines, up to their end or the next UTF-16 segment. A
  * UTF-16 line is hardly ever mistaken for one, because its own terminator contains a zero byte.
  */
-function beginsWithBytes(bytes: Uint8Array): boolean {
-  const end = bytes.findIndex((_, at) => isForeign(bytes, at))
+function startsWithUtf8Lines(bytes: Uint8Array): boolean {
+  const end = bytes.findIndex((_, at) => isNonUtf8At(bytes, at))
   const lines = end < 0 ? bytes : bytes.subarray(0, end)
   if (lines.length === 0 || (end >= 0 && lines.at(-1) !== NEW_LINE)) return false
   try {
@@ -135,20 +141,24 @@ function beginsWithBytes(bytes: Uint8Array): boolean {
 /**
  * Whether the bytes at `at` cannot be UTF-8 text: a zero, or a byte of a UTF-16 byte-order mark.
  */
-function isForeign(bytes: Uint8Array, at: number): boolean {
+function isNonUtf8At(bytes: Uint8Array, at: number): boolean {
   return bytes[at] === 0 || bytes[at + 1] === 0 || (bytes[at] ?? 0) >= 0xfe
 }
 
-/** @param above the number of lines before these bytes */
-function notText(bytes: Uint8Array, encoding: Encoding, above: number): string {
+/** @param precedingLines the number of lines before these bytes */
+function describeInvalidText(
+  bytes: Uint8Array,
+  encoding: Encoding,
+  precedingLines: number,
+): string {
   if (encoding !== 'utf-8') return 'it starts as UTF-16 but is not valid UTF-16.'
   if (bytes.subarray(0, 1024).includes(0)) return 'it is not a text file.'
-  const line = above + firstStrangeLine(bytes)
-  return `line ${line} is not valid UTF-8; it is probably ${likelyEncoding(bytes)}.`
+  const line = precedingLines + findFirstInvalidLine(bytes)
+  return `line ${line} is not valid UTF-8; it is probably ${guessLegacyEncoding(bytes)}.`
 }
 
 /** Western text has isolated non-ASCII bytes; runs of them indicate another script. */
-function likelyEncoding(bytes: Uint8Array): string {
+function guessLegacyEncoding(bytes: Uint8Array): string {
   if (/[\x80-\xff]{3}/.test(Buffer.from(bytes).toString('latin1')))
     return 'a legacy encoding such as Windows-1251, GBK or Shift JIS'
   // Windows-1252 has quotes, dashes and the euro sign in the range where ISO 8859-1 has control
@@ -158,11 +168,11 @@ function likelyEncoding(bytes: Uint8Array): string {
 }
 
 /** Returns the number of the first line that does not survive a round trip through UTF-8. */
-function firstStrangeLine(bytes: Uint8Array): number {
+function findFirstInvalidLine(bytes: Uint8Array): number {
   const lines = Buffer.from(bytes).toString('latin1').split(LINE_END)
-  const isWhole = (line: string): boolean => {
+  const isValidUtf8 = (line: string): boolean => {
     const raw = Buffer.from(line, 'latin1')
     return Buffer.from(new StringDecoder('utf8').end(raw)).equals(raw)
   }
-  return lines.findIndex((line) => !isWhole(line)) + 1
+  return lines.findIndex((line) => !isValidUtf8(line)) + 1
 }

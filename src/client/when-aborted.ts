@@ -7,48 +7,48 @@
 /** The subscribers of one signal. Bounded by the calls in flight. */
 interface Listeners {
   readonly calls: Set<() => void>
-  readonly tell: () => void
+  readonly dispatch: () => void
 }
 
-const listening = new WeakMap<AbortSignal, Listeners>()
+const listenersBySignal = new WeakMap<AbortSignal, Listeners>()
 
 /**
- * Calls `then` when the signal aborts.
+ * Calls `callback` when the signal aborts.
  *
  * @returns a function that unsubscribes. The shared listener is removed with the last subscriber.
  */
-export function whenAborted(signal: AbortSignal, then: () => void): () => void {
-  const { calls, tell } = listening.get(signal) ?? listenTo(signal)
-  const call = (): void => then()
-  calls.add(call)
+export function onAbort(signal: AbortSignal, callback: () => void): () => void {
+  const { calls: callbacks, dispatch } = listenersBySignal.get(signal) ?? listenTo(signal)
+  const call = (): void => callback()
+  callbacks.add(call)
   return () => {
-    if (!calls.delete(call) || calls.size > 0) return
-    signal.removeEventListener('abort', tell)
-    listening.delete(signal)
+    if (!callbacks.delete(call) || callbacks.size > 0) return
+    signal.removeEventListener('abort', dispatch)
+    listenersBySignal.delete(signal)
   }
 }
 
 function listenTo(signal: AbortSignal): Listeners {
-  const calls = new Set<() => void>()
-  const tell = (): void => {
-    for (const call of calls) call()
+  const callbacks = new Set<() => void>()
+  const dispatch = (): void => {
+    for (const call of callbacks) call()
   }
-  const listeners = { calls, tell }
-  listening.set(signal, listeners)
-  signal.addEventListener('abort', tell)
+  const listeners = { calls: callbacks, dispatch }
+  listenersBySignal.set(signal, listeners)
+  signal.addEventListener('abort', dispatch)
   return listeners
 }
 
 /** Resolves after `millis`, or as soon as the signal aborts. */
-export function pause(millis: number, signal: AbortSignal | undefined): Promise<void> {
+export function abortableSleep(millis: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) return resolve()
     const end = (): void => {
       clearTimeout(timer)
-      forget?.()
+      unsubscribe?.()
       resolve()
     }
     const timer = setTimeout(end, millis)
-    const forget = signal && whenAborted(signal, end)
+    const unsubscribe = signal && onAbort(signal, end)
   })
 }

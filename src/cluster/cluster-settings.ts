@@ -4,7 +4,7 @@
  * settings defined by users, such as an application's schema version.
  */
 import { command } from '../base/message.js'
-import { settle, type Declarations, type Values } from '../base/settings.js'
+import { resolveSettings, type SettingDeclarations, type SettingValues } from '../base/settings.js'
 import type { ConfigEntry } from './record/record.js'
 
 export const clusterSettings = {
@@ -60,26 +60,28 @@ export const clusterSettings = {
     max: 604800,
     why: 'How long the ring must be unchanged before a pass starts.',
   },
-} as const satisfies Declarations
+} as const satisfies SettingDeclarations
 
-export type ClusterSettings = Values<typeof clusterSettings>
+export type ClusterSettings = SettingValues<typeof clusterSettings>
 
 /** Keyed by the list of entries, which several records may share. */
-const read = new WeakMap<readonly ConfigEntry[], ClusterSettings>()
+const parsedSettingsCache = new WeakMap<readonly ConfigEntry[], ClusterSettings>()
 
 /**
  * Returns the settings in a record's entries, with defaults for the rest. Unknown and invalid
  * entries are ignored.
  */
-export function settingsIn(entries: readonly ConfigEntry[]): ClusterSettings {
-  const held = read.get(entries)
-  if (held !== undefined) return held
-  const given = entries.filter(({ name, value }) => problemOf(name, value) === undefined)
-  const { values } = settle(
-    clusterSettings,
-    Object.fromEntries(given.map(({ name, value }) => [name, value])),
+export function parseClusterSettings(entries: readonly ConfigEntry[]): ClusterSettings {
+  const cached = parsedSettingsCache.get(entries)
+  if (cached !== undefined) return cached
+  const validEntries = entries.filter(
+    ({ name, value }) => validateClusterSetting(name, value) === undefined,
   )
-  read.set(entries, values)
+  const { values } = resolveSettings(
+    clusterSettings,
+    Object.fromEntries(validEntries.map(({ name, value }) => [name, value])),
+  )
+  parsedSettingsCache.set(entries, values)
   return values
 }
 
@@ -87,48 +89,48 @@ export function settingsIn(entries: readonly ConfigEntry[]): ClusterSettings {
  * Returns an error message if the value is invalid for the setting.
  * @param value '' restores the default
  */
-export function problemOf(name: string, value: string): string | undefined {
-  const given = value === '' ? undefined : value
-  return settle(clusterSettings, { [name]: given }).problems[0]?.says
+export function validateClusterSetting(name: string, value: string): string | undefined {
+  const input = value === '' ? undefined : value
+  return resolveSettings(clusterSettings, { [name]: input }).problems[0]?.says
 }
 
 /** Returns the canonical form of a value, so that `1.10` and `1.1` produce the same record. */
-export function canonicalValue(name: string, value: string): string {
-  const given = value === '' ? undefined : value
-  const { values } = settle<Declarations>(clusterSettings, { [name]: given })
+export function normalizeSettingValue(name: string, value: string): string {
+  const input = value === '' ? undefined : value
+  const { values } = resolveSettings<SettingDeclarations>(clusterSettings, { [name]: input })
   return String(values[name])
 }
 
 // ---- Custom settings ----
 
 /** No built-in setting starts with this prefix. */
-const OWN = 'app.'
+const CUSTOM_SETTING_PREFIX = 'app.'
 
 /** Custom settings by name, including the `app.` prefix. */
-export type OwnSettings = Readonly<Record<string, string>>
+export type CustomSettings = Readonly<Record<string, string>>
 
-export function isOwn(name: string): boolean {
-  return name.startsWith(OWN)
+export function isCustomSetting(name: string): boolean {
+  return name.startsWith(CUSTOM_SETTING_PREFIX)
 }
 
-export function ownPart(name: string): string {
-  return name.slice(OWN.length)
+export function stripCustomPrefix(name: string): string {
+  return name.slice(CUSTOM_SETTING_PREFIX.length)
 }
 
-export function ownSettingsIn(entries: readonly ConfigEntry[]): OwnSettings {
-  const own = entries.filter(({ name }) => isOwn(name))
-  return Object.fromEntries(own.map(({ name, value }) => [name, value]))
+export function getCustomSettings(entries: readonly ConfigEntry[]): CustomSettings {
+  const custom = entries.filter(({ name }) => isCustomSetting(name))
+  return Object.fromEntries(custom.map(({ name, value }) => [name, value]))
 }
 
 /**
  * Returns the sorted names of the custom settings that were set, changed or unset between two
  * records.
  */
-export function ownChanges(
+export function diffCustomSettings(
   before: readonly ConfigEntry[],
   after: readonly ConfigEntry[],
 ): readonly string[] {
-  const [old, next] = [ownSettingsIn(before), ownSettingsIn(after)]
+  const [old, next] = [getCustomSettings(before), getCustomSettings(after)]
   const names = new Set([...Object.keys(old), ...Object.keys(next)])
   return [...names].filter((name) => old[name] !== next[name]).sort()
 }

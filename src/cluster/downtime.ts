@@ -9,7 +9,7 @@
 import type { Millis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
 import { isGone, isPresent, type MemberState } from '../gossip/precedence.js'
-import { majority, memberOf, votersOf, type RingRecord } from './record/record.js'
+import { majority, findRingMember, getRingVoters, type RingRecord } from './record/record.js'
 
 /** The gossiped state of each member, and when it last changed. Unknown members give undefined. */
 interface MemberStates {
@@ -28,14 +28,14 @@ interface Gap {
   to: Millis
 }
 
-export class Downtime {
+export class DowntimeTracker {
   private readonly members: MemberStates
   private observedFrom: Millis
   private ringMembers: RingRecord['members'] | undefined
   /** In order of time, without overlaps; at most MAX_GAPS. */
   private readonly gaps: Gap[] = []
   /** Ring members that gossip has no entry for, and since when. */
-  private readonly unmetSince = new Map<HostId, Millis>()
+  private readonly unknownSince = new Map<HostId, Millis>()
   /**
    * The unknown members that an earlier run knew as up or down. They count as down. Any other
    * unknown member may have left on purpose so long ago that gossip has dropped its tombstone.
@@ -47,7 +47,7 @@ export class Downtime {
     this.members = members
     this.observedFrom = startedAt
     this.presumedDown = new Set(expected.filter((hostId) => members.state(hostId) === undefined))
-    for (const hostId of this.presumedDown) this.unmetSince.set(hostId, startedAt)
+    for (const hostId of this.presumedDown) this.unknownSince.set(hostId, startedAt)
   }
 
   /** Whether downtime is accumulating, because this node sees a quorum of the voters. */
@@ -59,14 +59,14 @@ export class Downtime {
   update(record: RingRecord, now: Millis): void {
     if (record.members !== this.ringMembers) {
       this.ringMembers = record.members
-      for (const hostId of this.unmetSince.keys())
-        if (memberOf(record, hostId) === undefined) this.markMet(hostId)
+      for (const hostId of this.unknownSince.keys())
+        if (findRingMember(record, hostId) === undefined) this.markKnown(hostId)
       for (const { hostId } of record.members)
-        if (this.members.state(hostId) === undefined && !this.unmetSince.has(hostId))
-          this.unmetSince.set(hostId, now)
+        if (this.members.state(hostId) === undefined && !this.unknownSince.has(hostId))
+          this.unknownSince.set(hostId, now)
     }
 
-    const voters = votersOf(record)
+    const voters = getRingVoters(record)
     const present = voters.filter(({ hostId }) => isPresent(this.members.state(hostId) ?? 'down'))
     const hasQuorum = present.length >= majority(voters.length)
     const lastGap = this.gaps.at(-1)
@@ -78,15 +78,15 @@ export class Downtime {
    * Called once gossip has an entry for the member, which from then on provides the start of its
    * absence.
    */
-  markMet(hostId: HostId): void {
-    this.unmetSince.delete(hostId)
+  markKnown(hostId: HostId): void {
+    this.unknownSince.delete(hostId)
     this.presumedDown.delete(hostId)
   }
 
   /** Stops presuming that members are down which gossip has found to have left. */
   forgetDeparted(): void {
     for (const hostId of this.presumedDown)
-      if (isGone(this.members.state(hostId) ?? 'down')) this.markMet(hostId)
+      if (isGone(this.members.state(hostId) ?? 'down')) this.markKnown(hostId)
   }
 
   /** Excludes a pause of this process that has just ended. */
@@ -127,7 +127,7 @@ export class Downtime {
   }
 
   private findStart(hostId: HostId): Millis {
-    const since = this.unmetSince.get(hostId) ?? this.members.member(hostId)?.since
+    const since = this.unknownSince.get(hostId) ?? this.members.member(hostId)?.since
     return Math.max(since ?? this.observedFrom, this.observedFrom)
   }
 

@@ -11,9 +11,9 @@ import type { Token } from '../ring/token.js'
  * Gossip metadata key for the tokens: 8 bytes each, big-endian two's complement, in the order
  * generated.
  */
-export const TOKENS_FACT = 'tokens'
+export const TOKENS_METADATA_KEY = 'tokens'
 
-export function initialTokens(hostId: HostId, count: number): Uint8Array {
+export function generateInitialTokens(hostId: HostId, count: number): Uint8Array {
   const seed = hostIdWords(hostId).reduce(scramble)
   const random = Random.from(seed).fork('tokens')
   const out = new Writer(count * 8)
@@ -22,7 +22,7 @@ export function initialTokens(hostId: HostId, count: number): Uint8Array {
 }
 
 /** Returns undefined if the value is absent or malformed. */
-export function readTokens(value: Uint8Array | undefined): Token[] | undefined {
+export function decodeInitialTokens(value: Uint8Array | undefined): Token[] | undefined {
   if (value === undefined || value.length === 0 || value.length % 8 !== 0) return undefined
   const reader = new Reader(value)
   return Array.from({ length: value.length / 8 }, () => ({
@@ -34,6 +34,6 @@ export function readTokens(value: Uint8Array | undefined): Token[] | undefined {
 /**
  * A 32-bit hash of the encoded tokens. Two lists collide with a probability of one in four billion.
  */
-export function digestOf(tokens: Uint8Array): number {
+export function hashTokens(tokens: Uint8Array): number {
   return tokens.reduce((hash, byte) => scramble(hash, byte), tokens.length)
 }

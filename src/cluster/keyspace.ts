@@ -2,12 +2,12 @@
  * Resolves a keyspace's replication. The ring record is authoritative. Before a record exists, the
  * caller may specify a replication; the default is three replicas in every datacenter.
  */
-import { nearest } from '../base/nearest.js'
-import { placed, placedForNow, type Placement } from '../ring/placement.js'
-import { parseFactor, type Factor, type Replication } from '../ring/replication.js'
+import { findClosestName } from '../base/closest-name.js'
+import { getPlacement, getAdHocPlacement, type Placement } from '../ring/placement.js'
+import { parseFactor, type ReplicationFactor, type Replication } from '../ring/replication.js'
 import type { Ring } from '../ring/ring.js'
-import type { EncodedRecord } from './record/record-bytes.js'
-import { labelOf, type RingRecord } from './record/record.js'
+import type { EncodedRecord } from './record/record-codec.js'
+import { getKeyspaceLabel, type RingRecord } from './record/record.js'
 
 /** A keyspace's name and replication. */
 export interface Keyspace {
@@ -17,43 +17,50 @@ export interface Keyspace {
   readonly from: 'record' | 'asked' | 'default'
 }
 
-export type KeyspaceRead =
+export type KeyspaceParseResult =
   | { readonly kind: 'keyspace'; readonly keyspace: Keyspace }
   | { readonly kind: 'refused'; readonly says: string }
 
 /** Default replicas per datacenter. With three, a quorum survives the loss of one. */
-export const DEFAULT_COPIES = 3
+export const DEFAULT_REPLICATION_FACTOR = 3
 
 /** The names that Cassandra allows for keyspaces. */
-const NAME = /^\w{1,48}$/
+const KEYSPACE_NAME_PATTERN = /^\w{1,48}$/
 
-export function keyspaceIn({ keyspaces }: RingRecord, name: string): Keyspace | undefined {
+export function findKeyspace({ keyspaces }: RingRecord, name: string): Keyspace | undefined {
   const found = keyspaces.find((keyspace) => keyspace.name === name)
   return found && { name, replication: found.replication, from: 'record' }
 }
 
-export function placementIn(ring: Ring, { replication, from }: Keyspace): Placement {
-  return from === 'asked' ? placedForNow(ring, replication) : placed(ring, replication)
+export function getKeyspacePlacement(ring: Ring, { replication, from }: Keyspace): Placement {
+  return from === 'asked' ? getAdHocPlacement(ring, replication) : getPlacement(ring, replication)
 }
 
 /**
  * Returns the label under which the keyspace's rows are stored, or null if the keyspace is not from
  * the record.
  */
-export function labelIn({ name, from }: Keyspace, held: EncodedRecord | undefined): string | null {
-  const found = held?.record.keyspaces.find((each) => each.name === name)
-  return from === 'record' && found !== undefined ? labelOf(found) : null
+export function findKeyspaceLabel(
+  { name, from }: Keyspace,
+  encoded: EncodedRecord | undefined,
+): string | null {
+  const found = encoded?.record.keyspaces.find((each) => each.name === name)
+  return from === 'record' && found !== undefined ? getKeyspaceLabel(found) : null
 }
 
 /**
- * Builds a keyspace from a replication string, ignoring the ring record. Use `keyspaceIn` for
+ * Builds a keyspace from a replication string, ignoring the ring record. Use `findKeyspace` for
  * keyspaces in the record.
  *
- * @param asked `3` (replicas in every datacenter, like replication_factor since Cassandra 4.0),
+ * @param spec `3` (replicas in every datacenter, like replication_factor since Cassandra 4.0),
  *   `dc1=3,dc2=2`, or `simple:3` for SimpleStrategy; undefined for the default
  */
-export function keyspaceOf(ring: Ring, name: string, asked: string | undefined): KeyspaceRead {
-  if (!NAME.test(name)) {
+export function parseKeyspace(
+  ring: Ring,
+  name: string,
+  spec: string | undefined,
+): KeyspaceParseResult {
+  if (!KEYSPACE_NAME_PATTERN.test(name)) {
     const rule = 'use at most 48 letters, digits and underscores'
     return {
       kind: 'refused',
@@ -61,45 +68,45 @@ export function keyspaceOf(ring: Ring, name: string, asked: string | undefined):
     }
   }
   const dcs = [...new Set(ring.members.map(({ dc }) => dc))].sort()
-  const replication = read(asked ?? String(DEFAULT_COPIES), dcs)
+  const replication = parseReplicationOption(spec ?? String(DEFAULT_REPLICATION_FACTOR), dcs)
   if (typeof replication === 'string') return { kind: 'refused', says: replication }
-  const from = asked === undefined ? 'default' : 'asked'
+  const from = spec === undefined ? 'default' : 'asked'
   return { kind: 'keyspace', keyspace: { name, replication, from } }
 }
 
 /** @returns the replication, or an error message if the text is invalid */
-function read(text: string, dcs: readonly string[]): Replication | string {
+function parseReplicationOption(text: string, dcs: readonly string[]): Replication | string {
   const [, factorText] = /^simple:(.*)$/i.exec(text) ?? []
   if (factorText !== undefined) {
     const factor = parseFactor(factorText)
-    return factor === undefined ? notCopies(text) : { kind: 'simple', factor }
+    return factor === undefined ? formatReplicationError(text) : { kind: 'simple', factor }
   }
   if (!text.includes('=')) {
     const factor = parseFactor(text)
     const factors = factor && new Map(dcs.map((dc) => [dc, factor]))
-    return factors === undefined ? notCopies(text) : { kind: 'network', factors }
+    return factors === undefined ? formatReplicationError(text) : { kind: 'network', factors }
   }
-  return readNetwork(text, dcs)
+  return parseNetworkReplication(text, dcs)
 }
 
-function readNetwork(text: string, dcs: readonly string[]): Replication | string {
-  const factors = new Map<string, Factor>()
+function parseNetworkReplication(text: string, dcs: readonly string[]): Replication | string {
+  const factors = new Map<string, ReplicationFactor>()
   for (const part of text.split(',')) {
-    const [, dc = '', copies = ''] = /^([^=]+)=([^=]+)$/.exec(part.trim()) ?? []
-    const factor = parseFactor(copies)
-    if (factor === undefined) return notCopies(part)
+    const [, dc = '', factorText = ''] = /^([^=]+)=([^=]+)$/.exec(part.trim()) ?? []
+    const factor = parseFactor(factorText)
+    if (factor === undefined) return formatReplicationError(part)
     if (factors.has(dc)) return `${dc} is named twice in the replication`
     if (!dcs.includes(dc)) {
-      const near = nearest(dc, dcs)
-      const meant =
+      const near = findClosestName(dc, dcs)
+      const hint =
         near === undefined ? `the datacenters are ${dcs.join(', ')}` : `did you mean ${near}?`
-      return `datacenter ${dc} has no nodes: ${meant}`
+      return `datacenter ${dc} has no nodes: ${hint}`
     }
     factors.set(dc, factor)
   }
   return { kind: 'network', factors }
 }
 
-function notCopies(text: string): string {
+function formatReplicationError(text: string): string {
   return `${JSON.stringify(text)} is not a valid replication: expected a value such as 3, dc1=3,dc2=2 or simple:3`
 }

@@ -4,162 +4,169 @@
  */
 import { LinkedQueue } from '../base/linked-queue.js'
 import { Random } from '../base/random.js'
-import { revive } from '../base/revival.js'
-import { snapshot, type Classes } from '../base/snapshot.js'
+import { readSnapshot } from '../base/snapshot-reader.js'
+import { writeSnapshot, type SnapshotClasses } from '../base/snapshot.js'
 import { Counters } from '../gossip/counters.js'
-import { Crashes } from '../gossip/detector/crashes.js'
+import { CrashDetector } from '../gossip/detector/crash-detector.js'
 import { FailureDetector, Suspicions } from '../gossip/detector/failure-detector.js'
-import { FactKeeper } from '../gossip/dissemination/facts.js'
+import { NodeMetadata } from '../gossip/dissemination/node-metadata.js'
 import { MessageSender, RumorWriter } from '../gossip/dissemination/message-sender.js'
-import { Allowance, GossipRounds, Rumors } from '../gossip/dissemination/rumors.js'
-import { Sync } from '../gossip/dissemination/sync.js'
+import { TokenBucket, GossipRounds, RumorQueue } from '../gossip/dissemination/rumors.js'
+import { AntiEntropy } from '../gossip/dissemination/anti-entropy.js'
 import { Gossip } from '../gossip/gossip.js'
-import { Life } from '../gossip/membership/life.js'
-import { Reconnect } from '../gossip/membership/reconnect.js'
-import { Roster } from '../gossip/membership/roster.js'
-import { Seeds } from '../gossip/membership/seeds.js'
+import { LocalMember } from '../gossip/membership/local-member.js'
+import { Reconnector } from '../gossip/membership/reconnect.js'
+import { MemberTransitions } from '../gossip/membership/member-transitions.js'
+import { SeedList } from '../gossip/membership/seeds.js'
 import { Outbox } from '../gossip/outbox.js'
-import { Contacts } from '../gossip/probes/contacts.js'
-import { Edges } from '../gossip/probes/edges.js'
-import { Health, Isolation } from '../gossip/probes/health.js'
-import { Lines } from '../gossip/probes/lines.js'
-import { Accrual, Window } from '../gossip/probes/phi.js'
+import { PendingPings } from '../gossip/probes/pending-pings.js'
+import { MonitoredPeers } from '../gossip/probes/monitored-peers.js'
+import { LocalHealth, IsolationGuard } from '../gossip/probes/local-health.js'
+import { LivenessConnections } from '../gossip/probes/liveness-connections.js'
+import { PhiAccrual, IntervalWindow } from '../gossip/probes/phi.js'
 import { Prober } from '../gossip/probes/prober.js'
-import { Rotation } from '../gossip/probes/rotation.js'
-import { RoundTrips } from '../gossip/probes/round-trip.js'
-import { Watch } from '../gossip/probes/watch.js'
-import { Clocks } from '../gossip/table/clocks.js'
-import { Counts } from '../gossip/table/counts.js'
+import { ProbeOrder } from '../gossip/probes/probe-order.js'
+import { RttEstimator } from '../gossip/probes/round-trip.js'
+import { ViewDebouncer } from '../gossip/probes/view-debouncer.js'
+import { ClusterClock } from '../gossip/table/cluster-clock.js'
+import { IntegerColumn } from '../gossip/table/integer-column.js'
 import { EvidenceLog } from '../gossip/table/evidence.js'
 import { MemberStore } from '../gossip/table/member-store.js'
-import { Members } from '../gossip/table/members.js'
-import { Missing } from '../gossip/table/missing.js'
-import { Pages } from '../gossip/table/pages.js'
-import { RefusedMembers } from '../gossip/table/refused-members.js'
-import { Page, Rows } from '../gossip/table/rows.js'
-import { Strangers } from '../gossip/table/strangers.js'
+import { MemberTable } from '../gossip/table/members.js'
+import { MissingMembers } from '../gossip/table/missing-members.js'
+import { CopyOnWritePages } from '../gossip/table/pages.js'
+import { RejectedMembers } from '../gossip/table/rejected-members.js'
+import { MemberPage, MemberColumns } from '../gossip/table/member-columns.js'
+import { UnverifiedMembers } from '../gossip/table/unverified-members.js'
 import { Slots, TagIndex } from '../gossip/table/tag-index.js'
-import { Tombstones } from '../gossip/table/tombstones.js'
+import { TombstoneCollector } from '../gossip/table/tombstones.js'
 import { WallTime } from '../gossip/table/wall-time.js'
 import { ClusterIdentity } from '../gossip/wire/cluster-identity.js'
-import { Asking } from '../base/timers.js'
-import { Chain } from './changes/chain.js'
+import { RetryTimer } from '../base/timers.js'
+import { RingConsensus } from './changes/ring-consensus.js'
 import { JoinRule } from './changes/join-rule.js'
 import { ObservedDecisions } from './changes/observed-decisions.js'
 import { PresumedDownStore } from './changes/presumed-down.js'
 import { RingEvidence } from './changes/ring-evidence.js'
-import { Downtime } from './downtime.js'
-import { Founding } from './changes/founding.js'
+import { DowntimeTracker } from './downtime.js'
+import { RingBootstrap } from './changes/bootstrap.js'
 import { Learner } from './changes/learner.js'
 import { RecordLog } from './changes/log.js'
-import { Proposals, Proposer } from './changes/proposals.js'
-import { RingVoter, VoteMemory } from './changes/voter.js'
-import { Requests } from './changes/requests.js'
-import { Rules } from './changes/rules.js'
-import { Claims, LockHolders, Lease } from './locks/claims.js'
+import { Proposals, RingProposer } from './changes/proposals.js'
+import { RingAcceptor, VoterHighWaterMarks } from './changes/ring-acceptor.js'
+import { ChangeRequests } from './changes/requests.js'
+import { AutomaticRules } from './changes/rules.js'
+import { LockProposer, LeaseWatcher, Lease } from './locks/proposer.js'
 import { ConfigurationProbe } from './locks/configuration-probe.js'
-import { Fragments } from './locks/fragments.js'
+import { FragmentTransport } from './locks/fragments.js'
 import { LockOutbox } from './locks/lock-outbox.js'
-import { Locks, Queries } from './locks/locks.js'
-import { Texts } from './locks/texts.js'
-import { Queues, Readers, Registers, Sessions, TextTurns, Voter } from './locks/voter.js'
-import { MovedRows } from './changes/copies.js'
+import { Locks, LockQueries } from './locks/locks.js'
+import { ValueRegisters } from './locks/value-registers.js'
+import {
+  WaitQueues,
+  DeferredReads,
+  LockRegisters,
+  SessionTable,
+  WriterQueues,
+  LockAcceptor,
+} from './locks/acceptor.js'
+import { RangeStreaming } from './changes/stream-tasks.js'
 import { Node } from './node.js'
 import { Peers } from './peers.js'
-import { RingOutbox, StoredFact } from './ring-outbox.js'
+import { RingOutbox, DurableMetadata } from './ring-outbox.js'
 
-/** All classes that occur in a node's state. `snapshot` reports any class that is missing here. */
-export const nodeClasses: Classes = {
-  Accrual,
-  Allowance,
-  Asking,
-  Chain,
-  Claims,
-  Clocks,
+/** All classes that occur in a node's state. `writeSnapshot` reports any class that is missing here. */
+export const nodeClasses: SnapshotClasses = {
+  Accrual: PhiAccrual,
+  Allowance: TokenBucket,
+  Asking: RetryTimer,
+  Chain: RingConsensus,
+  Claims: LockProposer,
+  Clocks: ClusterClock,
   ClusterIdentity,
   ConfigurationProbe,
-  Contacts,
+  Contacts: PendingPings,
   Counters,
-  Counts,
-  Downtime,
-  Crashes,
-  Edges,
+  Counts: IntegerColumn,
+  Downtime: DowntimeTracker,
+  Crashes: CrashDetector,
+  Edges: MonitoredPeers,
   EvidenceLog,
-  FactKeeper,
+  FactKeeper: NodeMetadata,
   FailureDetector,
-  Founding,
-  Fragments,
+  Founding: RingBootstrap,
+  Fragments: FragmentTransport,
   Gossip,
-  Health,
-  Isolation,
+  Health: LocalHealth,
+  Isolation: IsolationGuard,
   JoinRule,
   Learner,
   Lease,
-  Life,
-  Lines,
+  Life: LocalMember,
+  Lines: LivenessConnections,
   LinkedQueue,
-  LockHolders,
+  LockHolders: LeaseWatcher,
   LockOutbox,
   Locks,
-  Members,
+  Members: MemberTable,
   MemberStore,
   MessageSender,
-  Missing,
-  MovedRows,
+  Missing: MissingMembers,
+  MovedRows: RangeStreaming,
   Node,
   ObservedDecisions,
   Outbox,
-  Page,
-  Pages,
+  Page: MemberPage,
+  Pages: CopyOnWritePages,
   Peers,
   PresumedDownStore,
   Prober,
   Proposals,
-  Proposer,
-  Queries,
-  Queues,
+  Proposer: RingProposer,
+  Queries: LockQueries,
+  Queues: WaitQueues,
   Random,
-  Readers,
-  Reconnect,
+  Readers: DeferredReads,
+  Reconnect: Reconnector,
   RecordLog,
-  RefusedMembers,
-  Registers,
-  Requests,
+  RefusedMembers: RejectedMembers,
+  Registers: LockRegisters,
+  Requests: ChangeRequests,
   RingEvidence,
   RingOutbox,
-  RingVoter,
-  Roster,
-  Rotation,
+  RingVoter: RingAcceptor,
+  Roster: MemberTransitions,
+  Rotation: ProbeOrder,
   GossipRounds,
-  RoundTrips,
-  Rows,
-  Rules,
-  Rumors,
+  RoundTrips: RttEstimator,
+  Rows: MemberColumns,
+  Rules: AutomaticRules,
+  Rumors: RumorQueue,
   RumorWriter,
-  Seeds,
-  Sessions,
+  Seeds: SeedList,
+  Sessions: SessionTable,
   Slots,
-  StoredFact,
-  Strangers,
+  StoredFact: DurableMetadata,
+  Strangers: UnverifiedMembers,
   Suspicions,
-  Sync,
+  Sync: AntiEntropy,
   TagIndex,
-  Texts,
-  TextTurns,
-  Tombstones,
-  VoteMemory,
-  Voter,
+  Texts: ValueRegisters,
+  TextTurns: WriterQueues,
+  Tombstones: TombstoneCollector,
+  VoteMemory: VoterHighWaterMarks,
+  Voter: LockAcceptor,
   WallTime,
-  Watch,
-  Window,
+  Watch: ViewDebouncer,
+  Window: IntervalWindow,
 }
 
-export function snapshotOf(node: Node): Uint8Array {
-  return snapshot(node, nodeClasses)
+export function serializeNode(node: Node): Uint8Array {
+  return writeSnapshot(node, nodeClasses)
 }
 
 /** Returns undefined if the bytes are not a node snapshot from this release. */
-export function nodeFrom(bytes: Uint8Array): Node | undefined {
-  const revived = revive(bytes, nodeClasses)
+export function deserializeNode(bytes: Uint8Array): Node | undefined {
+  const revived = readSnapshot(bytes, nodeClasses)
   return revived.kind === 'revived' && revived.root instanceof Node ? revived.root : undefined
 }

@@ -8,14 +8,14 @@
  */
 import { NEVER, type Address, type Millis, type Ticket } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
-import type { ChainBody } from './changes/message.js'
+import type { RingMessageBody } from './changes/message.js'
 import type { RingEvent } from './ring-event.js'
 
 /**
  * Delay before a failed write is retried. Doubles with each consecutive failure, up to the maximum.
  */
-const AGAIN: Millis = 1000
-const AGAIN_MAX: Millis = 10_000
+const MIN_WRITE_RETRY_MS: Millis = 1000
+const MAX_WRITE_RETRY_MS: Millis = 10_000
 
 interface Write {
   readonly ticket: Ticket
@@ -25,7 +25,12 @@ interface Write {
 }
 
 export type RingTask =
-  | { readonly kind: 'say'; readonly to: HostId; readonly by: Address; readonly body: ChainBody }
+  | {
+      readonly kind: 'say'
+      readonly to: HostId
+      readonly by: Address
+      readonly body: RingMessageBody
+    }
   | (Write & { readonly kind: 'persist' })
   | { readonly kind: 'event'; readonly event: RingEvent }
   | { readonly kind: 'store.failed'; readonly key: string }
@@ -35,7 +40,7 @@ export type RingTask =
   | { readonly kind: 'ban'; readonly hostId: HostId; readonly as: 'removed' | 'replaced' }
 
 /** A successful write, which also completes all earlier writes of the same key. */
-export interface Written {
+export interface CompletedWrite {
   readonly key: string
   readonly upTo: Ticket
   /** Whether no newer write of the key is in flight. */
@@ -43,33 +48,33 @@ export interface Written {
 }
 
 /** The writes of one key that have not succeeded yet. */
-interface Unwritten {
+interface PendingWrites {
   readonly newest: Write
   /** The tickets of all these writes, including the newest, in ascending order. */
   readonly tickets: readonly Ticket[]
   /** Whether a write of the key has failed, and none has succeeded since. */
-  readonly refused: boolean
+  readonly hasFailed: boolean
   /** When the newest write is retried; NEVER while it is in flight. */
-  readonly dueAt: Millis
+  readonly retryAt: Millis
 }
 
 export class RingOutbox {
   /** Drained after each step, so bounded by what one step produces. */
   private tasks: RingTask[] = []
-  private tickets: Ticket = 0
+  private lastTicket: Ticket = 0
   /** Bounded by the node's storage keys: a handful, plus one per record in the history. */
-  private readonly unwritten = new Map<string, Unwritten>()
+  private readonly pendingWrites = new Map<string, PendingWrites>()
   /** Bounded by the number of pending writes. */
-  private readonly keys = new Map<Ticket, string>()
-  private pause = AGAIN
+  private readonly keyByTicket = new Map<Ticket, string>()
+  private retryDelayMs = MIN_WRITE_RETRY_MS
   private isFailing = false
 
-  /** @param by the recipient's address, used if gossip does not know it yet */
-  say(to: HostId, body: ChainBody, by: Address = ''): void {
-    this.tasks.push({ kind: 'say', to, by, body })
+  /** @param fallbackAddress the recipient's address, used if gossip does not know it yet */
+  send(to: HostId, body: RingMessageBody, fallbackAddress: Address = ''): void {
+    this.tasks.push({ kind: 'say', to, by: fallbackAddress, body })
   }
 
-  event(event: RingEvent): void {
+  emit(event: RingEvent): void {
     this.tasks.push({ kind: 'event', event })
   }
 
@@ -82,11 +87,11 @@ export class RingOutbox {
   }
 
   persist(key: string, bytes: Uint8Array | null): Ticket {
-    const newest = { ticket: ++this.tickets, key, bytes }
-    const { tickets = [], refused = false } = this.unwritten.get(key) ?? {}
+    const newest = { ticket: ++this.lastTicket, key, bytes }
+    const { tickets = [], hasFailed = false } = this.pendingWrites.get(key) ?? {}
     const all = [...tickets, newest.ticket]
-    this.unwritten.set(key, { newest, tickets: all, refused, dueAt: NEVER })
-    this.keys.set(newest.ticket, key)
+    this.pendingWrites.set(key, { newest, tickets: all, hasFailed, retryAt: NEVER })
+    this.keyByTicket.set(newest.ticket, key)
     this.tasks.push({ kind: 'persist', ...newest })
     return newest.ticket
   }
@@ -95,41 +100,41 @@ export class RingOutbox {
    * Handles the result of a disk write.
    * @returns the completed write, unless it failed or was already completed
    */
-  stored(ticket: Ticket, ok: boolean, now: Millis): Written | undefined {
-    const key = this.keys.get(ticket)
+  handleWriteResult(ticket: Ticket, ok: boolean, now: Millis): CompletedWrite | undefined {
+    const key = this.keyByTicket.get(ticket)
     // Emit only one event per run of failures.
     if (!ok && !this.isFailing && key !== undefined) this.tasks.push({ kind: 'store.failed', key })
     this.isFailing = !ok
-    if (ok) this.pause = AGAIN
-    const write = key === undefined ? undefined : this.unwritten.get(key)
+    if (ok) this.retryDelayMs = MIN_WRITE_RETRY_MS
+    const write = key === undefined ? undefined : this.pendingWrites.get(key)
     if (key === undefined || write === undefined) return undefined
-    if (ok) return this.settle(key, write, ticket)
+    if (ok) return this.completeWrites(key, write, ticket)
     if (write.newest.ticket === ticket)
-      this.unwritten.set(key, { ...write, refused: true, dueAt: now + this.pause })
+      this.pendingWrites.set(key, { ...write, hasFailed: true, retryAt: now + this.retryDelayMs })
     return undefined
   }
 
-  persistAgain(now: Millis): void {
-    const due = [...this.unwritten].filter(([, { dueAt }]) => dueAt <= now)
-    if (due.length > 0) this.pause = Math.min(AGAIN_MAX, this.pause * 2)
+  retryFailedWrites(now: Millis): void {
+    const due = [...this.pendingWrites].filter(([, { retryAt }]) => retryAt <= now)
+    if (due.length > 0) this.retryDelayMs = Math.min(MAX_WRITE_RETRY_MS, this.retryDelayMs * 2)
     for (const [key, write] of due) {
-      this.unwritten.set(key, { ...write, dueAt: NEVER })
+      this.pendingWrites.set(key, { ...write, retryAt: NEVER })
       this.tasks.push({ kind: 'persist', ...write.newest })
     }
   }
 
   /** Whether a write of this key has failed, and none has succeeded since. */
-  refuses(key: string): boolean {
-    return this.unwritten.get(key)?.refused === true
+  hasWriteFailed(key: string): boolean {
+    return this.pendingWrites.get(key)?.hasFailed === true
   }
 
   get wakeAt(): Millis {
     let earliest = NEVER
-    for (const { dueAt } of this.unwritten.values()) earliest = Math.min(earliest, dueAt)
+    for (const { retryAt } of this.pendingWrites.values()) earliest = Math.min(earliest, retryAt)
     return earliest
   }
 
-  get empty(): boolean {
+  get isEmpty(): boolean {
     return this.tasks.length === 0
   }
 
@@ -139,12 +144,12 @@ export class RingOutbox {
     return drained
   }
 
-  private settle(key: string, write: Unwritten, upTo: Ticket): Written {
-    for (const ticket of write.tickets) if (ticket <= upTo) this.keys.delete(ticket)
+  private completeWrites(key: string, write: PendingWrites, upTo: Ticket): CompletedWrite {
+    for (const ticket of write.tickets) if (ticket <= upTo) this.keyByTicket.delete(ticket)
     const tickets = write.tickets.filter((ticket) => ticket > upTo)
     const isLatest = tickets.length === 0
-    if (isLatest) this.unwritten.delete(key)
-    else this.unwritten.set(key, { ...write, tickets, refused: false })
+    if (isLatest) this.pendingWrites.delete(key)
+    else this.pendingWrites.set(key, { ...write, tickets, hasFailed: false })
     return { key, upTo, isLatest }
   }
 }
@@ -153,15 +158,15 @@ export class RingOutbox {
  * A metadata entry that is gossiped only after it has been persisted, because whatever peers rely
  * on must survive a crash. If newer values arrive during a write, only the last is published.
  */
-export class StoredFact<T> {
+export class DurableMetadata<T> {
   private readonly outbox: RingOutbox
   /** The storage key and the gossip metadata key. */
   private readonly keys: { readonly disk: string; readonly gossip: string }
   /** The newest value, which may not be persisted or published yet. */
   value: T
-  told: T
+  published: T
   /** The newest value as encoded for gossip; null to delete the entry. */
-  private bytes: Uint8Array | null
+  private gossipBytes: Uint8Array | null
 
   /** @param restored the value read from disk, which is published immediately */
   constructor(
@@ -173,31 +178,31 @@ export class StoredFact<T> {
     this.outbox = outbox
     this.keys = keys
     this.value = restored
-    this.told = restored
-    this.bytes = bytes
+    this.published = restored
+    this.gossipBytes = bytes
     if (bytes !== null) outbox.publish(keys.gossip, bytes)
   }
 
   /**
    * Persists a value, to be published once the write completes.
-   * @param stored the bytes for the disk, if they differ from those gossiped
+   * @param diskBytes the bytes for the disk, if they differ from those gossiped
    */
-  keep(value: T, bytes: Uint8Array | null, stored: Uint8Array | null = bytes): void {
+  persist(value: T, bytes: Uint8Array | null, diskBytes: Uint8Array | null = bytes): void {
     this.value = value
-    this.bytes = bytes
-    this.outbox.persist(this.keys.disk, stored)
+    this.gossipBytes = bytes
+    this.outbox.persist(this.keys.disk, diskBytes)
   }
 
-  stored(): void {
-    this.tell(this.value, this.bytes)
+  handlePersisted(): void {
+    this.publish(this.value, this.gossipBytes)
   }
 
   /**
    * Publishes a value immediately. The value must be persisted already, or be harmless to lose in a
    * crash.
    */
-  tell(value: T, bytes: Uint8Array | null): void {
-    this.told = value
+  publish(value: T, bytes: Uint8Array | null): void {
+    this.published = value
     this.outbox.publish(this.keys.gossip, bytes)
   }
 }

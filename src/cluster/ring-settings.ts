@@ -2,7 +2,7 @@
  * The tunable parameters of the ring protocol, with their help texts. Times are in milliseconds.
  */
 import { command } from '../base/message.js'
-import type { Declarations, Values } from '../base/settings.js'
+import type { SettingDeclarations, SettingValues } from '../base/settings.js'
 
 export const ringSettings = {
   quietRounds: {
@@ -110,6 +110,6 @@ export const ringSettings = {
     max: 1_000_000_000,
     why: 'Size limit of that history. The current epoch is always kept.',
   },
-} as const satisfies Declarations
+} as const satisfies SettingDeclarations
 
-export type RingSettings = Values<typeof ringSettings>
+export type RingSettings = SettingValues<typeof ringSettings>

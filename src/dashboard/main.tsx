@@ -1,6 +1,6 @@
 import { render } from 'preact'
 import { App } from './app.js'
-import { drawSafely } from './drawn.js'
+import { installSanitizer } from './sanitize.js'
 
-drawSafely()
+installSanitizer()
 render(<App />, document.body)

@@ -1,7 +1,7 @@
 /** The steps of a finding as a numbered list. */
 import { renderMessage } from '../base/message.js'
 import { getStepMessages, type ReceivedAdvice } from '../client/received-advice.js'
-import { Said } from './said.js'
+import { AgentMessage } from './message.js'
 
 export function formatStepTexts(advice: ReceivedAdvice): string[] {
   return getStepMessages(advice).map((step) => renderMessage(step))
@@ -19,7 +19,7 @@ export function StepList({ steps, start = 1 }: StepListProps) {
     <ol class="steps" start={start}>
       {steps.map((text) => (
         <li key={text}>
-          <Said text={text} />
+          <AgentMessage text={text} />
         </li>
       ))}
     </ol>

@@ -6,25 +6,25 @@ export type TableColumn = string | readonly [title: string, look: string]
 
 interface TableProps {
   readonly columns: readonly TableColumn[]
-  readonly look?: string
+  readonly className?: string
   /** The rows. */
   readonly children?: ComponentChildren
   /** `tbody` elements that group rows, used instead of `children`. */
   readonly groups?: ComponentChildren
 }
 
-export function Table({ columns, look, children, groups }: TableProps) {
+export function Table({ columns, className, children, groups }: TableProps) {
   return (
     <div class="table">
-      <table class={look}>
+      <table class={className}>
         <thead>
           <tr>
             {columns.map((column) => {
-              const [title, own] = typeof column === 'string' ? [column] : column
+              const [title, columnClass] = typeof column === 'string' ? [column] : column
               return title === '' ? (
                 <td key={title} />
               ) : (
-                <th key={title} scope="col" class={own}>
+                <th key={title} scope="col" class={columnClass}>
                   {title}
                 </th>
               )

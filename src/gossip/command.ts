@@ -1,11 +1,11 @@
 /** The commands that the agent sends to the gossip state machine, and the handler for bans. */
 import type { Address, Millis } from '../base/machine.js'
 import type { HostId } from './identity.js'
-import { NO_ROW, SELF, type Members, type RowNumber } from './table/members.js'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from './table/members.js'
 import type { FailureDetector } from './detector/failure-detector.js'
-import type { Missing } from './table/missing.js'
+import type { MissingMembers } from './table/missing-members.js'
 import { supersedes } from './precedence.js'
-import type { Roster } from './membership/roster.js'
+import type { MemberTransitions } from './membership/member-transitions.js'
 
 /** A command to the gossip state machine. */
 export type GossipCommand =
@@ -41,33 +41,38 @@ export type GossipCommand =
       readonly as: 'removed' | 'replaced' | 'left'
     }
 
-interface Banning {
-  readonly members: Members
-  readonly missing: Missing
-  readonly roster: Roster
+interface BanDeps {
+  readonly members: MemberTable
+  readonly missing: MissingMembers
+  readonly transitions: MemberTransitions
   readonly detector: FailureDetector
 }
 
-export function ban(
+export function banMember(
   { hostId, as }: Extract<GossipCommand, { kind: 'ban' }>,
-  { members, missing, roster, detector }: Banning,
+  { members, missing, transitions, detector }: BanDeps,
   now: Millis,
 ): void {
-  const lost = missing.find(hostId)
-  if (lost !== undefined) return void roster.record({ ...lost, state: as }, now, now)
-  const row = members.rowOfHost(hostId)
-  const problem = problemOfBan(members, row, as)
-  return problem === undefined ? detector.bury(row, as, now) : roster.refused('ban', problem)
+  const missingMember = missing.find(hostId)
+  if (missingMember !== undefined)
+    return void transitions.recordInactive({ ...missingMember, state: as }, now, now)
+  const index = members.rowOfHost(hostId)
+  const problem = validateBan(members, index, as)
+  return problem === undefined
+    ? detector.markGone(index, as, now)
+    : transitions.rejectCommand('ban', problem)
 }
 
 /** Returns the reason for rejecting a ban, or undefined if it is allowed. */
-function problemOfBan(
-  members: Members,
-  row: RowNumber,
+function validateBan(
+  members: MemberTable,
+  index: MemberIndex,
   as: 'removed' | 'replaced' | 'left',
 ): string | undefined {
-  if (row === SELF) return 'a node cannot ban itself'
-  if (row === NO_ROW) return 'unknown host ID'
-  const held = members.member(row)
-  return supersedes({ state: as, incarnation: 0 }, held) ? undefined : `it is already ${held.state}`
+  if (index === SELF) return 'a node cannot ban itself'
+  if (index === NO_MEMBER) return 'unknown host ID'
+  const current = members.member(index)
+  return supersedes({ state: as, incarnation: 0 }, current)
+    ? undefined
+    : `it is already ${current.state}`
 }

@@ -2,7 +2,7 @@
  * Membership events for applications, logs, metrics and traces. They are returned as effects after
  * the step that caused them, so a listener may safely call back into the state machine.
  */
-import type { AdvisedRefusal } from '../base/advice.js'
+import type { AdvisedRejection } from '../base/advice.js'
 import type { Address, Millis } from '../base/machine.js'
 import type { HostId, Identity } from './identity.js'
 
@@ -105,4 +105,4 @@ export type GossipEvent =
   | { readonly kind: 'health.changed'; readonly score: number }
   | { readonly kind: 'node.stalled'; readonly millis: Millis }
   | { readonly kind: 'store.failed'; readonly key: string }
-  | (AdvisedRefusal & { readonly kind: 'command.refused'; readonly command: string })
+  | (AdvisedRejection & { readonly kind: 'command.refused'; readonly command: string })

@@ -17,10 +17,10 @@ export type HostId = string
  * updates. Among 10,000 live instances a collision has probability 2e-7. The member table then
  * keeps the first instance and counts the second as rejected.
  */
-export type Tag = number
+export type InstanceId = number
 
 /** Maximum UTF-8 length of a node, cluster, datacenter or rack name, or of a metadata key. */
-export const NAME_MAX = 64
+export const MAX_NAME_BYTES = 64
 
 /**
  * SWIM incarnation number: starts at 0 in each generation and increases when the node refutes a
@@ -41,52 +41,52 @@ export interface Identity {
   readonly tokenCount: number
   readonly tokenDigest: number
   /** The instance ID: a 48-bit hash of host ID and generation. */
-  readonly tag: Tag
+  readonly tag: InstanceId
   /** A 48-bit hash of the host ID alone, which is the same in every generation. */
-  readonly hostTag: Tag
+  readonly hostTag: InstanceId
 }
 
-export const USUAL_CLUSTER = 'murmuration'
+export const DEFAULT_CLUSTER_NAME = 'murmuration'
 
 /** The default datacenter and rack. */
-export const USUAL_PLACE = { dc: 'dc1', rack: 'rack1' } as const
+export const DEFAULT_LOCATION = { dc: 'dc1', rack: 'rack1' } as const
 
-export function identityOf(
-  parts: Omit<Identity, 'tag' | 'hostTag'>,
-  words = hostIdWords(parts.hostId),
+export function createIdentity(
+  fields: Omit<Identity, 'tag' | 'hostTag'>,
+  words = hostIdWords(fields.hostId),
 ): Identity {
-  const tag = tagOfWords(words, parts.generation)
-  return { ...parts, tag, hostTag: tagOfWords(words, 0) }
+  const tag = instanceIdFromWords(words, fields.generation)
+  return { ...fields, tag, hostTag: instanceIdFromWords(words, 0) }
 }
 
 /** The target of a ping to an address at which the instance is not known yet. */
-export const NOBODY: Tag = 0
+export const NO_INSTANCE: InstanceId = 0
 
-export function tagOf(hostId: HostId, generation: number): Tag {
-  return tagOfWords(hostIdWords(hostId), generation)
+export function computeInstanceId(hostId: HostId, generation: number): InstanceId {
+  return instanceIdFromWords(hostIdWords(hostId), generation)
 }
 
 /** Cached because every message looks up several members by host ID. */
-const hostTags = new Map<HostId, Tag>()
+const hostTagCache = new Map<HostId, InstanceId>()
 /** The cache is cleared when it reaches this size. Entries in use are soon recomputed. */
-const HOST_TAGS_MAX = 16_384
+const MAX_CACHED_HOST_TAGS = 16_384
 
 /** Returns the generation-independent hash of a host ID. */
-export function hostTagOf(hostId: HostId): Tag {
-  const held = hostTags.get(hostId)
-  if (held !== undefined) return held
-  if (hostTags.size >= HOST_TAGS_MAX) hostTags.clear()
-  const made = tagOf(hostId, 0)
-  hostTags.set(hostId, made)
-  return made
+export function getHostTag(hostId: HostId): InstanceId {
+  const cached = hostTagCache.get(hostId)
+  if (cached !== undefined) return cached
+  if (hostTagCache.size >= MAX_CACHED_HOST_TAGS) hostTagCache.clear()
+  const hostTag = computeInstanceId(hostId, 0)
+  hostTagCache.set(hostId, hostTag)
+  return hostTag
 }
 
-/** Never returns 0 for any input, because 0 is reserved for `NOBODY`. */
-export function tagOfWords([a, b, c, d]: Words, generation: number): Tag {
+/** Never returns 0 for any input, because 0 is reserved for `NO_INSTANCE`. */
+export function instanceIdFromWords([a, b, c, d]: HostIdWords, generation: number): InstanceId {
   const low = scramble(scramble(a, b), generation >>> 0)
   const high = scramble(scramble(c, d), Math.floor(generation / 4294967296) ^ low)
   const tag = (high & 0xffff) * 4294967296 + low
-  return tag === NOBODY ? 1 : tag
+  return tag === NO_INSTANCE ? 1 : tag
 }
 
 export function isHostId(text: string): boolean {
@@ -94,23 +94,23 @@ export function isHostId(text: string): boolean {
 }
 
 /** A host ID as four unsigned 32-bit integers. */
-export type Words = readonly [number, number, number, number]
+export type HostIdWords = readonly [number, number, number, number]
 
 /** Parses a host ID into 32-bit words. An invalid ID yields words that match no member. */
-export function hostIdWords(hostId: HostId): Words {
-  const half = (from: number): number => hexOf(hostId, from, 4)
+export function hostIdWords(hostId: HostId): HostIdWords {
+  const half = (from: number): number => parseHex(hostId, from, 4)
   return [
-    hexOf(hostId, 0, 8) >>> 0,
+    parseHex(hostId, 0, 8) >>> 0,
     ((half(9) << 16) | half(14)) >>> 0,
     ((half(19) << 16) | half(24)) >>> 0,
-    hexOf(hostId, 28, 8) >>> 0,
+    parseHex(hostId, 28, 8) >>> 0,
   ]
 }
 
 /**
  * Parses lowercase hex digits by character code, avoiding the substring that `parseInt` would need.
  */
-function hexOf(text: string, from: number, digits: number): number {
+function parseHex(text: string, from: number, digits: number): number {
   let value = 0
   for (let i = from; i < from + digits; i++) {
     const code = text.charCodeAt(i)
@@ -120,32 +120,32 @@ function hexOf(text: string, from: number, digits: number): number {
 }
 
 /** A direct-mapped cache of recently decoded host IDs, most of which recur immediately. */
-const readLast: (Known | undefined)[] = Array.from({ length: 256 })
+const hostIdCache: (CachedHostId | undefined)[] = Array.from({ length: 256 })
 
-interface Known {
-  readonly words: Words
+interface CachedHostId {
+  readonly words: HostIdWords
   readonly hostId: HostId
 }
 
 export function hostIdFromWords(a: number, b: number, c: number, d: number): HostId {
-  const place = (a ^ d) & 255
-  const held = readLast[place]
-  if (held !== undefined) {
-    const { words } = held
-    if (words[0] === a && words[1] === b && words[2] === c && words[3] === d) return held.hostId
+  const slot = (a ^ d) & 255
+  const cached = hostIdCache[slot]
+  if (cached !== undefined) {
+    const { words } = cached
+    if (words[0] === a && words[1] === b && words[2] === c && words[3] === d) return cached.hostId
   }
-  const hostId = `${high(a)}${low(a)}-${high(b)}-${low(b)}-${high(c)}-${low(c)}${high(d)}${low(d)}`
-  readLast[place] = { words: [a, b, c, d], hostId }
+  const hostId = `${formatHighHalf(a)}${formatLowHalf(a)}-${formatHighHalf(b)}-${formatLowHalf(b)}-${formatHighHalf(c)}-${formatLowHalf(c)}${formatHighHalf(d)}${formatLowHalf(d)}`
+  hostIdCache[slot] = { words: [a, b, c, d], hostId }
   return hostId
 }
 
 /** A lookup table is several times faster than formatting, and host IDs are decoded often. */
-const BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'))
+const HEX_BY_BYTE = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'))
 
-function high(word: number): string {
-  return at(BYTES, word >>> 24) + at(BYTES, (word >>> 16) & 255)
+function formatHighHalf(word: number): string {
+  return at(HEX_BY_BYTE, word >>> 24) + at(HEX_BY_BYTE, (word >>> 16) & 255)
 }
 
-function low(word: number): string {
-  return at(BYTES, (word >>> 8) & 255) + at(BYTES, word & 255)
+function formatLowHalf(word: number): string {
+  return at(HEX_BY_BYTE, (word >>> 8) & 255) + at(HEX_BY_BYTE, word & 255)
 }

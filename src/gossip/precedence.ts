@@ -6,19 +6,19 @@
 import type { Incarnation } from './identity.js'
 
 /** In the order of their wire codes. */
-export const states = ['alive', 'suspect', 'down', 'left', 'removed', 'replaced'] as const
+export const MEMBER_STATES = ['alive', 'suspect', 'down', 'left', 'removed', 'replaced'] as const
 
 /**
  * A member's state. `removed` and `replaced` ban the host ID permanently, `left` ends one
  * generation, and `suspect` and `down` can be refuted.
  */
-export type MemberState = (typeof states)[number]
+export type MemberState = (typeof MEMBER_STATES)[number]
 
 /**
- * Returns the index of a state in `states`. Uses a switch because property lookups with varying
+ * Returns the index of a state in `MEMBER_STATES`. Uses a switch because property lookups with varying
  * keys are slower.
  */
-export function codeOf(state: MemberState): number {
+export function getStateCode(state: MemberState): number {
   switch (state) {
     case 'alive':
       return 0
@@ -36,44 +36,44 @@ export function codeOf(state: MemberState): number {
 }
 
 /** How the incoming incarnation must compare with the current one for an update to win. */
-type Needs = 'higher' | 'as high' | 'any' | 'never'
+type IncarnationRequirement = 'higher' | 'as high' | 'any' | 'never'
 
 // ANCHOR: rule
 /** Indexed by the incoming state, then by the current state. */
-const rule: Record<MemberState, Record<MemberState, Needs>> = {
-  alive: row('higher', 'higher', 'higher', 'never', 'never', 'never'),
-  suspect: row('as high', 'higher', 'higher', 'never', 'never', 'never'),
-  down: row('as high', 'as high', 'higher', 'never', 'never', 'never'),
-  left: row('any', 'any', 'any', 'never', 'never', 'never'),
-  removed: row('any', 'any', 'any', 'any', 'never', 'any'),
-  replaced: row('any', 'any', 'any', 'any', 'never', 'never'),
+const PRECEDENCE: Record<MemberState, Record<MemberState, IncarnationRequirement>> = {
+  alive: precedenceRow('higher', 'higher', 'higher', 'never', 'never', 'never'),
+  suspect: precedenceRow('as high', 'higher', 'higher', 'never', 'never', 'never'),
+  down: precedenceRow('as high', 'as high', 'higher', 'never', 'never', 'never'),
+  left: precedenceRow('any', 'any', 'any', 'never', 'never', 'never'),
+  removed: precedenceRow('any', 'any', 'any', 'any', 'never', 'any'),
+  replaced: precedenceRow('any', 'any', 'any', 'any', 'never', 'never'),
 }
 // ANCHOR_END: rule
 
-function row(
-  alive: Needs,
-  suspect: Needs,
-  down: Needs,
-  left: Needs,
-  removed: Needs,
-  replaced: Needs,
-): Record<MemberState, Needs> {
+function precedenceRow(
+  alive: IncarnationRequirement,
+  suspect: IncarnationRequirement,
+  down: IncarnationRequirement,
+  left: IncarnationRequirement,
+  removed: IncarnationRequirement,
+  replaced: IncarnationRequirement,
+): Record<MemberState, IncarnationRequirement> {
   return { alive, suspect, down, left, removed, replaced }
 }
 
-interface Stated {
+interface VersionedState {
   readonly state: MemberState
   readonly incarnation: Incarnation
 }
 
 // ANCHOR: supersedes
 /** Whether an incoming update overrides the current state of the same generation. */
-export function supersedes(heard: Stated, held: Stated): boolean {
-  switch (rule[heard.state][held.state]) {
+export function supersedes(incoming: VersionedState, current: VersionedState): boolean {
+  switch (PRECEDENCE[incoming.state][current.state]) {
     case 'higher':
-      return heard.incarnation > held.incarnation
+      return incoming.incarnation > current.incarnation
     case 'as high':
-      return heard.incarnation >= held.incarnation
+      return incoming.incarnation >= current.incarnation
     case 'any':
       return true
     case 'never':

@@ -2,8 +2,8 @@
  * All settings of the gossip protocol. Times are in milliseconds. The defaults form the `lan`
  * profile; `calm` and `wan` override some of them.
  */
-import { settleGiven, withDefaults } from '../base/settings.js'
-import type { Declarations, GivenValues, Values } from '../base/settings.js'
+import { resolveOverrides, withDefaults } from '../base/settings.js'
+import type { SettingDeclarations, SettingOverrides, SettingValues } from '../base/settings.js'
 
 /**
  * Switches that disable one protocol feature each, to measure its benefit in experiments. All are
@@ -13,7 +13,7 @@ import type { Declarations, GivenValues, Values } from '../base/settings.js'
  * - set `stall` to its maximum;
  * - set `ackFloor`, `ackPrior` and `ackCap` to one value for a fixed probe timeout.
  */
-const switches = {
+const featureSwitches = {
   phiAccuses: {
     name: 'phiSuspicion',
     kind: 'flag',
@@ -62,7 +62,7 @@ const switches = {
       'For experiments. If false, a probe that times out is retried only indirectly, not also ' +
       'over TCP.',
   },
-} as const satisfies Declarations
+} as const satisfies SettingDeclarations
 
 /** The gossip settings, each with its unit, default, range and description. */
 export const gossipSettings = {
@@ -450,11 +450,11 @@ export const gossipSettings = {
       'Largest metadata value that is sent in gossip datagrams. Members fetch larger values ' +
       'when they learn of a new version.',
   },
-  ...switches,
-} as const satisfies Declarations
+  ...featureSwitches,
+} as const satisfies SettingDeclarations
 
 /** A value for every gossip setting. */
-export type GossipSettings = Values<typeof gossipSettings>
+export type GossipSettings = SettingValues<typeof gossipSettings>
 /**
  * A preset for failure detection. `calm` tolerates longer pauses than `lan`, and `wan` also
  * tolerates slow links.
@@ -480,11 +480,11 @@ const profiles: Record<Profile, Partial<GossipSettings>> = {
  * Returns a profile's settings with the given overrides applied.
  * @throws {RangeError} listing every invalid override
  */
-export function settingsFor(
+export function createGossipSettings(
   profile: Profile,
-  given: GivenValues<typeof gossipSettings> = {},
+  overrides: SettingOverrides<typeof gossipSettings> = {},
 ): GossipSettings {
-  const { values, problems } = settleGiven(gossipSettings, given)
+  const { values, problems } = resolveOverrides(gossipSettings, overrides)
   if (problems.length > 0) throw new RangeError(problems.map(({ says }) => says).join('; '))
   return withDefaults(gossipSettings, { ...profiles[profile], ...values })
 }

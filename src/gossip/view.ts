@@ -26,14 +26,14 @@ export interface MemberView {
   readonly since: number
   /** The highest version of the member's metadata known to this node. */
   readonly version: number
-  readonly facts: readonly FactView[]
+  readonly facts: readonly MetadataEntryView[]
   /** The members that monitor this member, as computed by this node. */
   readonly observers: readonly HostId[]
   readonly self: boolean
 }
 
 /** A metadata entry that a member has published. */
-export interface FactView {
+export interface MetadataEntryView {
   readonly key: string
   readonly version: number
   readonly value: Uint8Array

@@ -6,30 +6,30 @@
  * (ReplicationAwareTokenAllocator, CASSANDRA-7032) tries only the midpoint of each gap, in a single
  * pass.
  */
-import { assert, known } from '../base/assert.js'
+import { assert, assertDefined } from '../base/assert.js'
 import { Random } from '../base/random.js'
-import { memberOf, weightOf, type TokenClaim, type Member } from './member.js'
+import { withoutTokens, getWeight, type TokenAssignment, type Member } from './member.js'
 import type { Replication } from './replication.js'
-import { placeOf } from './placement.js'
+import { getEffectiveLocation } from './placement.js'
 import { Ring } from './ring.js'
-import { spread, type FoundingMember } from './spread.js'
+import { spreadTokensEvenly, type InitialMember } from './spread.js'
 import {
   compareTokens,
   MIN_TOKEN,
   nextToken,
   sameToken,
-  stepFrom,
-  textOf,
+  offsetToken,
+  tokenMapKey,
   type Token,
 } from './token.js'
-import { TokenPlacer, crowdOf, type Crowd } from './token-placer.js'
-import { copiesIn, partsOf, zoneOf } from './zone.js'
+import { TokenPlacer, collectOtherRackTokens, type OtherRackTokens } from './token-placer.js'
+import { getBalancingFactor, findBalancingDomains, createZone } from './zone.js'
 
 /** The token count for a node of weight 1, as in Cassandra 4.0. */
 export const DEFAULT_TOKENS = 16
 
 /** With this many tokens, ownership evens out almost regardless of their individual positions. */
-const MANY_TOKENS = 64
+const QUICK_MODE_MIN_TOKENS = 64
 
 export interface TokenRequest {
   /** The joining node, which must not be in the ring yet. */
@@ -46,101 +46,115 @@ export interface TokenRequest {
  * @param isQuick for nodes with many tokens, try only a few gaps per token. The result is almost as
  *   balanced and takes a tenth of the time.
  */
-export function allocate(
+export function allocateTokens(
   ring: Ring,
   replication: Replication,
-  wanted: TokenRequest,
+  request: TokenRequest,
   seed = '',
   isQuick = false,
 ): Token[] {
-  const { joiner } = wanted
+  const { joiner } = request
   assert(!ring.has(joiner.id), `${joiner.id} is not in the ring yet`)
-  const count = countOf(wanted)
-  const joined = ring.with({ ...memberOf(joiner), tokens: [] })
-  const parts = partsOf(joined, replication, joiner.id)
-  const part = parts.find(({ nodes }) => nodes.some((node) => node.id === joiner.id))
-  const own = known(part, "the joining node's balancing domain")
-  const zone = zoneOf(ring, own, count)
-  const crowd = crowdOf(ring, own)
+  const count = getTokenCount(request)
+  const joined = ring.with({ ...withoutTokens(joiner), tokens: [] })
+  const domains = findBalancingDomains(joined, replication, joiner.id)
+  const joinerDomain = domains.find(({ nodes }) => nodes.some((node) => node.id === joiner.id))
+  const domain = assertDefined(joinerDomain, "the joining node's balancing domain")
+  const zone = createZone(ring, domain, count)
+  const otherRacks = collectOtherRackTokens(ring, domain)
   const node = zone.nodes.findIndex(({ id }) => id === joiner.id)
   const random = Random.from(0).fork(`${seed}/${joiner.id}`)
   const tokens =
     zone.size === 0
-      ? scatter(count, random, crowd)
-      : new TokenPlacer(zone, node, count, crowd, isQuick && count >= MANY_TOKENS).settle()
-  return apart(ring, tokens).sort(compareTokens)
+      ? scatterFirstTokens(count, random, otherRacks)
+      : new TokenPlacer(
+          zone,
+          node,
+          count,
+          otherRacks,
+          isQuick && count >= QUICK_MODE_MIN_TOKENS,
+        ).placeAll()
+  return resolveCollisions(ring, tokens).sort(compareTokens)
 }
 
 /**
  * Allocates tokens for several joining nodes. Nodes of a datacenter that has no tokens yet are
- * allocated together by `spread`.
+ * allocated together by `spreadTokensEvenly`.
  */
-export function allocateAll(
+export function allocateTokensForAll(
   ring: Ring,
   replication: Replication,
-  all: readonly TokenRequest[],
+  requests: readonly TokenRequest[],
   seed = '',
-): TokenClaim[] {
-  const settled = new Set(partsOf(ring, replication).map(({ dc }) => dc))
-  const fresh = new Map<string, FoundingMember[]>()
-  let grown = ring
-  for (const wanted of all) {
-    const { joiner } = wanted
-    const { dc, rack } = placeOf(joiner, replication)
-    if (settled.has(dc)) {
-      const tokens = allocate(grown, replication, wanted, seed)
-      grown = grown.with({ ...memberOf(joiner), tokens })
+): TokenAssignment[] {
+  const populatedDcs = new Set(findBalancingDomains(ring, replication).map(({ dc }) => dc))
+  const joinersByEmptyDc = new Map<string, InitialMember[]>()
+  let grownRing = ring
+  for (const request of requests) {
+    const { joiner } = request
+    const { dc, rack } = getEffectiveLocation(joiner, replication)
+    if (populatedDcs.has(dc)) {
+      const tokens = allocateTokens(grownRing, replication, request, seed)
+      grownRing = grownRing.with({ ...withoutTokens(joiner), tokens })
       continue
     }
-    const founders = fresh.get(dc) ?? []
-    fresh.set(dc, founders)
-    founders.push({ member: joiner, rack, count: countOf(wanted) })
+    const initialMembers = joinersByEmptyDc.get(dc) ?? []
+    joinersByEmptyDc.set(dc, initialMembers)
+    initialMembers.push({ member: joiner, rack, count: getTokenCount(request) })
   }
-  for (const [dc, founders] of fresh) {
+  for (const [dc, initialMembers] of joinersByEmptyDc) {
     const random = Random.from(0).fork(`${seed}/${dc}`)
-    const claims = spread(founders, copiesIn(dc, replication), random)
-    const placed = claims.map((claim) => ({ ...claim, tokens: apart(grown, claim.tokens) }))
-    grown = Ring.of([...grown.claims(), ...placed])
+    const assignments = spreadTokensEvenly(
+      initialMembers,
+      getBalancingFactor(dc, replication),
+      random,
+    )
+    const placed = assignments.map((assignment) => ({
+      ...assignment,
+      tokens: resolveCollisions(grownRing, assignment.tokens),
+    }))
+    grownRing = Ring.of([...grownRing.claims(), ...placed])
   }
-  const joiners = new Set(all.map(({ joiner }) => joiner.id))
-  return grown.claims().filter(({ id }) => joiners.has(id))
+  const joiners = new Set(requests.map(({ joiner }) => joiner.id))
+  return grownRing.claims().filter(({ id }) => joiners.has(id))
 }
 
-function countOf({ joiner, count }: TokenRequest): number {
-  return count ?? Math.max(Math.round(DEFAULT_TOKENS * weightOf(joiner)), 1)
+function getTokenCount({ joiner, count }: TokenRequest): number {
+  return count ?? Math.max(Math.round(DEFAULT_TOKENS * getWeight(joiner)), 1)
 }
 
 /** Returns random tokens, as Cassandra did before it had an allocator. */
 export function randomTokens(ring: Ring, count: number, seed: string): Token[] {
   const random = Random.from(0).fork(seed)
   const tokens = Array.from({ length: count }, () => ({ hi: random.bits() | 0, lo: random.bits() }))
-  return apart(ring, tokens)
+  return resolveCollisions(ring, tokens)
 }
 
 /**
  * Places one token in each of `count` equal segments of the ring, at the random candidate that is
  * farthest from the tokens of other racks.
  */
-function scatter(count: number, random: Random, crowd: Crowd): Token[] {
+function scatterFirstTokens(count: number, random: Random, otherRacks: OtherRackTokens): Token[] {
   return Array.from({ length: count }, (_, i) => {
-    const places = Array.from({ length: 8 }, () => random.between(0.2, 0.8))
-    const room = (place: number): number =>
-      crowd.size === 0 ? 0 : crowd.room(i / count, place / count, 1 / count)
-    const best = places.reduce((a, b) => (room(b) > room(a) ? b : a))
-    return stepFrom(MIN_TOKEN, (i + best) / count)
+    const candidates = Array.from({ length: 8 }, () => random.between(0.2, 0.8))
+    const spacing = (position: number): number =>
+      otherRacks.size === 0 ? 0 : otherRacks.spacingScore(i / count, position / count, 1 / count)
+    const best = candidates.reduce((a, b) => (spacing(b) > spacing(a) ? b : a))
+    return offsetToken(MIN_TOKEN, (i + best) / count)
   })
 }
 
 /** Increments tokens until they differ from each other and from all tokens in the ring. */
-function apart(ring: Ring, tokens: readonly Token[]): Token[] {
+function resolveCollisions(ring: Ring, tokens: readonly Token[]): Token[] {
   /** At most one entry per input token. */
   const chosen = new Map<string, Token>()
   const isTaken = (token: Token): boolean =>
-    chosen.has(textOf(token)) || (ring.size > 0 && sameToken(ring.tokenAt(ring.find(token)), token))
-  for (const wanted of tokens) {
-    let token = wanted
+    chosen.has(tokenMapKey(token)) ||
+    (ring.size > 0 && sameToken(ring.tokenAt(ring.find(token)), token))
+  for (const request of tokens) {
+    let token = request
     while (isTaken(token)) token = nextToken(token)
-    chosen.set(textOf(token), token)
+    chosen.set(tokenMapKey(token), token)
   }
   return [...chosen.values()]
 }

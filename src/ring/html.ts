@@ -1,18 +1,18 @@
 /** The layout of self-contained HTML report files. */
-import { escape } from './svg.js'
+import { escapeXml } from './svg.js'
 import { PAGE_STYLE } from './theme.js'
 
 /**
  * @param style CSS to add to the common page style
  * @param body the page content, as HTML
  */
-export function htmlPage(title: string, style: string, body: string): string {
+export function renderHtmlPage(title: string, style: string, body: string): string {
   return `<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>${escape(title)}</title>
+<title>${escapeXml(title)}</title>
 <style>${PAGE_STYLE}${style}</style>
 </head>
 <body>
@@ -23,6 +23,6 @@ ${body}
 }
 
 /** Renders a card with a heading. The title is escaped; the body is not. */
-export function section(title: string, inside: string): string {
-  return `<section class="card"><h2>${escape(title)}</h2>${inside}</section>`
+export function renderCard(title: string, bodyHtml: string): string {
+  return `<section class="card"><h2>${escapeXml(title)}</h2>${bodyHtml}</section>`
 }

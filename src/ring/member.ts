@@ -2,7 +2,7 @@
 import type { Token } from './token.js'
 
 /** The default rack, as in Cassandra. */
-export const USUAL_RACK = 'rack1'
+export const DEFAULT_RACK = 'rack1'
 
 /** A member of a ring. */
 export interface Member {
@@ -18,12 +18,12 @@ export interface Member {
 }
 
 /** A member together with its tokens. */
-export interface TokenClaim extends Member {
+export interface TokenAssignment extends Member {
   readonly tokens: readonly Token[]
 }
 
 /** A token assigned to two members. The member with the lower ID owns it. */
-export interface Clash {
+export interface TokenCollision {
   readonly token: Token
   readonly winner: Member
   readonly loser: Member
@@ -34,11 +34,11 @@ export function compareIds(a: { readonly id: string }, b: { readonly id: string 
   return a.id < b.id ? -1 : a.id > b.id ? 1 : 0
 }
 
-export function weightOf(member: Member): number {
+export function getWeight(member: Member): number {
   return member.weight ?? 1
 }
 
 /** Copies only the member fields, dropping extras such as tokens. */
-export function memberOf({ id, dc, rack, weight }: Member): Member {
+export function withoutTokens({ id, dc, rack, weight }: Member): Member {
   return weight === undefined ? { id, dc, rack } : { id, dc, rack, weight }
 }

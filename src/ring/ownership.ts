@@ -1,8 +1,8 @@
 /** Computes the fraction of the ring that each member owns, and how balanced each rack is. */
 import { at } from '../base/assert.js'
-import { grouped } from '../base/grouped.js'
-import { weightOf, type Member } from './member.js'
-import { placeOf, type Placement } from './placement.js'
+import { groupBy } from '../base/group-by.js'
+import { getWeight, type Member } from './member.js'
+import { getEffectiveLocation, type Placement } from './placement.js'
 
 export interface Ownership {
   /** For each member, the fraction of the ring for which it is the primary replica. Sums to 1. */
@@ -15,16 +15,16 @@ export interface Ownership {
 }
 
 /** Cached because several functions need the result for the same placement. */
-const ownerships = new WeakMap<Placement, Ownership>()
+const ownershipCache = new WeakMap<Placement, Ownership>()
 
 /** Returns each member's primary and effective ownership. */
-export function ownershipOf(placement: Placement): Ownership {
-  const { primary, effective } = ownerships.get(placement) ?? measure(placement)
+export function getOwnership(placement: Placement): Ownership {
+  const { primary, effective } = ownershipCache.get(placement) ?? computeOwnership(placement)
   // Return copies, because callers may modify the arrays.
   return { primary: primary.slice(), effective: effective.slice() }
 }
 
-function measure(placement: Placement): Ownership {
+function computeOwnership(placement: Placement): Ownership {
   const { ring, width } = placement
   const { owners } = ring.tokens
   const primary = new Float64Array(ring.members.length)
@@ -40,12 +40,12 @@ function measure(placement: Placement): Ownership {
     }
   }
   const measured = { primary, effective }
-  ownerships.set(placement, measured)
+  ownershipCache.set(placement, measured)
   return measured
 }
 
 /** Ownership statistics for one rack. With SimpleStrategy all nodes count as one rack. */
-export interface RackShare {
+export interface RackOwnership {
   readonly dc: string
   readonly rack: string
   readonly nodes: number
@@ -57,37 +57,40 @@ export interface RackShare {
 }
 
 /** Returns statistics for the racks that own data, sorted by datacenter and rack. */
-export function groupsOf(placement: Placement, ownership = ownershipOf(placement)): RackShare[] {
+export function getRackOwnership(
+  placement: Placement,
+  ownership = getOwnership(placement),
+): RackOwnership[] {
   const owners = placement.ring.members
     .map((member, i) => ({ member, share: at(ownership.effective, i) }))
     .filter(({ share }) => share !== 0)
-  const rows = grouped(owners, ({ member }) => {
-    const { dc, rack } = placeOf(member, placement.replication)
+  const byRack = groupBy(owners, ({ member }) => {
+    const { dc, rack } = getEffectiveLocation(member, placement.replication)
     return JSON.stringify([dc, rack])
   })
-  const keys = [...rows.keys()].sort()
-  return keys.map((key) => groupOf(rows.get(key) ?? [], placement))
+  const keys = [...byRack.keys()].sort()
+  return keys.map((key) => summarizeRack(byRack.get(key) ?? [], placement))
 }
 
-function groupOf(
-  rows: readonly { member: Member; share: number }[],
+function summarizeRack(
+  owners: readonly { member: Member; share: number }[],
   { replication }: Placement,
-): RackShare {
-  const data = rows.reduce((sum, { share }) => sum + share, 0)
-  const mean = data / rows.reduce((sum, { member }) => sum + weightOf(member), 0)
-  let fullest = at(rows, 0)
+): RackOwnership {
+  const data = owners.reduce((sum, { share }) => sum + share, 0)
+  const mean = data / owners.reduce((sum, { member }) => sum + getWeight(member), 0)
+  let fullest = at(owners, 0)
   const load = ({ member, share }: { member: Member; share: number }): number =>
-    share / weightOf(member)
-  for (const row of rows) if (load(row) > load(fullest)) fullest = row
-  const place = placeOf(fullest.member, replication)
+    share / getWeight(member)
+  for (const owner of owners) if (load(owner) > load(fullest)) fullest = owner
+  const location = getEffectiveLocation(fullest.member, replication)
   const ratio = load(fullest) / mean
-  return { ...place, nodes: rows.length, mean, fullest: fullest.member, ratio }
+  return { ...location, nodes: owners.length, mean, fullest: fullest.member, ratio }
 }
 
 /**
  * The highest ratio of a node's weighted ownership to the mean of its rack, or 1 if no node owns
  * data.
  */
-export function imbalanceOf(placement: Placement, ownership = ownershipOf(placement)): number {
-  return groupsOf(placement, ownership).reduce((most, { ratio }) => Math.max(most, ratio), 1)
+export function getImbalance(placement: Placement, ownership = getOwnership(placement)): number {
+  return getRackOwnership(placement, ownership).reduce((max, { ratio }) => Math.max(max, ratio), 1)
 }

@@ -10,12 +10,12 @@
 import { at } from '../base/assert.js'
 import type { Member } from './member.js'
 import { Placement } from './placement.js'
-import { holds, type Range } from './range.js'
-import { changed, type PendingChange, type Ring } from './ring.js'
-import { distinctTokens, textOf, type Token } from './token.js'
-import { transfer } from './transfer.js'
+import { rangeContains, type Range } from './range.js'
+import { applyPendingChange, type PendingChange, type Ring } from './ring.js'
+import { distinctTokens, tokenMapKey, type Token } from './token.js'
+import { computeTransfers } from './transfer.js'
 
-export interface Pending {
+export interface MemberPendingRanges {
   readonly member: Member
   /** Merged and in token order. */
   readonly ranges: readonly Range[]
@@ -25,58 +25,74 @@ export interface Pending {
  * Returns the ranges that each member may gain through the given changes, sorted by member ID. As
  * in Cassandra, a leaving member gains none.
  */
-export function pendingRanges(now: Placement, changes: readonly PendingChange[]): Pending[] {
+export function pendingRanges(
+  current: Placement,
+  changes: readonly PendingChange[],
+): MemberPendingRanges[] {
   const leaves = changes.filter(({ kind }) => kind === 'leave')
-  const left = leaves.reduce(changed, now.ring)
+  const afterLeaves = leaves.reduce(applyPendingChange, current.ring)
   const others = changes.filter(({ kind }) => kind !== 'leave')
-  const alone = (change: PendingChange): Ring[] => {
-    const sparse = others.filter((other) => other !== change).reduce(lifted, left)
-    return sparse === left ? [changed(left, change)] : [sparse, changed(sparse, change)]
+  const ringsForChange = (change: PendingChange): Ring[] => {
+    const withoutVacated = others
+      .filter((other) => other !== change)
+      .reduce(withoutVacatedTokens, afterLeaves)
+    return withoutVacated === afterLeaves
+      ? [applyPendingChange(afterLeaves, change)]
+      : [withoutVacated, applyPendingChange(withoutVacated, change)]
   }
-  const imagined = [left, ...others.flatMap(alone)]
+  const candidateRings = [afterLeaves, ...others.flatMap(ringsForChange)]
   const gained = new Map<string, { member: Member; ranges: Range[] }>()
-  for (const ring of imagined)
-    for (const { target, range } of transfer(now, new Placement(ring, now.replication))) {
+  for (const ring of candidateRings)
+    for (const { target, range } of computeTransfers(
+      current,
+      new Placement(ring, current.replication),
+    )) {
       const entry = gained.get(target.id) ?? { member: target, ranges: [] }
       entry.ranges.push(range)
       gained.set(target.id, entry)
     }
   const sorted = [...gained.values()].sort((a, b) => (a.member.id < b.member.id ? -1 : 1))
-  return sorted.map(({ member, ranges }) => ({ member, ranges: unionOf(ranges) }))
+  return sorted.map(({ member, ranges }) => ({ member, ranges: mergeRanges(ranges) }))
 }
 
 /** The ring without the tokens that a move gives up. */
-function lifted(ring: Ring, change: PendingChange): Ring {
+function withoutVacatedTokens(ring: Ring, change: PendingChange): Ring {
   if (change.kind !== 'move') return ring
-  const after = new Set(change.tokens.map(textOf))
-  const tokens = ring.tokensOf(change.id).filter((token) => after.has(textOf(token)))
-  return changed(ring, { ...change, tokens })
+  const after = new Set(change.tokens.map(tokenMapKey))
+  const tokens = ring.tokensOf(change.id).filter((token) => after.has(tokenMapKey(token)))
+  return applyPendingChange(ring, { ...change, tokens })
 }
 
 /**
  * Returns the members that must receive a write: the current replicas, plus those with a pending
  * range that contains the token.
  */
-export function writeReplicas(now: Placement, pending: readonly Pending[], token: Token): Member[] {
-  const also = pending.filter(({ ranges }) => ranges.some((range) => holds(range, token)))
-  return [...now.replicasOf(token), ...also.map(({ member }) => member)]
+export function writeReplicas(
+  current: Placement,
+  pending: readonly MemberPendingRanges[],
+  token: Token,
+): Member[] {
+  const pendingReplicas = pending.filter(({ ranges }) =>
+    ranges.some((range) => rangeContains(range, token)),
+  )
+  return [...current.replicasOf(token), ...pendingReplicas.map(({ member }) => member)]
 }
 
 /**
  * Merges overlapping and adjacent ranges.
  * @returns the merged ranges, sorted by left bound
  */
-export function unionOf(ranges: readonly Range[]): Range[] {
-  const borders = distinctTokens(ranges.flatMap(({ left, right }) => [left, right]))
-  const [first] = borders
+export function mergeRanges(ranges: readonly Range[]): Range[] {
+  const boundaries = distinctTokens(ranges.flatMap(({ left, right }) => [left, right]))
+  const [first] = boundaries
   /** Whether the segment that ends at each boundary lies within any range. */
-  const covered = borders.map((token) => ranges.some((range) => holds(range, token)))
+  const covered = boundaries.map((token) => ranges.some((range) => rangeContains(range, token)))
   if (first !== undefined && !covered.includes(false)) return [{ left: first, right: first }]
-  const after = (i: number): number => (i + 1) % borders.length
-  return borders.flatMap((left, i) => {
+  const after = (i: number): number => (i + 1) % boundaries.length
+  return boundaries.flatMap((left, i) => {
     if (at(covered, i) || !at(covered, after(i))) return []
     let end = after(i)
     while (at(covered, after(end))) end = after(end)
-    return [{ left, right: at(borders, end) }]
+    return [{ left, right: at(boundaries, end) }]
   })
 }

@@ -3,40 +3,45 @@
  * stream, and warnings.
  */
 import { at } from '../base/assert.js'
-import { nearest } from '../base/nearest.js'
-import { allocate } from './allocate.js'
+import { findClosestName } from '../base/closest-name.js'
+import { allocateTokens } from './allocate.js'
 import type { Member } from './member.js'
-import { imbalanceOf, ownershipOf } from './ownership.js'
+import { getImbalance, getOwnership } from './ownership.js'
 import { Placement } from './placement.js'
 import { rebalance } from './rebalance.js'
-import { shareOf, type Range } from './range.js'
-import { areTooFewLeft, stayersOf } from './refill.js'
-import type { Factor, Replication } from './replication.js'
-import { MOST_MEMBERS, Ring } from './ring.js'
+import { rangeFraction, type Range } from './range.js'
+import { needsRefill, getRemainingReplicas } from './refill.js'
+import type { ReplicationFactor, Replication } from './replication.js'
+import { MAX_RING_MEMBERS, Ring } from './ring.js'
 import type { Topology } from './topology.js'
-import { differences, movedShare, transfer, type Transfer } from './transfer.js'
-import { sameName, warningsOf, type Warning } from './warnings.js'
+import {
+  diffPlacements,
+  totalTransferFraction,
+  computeTransfers,
+  type Transfer,
+} from './transfer.js'
+import { reusedNameWarning, findPlacementWarnings, type PlacementWarning } from './warnings.js'
 
 export type WhatIf =
   | { readonly kind: 'add'; readonly member: Member; readonly tokens?: number }
   | { readonly kind: 'remove'; readonly name: string }
   | { readonly kind: 'replace'; readonly name: string; readonly by: string }
   /** Sets a datacenter's replication factor. `dc` is '' for SimpleStrategy. */
-  | { readonly kind: 'copies'; readonly dc: string; readonly factor: Factor }
+  | { readonly kind: 'copies'; readonly dc: string; readonly factor: ReplicationFactor }
   | { readonly kind: 'rack'; readonly name: string; readonly rack: string }
   | { readonly kind: 'rebalance' }
 
 export interface NodePlan {
   readonly member: Member
   /** Undefined if the node is not in the ring at that point. */
-  readonly before: NodeShare | undefined
-  readonly after: NodeShare | undefined
+  readonly before: NodeOwnership | undefined
+  readonly after: NodeOwnership | undefined
   /** The data that the node receives and sends, as fractions of the ring. */
   readonly receives: number
   readonly sends: number
 }
 
-export interface NodeShare {
+export interface NodeOwnership {
   readonly tokens: number
   /** The fraction of the ring for which the node is the primary replica. */
   readonly primary: number
@@ -91,14 +96,14 @@ export interface Plan {
   /** The highest ratio of a node's ownership to the mean of its rack. */
   readonly imbalance: { readonly before: number; readonly after: number }
   /** Warnings for the placement after the change. */
-  readonly warnings: readonly Warning[]
+  readonly warnings: readonly PlacementWarning[]
 }
 
-export type PlanOrRefusal =
+export type PlanResult =
   | { readonly kind: 'plan'; readonly plan: Plan }
   | { readonly kind: 'refused'; readonly says: string }
 
-export function placementOf({ nodes, replication }: Topology): Placement {
+export function createPlacement({ nodes, replication }: Topology): Placement {
   return new Placement(Ring.of(nodes), replication)
 }
 
@@ -106,26 +111,24 @@ export function placementOf({ nodes, replication }: Topology): Placement {
  * Plans a sequence of node or replication changes offline, without a cluster.
  * @param seed determines the tokens of the first node of a new datacenter
  */
-export function planChange(
-  topology: Topology,
-  changes: readonly WhatIf[],
-  seed = '',
-): PlanOrRefusal {
-  const before = placementOf(topology)
-  let state: State = { ring: before.ring, replication: topology.replication }
+export function planChange(topology: Topology, changes: readonly WhatIf[], seed = ''): PlanResult {
+  const before = createPlacement(topology)
+  let state: TopologyState = { ring: before.ring, replication: topology.replication }
   /** Original nodes that were removed or replaced; at most one per change. */
-  const gone = new Set<string>()
+  const removed = new Set<string>()
   for (const change of changes) {
-    const next = apply(state, change, seed)
+    const next = applyChange(state, change, seed)
     if (typeof next === 'string') return { kind: 'refused', says: next }
     state = next
-    const isGoing = change.kind === 'remove' || change.kind === 'replace'
-    if (isGoing && before.ring.has(change.name)) gone.add(change.name)
+    const removesNode = change.kind === 'remove' || change.kind === 'replace'
+    if (removesNode && before.ring.has(change.name)) removed.add(change.name)
   }
   const after = new Placement(state.ring, state.replication)
-  const plan = compare(before, after, changes.at(-1)?.kind === 'rebalance')
-  const again = [...gone].filter((name) => after.ring.has(name)).map(sameName)
-  return { kind: 'plan', plan: { ...plan, warnings: [...plan.warnings, ...again] } }
+  const plan = comparePlacements(before, after, changes.at(-1)?.kind === 'rebalance')
+  const reusedNameWarnings = [...removed]
+    .filter((name) => after.ring.has(name))
+    .map(reusedNameWarning)
+  return { kind: 'plan', plan: { ...plan, warnings: [...plan.warnings, ...reusedNameWarnings] } }
 }
 
 /**
@@ -133,42 +136,44 @@ export function planChange(
  * @param isRebalanced whether `after` results from a rebalance, so that warnings do not recommend
  *   another
  */
-export function compare(before: Placement, after: Placement, isRebalanced = false): Plan {
-  const transfers = transfer(before, after)
-  const refills = refillsBetween(before, after)
+export function comparePlacements(before: Placement, after: Placement, isRebalanced = false): Plan {
+  const transfers = computeTransfers(before, after)
+  const refills = computeRefills(before, after)
   const refilled = refills.reduce((sum, { share, targets }) => sum + share * targets.length, 0)
-  const flows = flowsOf(copiesIn(transfers, refills))
+  const flows = aggregateFlows(listStreamTasks(transfers, refills))
   return {
     before,
     after,
-    nodes: nodesOf(before, after, flows),
+    nodes: buildNodePlans(before, after, flows),
     transfers,
     refills,
     flows,
-    moved: movedShare(transfers) + refilled,
-    imbalance: { before: imbalanceOf(before), after: imbalanceOf(after) },
-    warnings: warningsOf(after, isRebalanced),
+    moved: totalTransferFraction(transfers) + refilled,
+    imbalance: { before: getImbalance(before), after: getImbalance(after) },
+    warnings: findPlacementWarnings(after, isRebalanced),
   }
 }
 
-function refillsBetween(before: Placement, after: Placement): RefilledRange[] {
-  if (!areTooFewLeft(before, after)) return []
-  return differences(before, after).flatMap(({ range, parties }) => {
-    const targets = stayersOf(parties)
-    return targets.length === 0 ? [] : { range, targets, olds: parties.olds, share: shareOf(range) }
+function computeRefills(before: Placement, after: Placement): RefilledRange[] {
+  if (!needsRefill(before, after)) return []
+  return diffPlacements(before, after).flatMap(({ range, replicas }) => {
+    const targets = getRemainingReplicas(replicas)
+    return targets.length === 0
+      ? []
+      : { range, targets, olds: replicas.oldReplicas, share: rangeFraction(range) }
   })
 }
 
-type Copy = Pick<Transfer, 'source' | 'others' | 'target' | 'share'>
+type StreamTask = Pick<Transfer, 'source' | 'others' | 'target' | 'share'>
 
 /**
  * Yields transfers and refills in one form. A refill reads from several old replicas, but is
  * attributed to the first, preferring the target's datacenter.
  */
-function* copiesIn(
+function* listStreamTasks(
   transfers: readonly Transfer[],
   refills: readonly RefilledRange[],
-): Generator<Copy> {
+): Generator<StreamTask> {
   yield* transfers
   for (const { targets, olds, share } of refills)
     for (const target of targets) {
@@ -177,52 +182,60 @@ function* copiesIn(
     }
 }
 
-interface State {
+interface TopologyState {
   readonly ring: Ring
   readonly replication: Replication
 }
 
 /** Returns the state after the change, or an error message. */
-function apply(state: State, change: WhatIf, seed: string): State | string {
+function applyChange(state: TopologyState, change: WhatIf, seed: string): TopologyState | string {
   const { ring, replication } = state
   switch (change.kind) {
     case 'add': {
       const { member, tokens } = change
       if (ring.has(member.id)) return `${member.id} is already in the ring`
-      if (ring.members.length === MOST_MEMBERS)
-        return `a plan can have at most ${MOST_MEMBERS} nodes`
-      const wanted = { joiner: member, ...(tokens === undefined ? {} : { count: tokens }) }
+      if (ring.members.length === MAX_RING_MEMBERS)
+        return `a plan can have at most ${MAX_RING_MEMBERS} nodes`
+      const request = { joiner: member, ...(tokens === undefined ? {} : { count: tokens }) }
       return {
         ...state,
-        ring: ring.with({ ...member, tokens: allocate(ring, replication, wanted, seed) }),
+        ring: ring.with({ ...member, tokens: allocateTokens(ring, replication, request, seed) }),
       }
     }
     case 'remove':
-      if (!ring.has(change.name)) return unknownNode(change.name, ring)
+      if (!ring.has(change.name)) return unknownNodeMessage(change.name, ring)
       if (ring.members.length === 1) return `cannot remove ${change.name}: it is the last node`
       return { ...state, ring: ring.without(change.name) }
     case 'replace':
       if (ring.has(change.name) && ring.has(change.by)) return `${change.by} is already in the ring`
-      return altered(state, change.name, { id: change.by })
+      return withMemberChanged(state, change.name, { id: change.by })
     case 'rack':
-      return altered(state, change.name, { rack: change.rack })
+      return withMemberChanged(state, change.name, { rack: change.rack })
     case 'copies':
-      return recopied(state, change.dc, change.factor)
+      return withReplicationFactor(state, change.dc, change.factor)
     case 'rebalance':
       return { ...state, ring: rebalance(ring, replication).ring }
   }
 }
 
 /** Changes a node's name or rack and keeps its tokens. */
-function altered(state: State, name: string, anew: Partial<Member>): State | string {
+function withMemberChanged(
+  state: TopologyState,
+  name: string,
+  overrides: Partial<Member>,
+): TopologyState | string {
   const { ring } = state
   const old = ring.members[ring.indexOf(name) ?? -1]
-  if (old === undefined) return unknownNode(name, ring)
+  if (old === undefined) return unknownNodeMessage(name, ring)
   const tokens = ring.tokensOf(name)
-  return { ...state, ring: ring.without(name).with({ ...old, ...anew, tokens }) }
+  return { ...state, ring: ring.without(name).with({ ...old, ...overrides, tokens }) }
 }
 
-function recopied(state: State, dc: string, factor: Factor): State | string {
+function withReplicationFactor(
+  state: TopologyState,
+  dc: string,
+  factor: ReplicationFactor,
+): TopologyState | string {
   const { ring, replication } = state
   if (replication.kind === 'simple')
     return dc === ''
@@ -235,17 +248,17 @@ function recopied(state: State, dc: string, factor: Factor): State | string {
   return { ring, replication: { kind: 'network', factors } }
 }
 
-function unknownNode(name: string, ring: Ring): string {
+function unknownNodeMessage(name: string, ring: Ring): string {
   const names = ring.members.map(({ id }) => id)
-  const near = nearest(name, names)
-  return `there is no node ${name}${near === undefined ? '' : `, did you mean ${near}?`}`
+  const suggestion = findClosestName(name, names)
+  return `there is no node ${name}${suggestion === undefined ? '' : `, did you mean ${suggestion}?`}`
 }
 
 /**
  * Sums transfers by source and target.
  * @returns the flows, largest first
  */
-export function flowsOf(transfers: Iterable<Copy>): Flow[] {
+export function aggregateFlows(transfers: Iterable<StreamTask>): Flow[] {
   const flows = new Map<string, Flow>()
   for (const { source, others, target, share } of transfers) {
     const from = source ?? others[0]
@@ -258,18 +271,19 @@ export function flowsOf(transfers: Iterable<Copy>): Flow[] {
 }
 
 /** Lists the nodes of both placements, sorted by datacenter, rack and name. */
-export function nodesOf(
+export function buildNodePlans(
   before: Placement,
   after: Placement,
   flows: readonly Flow[] = [],
 ): NodePlan[] {
-  const olds = holdingsOf(before)
-  const news = holdingsOf(after)
+  const ownedBefore = getOwnershipById(before)
+  const ownedAfter = getOwnershipById(after)
   const members = new Map(
-    [...before.ring.members, ...after.ring.members].map((one) => [one.id, one]),
+    [...before.ring.members, ...after.ring.members].map((member) => [member.id, member]),
   )
   const ordered = [...members.values()].sort(
-    (a, b) => order(a.dc, b.dc) || order(a.rack, b.rack) || order(a.id, b.id),
+    (a, b) =>
+      compareStrings(a.dc, b.dc) || compareStrings(a.rack, b.rack) || compareStrings(a.id, b.id),
   )
   const received = new Map<string, number>()
   const sent = new Map<string, number>()
@@ -279,17 +293,17 @@ export function nodesOf(
   }
   return ordered.map((member) => ({
     member,
-    before: olds.get(member.id),
-    after: news.get(member.id),
+    before: ownedBefore.get(member.id),
+    after: ownedAfter.get(member.id),
     receives: received.get(member.id) ?? 0,
     sends: sent.get(member.id) ?? 0,
   }))
 }
 
 /** Returns each member's token count and ownership, by ID. */
-export function holdingsOf(placement: Placement): Map<string, NodeShare> {
+export function getOwnershipById(placement: Placement): Map<string, NodeOwnership> {
   const { ring } = placement
-  const { primary, effective } = ownershipOf(placement)
+  const { primary, effective } = getOwnership(placement)
   const tokens = new Uint32Array(ring.members.length)
   for (const owner of ring.tokens.owners) tokens[owner] = at(tokens, owner) + 1
   return new Map(
@@ -300,6 +314,6 @@ export function holdingsOf(placement: Placement): Map<string, NodeShare> {
   )
 }
 
-function order(a: string, b: string): number {
+function compareStrings(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }

@@ -2,7 +2,7 @@
  * Token ranges, written (left, right] as in Cassandra. A range wraps around the ring if left >=
  * right.
  */
-import { compareTokens, formatToken, shareBetween, type Token } from './token.js'
+import { compareTokens, formatToken, fractionBetween, type Token } from './token.js'
 
 export interface Range {
   readonly left: Token
@@ -10,19 +10,19 @@ export interface Range {
 }
 
 /** Whether the range contains the token. If left equals right, the range is the entire ring. */
-export function holds({ left, right }: Range, token: Token): boolean {
+export function rangeContains({ left, right }: Range, token: Token): boolean {
   const after = compareTokens(left, token) < 0
   const within = compareTokens(token, right) <= 0
   return compareTokens(left, right) < 0 ? after && within : after || within
 }
 
-export function meet(a: Range, b: Range): boolean {
-  return holds(a, b.right) || holds(b, a.right)
+export function rangesOverlap(a: Range, b: Range): boolean {
+  return rangeContains(a, b.right) || rangeContains(b, a.right)
 }
 
 /** The width of a range as a fraction of the ring, in (0, 1]. */
-export function shareOf({ left, right }: Range): number {
-  const share = shareBetween(left, right)
+export function rangeFraction({ left, right }: Range): number {
+  const share = fractionBetween(left, right)
   return share === 0 ? 1 : share
 }
 

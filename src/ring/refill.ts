@@ -6,8 +6,8 @@
  */
 import type { Member } from './member.js'
 import type { Placement } from './placement.js'
-import { shareOf, type Range } from './range.js'
-import type { Difference, Parties } from './transfer.js'
+import { rangeFraction, type Range } from './range.js'
+import type { RangeDifference, ReplicaChange } from './transfer.js'
 
 export interface Refill {
   readonly range: Range
@@ -20,17 +20,17 @@ export interface Refill {
 }
 
 /** Returns one refill per remaining replica of each range, ordered by range and then by replica. */
-export function refillsIn(changed: readonly Difference[]): Refill[] {
-  return changed.flatMap(({ range, parties }) =>
-    stayersOf(parties).map((target) => {
-      return { range, target, olds: parties.olds, share: shareOf(range) }
+export function listRefills(differences: readonly RangeDifference[]): Refill[] {
+  return differences.flatMap(({ range, replicas }) =>
+    getRemainingReplicas(replicas).map((target) => {
+      return { range, target, olds: replicas.oldReplicas, share: rangeFraction(range) }
     }),
   )
 }
 
 /** Returns the replicas that store a range both before and after the change. */
-export function stayersOf({ olds, news }: Parties): Member[] {
-  return news.filter(({ id }) => olds.some((old) => old.id === id))
+export function getRemainingReplicas({ oldReplicas, newReplicas }: ReplicaChange): Member[] {
+  return newReplicas.filter(({ id }) => oldReplicas.some((old) => old.id === id))
 }
 
 /**
@@ -39,15 +39,15 @@ export function stayersOf({ olds, news }: Parties): Member[] {
  * count for QUORUM, and each datacenter's for LOCAL_QUORUM. If a datacenter loses its last replica,
  * writes acknowledged only there must reach the other datacenters.
  */
-export function areTooFewLeft(before: Placement, after: Placement): boolean {
-  const former = new Map(before.quotas.map(({ dc, replicas }) => [dc, replicas]))
-  const latter = new Map(after.quotas.map(({ dc, replicas }) => [dc, replicas]))
+export function needsRefill(before: Placement, after: Placement): boolean {
+  const oldCounts = new Map(before.quotas.map(({ dc, replicas }) => [dc, replicas]))
+  const newCounts = new Map(after.quotas.map(({ dc, replicas }) => [dc, replicas]))
   const comparable = before.replication.kind === after.replication.kind
   return (
-    isLess(before.width, after.width) ||
-    (comparable && [...former.keys()].some((dc) => !latter.has(dc))) ||
-    [...latter].some(([dc, replicas]) =>
-      isLess(former.get(dc) ?? (comparable ? 0 : before.width), replicas),
+    toleratesFewerFailures(before.width, after.width) ||
+    (comparable && [...oldCounts.keys()].some((dc) => !newCounts.has(dc))) ||
+    [...newCounts].some(([dc, replicas]) =>
+      toleratesFewerFailures(oldCounts.get(dc) ?? (comparable ? 0 : before.width), replicas),
     )
   )
 }
@@ -57,11 +57,11 @@ export function areTooFewLeft(before: Placement, after: Placement): boolean {
  * acknowledged. Only the counts matter, because a new replica streams the data of the replica that
  * it replaces.
  */
-function isLess(olds: number, news: number): boolean {
-  return spareOf(news) < spareOf(olds)
+function toleratesFewerFailures(oldCount: number, newCount: number): boolean {
+  return toleratedFailures(newCount) < toleratedFailures(oldCount)
 }
 
 /** How many replicas can be absent from a majority. */
-function spareOf(replicas: number): number {
+function toleratedFailures(replicas: number): number {
   return Math.ceil(replicas / 2) - 1
 }

@@ -8,20 +8,20 @@
  * A replication factor. Of `all` replicas, the last `transient` keep data only until the full
  * replicas are repaired.
  */
-export interface Factor {
+export interface ReplicationFactor {
   readonly all: number
   readonly transient: number
 }
 
 /** A replication strategy with its replication factors. */
 export type Replication =
-  | { readonly kind: 'simple'; readonly factor: Factor }
-  | { readonly kind: 'network'; readonly factors: ReadonlyMap<string, Factor> }
+  | { readonly kind: 'simple'; readonly factor: ReplicationFactor }
+  | { readonly kind: 'network'; readonly factors: ReadonlyMap<string, ReplicationFactor> }
 
 export type Strategy = 'SimpleStrategy' | 'NetworkTopologyStrategy'
 
 /** The parsed replication, or every problem found in the options. */
-export type ReplicationRead =
+export type ReplicationParseResult =
   | { readonly kind: 'replication'; readonly replication: Replication }
   | { readonly kind: 'refused'; readonly problems: readonly OptionProblem[] }
 
@@ -32,7 +32,7 @@ export interface OptionProblem {
 }
 
 /** Creates a SimpleStrategy replication with the given factor. */
-export function simple(all: number): Replication {
+export function simpleStrategy(all: number): Replication {
   return { kind: 'simple', factor: { all, transient: 0 } }
 }
 
@@ -40,7 +40,7 @@ export function simple(all: number): Replication {
  * Creates a NetworkTopologyStrategy replication from per-datacenter factors, such as
  * `{ dc1: 3, dc2: 2 }`.
  */
-export function network(factors: Readonly<Record<string, number>>): Replication {
+export function networkTopologyStrategy(factors: Readonly<Record<string, number>>): Replication {
   const entries = Object.entries(factors)
   return {
     kind: 'network',
@@ -52,7 +52,9 @@ export function network(factors: Readonly<Record<string, number>>): Replication 
  * Returns the factor of each datacenter, sorted by name so that equal replications format
  * identically. SimpleStrategy has one entry, with the name ''.
  */
-export function factorsOf(replication: Replication): (readonly [dc: string, factor: Factor])[] {
+export function listReplicationFactors(
+  replication: Replication,
+): (readonly [dc: string, factor: ReplicationFactor])[] {
   if (replication.kind === 'simple') return [['', replication.factor]]
   return [...replication.factors].sort(([a], [b]) => (a < b ? -1 : 1))
 }
@@ -61,8 +63,8 @@ export function factorsOf(replication: Replication): (readonly [dc: string, fact
  * Parses `3`, `"3"` or `"3/1"` (three replicas, one of them transient).
  * @returns undefined for an invalid value
  */
-export function parseFactor(given: unknown): Factor | undefined {
-  const text = typeof given === 'number' ? String(given) : given
+export function parseFactor(value: unknown): ReplicationFactor | undefined {
+  const text = typeof value === 'number' ? String(value) : value
   const match = typeof text === 'string' ? /^(\d{1,6})(?:\/(\d{1,6}))?$/.exec(text) : null
   if (match === null) return undefined
   const factor = { all: Number(match[1]), transient: Number(match[2] ?? 0) }
@@ -73,38 +75,42 @@ export function parseFactor(given: unknown): Factor | undefined {
  * Parses a keyspace's replication options, such as `{ replication_factor: 3 }` or
  * `{ dc1: 3, dc2: "3/1" }`.
  */
-export function readReplication(
+export function parseReplication(
   strategy: Strategy,
   options: Readonly<Record<string, unknown>>,
-): ReplicationRead {
-  return strategy === 'SimpleStrategy' ? readSimple(options) : readNetwork(options)
+): ReplicationParseResult {
+  return strategy === 'SimpleStrategy' ? parseSimpleOptions(options) : parseNetworkOptions(options)
 }
 
-function readSimple(options: Readonly<Record<string, unknown>>): ReplicationRead {
+function parseSimpleOptions(options: Readonly<Record<string, unknown>>): ReplicationParseResult {
   const problems: OptionProblem[] = Object.keys(options)
     .filter((option) => option !== 'replication_factor')
     .map((option) => ({ option, says: 'SimpleStrategy accepts only replication_factor' }))
   if (options['replication_factor'] === undefined) {
-    const says = 'SimpleStrategy requires a replication_factor strategy option.'
-    return { kind: 'refused', problems: [...problems, { option: '', says }] }
+    const message = 'SimpleStrategy requires a replication_factor strategy option.'
+    return { kind: 'refused', problems: [...problems, { option: '', says: message }] }
   }
   const factor = parseFactor(options['replication_factor'])
   if (factor === undefined)
-    problems.push({ option: 'replication_factor', says: notAFactor(options['replication_factor']) })
+    problems.push({
+      option: 'replication_factor',
+      says: invalidFactorMessage(options['replication_factor']),
+    })
   return factor === undefined || problems.length > 0
     ? { kind: 'refused', problems }
     : { kind: 'replication', replication: { kind: 'simple', factor } }
 }
 
-function readNetwork(options: Readonly<Record<string, unknown>>): ReplicationRead {
+function parseNetworkOptions(options: Readonly<Record<string, unknown>>): ReplicationParseResult {
   const problems: OptionProblem[] = []
-  const factors = new Map<string, Factor>()
-  for (const [option, given] of Object.entries(options)) {
-    const factor = parseFactor(given)
+  const factors = new Map<string, ReplicationFactor>()
+  for (const [option, value] of Object.entries(options)) {
+    const factor = parseFactor(value)
     if (option === 'replication_factor') {
-      const says = 'replication_factor should not appear in the options of NetworkTopologyStrategy'
-      problems.push({ option, says: `${says}: set a factor per datacenter` })
-    } else if (factor === undefined) problems.push({ option, says: notAFactor(given) })
+      const message =
+        'replication_factor should not appear in the options of NetworkTopologyStrategy'
+      problems.push({ option, says: `${message}: set a factor per datacenter` })
+    } else if (factor === undefined) problems.push({ option, says: invalidFactorMessage(value) })
     else factors.set(option, factor)
   }
   return problems.length > 0
@@ -112,9 +118,9 @@ function readNetwork(options: Readonly<Record<string, unknown>>): ReplicationRea
     : { kind: 'replication', replication: { kind: 'network', factors } }
 }
 
-function notAFactor(given: unknown): string {
+function invalidFactorMessage(value: unknown): string {
   return (
-    `${JSON.stringify(given)} is not a valid replication factor; expected a number such as ` +
+    `${JSON.stringify(value)} is not a valid replication factor; expected a number such as ` +
     '3, or 3/1'
   )
 }
@@ -124,20 +130,20 @@ function notAFactor(given: unknown): string {
  * `NetworkTopologyStrategy {dc1=3, dc2=2}`.
  */
 export function describeReplication(replication: Replication): string {
-  if (replication.kind === 'simple') return `SimpleStrategy {${factorText(replication.factor)}}`
-  return `NetworkTopologyStrategy {${byDatacenter(replication).join(', ')}}`
+  if (replication.kind === 'simple') return `SimpleStrategy {${formatFactor(replication.factor)}}`
+  return `NetworkTopologyStrategy {${formatFactorsByDatacenter(replication).join(', ')}}`
 }
 
 /** Formats a replication in CLI syntax, such as `dc1=3,dc2=2` or `simple:3`. */
-export function replicationOption(replication: Replication): string {
-  if (replication.kind === 'simple') return `simple:${factorText(replication.factor)}`
-  return byDatacenter(replication).join()
+export function formatReplicationOption(replication: Replication): string {
+  if (replication.kind === 'simple') return `simple:${formatFactor(replication.factor)}`
+  return formatFactorsByDatacenter(replication).join()
 }
 
-function byDatacenter(replication: Replication): string[] {
-  return factorsOf(replication).map(([dc, factor]) => `${dc}=${factorText(factor)}`)
+function formatFactorsByDatacenter(replication: Replication): string[] {
+  return listReplicationFactors(replication).map(([dc, factor]) => `${dc}=${formatFactor(factor)}`)
 }
 
-export function factorText({ all, transient }: Factor): string {
+export function formatFactor({ all, transient }: ReplicationFactor): string {
   return transient === 0 ? String(all) : `${all}/${transient}`
 }

@@ -2,14 +2,20 @@
  * An immutable token ring. A key belongs to the first token clockwise from its hash, so each token
  * stands for the range that ends at it. Every change returns a new ring.
  */
-import { assert, at, known } from '../base/assert.js'
-import { compareIds, memberOf, type TokenClaim, type Clash, type Member } from './member.js'
+import { assert, at, assertDefined } from '../base/assert.js'
+import {
+  compareIds,
+  withoutTokens,
+  type TokenAssignment,
+  type TokenCollision,
+  type Member,
+} from './member.js'
 import type { Range } from './range.js'
-import * as sorted from './sorted.js'
-import { shareOfHalves, tokenInto, type Token } from './token.js'
+import * as sorted from './sorted-tokens.js'
+import { fractionBetweenHalves, tokenInto, type Token } from './token.js'
 
 /** Member indexes are stored in 16 bits. */
-export const MOST_MEMBERS = 65535
+export const MAX_RING_MEMBERS = 65535
 
 const scratch = new Int32Array(2)
 
@@ -18,30 +24,30 @@ const scratch = new Int32Array(2)
  * `Ring.of(assignments).ownerOfKey('apple')` returns the key's primary owner.
  */
 export class Ring {
-  /** Sorted by ID; at most `MOST_MEMBERS`. */
+  /** Sorted by ID; at most `MAX_RING_MEMBERS`. */
   readonly members: readonly Member[]
   /**
    * Tokens assigned to more than one member, in token order; at most one entry per losing member
    * and token.
    */
-  readonly clashes: readonly Clash[]
+  readonly clashes: readonly TokenCollision[]
   /**
-   * All tokens in ascending order, with their owners' indexes; at most `MOST_TOKENS`. Callers must
+   * All tokens in ascending order, with their owners' indexes; at most `MAX_RING_TOKENS`. Callers must
    * not modify the arrays.
    */
-  readonly tokens: sorted.Sorted
-  private readonly lead: sorted.Lead
+  readonly tokens: sorted.SortedTokens
+  private readonly searchIndex: sorted.PrefixIndex
 
   private constructor(
     members: readonly Member[],
-    tokens: sorted.Sorted,
-    clashes: readonly Clash[],
+    tokens: sorted.SortedTokens,
+    collisions: readonly TokenCollision[],
   ) {
-    assert(members.length <= MOST_MEMBERS, `${members.length} members`)
+    assert(members.length <= MAX_RING_MEMBERS, `${members.length} members`)
     this.members = members
     this.tokens = tokens
-    this.clashes = clashes
-    this.lead = sorted.leadOf(tokens)
+    this.clashes = collisions
+    this.searchIndex = sorted.buildPrefixIndex(tokens)
   }
 
   /**
@@ -50,12 +56,15 @@ export class Ring {
    *
    * @throws {Bug} if an ID appears twice, or there are too many members or tokens
    */
-  static of(claims: readonly TokenClaim[]): Ring {
-    const ordered = [...claims].sort(compareIds)
-    const members = ordered.map(memberOf)
+  static of(assignments: readonly TokenAssignment[]): Ring {
+    const ordered = [...assignments].sort(compareIds)
+    const members = ordered.map(withoutTokens)
     members.forEach((member, i) => assert(member.id !== members[i - 1]?.id, `${member.id} once`))
-    const { tokens, clashes } = withoutClashes(sorted.sortTokens(gather(ordered)), members)
-    return new Ring(members, tokens, clashes)
+    const { tokens, clashes: collisions } = removeCollisions(
+      sorted.sortTokens(collectTokens(ordered)),
+      members,
+    )
+    return new Ring(members, tokens, collisions)
   }
 
   /** The number of tokens, which equals the number of ranges. */
@@ -65,13 +74,13 @@ export class Ring {
 
   /** Returns the position of the range that contains the token, or 0 if the ring is empty. */
   find(token: Token): number {
-    return sorted.findToken(this.tokens, this.lead, token.hi, token.lo)
+    return sorted.findToken(this.tokens, this.searchIndex, token.hi, token.lo)
   }
 
   /** Returns the position of the range that contains the key. Does not allocate. */
   findKey(key: Uint8Array | string): number {
     tokenInto(scratch, key)
-    return sorted.findToken(this.tokens, this.lead, scratch[0] ?? 0, (scratch[1] ?? 0) >>> 0)
+    return sorted.findToken(this.tokens, this.searchIndex, scratch[0] ?? 0, (scratch[1] ?? 0) >>> 0)
   }
 
   /**
@@ -79,11 +88,11 @@ export class Ring {
    * UTF-8.
    */
   ownerOfKey(key: Uint8Array | string): Member | undefined {
-    return this.members[this.tokens.owners[this.findKey(key)] ?? MOST_MEMBERS]
+    return this.members[this.tokens.owners[this.findKey(key)] ?? MAX_RING_MEMBERS]
   }
 
   ownerOf(token: Token): Member | undefined {
-    return this.members[this.tokens.owners[this.find(token)] ?? MOST_MEMBERS]
+    return this.members[this.tokens.owners[this.find(token)] ?? MAX_RING_MEMBERS]
   }
 
   /** @param position 0..size-1 */
@@ -106,7 +115,7 @@ export class Ring {
     if (this.size === 1) return 1
     const { hi, lo } = this.tokens
     const before = (position === 0 ? this.size : position) - 1
-    return shareOfHalves(at(hi, before), at(lo, before), at(hi, position), at(lo, position))
+    return fractionBetweenHalves(at(hi, before), at(lo, before), at(hi, position), at(lo, position))
   }
 
   indexOf(id: string): number | undefined {
@@ -132,36 +141,39 @@ export class Ring {
    * Returns the ring's token assignments, sorted by ID. Includes tokens that a member lost in a
    * collision.
    */
-  claims(): TokenClaim[] {
+  claims(): TokenAssignment[] {
     const lists = this.members.map((): Token[] => [])
     this.tokens.owners.forEach((owner, i) => at(lists, owner).push(this.tokenAt(i)))
-    const claims = this.members.map((member, i) => ({ ...member, tokens: at(lists, i) }))
+    const assignments = this.members.map((member, i) => ({ ...member, tokens: at(lists, i) }))
     for (const { token, loser } of this.clashes) at(lists, this.members.indexOf(loser)).push(token)
-    return claims
+    return assignments
   }
 
   /** Returns a ring with this assignment added, replacing any earlier one for the same member. */
-  with(claim: TokenClaim): Ring {
-    const kept = this.without(claim.id)
+  with(assignment: TokenAssignment): Ring {
+    const base = this.without(assignment.id)
     // A token repeated within one assignment counts once and is not a collision.
-    const { tokens: own } = withoutClashes(sorted.sortTokens(gather([claim])), [claim])
-    if (kept.clashes.length > 0 || kept.hasAnyOf(own)) return Ring.of([...kept.claims(), claim])
-    const members = [...kept.members, memberOf(claim)].sort(compareIds)
-    const index = members.findIndex((member) => member.id === claim.id)
-    own.owners.fill(index)
-    const owners = kept.tokens.owners.slice()
+    const { tokens: added } = removeCollisions(sorted.sortTokens(collectTokens([assignment])), [
+      assignment,
+    ])
+    if (base.clashes.length > 0 || base.hasAnyToken(added))
+      return Ring.of([...base.claims(), assignment])
+    const members = [...base.members, withoutTokens(assignment)].sort(compareIds)
+    const index = members.findIndex((member) => member.id === assignment.id)
+    added.owners.fill(index)
+    const owners = base.tokens.owners.slice()
     for (let i = 0; i < owners.length; i++) {
       const owner = owners[i] ?? 0
       if (owner >= index) owners[i] = owner + 1
     }
-    return new Ring(members, sorted.mergeSorted({ ...kept.tokens, owners }, own), [])
+    return new Ring(members, sorted.mergeSorted({ ...base.tokens, owners }, added), [])
   }
 
-  private hasAnyOf(own: sorted.Sorted): boolean {
+  private hasAnyToken(added: sorted.SortedTokens): boolean {
     const { hi, lo } = this.tokens
-    for (let j = 0; j < own.hi.length; j++) {
-      const i = sorted.findToken(this.tokens, this.lead, at(own.hi, j), at(own.lo, j))
-      if (hi[i] === own.hi[j] && lo[i] === own.lo[j]) return true
+    for (let j = 0; j < added.hi.length; j++) {
+      const i = sorted.findToken(this.tokens, this.searchIndex, at(added.hi, j), at(added.lo, j))
+      if (hi[i] === added.hi[j] && lo[i] === added.lo[j]) return true
     }
     return false
   }
@@ -170,23 +182,24 @@ export class Ring {
   without(id: string): Ring {
     const index = this.indexOf(id)
     if (index === undefined) return this
-    if (this.clashes.length > 0) return Ring.of(this.claims().filter((claim) => claim.id !== id))
-    const left = sorted.emptySorted(this.size)
+    if (this.clashes.length > 0)
+      return Ring.of(this.claims().filter((assignment) => assignment.id !== id))
+    const remaining = sorted.allocateSortedTokens(this.size)
     let size = 0
     for (let i = 0; i < this.size; i++) {
       const owner = this.tokens.owners[i] ?? 0
       if (owner === index) continue
-      sorted.copyToken(this.tokens, i, left, size)
-      left.owners[size++] = owner < index ? owner : owner - 1
+      sorted.copyToken(this.tokens, i, remaining, size)
+      remaining.owners[size++] = owner < index ? owner : owner - 1
     }
     const members = this.members.filter((member) => member.id !== id)
-    return new Ring(members, sorted.cutSorted(left, size), [])
+    return new Ring(members, sorted.truncateSorted(remaining, size), [])
   }
 }
 
 export type PendingChange =
   | { readonly kind: 'leave'; readonly id: string }
-  | { readonly kind: 'join'; readonly claim: TokenClaim }
+  | { readonly kind: 'join'; readonly claim: TokenAssignment }
   /** Replaces the member's tokens. */
   | { readonly kind: 'move'; readonly id: string; readonly tokens: readonly Token[] }
   /** `by` takes over the tokens of member `id`. */
@@ -196,31 +209,31 @@ export type PendingChange =
  * Returns the ring after a change.
  * @throws {Bug} if a move refers to an unknown member
  */
-export function changed(ring: Ring, change: PendingChange): Ring {
+export function applyPendingChange(ring: Ring, change: PendingChange): Ring {
   switch (change.kind) {
     case 'leave':
       return ring.without(change.id)
     case 'join':
       return ring.with(change.claim)
     case 'move': {
-      const member = known(ring.members[ring.indexOf(change.id) ?? -1], change.id)
+      const member = assertDefined(ring.members[ring.indexOf(change.id) ?? -1], change.id)
       return ring.with({ ...member, tokens: change.tokens })
     }
     case 'replace': {
       const tokens = ring.tokensOf(change.id)
-      return ring.without(change.id).with({ ...memberOf(change.by), tokens })
+      return ring.without(change.id).with({ ...withoutTokens(change.by), tokens })
     }
   }
 }
 
 /** Collects all tokens, unsorted, each with the index of its assignment. */
-function gather(claims: readonly TokenClaim[]): sorted.Sorted {
-  const size = claims.reduce((sum, claim) => sum + claim.tokens.length, 0)
-  assert(size <= sorted.MOST_TOKENS, `${size} tokens`)
-  const all = sorted.emptySorted(size)
+function collectTokens(assignments: readonly TokenAssignment[]): sorted.SortedTokens {
+  const size = assignments.reduce((sum, assignment) => sum + assignment.tokens.length, 0)
+  assert(size <= sorted.MAX_RING_TOKENS, `${size} tokens`)
+  const all = sorted.allocateSortedTokens(size)
   let i = 0
-  claims.forEach((claim, owner) => {
-    for (const token of claim.tokens) {
+  assignments.forEach((assignment, owner) => {
+    for (const token of assignment.tokens) {
       all.hi[i] = token.hi
       all.lo[i] = token.lo
       all.owners[i++] = owner
@@ -234,12 +247,12 @@ function gather(claims: readonly TokenClaim[]): sorted.Sorted {
  *
  * @param all tokens in sorted order; modified in place
  */
-function withoutClashes(
-  all: sorted.Sorted,
+function removeCollisions(
+  all: sorted.SortedTokens,
   members: readonly Member[],
-): { tokens: sorted.Sorted; clashes: Clash[] } {
+): { tokens: sorted.SortedTokens; clashes: TokenCollision[] } {
   const { hi, lo, owners } = all
-  const clashes: Clash[] = []
+  const collisions: TokenCollision[] = []
   let size = 0
   for (let i = 0; i < hi.length; i++) {
     const repeated = size > 0 && hi[i] === hi[size - 1] && lo[i] === lo[size - 1]
@@ -249,8 +262,8 @@ function withoutClashes(
     } else if (owners[i] !== owners[size - 1] && owners[i] !== owners[i - 1]) {
       const winner = at(members, at(owners, size - 1))
       const token = { hi: at(hi, i), lo: at(lo, i) }
-      clashes.push({ token, winner, loser: at(members, at(owners, i)) })
+      collisions.push({ token, winner, loser: at(members, at(owners, i)) })
     }
   }
-  return { tokens: sorted.cutSorted(all, size), clashes }
+  return { tokens: sorted.truncateSorted(all, size), clashes: collisions }
 }

@@ -2,39 +2,53 @@
  * Builds SVG markup as strings. Attributes keep their order, numbers are rounded to six decimals,
  * and text is escaped.
  */
-import { shown } from '../base/shown.js'
+import { escapeText } from '../base/escape-text.js'
 
-export type Attributes = Readonly<Record<string, string | number>>
+export type SvgAttributes = Readonly<Record<string, string | number>>
 
 /** Renders an element. The children must already be markup. */
-export function element(
+export function svgElement(
   name: string,
-  attributes: Attributes,
-  inside: readonly string[] = [],
+  attributes: SvgAttributes,
+  children: readonly string[] = [],
 ): string {
-  const given = Object.entries(attributes)
-    .map(([key, value]) => ` ${key}="${typeof value === 'number' ? fixed(value) : escape(value)}"`)
+  const formatted = Object.entries(attributes)
+    .map(
+      ([key, value]) =>
+        ` ${key}="${typeof value === 'number' ? formatNumber(value) : escapeXml(value)}"`,
+    )
     .join('')
-  return inside.length === 0
-    ? `<${name}${given}/>`
-    : `<${name}${given}>${inside.join('')}</${name}>`
+  return children.length === 0
+    ? `<${name}${formatted}/>`
+    : `<${name}${formatted}>${children.join('')}</${name}>`
 }
 
-export function text(x: number, y: number, content: string, more: Attributes = {}): string {
-  return element('text', { x, y, ...more }, [escape(content)])
+export function svgText(
+  x: number,
+  y: number,
+  content: string,
+  attributes: SvgAttributes = {},
+): string {
+  return svgElement('text', { x, y, ...attributes }, [escapeXml(content)])
 }
 
-export function box(x: number, y: number, width: number, height: number, more: Attributes): string {
-  return element('rect', { x, y, width, height, rx: 2, ...more })
+export function svgRect(
+  x: number,
+  y: number,
+  width: number,
+  height: number,
+  attributes: SvgAttributes,
+): string {
+  return svgElement('rect', { x, y, width, height, rx: 2, ...attributes })
 }
 
-/** Renders a `title` element, which browsers show on hover. */
-export function title(content: string): string {
-  return element('title', {}, [escape(content)])
+/** Renders a `svgTooltip` element, which browsers show on hover. */
+export function svgTooltip(content: string): string {
+  return svgElement('title', {}, [escapeXml(content)])
 }
 
-export function escape(content: string): string {
-  return shown(content)
+export function escapeXml(content: string): string {
+  return escapeText(content)
     .replaceAll('&', '&amp;')
     .replaceAll('<', '&lt;')
     .replaceAll('>', '&gt;')
@@ -45,12 +59,12 @@ export function escape(content: string): string {
  * Rounds to six decimals without trailing zeros, so that the same plan always yields the same
  * bytes.
  */
-function fixed(value: number): string {
+function formatNumber(value: number): string {
   return String(Number(value.toFixed(6)))
 }
 
 /** Formats a fraction as a percentage, such as `12.3 %`. Values below 1 % get two decimals. */
-export function percent(share: number): string {
+export function formatPercent(share: number): string {
   const value = share * 100
   return `${value.toFixed(value > 0 && value < 1 ? 2 : 1)} %`
 }

@@ -25,22 +25,24 @@ const COLOURS = {
 } as const
 
 /** Returns CSS that defines the colours as custom properties on the selector, for both themes. */
-export function coloursFor(selector: string): string {
-  return `${shadeFor(selector, 0)}@media (prefers-color-scheme:dark){${shadeFor(selector, 1)}}`
+export function themeVariablesCss(selector: string): string {
+  return `${formatThemeRule(selector, 0)}@media (prefers-color-scheme:dark){${formatThemeRule(selector, 1)}}`
 }
 
 /** Returns CSS for the light theme only, for images meant for print. */
-export function lightFor(selector: string): string {
-  return shadeFor(selector, 0)
+export function lightThemeCss(selector: string): string {
+  return formatThemeRule(selector, 0)
 }
 
-function shadeFor(selector: string, shade: 0 | 1): string {
-  const all = Object.entries(COLOURS).map(([name, shades]) => `--${name}:${shades[shade]}`)
-  return `${selector}{${all.join(';')}}`
+function formatThemeRule(selector: string, themeIndex: 0 | 1): string {
+  const declarations = Object.entries(COLOURS).map(
+    ([name, variants]) => `--${name}:${variants[themeIndex]}`,
+  )
+  return `${selector}{${declarations.join(';')}}`
 }
 
 /** The stylesheet of HTML reports, which consist of a headline followed by cards. */
-export const PAGE_STYLE = `${coloursFor(':root')}
+export const PAGE_STYLE = `${themeVariablesCss(':root')}
   :root { color-scheme: light dark; background: var(--page); color: var(--ink);
     font: 14px/1.5 Inter, system-ui, sans-serif }
   * { box-sizing: border-box }

@@ -5,7 +5,7 @@
  */
 import { at } from '../base/assert.js'
 import { encodeUtf8, utf8Length, writeUtf8 } from '../base/utf8.js'
-import { hashInto } from './murmur3.js'
+import { murmur3Into } from './murmur3.js'
 
 /** A position on the ring, from -2^63 to 2^63-1, as two 32-bit halves. */
 export interface Token {
@@ -18,10 +18,10 @@ export interface Token {
 /** The token of the empty key, and of no other key. */
 export const MIN_TOKEN: Token = { hi: -0x80000000, lo: 0 }
 
-const WORD = 4294967296
+const TWO_POW_32 = 4294967296
 const scratch = new Int32Array(2)
 /** Scratch space for encoding string keys before hashing. Longer keys get their own buffer. */
-const written = new Uint8Array(1024)
+const keyBuffer = new Uint8Array(1024)
 
 /**
  * Returns a key's token, as computed by Cassandra's Murmur3Partitioner. Strings are hashed as
@@ -38,7 +38,7 @@ export function tokenOf(key: Uint8Array | string): Token {
  */
 export function tokenInto(out: Int32Array, key: Uint8Array | string): void {
   if (typeof key === 'string') hashText(out, key)
-  else hashInto(out, key)
+  else murmur3Into(out, key)
   if (key.length === 0) out[0] = -0x80000000
   else if (out[0] === -0x80000000 && out[1] === 0) {
     out[0] = 0x7fffffff
@@ -48,17 +48,17 @@ export function tokenInto(out: Int32Array, key: Uint8Array | string): void {
 
 function hashText(out: Int32Array, key: string): void {
   const length = utf8Length(key)
-  if (length > written.length) return hashInto(out, encodeUtf8(key))
-  writeUtf8(key, written, 0)
-  hashInto(out, written, length)
+  if (length > keyBuffer.length) return murmur3Into(out, encodeUtf8(key))
+  writeUtf8(key, keyBuffer, 0)
+  murmur3Into(out, keyBuffer, length)
 }
 
 /**
  * Returns the first 64 bits of a key's hash. Equal to `tokenOf`, except for the empty key and for
  * keys that hash to MIN_TOKEN.
  */
-export function hashOf(key: Uint8Array): Token {
-  hashInto(scratch, key)
+export function hashKey(key: Uint8Array): Token {
+  murmur3Into(scratch, key)
   return { hi: scratch[0] ?? 0, lo: (scratch[1] ?? 0) >>> 0 }
 }
 
@@ -79,31 +79,36 @@ export function distinctTokens(tokens: readonly Token[]): Token[] {
 }
 
 /** The clockwise distance between two tokens as a fraction of the ring, in [0, 1). */
-export function shareBetween(from: Token, to: Token): number {
-  return shareOfHalves(from.hi, from.lo, to.hi, to.lo)
+export function fractionBetween(from: Token, to: Token): number {
+  return fractionBetweenHalves(from.hi, from.lo, to.hi, to.lo)
 }
 
-/** Like `shareBetween`, but takes the halves separately, for tokens stored in typed arrays. */
-export function shareOfHalves(fromHi: number, fromLo: number, toHi: number, toLo: number): number {
+/** Like `fractionBetween`, but takes the halves separately, for tokens stored in typed arrays. */
+export function fractionBetweenHalves(
+  fromHi: number,
+  fromLo: number,
+  toHi: number,
+  toLo: number,
+): number {
   const lo = toLo - fromLo
   const hi = (toHi - fromHi - (lo < 0 ? 1 : 0)) >>> 0
-  return (hi * WORD + (lo < 0 ? lo + WORD : lo)) / (WORD * WORD)
+  return (hi * TWO_POW_32 + (lo < 0 ? lo + TWO_POW_32 : lo)) / (TWO_POW_32 * TWO_POW_32)
 }
 
 /**
  * Returns the token at a clockwise distance from `from`.
- * @param share a fraction of the ring in (-1, 1); negative values move counterclockwise
+ * @param fraction a fraction of the ring in (-1, 1); negative values move counterclockwise
  */
-export function stepFrom(from: Token, share: number): Token {
-  const size = share < 0 ? -share : share
-  const hi = Math.floor(size * WORD)
-  const lo = Math.floor((size * WORD - hi) * WORD)
-  return share < 0 ? subtract(from, hi, lo) : add(from, hi, lo)
+export function offsetToken(from: Token, fraction: number): Token {
+  const size = fraction < 0 ? -fraction : fraction
+  const hi = Math.floor(size * TWO_POW_32)
+  const lo = Math.floor((size * TWO_POW_32 - hi) * TWO_POW_32)
+  return fraction < 0 ? subtract(from, hi, lo) : add(from, hi, lo)
 }
 
 function add(token: Token, hi: number, lo: number): Token {
   const sum = token.lo + lo
-  return { hi: (token.hi + hi + (sum >= WORD ? 1 : 0)) | 0, lo: sum >>> 0 }
+  return { hi: (token.hi + hi + (sum >= TWO_POW_32 ? 1 : 0)) | 0, lo: sum >>> 0 }
 }
 
 function subtract(token: Token, hi: number, lo: number): Token {
@@ -127,7 +132,7 @@ export function formatToken(token: Token): string {
 }
 
 /** A string key for maps and sets. Faster than `formatToken`. */
-export function textOf({ hi, lo }: Token): string {
+export function tokenMapKey({ hi, lo }: Token): string {
   return `${hi} ${lo}`
 }
 

@@ -2,18 +2,18 @@
  * Validates a topology file, which lists nodes with their tokens and the replication. All problems
  * are reported at once.
  */
-import { nearest } from '../base/nearest.js'
-import { beginningOf } from '../base/shown.js'
-import { USUAL_RACK, type TokenClaim } from './member.js'
-import { readReplication, type Replication, type Strategy } from './replication.js'
-import { MOST_MEMBERS } from './ring.js'
+import { findClosestName } from '../base/closest-name.js'
+import { truncateText } from '../base/escape-text.js'
+import { DEFAULT_RACK, type TokenAssignment } from './member.js'
+import { parseReplication, type Replication, type Strategy } from './replication.js'
+import { MAX_RING_MEMBERS } from './ring.js'
 import { formatToken, parseToken, type Token } from './token.js'
 
 export interface Topology {
   readonly strategy: Strategy
   readonly replication: Replication
   /** In file order. */
-  readonly nodes: readonly TokenClaim[]
+  readonly nodes: readonly TokenAssignment[]
 }
 
 export interface TopologyProblem {
@@ -22,194 +22,197 @@ export interface TopologyProblem {
   readonly says: string
 }
 
-export type TopologyRead =
+export type TopologyParseResult =
   | { readonly kind: 'topology'; readonly topology: Topology }
   | { readonly kind: 'refused'; readonly problems: readonly TopologyProblem[] }
 
 /** About twice the tokens of 1,000 nodes with 256 each. */
-export const MOST_FILE_TOKENS = 524288
+export const MAX_TOPOLOGY_TOKENS = 524288
 const STRATEGIES: readonly Strategy[] = ['SimpleStrategy', 'NetworkTopologyStrategy']
 const FILE_KEYS = ['strategy', 'replication', 'nodes']
 const NODE_KEYS = ['name', 'dc', 'rack', 'weight', 'tokens']
 
-type Fields = Readonly<Record<string, unknown>>
-type Report = (place: string, says: string) => void
+type PlainObject = Readonly<Record<string, unknown>>
+type ReportProblem = (path: string, message: string) => void
 
 /**
  * Validates and converts a topology.
- * @param given the file's content, as returned by a JSON or YAML parser
+ * @param input the file's content, as returned by a JSON or YAML parser
  */
-export function readTopology(given: unknown): TopologyRead {
+export function parseTopology(input: unknown): TopologyParseResult {
   const problems: TopologyProblem[] = []
-  const report: Report = (place, says) => problems.push({ place, says })
-  if (!isFields(given)) {
+  const report: ReportProblem = (path, message) => problems.push({ place: path, says: message })
+  if (!isPlainObject(input)) {
     report('', `a topology must be an object with the keys ${FILE_KEYS.join(', ')}`)
     return { kind: 'refused', problems }
   }
-  refuseUnknown(given, FILE_KEYS, '', report)
-  const strategy = STRATEGIES.find((name) => name === given['strategy'])
+  reportUnknownKeys(input, FILE_KEYS, '', report)
+  const strategy = STRATEGIES.find((name) => name === input['strategy'])
   if (strategy === undefined)
-    report('strategy', `${excerpt(given['strategy'])} is not one of ${STRATEGIES.join(', ')}`)
-  const nodes = readNodes(given['nodes'], report)
+    report('strategy', `${excerpt(input['strategy'])} is not one of ${STRATEGIES.join(', ')}`)
+  const nodes = parseNodes(input['nodes'], report)
   const replication =
-    strategy === undefined ? undefined : readCopies(strategy, given['replication'], nodes, report)
+    strategy === undefined
+      ? undefined
+      : parseReplicationField(strategy, input['replication'], nodes, report)
   return strategy === undefined || replication === undefined || problems.length > 0
     ? { kind: 'refused', problems }
     : { kind: 'topology', topology: { strategy, replication, nodes } }
 }
 
-function readNodes(given: unknown, report: Report): TokenClaim[] {
-  if (!isList(given) || given.length === 0) {
+function parseNodes(input: unknown, report: ReportProblem): TokenAssignment[] {
+  if (!isList(input) || input.length === 0) {
     report('nodes', 'expected a list of at least one node')
     return []
   }
-  if (given.length > MOST_MEMBERS) {
-    report('nodes', `${given.length} nodes exceed the limit of ${MOST_MEMBERS}`)
+  if (input.length > MAX_RING_MEMBERS) {
+    report('nodes', `${input.length} nodes exceed the limit of ${MAX_RING_MEMBERS}`)
     return []
   }
-  const count = given.reduce<number>((sum, node) => sum + tokenCount(node), 0)
-  if (count > MOST_FILE_TOKENS) {
-    report('nodes', `${count} tokens exceed the limit of ${MOST_FILE_TOKENS}`)
+  const count = input.reduce<number>((sum, node) => sum + tokenCount(node), 0)
+  if (count > MAX_TOPOLOGY_TOKENS) {
+    report('nodes', `${count} tokens exceed the limit of ${MAX_TOPOLOGY_TOKENS}`)
     return []
   }
   const names = new Map<string, string>()
   const owners = new Map<string, string>()
-  return given.map((node, i) => readNode(node, `nodes[${i}]`, names, owners, report))
+  return input.map((node, i) => parseNode(node, `nodes[${i}]`, names, owners, report))
 }
 
 function tokenCount(node: unknown): number {
-  const tokens = isFields(node) ? node['tokens'] : undefined
+  const tokens = isPlainObject(node) ? node['tokens'] : undefined
   return isList(tokens) ? tokens.length : 0
 }
 
-function readNode(
-  given: unknown,
-  place: string,
+function parseNode(
+  input: unknown,
+  path: string,
   names: Map<string, string>,
   owners: Map<string, string>,
-  report: Report,
-): TokenClaim {
-  if (!isFields(given)) {
-    report(place, `a node must be an object with the keys ${NODE_KEYS.join(', ')}`)
+  report: ReportProblem,
+): TokenAssignment {
+  if (!isPlainObject(input)) {
+    report(path, `a node must be an object with the keys ${NODE_KEYS.join(', ')}`)
     return { id: '', dc: '', rack: '', tokens: [] }
   }
-  refuseUnknown(given, NODE_KEYS, `${place}.`, report)
-  const id = readText(given['name'], `${place}.name`, undefined, report)
+  reportUnknownKeys(input, NODE_KEYS, `${path}.`, report)
+  const id = parseName(input['name'], `${path}.name`, undefined, report)
   const first = names.get(id)
-  if (first !== undefined) report(`${place}.name`, `${excerpt(id)} is already the name of ${first}`)
-  else if (id !== '') names.set(id, place)
-  const dc = readText(given['dc'], `${place}.dc`, 'dc1', report)
-  const rack = readText(given['rack'], `${place}.rack`, USUAL_RACK, report)
-  const tokens = readTokens(given['tokens'], place, owners, report)
-  const { weight } = given
+  if (first !== undefined) report(`${path}.name`, `${excerpt(id)} is already the name of ${first}`)
+  else if (id !== '') names.set(id, path)
+  const dc = parseName(input['dc'], `${path}.dc`, 'dc1', report)
+  const rack = parseName(input['rack'], `${path}.rack`, DEFAULT_RACK, report)
+  const tokens = parseNodeTokens(input['tokens'], path, owners, report)
+  const { weight } = input
   if (weight === undefined) return { id, dc, rack, tokens }
   if (typeof weight === 'number' && weight > 0 && weight <= 1000)
     return { id, dc, rack, weight, tokens }
   report(
-    `${place}.weight`,
+    `${path}.weight`,
     `${excerpt(weight)} is not a valid weight; expected a number above 0, up to 1000`,
   )
   return { id, dc, rack, tokens }
 }
 
-function readText(
-  given: unknown,
-  place: string,
-  missing: string | undefined,
-  report: Report,
+function parseName(
+  input: unknown,
+  path: string,
+  defaultValue: string | undefined,
+  report: ReportProblem,
 ): string {
-  if (given === undefined && missing !== undefined) return missing
-  if (typeof given === 'string' && (given !== '' || missing !== undefined)) return given
-  report(place, `${excerpt(given)} is not a valid name; expected a string`)
+  if (input === undefined && defaultValue !== undefined) return defaultValue
+  if (typeof input === 'string' && (input !== '' || defaultValue !== undefined)) return input
+  report(path, `${excerpt(input)} is not a valid name; expected a string`)
   return ''
 }
 
-function readTokens(
-  given: unknown,
+function parseNodeTokens(
+  input: unknown,
   node: string,
   owners: Map<string, string>,
-  report: Report,
+  report: ReportProblem,
 ): Token[] {
-  if (!isList(given) || given.length === 0) {
+  if (!isList(input) || input.length === 0) {
     report(`${node}.tokens`, 'expected a list of at least one token')
     return []
   }
   const tokens: Token[] = []
-  given.forEach((one, i) => {
-    const place = `${node}.tokens[${i}]`
-    const token = readToken(one)
-    if (token === undefined) return report(place, notAToken(one))
+  input.forEach((item, i) => {
+    const path = `${node}.tokens[${i}]`
+    const token = parseTokenValue(item)
+    if (token === undefined) return report(path, invalidTokenMessage(item))
     const text = formatToken(token)
     const owner = owners.get(text)
-    if (owner !== undefined) return report(place, `${text} is already used at ${owner}`)
-    owners.set(text, place)
+    if (owner !== undefined) return report(path, `${text} is already used at ${owner}`)
+    owners.set(text, path)
     tokens.push(token)
   })
   return tokens
 }
 
-function readToken(given: unknown): Token | undefined {
-  if (typeof given === 'string') return parseToken(given)
-  return Number.isSafeInteger(given) ? parseToken(String(given)) : undefined
+function parseTokenValue(input: unknown): Token | undefined {
+  if (typeof input === 'string') return parseToken(input)
+  return Number.isSafeInteger(input) ? parseToken(String(input)) : undefined
 }
 
-function notAToken(given: unknown): string {
-  const size = typeof given === 'number' ? 'write tokens beyond 2^53 as strings' : ''
+function invalidTokenMessage(input: unknown): string {
+  const size = typeof input === 'number' ? 'write tokens beyond 2^53 as strings' : ''
   const range = 'an integer from -9223372036854775808 to 9223372036854775807'
-  return `${excerpt(given)} is not a valid token; expected ${range}${size === '' ? '' : `; ${size}`}`
+  return `${excerpt(input)} is not a valid token; expected ${range}${size === '' ? '' : `; ${size}`}`
 }
 
-function readCopies(
+function parseReplicationField(
   strategy: Strategy,
-  given: unknown,
-  nodes: readonly TokenClaim[],
-  report: Report,
+  input: unknown,
+  nodes: readonly TokenAssignment[],
+  report: ReportProblem,
 ): Replication | undefined {
   const simple = strategy === 'SimpleStrategy'
-  if (!simple && !isFields(given)) {
+  if (!simple && !isPlainObject(input)) {
     report(
       'replication',
-      `${excerpt(given)} is not valid; expected a factor per datacenter, such as {"dc1": 3}`,
+      `${excerpt(input)} is not valid; expected a factor per datacenter, such as {"dc1": 3}`,
     )
     return undefined
   }
-  const options = isFields(given) ? given : { replication_factor: given }
-  const at = (option: string): string =>
-    option === '' || !isFields(given) ? 'replication' : `replication.${option}`
+  const options = isPlainObject(input) ? input : { replication_factor: input }
+  const optionPath = (option: string): string =>
+    option === '' || !isPlainObject(input) ? 'replication' : `replication.${option}`
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
   if (!simple && nodes.length > 0)
     for (const dc of Object.keys(options))
       if (!dcs.includes(dc) && dc !== 'replication_factor')
-        report(at(dc), `no node is in ${dc}${meant(dc, dcs)}`)
-  const read = readReplication(strategy, options)
-  if (read.kind === 'replication') return read.replication
-  for (const { option, says } of read.problems) report(at(option), says)
+        report(optionPath(dc), `no node is in ${dc}${formatSuggestion(dc, dcs)}`)
+  const result = parseReplication(strategy, options)
+  if (result.kind === 'replication') return result.replication
+  for (const { option, says: message } of result.problems) report(optionPath(option), message)
   return undefined
 }
 
-function refuseUnknown(
-  given: Fields,
-  known: readonly string[],
+function reportUnknownKeys(
+  input: PlainObject,
+  validNames: readonly string[],
   prefix: string,
-  report: Report,
+  report: ReportProblem,
 ): void {
-  for (const key of Object.keys(given))
-    if (!known.includes(key)) report(`${prefix}${key}`, `unknown key${meant(key, known)}`)
+  for (const key of Object.keys(input))
+    if (!validNames.includes(key))
+      report(`${prefix}${key}`, `unknown key${formatSuggestion(key, validNames)}`)
 }
 
-function meant(given: string, known: readonly string[]): string {
-  const near = nearest(given, known)
-  if (near !== undefined) return `, did you mean ${near}?`
-  return `; expected one of ${known.slice(0, 8).join(', ')}`
+function formatSuggestion(input: string, validNames: readonly string[]): string {
+  const suggestion = findClosestName(input, validNames)
+  if (suggestion !== undefined) return `, did you mean ${suggestion}?`
+  return `; expected one of ${validNames.slice(0, 8).join(', ')}`
 }
 
 /** The first 60 characters of a value as JSON, for messages. */
 function excerpt(value: unknown): string {
   const text = value === undefined ? 'nothing' : JSON.stringify(value)
-  return text.length > 60 ? `${beginningOf(text, 57)}...` : text
+  return text.length > 60 ? `${truncateText(text, 57)}...` : text
 }
 
-function isFields(value: unknown): value is Fields {
+function isPlainObject(value: unknown): value is PlainObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 

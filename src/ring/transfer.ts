@@ -4,8 +4,8 @@
  * an acknowledged write (CASSANDRA-2434).
  */
 import type { Member } from './member.js'
-import { placeOf, type Placement } from './placement.js'
-import { shareOf, type Range } from './range.js'
+import { getEffectiveLocation, type Placement } from './placement.js'
+import { rangeFraction, type Range } from './range.js'
 import type { Ring } from './ring.js'
 import { compareTokens, sameToken, type Token } from './token.js'
 
@@ -25,39 +25,46 @@ export interface Transfer {
 }
 
 /** A range's replicas before and after a change. */
-export interface Parties {
-  readonly olds: readonly Member[]
-  readonly news: readonly Member[]
+export interface ReplicaChange {
+  readonly oldReplicas: readonly Member[]
+  readonly newReplicas: readonly Member[]
 }
 
 /**
  * A range whose replicas change. Ranges with the same replica change share one object, so that it
  * can serve as a map key.
  */
-export interface Difference {
+export interface RangeDifference {
   readonly range: Range
-  readonly parties: Parties
+  readonly replicas: ReplicaChange
 }
 
 /**
  * Returns the ranges whose replicas change, in token order.
- * @param everywhere also return the unchanged ranges
+ * @param includeUnchanged also return the unchanged ranges
  */
-export function differences(before: Placement, after: Placement, everywhere = false): Difference[] {
-  const found: Difference[] = []
+export function diffPlacements(
+  before: Placement,
+  after: Placement,
+  includeUnchanged = false,
+): RangeDifference[] {
+  const found: RangeDifference[] = []
   const [a, b] = [before.ring, after.ring]
   if (b.size === 0) return found
-  const met = new Map<string, Parties>()
-  const isSame = everywhere ? () => false : comparison(before, after)
+  const changesByKey = new Map<string, ReplicaChange>()
+  const isSame = includeUnchanged ? () => false : createReplicaComparator(before, after)
   for (let i = 0, j = 0; i < a.size || j < b.size;) {
-    const order = orderAt(a, i, b, j)
+    const order = compareNextTokens(a, i, b, j)
     const [old, next] = [i < a.size ? i : 0, j < b.size ? j : 0]
     if (!isSame(old, next)) {
-      const key = keyOf(before, old) + keyOf(after, next)
-      const parties = met.get(key) ?? { olds: before.replicasAt(old), news: after.replicasAt(next) }
-      met.set(key, parties)
+      const key = replicaSetKey(before, old) + replicaSetKey(after, next)
+      const replicas = changesByKey.get(key) ?? {
+        oldReplicas: before.replicasAt(old),
+        newReplicas: after.replicasAt(next),
+      }
+      changesByKey.set(key, replicas)
       const right = order <= 0 ? a.tokenAt(i) : b.tokenAt(j)
-      found.push({ range: { left: borderBefore(a, i, b, j), right }, parties })
+      found.push({ range: { left: previousBoundary(a, i, b, j), right }, replicas })
     }
     if (order <= 0) i++
     if (order >= 0) j++
@@ -66,7 +73,7 @@ export function differences(before: Placement, after: Placement, everywhere = fa
 }
 
 /** Returns the latest token of either ring before positions `i` and `j`. */
-function borderBefore(a: Ring, i: number, b: Ring, j: number): Token {
+function previousBoundary(a: Ring, i: number, b: Ring, j: number): Token {
   const isFirst = i === 0 && j === 0
   const old = isFirst ? a.size : i
   const next = isFirst ? b.size : j
@@ -78,7 +85,7 @@ function borderBefore(a: Ring, i: number, b: Ring, j: number): Token {
 /**
  * Negative if ring `a` has the next token, positive if ring `b` has, and 0 if the tokens are equal.
  */
-function orderAt(a: Ring, i: number, b: Ring, j: number): number {
+function compareNextTokens(a: Ring, i: number, b: Ring, j: number): number {
   if (i === a.size || j === b.size) return i === a.size ? 1 : -1
   const upper = (a.tokens.hi[i] ?? 0) - (b.tokens.hi[j] ?? 0)
   return upper === 0 ? (a.tokens.lo[i] ?? 0) - (b.tokens.lo[j] ?? 0) : upper
@@ -88,15 +95,18 @@ function orderAt(a: Ring, i: number, b: Ring, j: number): number {
  * Returns a predicate for whether an old range and a new range have the same replicas in the same
  * order.
  */
-function comparison(before: Placement, after: Placement): (old: number, next: number) => boolean {
+function createReplicaComparator(
+  before: Placement,
+  after: Placement,
+): (old: number, next: number) => boolean {
   const { width } = before
   if (width !== after.width) return () => false
-  const [olds, news] = [before.table(), after.table()]
+  const [oldTable, newTable] = [before.table(), after.table()]
   const indices = new Map(after.ring.members.map(({ id }, i) => [id, i]))
   const inAfter = before.ring.members.map(({ id }) => indices.get(id) ?? -1)
   return (old, next) => {
     for (let k = 0; k < width; k++)
-      if (inAfter[olds[old * width + k] ?? 0] !== news[next * width + k]) return false
+      if (inAfter[oldTable[old * width + k] ?? 0] !== newTable[next * width + k]) return false
     return true
   }
 }
@@ -105,38 +115,38 @@ function comparison(before: Placement, after: Placement): (old: number, next: nu
  * Returns the transfers between two placements, in range order. Adjacent ranges with the same
  * sources and target are merged.
  */
-export function transfer(before: Placement, after: Placement): Transfer[] {
-  const found: { range: Range; readonly moving: Moving }[] = []
+export function computeTransfers(before: Placement, after: Placement): Transfer[] {
+  const found: { range: Range; readonly moving: TransferEndpoints }[] = []
   /** The latest entry for each target; at most one per member. */
-  const last = new Map<string, (typeof found)[number]>()
-  const known = new Map<Parties, Moving[]>()
-  for (const { range, parties } of differences(before, after)) {
-    const all = known.get(parties) ?? differ(parties, after)
-    known.set(parties, all)
-    for (const moving of all) {
-      const open = last.get(moving.target.id)
-      const isNext = open !== undefined && sameToken(open.range.right, range.left)
-      if (isNext && sameParties(open.moving, moving))
-        open.range = { left: open.range.left, right: range.right }
+  const lastByTarget = new Map<string, (typeof found)[number]>()
+  const endpointsByChange = new Map<ReplicaChange, TransferEndpoints[]>()
+  for (const { range, replicas } of diffPlacements(before, after)) {
+    const all = endpointsByChange.get(replicas) ?? pairSourcesWithTargets(replicas, after)
+    endpointsByChange.set(replicas, all)
+    for (const endpoints of all) {
+      const previous = lastByTarget.get(endpoints.target.id)
+      const isAdjacent = previous !== undefined && sameToken(previous.range.right, range.left)
+      if (isAdjacent && sameEndpoints(previous.moving, endpoints))
+        previous.range = { left: previous.range.left, right: range.right }
       else {
-        const entry = { range, moving }
+        const entry = { range, moving: endpoints }
         found.push(entry)
-        last.set(moving.target.id, entry)
+        lastByTarget.set(endpoints.target.id, entry)
       }
     }
   }
-  return found.map(({ range, moving }) => {
-    return { range, ...moving, dc: moving.target.dc, share: shareOf(range) }
+  return found.map(({ range, moving: endpoints }) => {
+    return { range, ...endpoints, dc: endpoints.target.dc, share: rangeFraction(range) }
   })
 }
 
 /** The total data streamed by these transfers, as a fraction of the ring. */
-export function movedShare(transfers: readonly Transfer[]): number {
+export function totalTransferFraction(transfers: readonly Transfer[]): number {
   return transfers.reduce((sum, { share }) => sum + share, 0)
 }
 
 /** Encodes a range's replicas as a map key, one character per replica. */
-function keyOf(placement: Placement, position: number): string {
+function replicaSetKey(placement: Placement, position: number): string {
   const table = placement.table()
   const end = (position + 1) * placement.width
   let key = ''
@@ -144,7 +154,7 @@ function keyOf(placement: Placement, position: number): string {
   return key
 }
 
-interface Moving {
+interface TransferEndpoints {
   readonly target: Member
   readonly source: Member | undefined
   readonly others: readonly Member[]
@@ -154,10 +164,13 @@ interface Moving {
  * Pairs each new replica with an old one that it replaces, preferring the same rack and then the
  * same datacenter.
  */
-function differ({ olds, news }: Parties, after: Placement): Moving[] {
-  const gains = news.filter(({ id }) => olds.every((member) => member.id !== id))
-  const losses = olds.filter(({ id }) => news.every((member) => member.id !== id))
-  const dcOf = (member: Member): string => placeOf(member, after.replication).dc
+function pairSourcesWithTargets(
+  { oldReplicas, newReplicas }: ReplicaChange,
+  after: Placement,
+): TransferEndpoints[] {
+  const gains = newReplicas.filter(({ id }) => oldReplicas.every((member) => member.id !== id))
+  const losses = oldReplicas.filter(({ id }) => newReplicas.every((member) => member.id !== id))
+  const dcOf = (member: Member): string => getEffectiveLocation(member, after.replication).dc
   const sources = new Map<Member, Member>()
   const pair = (fits: (target: Member, source: Member) => boolean): void => {
     for (const target of gains) {
@@ -170,14 +183,14 @@ function differ({ olds, news }: Parties, after: Placement): Moving[] {
   pair((target, source) => dcOf(target) === dcOf(source))
   return gains.map((target) => {
     const source = sources.get(target)
-    const rest = olds.filter((member) => member !== source)
-    const near = rest.filter((member) => member.dc === target.dc)
-    const far = rest.filter((member) => member.dc !== target.dc)
-    return { target, source, others: [...near, ...far] }
+    const rest = oldReplicas.filter((member) => member !== source)
+    const sameDc = rest.filter((member) => member.dc === target.dc)
+    const otherDcs = rest.filter((member) => member.dc !== target.dc)
+    return { target, source, others: [...sameDc, ...otherDcs] }
   })
 }
 
-function sameParties(a: Moving, b: Moving): boolean {
+function sameEndpoints(a: TransferEndpoints, b: TransferEndpoints): boolean {
   if (a === b) return true
   const same = a.others.length === b.others.length && a.source?.id === b.source?.id
   return same && a.others.every(({ id }, k) => id === b.others[k]?.id)

@@ -2,12 +2,12 @@
  * Warnings about placements that are valid but risky. Each is one sentence with the relevant
  * numbers.
  */
-import { weightOf } from './member.js'
-import { groupsOf, type RackShare } from './ownership.js'
-import { placeOf, type Placement } from './placement.js'
-import { factorsOf } from './replication.js'
+import { getWeight } from './member.js'
+import { getRackOwnership, type RackOwnership } from './ownership.js'
+import { getEffectiveLocation, type Placement } from './placement.js'
+import { listReplicationFactors } from './replication.js'
 
-export interface Warning {
+export interface PlacementWarning {
   readonly kind:
     | 'rf-unreachable'
     | 'few-racks'
@@ -21,19 +21,22 @@ export interface Warning {
 }
 
 /** A node is hot if it owns more than this multiple of its rack's mean. */
-const HOT = 1.1
+const HOT_NODE_RATIO = 1.1
 
 /**
  * @param isRebalanced whether the placement results from a rebalance, in which case another is not
  *   recommended
  */
-export function warningsOf(placement: Placement, isRebalanced = false): Warning[] {
-  const groups = groupsOf(placement)
+export function findPlacementWarnings(
+  placement: Placement,
+  isRebalanced = false,
+): PlacementWarning[] {
+  const groups = getRackOwnership(placement)
   return [
-    ...unreachable(placement),
+    ...tooFewNodesWarnings(placement),
     ...rackWarnings(placement, groups),
-    ...groups.flatMap((group) => hotNode(group, placement, isRebalanced)),
-    ...withoutCopies(placement),
+    ...groups.flatMap((group) => hotNodeWarnings(group, placement, isRebalanced)),
+    ...noReplicaWarnings(placement),
   ]
 }
 
@@ -41,52 +44,56 @@ export function warningsOf(placement: Placement, isRebalanced = false): Warning[
  * A plan identifies nodes only by name, so it cannot distinguish a new node from a removed one with
  * the same name.
  */
-export function sameName(name: string): Warning {
+export function reusedNameWarning(name: string): PlacementWarning {
   const taken = `${name} is removed and added again, so the plan assumes that it keeps its data`
-  const says = `${taken}: give the new node another name to count all the data that it streams`
-  return { kind: 'same-name', about: name, says }
+  const message = `${taken}: give the new node another name to count all the data that it streams`
+  return { kind: 'same-name', about: name, says: message }
 }
 
-function unreachable({ quotas, replication }: Placement): Warning[] {
-  return factorsOf(replication).flatMap(([dc, { all }]): Warning[] => {
+function tooFewNodesWarnings({ quotas, replication }: Placement): PlacementWarning[] {
+  return listReplicationFactors(replication).flatMap(([dc, { all }]): PlacementWarning[] => {
     const nodes = quotas.find((quota) => quota.dc === dc)?.replicas ?? 0
     if (nodes >= all) return []
     const where = dc === '' ? 'the ring' : dc
-    const higher = `is higher than its ${count(nodes, 'node')}`
-    const says = `Your replication factor ${all} for ${where} ${higher}: some replicas cannot be placed`
-    return [{ kind: 'rf-unreachable', about: dc, says }]
+    const higher = `is higher than its ${pluralize(nodes, 'node')}`
+    const message = `Your replication factor ${all} for ${where} ${higher}: some replicas cannot be placed`
+    return [{ kind: 'rf-unreachable', about: dc, says: message }]
   })
 }
 
-function rackWarnings({ quotas, replication }: Placement, groups: readonly RackShare[]): Warning[] {
+function rackWarnings(
+  { quotas, replication }: Placement,
+  groups: readonly RackOwnership[],
+): PlacementWarning[] {
   if (replication.kind === 'simple') return []
   return quotas.flatMap(({ dc, replicas }) => {
     const racks = groups.filter((group) => group.dc === dc)
     if (racks.length < 2) return []
-    const few: Warning[] = racks.length < replicas ? [fewRacks(dc, racks.length, replicas)] : []
-    return [...few, ...smallRacks(racks)]
+    const few: PlacementWarning[] =
+      racks.length < replicas ? [fewRacksWarning(dc, racks.length, replicas)] : []
+    return [...few, ...smallRackWarnings(racks)]
   })
 }
 
-function fewRacks(dc: string, racks: number, copies: number): Warning {
+function fewRacksWarning(dc: string, racks: number, replicas: number): PlacementWarning {
   const risk = 'one rack may hold two replicas of a range, so losing that rack may lose quorum'
-  const says = `${dc} has ${racks} racks for replication factor ${copies}: ${risk}`
-  return { kind: 'few-racks', about: dc, says }
+  const message = `${dc} has ${racks} racks for replication factor ${replicas}: ${risk}`
+  return { kind: 'few-racks', about: dc, says: message }
 }
 
 /**
  * Warns about racks whose nodes own more than those of another rack. Usually such a rack has fewer
  * nodes but stores the same number of replicas.
  */
-function smallRacks(racks: readonly RackShare[]): Warning[] {
+function smallRackWarnings(racks: readonly RackOwnership[]): PlacementWarning[] {
   const { mean: least, rack: lightest } = racks.reduce((a, b) => (b.mean < a.mean ? b : a))
   return racks
-    .filter(({ mean }) => mean > least * HOT)
+    .filter(({ mean }) => mean > least * HOT_NODE_RATIO)
     .map(({ dc, rack, nodes, mean }) => {
       const times = (mean / least).toFixed(2)
       const more = `each owns ${times} times as much as a node in rack ${lightest}`
-      const says = `rack ${rack} of ${dc} has ${count(nodes, 'node')}: ${more}`
-      return { kind: 'small-rack' as const, about: `${dc}/${rack}`, says }
+      const message = `rack ${rack} of ${dc} has ${pluralize(nodes, 'node')}: ${more}`
+      return { kind: 'small-rack' as const, about: `${dc}/${rack}`, says: message }
     })
 }
 
@@ -94,13 +101,16 @@ function smallRacks(racks: readonly RackShare[]): Warning[] {
  * The lowest imbalance that any tokens could achieve in a rack. A node cannot own more than all
  * data, so if its weight calls for more, the other nodes own the difference.
  */
-function bestRatio({ dc, rack, mean }: RackShare, { ring, replication }: Placement): number {
+function bestAchievableRatio(
+  { dc, rack, mean }: RackOwnership,
+  { ring, replication }: Placement,
+): number {
   const weights = ring.members
     .filter((member) => {
-      const place = placeOf(member, replication)
-      return place.dc === dc && place.rack === rack
+      const location = getEffectiveLocation(member, replication)
+      return location.dc === dc && location.rack === rack
     })
-    .map(weightOf)
+    .map(getWeight)
     .sort((a, b) => b - a)
   let weight = weights.reduce((sum, each) => sum + each, 0)
   let data = mean * weight
@@ -112,16 +122,21 @@ function bestRatio({ dc, rack, mean }: RackShare, { ring, replication }: Placeme
   return data / weight / mean
 }
 
-function hotNode(group: RackShare, placement: Placement, isRebalanced: boolean): Warning[] {
+function hotNodeWarnings(
+  group: RackOwnership,
+  placement: Placement,
+  isRebalanced: boolean,
+): PlacementWarning[] {
   const { ratio, fullest } = group
-  if (ratio <= HOT || ratio <= HOT * bestRatio(group, placement)) return []
+  if (ratio <= HOT_NODE_RATIO || ratio <= HOT_NODE_RATIO * bestAchievableRatio(group, placement))
+    return []
   const end = isRebalanced ? ', even after the rebalance' : ': rebalance the ring'
-  const says = `${fullest.id} owns ${ratio.toFixed(2)} times its rack's mean${end}`
-  return [{ kind: 'hot-node', about: fullest.id, says }]
+  const message = `${fullest.id} owns ${ratio.toFixed(2)} times its rack's mean${end}`
+  return [{ kind: 'hot-node', about: fullest.id, says: message }]
 }
 
-function withoutCopies({ ring, replication, quotas }: Placement): Warning[] {
-  const dcs = new Set(ring.members.map((member) => placeOf(member, replication).dc))
+function noReplicaWarnings({ ring, replication, quotas }: Placement): PlacementWarning[] {
+  const dcs = new Set(ring.members.map((member) => getEffectiveLocation(member, replication).dc))
   const empty = [...dcs].filter((dc) => quotas.every((quota) => quota.dc !== dc)).sort()
   return empty.map((dc) => ({
     kind: 'no-copies',
@@ -130,6 +145,6 @@ function withoutCopies({ ring, replication, quotas }: Placement): Warning[] {
   }))
 }
 
-function count(number: number, word: string): string {
-  return `${number} ${word}${number === 1 ? '' : 's'}`
+function pluralize(number: number, noun: string): string {
+  return `${number} ${noun}${number === 1 ? '' : 's'}`
 }

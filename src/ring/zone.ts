@@ -7,12 +7,17 @@
  * Tokens are identified by index and form a doubly linked list, so insertion and removal move no
  * data. A token's gap is the range that ends at it.
  */
-import { at, known } from '../base/assert.js'
-import { grouped } from '../base/grouped.js'
-import { weightOf, type Member } from './member.js'
-import { type Sorted, copyToken, cutSorted, emptySorted } from './sorted.js'
-import { shareOfHalves, type Token } from './token.js'
-import { placeOf } from './placement.js'
+import { at, assertDefined } from '../base/assert.js'
+import { groupBy } from '../base/group-by.js'
+import { getWeight, type Member } from './member.js'
+import {
+  type SortedTokens,
+  copyToken,
+  truncateSorted,
+  allocateSortedTokens,
+} from './sorted-tokens.js'
+import { fractionBetweenHalves, type Token } from './token.js'
+import { getEffectiveLocation } from './placement.js'
 import type { Replication } from './replication.js'
 import type { Ring } from './ring.js'
 
@@ -27,28 +32,28 @@ export interface GapEffect {
    * The number of nodes that lose ownership of those ranges. The next two arrays hold that many
    * node indexes and amounts.
    */
-  losers: number
-  readonly loser: Uint16Array
-  readonly loss: Float64Array
+  loserCount: number
+  readonly loserNodes: Uint16Array
+  readonly losses: Float64Array
   /**
-   * The node that loses the part of the gap that the new token takes. `NOBODY` if the token's node
-   * already replicates that part, and `FREE` if it becomes an additional replica.
+   * The node that loses the part of the gap that the new token takes. `NO_NODE` if the token's node
+   * already replicates that part, and `VACANT_REPLICA` if it becomes an additional replica.
    */
-  taker: number
+  displacedNode: number
 }
 
 /** Limit on the losses recorded in one effect. Ranges further back are ignored. */
-const LOSERS_MAX = 256
+const MAX_LOSERS = 256
 /**
  * Sentinel node index: no node loses data, because the token does not change the range's replicas.
  */
-export const NOBODY = -1
+export const NO_NODE = -1
 /** Sentinel node index: no node loses data, because the range was short of a replica. */
-export const FREE = -2
+export const VACANT_REPLICA = -2
 /**
  * Sentinel node index: the range's replica selection is decided before it reaches the new token.
  */
-const UNREACHED = -3
+const GAP_NOT_REACHED = -3
 
 export class Zone {
   /** Bounded by the members of the ring. */
@@ -61,8 +66,8 @@ export class Zone {
    * How many of a range's replicas may go to racks that already have one, because there are fewer
    * racks than replicas.
    */
-  private readonly repeats: number
-  private readonly rackOf: Uint32Array
+  private readonly rackRepeats: number
+  private readonly rackByNode: Uint32Array
   /** The number of tokens. */
   size: number
   /** The index of the first token. */
@@ -72,7 +77,7 @@ export class Zone {
    * indexed by token.
    */
   readonly next: Uint32Array
-  readonly before: Uint32Array
+  readonly previous: Uint32Array
   readonly hi: Int32Array
   readonly lo: Uint32Array
   /** The index of the node that owns each token. */
@@ -80,58 +85,58 @@ export class Zone {
   /** The width of each token's gap, as a fraction of the ring. */
   readonly widths: Float64Array
   /** A stack of unused token indexes; bounded by the capacity. */
-  private readonly free: number[] = []
+  private readonly freeIndexes: number[] = []
   /** For each node, the last walk that selected it as a replica. */
-  private readonly takenIn: Float64Array
+  private readonly nodeLastWalk: Float64Array
   /** For each rack, the last walk that selected a replica in it. */
-  private readonly metIn: Float64Array
-  private walks = 0
+  private readonly rackLastWalk: Float64Array
+  private walkCounter = 0
 
   /**
    * @param factor the replication factor, at least 1
    * @param tokens the initial tokens with their node indexes; each token's position becomes its
    *   index
-   * @param more how many additional tokens can be inserted
+   * @param extraCapacity how many additional tokens can be inserted
    */
-  constructor(nodes: readonly Member[], factor: number, tokens: Sorted, more = 0) {
+  constructor(nodes: readonly Member[], factor: number, tokens: SortedTokens, extraCapacity = 0) {
     const racks = new Map<string, number>()
     for (const { rack } of nodes) if (!racks.has(rack)) racks.set(rack, racks.size)
     this.nodes = nodes
-    this.weights = Float64Array.from(nodes, weightOf)
+    this.weights = Float64Array.from(nodes, getWeight)
     this.loads = new Float64Array(nodes.length)
     this.replicas = Math.min(factor, nodes.length)
-    this.repeats = factor - racks.size
-    this.rackOf = Uint32Array.from(nodes, ({ rack }) => known(racks.get(rack), rack))
-    this.takenIn = new Float64Array(nodes.length)
-    this.metIn = new Float64Array(racks.size)
+    this.rackRepeats = factor - racks.size
+    this.rackByNode = Uint32Array.from(nodes, ({ rack }) => assertDefined(racks.get(rack), rack))
+    this.nodeLastWalk = new Float64Array(nodes.length)
+    this.rackLastWalk = new Float64Array(racks.size)
     const { hi, lo, owners } = tokens
     const size = hi.length
-    const most = size + more
+    const capacity = size + extraCapacity
     this.size = size
-    this.next = new Uint32Array(most)
-    this.before = new Uint32Array(most)
-    this.hi = new Int32Array(most)
-    this.lo = new Uint32Array(most)
-    this.owners = new Uint16Array(most)
-    this.widths = new Float64Array(most)
+    this.next = new Uint32Array(capacity)
+    this.previous = new Uint32Array(capacity)
+    this.hi = new Int32Array(capacity)
+    this.lo = new Uint32Array(capacity)
+    this.owners = new Uint16Array(capacity)
+    this.widths = new Float64Array(capacity)
     this.hi.set(hi)
     this.lo.set(lo)
     this.owners.set(owners)
     for (let i = 0, last = size - 1; i < size; last = i++) {
       this.next[last] = i
-      this.before[i] = last
-      this.widths[i] = shareOfHalves(hi[last] ?? 0, lo[last] ?? 0, hi[i] ?? 0, lo[i] ?? 0)
+      this.previous[i] = last
+      this.widths[i] = fractionBetweenHalves(hi[last] ?? 0, lo[last] ?? 0, hi[i] ?? 0, lo[i] ?? 0)
     }
     if (size === 1) this.widths[0] = 1
-    for (let i = most; i-- > size;) this.free.push(i)
-    this.recount()
+    for (let i = capacity; i-- > size;) this.freeIndexes.push(i)
+    this.recomputeLoads()
   }
 
   tokenAt(token: number): Token {
     return { hi: at(this.hi, token), lo: at(this.lo, token) }
   }
 
-  recount(): void {
+  recomputeLoads(): void {
     const { loads, widths, next } = this
     const found = new Uint16Array(this.replicas)
     loads.fill(0)
@@ -146,60 +151,61 @@ export class Zone {
   }
 
   /** Computes into `effect` what would change if `node` got a new token in the given gap. */
-  weigh(effect: GapEffect, gap: number, node: number): void {
-    const { before, owners, widths, takenIn, size, replicas } = this
-    const { loser, loss } = effect
+  computeEffect(effect: GapEffect, gap: number, node: number): void {
+    const { previous, owners, widths, nodeLastWalk, size, replicas } = this
+    const { loserNodes, losses } = effect
     if (replicas === 1) {
       const owner = owners[gap] ?? 0
-      effect.taker = owner === node ? NOBODY : owner
-      effect.gain = effect.losers = 0
+      effect.displacedNode = owner === node ? NO_NODE : owner
+      effect.gain = effect.loserCount = 0
       return
     }
-    effect.taker = this.displaced(gap, gap, node)
+    effect.displacedNode = this.findDisplacedReplica(gap, gap, node)
     let gain = 0
     let losers = 0
     let range = gap
-    let other = UNREACHED
+    let displacedNode = GAP_NOT_REACHED
     for (let back = 1; back < size; back++) {
-      range = before[range] ?? 0
+      range = previous[range] ?? 0
       // If this range's owner was already selected before the gap in the previous walk, the result
       // is the same.
-      if (back === 1 || takenIn[owners[range] ?? 0] !== this.walks - 1)
-        other = this.displaced(range, gap, node)
-      if (other === UNREACHED) break
-      if (other === NOBODY) continue
+      if (back === 1 || nodeLastWalk[owners[range] ?? 0] !== this.walkCounter - 1)
+        displacedNode = this.findDisplacedReplica(range, gap, node)
+      if (displacedNode === GAP_NOT_REACHED) break
+      if (displacedNode === NO_NODE) continue
       const width = widths[range] ?? 0
       gain += width
-      if (other === FREE) continue
-      loser[losers] = other
-      loss[losers++] = width
-      if (losers === LOSERS_MAX) break
+      if (displacedNode === VACANT_REPLICA) continue
+      loserNodes[losers] = displacedNode
+      losses[losers++] = width
+      if (losers === MAX_LOSERS) break
     }
     effect.gain = gain
-    effect.losers = losers
+    effect.loserCount = losers
   }
 
   /**
    * An upper bound on the fraction of the ring before a gap that a token inserted there can affect.
    * It holds for any node, even after any one other token is removed.
    */
-  spanBefore(gap: number): number {
-    const { before, owners, widths, rackOf, takenIn, metIn, size, replicas } = this
-    const walk = ++this.walks
-    const repeats = Math.max(this.repeats, 0)
+  maxAffectedSpan(gap: number): number {
+    const { previous, owners, widths, rackByNode, nodeLastWalk, rackLastWalk, size, replicas } =
+      this
+    const walk = ++this.walkCounter
+    const repeats = Math.max(this.rackRepeats, 0)
     let [nodes, racks, span] = [0, 0, 0]
-    for (let back = 1, range = before[gap] ?? 0; back < size; back++) {
+    for (let back = 1, range = previous[gap] ?? 0; back < size; back++) {
       const owner = owners[range] ?? 0
-      const rack = rackOf[owner] ?? 0
-      if (takenIn[owner] !== walk) nodes++
-      if (metIn[rack] !== walk) racks++
-      takenIn[owner] = walk
-      metIn[rack] = walk
+      const rack = rackByNode[owner] ?? 0
+      if (nodeLastWalk[owner] !== walk) nodes++
+      if (rackLastWalk[rack] !== walk) racks++
+      nodeLastWalk[owner] = walk
+      rackLastWalk[rack] = walk
       const withoutNode = racks + Math.min(repeats, nodes - 1 - racks)
       const withoutRack = racks - 1 + Math.min(repeats, nodes - racks)
       if ((racks === 1 ? withoutNode : Math.min(withoutNode, withoutRack)) >= replicas) break
       span += widths[range] ?? 0
-      range = before[range] ?? 0
+      range = previous[range] ?? 0
     }
     return span
   }
@@ -208,17 +214,17 @@ export class Zone {
    * Inserts a token for `node` into a gap.
    *
    * @param width the distance from the previous token
-   * @param effect the result of `weigh` for this gap and node
+   * @param effect the result of `computeEffect` for this gap and node
    * @returns the new token's index
    */
   insert(gap: number, node: number, { hi, lo }: Token, width: number, effect: GapEffect): number {
-    const token = known(this.free.pop(), 'a free token index')
-    const before = at(this.before, gap)
-    this.apply(effect, node, width, 1)
+    const token = assertDefined(this.freeIndexes.pop(), 'a free token index')
+    const before = at(this.previous, gap)
+    this.applyEffect(effect, node, width, 1)
     this.next[before] = token
-    this.before[token] = before
+    this.previous[token] = before
     this.next[token] = gap
-    this.before[gap] = token
+    this.previous[gap] = token
     if (gap === this.first) this.first = token
     this.hi[token] = hi
     this.lo[token] = lo
@@ -234,51 +240,54 @@ export class Zone {
    * @param effect receives the effect of reinserting the token
    */
   remove(token: number, effect: GapEffect): void {
-    const before = at(this.before, token)
+    const before = at(this.previous, token)
     const next = at(this.next, token)
     const node = at(this.owners, token)
     const width = at(this.widths, token)
     this.next[before] = next
-    this.before[next] = before
+    this.previous[next] = before
     if (token === this.first) this.first = next
     this.widths[next] = at(this.widths, next) + width
-    this.free.push(token)
+    this.freeIndexes.push(token)
     this.size--
-    this.weigh(effect, next, node)
-    this.apply(effect, node, width, -1)
+    this.computeEffect(effect, next, node)
+    this.applyEffect(effect, node, width, -1)
   }
 
   /**
    * For each token, finds a replica of only the range before it and a replica of only the range
-   * after it, or `NOBODY`.
+   * after it, or `NO_NODE`.
    */
-  borders(): { readonly leaves: Int32Array; readonly comes: Int32Array } {
-    const leaves = new Int32Array(this.next.length).fill(NOBODY)
-    const comes = leaves.slice()
-    let [here, there] = [new Uint16Array(this.replicas), new Uint16Array(this.replicas)]
-    let count = this.replicasInto(here, this.first)
+  findBoundaryNodes(): { readonly onlyBefore: Int32Array; readonly onlyAfter: Int32Array } {
+    const onlyBefore = new Int32Array(this.next.length).fill(NO_NODE)
+    const onlyAfter = onlyBefore.slice()
+    let [currentReplicas, nextReplicas] = [
+      new Uint16Array(this.replicas),
+      new Uint16Array(this.replicas),
+    ]
+    let count = this.replicasInto(currentReplicas, this.first)
     for (let i = 0, token = this.first; i < this.size; i++) {
       const next = at(this.next, token)
-      const after = this.replicasInto(there, next)
-      leaves[token] = firstOnlyIn(here, count, there, after)
-      comes[token] = firstOnlyIn(there, after, here, count)
+      const after = this.replicasInto(nextReplicas, next)
+      onlyBefore[token] = findFirstNotIn(currentReplicas, count, nextReplicas, after)
+      onlyAfter[token] = findFirstNotIn(nextReplicas, after, currentReplicas, count)
       count = after
       token = next
-      ;[here, there] = [there, here]
+      ;[currentReplicas, nextReplicas] = [nextReplicas, currentReplicas]
     }
-    return { leaves, comes }
+    return { onlyBefore, onlyAfter }
   }
 
-  private apply(effect: GapEffect, node: number, width: number, sign: 1 | -1): void {
-    const { gain, losers, loser, loss, taker } = effect
-    this.load(node, sign * gain)
-    for (let k = 0; k < losers; k++) this.load(at(loser, k), -sign * at(loss, k))
-    if (taker === NOBODY) return
-    this.load(node, sign * width)
-    if (taker !== FREE) this.load(taker, -sign * width)
+  private applyEffect(effect: GapEffect, node: number, width: number, sign: 1 | -1): void {
+    const { gain, loserCount, loserNodes, losses, displacedNode } = effect
+    this.addLoad(node, sign * gain)
+    for (let k = 0; k < loserCount; k++) this.addLoad(at(loserNodes, k), -sign * at(losses, k))
+    if (displacedNode === NO_NODE) return
+    this.addLoad(node, sign * width)
+    if (displacedNode !== VACANT_REPLICA) this.addLoad(displacedNode, -sign * width)
   }
 
-  private load(node: number, share: number): void {
+  private addLoad(node: number, share: number): void {
     this.loads[node] = at(this.loads, node) + share
   }
 
@@ -287,20 +296,20 @@ export class Zone {
    * @returns the number of replicas
    */
   private replicasInto(out: Uint16Array, range: number): number {
-    const { owners, next, rackOf, takenIn, metIn, size, replicas } = this
-    const walk = ++this.walks
+    const { owners, next, rackByNode, nodeLastWalk, rackLastWalk, size, replicas } = this
+    const walk = ++this.walkCounter
     let count = 0
-    let spare = this.repeats
+    let repeatsLeft = this.rackRepeats
     let token = range
     for (let step = 0; step < size && count < replicas; step++) {
       const owner = owners[token] ?? 0
       token = next[token] ?? 0
-      if (takenIn[owner] === walk) continue
-      const rack = rackOf[owner] ?? 0
-      if (metIn[rack] !== walk) metIn[rack] = walk
-      else if (spare > 0) spare--
+      if (nodeLastWalk[owner] === walk) continue
+      const rack = rackByNode[owner] ?? 0
+      if (rackLastWalk[rack] !== walk) rackLastWalk[rack] = walk
+      else if (repeatsLeft > 0) repeatsLeft--
       else continue
-      takenIn[owner] = walk
+      nodeLastWalk[owner] = walk
       out[count++] = owner
     }
     return count
@@ -312,59 +321,59 @@ export class Zone {
    * whether each would still be selected, given that the new token uses up a replica slot and
    * possibly its rack's slot.
    */
-  private displaced(range: number, gap: number, node: number): number {
-    const { owners, next, rackOf, takenIn, metIn, size, replicas } = this
+  private findDisplacedReplica(range: number, gap: number, node: number): number {
+    const { owners, next, rackByNode, nodeLastWalk, rackLastWalk, size, replicas } = this
     /**
      * This walk number marks nodes selected before the gap, and the next number those selected
      * after it.
      */
-    const walk = this.walks + 1
-    this.walks += 2
+    const walk = this.walkCounter + 1
+    this.walkCounter += 2
     let count = 0
-    let spare = this.repeats
+    let repeatsLeft = this.rackRepeats
     let token = range
     let step = 0
     for (; token !== gap; step++) {
       const owner = owners[token] ?? 0
       token = next[token] ?? 0
-      if (takenIn[owner] === walk) continue
-      const rack = rackOf[owner] ?? 0
-      if (metIn[rack] !== walk) metIn[rack] = walk
-      else if (spare > 0) spare--
+      if (nodeLastWalk[owner] === walk) continue
+      const rack = rackByNode[owner] ?? 0
+      if (rackLastWalk[rack] !== walk) rackLastWalk[rack] = walk
+      else if (repeatsLeft > 0) repeatsLeft--
       else continue
-      takenIn[owner] = walk
-      if (owner === node || ++count === replicas) return UNREACHED
+      nodeLastWalk[owner] = walk
+      if (owner === node || ++count === replicas) return GAP_NOT_REACHED
     }
-    const ownRack = rackOf[node] ?? 0
-    const met = metIn[ownRack] === walk
-    if (met && spare <= 0) return UNREACHED
-    let left = met ? spare - 1 : spare
+    const ownRack = rackByNode[node] ?? 0
+    const isRackUsed = rackLastWalk[ownRack] === walk
+    if (isRackUsed && repeatsLeft <= 0) return GAP_NOT_REACHED
+    let repeatsLeftWithToken = isRackUsed ? repeatsLeft - 1 : repeatsLeft
     for (; step < size; step++) {
       const owner = owners[token] ?? 0
       token = next[token] ?? 0
-      if ((takenIn[owner] ?? 0) >= walk) continue
-      const rack = rackOf[owner] ?? 0
-      const isRepeat = metIn[rack] === walk
-      if (isRepeat && spare <= 0) continue
-      if (owner === node) return NOBODY
+      if ((nodeLastWalk[owner] ?? 0) >= walk) continue
+      const rack = rackByNode[owner] ?? 0
+      const isRepeat = rackLastWalk[rack] === walk
+      if (isRepeat && repeatsLeft <= 0) continue
+      if (owner === node) return NO_NODE
       if (isRepeat || rack === ownRack) {
-        if (left <= 0) return owner
-        left--
+        if (repeatsLeftWithToken <= 0) return owner
+        repeatsLeftWithToken--
       }
-      if (isRepeat) spare--
-      else metIn[rack] = walk
-      takenIn[owner] = walk + 1
+      if (isRepeat) repeatsLeft--
+      else rackLastWalk[rack] = walk
+      nodeLastWalk[owner] = walk + 1
       if (++count === replicas) return owner
     }
-    return FREE
+    return VACANT_REPLICA
   }
 }
 
 /**
  * Returns the first of `count` nodes that is not among the first `otherCount` of `others`, or
- * `NOBODY`.
+ * `NO_NODE`.
  */
-function firstOnlyIn(
+function findFirstNotIn(
   nodes: Uint16Array,
   count: number,
   others: Uint16Array,
@@ -376,24 +385,24 @@ function firstOnlyIn(
     while (i < otherCount && others[i] !== node) i++
     if (i === otherCount) return node
   }
-  return NOBODY
+  return NO_NODE
 }
 
-export function newEffect(): GapEffect {
-  const [loser, loss] = [new Uint16Array(LOSERS_MAX), new Float64Array(LOSERS_MAX)]
-  return { gain: 0, losers: 0, loser, loss, taker: FREE }
+export function createGapEffect(): GapEffect {
+  const [loser, loss] = [new Uint16Array(MAX_LOSERS), new Float64Array(MAX_LOSERS)]
+  return { gain: 0, loserCount: 0, loserNodes: loser, losses: loss, displacedNode: VACANT_REPLICA }
 }
 
 // ---- Balancing domains: datacenters or racks that can be balanced independently ----
 
-export interface Part {
+export interface BalancingDomain {
   readonly dc: string
   /** Set if the domain is a single rack. */
   readonly rack: string | undefined
   /** The members. Their rack is '' if the replication strategy ignores racks. */
   readonly nodes: readonly Member[]
   /** The number of replicas of each range within this domain. */
-  readonly copies: number
+  readonly replicationFactor: number
 }
 
 /**
@@ -403,28 +412,44 @@ export interface Part {
  *
  * @param joining the ID of a member to include although it has no tokens yet
  */
-export function partsOf(ring: Ring, replication: Replication, joining?: string): Part[] {
+export function findBalancingDomains(
+  ring: Ring,
+  replication: Replication,
+  joining?: string,
+): BalancingDomain[] {
   const present = new Set(ring.tokens.owners)
   const all = ring.members
     .filter(({ id }, i) => present.has(i) || id === joining)
-    .map((member) => ({ ...member, ...placeOf(member, replication) }))
-  const byDc = grouped(all, ({ dc }) => dc)
-  return [...byDc].flatMap(([dc, nodes]) => split(dc, nodes, copiesIn(dc, replication)))
+    .map((member) => ({ ...member, ...getEffectiveLocation(member, replication) }))
+  const byDc = groupBy(all, ({ dc }) => dc)
+  return [...byDc].flatMap(([dc, nodes]) =>
+    splitDatacenter(dc, nodes, getBalancingFactor(dc, replication)),
+  )
 }
 
 /**
  * A datacenter's replication factor, but at least 1, because a datacenter without replicas may get
  * some later.
  */
-export function copiesIn(dc: string, replication: Replication): number {
+export function getBalancingFactor(dc: string, replication: Replication): number {
   const factor = replication.kind === 'simple' ? replication.factor : replication.factors.get(dc)
   return Math.max(factor?.all ?? 1, 1)
 }
 
-function split(dc: string, nodes: readonly Member[], copies: number): Part[] {
-  const racks = grouped(nodes, ({ rack }) => rack)
-  if (racks.size !== copies || copies === 1) return [{ dc, rack: undefined, nodes, copies }]
-  return [...racks].map(([rack, here]) => ({ dc, rack, nodes: here, copies: 1 }))
+function splitDatacenter(
+  dc: string,
+  nodes: readonly Member[],
+  replicationFactor: number,
+): BalancingDomain[] {
+  const racks = groupBy(nodes, ({ rack }) => rack)
+  if (racks.size !== replicationFactor || replicationFactor === 1)
+    return [{ dc, rack: undefined, nodes, replicationFactor }]
+  return [...racks].map(([rack, rackNodes]) => ({
+    dc,
+    rack,
+    nodes: rackNodes,
+    replicationFactor: 1,
+  }))
 }
 
 /**
@@ -432,11 +457,11 @@ function split(dc: string, nodes: readonly Member[], copies: number): Part[] {
  * effective ownership. Primary ownership is then balanced instead, which helps when more nodes
  * join.
  */
-export function zoneOf(ring: Ring, part: Part, more = 0): Zone {
-  const { nodes, copies } = part
+export function createZone(ring: Ring, domain: BalancingDomain, extraCapacity = 0): Zone {
+  const { nodes, replicationFactor } = domain
   const local = new Map(nodes.map((node, i) => [node.id, i]))
   const index = Int32Array.from(ring.members, ({ id }) => local.get(id) ?? -1)
-  const tokens = emptySorted(ring.size)
+  const tokens = allocateSortedTokens(ring.size)
   let size = 0
   for (let i = 0; i < ring.size; i++) {
     const owner = index[ring.tokens.owners[i] ?? 0] ?? 0
@@ -444,5 +469,10 @@ export function zoneOf(ring: Ring, part: Part, more = 0): Zone {
     copyToken(ring.tokens, i, tokens, size)
     tokens.owners[size++] = owner
   }
-  return new Zone(nodes, nodes.length > copies ? copies : 1, cutSorted(tokens, size), more)
+  return new Zone(
+    nodes,
+    nodes.length > replicationFactor ? replicationFactor : 1,
+    truncateSorted(tokens, size),
+    extraCapacity,
+  )
 }

@@ -27,8 +27,8 @@ export class Digester {
   add({ key, value }: Entry): void {
     this.entries++
     this.bytes += key.length + value.length
-    this.put(key)
-    this.put(value)
+    this.addLengthPrefixed(key)
+    this.addLengthPrefixed(value)
   }
 
   /** Finalizes the hash. Call it once, after the last entry. */
@@ -36,7 +36,7 @@ export class Digester {
     return { entries: this.entries, bytes: this.bytes, hash: bytesToHex(this.hash.digest()) }
   }
 
-  private put(bytes: Uint8Array): void {
+  private addLengthPrefixed(bytes: Uint8Array): void {
     const { length } = bytes
     this.length.set([length >>> 24, length >>> 16, length >>> 8, length])
     this.hash.update(this.length)
@@ -48,12 +48,12 @@ export class Digester {
  * Computes the digest of a list of entries.
  * @param hash creates a SHA-256 that is faster than the default one
  */
-export function digestOf(entries: readonly Entry[], hash?: () => Hash): Digest {
+export function digestEntries(entries: readonly Entry[], hash?: () => Hash): Digest {
   const digester = new Digester(hash?.())
   for (const entry of entries) digester.add(entry)
   return digester.digest()
 }
 
-export function sameDigest(a: Digest, b: Digest): boolean {
+export function isSameDigest(a: Digest, b: Digest): boolean {
   return a.entries === b.entries && a.bytes === b.bytes && a.hash === b.hash
 }

@@ -7,38 +7,38 @@
 import { assert } from '../base/assert.js'
 import type { Millis } from '../base/machine.js'
 import type { HostId } from '../gossip/identity.js'
-import type { Stamp } from './version.js'
+import type { RowTimestamp } from './version.js'
 
 /** A timestamp without its host ID. */
-export type Moment = Pick<Stamp, 'millis' | 'counter'>
+export type HlcTime = Pick<RowTimestamp, 'millis' | 'counter'>
 
 /**
  * A timestamp has 16 bits for the counter and 48 for the milliseconds, which last until the year
  * 10889.
  */
-const COUNTER_MAX = 65_535
+const MAX_COUNTER = 65_535
 const MILLIS_LIMIT = 2 ** 48
 
 /**
  * The clock ignores timestamps further ahead of the wall clock than this. Otherwise one broken
  * clock would drag all others along. An hour is far beyond the error of an NTP-synchronized clock.
  */
-export const AHEAD_MAX: Millis = 3_600_000
+export const MAX_CLOCK_AHEAD_MS: Millis = 3_600_000
 
-export const NO_MOMENT: Moment = { millis: 0, counter: 0 }
-export const LAST_MOMENT: Moment = { millis: MILLIS_LIMIT - 1, counter: COUNTER_MAX }
+export const MIN_HLC_TIME: HlcTime = { millis: 0, counter: 0 }
+export const MAX_HLC_TIME: HlcTime = { millis: MILLIS_LIMIT - 1, counter: MAX_COUNTER }
 
 /** Issues timestamps later than every timestamp that this node has issued or observed. */
 export class HybridClock {
   private readonly hostId: HostId
-  private last: Moment = NO_MOMENT
+  private last: HlcTime = MIN_HLC_TIME
 
   constructor(hostId: HostId) {
     this.hostId = hostId
   }
 
   /** The latest time that the clock has issued or observed. */
-  get moment(): Moment {
+  get moment(): HlcTime {
     const { millis, counter } = this.last
     return { millis, counter }
   }
@@ -47,9 +47,9 @@ export class HybridClock {
    * Returns the clock's current time. No node with the same wall clock would reject it as too far
    * ahead.
    */
-  present(wall: Millis): Moment {
-    this.comeBack(wall)
-    return later(this.moment, { millis: Math.floor(wall), counter: 0 })
+  present(wall: Millis): HlcTime {
+    this.resetIfTooFarAhead(wall)
+    return maxHlcTime(this.moment, { millis: Math.floor(wall), counter: 0 })
   }
 
   /**
@@ -59,12 +59,12 @@ export class HybridClock {
    * @param wall epoch milliseconds
    * @param seen the latest timestamp that the client has seen; it must not be too far ahead
    */
-  next(wall: Millis, seen: Moment = NO_MOMENT): Stamp {
+  next(wall: Millis, seen: HlcTime = MIN_HLC_TIME): RowTimestamp {
     assert(!isTooFarAhead(seen, wall), 'the timestamp of a session is not too far in the future')
-    this.comeBack(wall)
-    const least = following(later(this.last, seen))
+    this.resetIfTooFarAhead(wall)
+    const least = nextHlcTime(maxHlcTime(this.last, seen))
     const now = { millis: Math.floor(wall), counter: 0 }
-    this.last = compareMoments(now, least) > 0 ? now : least
+    this.last = compareHlcTimes(now, least) > 0 ? now : least
     assert(this.last.millis < MILLIS_LIMIT, 'the timestamp fits into 48 bits')
     // Avoids object spread, which would dominate the cost of this method. It runs for every row of
     // an import.
@@ -76,8 +76,8 @@ export class HybridClock {
    * Returns a timestamp just after one that is too far ahead to follow, for overwriting that one
    * row. The clock itself does not advance. Returns undefined if no later timestamp exists.
    */
-  beyond(moment: Moment): Stamp | undefined {
-    const next = following(moment)
+  beyond(time: HlcTime): RowTimestamp | undefined {
+    const next = nextHlcTime(time)
     return next.millis < MILLIS_LIMIT ? { ...next, hostId: this.hostId } : undefined
   }
 
@@ -85,10 +85,10 @@ export class HybridClock {
    * Advances the clock to a timestamp from another node.
    * @returns false if the timestamp is too far ahead and was ignored
    */
-  saw(moment: Moment, wall: Millis): boolean {
-    if (isTooFarAhead(moment, wall)) return false
-    this.comeBack(wall)
-    this.last = later(this.last, moment)
+  saw(time: HlcTime, wall: Millis): boolean {
+    if (isTooFarAhead(time, wall)) return false
+    this.resetIfTooFarAhead(wall)
+    this.last = maxHlcTime(this.last, time)
     return true
   }
 
@@ -96,30 +96,30 @@ export class HybridClock {
    * Discards a clock value that is too far ahead after the wall clock was corrected. Other nodes
    * would ignore such timestamps, and clients that received them could no longer write.
    */
-  private comeBack(wall: Millis): void {
+  private resetIfTooFarAhead(wall: Millis): void {
     // Allow one extra millisecond, because a counter overflow carries into the next one.
-    if (isTooFarAhead(this.last, wall + 1)) this.last = NO_MOMENT
+    if (isTooFarAhead(this.last, wall + 1)) this.last = MIN_HLC_TIME
   }
 }
 
-export function isTooFarAhead({ millis }: Moment, wall: Millis): boolean {
-  return millis > wall + AHEAD_MAX
+export function isTooFarAhead({ millis }: HlcTime, wall: Millis): boolean {
+  return millis > wall + MAX_CLOCK_AHEAD_MS
 }
 
 /**
  * Returns a negative number if `a` is earlier, 0 if they are equal, and a positive number if `a` is
  * later.
  */
-export function compareMoments(a: Moment, b: Moment): number {
+export function compareHlcTimes(a: HlcTime, b: HlcTime): number {
   return a.millis === b.millis ? a.counter - b.counter : a.millis - b.millis
 }
 
-export function later(a: Moment, b: Moment): Moment {
-  return compareMoments(a, b) >= 0 ? a : b
+export function maxHlcTime(a: HlcTime, b: HlcTime): HlcTime {
+  return compareHlcTimes(a, b) >= 0 ? a : b
 }
 
-export function following({ millis, counter }: Moment): Moment {
-  return counter < COUNTER_MAX
+export function nextHlcTime({ millis, counter }: HlcTime): HlcTime {
+  return counter < MAX_COUNTER
     ? { millis, counter: counter + 1 }
     : { millis: millis + 1, counter: 0 }
 }

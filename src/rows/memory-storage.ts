@@ -3,9 +3,9 @@
  * oracle for other stores.
  */
 import { compareBytes } from '../base/byte-order.js'
-import { countFirst } from '../base/place.js'
+import { partitionPoint } from '../base/binary-search.js'
 import {
-  batchesOf,
+  splitIntoScanBatches,
   type Change,
   type Digest,
   type Entry,
@@ -13,7 +13,7 @@ import {
   type Storage,
   StorageError,
 } from './storage.js'
-import { digestOf } from './digester.js'
+import { digestEntries } from './digester.js'
 
 /** A `Storage` in memory, for tests and simulations. */
 export class MemoryStorage implements Storage {
@@ -22,8 +22,8 @@ export class MemoryStorage implements Storage {
   private closed = false
 
   get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.once(() => {
-      const entry = this.entries[this.find(key)]
+    return this.runIfOpen(() => {
+      const entry = this.entries[this.lowerBound(key)]
       return entry !== undefined && compareBytes(entry.key, key) === 0 ? entry.value : undefined
     })
   }
@@ -33,22 +33,22 @@ export class MemoryStorage implements Storage {
   }
 
   write(changes: readonly Change[]): Promise<void> {
-    return this.once(() => {
+    return this.runIfOpen(() => {
       for (const { key, value } of changes) this.set(key, value)
     })
   }
 
   async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-    yield* batchesOf(await this.once(() => this.within(span)))
+    yield* splitIntoScanBatches(await this.runIfOpen(() => this.sliceSpan(span)))
   }
 
   digest(span: Span): Promise<Digest> {
-    return this.once(() => digestOf(this.within(span)))
+    return this.runIfOpen(() => digestEntries(this.sliceSpan(span)))
   }
 
   drop(span: Span): Promise<void> {
-    return this.once(() => {
-      const [from, to] = this.bounds(span)
+    return this.runIfOpen(() => {
+      const [from, to] = this.findIndexRange(span)
       this.entries.splice(from, to - from)
     })
   }
@@ -59,7 +59,7 @@ export class MemoryStorage implements Storage {
   }
 
   /** Runs `work` synchronously, or rejects if the store is closed. */
-  private once<T>(work: () => T): Promise<T> {
+  private runIfOpen<T>(work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.closed) reject(new StorageError('closed', 'The store is closed.', 'Reopen it.'))
       else resolve(work())
@@ -67,26 +67,26 @@ export class MemoryStorage implements Storage {
   }
 
   private set(key: Uint8Array, value: Uint8Array | null): void {
-    const place = this.find(key)
-    const held = this.entries[place]
-    const there = held !== undefined && compareBytes(held.key, key) === 0 ? 1 : 0
+    const index = this.lowerBound(key)
+    const existing = this.entries[index]
+    const deleteCount = existing !== undefined && compareBytes(existing.key, key) === 0 ? 1 : 0
     // Copy the bytes, because the caller may reuse them. `slice` on a Buffer would not copy.
     const fresh = value === null ? [] : [{ key: new Uint8Array(key), value: new Uint8Array(value) }]
-    this.entries.splice(place, there, ...fresh)
+    this.entries.splice(index, deleteCount, ...fresh)
   }
 
-  private within(span: Span): Entry[] {
-    return this.entries.slice(...this.bounds(span))
+  private sliceSpan(span: Span): Entry[] {
+    return this.entries.slice(...this.findIndexRange(span))
   }
 
-  private bounds({ from, to }: Span): [number, number] {
-    const start = this.find(from)
-    const end = to === null ? this.entries.length : this.find(to)
+  private findIndexRange({ from, to }: Span): [number, number] {
+    const start = this.lowerBound(from)
+    const end = to === null ? this.entries.length : this.lowerBound(to)
     return [start, Math.max(start, end)]
   }
 
   /** The index of the first entry whose key is equal or greater. */
-  private find(key: Uint8Array): number {
-    return countFirst(this.entries, (entry) => compareBytes(entry.key, key) < 0)
+  private lowerBound(key: Uint8Array): number {
+    return partitionPoint(this.entries, (entry) => compareBytes(entry.key, key) < 0)
   }
 }

@@ -6,57 +6,57 @@
 import type { Millis } from '../base/machine.js'
 import type { DataPlane } from './requests/data-plane.js'
 import type { VersionedStore } from './store/versioned-store.js'
-import type { NodeSight } from './node-sight.js'
+import type { NodeSight } from './cluster-view.js'
 import type { Rpc, Service } from '../base/rpc.js'
 import type { Hash } from './digester.js'
 import type { Storage } from './storage.js'
 import type { NodeCommand, NodeEvent } from '../cluster/node.js'
-import { CLEANED_FACT, factBytes } from './repair/cleaned-fact.js'
+import { CLEANED_METADATA_KEY, encodeNumberMetadata } from './repair/cleanup-metadata.js'
 import type { Hints } from './repair/hints.js'
 import type { Finding } from '../cluster/reports/finding.js'
 import { CatchUp } from './repair/catch-up.js'
-import { Cleaner, type CleanerParts } from './copying/cleaner.js'
-import { CopyAnswers } from './copying/copy-answers.js'
-import type { CopyJournal } from './copying/copy-journal.js'
-import { HintPlayer } from './repair/hint-player.js'
-import { KeyValue, type Caller } from './requests/key-value.js'
-import { MendedStorage } from './store/mended-storage.js'
+import { RangeCleaner, type RangeCleanerDeps } from './copying/range-cleaner.js'
+import { StreamingSource } from './copying/streaming-source.js'
+import type { StreamingJournal } from './copying/streaming-journal.js'
+import { HintReplayer } from './repair/hint-replayer.js'
+import { KeyValue, type ReplyCallback } from './requests/key-value.js'
+import { SelfRepairingStorage } from './store/self-repairing-storage.js'
 import type { MissedLog } from './requests/missed-log.js'
-import { Mover, type MoverSettings } from './copying/mover.js'
-import { Pace } from './pace.js'
-import { RepairAnswers } from './repair/repair-answers.js'
+import { RangeStreamer, type RangeStreamerSettings } from './copying/range-streamer.js'
+import { AdaptiveRateLimiter } from './rate-limiter.js'
+import { RepairReplica } from './repair/repair-replica.js'
 import { RepairNow } from './repair/repair-now.js'
 import { RepairService } from './repair/repair-service.js'
 import { Repairer, type RepairTimes } from './repair/repairer.js'
 import { ServiceRouter } from '../base/service-router.js'
 import { Snapshots } from './copying/snapshots.js'
-import { Stop, type ServiceClock } from '../base/timers.js'
+import { StopSignal, type ServiceClock } from '../base/timers.js'
 import { ALL_ROWS } from './row.js'
 
 /** How long hints accumulate before they are written in one batch. */
-export const HINTS_WAIT: Millis = 100
+export const HINT_FLUSH_DELAY_MS: Millis = 100
 
-const REGAIN_LOOK: Millis = 1000
+const RECOVERY_POLL_INTERVAL_MS: Millis = 1000
 
-export interface RowServicesParts {
+export interface RowServicesDeps {
   readonly sight: NodeSight
   /** The underlying store, which does not repair corrupt rows. */
   readonly stored: Storage
   readonly versions: VersionedStore
   /** Replaces `versions` for the cleanup of rows that other nodes now own. */
-  readonly handingOver?: CleanerParts['versions']
-  readonly journal: CopyJournal
+  readonly cleanupStore?: RangeCleanerDeps['versions']
+  readonly journal: StreamingJournal
   readonly hints: Hints
   readonly misses: MissedLog
   readonly rpc: Rpc
-  readonly settings: MoverSettings
+  readonly settings: RangeStreamerSettings
   readonly time: ServiceClock
   /** Overrides the default data plane. */
-  readonly plane?: DataPlane<Caller>
+  readonly plane?: DataPlane<ReplyCallback>
   /** Creates the SHA-256 for row digests. The default is slower on large ranges. */
   readonly hash?: () => Hash
   /** Must differ after each start, so that repair rounds begun before a restart are rejected. */
-  readonly life: number
+  readonly sessionId: number
   readonly repairTimes?: RepairTimes
   /** Returns the total size of the rows in bytes. */
   readonly size: () => number
@@ -77,35 +77,39 @@ export class RowServices {
   /** Repairs corrupt rows from other replicas as it reads them. */
   readonly storage: Storage
   readonly keyValue: KeyValue
-  readonly mover: Mover
-  readonly cleaner: Cleaner
-  readonly player: HintPlayer
-  readonly answers: RepairAnswers
+  readonly streamer: RangeStreamer
+  readonly cleaner: RangeCleaner
+  readonly hintReplayer: HintReplayer
+  readonly repairReplica: RepairReplica
   readonly repairer: Repairer
   readonly repairNow: RepairNow
   readonly snapshots: Snapshots
-  private readonly parts: RowServicesParts
+  private readonly deps: RowServicesDeps
   private readonly services = new ServiceRouter()
   private readonly catchUp: CatchUp
   /** Limits the rate at which this node sends rows to other nodes. */
-  private readonly pace: Pace
-  /** Cancels the latest call to `regain`. */
-  private regaining = new Stop()
+  private readonly outboundLimiter: AdaptiveRateLimiter
+  /** Cancels the latest call to `recoverLostRows`. */
+  private recoveryStop = new StopSignal()
 
-  constructor(parts: RowServicesParts) {
-    const { sight, stored, versions, hints, misses, rpc, settings, time } = parts
-    const { command, say, tell } = parts
-    this.parts = parts
+  constructor(deps: RowServicesDeps) {
+    const { sight, stored, versions, hints, misses, rpc, settings, time } = deps
+    const { command, say, tell } = deps
+    this.deps = deps
     const isBusy = (): boolean => this.keyValue.isBusy
-    const storage = new MendedStorage(stored, (key) => this.keyValue.mender.mend(key), parts.hash)
-    const pace = new Pace(settings.rate, time, isBusy)
-    const hash = parts.hash && { hash: parts.hash }
+    const storage = new SelfRepairingStorage(
+      stored,
+      (key) => this.keyValue.mender.restore(key),
+      deps.hash,
+    )
+    const pace = new AdaptiveRateLimiter(settings.rate, time, isBusy)
+    const hash = deps.hash && { hash: deps.hash }
     const common = { storage, versions, rpc, sight, pace, time, ...hash }
     this.storage = storage
-    this.pace = pace
+    this.outboundLimiter = pace
     this.keyValue = new KeyValue({
       ...common,
-      ...(parts.plane && { plane: parts.plane }),
+      ...(deps.plane && { plane: deps.plane }),
       storage: stored,
       command,
       misses,
@@ -113,66 +117,66 @@ export class RowServices {
       warn: (text) => say('warn', text),
       dispute: (key) => this.repairer.dispute(key),
     })
-    this.mover = new Mover({
+    this.streamer = new RangeStreamer({
       ...common,
-      journal: parts.journal,
+      journal: deps.journal,
       settings,
       isBusy,
-      hasLost: () => this.catchUp.hasLost,
-      copied: (move) => {
+      hasLostRows: () => this.catchUp.hasLostRows,
+      onMoveStreamed: (move) => {
         say('info', `Streaming for range movement ${move} is complete on this node.`)
         command({ kind: 'copied', move })
       },
     })
-    this.cleaner = new Cleaner({
+    this.cleaner = new RangeCleaner({
       ...common,
-      versions: parts.handingOver ?? versions,
-      isRead: () => this.snapshots.isRead,
+      versions: deps.cleanupStore ?? versions,
+      isSnapshotActive: () => this.snapshots.isBeingRead,
       onCleaned: (epoch) =>
-        command({ kind: 'publish', key: CLEANED_FACT, value: factBytes(epoch) }),
+        command({ kind: 'publish', key: CLEANED_METADATA_KEY, value: encodeNumberMetadata(epoch) }),
     })
-    const answers = (this.answers = new RepairAnswers({
+    const answers = (this.repairReplica = new RepairReplica({
       ...common,
-      life: parts.life,
-      tell,
-      onEarlier: () => {
-        const earlier = this.catchUp.recalled()
-        if (earlier !== undefined) parts.onEarlier(earlier)
+      sessionId: deps.sessionId,
+      reportFinding: tell,
+      onStaleDisk: () => {
+        const earlier = this.catchUp.markStale()
+        if (earlier !== undefined) deps.onEarlier(earlier)
       },
     }))
     this.repairer = new Repairer({
       ...common,
-      ...(parts.repairTimes && { times: parts.repairTimes }),
+      ...(deps.repairTimes && { times: deps.repairTimes }),
       answers,
-      size: parts.size,
+      size: deps.size,
       isBusy,
     })
-    this.player = new HintPlayer({
+    this.hintReplayer = new HintReplayer({
       ...common,
       hints,
-      fill: (hostId, key) => this.keyValue.fill(hostId, key),
-      filled: (hostId) => misses.filled(hostId),
-      looked: () => this.catchUp.look(),
+      deliverRow: (hostId, key) => this.keyValue.deliverHintedRow(hostId, key),
+      onCaughtUp: (hostId) => misses.onCaughtUp(hostId),
+      onHintsChecked: () => this.catchUp.pollIfMissingOwnWrites(),
     })
     this.catchUp = new CatchUp({
       ...common,
-      earlier: parts.earlier,
+      staleRepairTarget: deps.earlier,
       hints,
       proving: this.repairer,
       command,
-      play: () => this.player.look(),
-      filled: (hostId) => misses.filled(hostId),
+      startHintReplay: () => this.hintReplayer.startPendingReplays(),
+      onCaughtUp: (hostId) => misses.onCaughtUp(hostId),
     })
     this.repairNow = new RepairNow({ rpc, sight, proving: this.repairer })
     this.snapshots = new Snapshots(common)
-    this.serve('copy', new CopyAnswers(common))
+    this.serve('copy', new StreamingSource(common))
     this.serve('repair', new RepairService(answers))
     this.serve('hints', this.catchUp)
     this.serve('hasten', this.repairNow)
     this.serve('snapshot', this.snapshots)
     this.serve('kv', this.keyValue)
     rpc.serve(this.services)
-    hints.doubt(misses.unsure)
+    hints.markHintsLost(misses.replicasWithLostHints)
   }
 
   /**
@@ -182,15 +186,15 @@ export class RowServices {
     this.services.add(prefix, service)
   }
 
-  hear(event: NodeEvent): void {
-    const { misses, sight } = this.parts
-    misses.hear(event, sight.record)
-    if (event.kind === 'member.up' || event.kind === 'ring.changed') this.player.again()
-    this.catchUp.hear(event)
-    if (event.kind === 'ring.copy') this.mover.begin(event)
-    else if (event.kind === 'ring.drop') this.cleaner.begin(event)
-    else if (event.kind === 'ring.changed' || event.kind === 'member.down') this.keyValue.look()
-    else if (event.kind === 'member.up') this.repairer.returned(event.member.hostId)
+  handleEvent(event: NodeEvent): void {
+    const { misses, sight } = this.deps
+    misses.handleEvent(event, sight.record)
+    if (event.kind === 'member.up' || event.kind === 'ring.changed') this.hintReplayer.retryNow()
+    this.catchUp.handleEvent(event)
+    if (event.kind === 'ring.copy') this.streamer.startMove(event)
+    else if (event.kind === 'ring.drop') this.cleaner.enqueue(event)
+    else if (event.kind === 'ring.changed' || event.kind === 'member.down') this.keyValue.tick()
+    else if (event.kind === 'member.up') this.repairer.onReplicaReturned(event.member.hostId)
   }
 
   /**
@@ -202,47 +206,47 @@ export class RowServices {
    *
    * @returns false if the node stops first, or loses rows again
    */
-  async regain(): Promise<boolean> {
-    const { versions, sight, time } = this.parts
+  async recoverLostRows(): Promise<boolean> {
+    const { versions, sight, time } = this.deps
     const moves = sight.record?.moves ?? []
-    this.regaining.end()
-    const stop = (this.regaining = new Stop())
+    this.recoveryStop.stop()
+    const stop = (this.recoveryStop = new StopSignal())
     const waitFor = async (isDone: () => Promise<boolean>): Promise<void> => {
       // If the store fails, for example on a full disk, try again.
-      while (!stop.isOver && !(await isDone().catch(() => false)))
-        await time.sleep(REGAIN_LOOK, stop)
+      while (!stop.isStopped && !(await isDone().catch(() => false)))
+        await time.sleep(RECOVERY_POLL_INTERVAL_MS, stop)
     }
-    this.catchUp.lacks(true)
-    this.answers.leaveRounds()
+    this.catchUp.setRowsLost(true)
+    this.repairReplica.leaveRounds()
     await waitFor(async () => {
       await versions.bind([ALL_ROWS], ({ promise }) => ({ promise, floor: 0 }))
       return true
     })
     this.repairer.hasten()
     await waitFor(async () => {
-      await this.repairer.refresh()
-      const isProved = this.catchUp.provedTo > 0 && !this.repairer.isOutdated
-      return isProved && !moves.some(({ id }) => sight.isUnderWay(id))
+      await this.repairer.refreshWatermarks()
+      const isRepaired = this.catchUp.repairedUpTo > 0 && !this.repairer.isOutdated
+      return isRepaired && !moves.some(({ id }) => sight.isUnderWay(id))
     })
-    if (!stop.isOver) this.catchUp.lacks(false)
-    return !stop.isOver
+    if (!stop.isStopped) this.catchUp.setRowsLost(false)
+    return !stop.isStopped
   }
 
   /** @param rate streaming bytes per second, inbound and outbound; 0 for no limit */
-  changePace(rate: number): void {
-    this.mover.changePace(rate)
-    this.pace.change(rate)
+  setStreamingRate(rate: number): void {
+    this.streamer.setRate(rate)
+    this.outboundLimiter.setRate(rate)
   }
 
   async close(): Promise<void> {
-    this.regaining.end()
-    this.repairer.end()
+    this.recoveryStop.stop()
+    this.repairer.stop()
     this.keyValue.close()
-    this.mover.close()
-    this.player.close()
+    this.streamer.close()
+    this.hintReplayer.close()
     this.catchUp.close()
-    await this.parts.hints.close()
-    await this.parts.rpc.close()
+    await this.deps.hints.close()
+    await this.deps.rpc.close()
     await this.cleaner.close()
   }
 }

@@ -5,18 +5,18 @@
  */
 
 /** The longest key that every store must accept. */
-export const KEY_BYTES = 64 * 1024
+export const MAX_STORAGE_KEY_BYTES = 64 * 1024
 /** The largest value that every store must accept. */
-export const VALUE_BYTES = 1024 * 1024
+export const MAX_STORAGE_VALUE_BYTES = 1024 * 1024
 
 /** Limits the keys and values in one scan batch, unless a single entry is larger. */
-export const SCAN_BYTES = 256 * 1024
+export const MAX_SCAN_BATCH_BYTES = 256 * 1024
 
 /**
  * When an engine is tested, a scan that yields more empty batches than this in a row counts as
  * endless.
  */
-export const EMPTY_BATCHES = 1000
+export const MAX_CONSECUTIVE_EMPTY_BATCHES = 1000
 
 /** A key and its value. */
 export interface Entry {
@@ -41,15 +41,15 @@ export interface Span {
 export const ALL_KEYS: Span = { from: new Uint8Array(), to: null }
 
 /** Returns the smallest key greater than this one. */
-export function successor(key: Uint8Array): Uint8Array {
+export function successorKey(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1)
   next.set(key)
   return next
 }
 
 /** Returns the part of a span that follows a key. */
-export function behind({ to }: Span, key: Uint8Array): Span {
-  return { from: successor(key), to }
+export function spanAfter({ to }: Span, key: Uint8Array): Span {
+  return { from: successorKey(key), to }
 }
 
 /** A digest of entries, equal for equal entries in any two stores; see `Digester`. */
@@ -92,7 +92,7 @@ export interface Engine {
 // ANCHOR_END: engine
 
 /**
- * An engine as the data plane uses it. Scan batches are never empty, and exceed `SCAN_BYTES` only
+ * An engine as the data plane uses it. Scan batches are never empty, and exceed `MAX_SCAN_BATCH_BYTES` only
  * if they hold a single entry. After `close`, every call rejects with the code `closed`.
  */
 export interface Storage extends Engine {
@@ -131,16 +131,16 @@ export interface Storage extends Engine {
  * - `closed`: the store has been closed.
  * - `failed`: any other error.
  */
-export type StorageTrouble = 'full' | 'damaged' | 'locked' | 'closed' | 'failed'
+export type StorageErrorCode = 'full' | 'damaged' | 'locked' | 'closed' | 'failed'
 
 /** The error with which all operations of a store or log reject. */
 export class StorageError extends Error {
   override readonly name = 'StorageError'
-  readonly trouble: StorageTrouble
+  readonly trouble: StorageErrorCode
   /** The next step for the operator, as a sentence. */
   readonly next: string
 
-  constructor(trouble: StorageTrouble, message: string, next: string, cause?: unknown) {
+  constructor(trouble: StorageErrorCode, message: string, next: string, cause?: unknown) {
     super(message, { cause })
     this.trouble = trouble
     this.next = next
@@ -161,7 +161,10 @@ export class DamagedRow extends StorageError {
  * Whether a single row may have caused a write to fail, for example with a key too long for the
  * engine.
  */
-export function mayBeOneRow(storage: Pick<Storage, 'takesAnyRow'>, error: unknown): boolean {
+export function mayBeSingleRowFailure(
+  storage: Pick<Storage, 'takesAnyRow'>,
+  error: unknown,
+): boolean {
   if (storage.takesAnyRow === true) return false
   return !(error instanceof StorageError) || error.trouble === 'failed'
 }
@@ -171,29 +174,29 @@ export function mayBeOneRow(storage: Pick<Storage, 'takesAnyRow'>, error: unknow
  * successful one, as in a log whose sync failed. Once this change has been written, the store's
  * contents are certain.
  */
-export const NO_CHANGE: Change = { key: Uint8Array.of(0x21, 0x6e), value: null }
+export const NO_OP_CHANGE: Change = { key: Uint8Array.of(0x21, 0x6e), value: null }
 
 /** Returns the total size of the keys and values. */
-export function sizeOf(changes: readonly Change[]): number {
+export function countEntryBytes(changes: readonly Change[]): number {
   return changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
 
 /**
- * Splits entries into non-empty batches of at most `SCAN_BYTES`. A larger entry forms its own
+ * Splits entries into non-empty batches of at most `MAX_SCAN_BATCH_BYTES`. A larger entry forms its own
  * batch.
  */
-export function* batchesOf(entries: readonly Entry[]): Generator<Entry[]> {
+export function* splitIntoScanBatches(entries: readonly Entry[]): Generator<Entry[]> {
   let batch: Entry[] = []
   let size = 0
   for (const entry of entries) {
-    const more = entry.key.length + entry.value.length
-    if (batch.length > 0 && size + more > SCAN_BYTES) {
+    const entryBytes = entry.key.length + entry.value.length
+    if (batch.length > 0 && size + entryBytes > MAX_SCAN_BATCH_BYTES) {
       yield batch
       batch = []
       size = 0
     }
     batch.push(entry)
-    size += more
+    size += entryBytes
   }
   if (batch.length > 0) yield batch
 }

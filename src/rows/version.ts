@@ -10,11 +10,11 @@ import { compareBytes } from '../base/byte-order.js'
 import { Reader, Writer } from '../base/bytes.js'
 import { flag, struct, text, type Codec, type Infer } from '../base/codec.js'
 import type { HostId } from '../gossip/identity.js'
-import { LOCK_NAME_BYTES } from '../cluster/locks/lock.js'
+import { MAX_LOCK_NAME_BYTES } from '../cluster/locks/lock.js'
 import { hostId as hostIdOf } from '../cluster/record/fields.js'
 
 /** Encodes a number of up to 53 bits in 7 bytes that sort numerically. */
-const ordered: Codec<number> = {
+const sortableUint53: Codec<number> = {
   write: (out, value) => {
     out.u8(Math.floor(value / 2 ** 48))
     out.u48(value % 2 ** 48)
@@ -26,7 +26,7 @@ const ordered: Codec<number> = {
  * When a row was written, according to a `HybridClock`. The host ID breaks ties, so no two writes
  * have the same timestamp.
  */
-export interface Stamp {
+export interface RowTimestamp {
   /** Milliseconds since 1970, 48 bits. */
   readonly millis: number
   /** Orders writes within the same millisecond; 16 bits. */
@@ -35,7 +35,7 @@ export interface Stamp {
 }
 
 /** Does not use `struct`, which is slower, because scans decode the timestamp of every row. */
-const stampOf: Codec<Stamp> = {
+const timestampCodec: Codec<RowTimestamp> = {
   write: (out, { millis, counter, hostId }) => {
     out.u48(millis)
     out.u16(counter)
@@ -46,7 +46,7 @@ const stampOf: Codec<Stamp> = {
 
 /**
  * A fencing token as a client presents it: the lock, and the number of the client's grant. It is
- * unrelated to the epoch fence in `fence.ts`, which rejects requests based on an outdated ring
+ * unrelated to the epoch fence in `epoch-fence.ts`, which rejects requests based on an outdated ring
  * record.
  */
 export interface Fence {
@@ -56,8 +56,8 @@ export interface Fence {
 }
 
 /** The lock that guards a version of a row. */
-export const Guard = struct({
-  token: ordered,
+export const RowGuard = struct({
+  token: sortableUint53,
   /**
    * Whether the value was first written under this token. If false, a lock holder found it and
    * rewrote it under its own token; anything that holder writes itself is newer.
@@ -68,29 +68,29 @@ export const Guard = struct({
    * a token.
    */
   free: flag,
-  lock: text(LOCK_NAME_BYTES),
+  lock: text(MAX_LOCK_NAME_BYTES),
 })
-export type Guard = Infer<typeof Guard>
+export type RowGuard = Infer<typeof RowGuard>
 
 /**
  * A fencing token that a client has presented but not yet written with. Lower tokens are rejected
  * from then on.
  */
 export const FenceToken = struct({
-  lock: text(LOCK_NAME_BYTES),
-  token: ordered,
+  lock: text(MAX_LOCK_NAME_BYTES),
+  token: sortableUint53,
   /** When the token was presented. Of two presentations of the same token, the later wins. */
-  stamp: stampOf,
+  stamp: timestampCodec,
 })
 export type FenceToken = Infer<typeof FenceToken>
 
 /** One version of a row. */
 export interface Version {
-  readonly stamp: Stamp
+  readonly stamp: RowTimestamp
   /** null for a tombstone. */
   readonly value: Uint8Array | null
   /** Absent if no lock has ever guarded the row. */
-  readonly guard?: Guard
+  readonly guard?: RowGuard
   /** Set if a higher token has been presented than the one under which the version was written. */
   readonly bid?: FenceToken
 }
@@ -99,118 +99,135 @@ export interface Version {
  * The first byte of a version. The guarded format is greater, so a guarded version is newer than
  * any unguarded one.
  */
-const FORMAT = 1
-const GUARDED = 2
+const PLAIN_FORMAT = 1
+const GUARDED_FORMAT = 2
 /** 6 for the milliseconds, 2 for the counter, 16 for the host id. */
-const STAMP_BYTES = 24
+const TIMESTAMP_BYTES = 24
 /** The bytes before the value in a version without fencing data: format, timestamp and flags. */
-export const HEAD_BYTES = 1 + STAMP_BYTES + 1
+export const VERSION_HEADER_BYTES = 1 + TIMESTAMP_BYTES + 1
 
 /** Bits of the flags byte. */
-const DELETED = 1
-const BIDDEN = 2
-const FREE = 4
+const FLAG_DELETED = 1
+const FLAG_HAS_PRESENTED_TOKEN = 2
+const FLAG_RELEASED = 4
 
 /**
  * Versions up to this size share a pooled buffer, because allocating one each costs more than
  * encoding. They are short-lived.
  */
-const SHORT = 4096
-const short = new Writer(SHORT)
+const MAX_POOLED_BYTES = 4096
+const pooledWriter = new Writer(MAX_POOLED_BYTES)
 
-export function versionBytes({ stamp, value, guard, bid }: Version): Uint8Array {
-  const more = guard === undefined && bid === undefined ? 0 : 2 * (LOCK_NAME_BYTES + 1 + HEAD_BYTES)
-  const most = HEAD_BYTES + more + (value?.length ?? 0)
-  const out = most > SHORT ? new Writer(most) : short.reset(most)
-  out.u8(guard === undefined ? FORMAT : GUARDED)
+export function encodeRowVersion({ stamp, value, guard, bid }: Version): Uint8Array {
+  const fenceBytes =
+    guard === undefined && bid === undefined
+      ? 0
+      : 2 * (MAX_LOCK_NAME_BYTES + 1 + VERSION_HEADER_BYTES)
+  const maxBytes = VERSION_HEADER_BYTES + fenceBytes + (value?.length ?? 0)
+  const out = maxBytes > MAX_POOLED_BYTES ? new Writer(maxBytes) : pooledWriter.reset(maxBytes)
+  out.u8(guard === undefined ? PLAIN_FORMAT : GUARDED_FORMAT)
   if (guard !== undefined) {
-    ordered.write(out, guard.token)
+    sortableUint53.write(out, guard.token)
     flag.write(out, guard.own)
   }
-  stampOf.write(out, stamp)
+  timestampCodec.write(out, stamp)
   // The flags follow the timestamp, so of two versions with the same timestamp all replicas keep
   // the tombstone.
-  const kind = value === null ? DELETED : 0
-  out.u8(kind | (bid === undefined ? 0 : BIDDEN) | (guard?.free === true ? FREE : 0))
-  if (guard !== undefined) out.text(guard.lock, LOCK_NAME_BYTES)
+  const flags = value === null ? FLAG_DELETED : 0
+  out.u8(
+    flags |
+      (bid === undefined ? 0 : FLAG_HAS_PRESENTED_TOKEN) |
+      (guard?.free === true ? FLAG_RELEASED : 0),
+  )
+  if (guard !== undefined) out.text(guard.lock, MAX_LOCK_NAME_BYTES)
   if (bid !== undefined) FenceToken.write(out, bid)
   if (value !== null) out.raw(value)
   return out.take()
 }
 
 /** Decodes a version, whose value is a view into `bytes`. Returns undefined if it is malformed. */
-export function readVersion(bytes: Uint8Array): Version | undefined {
+export function decodeRowVersion(bytes: Uint8Array): Version | undefined {
   const from = new Reader(bytes)
   const format = from.u8()
-  const isGuarded = format === GUARDED
-  const token = isGuarded ? ordered.read(from) : 0
+  const isGuarded = format === GUARDED_FORMAT
+  const token = isGuarded ? sortableUint53.read(from) : 0
   const own = isGuarded && flag.read(from)
-  const stamp = stampOf.read(from)
-  const kind = from.u8()
-  if (format !== FORMAT && !isGuarded) return undefined
-  const deleted = (kind & DELETED) !== 0
-  if (!isGuarded && kind <= DELETED) {
+  const stamp = timestampCodec.read(from)
+  const flags = from.u8()
+  if (format !== PLAIN_FORMAT && !isGuarded) return undefined
+  const deleted = (flags & FLAG_DELETED) !== 0
+  if (!isGuarded && flags <= FLAG_DELETED) {
     if (from.failed || (deleted && from.left > 0)) return undefined
-    return { stamp, value: deleted ? null : bytes.subarray(HEAD_BYTES) }
+    return { stamp, value: deleted ? null : bytes.subarray(VERSION_HEADER_BYTES) }
   }
-  const lock = isGuarded ? from.text(LOCK_NAME_BYTES) : ''
-  const bid = (kind & BIDDEN) === 0 ? undefined : FenceToken.read(from)
-  if (from.failed || kind > (DELETED | BIDDEN | FREE) || (deleted && from.left > 0))
+  const lock = isGuarded ? from.text(MAX_LOCK_NAME_BYTES) : ''
+  const bid = (flags & FLAG_HAS_PRESENTED_TOKEN) === 0 ? undefined : FenceToken.read(from)
+  if (
+    from.failed ||
+    flags > (FLAG_DELETED | FLAG_HAS_PRESENTED_TOKEN | FLAG_RELEASED) ||
+    (deleted && from.left > 0)
+  )
     return undefined
   return {
     stamp,
     value: deleted ? null : bytes.subarray(bytes.length - from.left),
-    ...(isGuarded && { guard: { lock, token, own, free: (kind & FREE) !== 0 } }),
+    ...(isGuarded && { guard: { lock, token, own, free: (flags & FLAG_RELEASED) !== 0 } }),
     ...(bid && { bid }),
   }
 }
 
 /** Returns a tombstone with a version's timestamp. It supersedes that version, but no later one. */
-export function endOf(bytes: Uint8Array): Uint8Array {
-  const version = readVersion(bytes)
-  return version === undefined ? bytes : versionBytes({ ...version, value: null })
+export function toTombstone(bytes: Uint8Array): Uint8Array {
+  const version = decodeRowVersion(bytes)
+  return version === undefined ? bytes : encodeRowVersion({ ...version, value: null })
 }
 
 /** Whether a version is well-formed and has no fencing data. Only the header is inspected. */
-export function isPlain(bytes: Uint8Array): boolean {
-  const kind = bytes[HEAD_BYTES - 1]
-  return bytes[0] === FORMAT && (kind === 0 || (kind === DELETED && bytes.length === HEAD_BYTES))
+export function isPlainVersion(bytes: Uint8Array): boolean {
+  const flags = bytes[VERSION_HEADER_BYTES - 1]
+  return (
+    bytes[0] === PLAIN_FORMAT &&
+    (flags === 0 || (flags === FLAG_DELETED && bytes.length === VERSION_HEADER_BYTES))
+  )
 }
 
 /** Returns the milliseconds of a version's timestamp, without decoding the rest. */
-export function millisIn(bytes: Uint8Array): number {
-  return momentIn(bytes).millis
+export function decodeVersionMillis(bytes: Uint8Array): number {
+  return decodeVersionTime(bytes).millis
 }
 
 /**
  * Returns the time of a version's timestamp without decoding the rest; 0 if the bytes are too
  * short.
  */
-export function momentIn(bytes: Uint8Array): Pick<Stamp, 'millis' | 'counter'> {
+export function decodeVersionTime(bytes: Uint8Array): Pick<RowTimestamp, 'millis' | 'counter'> {
   const from = new Reader(bytes)
-  if (from.u8() === GUARDED) from.skip(8)
+  if (from.u8() === GUARDED_FORMAT) from.skip(8)
   return { millis: from.u48(), counter: from.u16() }
 }
 
-export function isMark(bytes: Uint8Array): boolean {
-  return readVersion(bytes)?.value === null
+export function isTombstoneVersion(bytes: Uint8Array): boolean {
+  return decodeRowVersion(bytes)?.value === null
 }
 
-export function isPlainMark(bytes: Uint8Array): boolean {
-  return bytes[0] === FORMAT && ((bytes[HEAD_BYTES - 1] ?? 0) & DELETED) !== 0
+export function isUnguardedTombstone(bytes: Uint8Array): boolean {
+  return bytes[0] === PLAIN_FORMAT && ((bytes[VERSION_HEADER_BYTES - 1] ?? 0) & FLAG_DELETED) !== 0
 }
 
 /** Whether a lock guards the version, as opposed to a token having merely been presented. */
 export function isUnderLock(bytes: Uint8Array): boolean {
-  return bytes[0] === GUARDED
+  return bytes[0] === GUARDED_FORMAT
 }
 
 /**
  * Whether a version has a guard or a presented token. Inspects only two bytes, because it runs on
  * every write.
  */
-export function hasGuard(bytes: Uint8Array): boolean {
-  return bytes[0] === GUARDED || (bytes[HEAD_BYTES - 1] ?? 0) >= BIDDEN
+export function hasGuardOrToken(bytes: Uint8Array): boolean {
+  return (
+    bytes[0] === GUARDED_FORMAT ||
+    (bytes[VERSION_HEADER_BYTES - 1] ?? 0) >= FLAG_HAS_PRESENTED_TOKEN
+  )
 }
 
 /**

@@ -9,7 +9,7 @@
 export type Position = number
 
 /** The largest record that every log must accept. */
-export const RECORD_BYTES = 1024 * 1024
+export const MAX_WAL_RECORD_BYTES = 1024 * 1024
 
 /** A record with its position in the log. */
 export interface Logged {

@@ -2,22 +2,22 @@
 // Loaded beforehand: on a busy machine that takes longer than a command waits for its answer.
 import '../../src/agent/api/changes.js'
 import { openApi } from '../../src/agent/api/server.js'
-import { known } from '../../src/base/assert.js'
-import { run } from '../../src/cli/run.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { runCli } from '../../src/cli/run.js'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { FakeWorld } from '../cli/fake-world.js'
-import { viewOf } from '../world/story.js'
-import { virtualAgent } from '../agent/virtual-agent.js'
+import { getGossipView } from '../world/cluster-helpers.js'
+import { createVirtualAgentSources } from '../agent/virtual-agent.js'
 
 /** The wall time at the beginning of the virtual world, in epoch milliseconds. */
 const EPOCH = 1_700_000_000_000
 
 export function findingsAt(world: World, host: VirtualHost): Finding<string>[] {
-  const ring = known(host.node, `running node of ${host.name}`).ringView()
-  return diagnose(viewOf(world, host), ring, EPOCH + world.now)
+  const ring = assertDefined(host.node, `running node of ${host.name}`).ringView()
+  return diagnose(getGossipView(world, host), ring, EPOCH + world.now)
 }
 
 /** Types a command of murmur. */
@@ -28,10 +28,10 @@ export async function typedAt(
 ): Promise<FakeWorld> {
   const api = await openApi(
     { host: '127.0.0.1', port: 0 },
-    Promise.resolve(virtualAgent(world, host)),
+    Promise.resolve(createVirtualAgentSources(world, host)),
   )
   const shell = new FakeWorld()
-  await run([...argv.slice(1), '--api', api.address], shell)
+  await runCli([...argv.slice(1), '--api', api.address], shell)
   await api.close()
   return shell
 }

@@ -4,9 +4,9 @@
  * before still can. Meanwhile no lock has two holders.
  */
 import { describe, expect, test } from '@jest/globals'
-import { sayAll, type AdvisedStep } from '../../src/base/advice.js'
+import { formatSteps, type AdvisedStep } from '../../src/base/advice.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { findingsAt, typedAt } from './findings.js'
 import { Operator } from '../../simulations/data/advised-operator.js'
 import { Locks, LOCKS } from './locks.js'
@@ -33,7 +33,7 @@ async function follow(scene: Scene, asked: string, first: number, beside = false
   const { world } = scene
   const operator = new Operator(
     scene,
-    known(
+    assertDefined(
       world.hosts.find((h) => h.name === asked),
       asked,
     ),
@@ -50,7 +50,7 @@ async function follow(scene: Scene, asked: string, first: number, beside = false
     const steps = todo[round === 0 ? first % todo.length : 0] ?? []
     const members = operator.at.node?.record?.record.members.map(({ hostId }) => hostId)
     seen.push(
-      `${operator.at.name}: ${found.map(({ code }) => code).join()} ${members?.join()}: ${sayAll(steps)}`,
+      `${operator.at.name}: ${found.map(({ code }) => code).join()} ${members?.join()}: ${formatSteps(steps)}`,
     )
     expect({ seen, isNew: new Set(seen).size === seen.length }).toEqual({ seen, isNew: true })
     expect({ seen, round }).toEqual({ seen, round: Math.min(round, ROUNDS) })
@@ -111,7 +111,7 @@ describe.each(STATES)('$when', (state) => {
   const ways = new Map(
     live.flatMap((host) =>
       open(findingsAt(scene.world, host)).map((steps, i) => {
-        return [sayAll(steps), [host.name, i] as const] as const
+        return [formatSteps(steps), [host.name, i] as const] as const
       }),
     ),
   )

@@ -3,10 +3,10 @@
  * possible, so a copy that is away is soon an old one.
  */
 import type { HostId } from '../../src/gossip/identity.js'
-import { servedKey } from '../../src/cluster/reports/served-ranges.js'
+import { computeKeyReplicaSets } from '../../src/cluster/reports/served-ranges.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { labelOf, majority } from '../../src/cluster/record/record.js'
-import { ringOf } from '../../src/cluster/plan/layout.js'
+import { getKeyspaceLabel, majority } from '../../src/cluster/record/record.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import type { Token } from '../../src/ring/token.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
@@ -36,7 +36,7 @@ export class Rows {
       this.rows = []
       return
     }
-    const ring = ringOf(record)
+    const ring = getTokenRing(record)
     const tokens = Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i))
     const old = new Set(
       this.live().flatMap((host) => (host.node?.ringView().votes === false ? [host.hostId] : [])),
@@ -44,7 +44,7 @@ export class Rows {
     this.rows = tokens
       .filter((_, i) => i % EACH === 0)
       .map((token) => {
-        const replicas = servedKey([record], labelIn(record), token)?.reads ?? []
+        const replicas = computeKeyReplicaSets([record], labelIn(record), token)?.reads ?? []
         const held = replicas.map((id) => [id, old.has(id) ? 0 : 1] as const)
         return { token, acknowledged: 1, held: new Map(held) }
       })
@@ -75,7 +75,7 @@ export class Rows {
     by: VirtualHost,
     able: readonly VirtualHost[],
   ): boolean {
-    const served = servedKey([record], labelIn(record), row.token)
+    const served = computeKeyReplicaSets([record], labelIn(record), row.token)
     if (served === undefined) return false
     const reached = new Set(
       able
@@ -103,5 +103,5 @@ export class Rows {
 }
 
 function labelIn({ keyspaces }: RingRecord): string {
-  return keyspaces.map(labelOf)[0] ?? ''
+  return keyspaces.map(getKeyspaceLabel)[0] ?? ''
 }

@@ -1,15 +1,15 @@
 /** For each state, which findings appear, and what none of them asks for. */
 import { describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
-import { commandOf, type AdvisedStep } from '../../src/base/advice.js'
+import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
 import { FINDINGS, type FindingCode } from '../../src/cluster/reports/finding.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { findingsAt, typedAt } from './findings.js'
 import { cluster, recovered, STATES, swapped, TOLD } from './states.js'
 
 /** The ways in which a state may forbid a step. */
 function namesOf(step: AdvisedStep): string[] {
-  const command = step.do === 'run' ? (commandOf(step) ?? []).join(' ') : ''
+  const command = step.do === 'run' ? (getStepCommand(step) ?? []).join(' ') : ''
   const at = step.do === 'start' && step.at !== undefined ? ['start at'] : []
   return [step.do, ...at, command.split(' ').slice(0, 2).join(' '), command]
 }
@@ -21,11 +21,11 @@ const ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>> = {
     ...(['ring.several', 'ring.too-large', 'seed.foreign', 'program.too-old'] as const),
     ...(['record.doubted', 'node.behind', 'data.mixed', 'clock.refused'] as const),
   ],
-  'test/world/served-store.test.ts': ['store.behind'],
+  'test/world/external-store-epoch.test.ts': ['store.behind'],
   'test/world/clocks.test.ts': ['clock.differs'],
-  'test/agent/data/damaged-rows.test.ts': ['copy.waits'],
+  'test/agent/data/corrupt-rows.test.ts': ['copy.waits'],
   'test/cluster/repair-status.test.ts': ['copies.unproved'],
-  'test/agent/health/reach.test.ts': ['member.suspected', 'member.unreached'],
+  'test/agent/health/reachability.test.ts': ['member.suspected', 'member.unreached'],
 }
 
 /**
@@ -33,19 +33,23 @@ const ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>> = {
  * whether it is there, and is over.
  */
 const NOTICED: Readonly<Record<string, readonly FindingCode[]>> = {
-  'test/agent/health/told.test.ts': ['tokens.refused', 'keyring.refused', 'rows.engine'],
-  'test/agent/health/reach.test.ts': ['bind.loopback', 'udp.blocked'],
+  'test/agent/health/component-findings.test.ts': [
+    'tokens.refused',
+    'keyring.refused',
+    'rows.engine',
+  ],
+  'test/agent/health/reachability.test.ts': ['bind.loopback', 'udp.blocked'],
   'test/agent/net/address-family.test.ts': ['address.family'],
-  'test/agent/health/stalls.test.ts': ['node.stalled'],
-  'test/agent/health/open-api.test.ts': ['api.open'],
-  'test/agent/health/listening-upkeep.test.ts': ['address.shut'],
+  'test/agent/health/process-pauses.test.ts': ['node.stalled'],
+  'test/agent/health/api-exposure.test.ts': ['api.open'],
+  'test/agent/health/reopen-listeners.test.ts': ['address.shut'],
   'test/agent/api/certificate.test.ts': ['certificate.ends', 'certificate.refused'],
-  'test/agent/data/rows-refused.test.ts': ['rows.refused'],
+  'test/agent/data/write-failures.test.ts': ['rows.refused'],
   'test/agent/consul/unwritable.test.ts': ['database.unwritable'],
-  'test/agent/consul/room.test.ts': ['databases.full'],
+  'test/agent/consul/store-capacity.test.ts': ['databases.full'],
   'test/agent/services/agents.test.ts': ['service.failing'],
-  'test/agent/followed.test.ts': ['rows.old-disk', 'locks.old-disk', 'state.lost'],
-  'test/agent/data/damaged-rows.test.ts': ['rows.damaged'],
+  'test/agent/operator-mistakes.test.ts': ['rows.old-disk', 'locks.old-disk', 'state.lost'],
+  'test/agent/data/corrupt-rows.test.ts': ['rows.damaged'],
   'simulations/data/workers.ts': ['rows.lost'],
 }
 
@@ -63,7 +67,7 @@ function unnamed([path, codes]: readonly [string, readonly FindingCode[]]): read
 test('another ring is told of until it has ended', () => {
   const { world, hosts } = recovered()
   const [first, ...others] = hosts
-  const found = () => findingsAt(world, known(first, 'n1')).map(({ code }) => code)
+  const found = () => findingsAt(world, assertDefined(first, 'n1')).map(({ code }) => code)
   expect(found()).toContain('ring.foreign')
   for (const host of others.slice(1)) world.crash(host)
   world.run(120_000)
@@ -73,13 +77,13 @@ test('another ring is told of until it has ended', () => {
 test('a node is named as it is called now, whatever name it had when it joined', async () => {
   const { world, hosts } = swapped()
   const [first, healthy, dead] = hosts
-  const found = findingsAt(world, known(first, 'n1'))
+  const found = findingsAt(world, assertDefined(first, 'n1'))
   expect(found.find(({ code }) => code === 'node.down')).toMatchObject({ node: 'n3' })
   const steps = found.flatMap((each) => each.steps)
   expect(steps).toContainEqual({ do: 'start', nodes: ['n3'] })
   expect(JSON.stringify(steps)).not.toContain('n2')
   const told = async (argv: readonly string[]): Promise<unknown> =>
-    JSON.parse((await typedAt(world, known(first, 'n1'), [...argv, '--json'])).out.text)
+    JSON.parse((await typedAt(world, assertDefined(first, 'n1'), [...argv, '--json'])).out.text)
   expect(await told(['murmur', 'explain', 'n2'])).toMatchObject({
     hostId: healthy?.hostId,
     next: null,
@@ -87,24 +91,28 @@ test('a node is named as it is called now, whatever name it had when it joined',
   expect(await told(['murmur', 'explain', 'n3'])).toMatchObject({ hostId: dead?.hostId })
   // A removal by that name means the dead one.
   const removal = ['murmur', 'remove', 'n3', '--dry-run']
-  expect((await typedAt(world, known(first, 'n1'), removal)).err.text).toBe('')
+  expect((await typedAt(world, assertDefined(first, 'n1'), removal)).err.text).toBe('')
 })
 
 test('a change that waits for a dead node says so when it is accepted', async () => {
   const { world, hosts } = cluster(5)
-  world.crash(known(hosts[4], 'n5'))
+  world.crash(assertDefined(hosts[4], 'n5'))
   world.run(10_000)
-  const { out } = await typedAt(world, known(hosts[0], 'n1'), ['murmur', 'decommission', 'n2'])
+  const { out } = await typedAt(world, assertDefined(hosts[0], 'n1'), [
+    'murmur',
+    'decommission',
+    'n2',
+  ])
   expect(out.text).toMatch(/^Accepted, but blocked: .*n5/)
   expect(out.text).toContain('Start n5 again')
 })
 
 test('of several changes only the one that is in the way may be cancelled', async () => {
   const { world, hosts } = cluster(6)
-  const first = known(hosts[0], 'n1')
+  const first = assertDefined(hosts[0], 'n1')
   await typedAt(world, first, ['murmur', 'decommission', 'n2'])
   world.run(1500)
-  world.crash(known(hosts[5], 'n6'))
+  world.crash(assertDefined(hosts[5], 'n6'))
   world.run(20_000)
   await typedAt(world, first, ['murmur', 'decommission', 'n3'])
   world.run(20_000)
@@ -121,7 +129,7 @@ test('of several changes only the one that is in the way may be cancelled', asyn
 test('of a ring that a host founded beside its own, only that host is told to stop', () => {
   const { world, hosts } = cluster(3)
   for (const host of hosts) world.crash(host)
-  const anew = known(hosts[2], 'n3')
+  const anew = assertDefined(hosts[2], 'n3')
   world.loseDisk(anew)
   world.start(anew, [])
   world.run(2000)

@@ -2,33 +2,39 @@
  * The states in which operators ask what to do, each built once in virtual time: which findings have to appear, at
  * each agent or at the one that is asked, and what none of them may ask for.
  */
-import { advise } from '../../src/base/advice.js'
+import { createAdvice } from '../../src/base/advice.js'
 import { reportRejection } from '../../src/agent/joining/rejection.js'
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import { FINDINGS_FACT, findingsFactBytes } from '../../src/cluster/reports/findings-fact.js'
+import {
+  FINDINGS_METADATA_KEY,
+  encodeFindings,
+} from '../../src/cluster/reports/findings-metadata.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { MISSED_FACT, missedFactBytes } from '../../src/cluster/reports/missed-fact.js'
-import { ENCRYPTION_FACT } from '../../src/cluster/reports/encryption-fact.js'
+import {
+  MISSED_WRITES_METADATA_KEY,
+  encodeMissedWrites,
+} from '../../src/cluster/reports/missed-writes-metadata.js'
+import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
 import { createFinding, type Finding, type FindingCode } from '../../src/cluster/reports/finding.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Site } from '../../simulations/data/advised-operator.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import {
-  founded,
-  heal,
-  intend,
-  joiner,
-  keyspace,
-  part,
-  settle,
-  type Founded,
-} from '../world/ring-story.js'
-import { nth } from '../world/story.js'
+  bootstrapCluster,
+  healPartition,
+  submitChange,
+  startJoiningHost,
+  createShopKeyspace,
+  partitionHosts,
+  waitForRingRecord,
+  type BootstrappedCluster,
+} from '../world/ring-helpers.js'
+import { nth } from '../world/cluster-helpers.js'
 
 export interface Scene extends Site {
   /** Whether there is no ring to begin with. */
@@ -60,14 +66,14 @@ export type Deed =
 
 const SEED = 47
 
-export function cluster(count: number, copies = 3): Founded {
-  const { world, hosts } = founded(count, { seed: SEED })
-  keyspace(world, hosts, copies)
+export function cluster(count: number, copies = 3): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(count, { seed: SEED })
+  createShopKeyspace(world, hosts, copies)
   world.run(5000)
   return { world, hosts }
 }
 
-function without(count: number, lost: number, copies = 3): Founded {
+function without(count: number, lost: number, copies = 3): BootstrappedCluster {
   const { world, hosts } = cluster(count, copies)
   for (const host of hosts.slice(-lost)) world.crash(host)
   world.run(10_000)
@@ -75,8 +81,8 @@ function without(count: number, lost: number, copies = 3): Founded {
 }
 
 /** Each of these is set back to its disk of before the keyspace was made, one after another. */
-function restored(count: number, which: readonly number[]): Founded {
-  const { world, hosts } = founded(count, { seed: SEED })
+function restored(count: number, which: readonly number[]): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(count, { seed: SEED })
   const restart = (host: VirtualHost, before: () => void = () => undefined): void => {
     world.crash(host)
     before()
@@ -85,7 +91,7 @@ function restored(count: number, which: readonly number[]): Founded {
     world.run(5000)
   }
   for (const i of which) restart(nth(hosts, i))
-  keyspace(world, hosts)
+  createShopKeyspace(world, hosts)
   world.run(2000)
   for (const i of which) restart(nth(hosts, i), () => nth(hosts, i).recallDisk())
   world.run(10_000)
@@ -94,19 +100,19 @@ function restored(count: number, which: readonly number[]): Founded {
 
 /** What an agent tells of itself, which the nodes of this world cannot know. */
 function tell(world: World, host: VirtualHost, code: FindingCode, what: string): void {
-  const finding = { code, grave: true, what, ...advise('Mend it.') }
-  const value = findingsFactBytes([finding])
-  world.tell(host, { kind: 'publish', key: FINDINGS_FACT, value })
+  const finding = { code, grave: true, what, ...createAdvice('Mend it.') }
+  const value = encodeFindings([finding])
+  world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
 }
 
 function tellNothing(world: World, host: VirtualHost): void {
-  world.tell(host, { kind: 'publish', key: FINDINGS_FACT, value: null })
+  world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value: null })
 }
 
 function cut(count: number, side: readonly number[], key = false): Scene {
   const { world, hosts } = cluster(count)
   const apart = side.map((i) => nth(hosts, i))
-  part(world, apart)
+  partitionHosts(world, apart)
   world.run(15_000)
   if (key)
     for (const host of hosts) {
@@ -115,7 +121,7 @@ function cut(count: number, side: readonly number[], key = false): Scene {
     }
   world.run(3000)
   const mend = (): void => {
-    heal(world)
+    healPartition(world)
     if (key) for (const host of hosts) tellNothing(world, host)
   }
   return { world, hosts, mend }
@@ -126,7 +132,7 @@ function fullDisk(): Scene {
   const last = nth(hosts, 4)
   last.storing = 'fails'
   // Something that it has to write.
-  intend(world, nth(hosts, 0), { kind: 'configure', name: 'autoRebalance', value: 'false' })
+  submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'autoRebalance', value: 'false' })
   tell(world, last, 'disk.failing', 'its state could not be written')
   world.run(10_000)
   const mend = (): void => {
@@ -155,7 +161,7 @@ function anew(count: number): Scene {
 }
 
 function encrypts(world: World, host: VirtualHost, how: string): void {
-  world.tell(host, { kind: 'publish', key: ENCRYPTION_FACT, value: encodeUtf8(how) })
+  world.tell(host, { kind: 'publish', key: ENCRYPTION_METADATA_KEY, value: encodeUtf8(how) })
 }
 
 /** Encryption is being changed, and the last member went away before it had its part in that. */
@@ -200,9 +206,9 @@ function unheard(mode: string, last: string, after: string, isSeen = false): Sce
 /** The last member is not heard when it comes back, until it has the keyring of the others. */
 function locked(last: string): Scene {
   const { world, hosts } = exchanging('require 1:aaaa', last, '')
-  part(world, hosts.slice(3))
+  partitionHosts(world, hosts.slice(3))
   const mend = (): void => {
-    heal(world)
+    healPartition(world)
     for (const host of world.hosts) if (host.node) encrypts(world, host, 'require 1:aaaa')
   }
   return { world, hosts, mend }
@@ -241,7 +247,7 @@ function pledged(): Scene {
 /** Two of five went on by themselves, and the other three are started again. */
 export function recovered(): Scene {
   const { world, hosts } = cluster(5)
-  const held = known(nth(hosts, 0).node?.record, 'a record')
+  const held = assertDefined(nth(hosts, 0).node?.record, 'a record')
   for (const host of hosts) world.crash(host)
   const survivors = hosts.slice(0, 2)
   const made = recoverRing(
@@ -253,7 +259,7 @@ export function recovered(): Scene {
     host.disk.set(ringKeys.record, made.sealed.bytes)
     world.start(host, world.seedsOf(host))
   }
-  settle(world, survivors, ({ members }) => members.length === 2)
+  waitForRingRecord(world, survivors, ({ members }) => members.length === 2)
   for (const host of hosts.slice(2)) world.start(host, world.seedsOf(host))
   world.run(30_000)
   return { world, hosts }
@@ -281,8 +287,8 @@ function elsewhere(lost: number): Scene {
 function left(): Scene {
   const { world, hosts } = cluster(4)
   const last = nth(hosts, 3)
-  intend(world, nth(hosts, 0), { kind: 'leave', hostId: last.hostId, force: true })
-  settle(world, hosts.slice(0, 3), ({ members }) => members.length === 3)
+  submitChange(world, nth(hosts, 0), { kind: 'leave', hostId: last.hostId, force: true })
+  waitForRingRecord(world, hosts.slice(0, 3), ({ members }) => members.length === 3)
   world.crash(last)
   world.start(last, world.seedsOf(last))
   world.run(20_000)
@@ -292,8 +298,8 @@ function left(): Scene {
 /** Two machines were given the same name. */
 function twins(): Scene {
   const { world, hosts } = cluster(4)
-  const twin = joiner(world, 'n4')
-  settle(world, [...hosts, twin], ({ members }) => members.length === 5)
+  const twin = startJoiningHost(world, 'n4')
+  waitForRingRecord(world, [...hosts, twin], ({ members }) => members.length === 5)
   world.run(5000)
   const mend = (): void => {
     world.crash(twin)
@@ -327,10 +333,10 @@ function heir(): Scene {
   fresh.replaces = 'n3'
   const before = world.onTold
   const publish = (value: Uint8Array | null): void =>
-    world.tell(fresh, { kind: 'publish', key: FINDINGS_FACT, value })
+    world.tell(fresh, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   const findings = {
-    tell: (finding: Finding) => publish(findingsFactBytes([finding], FEATURE_LEVELS.findingSteps)),
-    over: () => publish(null),
+    report: (finding: Finding) => publish(encodeFindings([finding], FEATURE_LEVELS.findingSteps)),
+    clear: () => publish(null),
   }
   world.onTold = (told) => {
     before(told)
@@ -390,7 +396,7 @@ function swappedRacks(): Scene {
   const pair = [world.add('n4', { rack: 'ra' }), world.add('n5', { rack: 'rb' })] as const
   const all = [...hosts, ...pair]
   for (const host of pair) world.start(host, world.seedsOf(host))
-  settle(world, all, ({ members }) => members.length === 5)
+  waitForRingRecord(world, all, ({ members }) => members.length === 5)
   const swap = (): void => {
     for (const host of pair) world.crash(host)
     world.run(5000)
@@ -418,7 +424,7 @@ function readdressed(): Scene {
 /** A newcomer came while most voters were down, and died. */
 function stranger(): Scene {
   const { world, hosts } = without(5, 3)
-  const late = joiner(world, 'n9')
+  const late = startJoiningHost(world, 'n9')
   world.run(5000)
   world.crash(late)
   world.run(10_000)
@@ -428,15 +434,19 @@ function stranger(): Scene {
 /** A removal was asked for while most voters were down. */
 function wished(): Scene {
   const { world, hosts } = without(5, 3)
-  intend(world, nth(hosts, 0), { kind: 'remove', hostIds: [nth(hosts, 4).hostId], loseData: false })
+  submitChange(world, nth(hosts, 0), {
+    kind: 'remove',
+    hostIds: [nth(hosts, 4).hostId],
+    loseData: false,
+  })
   world.run(5000)
   return { world, hosts }
 }
 
 function expiring(): Scene {
   const { world, hosts } = cluster(5)
-  intend(world, nth(hosts, 0), { kind: 'configure', name: 'autoReplace', value: 'true' })
-  settle(world, hosts, ({ config }) => config.length > 0)
+  submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'autoReplace', value: 'true' })
+  waitForRingRecord(world, hosts, ({ config }) => config.length > 0)
   world.crash(nth(hosts, 4))
   world.run(10_000)
   return { world, hosts }
@@ -448,11 +458,13 @@ function behind(): Scene {
   const { hostId } = nth(hosts, 2)
   const missed = { hostId, keyspace: 'shop', epoch: 2, from: 1, away: 9000, since: 0 }
   const [first] = hosts
-  const value = missedFactBytes([missed])
-  if (first !== undefined) world.tell(first, { kind: 'publish', key: MISSED_FACT, value })
+  const value = encodeMissedWrites([missed])
+  if (first !== undefined)
+    world.tell(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value })
   world.run(3000)
   const mend = (): void => {
-    if (first !== undefined) world.tell(first, { kind: 'publish', key: MISSED_FACT, value: null })
+    if (first !== undefined)
+      world.tell(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value: null })
   }
   return { world, hosts, mend }
 }
@@ -491,8 +503,8 @@ function resting(): Scene {
   for (const host of hosts) {
     const resetAt = 1_700_000_000_000 + world.now
     const told = [createFinding('locks.resting', { resetAt, until: resetAt + 60_000 })]
-    const value = findingsFactBytes(told, FEATURE_LEVELS.findingSteps)
-    world.tell(host, { kind: 'publish', key: FINDINGS_FACT, value })
+    const value = encodeFindings(told, FEATURE_LEVELS.findingSteps)
+    world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
   }
   world.run(3000)
   return { world, hosts }

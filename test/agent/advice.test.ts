@@ -4,32 +4,32 @@
  * to clear.
  */
 import { describe, expect, test } from '@jest/globals'
-import { say } from '../../src/base/advice.js'
+import { formatStep } from '../../src/base/advice.js'
 // Imported up front, because on a busy machine a lazy import can outlast the timeout of a command.
 import '../../src/agent/api/changes.js'
 import { openApi } from '../../src/agent/api/server.js'
-import { known } from '../../src/base/assert.js'
-import { run } from '../../src/cli/run.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { runCli } from '../../src/cli/run.js'
 import { Node } from '../../src/cluster/node.js'
-import { FEATURE_LEVELS, FEATURES } from '../../src/cluster/record/features.js'
+import { FEATURE_LEVELS, MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import { FINDINGS, type Finding, type FindingCode } from '../../src/cluster/reports/finding.js'
-import { simple } from '../../src/ring/replication.js'
+import { simpleStrategy } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { FakeWorld } from '../cli/fake-world.js'
 import { sourcesUnder } from '../sources.js'
 import {
-  founded,
-  intend,
-  joiner,
-  keyspace,
-  membersIn,
-  settle,
-  type Founded,
-} from '../world/ring-story.js'
-import { nth, tales, viewOf } from '../world/story.js'
-import { virtualAgent } from './virtual-agent.js'
+  bootstrapCluster,
+  submitChange,
+  startJoiningHost,
+  createShopKeyspace,
+  listRingMembers,
+  waitForRingRecord,
+  type BootstrappedCluster,
+} from '../world/ring-helpers.js'
+import { nth, findEvents, getGossipView } from '../world/cluster-helpers.js'
+import { createVirtualAgentSources } from './virtual-agent.js'
 
 const SEED = 31
 
@@ -39,35 +39,39 @@ const SEED = 31
  */
 type Step = 'start' | 'stop' | RegExp
 
-interface Case {
+interface AdviceCase {
   /** The cause of the finding, for the test title. */
   readonly when: string
-  readonly state: () => Founded
+  readonly state: () => BootstrappedCluster
   /** Alternative remedies. Each is a sequence of steps that must clear the finding. */
   readonly ways: readonly (readonly Step[])[]
 }
 
 /** Creates a cluster with replication factor `copies` and crashes its last `lost` nodes. */
-function down(nodes: number, lost: number, copies = 3): Founded {
-  const { world, hosts } = founded(nodes, { seed: SEED })
-  keyspace(world, hosts, copies)
+function clusterWithNodesDown(nodes: number, lost: number, copies = 3): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(nodes, { seed: SEED })
+  createShopKeyspace(world, hosts, copies)
   for (const host of hosts.slice(-lost)) world.crash(host)
   world.run(10_000)
   return { world, hosts }
 }
 
 /** A removal is blocked because the ring voters have no quorum. */
-function waiting(): Founded {
-  const { world, hosts } = down(5, 3)
-  intend(world, nth(hosts, 0), { kind: 'remove', hostIds: [nth(hosts, 4).hostId], loseData: false })
+function clusterWithBlockedRemoval(): BootstrappedCluster {
+  const { world, hosts } = clusterWithNodesDown(5, 3)
+  submitChange(world, nth(hosts, 0), {
+    kind: 'remove',
+    hostIds: [nth(hosts, 4).hostId],
+    loseData: false,
+  })
   world.run(3000)
   return { world, hosts }
 }
 
 /** A new node contacted the cluster and crashed before the ring could admit it. */
-function stranger(): Founded {
-  const { world, hosts } = down(5, 3)
-  const late = joiner(world, 'n9')
+function clusterWithDeadNonMember(): BootstrappedCluster {
+  const { world, hosts } = clusterWithNodesDown(5, 3)
+  const late = startJoiningHost(world, 'n9')
   world.run(5000)
   world.crash(late)
   world.run(10_000)
@@ -75,10 +79,10 @@ function stranger(): Founded {
 }
 
 /** A joining node crashed while streaming its ranges, so its move cannot finish. */
-function newcomerLost(): Founded {
-  const { world, hosts } = founded(4, { seed: SEED, keepsData: true })
-  keyspace(world, hosts)
-  const late = joiner(world, 'n9')
+function clusterWithDeadJoiningNode(): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(4, { seed: SEED, keepsData: true })
+  createShopKeyspace(world, hosts)
+  const late = startJoiningHost(world, 'n9')
   const first = nth(hosts, 0)
   world.until(() => (first.node?.record?.record.moves.length ?? 0) > 0, 30_000)
   world.crash(late)
@@ -87,10 +91,14 @@ function newcomerLost(): Founded {
 }
 
 /** The replication factor of a keyspace is being raised from 1 to 3. */
-function altering(): Founded {
-  const { world, hosts } = founded(4, { seed: SEED, keepsData: true })
-  keyspace(world, hosts, 1)
-  intend(world, nth(hosts, 0), { kind: 'alter', name: 'shop', replication: simple(3) })
+function clusterChangingReplication(): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(4, { seed: SEED, keepsData: true })
+  createShopKeyspace(world, hosts, 1)
+  submitChange(world, nth(hosts, 0), {
+    kind: 'alter',
+    name: 'shop',
+    replication: simpleStrategy(3),
+  })
   world.run(3000)
   return { world, hosts }
 }
@@ -99,10 +107,10 @@ function altering(): Founded {
  * A joining node crashed while it was the only read replica of its ranges, and its join is being
  * rolled back.
  */
-function readAlone(): Founded {
-  const { world, hosts } = founded(1, { seed: SEED, keepsData: true })
-  keyspace(world, hosts, 1)
-  const late = joiner(world, 'n9')
+function clusterWithDeadSoleReadReplica(): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(1, { seed: SEED, keepsData: true })
+  createShopKeyspace(world, hosts, 1)
+  const late = startJoiningHost(world, 'n9')
   const first = nth(hosts, 0)
   const isAt = (wanted: string) => (): boolean =>
     first.node?.record?.record.moves[0]?.stage === wanted
@@ -112,17 +120,17 @@ function readAlone(): Founded {
   world.until(isAt('read-new'), 30_000, 1)
   world.crash(late)
   world.run(10_000)
-  intend(world, first, { kind: 'remove', hostIds: [late.hostId], loseData: false })
+  submitChange(world, first, { kind: 'remove', hostIds: [late.hostId], loseData: false })
   world.until(isAt('back'), 30_000)
   world.run(5000)
   return { world, hosts: [first, late] }
 }
 
 /** A decommission is blocked by another node that crashed during the move. */
-function leavingBesideTheDead(): Founded {
-  const { world, hosts } = founded(5, { seed: SEED, keepsData: true })
-  keyspace(world, hosts)
-  intend(world, nth(hosts, 0), { kind: 'leave', hostId: nth(hosts, 3).hostId, force: true })
+function clusterWithBlockedDecommission(): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(5, { seed: SEED, keepsData: true })
+  createShopKeyspace(world, hosts)
+  submitChange(world, nth(hosts, 0), { kind: 'leave', hostId: nth(hosts, 3).hostId, force: true })
   world.until(() => (nth(hosts, 0).node?.record?.record.moves.length ?? 0) > 0, 30_000)
   world.crash(nth(hosts, 4))
   world.run(10_000)
@@ -130,8 +138,8 @@ function leavingBesideTheDead(): Founded {
 }
 
 /** n5 restarted from an older snapshot of its disk and has lost its later Paxos promises. */
-function forgetful(): Founded {
-  const { world, hosts } = founded(5, { seed: SEED })
+function clusterWithStaleDisk(): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(5, { seed: SEED })
   const last = nth(hosts, 4)
   const again = (): void => {
     world.crash(last)
@@ -140,7 +148,7 @@ function forgetful(): Founded {
     world.run(5000)
   }
   again()
-  keyspace(world, hosts)
+  createShopKeyspace(world, hosts)
   world.crash(last)
   last.recallDisk()
   world.start(last, world.seedsOf(last))
@@ -149,13 +157,13 @@ function forgetful(): Founded {
 }
 
 /** Half of the nodes have left while automatic rebalancing is off. */
-function uneven(): Founded {
-  const { world, hosts } = founded(8, { seed: SEED })
+function unbalancedCluster(): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(8, { seed: SEED })
   const first = nth(hosts, 0)
-  intend(world, first, { kind: 'configure', name: 'autoRebalance', value: 'false' })
-  keyspace(world, hosts, 1)
+  submitChange(world, first, { kind: 'configure', name: 'autoRebalance', value: 'false' })
+  createShopKeyspace(world, hosts, 1)
   for (const { hostId } of hosts.slice(4)) {
-    intend(world, first, { kind: 'leave', hostId, force: true })
+    submitChange(world, first, { kind: 'leave', hostId, force: true })
     const left = (): boolean =>
       first.node?.record?.record.members.every((m) => m.hostId !== hostId) === true
     world.until(left, 30_000)
@@ -164,36 +172,38 @@ function uneven(): Founded {
   return { world, hosts: hosts.slice(0, 4) }
 }
 
-function expiring(): Founded {
-  const { world, hosts } = founded(4, { seed: SEED })
-  intend(world, nth(hosts, 0), { kind: 'configure', name: 'autoReplace', value: 'true' })
-  settle(world, hosts, ({ config }) => config.length > 0)
+function clusterAwaitingAutoReplace(): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(4, { seed: SEED })
+  submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'autoReplace', value: 'true' })
+  waitForRingRecord(world, hosts, ({ config }) => config.length > 0)
   world.crash(nth(hosts, 3))
   world.run(10_000)
   return { world, hosts }
 }
 
 /** All agents were upgraded to this version, but the ring is still at feature level `before`. */
-function exchanged(before = FEATURES - 1): Founded {
+function upgradedCluster(before = MAX_FEATURE_LEVEL - 1): BootstrappedCluster {
   let features = before
-  const { world, hosts } = founded(3, {
+  const { world, hosts } = bootstrapCluster(3, {
     ...{ seed: SEED, keepsData: true },
     make: (options, now, { name }) => {
       const dc = name === 'n3' ? 'dc2' : 'dc1'
       return new Node({ ...options, dc, features }, now)
     },
   })
-  features = FEATURES
+  features = MAX_FEATURE_LEVEL
   for (const host of hosts) {
     world.crash(host)
     world.start(host, world.seedsOf(host))
     world.run(5000)
   }
-  settle(world, hosts, ({ members }) => members.every((member) => member.features === FEATURES))
+  waitForRingRecord(world, hosts, ({ members }) =>
+    members.every((member) => member.features === MAX_FEATURE_LEVEL),
+  )
   return { world, hosts }
 }
 
-function ringless(): Founded {
+function clusterWithoutRing(): BootstrappedCluster {
   const world = new World({ seed: SEED })
   const hosts = world.boot(3)
   world.run(5000)
@@ -203,9 +213,9 @@ function ringless(): Founded {
 const REPLACE = /^murmur agent --replace /
 const REMOVE = /^murmur remove /
 const CANCEL = /^murmur cancel /
-const ONE_OF_FIVE: Case = {
+const ONE_OF_FIVE: AdviceCase = {
   when: 'one of five is down',
-  state: () => down(5, 1),
+  state: () => clusterWithNodesDown(5, 1),
   ways: [['start'], [REPLACE], [REMOVE]],
 }
 
@@ -214,62 +224,92 @@ const ONE_OF_FIVE: Case = {
  * free disk space, change settings). A finding code means that the remedy is tested under that
  * code.
  */
-const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingCode>> = {
+const CASES_BY_FINDING: Readonly<
+  Record<FindingCode, readonly AdviceCase[] | 'by hand' | FindingCode>
+> = {
   'node.down': [
     ONE_OF_FIVE,
-    { when: 'a newcomer died while joining', state: newcomerLost, ways: [[CANCEL]] },
+    { when: 'a newcomer died while joining', state: clusterWithDeadJoiningNode, ways: [[CANCEL]] },
   ],
   'ranges.degraded': [ONE_OF_FIVE],
-  'voters.few': [{ when: 'one of four is down', state: () => down(4, 1), ways: [['start']] }],
+  'voters.few': [
+    { when: 'one of four is down', state: () => clusterWithNodesDown(4, 1), ways: [['start']] },
+  ],
   'ranges.unavailable': [
     {
       when: 'two of six are down',
-      state: () => down(6, 2),
+      state: () => clusterWithNodesDown(6, 2),
       ways: [['start'], [REMOVE]],
     },
     {
       when: 'one of five is down, and there is one copy',
-      state: () => down(5, 1, 1),
+      state: () => clusterWithNodesDown(5, 1, 1),
       ways: [['start'], [REPLACE, /^murmur replace /], [REMOVE]],
     },
   ],
-  'ring.frozen': [{ when: 'three of five are down', state: () => down(5, 3), ways: [['start']] }],
-  'locks.frozen': [{ when: 'four of five are down', state: () => down(5, 4), ways: [['start']] }],
+  'ring.frozen': [
+    { when: 'three of five are down', state: () => clusterWithNodesDown(5, 3), ways: [['start']] },
+  ],
+  'locks.frozen': [
+    { when: 'four of five are down', state: () => clusterWithNodesDown(5, 4), ways: [['start']] },
+  ],
   'service.failing': 'by hand',
   'node.expiring': [
     {
       when: 'one of four is down, and autoReplace on',
-      state: expiring,
+      state: clusterAwaitingAutoReplace,
       ways: [[/^murmur config set /]],
     },
   ],
-  'intent.waits': [{ when: 'a removal finds no majority', state: waiting, ways: [['start']] }],
+  'intent.waits': [
+    { when: 'a removal finds no majority', state: clusterWithBlockedRemoval, ways: [['start']] },
+  ],
   'node.outside': [
     {
       when: 'a new node died before it was admitted',
-      state: stranger,
+      state: clusterWithDeadNonMember,
       ways: [[/^murmur forget /]],
     },
   ],
   'ring.none': [
-    { when: 'no agent has --expect', state: ringless, ways: [[/^murmur cluster bootstrap/]] },
+    {
+      when: 'no agent has --expect',
+      state: clusterWithoutRing,
+      ways: [[/^murmur cluster bootstrap/]],
+    },
   ],
   'movement.waits': [
-    { when: 'a newcomer died while joining', state: newcomerLost, ways: [[CANCEL]] },
-    { when: 'the only read replica died', state: readAlone, ways: [['start'], [REMOVE]] },
-    { when: 'a decommission waits for a dead node', state: leavingBesideTheDead, ways: [[CANCEL]] },
+    { when: 'a newcomer died while joining', state: clusterWithDeadJoiningNode, ways: [[CANCEL]] },
+    {
+      when: 'the only read replica died',
+      state: clusterWithDeadSoleReadReplica,
+      ways: [['start'], [REMOVE]],
+    },
+    {
+      when: 'a decommission waits for a dead node',
+      state: clusterWithBlockedDecommission,
+      ways: [[CANCEL]],
+    },
   ],
   'features.unused': [
-    { when: 'all agents were upgraded', state: exchanged, ways: [[/^murmur config upgrade$/]] },
+    {
+      when: 'all agents were upgraded',
+      state: upgradedCluster,
+      ways: [[/^murmur config upgrade$/]],
+    },
   ],
   'copy.waits': 'movement.waits',
   'copies.unproved': 'node.down',
   'ring.uneven': [
-    { when: 'half of eight have left', state: uneven, ways: [[/^murmur rebalance$/]] },
+    { when: 'half of eight have left', state: unbalancedCluster, ways: [[/^murmur rebalance$/]] },
   ],
   'replica.behind': 'by hand',
   'voter.mute': [
-    { when: 'a ring voter has a stale disk', state: forgetful, ways: [['stop', REPLACE]] },
+    {
+      when: 'a ring voter has a stale disk',
+      state: clusterWithStaleDisk,
+      ways: [['stop', REPLACE]],
+    },
   ],
   'certificate.ends': 'by hand',
   'certificate.refused': 'by hand',
@@ -315,34 +355,37 @@ const TRIED: Readonly<Record<FindingCode, readonly Case[] | 'by hand' | FindingC
   'store.behind': 'by hand',
 }
 
-function findingsOf({ world, hosts }: Founded): Finding<string>[] {
+function diagnoseFirstHost({ world, hosts }: BootstrappedCluster): Finding<string>[] {
   const asked = nth(hosts, 0)
-  const ring = known(asked.node, 'the first host is running').ringView()
-  return diagnose(viewOf(world, asked), ring, 1_700_000_000_000 + world.now)
+  const ring = assertDefined(asked.node, 'the first host is running').ringView()
+  return diagnose(getGossipView(world, asked), ring, 1_700_000_000_000 + world.now)
 }
 
 /**
  * Runs a CLI command against the agent of the first host.
  * @returns the error output, or '' on success
  */
-async function type(scene: Founded, command: string): Promise<string> {
-  return (await typed(scene, command)).err.text
+async function runCommandForError(scene: BootstrappedCluster, command: string): Promise<string> {
+  return (await runCommand(scene, command)).err.text
 }
 
-async function typed({ world, hosts }: Founded, command: string): Promise<FakeWorld> {
-  const sources = Promise.resolve(virtualAgent(world, nth(hosts, 0)))
+async function runCommand(
+  { world, hosts }: BootstrappedCluster,
+  command: string,
+): Promise<FakeWorld> {
+  const sources = Promise.resolve(createVirtualAgentSources(world, nth(hosts, 0)))
   const api = await openApi({ host: '127.0.0.1', port: 0 }, sources)
   const shell = new FakeWorld()
   const [, ...words] = command.split(' ')
   // Set through the environment, because the advised commands would repeat an --api flag.
   shell.env['MURMUR_API'] = api.address
-  const code = await run(words, shell)
+  const code = await runCli(words, shell)
   await api.close()
   expect(code === 0).toBe(shell.err.text === '')
   return shell
 }
 
-async function carryOut(scene: Founded, next: string, step: Step): Promise<void> {
+async function followStep(scene: BootstrappedCluster, next: string, step: Step): Promise<void> {
   const { world, hosts } = scene
   if (step === 'stop') {
     expect(next).toMatch(/Stop n\d/)
@@ -357,13 +400,16 @@ async function carryOut(scene: Founded, next: string, step: Step): Promise<void>
     return
   }
   const pieces = next.split('`').filter((_, i) => i % 2 === 1)
-  const said = known(
+  const command = assertDefined(
     pieces.find((piece) => step.test(piece)),
     `${String(step)} in: ${next}`,
   )
-  const [, replaced] = /--replace (\S+) --(?:join|seeds) \S+ --data-dir EMPTY-DIR/.exec(said) ?? []
+  const [, replaced] =
+    /--replace (\S+) --(?:join|seeds) \S+ --data-dir EMPTY-DIR/.exec(command) ?? []
   if (replaced === undefined) {
-    expect(await type(scene, said.replace(/(\S+) --by ITS-NAME/, '$1 --by $1'))).toBe('')
+    expect(
+      await runCommandForError(scene, command.replace(/(\S+) --by ITS-NAME/, '$1 --by $1')),
+    ).toBe('')
     return
   }
   // A replacement on the same host has the same name as the member that it replaces.
@@ -374,10 +420,10 @@ async function carryOut(scene: Founded, next: string, step: Step): Promise<void>
 }
 
 test('every finding code has an advice test or is marked as needing manual action', () => {
-  expect(Object.keys(TRIED).sort()).toEqual(Object.keys(FINDINGS).sort())
+  expect(Object.keys(CASES_BY_FINDING).sort()).toEqual(Object.keys(FINDINGS).sort())
 })
 
-const cases = Object.entries(TRIED).flatMap(([code, tried]) =>
+const cases = Object.entries(CASES_BY_FINDING).flatMap(([code, tried]) =>
   typeof tried === 'string'
     ? []
     : tried.flatMap(({ when, state, ways }) => ways.map((way) => ({ code, when, state, way }))),
@@ -386,94 +432,126 @@ const cases = Object.entries(TRIED).flatMap(([code, tried]) =>
 describe.each(cases)('advice for $code when $when', ({ code, state, way }) => {
   test(`clears the finding with ${way.map(String).join(' and ')}`, async () => {
     const scene = state()
-    const found = findingsOf(scene).find((each) => each.code === code)
-    const { next } = known(found, `${code} in ${JSON.stringify(findingsOf(scene))}`)
-    for (const step of way) await carryOut(scene, next, step)
-    const isOver = (): boolean => findingsOf(scene).every((each) => each.code !== code)
+    const found = diagnoseFirstHost(scene).find((each) => each.code === code)
+    const { next } = assertDefined(found, `${code} in ${JSON.stringify(diagnoseFirstHost(scene))}`)
+    for (const step of way) await followStep(scene, next, step)
+    const isOver = (): boolean => diagnoseFirstHost(scene).every((each) => each.code !== code)
     expect(scene.world.until(isOver, 60_000, 500)).toBeDefined()
   })
 })
 
 /** Commands that are rejected, each with the follow-up command that the error suggests. */
-const REFUSED: readonly (readonly [typed: string, state: () => Founded, step: Step])[] = [
-  ['murmur remove n5 n6', () => down(6, 2), /^murmur remove n5 n6 --accept-data-loss$/],
-  ['murmur remove n5', () => down(5, 1, 1), /^murmur remove n5 --accept-data-loss$/],
-  ['murmur remove n2', () => down(5, 1), /^murmur decommission n2$/],
-  ['murmur forget n5', () => down(5, 1), /^murmur remove n5$/],
-  ['murmur forget n2', () => down(5, 1), /^murmur decommission n2$/],
-  ['murmur keyspace create shop --replication dc1=3', ringless, /^murmur cluster bootstrap$/],
-  ['murmur keyspace create shop --replication dc1=2', () => down(5, 1), /^murmur keyspace alter /],
-  ['murmur keyspace alter shops --replication dc1=2', () => down(5, 1), /^murmur keyspace create /],
-  ['murmur keyspace alter shop --replication dc1=1', altering, CANCEL],
-  ['murmur decommission n2', () => down(4, 1, 4), /^murmur decommission n2 --force$/],
-  ['murmur decommission n9', newcomerLost, CANCEL],
-  ['murmur keyspace drop shops', () => down(5, 1), /^murmur keyspace list$/],
-  ['murmur cancel abc', () => down(5, 1), /^murmur moves$/],
-  ['murmur config set app.schema 7', () => exchanged(1), /^murmur config upgrade$/],
+const REJECTED_COMMANDS: readonly (readonly [
+  typed: string,
+  state: () => BootstrappedCluster,
+  step: Step,
+])[] = [
+  [
+    'murmur remove n5 n6',
+    () => clusterWithNodesDown(6, 2),
+    /^murmur remove n5 n6 --accept-data-loss$/,
+  ],
+  [
+    'murmur remove n5',
+    () => clusterWithNodesDown(5, 1, 1),
+    /^murmur remove n5 --accept-data-loss$/,
+  ],
+  ['murmur remove n2', () => clusterWithNodesDown(5, 1), /^murmur decommission n2$/],
+  ['murmur forget n5', () => clusterWithNodesDown(5, 1), /^murmur remove n5$/],
+  ['murmur forget n2', () => clusterWithNodesDown(5, 1), /^murmur decommission n2$/],
+  [
+    'murmur keyspace create shop --replication dc1=3',
+    clusterWithoutRing,
+    /^murmur cluster bootstrap$/,
+  ],
+  [
+    'murmur keyspace create shop --replication dc1=2',
+    () => clusterWithNodesDown(5, 1),
+    /^murmur keyspace alter /,
+  ],
+  [
+    'murmur keyspace alter shops --replication dc1=2',
+    () => clusterWithNodesDown(5, 1),
+    /^murmur keyspace create /,
+  ],
+  ['murmur keyspace alter shop --replication dc1=1', clusterChangingReplication, CANCEL],
+  [
+    'murmur decommission n2',
+    () => clusterWithNodesDown(4, 1, 4),
+    /^murmur decommission n2 --force$/,
+  ],
+  ['murmur decommission n9', clusterWithDeadJoiningNode, CANCEL],
+  ['murmur keyspace drop shops', () => clusterWithNodesDown(5, 1), /^murmur keyspace list$/],
+  ['murmur cancel abc', () => clusterWithNodesDown(5, 1), /^murmur moves$/],
+  ['murmur config set app.schema 7', () => upgradedCluster(1), /^murmur config upgrade$/],
 ]
 
-test.each(REFUSED)(
+test.each(REJECTED_COMMANDS)(
   '%s is rejected with a suggested command that succeeds',
   async (typed, state, step) => {
     const scene = state()
-    const refused = await type(scene, typed)
+    const refused = await runCommandForError(scene, typed)
     expect(refused).not.toBe('')
-    await carryOut(scene, refused, step)
+    await followStep(scene, refused, step)
   },
 )
 
 test('keyspace alter at an old feature level suggests upgrade and repair commands that succeed', async () => {
-  const scene = exchanged(FEATURE_LEVELS.refillOnStrategyChange - 1)
+  const scene = upgradedCluster(FEATURE_LEVELS.refillOnStrategyChange - 1)
   const { world, hosts } = scene
-  intend(world, nth(hosts, 0), { kind: 'create', name: 'shop', replication: simple(3) })
-  settle(world, hosts, ({ keyspaces }) => keyspaces.length === 1)
+  submitChange(world, nth(hosts, 0), {
+    kind: 'create',
+    name: 'shop',
+    replication: simpleStrategy(3),
+  })
+  waitForRingRecord(world, hosts, ({ keyspaces }) => keyspaces.length === 1)
   const alter = 'murmur keyspace alter shop --replication dc1=2,dc2=1'
-  const { out } = await typed(scene, alter)
-  settle(world, hosts, ({ keyspaces }) => keyspaces[0]?.replication.kind === 'network')
+  const { out } = await runCommand(scene, alter)
+  waitForRingRecord(world, hosts, ({ keyspaces }) => keyspaces[0]?.replication.kind === 'network')
   const steps = [/^murmur config upgrade$/, /^murmur repair now shop$/]
-  for (const step of steps) await carryOut(scene, out.text, step)
-  settle(world, hosts, ({ features }) => features === FEATURES)
-  expect((await typed(scene, alter.replace('dc1=2,dc2=1', 'simple:3'))).out.text).not.toContain(
-    'upgrade',
-  )
+  for (const step of steps) await followStep(scene, out.text, step)
+  waitForRingRecord(world, hosts, ({ features }) => features === MAX_FEATURE_LEVEL)
+  expect(
+    (await runCommand(scene, alter.replace('dc1=2,dc2=1', 'simple:3'))).out.text,
+  ).not.toContain('upgrade')
 })
 
 test('--replace with an ambiguous name is rejected, and the suggested host ID works', () => {
-  const { world, hosts } = founded(4, { seed: SEED })
-  const twin = joiner(world, 'n4')
-  settle(world, [...hosts, twin], ({ members }) => members.length === 5)
+  const { world, hosts } = bootstrapCluster(4, { seed: SEED })
+  const twin = startJoiningHost(world, 'n4')
+  waitForRingRecord(world, [...hosts, twin], ({ members }) => members.length === 5)
   world.crash(twin)
   world.run(10_000)
   const [vague, exact] = [world.add('n8'), world.add('n9')]
   vague.replaces = 'n4'
   world.start(vague, world.seedsOf(vague))
   world.run(5000)
-  const [refused] = tales(world, 'ring.refused').map(({ event }) => event.steps)
+  const [refused] = findEvents(world, 'ring.refused').map(({ event }) => event.steps)
   expect(refused).toMatchObject([{ how: expect.stringContaining(`--replace ${twin.hostId}`) }])
   exact.replaces = twin.hostId
   world.start(exact, world.seedsOf(exact))
-  settle(world, hosts, (record) => membersIn(record).join() === 'n1,n2,n3,n4,n9')
+  waitForRingRecord(world, hosts, (record) => listRingMembers(record).join() === 'n1,n2,n3,n4,n9')
 })
 
 test.each([
-  ['too few voters are', () => down(5, 3), 'ring.frozen'],
-  ['a majority of the copies is not', () => down(6, 2), 'ranges.unavailable'],
+  ['too few voters are', () => clusterWithNodesDown(5, 3), 'ring.frozen'],
+  ['a majority of the copies is not', () => clusterWithNodesDown(6, 2), 'ranges.unavailable'],
 ])("when %s available, a blocked change shows the doctor's advice", async (_, state, code) => {
   const scene = state()
-  const { next, steps } = known(
-    findingsOf(scene).find((each) => each.code === code),
+  const { next, steps } = assertDefined(
+    diagnoseFirstHost(scene).find((each) => each.code === code),
     code,
   )
   const leave = 'murmur decommission n1 --force'
-  expect((await typed(scene, `${leave} --dry-run`)).out.text).toContain(next)
-  expect(await type(scene, leave)).toBe('')
+  expect((await runCommand(scene, `${leave} --dry-run`)).out.text).toContain(next)
+  expect(await runCommandForError(scene, leave)).toBe('')
   scene.world.run(10_000)
-  const { text } = (await typed(scene, 'murmur moves')).out
-  steps.forEach((step, index) => expect(text).toContain(`${index + 1}. ${say(step)}`))
+  const { text } = (await runCommand(scene, 'murmur moves')).out
+  steps.forEach((step, index) => expect(text).toContain(`${index + 1}. ${formatStep(step)}`))
 })
 
 /** Harmless commands that advice and errors also suggest. Each must succeed exactly as written. */
-const LOOKS = [
+const HARMLESS_COMMANDS = [
   'murmur doctor',
   'murmur status',
   'murmur moves',
@@ -487,7 +565,7 @@ const LOOKS = [
  * These commands need more than a ring (tokens, keys, rows, locks, files or an older release) and
  * have their own tests.
  */
-const ELSEWHERE = [
+const COMMANDS_TESTED_ELSEWHERE = [
   ...[
     'access',
     'agent',
@@ -503,27 +581,30 @@ const ELSEWHERE = [
 ]
 
 test('harmless commands that the advice suggests succeed as written', async () => {
-  const scene = founded(3, { seed: SEED })
-  for (const command of LOOKS) expect([command, await type(scene, command)]).toEqual([command, ''])
+  const scene = bootstrapCluster(3, { seed: SEED })
+  for (const command of HARMLESS_COMMANDS)
+    expect([command, await runCommandForError(scene, command)]).toEqual([command, ''])
 })
 
 const RESET = 'murmur config reset app.schema'
 
 test('config reset, as advised for a full ring record, removes a custom setting', async () => {
-  const scene = founded(1, { seed: SEED })
+  const scene = bootstrapCluster(1, { seed: SEED })
   const { world, hosts } = scene
-  intend(world, nth(hosts, 0), { kind: 'configure', name: 'app.schema', value: '7' })
-  settle(world, hosts, ({ config }) => config.length === 1)
-  expect(await type(scene, RESET)).toBe('')
-  settle(world, hosts, ({ config }) => config.length === 0)
+  submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'app.schema', value: '7' })
+  waitForRingRecord(world, hosts, ({ config }) => config.length === 1)
+  expect(await runCommandForError(scene, RESET)).toBe('')
+  waitForRingRecord(world, hosts, ({ config }) => config.length === 0)
 })
 
 test('every command that the doctor, the planner or the API suggests is covered by a test', () => {
-  const steps = Object.values(TRIED).flatMap((tried) =>
+  const steps = Object.values(CASES_BY_FINDING).flatMap((tried) =>
     typeof tried === 'string' ? [] : tried.flatMap(({ ways }) => ways.flat().map(String)),
   )
-  const refused = REFUSED.flatMap(([typed, , step]) => [typed, String(step)])
-  const typed = [...steps, ...refused, ...LOOKS, RESET, 'murmur cluster recover'].join('\n')
+  const refused = REJECTED_COMMANDS.flatMap(([typed, , step]) => [typed, String(step)])
+  const typed = [...steps, ...refused, ...HARMLESS_COMMANDS, RESET, 'murmur cluster recover'].join(
+    '\n',
+  )
   const named = sourcesUnder('src/cluster', 'src/agent/api').flatMap(({ text }) =>
     [
       ...text.matchAll(
@@ -532,8 +613,9 @@ test('every command that the doctor, the planner or the API suggests is covered 
     ].map(([, command = '']) => command),
   )
   expect(named.length).toBeGreaterThan(10)
-  const strange = named.filter(
-    (command) => !ELSEWHERE.includes(command) && !typed.includes(`murmur ${command}`),
+  const untested = named.filter(
+    (command) =>
+      !COMMANDS_TESTED_ELSEWHERE.includes(command) && !typed.includes(`murmur ${command}`),
   )
-  expect(strange).toEqual([])
+  expect(untested).toEqual([])
 })

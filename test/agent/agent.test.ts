@@ -12,15 +12,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runAgent } from '../../src/agent/agent.js'
-import { apiFactBytes } from '../../src/agent/api/api-fact.js'
-import { API_FACT } from '../../src/client/address.js'
+import { encodeApiAddress } from '../../src/agent/api/api-metadata.js'
+import { API_METADATA_KEY } from '../../src/client/address.js'
 import { splitAddress } from '../../src/base/address.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import { OperatorError } from '../../src/agent/failure.js'
-import type { Agent } from '../../src/agent/running.js'
+import type { Agent } from '../../src/agent/running-agent.js'
 import type { Resolver } from '../../src/agent/net/seeds.js'
 import { Node } from '../../src/cluster/node.js'
-import { findingsTold } from '../../src/cluster/reports/findings-fact.js'
+import { collectSelfReportedFindings } from '../../src/cluster/reports/findings-metadata.js'
 import { STANDSTILL, until } from '../until.js'
 
 let base = ''
@@ -37,24 +37,34 @@ afterEach(async () => {
   await rm(base, { recursive: true, force: true })
 })
 
-interface Start {
+interface StartOptions {
   readonly given?: Readonly<Record<string, unknown>>
   readonly resolver?: Resolver
 }
 
-async function start(name: string, { given = {}, resolver }: Start = {}): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
-  const configuration = configurationOf({ ...own, probePeriod: 100, gossipPeriod: 50, ...given })
+async function startAgent(
+  name: string,
+  { given = {}, resolver }: StartOptions = {},
+): Promise<Agent> {
+  const defaults = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
+  const configuration = configurationOf({
+    ...defaults,
+    probePeriod: 100,
+    gossipPeriod: 50,
+    ...given,
+  })
   const agent = await runAgent(configuration, resolver === undefined ? {} : { resolver })
   agents.push(agent)
   await agent.ready
   return agent
 }
 
-async function startFails(given: Readonly<Record<string, unknown>>): Promise<OperatorError> {
-  const own = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, 'fails') }
+async function expectStartFailure(
+  given: Readonly<Record<string, unknown>>,
+): Promise<OperatorError> {
+  const defaults = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, 'fails') }
   try {
-    agents.push(await runAgent(configurationOf({ ...own, ...given })))
+    agents.push(await runAgent(configurationOf({ ...defaults, ...given })))
   } catch (error) {
     if (error instanceof OperatorError) return error
     throw error
@@ -62,55 +72,56 @@ async function startFails(given: Readonly<Record<string, unknown>>): Promise<Ope
   throw new Error('the agent started')
 }
 
-function seesUp(agent: Agent, ...names: readonly string[]): boolean {
+function seesExactlyUp(agent: Agent, ...names: readonly string[]): boolean {
   const up = agent.node.status(agent.now()).nodes.filter(({ liveness, state }) => {
     return liveness === 'up' && state === 'normal'
   })
   return names.every((name) => up.some((node) => node.name === name)) && up.length === names.length
 }
 
-function events(agent: Agent): string[] {
-  const heard: string[] = []
+function recordEvents(agent: Agent): string[] {
+  const received: string[] = []
   agent.subscribe(({ event, node }) => {
-    if (!STANDSTILL.includes(event)) heard.push(`${event} ${node}`)
+    if (!STANDSTILL.includes(event)) received.push(`${event} ${node}`)
   })
-  return heard
+  return received
 }
 
-async function readyz(agent: Agent): Promise<unknown> {
+async function fetchReadiness(agent: Agent): Promise<unknown> {
   return (await fetch(`http://${agent.api}/readyz`)).json()
 }
 
 test('three agents discover each other through one seed and serve the HTTP API', async () => {
-  const a = await start('a')
-  const b = await start('b', { given: { seeds: a.address } })
-  const c = await start('c', { given: { seeds: a.address } })
-  await until(() => [a, b, c].every((agent) => seesUp(agent, 'a', 'b', 'c')))
+  const a = await startAgent('a')
+  const b = await startAgent('b', { given: { seeds: a.address } })
+  const c = await startAgent('c', { given: { seeds: a.address } })
+  await until(() => [a, b, c].every((agent) => seesExactlyUp(agent, 'a', 'b', 'c')))
   const response = await fetch(`http://${c.api}/v1/status`)
   expect(await response.json()).toMatchObject({ cluster: 'murmuration', nodes: { length: 3 } })
-  expect(await readyz(c)).toEqual({ ready: true, reasons: [] })
+  expect(await fetchReadiness(c)).toEqual({ ready: true, reasons: [] })
   // Each agent gossips its API address, so that the CLI can reach the node that a command names.
-  const told = (): string[] =>
+  const advertised = (): string[] =>
     a.node.view(a.now()).members.map(({ facts }) => {
-      const fact = facts.find(({ key }) => key === API_FACT)
+      const fact = facts.find(({ key }) => key === API_METADATA_KEY)
       return Buffer.from(fact?.value ?? []).toString()
     })
-  await until(() => [a, b, c].every(({ api }) => told().includes(api)))
+  await until(() => [a, b, c].every(({ api }) => advertised().includes(api)))
 })
 
 test('an API bound to a wildcard address is advertised with the gossip host', () => {
-  const told = (api: string, address: string): string =>
-    Buffer.from(apiFactBytes(api, address) ?? []).toString()
-  expect(told('0.0.0.0:7980', '10.0.0.1:7946')).toBe('10.0.0.1:7980')
-  expect(told('[::]:7980', '[2001:db8::1]:7946')).toBe('[2001:db8::1]:7980')
-  expect(told('127.0.0.1:7980', '10.0.0.1:7946')).toBe('127.0.0.1:7980')
-  expect(apiFactBytes('', '10.0.0.1:7946')).toBeNull()
+  const advertised = (api: string, address: string): string =>
+    Buffer.from(encodeApiAddress(api, address) ?? []).toString()
+  expect(advertised('0.0.0.0:7980', '10.0.0.1:7946')).toBe('10.0.0.1:7980')
+  expect(advertised('[::]:7980', '[2001:db8::1]:7946')).toBe('[2001:db8::1]:7980')
+  expect(advertised('127.0.0.1:7980', '10.0.0.1:7946')).toBe('127.0.0.1:7980')
+  expect(encodeApiAddress('', '10.0.0.1:7946')).toBeNull()
 })
 
 test('failed disk writes raise disk.failing until a write succeeds', async () => {
-  const agent = await start('a', { given: { expect: 1 } })
+  const agent = await startAgent('a', { given: { expect: 1 } })
   const epoch = () => agent.node.status(agent.now()).epoch
-  const found = () => findingsTold(agent.node.view(agent.now())).map(({ code }) => code)
+  const found = () =>
+    collectSelfReportedFindings(agent.node.view(agent.now())).map(({ code }) => code)
   await until(() => epoch() === 1)
   const batch = jest.spyOn(ClassicLevel.prototype, 'batch')
   try {
@@ -127,69 +138,69 @@ test('failed disk writes raise disk.failing until a write succeeds', async () =>
     batch.mockRestore()
   }
   // Adding a member triggers a successful write before the vote is retried.
-  await start('b', { given: { seeds: [agent.address] } })
+  await startAgent('b', { given: { seeds: [agent.address] } })
   await until(() => !found().includes('disk.failing'))
   expect((agent.node as Node).ringView().votes).toBe(true)
   await until(() => epoch() !== 1 && found().length === 0)
 })
 
 test('agents discover each other over IPv6', async () => {
-  const a = await start('a', { given: { bind: '[::1]:0' } })
-  const b = await start('b', { given: { bind: '[::1]:0', seeds: a.address } })
+  const a = await startAgent('a', { given: { bind: '[::1]:0' } })
+  const b = await startAgent('b', { given: { bind: '[::1]:0', seeds: a.address } })
   expect(a.address).toMatch(/^\[::1\]:\d+$/)
-  await until(() => seesUp(b, 'a', 'b') && seesUp(a, 'a', 'b'))
+  await until(() => seesExactlyUp(b, 'a', 'b') && seesExactlyUp(a, 'a', 'b'))
 })
 
 test('an agent that leaves is marked left at once, and rejoins with the same host ID and a higher generation', async () => {
-  const a = await start('a')
-  const b = await start('b', { given: { seeds: a.address } })
-  await until(() => seesUp(a, 'a', 'b') && seesUp(b, 'a', 'b'))
-  const heard = events(a)
+  const a = await startAgent('a')
+  const b = await startAgent('b', { given: { seeds: a.address } })
+  await until(() => seesExactlyUp(a, 'a', 'b') && seesExactlyUp(b, 'a', 'b'))
+  const received = recordEvents(a)
   await b.stop('leave')
   await b.ended
-  await until(() => heard.includes('member.left b'))
+  await until(() => received.includes('member.left b'))
   const generation = a.node.status(a.now()).nodes.find(({ name }) => name === 'b')?.generation ?? 0
-  const again = await start('b', { given: { seeds: a.address } })
-  await until(() => seesUp(a, 'a', 'b'))
+  const again = await startAgent('b', { given: { seeds: a.address } })
+  await until(() => seesExactlyUp(a, 'a', 'b'))
   expect(again.hostId).toBe(b.hostId)
   const now = a.node.status(a.now()).nodes.find(({ name }) => name === 'b')
   expect(now?.generation).toBeGreaterThan(generation)
 })
 
 test('drain releases the ports and the data directory', async () => {
-  const a = await start('a')
-  const heard = events(a)
+  const a = await startAgent('a')
+  const received = recordEvents(a)
   await Promise.all([a.stop('drain'), a.stop('drain')])
   await a.ended
-  expect(heard).toEqual(['agent.stopping a', 'self.left a', 'agent.stopped a'])
+  expect(received).toEqual(['agent.stopping a', 'self.left a', 'agent.stopped a'])
   expect(await readdir(join(base, 'a'))).toEqual(['state', 'witness.json'])
   await expect(fetch(`http://${a.api}/livez`)).rejects.toThrow()
-  const again = await start('a', { given: { bind: a.address } })
+  const again = await startAgent('a', { given: { bind: a.address } })
   expect(again.address).toBe(a.address)
 })
 
 test('an immediate stop does not wait for a graceful leave in progress', async () => {
-  const a = await start('a', { given: { leaveWait: 60_000 } })
-  const heard = events(a)
+  const a = await startAgent('a', { given: { leaveWait: 60_000 } })
+  const received = recordEvents(a)
   const leaving = a.stop('leave')
   await a.stop('now')
   await leaving
   // A completed leave would have emitted `self.left`.
-  expect(heard).toEqual(['agent.stopping a', 'agent.stopped a'])
+  expect(received).toEqual(['agent.stopping a', 'agent.stopped a'])
 })
 
 test('an agent restarts with a higher generation although the clock went back', async () => {
-  const a = await start('a')
+  const a = await startAgent('a')
   const first = a.node.status(a.now()).nodes[0]?.generation ?? 0
   await a.stop('now')
-  const again = await withClock(-86_400_000, () => start('a'))
+  const again = await withClockOffset(-86_400_000, () => startAgent('a'))
   expect(again.node.status(again.now()).nodes[0]?.generation).toBeGreaterThan(first)
 })
 
-/** Shifts `Date.now` by `off` milliseconds while `work` runs. */
-async function withClock<T>(off: number, work: () => Promise<T>): Promise<T> {
+/** Shifts `Date.now` by `offsetMs` milliseconds while `work` runs. */
+async function withClockOffset<T>(offsetMs: number, work: () => Promise<T>): Promise<T> {
   const real = Date.now
-  Date.now = () => real() + off
+  Date.now = () => real() + offsetMs
   try {
     return await work()
   } finally {
@@ -198,11 +209,11 @@ async function withClock<T>(off: number, work: () => Promise<T>): Promise<T> {
 }
 
 test('both sides report a seed from another cluster, and the clusters do not merge', async () => {
-  const blue = await start('a', { given: { cluster: 'blue' } })
-  const heard = events(blue)
-  const green = await start('b', { given: { cluster: 'green', seeds: blue.address } })
-  await until(async () => JSON.stringify(await readyz(green)).includes('seed.foreign'))
-  expect(await readyz(green)).toMatchObject({
+  const blue = await startAgent('a', { given: { cluster: 'blue' } })
+  const received = recordEvents(blue)
+  const green = await startAgent('b', { given: { cluster: 'green', seeds: blue.address } })
+  await until(async () => JSON.stringify(await fetchReadiness(green)).includes('seed.foreign'))
+  expect(await fetchReadiness(green)).toMatchObject({
     ready: false,
     reasons: [
       {
@@ -211,8 +222,8 @@ test('both sides report a seed from another cluster, and the clusters do not mer
       },
     ],
   })
-  await until(() => heard.includes('cluster.foreign a'))
-  expect(seesUp(blue, 'a') && seesUp(green, 'b')).toBe(true)
+  await until(() => received.includes('cluster.foreign a'))
+  expect(seesExactlyUp(blue, 'a') && seesExactlyUp(green, 'b')).toBe(true)
 })
 
 test('silent and unresolvable seeds are retried and listed as readiness reasons', async () => {
@@ -221,7 +232,7 @@ test('silent and unresolvable seeds are retried and listed as readiness reasons'
   const { port } = socket.address()
   socket.close()
   let known = false
-  const b = await start('b')
+  const b = await startAgent('b')
   const resolver: Resolver = {
     addresses: (host) => {
       if (host !== 'late.example') return Promise.resolve([host])
@@ -230,21 +241,21 @@ test('silent and unresolvable seeds are retried and listed as readiness reasons'
     services: () => Promise.resolve([]),
   }
   const late = `late.example:${splitAddress(b.address)?.port ?? 0}`
-  const a = await start('a', { given: { seeds: [`127.0.0.1:${port}`, late] }, resolver })
+  const a = await startAgent('a', { given: { seeds: [`127.0.0.1:${port}`, late] }, resolver })
   await until(async () => {
-    const said = JSON.stringify(await readyz(a))
-    return said.includes('seed.silent') && said.includes('seed.unresolvable')
+    const body = JSON.stringify(await fetchReadiness(a))
+    return body.includes('seed.silent') && body.includes('seed.unresolvable')
   })
   known = true
-  await until(() => seesUp(a, 'a', 'b'))
-  expect(await readyz(a)).toMatchObject({ ready: true })
+  await until(() => seesExactlyUp(a, 'a', 'b'))
+  expect(await fetchReadiness(a)).toMatchObject({ ready: true })
 })
 
 test('a flood of malformed packets is counted and does not affect membership', async () => {
-  const a = await start('a')
-  const b = await start('b', { given: { seeds: a.address } })
-  await until(() => seesUp(a, 'a', 'b'))
-  const heard = events(a)
+  const a = await startAgent('a')
+  const b = await startAgent('b', { given: { seeds: a.address } })
+  await until(() => seesExactlyUp(a, 'a', 'b'))
+  const received = recordEvents(a)
   const { port = 0 } = splitAddress(a.address) ?? {}
   const socket = createSocket('udp4')
   for (let i = 0; i < 3000; i++) {
@@ -259,19 +270,19 @@ test('a flood of malformed packets is counted and does not affect membership', a
     return /^murmur_gossip_junk\w*_total [1-9]/m.test(text) && text.includes('oversized_total 1')
   })
   socket.close()
-  expect(seesUp(a, 'a', 'b')).toBe(true)
-  expect(heard.filter((line) => line.startsWith('member.down'))).toEqual([])
+  expect(seesExactlyUp(a, 'a', 'b')).toBe(true)
+  expect(received.filter((line) => line.startsWith('member.down'))).toEqual([])
   await b.stop('now')
 })
 
 test('a port in use fails startup with advice and leaves no data directory', async () => {
-  const a = await start('a')
-  const gossip = await startFails({ bind: a.address })
+  const a = await startAgent('a')
+  const gossip = await expectStartFailure({ bind: a.address })
   expect(gossip).toMatchObject({
     code: 'port.taken',
     next: expect.stringContaining('`bind: HOST:PORT`'),
   })
-  const api = await startFails({ api: a.api })
+  const api = await expectStartFailure({ api: a.api })
   expect(api).toMatchObject({
     code: 'port.taken',
     next: expect.stringContaining('`api: HOST:PORT`'),
@@ -280,22 +291,22 @@ test('a port in use fails startup with advice and leaves no data directory', asy
 })
 
 test('startup fails if the data directory is in use', async () => {
-  const a = await start('a')
-  const error = await startFails({ dataDir: join(base, 'a') })
+  const a = await startAgent('a')
+  const error = await expectStartFailure({ dataDir: join(base, 'a') })
   expect(error).toMatchObject({ code: 'data.locked' })
-  expect(seesUp(a, 'a')).toBe(true)
+  expect(seesExactlyUp(a, 'a')).toBe(true)
 })
 
 test('startup fails if the data directory path is a file', async () => {
   await writeFile(join(base, 'file'), '')
-  const error = await startFails({ dataDir: join(base, 'file') })
+  const error = await expectStartFailure({ dataDir: join(base, 'file') })
   expect(error).toMatchObject({ code: 'data.unwritable' })
 })
 
 test('metadata over the quota is rejected, and metadata within it reaches other nodes', async () => {
-  const a = await start('a')
-  const b = await start('b', { given: { seeds: a.address } })
-  await until(() => seesUp(b, 'a', 'b'))
+  const a = await startAgent('a')
+  const b = await startAgent('b', { given: { seeds: a.address } })
+  await until(() => seesExactlyUp(b, 'a', 'b'))
   const fact = (body: Buffer): Promise<Response> => {
     return fetch(`http://${a.api}/v1/facts/user`, { method: 'PUT', body })
   }
@@ -308,60 +319,60 @@ test('metadata over the quota is rejected, and metadata within it reaches other 
 })
 
 test("an agent started from a copy of a running node's directory exits, and the original keeps running", async () => {
-  const a = await start('a')
+  const a = await startAgent('a')
   // The node manifest is written atomically, shortly after the first state write.
   await until(async () => (await readdir(join(base, 'a'))).includes('witness.json'))
   await cp(join(base, 'a'), join(base, 'copy'), { recursive: true })
   const given = { dataDir: join(base, 'copy'), seeds: a.address }
-  const failure = await startFails(given)
+  const failure = await expectStartFailure(given)
   expect(failure).toMatchObject({ code: 'identity.in-use' })
   expect(failure.message).toContain(a.address)
-  expect(seesUp(a, 'a')).toBe(true)
+  expect(seesExactlyUp(a, 'a')).toBe(true)
   // After the original stops, its old address no longer responds and the copy may start.
   await a.stop('drain')
-  const moved = await start('a', { given })
+  const moved = await startAgent('a', { given })
   expect(moved.hostId).toBe(a.hostId)
 })
 
 test('an agent started from the old directory of a moved node exits, even if its own address is a seed', async () => {
-  const a = await start('a')
-  const b = await start('b', { given: { seeds: a.address } })
-  await until(() => seesUp(a, 'a', 'b'))
+  const a = await startAgent('a')
+  const b = await startAgent('b', { given: { seeds: a.address } })
+  await until(() => seesExactlyUp(a, 'a', 'b'))
   await b.stop('drain')
   await cp(join(base, 'b'), join(base, 'moved'), { recursive: true })
   const given = { dataDir: join(base, 'moved'), seeds: a.address }
-  const moved = await start('b', { given })
-  await until(() => seesUp(a, 'a', 'b'))
+  const moved = await startAgent('b', { given })
+  await until(() => seesExactlyUp(a, 'a', 'b'))
   const seeds = [b.address, a.address].join()
-  const failure = await startFails({ dataDir: join(base, 'b'), bind: b.address, seeds })
+  const failure = await expectStartFailure({ dataDir: join(base, 'b'), bind: b.address, seeds })
   expect(failure).toMatchObject({ code: 'identity.in-use' })
   expect(failure.message).toContain(moved.address)
 })
 
 test('when two isolated agents with the same identity meet, the earlier generation exits', async () => {
-  const a = await start('a')
-  const b = await start('b', { given: { seeds: a.address } })
-  await until(() => seesUp(a, 'a', 'b'))
+  const a = await startAgent('a')
+  const b = await startAgent('b', { given: { seeds: a.address } })
+  await until(() => seesExactlyUp(a, 'a', 'b'))
   await b.stop('now')
   await cp(join(base, 'b'), join(base, 'copy'), { recursive: true })
   await a.stop('now')
-  const first = await start('b', { given: { seeds: a.address } })
+  const first = await startAgent('b', { given: { seeds: a.address } })
   // Generations are in seconds, so the clock offset gives the copy a later generation.
   const given = { seeds: a.address, dataDir: join(base, 'copy') }
-  const copy = await withClock(10_000, () => start('b', { given }))
-  await start('a', { given: { bind: a.address } })
+  const copy = await withClockOffset(10_000, () => startAgent('b', { given }))
+  await startAgent('a', { given: { bind: a.address } })
   await expect(first.ended).rejects.toMatchObject({ code: 'identity.conflict' })
   expect(copy.hostId).toBe(first.hostId)
 })
 
 test('a membership event does not recompute the names of all ring members', async () => {
-  const first = await start('n1')
-  await start('n2', { given: { seeds: [first.address] } })
-  await until(() => seesUp(first, 'n1', 'n2'))
+  const first = await startAgent('n1')
+  await startAgent('n2', { given: { seeds: [first.address] } })
+  await until(() => seesExactlyUp(first, 'n1', 'n2'))
   const named = jest.spyOn(Node.prototype, 'namedRecord', 'get')
   try {
     await agents[1]?.stop('drain')
-    await until(() => seesUp(first, 'n1'))
+    await until(() => seesExactlyUp(first, 'n1'))
     expect(named).not.toHaveBeenCalled()
   } finally {
     named.mockRestore()

@@ -8,9 +8,9 @@ import {
   type ProgramChannel,
 } from '../../src/index.js'
 import { until } from '../until.js'
-import { clearAfterEach, startAgent, started } from './locks/ring.js'
+import { setUpAgentCleanup, startAgent, getStartedAgents } from './locks/ring.js'
 
-clearAfterEach()
+setUpAgentCleanup()
 
 const start = (name: string, options?: AgentOptions): Promise<Agent> =>
   startAgent(name, { api: 'off', probePeriod: 100 }, options)
@@ -19,7 +19,7 @@ const start = (name: string, options?: AgentOptions): Promise<Agent> =>
  * Starts one agent per character of `names`, opens a channel on each, and waits until all see each
  * other.
  */
-async function openAll(names: string, options: (agent: Agent) => ChannelOptions) {
+async function openChannels(names: string, options: (agent: Agent) => ChannelOptions) {
   const channels: ProgramChannel[] = []
   for (const name of names) {
     const agent = await start(name)
@@ -29,84 +29,84 @@ async function openAll(names: string, options: (agent: Agent) => ChannelOptions)
   return channels
 }
 
-const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text)
-const textOf = (bytes?: Uint8Array): string => new TextDecoder().decode(bytes)
+const encodeText = (text: string): Uint8Array => new TextEncoder().encode(text)
+const decodeText = (bytes?: Uint8Array): string => new TextDecoder().decode(bytes)
 
 test('send reaches one instance, sendAll reaches all others, and each can reply', async () => {
-  const [a, b] = (await openAll('abc', ({ name }) => ({
+  const [a, b] = (await openChannels('abc', ({ name }) => ({
     answer: (bytes, from) => {
-      const sender = started().find(({ hostId }) => hostId === from)?.name
-      return textOf(bytes) === 'quiet'
+      const sender = getStartedAgents().find(({ hostId }) => hostId === from)?.name
+      return decodeText(bytes) === 'quiet'
         ? undefined
-        : bytesOf(`${name} heard ${sender}: ${textOf(bytes)}`)
+        : encodeText(`${name} heard ${sender}: ${decodeText(bytes)}`)
     },
   }))) as [ProgramChannel, ProgramChannel]
-  const [, hostB] = started().map(({ hostId }) => hostId) as [string, string]
-  expect(textOf(await a.send(hostB, bytesOf('hello')))).toBe('b heard a: hello')
-  expect(await a.send(hostB, bytesOf('quiet'))).toEqual(new Uint8Array())
-  const replies = await b.sendAll(bytesOf('all'))
-  expect(replies.map(({ from, answer }) => [from.name, textOf(answer)]).sort()).toEqual([
+  const [, hostB] = getStartedAgents().map(({ hostId }) => hostId) as [string, string]
+  expect(decodeText(await a.send(hostB, encodeText('hello')))).toBe('b heard a: hello')
+  expect(await a.send(hostB, encodeText('quiet'))).toEqual(new Uint8Array())
+  const replies = await b.sendAll(encodeText('all'))
+  expect(replies.map(({ from, answer }) => [from.name, decodeText(answer)]).sort()).toEqual([
     ['a', 'a heard b: all'],
     ['c', 'c heard b: all'],
   ])
 })
 
 test('messages arrive in order regardless of their size', async () => {
-  const heard: string[] = []
-  const [a] = (await openAll('ab', () => ({
-    answer: (bytes) => void heard.push(`${bytes[0]}, ${bytes.length}`),
+  const received: string[] = []
+  const [a] = (await openChannels('ab', () => ({
+    answer: (bytes) => void received.push(`${bytes[0]}, ${bytes.length}`),
   }))) as [ProgramChannel]
   const sizes = [1, 5_000_000, 2, 1_100_000, 3]
   await Promise.all(sizes.map((size, i) => a.sendAll(new Uint8Array(size).fill(i))))
-  expect(heard).toEqual(sizes.map((size, i) => `${i}, ${size}`))
+  expect(received).toEqual(sizes.map((size, i) => `${i}, ${size}`))
 })
 
 test('the joined and left callbacks fire as instances come and go', async () => {
   const seen: string[] = []
-  const [, b] = (await openAll('abc', ({ name }) =>
+  const [, b] = (await openChannels('abc', ({ name }) =>
     name === 'a'
       ? {
-          joined: (copy) => seen.push(`${copy.name} joined`),
-          left: (copy) => seen.push(`${copy.name} left`),
+          joined: (instance) => seen.push(`${instance.name} joined`),
+          left: (instance) => seen.push(`${instance.name} left`),
         }
       : {},
   )) as [ProgramChannel, ProgramChannel]
   await until(() => seen.length === 2)
-  const [first, ...others] = started() as readonly [Agent, ...Agent[]]
+  const [first, ...others] = getStartedAgents() as readonly [Agent, ...Agent[]]
   const brief = others.map((agent) => agent.channel('brief'))
   const waiting = first.channel('brief')
   await until(() => waiting.others.length === brief.length)
   waiting.close()
   // No callback fires after the channel is closed.
-  let told = 0
+  let callbackCount = 0
   const once = first.channel('brief', {
     joined: () => {
-      told++
+      callbackCount++
       once.close()
     },
   })
-  await until(() => told > 0)
-  expect(told).toBe(1)
+  await until(() => callbackCount > 0)
+  expect(callbackCount).toBe(1)
   b.close()
   await until(() => seen.length === 3)
-  await started()[2]?.stop('drain')
+  await getStartedAgents()[2]?.stop('drain')
   await until(() => seen.length === 4)
   expect(seen).toEqual(['b joined', 'c joined', 'b left', 'c left'])
 })
 
 test('each send failure has its own error code, and a handler error names the instance', async () => {
-  const [a, b] = (await openAll('ab', () => ({
+  const [a, b] = (await openChannels('ab', () => ({
     answer: () => {
       throw new Error('no room')
     },
   }))) as [ProgramChannel, ProgramChannel]
-  const [agent, other] = started() as readonly [Agent, Agent]
-  const send = (bytes = bytesOf('x')): Promise<Uint8Array> => a.send(other.hostId, bytes)
+  const [agent, other] = getStartedAgents() as readonly [Agent, Agent]
+  const send = (bytes = encodeText('x')): Promise<Uint8Array> => a.send(other.hostId, bytes)
   await expect(send()).rejects.toMatchObject({
     code: 'channel.failed',
     message: 'b failed to handle the message: no room',
   })
-  const [reply] = await a.sendAll(bytesOf('x'))
+  const [reply] = await a.sendAll(encodeText('x'))
   expect(reply?.error?.code).toBe('channel.failed')
   await expect(send(new Uint8Array(16 * 1024 * 1024 + 1))).rejects.toMatchObject({
     code: 'channel.long',
@@ -114,8 +114,8 @@ test('each send failure has its own error code, and a handler error names the in
   // A Uint16Array would be truncated and a DataView would send nothing, so both are rejected.
   for (const wrong of ['text', new Uint16Array([300]), new DataView(new ArrayBuffer(3))])
     await expect(send(wrong as unknown as Uint8Array)).rejects.toThrow('Uint8Array')
-  await expect(a.send(a.others[0] as never, bytesOf('x'))).rejects.toThrow('`hostId`')
-  await expect(a.sendAll(bytesOf('x'), { wait: NaN })).rejects.toThrow(/^wait .*NaN/)
+  await expect(a.send(a.others[0] as never, encodeText('x'))).rejects.toThrow('`hostId`')
+  await expect(a.sendAll(encodeText('x'), { wait: NaN })).rejects.toThrow(/^wait .*NaN/)
   expect(() => agent.channel('news')).toThrow(expect.objectContaining({ code: 'channel.twice' }))
   expect(() => agent.channel('')).toThrow(expect.objectContaining({ code: 'channel.name' }))
   // The sender has not yet learned that the receiver closed its channel.
@@ -123,7 +123,7 @@ test('each send failure has its own error code, and a handler error names the in
   await expect(send()).rejects.toMatchObject({ code: 'channel.absent', waiting: true })
   await other.stop('now')
   await expect(send()).rejects.toMatchObject({ code: 'channel.absent' })
-  await expect(a.send('nobody', bytesOf('x'))).rejects.toMatchObject({ code: 'channel.absent' })
+  await expect(a.send('nobody', encodeText('x'))).rejects.toMatchObject({ code: 'channel.absent' })
   a.close()
   await expect(send()).rejects.toMatchObject({ code: 'channel.closed' })
   await agent.stop('now')
@@ -138,25 +138,25 @@ test("an instance that reuses a dead instance's address does not receive its mes
   dead.channel('news')
   await until(() => a.others.length === 1)
   await dead.stop('now')
-  const heard: string[] = []
+  const received: string[] = []
   const next = await startAgent('c', { api: 'off', bind: dead.address, seeds: [] })
-  next.channel('news', { answer: (bytes) => void heard.push(textOf(bytes)) })
-  const sent = a.send(dead.hostId, bytesOf('for b'))
+  next.channel('news', { answer: (bytes) => void received.push(decodeText(bytes)) })
+  const sent = a.send(dead.hostId, encodeText('for b'))
   await expect(sent).rejects.toMatchObject({ code: 'channel.absent' })
-  expect(heard).toEqual([])
+  expect(received).toEqual([])
 })
 
 test('closing a channel twice does not close a newer channel with the same name', async () => {
-  const [a, b] = (await openAll('ab', () => ({}))) as [ProgramChannel, ProgramChannel]
-  const [, other] = started() as readonly [Agent, Agent]
+  const [a, b] = (await openChannels('ab', () => ({}))) as [ProgramChannel, ProgramChannel]
+  const [, other] = getStartedAgents() as readonly [Agent, Agent]
   b.close()
-  other.channel('news', { answer: () => bytesOf('next') })
+  other.channel('news', { answer: () => encodeText('next') })
   b.close()
-  expect(textOf(await a.send(other.hostId, bytesOf('x')))).toBe('next')
+  expect(decodeText(await a.send(other.hostId, encodeText('x')))).toBe('next')
 })
 
 test('messages to an unresponsive instance are bounded by channel.busy', async () => {
-  const [a] = (await openAll('ab', ({ name }) => ({
+  const [a] = (await openChannels('ab', ({ name }) => ({
     answer: () => (name === 'b' ? new Promise(() => undefined) : undefined),
   }))) as [ProgramChannel]
   const half = new Uint8Array(9_000_000)
@@ -193,14 +193,14 @@ test('each instance advertises the URL of its HTTP server', async () => {
 })
 
 test("the sender gets the handler's error message, and a huge message still gives channel.failed", async () => {
-  const [a] = (await openAll('ab', () => ({
+  const [a] = (await openChannels('ab', () => ({
     answer: ({ length }) => {
       if (length > 0) throw new Error('x'.repeat(2_000_000))
       throw new Error('no order 17', { cause: new Error('no rows') })
     },
   }))) as [ProgramChannel]
-  const [short] = await a.sendAll(bytesOf(''))
+  const [short] = await a.sendAll(encodeText(''))
   expect(short?.error?.message).toBe('b failed to handle the message: no order 17: no rows')
-  const [long] = await a.sendAll(bytesOf('x'))
+  const [long] = await a.sendAll(encodeText('x'))
   expect(long?.error?.code).toBe('channel.failed')
 })

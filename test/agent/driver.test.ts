@@ -3,54 +3,54 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { Driver } from '../../src/agent/driver.js'
 import { NEVER, type Effect, type Machine } from '../../src/base/machine.js'
 
-interface Said {
+interface TestEvent {
   readonly word: string
 }
 
-class Scribe implements Machine<string, Said> {
+class RecordingMachine implements Machine<string, TestEvent> {
   wakeAt = NEVER
-  readonly heard: string[] = []
+  readonly inputs: string[] = []
   /** The effects to return for the next input. */
-  answers: Effect<Said>[] = []
+  nextEffects: Effect<TestEvent>[] = []
 
-  receive(from: string, bytes: Uint8Array, via: string, now: number): readonly Effect<Said>[] {
-    return this.note(`receive ${from} ${bytes.length} ${via} at ${now}`)
+  receive(from: string, bytes: Uint8Array, via: string, now: number): readonly Effect<TestEvent>[] {
+    return this.record(`receive ${from} ${bytes.length} ${via} at ${now}`)
   }
 
-  command(command: string, now: number): readonly Effect<Said>[] {
-    return this.note(`command ${command} at ${now}`)
+  command(command: string, now: number): readonly Effect<TestEvent>[] {
+    return this.record(`command ${command} at ${now}`)
   }
 
-  stored(ticket: number, ok: boolean, now: number): readonly Effect<Said>[] {
-    return this.note(`stored ${ticket} ${String(ok)} at ${now}`)
+  stored(ticket: number, ok: boolean, now: number): readonly Effect<TestEvent>[] {
+    return this.record(`stored ${ticket} ${String(ok)} at ${now}`)
   }
 
-  closed(peer: string, why: string, now: number): readonly Effect<Said>[] {
-    return this.note(`closed ${peer} ${why} at ${now}`)
+  closed(peer: string, why: string, now: number): readonly Effect<TestEvent>[] {
+    return this.record(`closed ${peer} ${why} at ${now}`)
   }
 
-  wake(now: number): readonly Effect<Said>[] {
+  wake(now: number): readonly Effect<TestEvent>[] {
     this.wakeAt = NEVER
-    return this.note(`wake at ${now}`)
+    return this.record(`wake at ${now}`)
   }
 
-  private note(line: string): readonly Effect<Said>[] {
-    this.heard.push(line)
-    return this.answers.splice(0)
+  private record(line: string): readonly Effect<TestEvent>[] {
+    this.inputs.push(line)
+    return this.nextEffects.splice(0)
   }
 }
 
-function scene() {
-  const machine = new Scribe()
-  const done: string[] = []
+function createDriver() {
+  const machine = new RecordingMachine()
+  const performed: string[] = []
   const outlets = {
-    send: (to: string) => void done.push(`send ${to}`),
-    stream: (to: string) => void done.push(`stream ${to}`),
-    persist: (ticket: number, key: string) => void done.push(`persist ${ticket} ${key}`),
-    event: ({ word }: Said) => void done.push(`event ${word}`),
+    send: (to: string) => void performed.push(`send ${to}`),
+    stream: (to: string) => void performed.push(`stream ${to}`),
+    persist: (ticket: number, key: string) => void performed.push(`persist ${ticket} ${key}`),
+    event: ({ word }: TestEvent) => void performed.push(`event ${word}`),
   }
   const driver = new Driver(machine, outlets)
-  return { machine, done, outlets, driver }
+  return { machine, done: performed, outlets, driver }
 }
 
 beforeEach(() => {
@@ -62,91 +62,91 @@ afterEach(() => {
 })
 
 test('effects are performed in order', () => {
-  const { machine, done, driver } = scene()
+  const { machine, done: performed, driver } = createDriver()
   const bytes = new Uint8Array(1)
-  machine.answers = [
+  machine.nextEffects = [
     { kind: 'send', to: 'a', bytes },
     { kind: 'event', event: { word: 'x' } },
     { kind: 'persist', ticket: 1, key: 'k', bytes: null },
     { kind: 'stream', to: 'b', bytes },
   ]
   driver.command('go')
-  expect(done).toEqual(['send a', 'event x', 'persist 1 k', 'stream b'])
+  expect(performed).toEqual(['send a', 'event x', 'persist 1 k', 'stream b'])
 })
 
 test('a command issued from an effect runs after the remaining effects', () => {
-  const { machine, done, outlets, driver } = scene()
+  const { machine, done: performed, outlets, driver } = createDriver()
   outlets.event = ({ word }) => {
-    done.push(`event ${word}`)
+    performed.push(`event ${word}`)
     if (word !== 'first') return
-    machine.answers = [{ kind: 'event', event: { word: 'inner' } }]
+    machine.nextEffects = [{ kind: 'event', event: { word: 'inner' } }]
     driver.command('inner')
   }
-  machine.answers = [
+  machine.nextEffects = [
     { kind: 'event', event: { word: 'first' } },
     { kind: 'event', event: { word: 'second' } },
   ]
   driver.command('outer')
-  expect(done).toEqual(['event first', 'event second', 'event inner'])
+  expect(performed).toEqual(['event first', 'event second', 'event inner'])
 })
 
 test('the machine is woken at its deadline and not before', () => {
-  const { machine, driver } = scene()
+  const { machine, driver } = createDriver()
   machine.wakeAt = 100
   driver.command('go')
   jest.advanceTimersByTime(99)
-  expect(machine.heard).toEqual(['command go at 0'])
+  expect(machine.inputs).toEqual(['command go at 0'])
   jest.advanceTimersByTime(1)
-  expect(machine.heard).toEqual(['command go at 0', 'wake at 100'])
+  expect(machine.inputs).toEqual(['command go at 0', 'wake at 100'])
 })
 
 test('the timer follows a deadline that moves later or earlier', () => {
-  const { machine, driver } = scene()
+  const { machine, driver } = createDriver()
   machine.wakeAt = 100
   driver.command('a')
   machine.wakeAt = 300
   driver.command('b')
   jest.advanceTimersByTime(250)
-  expect(machine.heard).not.toContain('wake at 100')
+  expect(machine.inputs).not.toContain('wake at 100')
   machine.wakeAt = 260
   driver.command('c')
   jest.advanceTimersByTime(10)
-  expect(machine.heard.at(-1)).toBe('wake at 260')
+  expect(machine.inputs.at(-1)).toBe('wake at 260')
 })
 
 test('no timer is set without a deadline', () => {
-  const { driver } = scene()
+  const { driver } = createDriver()
   driver.command('go')
   expect(jest.getTimerCount()).toBe(0)
 })
 
 test('a deadline years ahead does not fire immediately', () => {
-  const { machine, driver } = scene()
+  const { machine, driver } = createDriver()
   machine.wakeAt = 1e12
   driver.command('go')
   jest.advanceTimersByTime(1000)
-  expect(machine.heard).toEqual(['command go at 0'])
+  expect(machine.inputs).toEqual(['command go at 0'])
 })
 
 test('after a process pause, pending datagrams are delivered before deadlines fire', () => {
-  const { machine, driver } = scene()
+  const { machine, driver } = createDriver()
   machine.wakeAt = 10
   driver.command('go')
   // Simulates a pause: the timer fires late, and the sockets are read in the following ticks.
   jest.setSystemTime(5000)
   const clock = jest.spyOn(performance, 'now').mockImplementation(() => 5000)
   jest.advanceTimersToNextTimer()
-  expect(machine.heard).toEqual(['command go at 0'])
+  expect(machine.inputs).toEqual(['command go at 0'])
   driver.receive('peer', new Uint8Array(2), 'datagram')
   jest.advanceTimersToNextTimer()
-  expect(machine.heard).not.toContain('wake at 5000')
+  expect(machine.inputs).not.toContain('wake at 5000')
   jest.advanceTimersToNextTimer()
-  expect(machine.heard.slice(1)).toEqual(['receive peer 2 datagram at 5000', 'wake at 5000'])
+  expect(machine.inputs.slice(1)).toEqual(['receive peer 2 datagram at 5000', 'wake at 5000'])
   clock.mockRestore()
 })
 
 test('nothing reaches the machine after the driver stopped', () => {
-  const { machine, driver } = scene()
+  const { machine, driver } = createDriver()
   machine.wakeAt = 10
   driver.command('go')
   driver.stop()
@@ -154,21 +154,21 @@ test('nothing reaches the machine after the driver stopped', () => {
   driver.closed('peer', 'lost')
   driver.stored(1, true)
   jest.advanceTimersByTime(1000)
-  expect(machine.heard).toEqual(['command go at 0'])
+  expect(machine.inputs).toEqual(['command go at 0'])
 })
 
 test('an outlet that throws blocks neither later effects nor the next deadline', () => {
-  const { machine, done, outlets, driver } = scene()
+  const { machine, done: performed, outlets, driver } = createDriver()
   outlets.event = () => {
     throw new Error('nobody listens')
   }
-  machine.answers = [
+  machine.nextEffects = [
     { kind: 'event', event: { word: 'hello' } },
     { kind: 'persist', ticket: 1, key: 'a', bytes: null },
   ]
   machine.wakeAt = performance.now() + 5
   expect(() => driver.command('go')).toThrow('nobody listens')
-  expect(done).toEqual(['persist 1 a'])
+  expect(performed).toEqual(['persist 1 a'])
   jest.advanceTimersByTime(5)
-  expect(machine.heard.at(-1)).toMatch(/^wake/)
+  expect(machine.inputs.at(-1)).toMatch(/^wake/)
 })

@@ -19,42 +19,49 @@ afterEach(async () => {
   await rm(base, { recursive: true, force: true })
 })
 
-async function start(name: string, given: AgentSettings = {}): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', api: 'off', dataDir: join(base, name) }
+async function startAgent(name: string, settings: AgentSettings = {}): Promise<Agent> {
+  const defaults = { name, bind: '127.0.0.1:0', api: 'off', dataDir: join(base, name) }
   const agent = await runAgent(
-    configurationOf({ ...own, probePeriod: 100, gossipPeriod: 50, ...given }),
+    configurationOf({ ...defaults, probePeriod: 100, gossipPeriod: 50, ...settings }),
   )
   agents.push(agent)
   return agent
 }
 
-const upAt = (agent: Agent): number =>
+const countUpNodes = (agent: Agent): number =>
   agent.node.status(agent.now()).nodes.filter(({ liveness }) => liveness === 'up').length
 
 test('joined resolves on meeting another agent, or immediately without seeds', async () => {
-  const a = await start('a')
+  const a = await startAgent('a')
   await a.joined
-  const alone = await start('itself', { bind: '127.0.0.1:0', seeds: [] })
+  const alone = await startAgent('itself', { bind: '127.0.0.1:0', seeds: [] })
   await alone.joined
-  const b = await start('b', { seeds: [a.address] })
+  const b = await startAgent('b', { seeds: [a.address] })
   await b.joined
-  expect(upAt(b)).toBe(2)
+  expect(countUpNodes(b)).toBe(2)
 })
 
 test('joined resolves if another agent makes contact while seed resolution hangs', async () => {
   const hang = (): Promise<never> => new Promise(() => undefined)
-  const own = { bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'a'), seeds: ['slow.test:1'] }
-  const a = await runAgent(configurationOf(own), { resolver: { addresses: hang, services: hang } })
+  const defaults = {
+    bind: '127.0.0.1:0',
+    api: 'off',
+    dataDir: join(base, 'a'),
+    seeds: ['slow.test:1'],
+  }
+  const a = await runAgent(configurationOf(defaults), {
+    resolver: { addresses: hang, services: hang },
+  })
   agents.push(a)
-  await start('b', { seeds: [a.address] })
+  await startAgent('b', { seeds: [a.address] })
   await coming(a.joined, 'joined')
 })
 
 test('joined rejects if the agent stops before reaching a seed', async () => {
-  const gone = await start('gone')
+  const gone = await startAgent('gone')
   await gone.ready
   await gone.stop('now')
-  const lonely = await start('lonely', { seeds: [gone.address] })
+  const lonely = await startAgent('lonely', { seeds: [gone.address] })
   await lonely.ready
   const outcome = lonely.joined.then(
     () => 'joined',
@@ -65,10 +72,12 @@ test('joined rejects if the agent stops before reaching a seed', async () => {
 })
 
 test('ownersOf lists the owners of a key, live nodes first', async () => {
-  const a = await start('a')
-  const b = await start('b', { seeds: [a.address] })
-  const c = await start('c', { seeds: [a.address] })
-  await until(() => agents.every((agent) => upAt(agent) === 3 && agent.ring().members.length === 3))
+  const a = await startAgent('a')
+  const b = await startAgent('b', { seeds: [a.address] })
+  const c = await startAgent('c', { seeds: [a.address] })
+  await until(() =>
+    agents.every((agent) => countUpNodes(agent) === 3 && agent.ring().members.length === 3),
+  )
   const keys = Array.from({ length: 200 }, (_, i) => `key ${i}`)
   for (const key of keys) {
     const [first, ...others] = a.ownersOf(key)
@@ -89,7 +98,7 @@ test('ownersOf lists the owners of a key, live nodes first', async () => {
 })
 
 test('ownersOf rejects an unknown keyspace and suggests the closest name', async () => {
-  const agent = await start('a', { expect: 1 })
+  const agent = await startAgent('a', { expect: 1 })
   await until(() => agent.node.status(agent.now()).epoch === 1)
   const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
   agent.command({ kind: 'intend', wish: { kind: 'create', name: 'orders', replication } })
@@ -99,10 +108,10 @@ test('ownersOf rejects an unknown keyspace and suggests the closest name', async
 })
 
 test('an application can read custom cluster settings and is notified of changes', async () => {
-  const a = await start('a', { expect: 2 })
-  const b = await start('b', { expect: 2, seeds: [a.address] })
+  const a = await startAgent('a', { expect: 2 })
+  const b = await startAgent('b', { expect: 2, seeds: [a.address] })
   await until(() => [a, b].every((agent) => agent.node.status(agent.now()).epoch === 1))
-  const heard = [a, b].map(
+  const received = [a, b].map(
     (agent) =>
       new Promise((resolve) => {
         agent.on('ring.configured', ({ details }) => resolve([details, agent.settings()]))
@@ -110,23 +119,23 @@ test('an application can read custom cluster settings and is notified of changes
   )
   const wish = { kind: 'configure', name: 'app.schema', value: '7' } as const
   expect(a.command({ kind: 'intend', wish })).toBeUndefined()
-  const told = [{ epoch: 2, names: ['app.schema'] }, { 'app.schema': '7' }]
-  expect(await Promise.all(heard)).toEqual([told, told])
+  const expected = [{ epoch: 2, names: ['app.schema'] }, { 'app.schema': '7' }]
+  expect(await Promise.all(received)).toEqual([expected, expected])
 })
 
 test('invalid arguments throw, or only warn if released versions accepted them', async () => {
   const plain = { api: 'off' } as unknown as Parameters<typeof runAgent>[0]
   await expect(runAgent(plain)).rejects.toThrow('runAgent(configurationOf({ ... }))')
-  const agent = await start('a', { expect: 1 })
+  const agent = await startAgent('a', { expect: 1 })
   await expect(agent.lead('a', undefined as never)).rejects.toThrow(/function, not undefined/)
   await expect(agent.lock(17 as never)).rejects.toThrow('the number 17')
   const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   agent.on('member.dwon' as never, () => undefined)
   agent.on('member.up', undefined as never)()
   expect(agent.ownersOf(17 as never)).toEqual(agent.ownersOf(''))
-  const said = warnings.mock.calls.map(([text]) => text)
+  const messages = warnings.mock.calls.map(([text]) => text)
   warnings.mockRestore()
-  expect(said).toEqual([
+  expect(messages).toEqual([
     expect.stringContaining('mean member.down?'),
     expect.stringContaining('not a function: undefined'),
     expect.stringMatching(/key.*the number 17/),
@@ -134,27 +143,27 @@ test('invalid arguments throw, or only warn if released versions accepted them',
 })
 
 test('a listener receives only its event type, until it unsubscribes', async () => {
-  const a = await start('a')
-  const heard: string[] = []
-  const end = a.on('member.up', ({ event, node, details }) => {
-    heard.push(`${event} ${node} ${details.address}`)
+  const a = await startAgent('a')
+  const received: string[] = []
+  const unsubscribe = a.on('member.up', ({ event, node, details }) => {
+    received.push(`${event} ${node} ${details.address}`)
   })
   await a.ready
-  const b = await start('b', { seeds: [a.address] })
-  await until(() => heard.length === 2)
-  end()
-  await start('c', { seeds: [a.address] })
-  await until(() => upAt(a) === 3)
-  expect(heard).toEqual([`member.up a ${a.address}`, `member.up b ${b.address}`])
+  const b = await startAgent('b', { seeds: [a.address] })
+  await until(() => received.length === 2)
+  unsubscribe()
+  await startAgent('c', { seeds: [a.address] })
+  await until(() => countUpNodes(a) === 3)
+  expect(received).toEqual([`member.up a ${a.address}`, `member.up b ${b.address}`])
 })
 
 test('stop defaults to drain and rejects an invalid mode without stopping', async () => {
-  const agent = await start('a')
+  const agent = await startAgent('a')
   await agent.ready
-  const told: string[] = []
-  agent.on('agent.stopping', ({ details }) => told.push(details.how))
+  const expected: string[] = []
+  agent.on('agent.stopping', ({ details }) => expected.push(details.how))
   await expect(agent.stop('SIGTERM' as 'now')).rejects.toThrow(TypeError)
   await agent.stop()
   await agent.ended
-  expect(told).toEqual(['drain'])
+  expect(expected).toEqual(['drain'])
 })

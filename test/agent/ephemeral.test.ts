@@ -1,13 +1,13 @@
 /** Tests ephemeral (diskless) agents from the application's point of view. */
 import { expect, test } from '@jest/globals'
 import { until } from '../until.js'
-import { clearAfterEach, startAgent } from './locks/ring.js'
+import { setUpAgentCleanup, startAgent } from './locks/ring.js'
 
-clearAfterEach()
+setUpAgentCleanup()
 
 test('an ephemeral agent is joined and ready only once it is a ring member', async () => {
-  const given = { ephemeral: true, expect: 3 }
-  const [a, b] = [await startAgent('a', given), await startAgent('b', given)]
+  const settings = { ephemeral: true, expect: 3 }
+  const [a, b] = [await startAgent('a', settings), await startAgent('b', settings)]
   const epochs = Promise.all(
     [a, b].map(async (agent) => {
       await agent.joined
@@ -17,7 +17,7 @@ test('an ephemeral agent is joined and ready only once it is a ring member', asy
   await until(() => b.node.view(b.now()).members.length === 2)
   const readiness = await fetch(`http://${b.api}/readyz`)
   expect(await readiness.json()).toMatchObject({ reasons: [{ code: 'ring.joining' }] })
-  await startAgent('c', given)
+  await startAgent('c', settings)
   expect(await epochs).not.toContain(null)
   const late = await startAgent('d', { ephemeral: true })
   await late.joined
@@ -31,12 +31,12 @@ test('a removed ephemeral agent rejoins with a new host ID and owns shards again
   const n1 = await startAgent('n1', founder)
   await startAgent('n2', founder)
   await until(() => n1.node.status(n1.now()).epoch !== null)
-  const copy = await startAgent('copy', { ephemeral: true })
-  const rooms = await copy.share('rooms', { parts: 2, answer: (_part, _key, bytes) => bytes })
+  const ephemeral = await startAgent('copy', { ephemeral: true })
+  const rooms = await ephemeral.share('rooms', { parts: 2, answer: (_part, _key, bytes) => bytes })
   await until(() => rooms.own.length === 2)
-  const former = copy.hostId
-  n1.command({ kind: 'ban', hostId: former, as: 'removed' })
-  await until(() => copy.hostId !== former)
-  await until(() => rooms.owner('lobby')?.hostId === copy.hostId && rooms.own.length === 2)
+  const previousHostId = ephemeral.hostId
+  n1.command({ kind: 'ban', hostId: previousHostId, as: 'removed' })
+  await until(() => ephemeral.hostId !== previousHostId)
+  await until(() => rooms.owner('lobby')?.hostId === ephemeral.hostId && rooms.own.length === 2)
   expect(await rooms.ask('lobby', Uint8Array.of(7))).toEqual(Uint8Array.of(7))
 })

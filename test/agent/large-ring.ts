@@ -8,32 +8,32 @@ import { silentLog } from '../../src/agent/events/log.js'
 import { AgentLocks } from '../../src/agent/locks/locks.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { LOAD_FACT, loadFactBytes } from '../../src/cluster/changes/load-fact.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { LOAD_METADATA_KEY, encodeLoad } from '../../src/cluster/changes/load-metadata.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingView } from '../../src/cluster/reports/ring-view.js'
-import { identityOf } from '../../src/gossip/identity.js'
+import { createIdentity } from '../../src/gossip/identity.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { after, newcomer } from '../cluster/fixture.js'
 import { FakeVoters } from './locks/fake-voters.js'
 
-const TOKENS = 8
+const TOKENS_PER_NODE = 8
 const HOUR = 3_600_000
 const GIB = 2 ** 30
 
 /** @param down the names of nodes that went down half an hour ago */
-export function largeRing(count: number, down: readonly string[]): ApiSources {
+export function createLargeRingSources(count: number, down: readonly string[]): ApiSources {
   const names = Array.from({ length: count }, (_, i) => {
     const [dc, rack] = [1 + (i % 3), 1 + (Math.floor(i / 3) % 3)]
     return `n${i + 1}@dc${dc}/rack${rack}`
   })
-  const founded = firstRecord(
-    names.map((each) => newcomer(each, TOKENS)),
+  const initial = createFirstRecord(
+    names.map((each) => newcomer(each, TOKENS_PER_NODE)),
     0,
   )
-  const replication = network({ dc1: 3, dc2: 3, dc3: 3 })
-  const current = after(founded, [{ kind: 'create', name: 'shop', replication }])
+  const replication = networkTopologyStrategy({ dc1: 3, dc2: 3, dc3: 3 })
+  const current = after(initial, [{ kind: 'create', name: 'shop', replication }])
   const now = Date.now()
   const members = current.record.members.map(
     ({ hostId, name, address, dc, rack, tokens }, i): MemberView => ({
@@ -41,7 +41,7 @@ export function largeRing(count: number, down: readonly string[]): ApiSources {
       ...{ liveness: down.includes(name) ? 'down' : 'up', gone: null, observers: [] },
       ...{ generation: 1, incarnation: 0, phi: null, rtt: null, version: 1 },
       since: now - (down.includes(name) ? HOUR / 2 : 700 * HOUR),
-      facts: [{ key: LOAD_FACT, version: 1, value: loadFactBytes((40 + (i % 9)) * GIB) }],
+      facts: [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad((40 + (i % 9)) * GIB) }],
     }),
   )
   const [first] = members
@@ -51,14 +51,14 @@ export function largeRing(count: number, down: readonly string[]): ApiSources {
   }
   const journal = new Journal({ name: first?.name ?? '', hostId: view.self }, Date.now)
   for (const member of members.filter(({ liveness }) => liveness === 'down')) {
-    const about = identityOf({ ...member, tokenDigest: 0 })
-    journal.announce({ level: 'warn', event: 'member.down', about, details: {} })
+    const about = createIdentity({ ...member, tokenDigest: 0 })
+    journal.emit({ level: 'warn', event: 'member.down', about, details: {} })
   }
-  return sourcesOf(view, ringOf(current, view), journal)
+  return createApiSources(view, createRingView(current, view), journal)
 }
 
 /** Creates a ring view in which all nodes have the same record and no change is in progress. */
-function ringOf(current: EncodedRecord, { members }: GossipView): RingView {
+function createRingView(current: EncodedRecord, { members }: GossipView): RingView {
   const { digest, record } = current
   const clusterId = 'c1'
   return {
@@ -90,7 +90,7 @@ function ringOf(current: EncodedRecord, { members }: GossipView): RingView {
   }
 }
 
-export function sourcesOf(view: GossipView, ring: RingView, journal: Journal): ApiSources {
+export function createApiSources(view: GossipView, ring: RingView, journal: Journal): ApiSources {
   return {
     view: () => view,
     services: noServices,
@@ -98,7 +98,7 @@ export function sourcesOf(view: GossipView, ring: RingView, journal: Journal): A
     groups: () => [],
     ring: () => ring,
     evidence: () => [],
-    knock: () => undefined,
+    getConnectResult: () => undefined,
     lockTtl: 5000,
     readiness: () => ({ ready: true, reasons: [] }),
     journal,
@@ -109,14 +109,14 @@ export function sourcesOf(view: GossipView, ring: RingView, journal: Journal): A
     ),
     locks: new AgentLocks(new FakeVoters()),
     streams: 1,
-    cleaned: () => null,
+    cleanedEpoch: () => null,
     traffic: () => [],
     command: () => ({ reason: 'this ring does not change' }),
-    meet: () => undefined,
-    operated: () => undefined,
+    addSeeds: () => undefined,
+    auditOperatorAction: () => undefined,
     primaries: () => Promise.resolve([]),
-    succeeded: () => undefined,
-    filled: () => undefined,
+    reportNewPrimary: () => undefined,
+    reportPatroniStoreFull: () => undefined,
     stop: () => undefined,
     release: '1.0.0',
     uptime: () => 1,

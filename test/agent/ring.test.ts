@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../src/agent/running.js'
+import type { Agent } from '../../src/agent/running-agent.js'
 import { until } from '../until.js'
 
 let base = ''
@@ -25,21 +25,21 @@ afterEach(async () => {
   await rm(base, { recursive: true, force: true })
 })
 
-async function start(
+async function startAgent(
   name: string,
   expect: number,
   more: Readonly<Record<string, number | string>> = {},
 ): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
+  const defaults = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
-  const pace = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
-  const agent = await runAgent(configurationOf({ ...own, ...pace, ...more, seeds, expect }))
+  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
+  const agent = await runAgent(configurationOf({ ...defaults, ...timing, ...more, seeds, expect }))
   agents.push(agent)
   await agent.ready
   return agent
 }
 
-function members(agent: Agent): string {
+function describeMembers(agent: Agent): string {
   const { nodes, epoch } = agent.node.status(agent.now())
   const there = nodes.filter(({ state }) => epoch !== null && state !== 'left')
   return there
@@ -48,23 +48,25 @@ function members(agent: Agent): string {
     .join(', ')
 }
 
-async function change(agent: Agent, body: unknown): Promise<{ status: number; body: unknown }> {
+async function postChange(agent: Agent, body: unknown): Promise<{ status: number; body: unknown }> {
   const init = { method: 'POST', body: JSON.stringify(body) }
   const response = await fetch(`http://${agent.api}/v1/changes`, init)
   return { status: response.status, body: await response.json() }
 }
 
 test('three agents bootstrap a ring, a fourth joins, and one is decommissioned', async () => {
-  const first = await start('n1', 3)
-  await start('n2', 3)
-  await start('n3', 3)
-  await until(() => agents.every((agent) => members(agent) === 'n1 normal, n2 normal, n3 normal'))
-  const copies = { kind: 'create', keyspace: 'shop', replication: { dc1: 3 } }
-  expect((await change(first, copies)).status).toBe(202)
+  const first = await startAgent('n1', 3)
+  await startAgent('n2', 3)
+  await startAgent('n3', 3)
+  await until(() =>
+    agents.every((agent) => describeMembers(agent) === 'n1 normal, n2 normal, n3 normal'),
+  )
+  const createKeyspace = { kind: 'create', keyspace: 'shop', replication: { dc1: 3 } }
+  expect((await postChange(first, createKeyspace)).status).toBe(202)
   await until(() => agents.every(({ node }) => node.status(0).epoch === 2))
 
   const leave = { kind: 'leave', node: 'n3' }
-  expect(await change(first, leave)).toMatchObject({
+  expect(await postChange(first, leave)).toMatchObject({
     status: 409,
     body: {
       error: { code: 'change.refused', message: expect.stringContaining('replication factor 3') },
@@ -72,24 +74,26 @@ test('three agents bootstrap a ring, a fourth joins, and one is decommissioned',
   })
 
   const remove = { kind: 'remove', nodes: ['n2'] }
-  expect(await change(first, remove)).toMatchObject({
+  expect(await postChange(first, remove)).toMatchObject({
     status: 409,
     body: { error: { message: expect.stringContaining('n2 is up'), next: expect.anything() } },
   })
 
-  await start('n4', 3)
+  await startAgent('n4', 3)
   const four = 'n1 normal, n2 normal, n3 normal, n4 normal'
-  await until(() => agents.every((agent) => members(agent) === four))
+  await until(() => agents.every((agent) => describeMembers(agent) === four))
 
-  expect(await change(first, { ...leave, dry: true })).toMatchObject({
+  expect(await postChange(first, { ...leave, dry: true })).toMatchObject({
     status: 200,
     body: { verdict: 'done', plan: { commits: 3, copies: [{ keyspace: 'shop' }] } },
   })
-  expect((await change(first, leave)).status).toBe(202)
+  expect((await postChange(first, leave)).status).toBe(202)
   const [n1, n2, n3, n4] = agents
   await n3?.ended
   const stay = [n1, n2, n4].flatMap((agent) => agent ?? [])
-  await until(() => stay.every((agent) => members(agent) === 'n1 normal, n2 normal, n4 normal'))
+  await until(() =>
+    stay.every((agent) => describeMembers(agent) === 'n1 normal, n2 normal, n4 normal'),
+  )
 
   const asked = await fetch(`http://${first.api}/v1/cluster`)
   expect(await asked.json()).toMatchObject({
@@ -104,22 +108,23 @@ test('three agents bootstrap a ring, a fourth joins, and one is decommissioned',
   expect(await readFile(join(base, 'n3', 'left'), 'utf8')).toMatch(
     /^This node left the ring at epoch/,
   )
-  const again = await start('n3', 3)
+  const again = await startAgent('n3', 3)
   const ready = await fetch(`http://${again.api}/readyz`)
   expect(ready.status).toBe(503)
   expect(await ready.json()).toMatchObject({ reasons: [{ code: 'node.banned' }] })
 
   // Kubernetes restarts the node like this before it terminates the pod. The finding must clear
   // after SIGTERM.
-  const found = async (): Promise<string> => (await fetch(`http://${first.api}/v1/doctor`)).text()
-  await until(async () => (await found()).includes('node.banned'))
+  const fetchDoctorText = async (): Promise<string> =>
+    (await fetch(`http://${first.api}/v1/doctor`)).text()
+  await until(async () => (await fetchDoctorText()).includes('node.banned'))
   await again.stop('drain')
-  await until(async () => !(await found()).includes('n3 is still running'))
-  expect(await found()).not.toContain('node.banned')
+  await until(async () => !(await fetchDoctorText()).includes('n3 is still running'))
+  expect(await fetchDoctorText()).not.toContain('node.banned')
 })
 
 /** Reads a server-sent event stream until `enough` returns true. */
-async function heard(
+async function readEventStream(
   agent: Agent,
   path: string,
   enough: (text: string) => boolean,
@@ -128,9 +133,9 @@ async function heard(
   const response = await fetch(`http://${agent.api}${path}`, { signal: stop.signal })
   const decoder = new TextDecoder()
   let text = ''
-  const pieces: AsyncIterable<Uint8Array> | null = response.body
-  for await (const piece of pieces ?? []) {
-    text += decoder.decode(piece)
+  const chunks: AsyncIterable<Uint8Array> | null = response.body
+  for await (const chunk of chunks ?? []) {
+    text += decoder.decode(chunk)
     if (enough(text)) break
   }
   stop.abort()
@@ -138,10 +143,10 @@ async function heard(
 }
 
 test('changes are validated and applied, and /v1/watch streams every record in order', async () => {
-  const first = await start('n1', 1)
-  await until(() => members(first) === 'n1 normal')
-  const told = heard(first, '/v1/watch?from=1', (text) => text.includes('id: 4\n'))
-  const wishes = [
+  const first = await startAgent('n1', 1)
+  await until(() => describeMembers(first) === 'n1 normal')
+  const streamText = readEventStream(first, '/v1/watch?from=1', (text) => text.includes('id: 4\n'))
+  const requests = [
     { kind: 'configure', name: 'autoReplaceAfter', value: 1800 },
     { kind: 'create', keyspace: 'shop', replication: { dc1: 1 } },
     { kind: 'alter', keyspace: 'shop', replication: { dc1: 1 }, dry: true },
@@ -152,17 +157,17 @@ test('changes are validated and applied, and /v1/watch streams every record in o
     { kind: 'drop', keyspace: 'nosuch' },
     { kind: 'drop', keyspace: 'nosuch', dry: true },
   ]
-  const asking = (...words: string[]) => {
+  const adviceToRun = (...words: string[]) => {
     const argv = ['murmur', ...words]
     return { next: expect.stringContaining(argv.join(' ')), steps: [{ do: 'run', argv }] }
   }
-  const answers: unknown[] = []
-  for (const wish of wishes) {
-    answers.push(await change(first, wish))
-    const next = answers.length + 1
-    if (answers.length < 3) await until(() => first.node.status(0).epoch === next)
+  const responses: unknown[] = []
+  for (const request of requests) {
+    responses.push(await postChange(first, request))
+    const next = responses.length + 1
+    if (responses.length < 3) await until(() => first.node.status(0).epoch === next)
   }
-  expect(answers).toMatchObject([
+  expect(responses).toMatchObject([
     { status: 202 },
     { status: 202 },
     { status: 200, body: { verdict: 'void' } },
@@ -171,13 +176,13 @@ test('changes are validated and applied, and /v1/watch streams every record in o
       status: 409,
       body: { error: { message: expect.stringContaining('expected 300 to 604800 s') } },
     },
-    { status: 409, body: { error: asking('config', 'get') } },
-    { status: 409, body: { error: asking('moves') } },
-    { status: 409, body: { error: asking('keyspace', 'list') } },
-    { status: 200, body: asking('keyspace', 'list') },
+    { status: 409, body: { error: adviceToRun('config', 'get') } },
+    { status: 409, body: { error: adviceToRun('moves') } },
+    { status: 409, body: { error: adviceToRun('keyspace', 'list') } },
+    { status: 200, body: adviceToRun('keyspace', 'list') },
   ])
-  await change(first, { kind: 'drop', keyspace: 'shop' })
-  const ids = (await told).match(/^id: \d+$/gm)
+  await postChange(first, { kind: 'drop', keyspace: 'shop' })
+  const ids = (await streamText).match(/^id: \d+$/gm)
   expect(ids).toEqual(['id: 0', 'id: 1', 'id: 2', 'id: 3', 'id: 4'])
   const config = await fetch(`http://${first.api}/v1/config`)
   expect(await config.json()).toMatchObject({
@@ -189,10 +194,10 @@ test('changes are validated and applied, and /v1/watch streams every record in o
 })
 
 test('POST /v1/join makes a standalone agent join a ring', async () => {
-  const first = await start('n1', 1)
-  await until(() => members(first) === 'n1 normal')
+  const first = await startAgent('n1', 1)
+  await until(() => describeMembers(first) === 'n1 normal')
   agents = []
-  const alone = await start('n2', 0)
+  const alone = await startAgent('n2', 0)
   agents.push(first)
   const join = async (seeds: unknown): Promise<number> => {
     const init = { method: 'POST', body: JSON.stringify({ seeds }) }
@@ -201,23 +206,25 @@ test('POST /v1/join makes a standalone agent join a ring', async () => {
   expect([await join(['nowhere']), await join([]), await join([first.address])]).toEqual([
     400, 400, 202,
   ])
-  await until(() => agents.every((agent) => members(agent) === 'n1 normal, n2 normal'))
+  await until(() => agents.every((agent) => describeMembers(agent) === 'n1 normal, n2 normal'))
 })
 
 test('/v1/watch serves history after a restart, and gives 410 for trimmed epochs', async () => {
-  const first = await start('n1', 1)
-  await until(() => members(first) === 'n1 normal')
-  await change(first, { kind: 'configure', name: 'autoReplaceAfter', value: 1800 })
+  const first = await startAgent('n1', 1)
+  await until(() => describeMembers(first) === 'n1 normal')
+  await postChange(first, { kind: 'configure', name: 'autoReplaceAfter', value: 1800 })
   await until(() => first.node.status(0).epoch === 2)
   await first.stop('drain')
   agents = []
-  const again = await start('n1', 0)
-  const told = await heard(again, '/v1/watch?from=1', (text) => text.includes('id: 2\n'))
-  expect(told.match(/^id: [12]$/gm)).toEqual(['id: 1', 'id: 2'])
+  const again = await startAgent('n1', 0)
+  const streamText = await readEventStream(again, '/v1/watch?from=1', (text) =>
+    text.includes('id: 2\n'),
+  )
+  expect(streamText.match(/^id: [12]$/gm)).toEqual(['id: 1', 'id: 2'])
   expect((await fetch(`http://${again.api}/v1/watch?from=x`)).status).toBe(400)
   await again.stop('drain')
   agents = []
-  const brief = await start('n1', 0, { historyRecords: 1 })
+  const brief = await startAgent('n1', 0, { historyRecords: 1 })
   const refused = await fetch(`http://${brief.api}/v1/watch?from=1`)
   expect([refused.status, await refused.json()]).toMatchObject([
     410,
@@ -231,26 +238,26 @@ test('/v1/watch serves history after a restart, and gives 410 for trimmed epochs
 })
 
 test('a restarted agent uses its stored ring record', async () => {
-  const first = await start('n1', 1)
-  await until(() => members(first) === 'n1 normal')
+  const first = await startAgent('n1', 1)
+  await until(() => describeMembers(first) === 'n1 normal')
   const { clusterId, digest } = first.node.status(first.now())
   await first.stop('drain')
   agents = []
-  const again = await start('n1', 0)
+  const again = await startAgent('n1', 0)
   expect(again.node.status(again.now())).toMatchObject({ clusterId, digest, epoch: 1 })
 })
 
 test('bootstrap is rejected next to an existing ring that has no quorum', async () => {
-  const [n1, n2] = [await start('n1', 2), await start('n2', 2)]
-  await until(() => members(n1) === 'n1 normal, n2 normal')
+  const [n1, n2] = [await startAgent('n1', 2), await startAgent('n2', 2)]
+  await until(() => describeMembers(n1) === 'n1 normal, n2 normal')
   await n2.stop('drain')
-  const late = await start('n3', 0)
+  const late = await startAgent('n3', 0)
   await until(() =>
     late.node
       .view(late.now())
       .members.some(({ name, facts }) => name === 'n1' && facts.some(({ key }) => key === 'ring')),
   )
-  expect(await change(late, { kind: 'found' })).toMatchObject({
+  expect(await postChange(late, { kind: 'found' })).toMatchObject({
     status: 409,
     body: {
       error: { message: expect.stringMatching(/second ring: n1 /) },
@@ -260,9 +267,9 @@ test('bootstrap is rejected next to an existing ring that has no quorum', async 
 })
 
 test('the doctor on any agent explains why a node cannot join', async () => {
-  const n1 = await start('n1', 1)
-  await until(() => members(n1) === 'n1 normal')
-  await start('n2', 0, { replace: 'n7' })
+  const n1 = await startAgent('n1', 1)
+  await until(() => describeMembers(n1) === 'n1 normal')
+  await startAgent('n2', 0, { replace: 'n7' })
   const findings = async (): Promise<unknown> => (await fetch(`http://${n1.api}/v1/doctor`)).json()
   await until(async () => JSON.stringify(await findings()).includes('Cannot join'))
   expect(await findings()).toMatchObject({
@@ -278,15 +285,15 @@ test('the doctor on any agent explains why a node cannot join', async () => {
 })
 
 test('a change is rejected without a ring or if it is malformed', async () => {
-  const alone = await start('n1', 0)
-  expect(await change(alone, { kind: 'drop', keyspace: 'shop' })).toMatchObject({
+  const alone = await startAgent('n1', 0)
+  expect(await postChange(alone, { kind: 'drop', keyspace: 'shop' })).toMatchObject({
     status: 409,
     body: { error: { code: 'ring.none' } },
   })
-  expect(await change(alone, { kind: 'explode' })).toMatchObject({
+  expect(await postChange(alone, { kind: 'explode' })).toMatchObject({
     status: 400,
     body: { error: { code: 'change.malformed' } },
   })
-  expect((await change(alone, { kind: 'found' })).status).toBe(202)
-  await until(() => members(alone) === 'n1 normal')
+  expect((await postChange(alone, { kind: 'found' })).status).toBe(202)
+  await until(() => describeMembers(alone) === 'n1 normal')
 })

@@ -3,33 +3,33 @@
  */
 import { Journal } from '../../src/agent/events/journal.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Node } from '../../src/cluster/node.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
-import { sourcesOf } from './large-ring.js'
+import { createApiSources } from './large-ring.js'
 
-export function virtualAgent(world: World, host: VirtualHost): ApiSources {
-  const node = (): Node => known(host.node, `running node of ${host.name}`)
+export function createVirtualAgentSources(world: World, host: VirtualHost): ApiSources {
+  const node = (): Node => assertDefined(host.node, `running node of ${host.name}`)
   const view = () => node().view(world.now)
   const ring = () => node().ringView()
   const journal = new Journal({ name: host.name, hostId: host.hostId }, Date.now)
   return {
-    ...sourcesOf(view(), ring(), journal),
+    ...createApiSources(view(), ring(), journal),
     view,
     record: () => node().namedRecord,
     ring,
     // The simulated cluster has no rows to repair.
-    hasten: () => Promise.resolve({ told: [host.hostId], silent: [] }),
-    meet: (seeds) => world.tell(host, { kind: 'seeds', addresses: seeds }),
+    triggerRepair: () => Promise.resolve({ told: [host.hostId], silent: [] }),
+    addSeeds: (seeds) => world.tell(host, { kind: 'seeds', addresses: seeds }),
     evidence: (hostId) => node().evidence(hostId),
     command: (command) => {
       const before = world.told.length
       world.tell(host, command)
-      const refused = world.told
+      const rejections = world.told
         .slice(before)
         .flatMap(({ event }) => (event.kind === 'command.refused' ? [event] : []))
-      return refused[0]
+      return rejections[0]
     },
   }
 }

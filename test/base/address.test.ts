@@ -15,7 +15,7 @@ const v6 = fc
   .map((groups) => groups.map((group) => group.toString(16)).join(':'))
 
 /** Encodes and decodes an address. */
-function passed(address: string): string {
+function roundTrip(address: string): string {
   const out = new Writer(32)
   writeAddress(out, address)
   const from = new Reader(out.take())
@@ -74,7 +74,7 @@ describe('address encoding', () => {
     expect([...out.take()]).toEqual([4, 10, 1, 2, 3, 1, 2])
     fc.assert(
       fc.property(v4, port, (host, number) => {
-        expect(passed(joinAddress(host, number))).toBe(joinAddress(host, number))
+        expect(roundTrip(joinAddress(host, number))).toBe(joinAddress(host, number))
       }),
     )
   })
@@ -82,8 +82,8 @@ describe('address encoding', () => {
   test('an IPv6 address decodes to the canonical form of RFC 5952', () => {
     fc.assert(
       fc.property(v6, port, (host, number) => {
-        const back = passed(joinAddress(host, number))
-        expect(passed(back)).toBe(back)
+        const back = roundTrip(joinAddress(host, number))
+        expect(roundTrip(back)).toBe(back)
         expect(isIP(splitAddress(back)?.host ?? '')).toBe(6)
         const same = new URL(`http://[${host}]/`).hostname
         expect(back).toBe(`${same}:${number}`)
@@ -101,7 +101,7 @@ describe('address encoding', () => {
     ['1:0:0:0:0:0:0:0', '1::', 'zeros at the end'],
     ['1:2:3:4:5:6:7::', '1:2:3:4:5:6:7:0', 'one zero is written'],
   ])('%s is written %s (%s)', (host, expected) => {
-    expect(passed(`[${host}]:1`)).toBe(`[${expected}]:1`)
+    expect(roundTrip(`[${host}]:1`)).toBe(`[${expected}]:1`)
   })
 
   test.each([
@@ -116,7 +116,7 @@ describe('address encoding', () => {
     ['a stray colon', '[:1::2]:1'],
     ['nothing', ''],
   ])('%s is encoded as the empty address', (_, address) => {
-    expect(passed(address)).toBe('')
+    expect(roundTrip(address)).toBe('')
   })
 
   test('random bytes either fail to decode or give an address that round-trips', () => {
@@ -124,7 +124,7 @@ describe('address encoding', () => {
       fc.property(fc.uint8Array({ maxLength: 24 }), fc.constantFrom(4, 6, 7), (junk, family) => {
         const from = new Reader(Uint8Array.from([family, ...junk]))
         const address = readAddress(from)
-        if (!from.failed) expect(passed(address)).toBe(address)
+        if (!from.failed) expect(roundTrip(address)).toBe(address)
         else expect(from.left).toBe(0)
       }),
     )

@@ -3,34 +3,34 @@
  * risk.
  */
 import { expect, test } from '@jest/globals'
-import { commandOf, say, sayAll, type AdvisedStep } from '../../src/base/advice.js'
+import { getStepCommand, formatStep, formatSteps, type AdvisedStep } from '../../src/base/advice.js'
 
 const REPLACED: AdvisedStep = { do: 'replace', node: "n'3", rack: 'r 7', when: 'gone' }
 
 test('an advised command is complete and shell-quoted', () => {
-  expect(say(REPLACED)).toContain(
+  expect(formatStep(REPLACED)).toContain(
     "`murmur agent --replace 'n'\\''3' --join TOKEN --data-dir EMPTY-DIR --rack 'r 7'`",
   )
-  expect(commandOf(REPLACED)).toContain("n'3")
+  expect(getStepCommand(REPLACED)).toContain("n'3")
 })
 
 test('a replacement command uses --seeds instead of a join token if seeds are given, and keeps extra flags', () => {
   const step = { ...REPLACED, seeds: ['a:1', 'b:2'], more: ['--kv'] } as const
-  expect(commandOf(step)?.join(' ')).toBe(
+  expect(getStepCommand(step)?.join(' ')).toBe(
     "murmur agent --replace n'3 --seeds a:1,b:2 --data-dir EMPTY-DIR --rack r 7 --kv",
   )
-  expect(say(step)).not.toContain('TOKEN')
+  expect(formatStep(step)).not.toContain('TOKEN')
 })
 
 test('a step starts with its precondition and ends with its risk', () => {
   const removed: AdvisedStep = { do: 'run', argv: ['murmur', 'remove', 'n3'], loses: ['n3'] }
-  expect(say(REPLACED)).toMatch(/^If the node is permanently lost, /)
-  expect(say(removed)).toMatch(/^As a last resort, run `murmur remove n3`\. .* n3 .*\.$/)
-  const all = sayAll([{ do: 'start', nodes: ['n10', 'n9'] }, removed])
+  expect(formatStep(REPLACED)).toMatch(/^If the node is permanently lost, /)
+  expect(formatStep(removed)).toMatch(/^As a last resort, run `murmur remove n3`\. .* n3 .*\.$/)
+  const all = formatSteps([{ do: 'start', nodes: ['n10', 'n9'] }, removed])
   expect(all).toMatch(/^Start n9 and n10 again .*\. As a last resort, /)
 })
 
 test('a command that must run on a specific host names that host', () => {
   const step: AdvisedStep = { do: 'run', argv: ['murmur', 'key', 'check', 'FILE'], on: 'n2' }
-  expect(say(step)).toBe('Run `murmur key check FILE` on the host of n2.')
+  expect(formatStep(step)).toBe('Run `murmur key check FILE` on the host of n2.')
 })

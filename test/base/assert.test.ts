@@ -1,6 +1,6 @@
 /** Tests the assertion helpers, which stay enabled in production. */
 import { describe, expect, test } from '@jest/globals'
-import { assert, assertNever, at, Bug, known } from '../../src/base/assert.js'
+import { assert, assertNever, at, Bug, assertDefined } from '../../src/base/assert.js'
 
 describe('assert', () => {
   test('passes on true, and throws with its message on false', () => {
@@ -42,11 +42,11 @@ describe('at', () => {
 
 describe('known', () => {
   test('returns the value, including falsy values', () => {
-    expect(known('', 'name')).toBe('')
-    expect(known(0, 'count')).toBe(0)
+    expect(assertDefined('', 'name')).toBe('')
+    expect(assertDefined(0, 'count')).toBe(0)
   })
 
   test.each([[undefined], [null]])('throws for %p and names the missing value', (value) => {
-    expect(() => known(value, 'the row')).toThrow('missing: the row')
+    expect(() => assertDefined(value, 'the row')).toThrow('missing: the row')
   })
 })

@@ -4,32 +4,35 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { Reader, VARINT_LIMIT, Writer } from '../../src/base/bytes.js'
+import { Reader, MAX_VARINT, Writer } from '../../src/base/bytes.js'
 
-const U48 = 2 ** 48 - 1
+const MAX_U48 = 2 ** 48 - 1
 
 type Field =
   | { readonly kind: 'u8' | 'u16' | 'u32' | 'u48' | 'varint'; readonly value: number }
   | { readonly kind: 'raw' | 'blob'; readonly value: Uint8Array }
   | { readonly kind: 'text'; readonly value: string }
 
-const number = (kind: 'u8' | 'u16' | 'u32' | 'u48' | 'varint', max: number): fc.Arbitrary<Field> =>
+const integerField = (
+  kind: 'u8' | 'u16' | 'u32' | 'u48' | 'varint',
+  max: number,
+): fc.Arbitrary<Field> =>
   fc
     .record({ kind: fc.constant(kind), value: fc.oneof(fc.maxSafeNat(), fc.nat(300)) })
     .map((field) => ({ ...field, value: field.value % (max + 1) }))
 
 const bytes = fc.uint8Array({ maxLength: 40 })
 const field: fc.Arbitrary<Field> = fc.oneof(
-  number('u8', 255),
-  number('u16', 65535),
-  number('u32', 4294967295),
-  number('u48', U48),
-  number('varint', VARINT_LIMIT - 1),
+  integerField('u8', 255),
+  integerField('u16', 65535),
+  integerField('u32', 4294967295),
+  integerField('u48', MAX_U48),
+  integerField('varint', MAX_VARINT - 1),
   fc.record({ kind: fc.constantFrom('raw', 'blob'), value: bytes }),
   fc.record({ kind: fc.constant('text'), value: fc.string({ unit: 'grapheme', maxLength: 20 }) }),
 )
 
-function write(out: Writer, one: Field): void {
+function writeField(out: Writer, one: Field): void {
   switch (one.kind) {
     case 'raw':
       return out.raw(one.value)
@@ -42,7 +45,7 @@ function write(out: Writer, one: Field): void {
   }
 }
 
-function read(from: Reader, like: Field): unknown {
+function readField(from: Reader, like: Field): unknown {
   switch (like.kind) {
     case 'raw':
       return from.raw(like.value.length)
@@ -55,17 +58,17 @@ function read(from: Reader, like: Field): unknown {
   }
 }
 
-function written(...fields: Field[]): Uint8Array {
+function encodeFields(...fields: Field[]): Uint8Array {
   const out = new Writer(8192)
-  for (const one of fields) write(out, one)
+  for (const one of fields) writeField(out, one)
   return out.take()
 }
 
 test('any sequence of fields round-trips and consumes all bytes', () => {
   fc.assert(
     fc.property(fc.array(field, { maxLength: 20 }), (fields) => {
-      const from = new Reader(written(...fields))
-      expect(fields.map((one) => read(from, one))).toEqual(fields.map(({ value }) => value))
+      const from = new Reader(encodeFields(...fields))
+      expect(fields.map((one) => readField(from, one))).toEqual(fields.map(({ value }) => value))
       expect([from.failed, from.left]).toEqual([false, 0])
     }),
   )
@@ -73,22 +76,27 @@ test('any sequence of fields round-trips and consumes all bytes', () => {
 
 test('writing a byte and a 48-bit integer in one call equals two separate writes', () => {
   fc.assert(
-    fc.property(fc.nat(255), fc.integer({ min: 0, max: U48 }), fc.nat(9), (first, value, limit) => {
-      const [one, two] = [new Writer(9).reset(limit), new Writer(9).reset(limit)]
-      one.u8u48(first, value)
-      two.u8(first)
-      two.u48(value)
-      expect(one.full).toBe(two.full)
-      if (!one.full) expect(one.take()).toEqual(two.take())
-    }),
+    fc.property(
+      fc.nat(255),
+      fc.integer({ min: 0, max: MAX_U48 }),
+      fc.nat(9),
+      (first, value, limit) => {
+        const [one, two] = [new Writer(9).reset(limit), new Writer(9).reset(limit)]
+        one.u8u48(first, value)
+        two.u8(first)
+        two.u48(value)
+        expect(one.full).toBe(two.full)
+        if (!one.full) expect(one.take()).toEqual(two.take())
+      },
+    ),
   )
 })
 
 test('fixed-width integers are big-endian, and varints start with their lowest seven bits', () => {
-  expect([...written({ kind: 'u16', value: 0x0102 })]).toEqual([1, 2])
-  expect([...written({ kind: 'u32', value: 0xfffefdfc })]).toEqual([255, 254, 253, 252])
-  expect([...written({ kind: 'u48', value: 0x010203040506 })]).toEqual([1, 2, 3, 4, 5, 6])
-  expect([...written({ kind: 'varint', value: 300 })]).toEqual([0xac, 2])
+  expect([...encodeFields({ kind: 'u16', value: 0x0102 })]).toEqual([1, 2])
+  expect([...encodeFields({ kind: 'u32', value: 0xfffefdfc })]).toEqual([255, 254, 253, 252])
+  expect([...encodeFields({ kind: 'u48', value: 0x010203040506 })]).toEqual([1, 2, 3, 4, 5, 6])
+  expect([...encodeFields({ kind: 'varint', value: 300 })]).toEqual([0xac, 2])
 })
 
 describe('a varint', () => {
@@ -100,17 +108,17 @@ describe('a varint', () => {
     [16384, 3],
     [2 ** 32, 5],
     [2 ** 48, 7],
-    [VARINT_LIMIT, 8],
+    [MAX_VARINT, 8],
   ])('of %d takes %d bytes', (value, size) => {
-    const found = written({ kind: 'varint', value })
+    const found = encodeFields({ kind: 'varint', value })
     expect(found).toHaveLength(size)
     expect(new Reader(found).varint()).toBe(value)
   })
 
-  test.each([[VARINT_LIMIT + 1], [128.5], [NaN], [Infinity], [-1]])(
+  test.each([[MAX_VARINT + 1], [128.5], [NaN], [Infinity], [-1]])(
     'of %d throws when written',
     (value) => {
-      expect(() => written({ kind: 'varint', value })).toThrow('varint')
+      expect(() => encodeFields({ kind: 'varint', value })).toThrow('varint')
     },
   )
 
@@ -129,11 +137,11 @@ describe('a writer with a size limit', () => {
     fc.assert(
       fc.property(fc.array(field, { maxLength: 30 }), fc.nat(120), (fields, limit) => {
         const out = new Writer(200).reset(limit)
-        for (const one of fields) write(out, one)
+        for (const one of fields) writeField(out, one)
         expect(out.length).toBeLessThanOrEqual(limit)
-        expect(out.full).toBe(written(...fields).length > limit)
+        expect(out.full).toBe(encodeFields(...fields).length > limit)
         if (out.full) expect(() => out.take()).toThrow('did not fit')
-        else expect(out.take()).toEqual(written(...fields))
+        else expect(out.take()).toEqual(encodeFields(...fields))
       }),
     )
   })
@@ -171,12 +179,12 @@ describe('a writer with a size limit', () => {
         (all, most) => {
           const out = new Writer(most)
           const taken = all.map((fields) => {
-            for (const one of fields) write(out.reset(), one)
+            for (const one of fields) writeField(out.reset(), one)
             out.reset()
-            for (const one of fields) write(out, one)
+            for (const one of fields) writeField(out, one)
             return out.take()
           })
-          expect(taken).toEqual(all.map((fields) => written(...fields)))
+          expect(taken).toEqual(all.map((fields) => encodeFields(...fields)))
         },
       ),
     )
@@ -198,7 +206,7 @@ describe('a reader', () => {
         const from = new Reader(junk)
         for (const like of fields) {
           const broken = from.failed
-          const value = read(from, like)
+          const value = readField(from, like)
           expect(from.left).toBeGreaterThanOrEqual(0)
           if (broken) expect([0, '', new Uint8Array(0)]).toContainEqual(value)
         }

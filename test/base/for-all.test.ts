@@ -2,7 +2,7 @@
  * Tests that an exception from one callback does not prevent the remaining callbacks from running.
  */
 import { expect, test } from '@jest/globals'
-import { forAll } from '../../src/base/for-all.js'
+import { forEachDeferringErrors } from '../../src/base/for-all.js'
 
 test('every item is processed even if a callback throws, and the first error is rethrown', () => {
   const done: number[] = []
@@ -10,6 +10,6 @@ test('every item is processed even if a callback throws, and the first error is 
     done.push(n)
     if (n > 1) throw new Error(String(n))
   }
-  expect(() => forAll([1, 2, 3, 4], act)).toThrow('2')
+  expect(() => forEachDeferringErrors([1, 2, 3, 4], act)).toThrow('2')
   expect(done).toEqual([1, 2, 3, 4])
 })

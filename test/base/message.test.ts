@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
-import { styleOf } from '../../src/agent/configuration/origins.js'
+import { createMessageStyle } from '../../src/agent/configuration/origins.js'
 import { OperatorError } from '../../src/agent/failure.js'
-import { advise, describeSteps } from '../../src/base/advice.js'
+import { createAdvice, describeSteps } from '../../src/base/advice.js'
 import {
   command,
   joinMessages,
@@ -10,8 +10,8 @@ import {
   renderMessage,
   setting,
 } from '../../src/base/message.js'
-import { readSteps, stepsText } from '../../src/base/steps-text.js'
-import { styleFor } from '../../src/cli/client/typed-here.js'
+import { decodeAdviceSteps, encodeAdviceSteps } from '../../src/base/advice-json.js'
+import { createCommandStyle } from '../../src/cli/client/command-style.js'
 
 test('a message keeps nested commands and settings as values', () => {
   const inner = msg`run ${command('remove', 'n 3')}`
@@ -40,7 +40,7 @@ test.each([
   [command('agent --new'), '`murmur agent --new`'],
   [command('status --api', 'other:2'), '`murmur status --api other:2`'],
 ])('the CLI adds its --api only to commands for the same agent: %s', (message, expected) => {
-  expect(renderMessage(message, styleFor('h:1'))).toBe(expected)
+  expect(renderMessage(message, createCommandStyle('h:1'))).toBe(expected)
 })
 
 test.each([
@@ -49,14 +49,14 @@ test.each([
   [{ variable: 'MURMUR_DATA_DIR' }, 'MURMUR_DATA_DIR=/x'],
   [{ file: 'a.yaml' }, '`dataDir: /x` in a.yaml'],
 ] as const)('a setting is spelled as it was given: %j', (origin, expected) => {
-  const style = styleOf({ usual: 'flag', of: { dataDir: origin } })
+  const style = createMessageStyle({ usual: 'flag', of: { dataDir: origin } })
   expect(renderMessage(setting('dataDir', '/x'), style)).toBe(expected)
 })
 
 test('text from a user that looks like a command or a flag is never rewritten', () => {
   const name = '`murmur status` --data-dir'
-  expect(renderMessage(msg`${name}`, styleFor('h:1'))).toBe(name)
-  expect(renderMessage(msg`${name}`, styleOf({ usual: 'program', of: {} }))).toBe(name)
+  expect(renderMessage(msg`${name}`, createCommandStyle('h:1'))).toBe(name)
+  expect(renderMessage(msg`${name}`, createMessageStyle({ usual: 'program', of: {} }))).toBe(name)
 })
 
 test('an error keeps the commands of its advice as values', () => {
@@ -66,6 +66,8 @@ test('an error keeps the commands of its advice as values', () => {
 })
 
 test('steps sent to other agents carry only the fields that released agents accept', () => {
-  const { steps } = advise(msg`Run ${command('doctor')}.`)
-  expect(readSteps(stepsText(steps))).toEqual([{ do: 'mend', how: 'Run `murmur doctor`.' }])
+  const { steps } = createAdvice(msg`Run ${command('doctor')}.`)
+  expect(decodeAdviceSteps(encodeAdviceSteps(steps))).toEqual([
+    { do: 'mend', how: 'Run `murmur doctor`.' },
+  ])
 })

@@ -9,11 +9,11 @@ import { Random, scramble } from '../../src/base/random.js'
 
 const seeds = fc.maxSafeInteger()
 
-function countUp(counts: number[], index: number, by = 1): void {
+function increment(counts: number[], index: number, by = 1): void {
   counts[index] = at(counts, index) + by
 }
 
-function draws(random: Random, count: number): number[] {
+function drawWords(random: Random, count: number): number[] {
   return Array.from({ length: count }, () => random.bits())
 }
 
@@ -39,13 +39,13 @@ describe('the random generator has fixed outputs', () => {
     [Number.MAX_SAFE_INTEGER, [4251970214, 283121339, 3233253927, 4087913446]],
     [-1, [754549516, 1829345342, 2785016680, 2378084626]],
   ])('for seed %d', (seed, expected) => {
-    expect(draws(Random.from(seed), expected.length)).toEqual(expected)
+    expect(drawWords(Random.from(seed), expected.length)).toEqual(expected)
   })
 
   test('for forks and nested forks', () => {
     const network = Random.from(1).fork('network')
-    expect(draws(network, 3)).toEqual([3157011719, 4242539744, 3937434022])
-    expect(draws(network.fork('a'), 3)).toEqual([3489345531, 2172004603, 3440926078])
+    expect(drawWords(network, 3)).toEqual([3157011719, 4242539744, 3937434022])
+    expect(drawWords(network.fork('a'), 3)).toEqual([3489345531, 2172004603, 3440926078])
   })
 
   test('for shuffles, samples, integers and floats', () => {
@@ -69,12 +69,12 @@ describe('a forked generator', () => {
     fc.assert(
       fc.property(seeds, fc.string(), fc.nat(50), (seed, purpose, drawn) => {
         const parent = Random.from(seed)
-        draws(parent, drawn)
+        drawWords(parent, drawn)
         const fork = parent.fork(purpose)
-        expect(draws(fork, 3)).toEqual(draws(Random.from(seed).fork(purpose), 3))
+        expect(drawWords(fork, 3)).toEqual(drawWords(Random.from(seed).fork(purpose), 3))
         const undisturbed = Random.from(seed)
-        draws(undisturbed, drawn)
-        expect(draws(parent, 3)).toEqual(draws(undisturbed, 3))
+        drawWords(undisturbed, drawn)
+        expect(drawWords(parent, 3)).toEqual(drawWords(undisturbed, 3))
       }),
     )
   })
@@ -118,7 +118,7 @@ describe('a random integer', () => {
   test.each([[2], [10], [97]])('below %d is uniform', (below) => {
     const random = Random.from(below)
     const counts = Array.from({ length: below }, () => 0)
-    for (let i = 0; i < 500 * below; i++) countUp(counts, random.int(below))
+    for (let i = 0; i < 500 * below; i++) increment(counts, random.int(below))
     expect(chiSquare(counts)).toBeLessThan(chiSquareBound(below - 1))
   })
 })
@@ -173,7 +173,7 @@ describe('a sample', () => {
     const counts = Array.from({ length: 25 }, () => 0)
     for (let i = 0; i < 20000; i++) {
       const [first, second] = random.sample([0, 1, 2, 3, 4], 2)
-      countUp(counts, (first ?? 0) * 5 + (second ?? 0))
+      increment(counts, (first ?? 0) * 5 + (second ?? 0))
     }
     const different = counts.filter((_, pair) => pair % 6 !== 0)
     expect(counts.filter((_, pair) => pair % 6 === 0)).toEqual([0, 0, 0, 0, 0])
@@ -200,7 +200,7 @@ test('the mixing function avalanches: each input bit flips each output bit about
     for (let bit = 0; bit < 64; bit++) {
       const flip = (1 << (bit % 32)) >>> 0
       const other = bit < 32 ? scramble(a ^ flip, b) : scramble(a, b ^ flip)
-      for (let to = 0; to < 32; to++) countUp(flips, bit * 32 + to, ((mixed ^ other) >>> to) & 1)
+      for (let to = 0; to < 32; to++) increment(flips, bit * 32 + to, ((mixed ^ other) >>> to) & 1)
     }
   }
   const worst = Math.max(...flips.map((count) => Math.abs(count - rounds / 2)))

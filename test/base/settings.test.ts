@@ -7,23 +7,29 @@ import fc from 'fast-check'
 import {
   environmentName,
   flagName,
-  settle,
-  validRange,
+  resolveSettings,
+  describeValidRange,
   withDefaults,
-  type Declarations,
+  type SettingDeclarations,
 } from '../../src/base/settings.js'
 
-const even = (value: string): string | undefined =>
+const checkEvenLength = (value: string): string | undefined =>
   value.length % 2 === 0 ? undefined : `${value} has an odd number of letters`
 
 const declarations = {
   probePeriod: { kind: 'number', unit: 'ms', default: 1000, min: 50, max: 60000, why: 'pace' },
   factor: { kind: 'number', unit: '', default: 1.5, min: 0, max: 9, fraction: true, why: 'more' },
-  name: { kind: 'text', default: 'n1', shape: 'NAME', problem: even, why: 'who' },
+  name: { kind: 'text', default: 'n1', shape: 'NAME', problem: checkEvenLength, why: 'who' },
   profile: { kind: 'choice', default: 'lan', choices: ['lan', 'calm'], why: 'where' },
   json: { kind: 'flag', default: false, why: 'for machines' },
-  seeds: { kind: 'list', default: [], shape: 'HOST:PORT', problem: even, why: 'whom to join' },
-} as const satisfies Declarations
+  seeds: {
+    kind: 'list',
+    default: [],
+    shape: 'HOST:PORT',
+    problem: checkEvenLength,
+    why: 'whom to join',
+  },
+} as const satisfies SettingDeclarations
 
 const defaults = {
   probePeriod: 1000,
@@ -55,7 +61,7 @@ describe('a setting accepts', () => {
     ['seeds', '', []],
     ['seeds', ['ab', 'cd'], ['ab', 'cd']],
   ])('%s: %j as %j', (key, given, expected) => {
-    const { values, problems } = settle(declarations, { [key]: given })
+    const { values, problems } = resolveSettings(declarations, { [key]: given })
     expect(problems).toEqual([])
     expect(values).toEqual({ ...defaults, [key]: expected })
   })
@@ -82,7 +88,7 @@ describe('a setting rejects', () => {
     ['seeds', [1], '[1] is not valid; expected HOST:PORT,...'],
     ['seeds', 7, '7 is not valid; expected HOST:PORT,...'],
   ])('%s: %p', (key, given, says) => {
-    const { values, problems } = settle(declarations, { [key]: given })
+    const { values, problems } = resolveSettings(declarations, { [key]: given })
     expect(problems).toEqual([{ setting: key, says: `${key}: ${says}` }])
     expect(values).toEqual(defaults)
   })
@@ -91,7 +97,7 @@ describe('a setting rejects', () => {
 describe('multiple invalid settings', () => {
   test('are reported together, with suggestions for unknown names', () => {
     const given = { probePeriode: 1, probePeriod: 1, tea: 'hot', profile: 'moon', json: true }
-    const { values, problems } = settle(declarations, given)
+    const { values, problems } = resolveSettings(declarations, given)
     expect(problems.map(({ says }) => says)).toEqual([
       'probePeriode: unknown setting, did you mean probePeriod?',
       'tea: unknown setting',
@@ -116,19 +122,22 @@ describe('multiple invalid settings', () => {
 })
 
 test('undefined counts as not set, and names inherited from Object are unknown settings', () => {
-  expect(settle(declarations, { json: undefined })).toEqual({ values: defaults, problems: [] })
+  expect(resolveSettings(declarations, { json: undefined })).toEqual({
+    values: defaults,
+    problems: [],
+  })
   const inherited = Object.fromEntries([
     ['toString', 1],
     ['__proto__', 2],
   ])
-  expect(settle(declarations, inherited).problems).toHaveLength(2)
+  expect(resolveSettings(declarations, inherited).problems).toHaveLength(2)
 })
 
 test('validation of arbitrary input never throws and always yields valid values', () => {
   const key = fc.oneof(fc.constantFrom(...Object.keys(declarations)), fc.string())
   fc.assert(
     fc.property(fc.dictionary(key, fc.jsonValue()), (given) => {
-      const { values, problems } = settle(declarations, given)
+      const { values, problems } = resolveSettings(declarations, given)
       expect(values.probePeriod >= 50 && values.probePeriod <= 60000).toBe(true)
       expect(['lan', 'calm']).toContain(values.profile)
       expect(typeof values.json).toBe('boolean')
@@ -148,7 +157,7 @@ describe('derived setting names and ranges', () => {
   })
 
   test('every kind of setting describes its valid range', () => {
-    expect(Object.values(declarations).map(validRange)).toEqual([
+    expect(Object.values(declarations).map(describeValidRange)).toEqual([
       '50 to 60000 ms',
       '0 to 9',
       'NAME',

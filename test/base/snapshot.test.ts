@@ -6,8 +6,8 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Bug } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { revive } from '../../src/base/revival.js'
-import { snapshot, type Classes } from '../../src/base/snapshot.js'
+import { readSnapshot } from '../../src/base/snapshot-reader.js'
+import { writeSnapshot, type SnapshotClasses } from '../../src/base/snapshot.js'
 
 class Inner {
   private readonly list = new Float64Array([1.5, -0, NaN])
@@ -28,16 +28,16 @@ class Outer {
   }
 }
 
-const classes: Classes = { Inner, Outer, Random }
+const classes: SnapshotClasses = { Inner, Outer, Random }
 
-function copyOf(value: unknown): unknown {
-  const revived = revive(snapshot(value, classes), classes)
+function roundTrip(value: unknown): unknown {
+  const revived = readSnapshot(writeSnapshot(value, classes), classes)
   if (revived.kind === 'unreadable') throw new Error('unreadable')
   return revived.root
 }
 
-function outerFrom(value: unknown): Outer {
-  const copy = copyOf(value)
+function roundTripOuter(value: unknown): Outer {
+  const copy = roundTrip(value)
   if (!(copy instanceof Outer)) throw new Error('another class')
   return copy
 }
@@ -52,10 +52,10 @@ describe('a snapshot', () => {
     })
     fc.assert(
       fc.property(values, (value) => {
-        const bytes = snapshot(value)
-        const revived = revive(bytes)
+        const bytes = writeSnapshot(value)
+        const revived = readSnapshot(bytes)
         expect(revived).toEqual({ kind: 'revived', root: value })
-        expect(revived.kind === 'revived' && snapshot(revived.root)).toEqual(bytes)
+        expect(revived.kind === 'revived' && writeSnapshot(revived.root)).toEqual(bytes)
       }),
     )
   })
@@ -63,18 +63,18 @@ describe('a snapshot', () => {
   test.each([0, -0, NaN, Infinity, -Infinity, 2 ** 53, -(2 ** 53), 0.1, -1, 5e-324])(
     'preserves the number %p exactly',
     (value) => {
-      expect(Object.is(copyOf(value), value)).toBe(true)
+      expect(Object.is(roundTrip(value), value)).toBe(true)
     },
   )
 
   test('preserves lone surrogates and special keys such as __proto__', () => {
     const strange: unknown = JSON.parse('{"__proto__":{"a":1},"constructor":"\\ud800"}')
-    const copy = copyOf(strange)
+    const copy = roundTrip(strange)
     expect(JSON.stringify(copy)).toBe('{"__proto__":{"a":1},"constructor":"\\ud800"}')
   })
 
   test('keeps classes with their private fields, shared references and cycles', () => {
-    const copy = outerFrom(new Outer())
+    const copy = roundTripOuter(new Outer())
     expect(copy.inner).toBeInstanceOf(Inner)
     expect(copy.again).toBe(copy.inner)
     expect(copy.byInner.get(copy.inner)).toBe(copy)
@@ -88,7 +88,7 @@ describe('a snapshot', () => {
     ])
     const list: unknown[] = [new Set(['b', 'a']), map]
     list[5] = undefined
-    const copy = copyOf(list)
+    const copy = roundTrip(list)
     expect(copy).toStrictEqual(list)
     const order = (value: unknown): unknown =>
       Array.isArray(value) && value[1] instanceof Map ? [Object.keys(value), [...value[1]]] : []
@@ -98,7 +98,7 @@ describe('a snapshot', () => {
   test('of a random generator continues the same sequence', () => {
     const random = Random.from(7).fork('a purpose')
     random.bits()
-    const copy = copyOf(random)
+    const copy = roundTrip(random)
     const draws = (from: unknown): number[] =>
       from instanceof Random ? [from.bits(), from.int(1000), from.fork('b').bits()] : []
     expect(draws(copy)).toEqual(draws(random))
@@ -107,7 +107,7 @@ describe('a snapshot', () => {
 
   test('of a typed array view contains only the viewed bytes', () => {
     const slab = new Uint8Array([1, 2, 3, 4])
-    expect(copyOf(slab.subarray(1, 3))).toStrictEqual(new Uint8Array([2, 3]))
+    expect(roundTrip(slab.subarray(1, 3))).toStrictEqual(new Uint8Array([2, 3]))
   })
 
   test.each<[string, unknown]>([
@@ -119,22 +119,22 @@ describe('a snapshot', () => {
     ['a computed property', Object.defineProperty({}, 'a', { get: (): number => 1 })],
     ['a bigint', 1n],
   ])('of %s throws a Bug', (_, value) => {
-    expect(() => snapshot(value, classes)).toThrow(Bug)
+    expect(() => writeSnapshot(value, classes)).toThrow(Bug)
   })
 
   test('of a value that is nested too deeply throws', () => {
     let chain: unknown = null
     for (let i = 0; i < 600; i++) chain = [chain]
-    expect(() => snapshot(chain)).toThrow('deep')
+    expect(() => writeSnapshot(chain)).toThrow('deep')
   })
 })
 
 describe('an invalid snapshot', () => {
-  const bytes = snapshot([new Outer(), 'text', { a: new Uint32Array(3) }], classes)
+  const bytes = writeSnapshot([new Outer(), 'text', { a: new Uint32Array(3) }], classes)
 
   test('is unreadable if truncated at any offset', () => {
     for (let length = 0; length < bytes.length; length++) {
-      expect(revive(bytes.slice(0, length), classes)).toEqual({ kind: 'unreadable' })
+      expect(readSnapshot(bytes.slice(0, length), classes)).toEqual({ kind: 'unreadable' })
     }
   })
 
@@ -144,17 +144,17 @@ describe('an invalid snapshot', () => {
       fc.property(place, fc.nat(255), (at, byte) => {
         const changed = Uint8Array.from(bytes)
         changed[at] = byte
-        expect(['revived', 'unreadable']).toContain(revive(changed, classes).kind)
+        expect(['revived', 'unreadable']).toContain(readSnapshot(changed, classes).kind)
       }),
     )
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (junk) => {
-        expect(['revived', 'unreadable']).toContain(revive(junk, classes).kind)
+        expect(['revived', 'unreadable']).toContain(readSnapshot(junk, classes).kind)
       }),
     )
   })
 
   test('is unreadable if it uses an unregistered class', () => {
-    expect(revive(bytes, { Inner })).toEqual({ kind: 'unreadable' })
+    expect(readSnapshot(bytes, { Inner })).toEqual({ kind: 'unreadable' })
   })
 })

@@ -14,12 +14,16 @@ const anyText = fc
   .map((units) => String.fromCharCode(...units))
 
 /** Lead bytes at the boundaries of valid UTF-8, used to generate almost valid input. */
-const leads = [0x7f, 0x80, 0xbf, 0xc0, 0xc1, 0xc2, 0xdf, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5, 0xff]
+const LEAD_BYTES = [
+  0x7f, 0x80, 0xbf, 0xc0, 0xc1, 0xc2, 0xdf, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5, 0xff,
+]
 const anyBytes = fc
-  .array(fc.oneof(fc.nat(255), fc.constantFrom(...leads), fc.integer({ min: 0x80, max: 0xbf })))
+  .array(
+    fc.oneof(fc.nat(255), fc.constantFrom(...LEAD_BYTES), fc.integer({ min: 0x80, max: 0xbf })),
+  )
   .map((list) => Uint8Array.from(list))
 
-function platform(bytes: Uint8Array): string | undefined {
+function decodeWithTextDecoder(bytes: Uint8Array): string | undefined {
   try {
     return decoder.decode(bytes)
   } catch {
@@ -55,7 +59,7 @@ describe('UTF-8 decoding', () => {
   test('agrees with a fatal TextDecoder on any bytes', () => {
     fc.assert(
       fc.property(anyBytes, (bytes) => {
-        expect(readUtf8(bytes)).toBe(platform(bytes))
+        expect(readUtf8(bytes)).toBe(decodeWithTextDecoder(bytes))
       }),
       { numRuns: sample(2000, 200) },
     )
@@ -65,7 +69,7 @@ describe('UTF-8 decoding', () => {
     const differing: number[][] = []
     const compare = (list: number[]): void => {
       const bytes = Uint8Array.from(list)
-      if (readUtf8(bytes) !== platform(bytes)) differing.push(list)
+      if (readUtf8(bytes) !== decodeWithTextDecoder(bytes)) differing.push(list)
     }
     for (let first = 0x70; first < 256; first++) {
       for (let second = 0; second < 256; second += 3) compare([first, second])
@@ -108,16 +112,16 @@ test('long strings round-trip, with and without non-ASCII characters', () => {
 
 test('decoding a long string with scattered non-ASCII characters takes linear time', () => {
   const text = `é${'a'.repeat(998)}`.repeat(4)
-  let looks = 0
+  let byteReads = 0
   const counted = (bytes: Uint8Array): Uint8Array =>
     new Proxy(bytes, {
       get: (_, key): unknown => {
-        if (key !== 'subarray') return (looks++, Reflect.get(bytes, key))
-        return (from: number, to: number) => ((looks += to - from), bytes.subarray(from, to))
+        if (key !== 'subarray') return (byteReads++, Reflect.get(bytes, key))
+        return (from: number, to: number) => ((byteReads += to - from), bytes.subarray(from, to))
       },
     })
   expect(readUtf8(counted(encodeUtf8(text)))).toBe(text)
-  expect(looks).toBeLessThan(5 * text.length)
+  expect(byteReads).toBeLessThan(5 * text.length)
 })
 
 test('any well-formed string round-trips', () => {

@@ -1,8 +1,8 @@
 /** Tests human-readable formatting of durations, name lists and errors. */
 import { expect, test } from '@jest/globals'
-import { listed } from '../../src/base/listed.js'
+import { formatList } from '../../src/base/format-list.js'
 import { formatSeconds } from '../../src/base/quantity.js'
-import { errorCodes, errorText } from '../../src/base/thrown.js'
+import { errorCodes, errorMessage } from '../../src/base/error-details.js'
 
 test('durations are formatted in two units, and negative durations as 0 s', () => {
   expect([-3700, -0.4, 0, 59.2, 7500].map(formatSeconds)).toEqual([
@@ -12,9 +12,9 @@ test('durations are formatted in two units, and negative durations as 0 s', () =
 
 test('a long list of names ends with "1 other" or "N others"', () => {
   const names = Array.from({ length: 8 }, (_, i) => `n${i + 1}`)
-  expect(listed(names.slice(0, 2))).toBe('n1 and n2')
-  expect(listed(names.slice(0, 7))).toBe('n1, n2, n3, n4, n5, n6 and 1 other')
-  expect(listed(names)).toBe('n1, n2, n3, n4, n5, n6 and 2 others')
+  expect(formatList(names.slice(0, 2))).toBe('n1 and n2')
+  expect(formatList(names.slice(0, 7))).toBe('n1, n2, n3, n4, n5, n6 and 1 other')
+  expect(formatList(names)).toBe('n1, n2, n3, n4, n5, n6 and 2 others')
 })
 
 test('an AggregateError from a failed connection yields the first message and its code', () => {
@@ -24,8 +24,8 @@ test('an AggregateError from a failed connection yields the first message and it
   // `net.connect` throws this for `localhost`, which has two addresses.
   const both = Object.assign(new AggregateError(refused), { code: 'ECONNREFUSED' })
   const fetched = new TypeError('fetch failed', { cause: both })
-  expect(errorText(both)).toBe('connect ECONNREFUSED 127.0.0.1:1')
-  expect(errorText(fetched)).toBe('connect ECONNREFUSED 127.0.0.1:1')
+  expect(errorMessage(both)).toBe('connect ECONNREFUSED 127.0.0.1:1')
+  expect(errorMessage(fetched)).toBe('connect ECONNREFUSED 127.0.0.1:1')
   expect(errorCodes(fetched)[0]).toBe('ECONNREFUSED')
-  expect(errorText(new Error(''))).toBe('Error')
+  expect(errorMessage(new Error(''))).toBe('Error')
 })

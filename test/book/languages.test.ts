@@ -27,7 +27,7 @@ import { Facts } from '../../book/course/solution/facts.js'
 import { Members } from '../../book/course/solution/members.js'
 import { Swim } from '../../book/course/solution/swim.js'
 import { chapters, skeleton, solution } from '../../book/course/subjects.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { soaking } from '../soak.js'
 
@@ -39,7 +39,7 @@ afterAll(() => {
 })
 
 const chapter = (number: number): Chapter =>
-  known(
+  assertDefined(
     all.find((each) => each.number === number),
     `chapter ${number}`,
   )
@@ -219,7 +219,7 @@ function compiled(language: Language, stand: Stand, file: string): ProgramPart {
     expect(built(recipe)).toBeUndefined()
     compiledOnce.set(key, program(recipe))
   }
-  return known(compiledOnce.get(key), key)
+  return assertDefined(compiledOnce.get(key), key)
 }
 
 /** Of each language how it is found, and the calls that must say nothing of its files. */

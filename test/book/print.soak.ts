@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onPath, present } from '../../scripts/mdbook.mjs'
 import { print } from '../../scripts/print.mjs'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { browserPath } from '../browser.js'
 
 const path = process.env['PATH'] ?? ''
@@ -38,7 +38,7 @@ here(`the whole book in print${missing === undefined ? '' : `: ${missing} is mis
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'murmur-print-'))
     const build = ['build', 'book', '--dest-dir', folder]
-    execFileSync(known(tools.mdBook, 'mdbook'), build, { stdio: 'ignore' })
+    execFileSync(assertDefined(tools.mdBook, 'mdbook'), build, { stdio: 'ignore' })
     await print(folder, () => undefined)
     const text = poppler('pdftotext', ['-layout'], '-')
     pages = ['', ...text.split('\f')].map((page) => page.replace(/\s+/g, ' ').trim())
@@ -47,7 +47,7 @@ here(`the whole book in print${missing === undefined ? '' : `: ${missing} is mis
   afterAll(() => rmSync(folder, { recursive: true }))
 
   test('epubcheck finds nothing', () => {
-    const program = known(tools.epubcheck, 'epubcheck')
+    const program = assertDefined(tools.epubcheck, 'epubcheck')
     // Debian's is the jar itself.
     const isJar = readFileSync(program).toString('latin1', 0, 2) === 'PK'
     const args = [...(isJar ? ['-jar', program] : []), join(folder, 'murmuration.epub')]

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { present } from '../../scripts/mdbook.mjs'
 import { NO_BROWSER, print } from '../../scripts/print.mjs'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 
 const played = (name: string): string =>
   `<div class="play" data-figure="${name}"><p>This figure needs JavaScript.</p></div>
@@ -50,7 +50,7 @@ here(`the book in print${mdbook === null ? ': mdBook is missing' : ''}`, () => {
     mkdirSync(join(folder, 'src/more'), { recursive: true })
     cpSync('book/src/interactive', join(folder, 'src/interactive'), { recursive: true })
     for (const [name, text] of Object.entries(PAGES)) writeFileSync(join(folder, 'src', name), text)
-    expect(spawnSync(known(mdbook, 'mdbook'), ['build', folder]).status).toBe(0)
+    expect(spawnSync(assertDefined(mdbook, 'mdbook'), ['build', folder]).status).toBe(0)
     await print(
       join(folder, 'book'),
       (sentence) => said.push(sentence),

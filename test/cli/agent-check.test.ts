@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import { noteLeft } from '../../src/agent/disk/witness.js'
-import { checkLines } from '../../src/cli/agent-check.js'
+import { writeLeftMarker } from '../../src/agent/disk/node-manifest.js'
+import { formatAgentCheck } from '../../src/cli/agent-check.js'
 
 const resolver = {
   addresses: (host: string) =>
@@ -17,7 +17,7 @@ test('addresses, seeds as resolved, files and warnings are told', async () => {
   const dataDir = './no-such-data'
   const seeds = ['n2:7946', 'n3:7946']
   const given = configurationOf({ name: 'n1', bind: '127.0.0.1:7000', seeds, dataDir })
-  const lines = await checkLines(given, ['agent.yaml is empty.'], resolver)
+  const lines = await formatAgentCheck(given, ['agent.yaml is empty.'], resolver)
   expect(lines).toEqual([
     'The agent would start with:',
     '  name          n1',
@@ -38,7 +38,7 @@ test('addresses, seeds as resolved, files and warnings are told', async () => {
 
 test('an agent without --bind may take another place than the usual one', async () => {
   const free = 'Note: If another agent is running on this host'
-  expect(await checkLines(configurationOf({}), [], resolver)).toEqual(
+  expect(await formatAgentCheck(configurationOf({}), [], resolver)).toEqual(
     expect.arrayContaining([expect.stringContaining(free)]),
   )
 })
@@ -46,12 +46,12 @@ test('an agent without --bind may take another place than the usual one', async 
 test('who would start a node that left the ring for good is told that it cannot join', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'murmur-check-'))
   const notes = async (): Promise<string[]> =>
-    (await checkLines(configurationOf({ bind: '127.0.0.1:7000', dataDir }), [], resolver)).filter(
-      (line) => line.startsWith('Note:'),
-    )
+    (
+      await formatAgentCheck(configurationOf({ bind: '127.0.0.1:7000', dataDir }), [], resolver)
+    ).filter((line) => line.startsWith('Note:'))
   try {
     expect(await notes()).toEqual([])
-    await noteLeft(dataDir)
+    await writeLeftMarker(dataDir)
     expect(await notes()).toEqual([expect.stringMatching(/left the ring.*empty directory/)])
   } finally {
     rmSync(dataDir, { recursive: true })

@@ -13,10 +13,10 @@ import {
 import { readFile, writeFile } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { alone } from '../../src/cli/alone.js'
-import { freeBase } from '../../src/cli/local/ports.js'
-import { readState } from '../../src/cli/local/state.js'
-import { run } from '../../src/cli/run.js'
+import { withFileLock } from '../../src/cli/file-lock.js'
+import { findFreeBasePort } from '../../src/cli/local/ports.js'
+import { readLocalState } from '../../src/cli/local/state.js'
+import { runCli } from '../../src/cli/run.js'
 import { FakeWorld } from './fake-world.js'
 
 let dir = ''
@@ -34,10 +34,10 @@ const addOne = async (): Promise<void> => {
 }
 
 test('nothing that another writes is lost, and no lock file stays', async () => {
-  const failing = alone(file, () => Promise.reject(new Error('its own')))
+  const failing = withFileLock(file, () => Promise.reject(new Error('its own')))
   await Promise.all([
     expect(failing).rejects.toThrow('its own'),
-    ...Array.from({ length: 20 }, () => alone(file, addOne)),
+    ...Array.from({ length: 20 }, () => withFileLock(file, addOne)),
   ])
   expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual(['20', ['file']])
 })
@@ -51,7 +51,7 @@ test.each([
   writeFileSync(`${file}.murmur-lock`, text())
   const then = new Date(Date.now() - age)
   utimesSync(`${file}.murmur-lock`, then, then)
-  await Promise.all(Array.from({ length: 5 }, () => alone(file, addOne)))
+  await Promise.all(Array.from({ length: 5 }, () => withFileLock(file, addOne)))
   expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual(['5', ['file']])
 })
 
@@ -61,7 +61,7 @@ test.each<[string, (path: string) => void]>([
 ])('%s that has the name of the lock stays, and holds nobody up', async (_, make) => {
   make(`${file}.murmur-lock`)
   utimesSync(`${file}.murmur-lock`, 0, 0)
-  await alone(file, addOne)
+  await withFileLock(file, addOne)
   expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual([
     '1',
     ['file', 'file.murmur-lock'],
@@ -70,16 +70,19 @@ test.each<[string, (path: string) => void]>([
 
 test('the file that a script has given to flock stays, and holds nobody up', async () => {
   writeFileSync(`${file}.lock`, '')
-  await alone(file, addOne)
+  await withFileLock(file, addOne)
   expect(readdirSync(dir)).toEqual(['file', 'file.lock'])
 })
 
 test('keys that are made at once make one valid keyring', async () => {
   const keyring = join(dir, 'keyring')
-  const make = () => run(['key', 'new', keyring], new FakeWorld())
+  const make = () => runCli(['key', 'new', keyring], new FakeWorld())
   expect(await Promise.all(Array.from({ length: 5 }, make))).toEqual([0, 0, 0, 0, 0])
   const world = new FakeWorld()
-  expect([await run(['key', 'check', keyring, '--json'], world), world.err.text]).toEqual([0, ''])
+  expect([await runCli(['key', 'check', keyring, '--json'], world), world.err.text]).toEqual([
+    0,
+    '',
+  ])
   expect(JSON.parse(world.out.text)).toMatchObject({ keys: [1, 2, 3, 4, 5].map((id) => ({ id })) })
 })
 
@@ -94,13 +97,13 @@ test.each([
   writeFileSync(script, agent)
   process.argv = [process.execPath, script]
   const local = (...words: string[]) =>
-    run(['local', ...words, '--dir', join(dir, 'l')], new FakeWorld())
+    runCli(['local', ...words, '--dir', join(dir, 'l')], new FakeWorld())
   try {
-    const base = String(await freeBase(20_000, 5))
+    const base = String(await findFreeBasePort(20_000, 5))
     await local('up', '-n', '1', '--base-port', base, '--detach')
     await Promise.all(Array.from({ length: count }, () => local('add')))
   } finally {
     process.argv = argv
   }
-  expect(readState(join(dir, 'l'))?.agents.map(({ name }) => name)).toEqual(names)
+  expect(readLocalState(join(dir, 'l'))?.agents.map(({ name }) => name)).toEqual(names)
 })

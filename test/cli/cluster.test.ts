@@ -8,8 +8,8 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import * as v from 'valibot'
-import { answers } from '../../src/client/answers.js'
-import { accusers } from '../../src/cli/layout/story.js'
+import { responseSchemas } from '../../src/client/response-schemas.js'
+import { findSuspicionReports } from '../../src/cli/layout/explanation.js'
 import type { NodeStatus } from '../../src/cluster/reports/status.js'
 import { coming, until } from '../until.js'
 import { buildCommand, ending, freeBasePort, LiveCluster, type Ended } from './live-cluster.js'
@@ -58,7 +58,7 @@ describe('three agents', () => {
     expect(status.code).toBe(0)
     expect(status.out.split('\n').filter((line) => line.startsWith('UN'))).toHaveLength(3)
     const info = await cluster.ask('info', '--json', '--api', 'n3')
-    expect(v.parse(answers.info, JSON.parse(info.out)).name).toBe('n3')
+    expect(v.parse(responseSchemas.info, JSON.parse(info.out)).name).toBe('n3')
     const gossip = await cluster.ask('gossipinfo')
     expect(gossip.out).toContain(`/127.0.0.1:${basePort}\n  generation:`)
     const detector = await cluster.ask('failuredetector')
@@ -79,7 +79,10 @@ describe('three agents', () => {
       expect(new Set(told.map(({ out }) => out)).size).toBe(1)
       expect(told.map(({ code }) => code)).toEqual([0, 0, 0])
     }
-    const { nodes } = v.parse(answers.ring, JSON.parse((await cluster.ask('ring', '--json')).out))
+    const { nodes } = v.parse(
+      responseSchemas.ring,
+      JSON.parse((await cluster.ask('ring', '--json')).out),
+    )
     expect(nodes.map(({ tokens }) => tokens.length)).toEqual([16, 16, 16])
     expect(nodes.reduce((sum, { owns }) => sum + (owns ?? 0), 0)).toBeCloseTo(1, 9)
     const own = nodes.find(({ name }) => name === 'n2')?.tokens ?? []
@@ -132,10 +135,10 @@ describe('a killed agent', () => {
     const { out } = await cluster.ask('ring', '-r')
     expect(out.match(/^n2 +rack1 +Down +Normal/gm)).toHaveLength(16)
     const told = await cluster.ask('explain', 'n2', '--json')
-    const story = v.parse(answers.explanation, JSON.parse(told.out))
+    const story = v.parse(responseSchemas.explanation, JSON.parse(told.out))
     expect(story).toMatchObject({ node: 'n2', hostId: before?.hostId, verdict: 'down' })
     // A busy machine may have had it suspected before, and acquitted.
-    const accused = accusers(story.evidence)
+    const accused = findSuspicionReports(story.evidence)
     expect(accused.length).toBeGreaterThan(0)
     for (const { by, phi, time } of accused) {
       expect(OTHERS).toContain(by)

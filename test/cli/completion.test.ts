@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { FakeWorld } from './fake-world.js'
 
 let folder = ''
@@ -15,7 +15,7 @@ let folder = ''
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'murmur-tab-'))
   const world = new FakeWorld()
-  expect(await run(['completion', 'bash'], world)).toBe(0)
+  expect(await runCli(['completion', 'bash'], world)).toBe(0)
   writeFileSync(join(folder, 'murmur.bash'), world.out.text)
   const answers = ['--json\\tas JSON', '--watch', 'lan\\tquick', 'n3', 'doc:17', ':4'].join('\\n')
   const stub = `#!/bin/sh\nprintf '<%s>' "$@" >"$0.asked"\nprintf -- '${answers}\\n'\n`

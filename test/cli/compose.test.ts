@@ -11,8 +11,8 @@ import * as v from 'valibot'
 import { parse } from 'yaml'
 import { runAgent } from '../../src/agent/agent.js'
 import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../src/agent/running.js'
-import { encryptionIn } from '../../src/cluster/reports/encryption-fact.js'
+import type { Agent } from '../../src/agent/running-agent.js'
+import { findEncryptionState } from '../../src/cluster/reports/encryption-metadata.js'
 import { until } from '../until.js'
 import { buildCommand, freeBasePort } from './live-cluster.js'
 
@@ -103,7 +103,7 @@ test('the compose file has five agents in two racks, with a ring, and encrypted 
   await until(() => agents.every((agent) => agent.ring().members.length === 5))
   const said = (): string[] =>
     agents.flatMap((agent) =>
-      agent.node.view(agent.now()).members.map(({ facts }) => encryptionIn(facts).mode),
+      agent.node.view(agent.now()).members.map(({ facts }) => findEncryptionState(facts).mode),
     )
   await until(() => said().join() === Array(25).fill('require').join())
   const racks = Object.values(nodes).map(({ environment }) => environment['MURMUR_RACK'])

@@ -1,12 +1,12 @@
 /** `murmur explain database`: who takes writes, and why the one before does not any more. */
 import { expect, test } from '@jest/globals'
-import { databaseLines } from '../../src/cli/layout/database.js'
-import { dayAndTime } from '../../src/cli/layout/time.js'
-import type { DatabaseStory } from '../../src/client/database-answers.js'
+import { formatDatabaseHistory } from '../../src/cli/layout/database.js'
+import { formatDateTime } from '../../src/cli/layout/time.js'
+import type { DatabaseHistoryResponse } from '../../src/client/database-schemas.js'
 
 const START = Date.UTC(2026, 0, 2, 3, 12, 14)
 const at = (seconds: number): string => new Date(START + seconds * 1000).toISOString()
-const time = (seconds: number): string => dayAndTime(START + seconds * 1000)
+const time = (seconds: number): string => formatDateTime(START + seconds * 1000)
 
 const second = {
   ...{ primary: 'pg2', since: at(30), until: null, silentSince: null },
@@ -17,7 +17,7 @@ const first = {
   node: { hostId: 'a', name: 'h1', liveness: 'down', seenSince: at(1) },
 } as const
 
-test.each<[what: string, terms: DatabaseStory['terms'], lines: readonly string[]]>([
+test.each<[what: string, terms: DatabaseHistoryResponse['terms'], lines: readonly string[]]>([
   [
     'another took over from one that fell silent',
     [second, first],
@@ -43,5 +43,5 @@ test.each<[what: string, terms: DatabaseStory['terms'], lines: readonly string[]
     ],
   ],
 ])('%s', (_, terms, lines) => {
-  expect(databaseLines({ database: 'shop', terms }, START + 60_000)).toEqual(lines)
+  expect(formatDatabaseHistory({ database: 'shop', terms }, START + 60_000)).toEqual(lines)
 })

@@ -6,13 +6,18 @@ import { readScenario } from '../../simulations/laboratory/scenario-file.js'
 import { configurationOf, loadConfiguration } from '../../src/agent/configuration/configuration.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { agentSettings } from '../../src/agent/configuration/settings.js'
-import { acceptedNames, environmentName, flagName, settle } from '../../src/base/settings.js'
+import {
+  acceptedNames,
+  environmentName,
+  flagName,
+  resolveSettings,
+} from '../../src/base/settings.js'
 import type { Setting } from '../../src/base/settings.js'
-import { agentCommand } from '../../src/cli/agent-command.js'
-import { bareProgram } from '../../src/cli/bare-program.js'
+import { addAgentCommand } from '../../src/cli/agent-command.js'
+import { createBaseProgram } from '../../src/cli/base-program.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { run } from '../../src/cli/run.js'
-import { gossipSettings, settingsFor } from '../../src/gossip/settings.js'
+import { runCli } from '../../src/cli/run.js'
+import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.js'
 import { FakeWorld } from './fake-world.js'
 
 type Given = Readonly<Record<string, unknown>>
@@ -35,9 +40,9 @@ async function load(flags: Given, env: Record<string, string> = {}, file: Given 
 
 async function parseAgentFlags(given: Given): Promise<Given> {
   const world = new FakeWorld()
-  const program = bareProgram(world)
+  const program = createBaseProgram(world)
   let parsed: Given = {}
-  agentCommand(program, world, (flags) => {
+  addAgentCommand(program, world, (flags) => {
     parsed = flags
     return Promise.resolve()
   })
@@ -66,7 +71,7 @@ const SOURCES: [string, object, (given: Given) => object | Promise<object>][] = 
   ['environment variables', agentSettings, (given) => load({}, toEnvironment(given))],
   ['the settings file', agentSettings, (given) => load({}, {}, given)],
   ['configurationOf', agentSettings, (given) => configurationOf(given)],
-  ['settingsFor', gossipSettings, (given) => settingsFor('wan', given)],
+  ['settingsFor', gossipSettings, (given) => createGossipSettings('wan', given)],
   ['a scenario file', gossipSettings, (given) => readSettingsOfScenario(given).settings],
   [
     'simulate --set',
@@ -102,7 +107,7 @@ describe.each(SOURCES)('renamed settings in %s', (_, table, apply) => {
 
 test('every renamed setting reports a conflict under its former name', () => {
   for (const { key, name, value, usual } of renamed) {
-    const { problems } = settle(agentSettings, { [key]: value, [name]: usual })
+    const { problems } = resolveSettings(agentSettings, { [key]: value, [name]: usual })
     expect(problems.map(({ setting }) => setting)).toEqual([key])
   }
 })
@@ -177,7 +182,7 @@ test.each([
 ])('cluster %s is also listed and accepted as cluster %s', async (name, former) => {
   const help = async (...words: string[]): Promise<string> => {
     const world = new FakeWorld()
-    expect(await run(['cluster', ...words, '--help'], world)).toBe(0)
+    expect(await runCli(['cluster', ...words, '--help'], world)).toBe(0)
     return world.out.text
   }
   expect(await help(former)).toBe(await help(name))

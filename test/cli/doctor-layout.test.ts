@@ -1,13 +1,13 @@
 /** How `murmur doctor` and `murmur explain` lay out problems. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { toldStep, type AdvisedStep } from '../../src/base/advice.js'
-import { styleFor } from '../../src/cli/client/typed-here.js'
-import { doctorLines } from '../../src/cli/layout/doctor.js'
-import { storyLines } from '../../src/cli/layout/story.js'
+import { toApiStep, type AdvisedStep } from '../../src/base/advice.js'
+import { createCommandStyle } from '../../src/cli/client/command-style.js'
+import { formatDoctorReport } from '../../src/cli/layout/doctor.js'
+import { formatExplanation } from '../../src/cli/layout/explanation.js'
 import { wrapParagraph } from '../../src/cli/terminal/clip.js'
 import { createFinding, type Finding } from '../../src/cluster/reports/finding.js'
-import { PHI_PROVED } from '../../src/gossip/probes/phi.js'
+import { PHI_CRASH_PROOF } from '../../src/gossip/probes/phi.js'
 
 const URL = 'http://127.0.0.1:7980'
 const STEPS: readonly AdvisedStep[] = [
@@ -29,10 +29,10 @@ function print(found: readonly Finding[], columns: number, api?: string): string
   const findings = found.map(({ evidence, steps, ...finding }) => ({
     ...finding,
     evidence: { ...evidence },
-    steps: steps.map(toldStep).map(({ says, saysParts }) => ({ do: 'mend', says, saysParts })),
+    steps: steps.map(toApiStep).map(({ says, saysParts }) => ({ do: 'mend', says, saysParts })),
   }))
   const answer = { well: true, findings, mayFail: 0, needed: [] }
-  return doctorLines(answer, URL, { columns, style: styleFor(api) })
+  return formatDoctorReport(answer, URL, { columns, style: createCommandStyle(api) })
 }
 
 test('doctor shows impact, causes, numbered steps and the runbook link within 80 columns', () => {
@@ -65,13 +65,15 @@ test('doctor shows a finding of version 0.1.0, and adds --api only to its local 
   const next = 'Run `murmur remove n3`, or `murmur info` on its host.'
   const findings = [{ code: 'node.down', grave: false, what: 'n3 is down', next }]
   const answer = { well: true, findings, mayFail: null, needed: [] }
-  expect(doctorLines(answer, URL, { columns: 80, style: styleFor('n1') })).toEqual([
-    'Cause:',
-    ' - n3 is down (node.down)',
-    'Steps:',
-    ' 1. Run `murmur remove n3 --api n1`, or `murmur info` on its host.',
-    'Runbook: http://127.0.0.1:7980/runbook#nodedown',
-  ])
+  expect(formatDoctorReport(answer, URL, { columns: 80, style: createCommandStyle('n1') })).toEqual(
+    [
+      'Cause:',
+      ' - n3 is down (node.down)',
+      'Steps:',
+      ' 1. Run `murmur remove n3 --api n1`, or `murmur info` on its host.',
+      'Runbook: http://127.0.0.1:7980/runbook#nodedown',
+    ],
+  )
 })
 
 test('wrapping loses no word, breaks no command, and exceeds the width only for a single item', () => {
@@ -94,9 +96,9 @@ test('wrapping loses no word, breaks no command, and exceeds the width only for 
 })
 
 test('explain shows a refused connection as such, not as a phi', () => {
-  const evidence = [{ time: 0, kind: 'suspect', by: 'n4', phi: PHI_PROVED, detail: 'refused' }]
+  const evidence = [{ time: 0, kind: 'suspect', by: 'n4', phi: PHI_CRASH_PROOF, detail: 'refused' }]
   const story = { node: 'n5', hostId: 'h5', verdict: 'down', since: 0, evidence }
-  const text = storyLines(story, 'a:1', 1000).join('\n')
+  const text = formatExplanation(story, 'a:1', 1000).join('\n')
   expect(text).toContain('(connection refused)')
-  expect(text).not.toContain(String(PHI_PROVED))
+  expect(text).not.toContain(String(PHI_CRASH_PROOF))
 })

@@ -4,15 +4,15 @@
 import { describe, expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { events } from '../../src/agent/events/events.js'
+import { EVENT_DEFINITIONS } from '../../src/agent/events/events.js'
 import { routes } from '../../src/client/routes.js'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
-import { FORMER } from '../../src/cli/former-names.js'
-import { run } from '../../src/cli/run.js'
+import { FOREIGN_COMMANDS } from '../../src/cli/foreign-commands.js'
+import { runCli } from '../../src/cli/run.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { FINDINGS } from '../../src/cluster/reports/finding.js'
-import { commandOf } from '../../src/base/advice.js'
-import { recoverySteps } from '../../src/cluster/recovery-advice.js'
+import { getStepCommand } from '../../src/base/advice.js'
+import { listRecoverySteps } from '../../src/cluster/recovery-advice.js'
 import type { Command } from 'commander'
 import { founders, idOf } from '../cluster/fixture.js'
 import { sourcesUnder } from '../sources.js'
@@ -72,7 +72,7 @@ describe.each(PAGES)('%s', (page) => {
 
 test('every name that is answered stands in docs/coming-from.md, with the same words', () => {
   const page = read('docs/coming-from.md')
-  for (const [name, { type }] of FORMER) {
+  for (const [name, { type }] of FOREIGN_COMMANDS) {
     const rows = page.split('\n').filter((row) => row.startsWith('| '))
     const row = rows.find((each) => each.split(' | ')[0]?.match(`\`${name}\\b`))
     const words = type === '' ? '| none |' : type.split(' ')[0]
@@ -86,10 +86,14 @@ test('every command of docs/coming-from.md is a command here, or is answered wit
   for (const [, there = '', here = ''] of rows)
     for (const [, typed = ''] of there.matchAll(/`([a-z][^`]*)`/g)) {
       const words = typed.split(' ')
-      if (program.commands.some((each) => each.name() === words[0] && !FORMER.has(each.name())))
+      if (
+        program.commands.some(
+          (each) => each.name() === words[0] && !FOREIGN_COMMANDS.has(each.name()),
+        )
+      )
         continue
       const world = new FakeWorld()
-      expect([typed, await run(words, world)]).toEqual([typed, 2])
+      expect([typed, await runCli(words, world)]).toEqual([typed, 2])
       const [command] = /(?<=`murmur )[a-z]+/.exec(here) ?? [
         here === 'none' ? 'no equivalent' : 'murmur',
       ]
@@ -105,7 +109,7 @@ describe('src/README.md', () => {
     expect(strangeIn(page)).toEqual([])
     const drawing = `
     gossip/gossip.ts         hear(), mishear(): prober.ts answers
-    gossip/probes/prober.ts  wake(): as rotation.ts and notation.ts say`
+    gossip/probes/prober.ts  wake(): as probe-order.ts and notation.ts say`
     expect(strangeIn(drawing)).toEqual([
       'gossip/gossip.ts mishear()',
       'gossip/prober.ts',
@@ -203,7 +207,7 @@ test('docs/api.md lists exactly the events that an agent emits', () => {
   const [, section = ''] = /^## events\n([^]*?)^## /m.exec(read('docs/api.md')) ?? []
   const firstCells = section.match(/^\| `[^|]*/gm) ?? []
   const listed = firstCells.flatMap((cell) => cell.match(/[\w-]+\.[\w-]+/g) ?? [])
-  expect(listed.sort()).toEqual(Object.keys(events).sort())
+  expect(listed.sort()).toEqual(Object.keys(EVENT_DEFINITIONS).sort())
 })
 
 test('docs/SUMMARY.md lists every page of the manual', () => {
@@ -248,13 +252,13 @@ test('docs/runbook.md has the commands that agents advise for nodes that are dow
   const [n3, n4] = ['n3', 'n4'].map(idOf)
   const both = [n3 ?? '', n4 ?? '']
   const told = {
-    'node.down': recoverySteps(record, [n3 ?? '']),
-    'ranges.unavailable': recoverySteps(record, both, 'majority'),
+    'node.down': listRecoverySteps(record, [n3 ?? '']),
+    'ranges.unavailable': listRecoverySteps(record, both, 'majority'),
     // The last step there leads to this very section.
-    'ring.frozen': recoverySteps(record, both, 'voters').filter((step) => step.do !== 'read'),
+    'ring.frozen': listRecoverySteps(record, both, 'voters').filter((step) => step.do !== 'read'),
   }
   for (const [code, steps] of Object.entries(told)) {
-    const commands = steps.flatMap((step) => commandOf(step)?.join(' ') ?? [])
+    const commands = steps.flatMap((step) => getStepCommand(step)?.join(' ') ?? [])
     const written = said(code).match(/(?<=`)murmur [^`]*/g) ?? []
     expect(written.filter((each) => commands.includes(each))).toEqual(commands)
   }

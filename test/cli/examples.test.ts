@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
 import { bundled } from '../bundled.js'
 import { coming, PATIENCE, until } from '../until.js'
@@ -82,7 +82,7 @@ class Lines {
 
   async match(pattern: RegExp): Promise<RegExpExecArray> {
     await until(() => pattern.test(this.text) && this.text.endsWith('\n'), String(pattern))
-    return known(pattern.exec(this.text), 'a match')
+    return assertDefined(pattern.exec(this.text), 'a match')
   }
 }
 

@@ -58,7 +58,7 @@ export class FakeWorld implements CommandContext {
     return () => void this.listeners.delete(then)
   }
 
-  onHalt(then: (isHalted: boolean) => void): () => void {
+  onSuspend(then: (isHalted: boolean) => void): () => void {
     this.halted.add(then)
     return () => void this.halted.delete(then)
   }

@@ -1,7 +1,7 @@
 /** Server-sent events: cut anywhere, each given once, taken up again where the connection broke. */
 import { describe, expect, test } from '@jest/globals'
 import type { ServerResponse } from 'node:http'
-import { follow } from '../../src/cli/client/follow.js'
+import { followAgent } from '../../src/cli/client/follow.js'
 import { EventParser } from '../../src/client/event-parser.js'
 import { json, withServer } from './fake-world.js'
 
@@ -50,9 +50,9 @@ describe('following', () => {
           path: '/v1/events',
           stop: stop.signal,
           pause: 1,
-          lost: (why: Error) => void lost.push(why.message),
+          onDisconnect: (why: Error) => void lost.push(why.message),
         }
-        for await (const { data } of follow(following)) {
+        for await (const { data } of followAgent(following)) {
           heard.push(data)
           if (heard.length === 3) stop.abort()
           else connection?.destroy()
@@ -78,8 +78,14 @@ describe('following', () => {
         const how = { stop: stop.signal, pause: 1, silence: 100 }
         const tell = (why: Error): void => void lost.push(why.message)
         const heard: string[] = []
-        const following = { url: `http://${address}`, path: '/v1/events', ...how, lost: tell }
-        for await (const { data } of follow(following)) if (heard.push(data) === 2) stop.abort()
+        const following = {
+          url: `http://${address}`,
+          path: '/v1/events',
+          ...how,
+          onDisconnect: tell,
+        }
+        for await (const { data } of followAgent(following))
+          if (heard.push(data) === 2) stop.abort()
         expect(heard).toEqual(['number 1', 'number 2'])
         expect(lost).toEqual([expect.stringContaining('for 100 ms')])
       },
@@ -92,7 +98,7 @@ describe('following', () => {
       (_, response) => json(response, { error }, 503),
       async (address) => {
         const stop = new AbortController().signal
-        const first = follow({ url: `http://${address}`, path: '/v1/events', stop }).next()
+        const first = followAgent({ url: `http://${address}`, path: '/v1/events', stop }).next()
         await expect(first).rejects.toThrow('64 programs listen already: End one.')
       },
     )
@@ -111,9 +117,9 @@ describe('following', () => {
         const stop = new AbortController().signal
         const heard: string[] = []
         const lost: string[] = []
-        const how = { stop, pause: 1, lost: (why: Error) => void lost.push(why.message) }
+        const how = { stop, pause: 1, onDisconnect: (why: Error) => void lost.push(why.message) }
         const read = async (): Promise<void> => {
-          for await (const { data } of follow({ url: `http://${address}`, path: '/', ...how }))
+          for await (const { data } of followAgent({ url: `http://${address}`, path: '/', ...how }))
             heard.push(data)
         }
         await expect(read()).rejects.toThrow('Epoch 2 is forgotten: From 9.')

@@ -8,10 +8,10 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { ask } from '../../src/cli/client/api.js'
-import { listed } from '../../src/cli/local/cluster.js'
-import { loopback, portsOf } from '../../src/cli/local/ports.js'
-import { CLUSTER } from '../../src/cli/local/process.js'
+import { callAgent } from '../../src/cli/client/api.js'
+import { listLocalAgents } from '../../src/cli/local/cluster.js'
+import { toLoopbackAddress, getAgentPorts } from '../../src/cli/local/ports.js'
+import { LOCAL_CLUSTER_NAME } from '../../src/cli/local/process.js'
 import { buildCommand, freeBasePort, LiveCluster } from './live-cluster.js'
 import { coming } from '../until.js'
 import { until } from './proof/course.js'
@@ -41,11 +41,16 @@ afterAll(async () => {
 
 /** An agent none of whose files may grow beyond 128 KiB, less than a batch: to it the disk is full. */
 function cramped(): ChildProcess {
-  const ports = portsOf(base, 3)
+  const ports = getAgentPorts(base, 3)
   const args = [
-    ...['agent', '--name', 'n4', '--cluster', CLUSTER, ...FLAGS],
-    ...['--bind', loopback(ports.gossip), '--api', loopback(ports.api)],
-    ...['--seeds', listed(cluster.dir)[0]?.bind ?? '', '--data-dir', join(cluster.folder, 'n4')],
+    ...['agent', '--name', 'n4', '--cluster', LOCAL_CLUSTER_NAME, ...FLAGS],
+    ...['--bind', toLoopbackAddress(ports.gossip), '--api', toLoopbackAddress(ports.api)],
+    ...[
+      '--seeds',
+      listLocalAgents(cluster.dir)[0]?.bind ?? '',
+      '--data-dir',
+      join(cluster.folder, 'n4'),
+    ],
   ]
   const root = new URL('../../', import.meta.url).pathname
   const command = `trap '' XFSZ; ulimit -S -f 256; exec "$0" "$@"`
@@ -64,7 +69,7 @@ test('a joiner whose disk is full waits, says so, and goes on once there is room
   expect(await cluster.murmur('kv', 'import', 'shop', 'rows.csv')).toMatchObject({ code: 0 })
 
   fourth = cramped()
-  const doctor = () => ask(cluster.url('n1'), 'GET /v1/doctor', {})
+  const doctor = () => callAgent(cluster.url('n1'), 'GET /v1/doctor', {})
   const full = /^n4 .*Cannot use the store/
   await until('the doctor knows', async () => {
     const { findings } = await doctor()

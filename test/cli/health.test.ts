@@ -1,12 +1,12 @@
 /** `murmur health` and `murmur doctor --exit-code` against agents that are played. */
 import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { clusterStatus, FakeWorld, id, json, nodeStatus, withServer } from './fake-world.js'
 
 async function call(words: string): Promise<{ code: number; out: string; err: string }> {
   const world = new FakeWorld()
-  const code = await run(words.split(' '), world)
+  const code = await runCli(words.split(' '), world)
   return { code, out: world.out.text, err: world.err.text }
 }
 

@@ -9,9 +9,9 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import { openLog } from '../../src/agent/events/own-log.js'
-import type { Agent } from '../../src/agent/running.js'
-import { run } from '../../src/cli/run.js'
+import { openLog } from '../../src/agent/events/agent-log.js'
+import type { Agent } from '../../src/agent/running-agent.js'
+import { runCli } from '../../src/cli/run.js'
 import { coming } from '../until.js'
 import { FakeWorld } from './fake-world.js'
 
@@ -53,7 +53,7 @@ afterAll(async () => {
 async function said(...args: readonly string[]): Promise<string> {
   const world = new FakeWorld()
   world.cwd = folder
-  await run(args, world)
+  await runCli(args, world)
   return world.out.text + world.err.text
 }
 

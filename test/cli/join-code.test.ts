@@ -5,8 +5,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openKeyring } from '../../src/agent/encryption/keyring-file.js'
-import { keyLabel } from '../../src/agent/keys/keyring.js'
-import { run } from '../../src/cli/run.js'
+import { formatKeyLabel } from '../../src/agent/keys/keyring.js'
+import { runCli } from '../../src/cli/run.js'
 import {
   agentInfo,
   clusterStatus,
@@ -22,8 +22,8 @@ afterAll(() => rmSync(folder, { recursive: true }))
 
 /** Makes a keyring. @returns an agent that has it */
 async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true, mode = 'require') {
-  expect(await run(['key', 'new', keyring], new FakeWorld())).toBe(0)
-  const text = `${mode} ${keyLabel((await openKeyring(keyring)).keys[0])}`
+  expect(await runCli(['key', 'new', keyring], new FakeWorld())).toBe(0)
+  const text = `${mode} ${formatKeyLabel((await openKeyring(keyring)).keys[0])}`
   const member = {
     ...{ hostId: id('1'), name: 'n1', address: '10.0.0.1:7946', dc: 'dc1', rack: 'r1' },
     ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
@@ -51,7 +51,7 @@ test.each([
 ])('an exchange says whether agents carry it out (own keys: %s)', async (ownKeys, said) => {
   await withServer(await agentWith(join(folder, String(ownKeys)), ownKeys), async (api) => {
     const world = new FakeWorld()
-    expect(await run(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
+    expect(await runCli(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
     expect(world.out.text + world.err.text).toMatch(new RegExp(`^${said}`))
     expect(world.out.text + world.err.text).not.toMatch(/`murmur [a-z ]+`/)
   })
@@ -63,7 +63,7 @@ test.each([
 ])('the line for further hosts has all that they need (keys: %s)', async (hasKeys, line) => {
   await withServer(await agentWith(join(folder, `line-${hasKeys}`), true, hasKeys), async (api) => {
     const world = new FakeWorld()
-    await run(['cluster', 'code', '--api', api], world)
+    await runCli(['cluster', 'code', '--api', api], world)
     expect(world.out.text + world.err.text).toMatch(line)
   })
 })
@@ -71,7 +71,7 @@ test.each([
 test('a further host accepts plain messages as long as members send them', async () => {
   await withServer(await agentWith(join(folder, 'accept'), true, true, 'accept'), async (api) => {
     const world = new FakeWorld()
-    await run(['cluster', 'code', '--api', api], world)
+    await runCli(['cluster', 'code', '--api', api], world)
     expect(world.out.text).toMatch(/murmur agent --join \S+ --encryption accept --kv\n/)
   })
 })
@@ -81,7 +81,7 @@ test('with --json it is JSON also where the code ends with its key', async () =>
   await withServer(await agentWith(keyring), async (api) => {
     const code = async (...flags: readonly string[]): Promise<unknown> => {
       const world = new FakeWorld()
-      const status = await run(['cluster', 'code', '--json', '--api', api, ...flags], world)
+      const status = await runCli(['cluster', 'code', '--json', '--api', api, ...flags], world)
       expect([status, world.err.text]).toEqual([0, ''])
       return JSON.parse(world.out.text)
     }
@@ -96,8 +96,8 @@ test('an empty file becomes a keyring, and who adds a token to a keyring is warn
   const keyring = join(folder, 'empty')
   writeFileSync(keyring, '', { mode: 0o600 })
   const world = new FakeWorld()
-  expect(await run(['key', 'new', keyring], world)).toBe(0)
+  expect(await runCli(['key', 'new', keyring], world)).toBe(0)
   expect((await openKeyring(keyring)).keys).toHaveLength(1)
-  expect(await run(['access', 'new', keyring, 'alice'], world)).toBe(0)
+  expect(await runCli(['access', 'new', keyring, 'alice'], world)).toBe(0)
   expect(world.err.text).toContain('delete the line just added')
 })

@@ -1,6 +1,6 @@
 /** `murmur key status` against an agent that is played. */
 import { expect, test } from '@jest/globals'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { clusterStatus, FakeWorld, json, nodeStatus, withServer } from './fake-world.js'
 
 test('a member that was stopped is listed, and one that left for good is not', async () => {
@@ -22,7 +22,7 @@ test('a member that was stopped is listed, and one that left for good is not', a
   await withServer(
     ({ url = '' }, response) => json(response, answers[url]),
     async (api) => {
-      expect(await run(['key', 'status', '--json', '--api', api], world)).toBe(0)
+      expect(await runCli(['key', 'status', '--json', '--api', api], world)).toBe(0)
     },
   )
   expect(JSON.parse(world.out.text)).toMatchObject({ nodes: [{ name: 'n1' }, { name: 'n2' }] })

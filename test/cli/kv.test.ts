@@ -8,9 +8,9 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { FACT_BODY } from '../../src/agent/api/body.js'
-import { Loading } from '../../src/cli/kv/load.js'
-import { run } from '../../src/cli/run.js'
+import { MAX_BODY_BYTES } from '../../src/agent/api/body.js'
+import { BulkLoader } from '../../src/cli/kv/load.js'
+import { runCli } from '../../src/cli/run.js'
 import { FakeWorld, withServer } from './fake-world.js'
 
 const asked = v.object({
@@ -41,7 +41,7 @@ async function withRows(held: Map<string, string>, world: FakeWorld, words: stri
       response.end(JSON.stringify({ results: wrote ?? read }))
     }),
     async (api) => {
-      code = await run(['kv', ...words, '--api', api], world)
+      code = await runCli(['kv', ...words, '--api', api], world)
     },
   )
   return code
@@ -68,7 +68,7 @@ test('an import outlives a connection that breaks: its rows are written again, a
       })
     },
     async (api) => {
-      expect(await run(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
     },
   )
   expect(world.out.text).toBe('1 of 1 rows written.\n')
@@ -98,7 +98,7 @@ test('rows of an import that no replica has taken are written as if for the firs
       response.end(JSON.stringify({ results: put.length > 0 ? results : [found], seen: '7.1' }))
     }),
     async (api) => {
-      expect(await run(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
     },
   )
   expect(puts).toEqual([
@@ -123,7 +123,7 @@ test.each([
       request.on('end', () => response.end(JSON.stringify({ results: [{ error }] })))
     },
     async (api) => {
-      expect(await run(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
     },
   )
   expect(world.err.text).toBe(`murmur: 1 row failed. First error: ${says}\n`)
@@ -149,7 +149,7 @@ test('an import that has failed writes no further rows', async () => {
       else others.push(answer)
     }),
     async (api) => {
-      expect(await run(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
       for (const answer of others.splice(0)) answer()
       await sleep(200)
     },
@@ -178,7 +178,7 @@ test('an agent that stands still is given up after two minutes', async () => {
         })
       },
       async (api) => {
-        expect(await run(['kv', 'import', 'shop', file, '--api', api], new FakeWorld())).toBe(1)
+        expect(await runCli(['kv', 'import', 'shop', file, '--api', api], new FakeWorld())).toBe(1)
       },
     )
   } finally {
@@ -189,7 +189,7 @@ test('an agent that stands still is given up after two minutes', async () => {
 
 test.each(['', '.', '..'])('no request is made for the key "%s"', async (key) => {
   const world = new FakeWorld()
-  expect(await run(['kv', 'put', 'shop', key, 'x', '--api', '127.0.0.1:1'], world)).toBe(2)
+  expect(await runCli(['kv', 'put', 'shop', key, 'x', '--api', '127.0.0.1:1'], world)).toBe(2)
   expect(world.err.text).toBe(
     `murmur: The key ${JSON.stringify(key)} cannot be used in a URL path. Choose another key.\n`,
   )
@@ -205,7 +205,7 @@ test('a write hands on the latest stamp that its client saw', async () => {
     },
     async (api) => {
       const words = ['kv', 'put', 'shop', 'a', '1', '--seen', '7.1', '--api', api]
-      expect(await run(words, new FakeWorld())).toBe(0)
+      expect(await runCli(words, new FakeWorld())).toBe(0)
     },
   )
   expect(asked).toEqual(['/v1/kv/shop/a?level=QUORUM&seen=7.1'])
@@ -218,7 +218,7 @@ test('a value that is no text is printed in base64, and the command says so', as
     (_, response) =>
       void response.end(JSON.stringify({ ...row, found: true, value: '/wD+', encoding: 'base64' })),
     async (api) => {
-      expect(await run(['kv', 'get', 'shop', 'a', '--api', api], world)).toBe(0)
+      expect(await runCli(['kv', 'get', 'shop', 'a', '--api', api], world)).toBe(0)
     },
   )
   expect([world.out.text, world.err.text]).toEqual(['/wD+\n', expect.stringContaining('base64')])
@@ -246,11 +246,11 @@ test('rows of any size are imported in requests that an agent takes, the last of
       response.end(JSON.stringify({ results: put.map(([key]) => ({ ...row, key })) }))
     }),
     async (api) => {
-      expect(await run(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
+      expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(0)
     },
   )
   expect(world.out.text).toBe('191 of 191 rows written.\n')
-  expect(Math.max(...sizes)).toBeLessThanOrEqual(FACT_BODY)
+  expect(Math.max(...sizes)).toBeLessThanOrEqual(MAX_BODY_BYTES)
   expect([held.get('k3'), held.get('quoted')]).toEqual(['193'.repeat(7000), quoted])
 })
 
@@ -399,7 +399,9 @@ test('a fence that is empty, as from a variable that is not set, is named', asyn
   await withServer(
     (_, response) => void response.end(JSON.stringify(row)),
     async (api) => {
-      expect(await run(['kv', 'put', 'shop', 'a', 'b', '--fence', '', '--api', api], world)).toBe(0)
+      expect(
+        await runCli(['kv', 'put', 'shop', 'a', 'b', '--fence', '', '--api', api], world),
+      ).toBe(0)
     },
   )
   expect(world.err.text).toContain('--fencing-token is empty')
@@ -424,7 +426,7 @@ test('rows of text and of bytes that take turns, as in a snapshot, go in a reque
     }),
     async (api) => {
       const file = { name: 'mixed', size: 4, notices: [], rows: Readable.from([rows]) }
-      await new Loading('shop', { api, level: 'ONE' }, new FakeWorld()).all(file, 'put')
+      await new BulkLoader('shop', { api, level: 'ONE' }, new FakeWorld()).processFile(file, 'put')
     },
   )
   expect(sent.sort()).toEqual(['a,c false', 'b,d true'])

@@ -3,18 +3,23 @@
  * text.
  */
 import { describe, expect, test } from '@jest/globals'
-import type { Explanation, GossipMember, Info } from '../../src/client/answers.js'
-import { configLines, movesLines } from '../../src/cli/layout/changes.js'
-import type { MovesAnswer } from '../../src/client/change-answers.js'
-import { eventLine } from '../../src/cli/layout/event.js'
-import { readEvent } from '../../src/cli/layout/event-words.js'
-import { failureDetectorLines, gossipInfoLines } from '../../src/cli/layout/gossip.js'
-import { infoLines } from '../../src/cli/layout/info.js'
-import { replicaLines } from '../../src/cli/layout/replicas.js'
-import { accusers, storyLines } from '../../src/cli/layout/story.js'
-import { trimmedLines } from '../../src/cli/layout/table.js'
-import { natural } from '../../src/base/natural.js'
-import { ago, clockTime, dayAndTime, duration } from '../../src/cli/layout/time.js'
+import type { Explanation, GossipMember, InfoResponse } from '../../src/client/response-schemas.js'
+import { formatClusterSettings, formatMoves } from '../../src/cli/layout/changes.js'
+import type { MovesResponse } from '../../src/client/change-schemas.js'
+import { formatEventLine } from '../../src/cli/layout/event.js'
+import { parseDisplayEvent } from '../../src/cli/layout/event-text.js'
+import { formatFailureDetector, formatGossipInfo } from '../../src/cli/layout/gossip.js'
+import { formatInfo } from '../../src/cli/layout/info.js'
+import { formatReplicas } from '../../src/cli/layout/replicas.js'
+import { findSuspicionReports, formatExplanation } from '../../src/cli/layout/explanation.js'
+import { formatTable } from '../../src/cli/layout/table.js'
+import { compareNatural } from '../../src/base/natural-order.js'
+import {
+  formatAge,
+  formatClockTime,
+  formatDateTime,
+  formatElapsed,
+} from '../../src/cli/layout/time.js'
 import { id } from './fake-world.js'
 
 function member(number: number, part: Partial<GossipMember> = {}): GossipMember {
@@ -40,7 +45,7 @@ function member(number: number, part: Partial<GossipMember> = {}): GossipMember 
 test('a table has room for every range of a large ring', () => {
   // 1,000 nodes with 256 tokens each.
   const rows = Array.from({ length: 256_000 }, (_, i) => [String(i), 'n1'])
-  expect(trimmedLines(rows).at(-1)).toBe('255999  n1')
+  expect(formatTable(rows).at(-1)).toBe('255999  n1')
 })
 
 describe('gossipinfo', () => {
@@ -50,7 +55,7 @@ describe('gossipinfo', () => {
       { key: 'apiAddress', version: 3, size: 14, text: '10.0.0.1:7980' },
       { key: 'blob', version: 5, size: 9 },
     ]
-    expect(gossipInfoLines({ members: [member(1, { facts })] })).toEqual([
+    expect(formatGossipInfo({ members: [member(1, { facts })] })).toEqual([
       '/10.0.0.1:7946',
       '  generation:1700000000',
       '  heartbeat:7',
@@ -75,7 +80,7 @@ describe('gossipinfo', () => {
       member(2, { gone: 'left' }),
       member(3, { gone: 'removed' }),
     ]
-    const lines = gossipInfoLines({ members })
+    const lines = formatGossipInfo({ members })
     expect(lines).toContain('  TOKENS:4:<hidden>')
     expect(lines.filter((line) => line.includes('STATUS'))).toEqual([
       '  STATUS:0:NORMAL',
@@ -93,7 +98,7 @@ test('failuredetector: ten and sixteen wide, eight decimals, ? where there is no
     member(2),
     member(3, { gone: 'left', phi: 1 }),
   ]
-  expect(failureDetectorLines({ members })).toEqual([
+  expect(formatFailureDetector({ members })).toEqual([
     '  Endpoint,             Phi',
     '       9:1,     12.12345679',
     '10.0.0.2:7946,               ?',
@@ -102,7 +107,7 @@ test('failuredetector: ten and sixteen wide, eight decimals, ? where there is no
 })
 
 test('info: names padded to 23', () => {
-  const info: Info = {
+  const info: InfoResponse = {
     hostId: id('1'),
     name: 'n1',
     cluster: 'demo',
@@ -127,7 +132,7 @@ test('info: names padded to 23', () => {
     pid: 4711,
     release: '0.1.0',
   }
-  const lines = infoLines(info)
+  const lines = formatInfo(info)
   expect(lines.slice(0, 11)).toEqual([
     `ID                     : ${id('1')}`,
     'Gossip active          : true',
@@ -142,7 +147,7 @@ test('info: names padded to 23', () => {
     'Token                  : (invoke with -T/--tokens to see all 16 tokens)',
   ])
   expect(lines).toContain('Members                : 4 up, 0 suspect, 1 down')
-  expect(infoLines({ ...info, load: 2048 })).toContain('Load                   : 2 KiB')
+  expect(formatInfo({ ...info, load: 2048 })).toContain('Load                   : 2 KiB')
 })
 
 const NOON = new Date(2026, 2, 1, 12, 0, 0).getTime()
@@ -171,7 +176,7 @@ describe('explain', () => {
   }
 
   test('tells the verdict, since when, the accusers, and the evidence in order', () => {
-    expect(storyLines(story, '127.0.0.1:7980', NOON + 15_500)).toEqual([
+    expect(formatExplanation(story, '127.0.0.1:7980', NOON + 15_500)).toEqual([
       'n3 has been down since 2026-03-01 12:00:03.000 (12.5 s ago).',
       `Host ID ${id('3')}`,
       'Suspected by n2 at 12:00:00.000 (phi 8.3), n4 at 12:00:00.400 (phi 7.5).',
@@ -190,17 +195,17 @@ describe('explain', () => {
   })
 
   test('accusers count from the last proof of life on, each once', () => {
-    expect(accusers(story.evidence).map((accuser) => accuser.by)).toEqual(['n2', 'n4'])
+    expect(findSuspicionReports(story.evidence).map((accuser) => accuser.by)).toEqual(['n2', 'n4'])
   })
 
   test('nobody is accused who is up', () => {
-    const lines = storyLines({ ...story, verdict: 'up' }, 'a', NOON + 4000)
+    const lines = formatExplanation({ ...story, verdict: 'up' }, 'a', NOON + 4000)
     expect(lines[0]).toBe('n3 has been up since 2026-03-01 12:00:03.000 (1.00 s ago).')
     expect(lines[2]).toBe('')
   })
 
   test('a verdict without evidence is told as such', () => {
-    const lines = storyLines({ ...story, evidence: [] }, 'a', NOON + 4000)
+    const lines = formatExplanation({ ...story, evidence: [] }, 'a', NOON + 4000)
     expect(lines).toContain(
       'This agent saw no suspicion: the node announced its shutdown, or others reported it down.',
     )
@@ -211,8 +216,8 @@ describe('explain', () => {
 describe('an event', () => {
   const time = new Date(NOON + 123).toISOString()
   const line = (event: object): string => {
-    const read = readEvent(JSON.stringify(event))
-    return read === undefined ? 'no event' : eventLine(read)
+    const read = parseDisplayEvent(JSON.stringify(event))
+    return read === undefined ? 'no event' : formatEventLine(read)
   }
 
   test('of a member names the accusers with their phi', () => {
@@ -242,13 +247,13 @@ describe('an event', () => {
 
   test('is refused when it is none', () => {
     expect(line({ event: 'gap', after: '1-2' })).toBe('no event')
-    expect(readEvent('{')).toBeUndefined()
+    expect(parseDisplayEvent('{')).toBeUndefined()
   })
 })
 
 test('durations and times as people read them', () => {
   expect(
-    [0, 420, 9990, 12_300, 60_000, 250_000, 3_600_000, 11_100_000, 187_200_000].map(duration),
+    [0, 420, 9990, 12_300, 60_000, 250_000, 3_600_000, 11_100_000, 187_200_000].map(formatElapsed),
   ).toEqual([
     '0.00 s',
     '0.42 s',
@@ -260,14 +265,14 @@ test('durations and times as people read them', () => {
     '3 h 5 min',
     '2 d 4 h',
   ])
-  expect(ago(NOON, NOON + 5)).toBe('now')
-  expect(ago(NOON, NOON - 5000)).toBe('now')
-  expect(clockTime(NOON + 7)).toBe('12:00:00.007')
-  expect(dayAndTime(NOON)).toBe('2026-03-01 12:00:00.000')
+  expect(formatAge(NOON, NOON + 5)).toBe('now')
+  expect(formatAge(NOON, NOON - 5000)).toBe('now')
+  expect(formatClockTime(NOON + 7)).toBe('12:00:00.007')
+  expect(formatDateTime(NOON)).toBe('2026-03-01 12:00:00.000')
 })
 
 test('names sort as people expect', () => {
-  expect(['n10', 'n2', 'n1', '10.0.0.10:1', '10.0.0.9:1', 'n2b'].sort(natural)).toEqual([
+  expect(['n10', 'n2', 'n1', '10.0.0.10:1', '10.0.0.9:1', 'n2b'].sort(compareNatural)).toEqual([
     '10.0.0.9:1',
     '10.0.0.10:1',
     'n1',
@@ -287,7 +292,7 @@ test('without a ring the defaults of its settings are listed', () => {
   }
   const none = 'There is no ring yet. These are the defaults.'
   const settings = [one, { ...one, name: 'other' }]
-  const lines = configLines({ epoch: null, features: null, settings })
+  const lines = formatClusterSettings({ epoch: null, features: null, settings })
   expect(lines).toEqual([
     expect.stringMatching(/^Setting +Value/),
     expect.stringMatching(/^autoReplace +false/),
@@ -300,17 +305,17 @@ test('a value that is cut loses no half of a character', () => {
   const value = `${'a'.repeat(59)}😀😀😀`
   const own = { name: 'app.a', default: '', values: 'text', why: '', value: value.slice(23) }
   const config = { epoch: 1, features: 2, settings: [own, { ...own, name: 'app.b' }] }
-  expect(configLines(config)[1]).toContain(`${'a'.repeat(36)}...`)
+  expect(formatClusterSettings(config)[1]).toContain(`${'a'.repeat(36)}...`)
   const replica = { hostId: 'a', name: 'n1', why: null, newest: true, found: true, value }
   const answer = { ...replica, encoding: 'utf8', stamp: '1.0@a' } as const
-  const [, line] = replicaLines({ keyspace: 'shop', key: 'k', replicas: [answer] })
+  const [, line] = formatReplicas({ keyspace: 'shop', key: 'k', replicas: [answer] })
   expect(line).toMatch(/ a{59}…$/)
 })
 
 test('each request shows where it stands, and since when', () => {
   const at = (ago: number): string => new Date(NOON - ago).toISOString()
   const move = { id: 'm1', what: 'join n4', stage: 'prepare', share: 0.2, waitsFor: null }
-  const answer: MovesAnswer = {
+  const answer: MovesResponse = {
     ...{ epoch: 3, frozen: false },
     moves: [{ ...move, since: 3, stageSince: at(250_000), copies: [] }],
     intents: [
@@ -319,7 +324,7 @@ test('each request shows where it stands, and since when', () => {
     ],
     ended: [{ id: 'c2', why: 'remove n5 was cancelled', at: at(3_600_000) }],
   }
-  expect(movesLines(answer, NOON).map((line) => line.replace(/ +/g, ' ').trim())).toEqual([
+  expect(formatMoves(answer, NOON).map((line) => line.replace(/ +/g, ' ').trim())).toEqual([
     'Movement Change Stage Since Streams Blocked by',
     'm1 join n4 prepare epoch 3, 4 min 10 s ago 20.0% -',
     'Pending change c0 (leave n2), told 12.0 s ago: n3 is down',
@@ -335,7 +340,7 @@ test('copies of a movement show what came, what is left and what they wait for',
   const waiting = { ...copy, node: 'n5', bytesLeft: null, secondsLeft: null, waitsFor: ['room'] }
   const move = { id: 'm1', what: 'join n4', stage: 'prepare', since: 3, share: 0.2, waitsFor: null }
   const answer = { epoch: 3, frozen: false, intents: [] }
-  const lines = movesLines({ ...answer, moves: [{ ...move, copies: [going, waiting] }] }, NOON)
+  const lines = formatMoves({ ...answer, moves: [{ ...move, copies: [going, waiting] }] }, NOON)
   expect(lines.slice(2, 5)).toEqual([
     'Streaming to n4 for m1: 62%, 5 of 9 ranges, 1.5 GiB received, 700 MiB and about 1 min 35 s left',
     'Streaming to n5 for m1: 62%, 5 of 9 ranges, 1.5 GiB received',

@@ -6,12 +6,12 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { apiUrl, ask } from '../../src/cli/client/api.js'
-import { follow } from '../../src/cli/client/follow.js'
-import { readEvent, type ToldEvent } from '../../src/cli/layout/event-words.js'
-import { listed, runningAgents, stopAgents } from '../../src/cli/local/cluster.js'
-import { takenPorts } from '../../src/cli/local/ports.js'
-import { run } from '../../src/cli/run.js'
+import { parseApiUrl, callAgent } from '../../src/cli/client/api.js'
+import { followAgent } from '../../src/cli/client/follow.js'
+import { parseDisplayEvent, type DisplayEvent } from '../../src/cli/layout/event-text.js'
+import { listLocalAgents, listRunningAgents, stopAgents } from '../../src/cli/local/cluster.js'
+import { findTakenPorts } from '../../src/cli/local/ports.js'
+import { runCli } from '../../src/cli/run.js'
 import type { ClusterStatus } from '../../src/cluster/reports/status.js'
 import { coming, PATIENCE, until } from '../until.js'
 import { FakeWorld } from './fake-world.js'
@@ -50,7 +50,7 @@ export class LiveCluster {
     const world = new FakeWorld()
     world.cwd = this.folder
     world.time = Date.now()
-    const code = await run(args, world)
+    const code = await runCli(args, world)
     return { code, out: world.out.text, err: world.err.text }
   }
 
@@ -61,16 +61,16 @@ export class LiveCluster {
 
   /** What the agent of that name says. */
   async status(name: string): Promise<ClusterStatus> {
-    return ask(this.url(name), 'GET /v1/status', {}, { patience: this.patience })
+    return callAgent(this.url(name), 'GET /v1/status', {}, { patience: this.patience })
   }
 
   /** 0 where it does not run. */
   pid(name: string): number {
-    return listed(this.dir).find((agent) => agent.name === name)?.pid ?? 0
+    return listLocalAgents(this.dir).find((agent) => agent.name === name)?.pid ?? 0
   }
 
   url(name: string): string {
-    return apiUrl(listed(this.dir).find((agent) => agent.name === name)?.api ?? '')
+    return parseApiUrl(listLocalAgents(this.dir).find((agent) => agent.name === name)?.api ?? '')
   }
 
   /** Listens to agents by name, from now on. */
@@ -82,7 +82,7 @@ export class LiveCluster {
 
   /** Ends every agent that still runs, and forgets everything. */
   async close(): Promise<void> {
-    await stopAgents(this.dir, runningAgents(this.dir), new AbortController().signal)
+    await stopAgents(this.dir, listRunningAgents(this.dir), new AbortController().signal)
     rmSync(this.folder, { recursive: true, force: true })
   }
 }
@@ -99,7 +99,7 @@ export function ending(child: ChildProcess): Promise<Ended> {
 export class Ears {
   private readonly stop = new AbortController()
   /** Everything heard; bounded by the length of one test. */
-  private readonly heard: { readonly by: string; readonly event: ToldEvent }[] = []
+  private readonly heard: { readonly by: string; readonly event: DisplayEvent }[] = []
 
   /** Resolves once the agent is sure to be heard. */
   open(name: string, url: string): Promise<void> {
@@ -110,16 +110,16 @@ export class Ears {
   private async listen(name: string, url: string, open: () => void): Promise<void> {
     const { signal: stop } = this.stop
     const lost = (): undefined => undefined
-    for await (const { data } of follow({
+    for await (const { data } of followAgent({
       url,
       path: '/v1/events',
       stop,
       all: true,
-      lost,
+      onDisconnect: lost,
       pause: 50,
     })) {
       open()
-      const event = readEvent(data)
+      const event = parseDisplayEvent(data)
       if (event === undefined) continue
       this.heard.push({ by: name, event })
     }
@@ -151,6 +151,6 @@ export class Ears {
 export async function freeBasePort(): Promise<number> {
   for (;;) {
     const base = 20_000 + Math.floor(Math.random() * 9_000)
-    if ((await takenPorts(base, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])).length === 0) return base
+    if ((await findTakenPorts(base, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])).length === 0) return base
   }
 }

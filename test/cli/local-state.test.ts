@@ -9,27 +9,42 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { alone } from '../../src/cli/alone.js'
-import { addAgent, agentOf, agentsFor, killAgent } from '../../src/cli/local/cluster.js'
-import { apiOf, listed, startCluster } from '../../src/cli/local/cluster.js'
-import { untilOwner } from '../../src/cli/local/owner.js'
-import { freeBase, highestBase, isFree, portsOf, takenPorts } from '../../src/cli/local/ports.js'
+import { withFileLock } from '../../src/cli/file-lock.js'
+import { addAgent, requireLocalAgent, planAgents, killAgent } from '../../src/cli/local/cluster.js'
+import { findRequiredApi, listLocalAgents, startCluster } from '../../src/cli/local/cluster.js'
+import { waitForOwnership } from '../../src/cli/local/join-wait.js'
 import {
-  agentArguments,
+  findFreeBasePort,
+  maxBasePort,
+  isPortFree,
+  getAgentPorts,
+  findTakenPorts,
+} from '../../src/cli/local/ports.js'
+import {
+  buildAgentArguments,
   sharedEnvironment,
-  commandLine,
+  readCommandLine,
   isRunning,
-  lastWords,
-  placesOf,
+  readStderrTail,
+  getAgentPaths,
   signalAgent,
-  startAgent,
+  spawnAgent,
 } from '../../src/cli/local/process.js'
-import { newState, readState, remember, writeState } from '../../src/cli/local/state.js'
+import {
+  createLocalState,
+  readLocalState,
+  recordAgentPid,
+  writeLocalState,
+} from '../../src/cli/local/state.js'
 import type { LocalAgent } from '../../src/cli/local/state.js'
-import { droppedText } from '../../src/cli/local/up.js'
-import { seesAll, untilFormed, untilSettled } from '../../src/cli/local/wholeness.js'
-import { run } from '../../src/cli/run.js'
-import { dirFlag, ownName } from '../../src/cli/local/own-name.js'
+import { formatDroppedFlags } from '../../src/cli/local/up.js'
+import {
+  seesAllUp,
+  waitForClusterStart,
+  waitForStableCluster,
+} from '../../src/cli/local/convergence.js'
+import { runCli } from '../../src/cli/run.js'
+import { formatDirFlag, getInvocationName } from '../../src/cli/local/invocation.js'
 import { until } from '../until.js'
 import { FakeWorld, clusterStatus, json, nodeStatus, withServer } from './fake-world.js'
 
@@ -47,7 +62,13 @@ afterEach(() => {
 
 /** A process that passes for an agent. @returns its id */
 function played(at = dir, name = 'n1'): number | null {
-  const args = ['-e', 'setInterval(Date, 1000)', 'agent', '--data-dir', placesOf(at, name).data]
+  const args = [
+    '-e',
+    'setInterval(Date, 1000)',
+    'agent',
+    '--data-dir',
+    getAgentPaths(at, name).data,
+  ]
   const child = spawn(process.execPath, args, { stdio: 'ignore' })
   children.push(child)
   return child.pid ?? null
@@ -59,14 +80,14 @@ function agent(number: number, pid: number | null = null): LocalAgent {
 }
 
 const stateWith = (...agents: LocalAgent[]) => ({
-  ...newState(7946, ['--profile', 'calm']),
+  ...createLocalState(7946, ['--profile', 'calm']),
   agents,
 })
 
 test('a process has its command line from the moment in which it is started', () => {
   const lines = Array.from({ length: 200 }, () => {
     const child = spawn('sleep', ['60'], { stdio: 'ignore' })
-    const line = commandLine(child.pid ?? 0).join(' ')
+    const line = readCommandLine(child.pid ?? 0).join(' ')
     child.kill('SIGKILL')
     return line
   })
@@ -76,18 +97,18 @@ test('a process has its command line from the moment in which it is started', ()
 describe('the state file', () => {
   test('comes back as it was written, and leaves nothing else behind', () => {
     const state = stateWith(agent(1, 4711), agent(2))
-    writeState(dir, state)
-    expect(readState(dir)).toEqual(state)
+    writeLocalState(dir, state)
+    expect(readLocalState(dir)).toEqual(state)
     expect(readdirSync(dir)).toEqual(['cluster.json'])
   })
 
   test('whose folder is a file is refused in a sentence', () => {
     writeFileSync(join(dir, 'plain'), '')
-    expect(() => writeState(join(dir, 'plain'), stateWith())).toThrow('another --dir')
+    expect(() => writeLocalState(join(dir, 'plain'), stateWith())).toThrow('another --dir')
   })
 
   test('is not there, or cannot be understood', () => {
-    expect(readState(join(dir, 'none'))).toBeUndefined()
+    expect(readLocalState(join(dir, 'none'))).toBeUndefined()
     for (const text of [
       '',
       '{',
@@ -96,48 +117,48 @@ describe('the state file', () => {
       JSON.stringify({ format: 1, agents: [] }),
     ]) {
       writeFileSync(join(dir, 'cluster.json'), text)
-      expect(() => readState(dir)).toThrow('is not a valid state file')
+      expect(() => readLocalState(dir)).toThrow('is not a valid state file')
     }
   })
 
   test('one agent changes, the others stay', () => {
-    writeState(dir, stateWith(agent(1, 11), agent(2, 22)))
-    remember(dir, 'n2', null)
-    expect(readState(dir)?.agents.map(({ pid }) => pid)).toEqual([11, null])
+    writeLocalState(dir, stateWith(agent(1, 11), agent(2, 22)))
+    recordAgentPid(dir, 'n2', null)
+    expect(readLocalState(dir)?.agents.map(({ pid }) => pid)).toEqual([11, null])
   })
 })
 
 test('agents of the former cluster keep their own flags when it is started again', () => {
   const former = [agent(1, 11), { ...agent(2, 22), flags: ['--rack', 'rack2'] }]
   const again = [agent(1), { ...agent(2), flags: ['--rack', 'rack2'] }]
-  expect(agentsFor(7946, 1, former)).toEqual(again)
-  expect(agentsFor(7946, 3, former)).toEqual([...again, agent(3)])
+  expect(planAgents(7946, 1, former)).toEqual(again)
+  expect(planAgents(7946, 3, former)).toEqual([...again, agent(3)])
 })
 
 test('an agent for which there is no process leaves a state that can be read', () => {
   const state = stateWith(agent(1))
-  writeState(dir, state)
+  writeLocalState(dir, state)
   const call = { program: join(dir, 'none'), args: [] }
-  remember(dir, 'n1', startAgent(state, agent(1), dir, call))
-  expect(readState(dir)).toEqual(state)
+  recordAgentPid(dir, 'n1', spawnAgent(state, agent(1), dir, call))
+  expect(readLocalState(dir)).toEqual(state)
 })
 
 describe('ports', () => {
   test('n1 has the usual ones, and no two agents share any', () => {
-    expect(portsOf(7946, 0)).toEqual({ gossip: 7946, api: 7980 })
-    expect(portsOf(7946, 1)).toEqual({ gossip: 7947, api: 7981 })
-    const all = Array.from({ length: 200 }, (_, i) => portsOf(7946, i))
+    expect(getAgentPorts(7946, 0)).toEqual({ gossip: 7946, api: 7980 })
+    expect(getAgentPorts(7946, 1)).toEqual({ gossip: 7947, api: 7981 })
+    const all = Array.from({ length: 200 }, (_, i) => getAgentPorts(7946, i))
     const used = all.flatMap(({ gossip, api }) => [gossip, api])
     expect(new Set(used).size).toBe(400)
-    expect(portsOf(highestBase(200), 199).api).toBe(65535)
+    expect(getAgentPorts(maxBasePort(200), 199).api).toBe(65535)
   })
 
   test('what is taken is named; a free base is found above', async () => {
     const free = (port: number): Promise<boolean> => Promise.resolve(port !== 7947 && port !== 8046)
-    expect(await takenPorts(7946, [0, 1], free)).toEqual([
+    expect(await findTakenPorts(7946, [0, 1], free)).toEqual([
       { name: 'n2', port: 7947, use: 'gossip' },
     ])
-    expect(await freeBase(7946, 3, free)).toBe(8146)
+    expect(await findFreeBasePort(7946, 3, free)).toBe(8146)
   })
 
   test('a listening socket is noticed, and the cluster says what to do', async () => {
@@ -146,12 +167,12 @@ describe('ports', () => {
     const place = server.address()
     const port = typeof place === 'object' && place !== null ? place.port : 0
     try {
-      expect(await isFree(port)).toBe(false)
+      expect(await isPortFree(port)).toBe(false)
       const started = startCluster({ dir, count: 2, basePort: port, flags: [] })
       await expect(started).rejects.toThrow(
         new RegExp(`^Port ${port}, which n1 needs for gossip, is already in use`),
       )
-      expect(readState(dir)).toBeUndefined()
+      expect(readLocalState(dir)).toBeUndefined()
     } finally {
       await new Promise((resolve) => server.close(resolve))
     }
@@ -172,13 +193,13 @@ describe('what other commands do meanwhile', () => {
   })
 
   test('is not undone by an agent that is added', async () => {
-    const basePort = (await freeBase(20_000, 3)) ?? 0
-    writeState(dir, { ...stateWith(agent(1, 4711), agent(2)), basePort })
+    const basePort = (await findFreeBasePort(20_000, 3)) ?? 0
+    writeLocalState(dir, { ...stateWith(agent(1, 4711), agent(2)), basePort })
     const added = addAgent(dir)
     // Another command has started n1 again.
-    remember(dir, 'n1', 4712)
+    recordAgentPid(dir, 'n1', 4712)
     const { pid } = await added
-    const { agents } = readState(dir) ?? {}
+    const { agents } = readLocalState(dir) ?? {}
     expect(agents?.map((each) => [each.name, each.pid])).toEqual([
       ['n1', 4712],
       ['n2', null],
@@ -187,50 +208,51 @@ describe('what other commands do meanwhile', () => {
   })
 
   test('a node that has left the ring is not started with the others', async () => {
-    const basePort = (await freeBase(20_000, 2)) ?? 0
-    mkdirSync(placesOf(dir, 'n1').data, { recursive: true })
-    writeFileSync(join(placesOf(dir, 'n1').data, 'left'), '')
+    const basePort = (await findFreeBasePort(20_000, 2)) ?? 0
+    mkdirSync(getAgentPaths(dir, 'n1').data, { recursive: true })
+    writeFileSync(join(getAgentPaths(dir, 'n1').data, 'left'), '')
     const started = await startCluster({ dir, count: 2, basePort, flags: [] })
     expect(started.map(({ name }) => name)).toEqual(['n2'])
   })
 
   test('is noticed by a start that looked for free ports', async () => {
-    const basePort = (await freeBase(20_000, 2)) ?? 0
+    const basePort = (await findFreeBasePort(20_000, 2)) ?? 0
     const started = startCluster({ dir, count: 2, basePort, flags: [] })
-    writeState(dir, { ...stateWith(agent(1, played())), basePort })
+    writeLocalState(dir, { ...stateWith(agent(1, played())), basePort })
     await expect(started).rejects.toThrow('A local cluster is already running')
   })
 
   test('is not forgotten with the process that was killed', async () => {
     const first = agent(1, played())
-    writeState(dir, stateWith(first))
+    writeLocalState(dir, stateWith(first))
     const killed = killAgent(dir, first)
-    remember(dir, 'n1', 4712)
+    recordAgentPid(dir, 'n1', 4712)
     await killed
-    expect(readState(dir)?.agents).toEqual([agent(1, 4712)])
+    expect(readLocalState(dir)?.agents).toEqual([agent(1, 4712)])
   })
 
   test.each([['down'], ['kill', 'n1']])(
     '%s ends what a restart before it starts',
     async (...words) => {
-      writeState(dir, stateWith(agent(1)))
+      writeLocalState(dir, stateWith(agent(1)))
       const world = new FakeWorld()
-      const [ending] = await alone(dir, async () => {
-        const begun = run(['local', ...words, '--dir', dir], world)
+      const [ending] = await withFileLock(dir, async () => {
+        const begun = runCli(['local', ...words, '--dir', dir], world)
         await Promise.race([begun, sleep(100)])
-        remember(dir, 'n1', played())
+        recordAgentPid(dir, 'n1', played())
         return [begun]
       })
-      expect([await ending, listed(dir)[0]?.running]).toEqual([0, false])
+      expect([await ending, listLocalAgents(dir)[0]?.running]).toEqual([0, false])
     },
   )
 
   test('an agent that is named twice is killed once', async () => {
-    writeState(dir, stateWith(agent(1, played())))
+    writeLocalState(dir, stateWith(agent(1, played())))
     const world = new FakeWorld()
-    expect([await run(['local', 'kill', 'n1', 'n1', '--dir', dir], world), world.err.text]).toEqual(
-      [0, ''],
-    )
+    expect([
+      await runCli(['local', 'kill', 'n1', 'n1', '--dir', dir], world),
+      world.err.text,
+    ]).toEqual([0, ''])
   })
 })
 
@@ -238,7 +260,7 @@ describe('a remembered process', () => {
   const ours = ['node', 'murmur.js', 'agent', '--name', 'n1', '--data-dir']
 
   test('is ours when it is an agent on this data directory', () => {
-    const line = [...ours, placesOf(dir, 'n1').data]
+    const line = [...ours, getAgentPaths(dir, 'n1').data]
     expect(isRunning(agent(1, 4711), dir, () => line)).toBe(true)
     expect(isRunning(agent(1, 4711), dir, () => [line.join(' ')])).toBe(true)
     expect(isRunning(agent(2, 4711), dir, () => line)).toBe(false)
@@ -248,7 +270,7 @@ describe('a remembered process', () => {
   test('is ours by whatever way its folder is named', () => {
     mkdirSync(join(dir, 'real'))
     symlinkSync('real', join(dir, 'link'))
-    const by = (name: string) => () => [...ours, placesOf(join(dir, name), 'n1').data]
+    const by = (name: string) => () => [...ours, getAgentPaths(join(dir, name), 'n1').data]
     expect(isRunning(agent(1, 4711), join(dir, 'real'), by('link'))).toBe(true)
     expect(isRunning(agent(1, 4711), join(dir, 'link'), by('real'))).toBe(true)
     expect(isRunning(agent(1, 4711), join(dir, 'link'), by('other'))).toBe(false)
@@ -261,16 +283,16 @@ describe('a remembered process', () => {
   })
 
   test('this very process is not touched, whatever the state says', async () => {
-    writeState(dir, stateWith(agent(1, process.pid)))
-    expect(commandLine(process.pid).length).toBeGreaterThan(0)
+    writeLocalState(dir, stateWith(agent(1, process.pid)))
+    expect(readCommandLine(process.pid).length).toBeGreaterThan(0)
     expect(signalAgent(agent(1, process.pid), dir, 'SIGKILL')).toBe(false)
-    expect(listed(dir)).toMatchObject([{ name: 'n1', running: false, pid: null }])
+    expect(listLocalAgents(dir)).toMatchObject([{ name: 'n1', running: false, pid: null }])
     const world = new FakeWorld()
-    expect(await run(['local', 'kill', 'n1', '--dir', dir], world)).toBe(1)
+    expect(await runCli(['local', 'kill', 'n1', '--dir', dir], world)).toBe(1)
     expect(world.err.text).toBe(
       `murmur: n1 is not running. Start it with \`murmur local restart n1 --dir ${dir}\`.\n`,
     )
-    expect(await run(['local', 'down', '--dir', dir], world)).toBe(0)
+    expect(await runCli(['local', 'down', '--dir', dir], world)).toBe(0)
   })
 })
 
@@ -278,19 +300,19 @@ describe('agents that another user started', () => {
   test('are told of in a sentence where their logs cannot be written', () => {
     writeFileSync(join(dir, 'n1'), '')
     const call = { program: process.execPath, args: [] }
-    const start = (): unknown => startAgent(stateWith(agent(1)), agent(1), dir, call)
+    const start = (): unknown => spawnAgent(stateWith(agent(1)), agent(1), dir, call)
     expect(start).toThrow('/log (')
   })
 
   test('and where they take no signal', async () => {
-    writeState(dir, stateWith(agent(1, played())))
+    writeLocalState(dir, stateWith(agent(1, played())))
     const error = Object.assign(new Error('kill EPERM'), { code: 'EPERM' })
     const kill = jest.spyOn(process, 'kill').mockImplementation(() => {
       throw error
     })
     try {
       const world = new FakeWorld()
-      expect(await run(['local', 'down', '--dir', dir], world)).toBe(1)
+      expect(await runCli(['local', 'down', '--dir', dir], world)).toBe(1)
       expect(world.err.text).toMatch(/^murmur: .* n1 \(kill EPERM\)/)
     } finally {
       kill.mockRestore()
@@ -301,26 +323,26 @@ describe('agents that another user started', () => {
 test('an agent is seeded with the first two others, and best with those that run', () => {
   const state = stateWith(agent(1, 4711), agent(2, 4712), agent(3, 4713), agent(4, 4714))
   const seeds = (of: LocalAgent, ...running: readonly string[]): string | undefined => {
-    const lines = running.map((name) => ['agent', '--data-dir', placesOf(dir, name).data, ''])
+    const lines = running.map((name) => ['agent', '--data-dir', getAgentPaths(dir, name).data, ''])
     const lineOf = (pid: number): string[] =>
-      lines.find((line) => line.includes(placesOf(dir, `n${pid - 4710}`).data)) ?? []
-    const args = agentArguments(state, of, dir, lineOf)
+      lines.find((line) => line.includes(getAgentPaths(dir, `n${pid - 4710}`).data)) ?? []
+    const args = buildAgentArguments(state, of, dir, lineOf)
     return args[args.indexOf('--seeds') + 1]
   }
   expect(seeds(agent(1))).toBe('127.0.0.1:7947,127.0.0.1:7948')
   expect(seeds(agent(3))).toBe('127.0.0.1:7946,127.0.0.1:7947')
   expect(seeds(agent(2), 'n4')).toBe('127.0.0.1:7949,127.0.0.1:7946')
   expect(seeds(agent(2), 'n3', 'n4')).toBe('127.0.0.1:7948,127.0.0.1:7949')
-  const alone = agentArguments(stateWith(agent(1)), agent(1), dir)
+  const alone = buildAgentArguments(stateWith(agent(1)), agent(1), dir)
   expect(alone).not.toContain('--seeds')
   expect(alone.slice(-2)).toEqual(['--profile', 'calm'])
 })
 
 describe('local commands', () => {
   test('list as JSON has the shape that programs rely on', async () => {
-    writeState(dir, stateWith(agent(1, 99_999_999)))
+    writeLocalState(dir, stateWith(agent(1, 99_999_999)))
     const world = new FakeWorld()
-    expect(await run(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
+    expect(await runCli(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
     expect(JSON.parse(world.out.text)).toEqual([
       {
         name: 'n1',
@@ -335,11 +357,11 @@ describe('local commands', () => {
 
   test('without a cluster: an empty list, and a sentence for what needs one', async () => {
     const world = new FakeWorld()
-    expect(await run(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
+    expect(await runCli(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
     expect(JSON.parse(world.out.text)).toEqual([])
     for (const command of [['down'], ['kill', 'n1'], ['restart', 'n1'], ['add']]) {
       const other = new FakeWorld()
-      expect(await run(['local', ...command, '--dir', dir], other)).toBe(1)
+      expect(await runCli(['local', ...command, '--dir', dir], other)).toBe(1)
       expect(other.err.text).toBe(
         `murmur: There is no local cluster in ${dir}. Start one with \`murmur local up --dir ${dir}\`.\n`,
       )
@@ -350,7 +372,7 @@ describe('local commands', () => {
     writeFileSync(join(dir, 'file'), '')
     const world = new FakeWorld()
     const under = join(dir, 'file', 'here')
-    expect(await run(['local', 'up', '--secure', '--dir', under], world)).toBe(1)
+    expect(await runCli(['local', 'up', '--secure', '--dir', under], world)).toBe(1)
     expect(world.err.text).toMatch(/^murmur: Cannot write the keyring /)
   })
 
@@ -359,13 +381,13 @@ describe('local commands', () => {
     writeFileSync(join(dir, '.murmur', 'cluster.json'), '{')
     const world = new FakeWorld()
     world.cwd = dir
-    expect(await run(['status', '--api', '127.0.0.1:2'], world)).toBe(1)
+    expect(await runCli(['status', '--api', '127.0.0.1:2'], world)).toBe(1)
     expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at 127\.0\.0\.1:2 /)
   })
 
   test('a name that is none: which there are', () => {
-    writeState(dir, stateWith(agent(2), agent(13)))
-    expect(() => agentOf(dir, 'n14')).toThrow(
+    writeLocalState(dir, stateWith(agent(2), agent(13)))
+    expect(() => requireLocalAgent(dir, 'n14')).toThrow(
       `There is no agent n14 in ${dir}, did you mean n13? The agents are n2, n13.`,
     )
   })
@@ -373,17 +395,17 @@ describe('local commands', () => {
 
 test('whole means that every agent asked for is seen up', () => {
   const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'suspect' })])
-  expect(seesAll(status, ['n1'])).toBe(true)
-  expect(seesAll(status, ['n1', 'n2'])).toBe(false)
+  expect(seesAllUp(status, ['n1'])).toBe(true)
+  expect(seesAllUp(status, ['n1', 'n2'])).toBe(false)
 })
 
 test('advice can be pasted', () => {
-  expect(ownName('/usr/bin/murmur', '/home/a')).toBe('murmur')
-  expect(ownName('/home/a/dist/murmur.js', '/home/a')).toBe('node dist/murmur.js')
-  expect(ownName('/opt/m/dist/murmur.js', '/home/a')).toBe('node /opt/m/dist/murmur.js')
-  expect(ownName('/home/a/my code/murmur.js', '/home/a')).toBe("node 'my code/murmur.js'")
-  expect(dirFlag('/home/a/.murmur', '/home/a')).toBe('')
-  expect(dirFlag('/home/a/my ring', '/home/a')).toBe(" --dir 'my ring'")
+  expect(getInvocationName('/usr/bin/murmur', '/home/a')).toBe('murmur')
+  expect(getInvocationName('/home/a/dist/murmur.js', '/home/a')).toBe('node dist/murmur.js')
+  expect(getInvocationName('/opt/m/dist/murmur.js', '/home/a')).toBe('node /opt/m/dist/murmur.js')
+  expect(getInvocationName('/home/a/my code/murmur.js', '/home/a')).toBe("node 'my code/murmur.js'")
+  expect(formatDirFlag('/home/a/.murmur', '/home/a')).toBe('')
+  expect(formatDirFlag('/home/a/my ring', '/home/a')).toBe(" --dir 'my ring'")
 })
 
 test('agents that are started together share no variable that is meant for one', () => {
@@ -395,12 +417,12 @@ test('agents that are started together share no variable that is meant for one',
 })
 
 test('no agent is added beyond the last port', async () => {
-  writeState(dir, { ...stateWith(agent(1)), basePort: highestBase(1) })
-  await expect(addAgent(dir)).rejects.toThrow(`a --base-port of at most ${highestBase(2)}`)
+  writeLocalState(dir, { ...stateWith(agent(1)), basePort: maxBasePort(1) })
+  await expect(addAgent(dir)).rejects.toThrow(`a --base-port of at most ${maxBasePort(2)}`)
 })
 
 test('a cluster that runs already in another folder is asked at its own address', async () => {
-  writeState(
+  writeLocalState(
     dir,
     stateWith({ ...agent(1, played()), bind: '127.0.0.1:9000', api: '127.0.0.1:9034' }),
   )
@@ -409,16 +431,16 @@ test('a cluster that runs already in another folder is asked at its own address'
 
 test('the last words of an agent are those since its last start', async () => {
   for (const words of ['before', 'now']) {
-    startAgent(stateWith(), agent(1), dir, { program: 'sh', args: ['-c', `echo ${words} >&2`] })
-    await until(() => lastWords(dir, 'n1').endsWith(words), 'it has spoken')
+    spawnAgent(stateWith(), agent(1), dir, { program: 'sh', args: ['-c', `echo ${words} >&2`] })
+    await until(() => readStderrTail(dir, 'n1').endsWith(words), 'it has spoken')
   }
-  expect(lastWords(dir, 'n1')).toBe('now')
+  expect(readStderrTail(dir, 'n1')).toBe('now')
 })
 
 test('flags of the last start that are not given again are named', () => {
   const former = ['--expect', '3', '--kv', '--profile', 'calm']
-  expect(droppedText(former, ['--profile=wan'])).toMatch(/\(--kv\).*up -- FLAGS/)
-  expect(droppedText(former, former.slice(2))).toBe('')
+  expect(formatDroppedFlags(former, ['--profile=wan'])).toMatch(/\(--kv\).*up -- FLAGS/)
+  expect(formatDroppedFlags(former, former.slice(2))).toBe('')
 })
 
 test('a cluster forms without a node that has ended for being replaced, but not without another', () =>
@@ -426,12 +448,12 @@ test('a cluster forms without a node that has ended for being replaced, but not 
     (_, response) => json(response, clusterStatus([nodeStatus(1)])),
     async (api) => {
       const agents = [agent(1, played()), agent(2)].map((each) => ({ ...each, api }))
-      writeState(dir, stateWith(...agents))
-      const { err } = placesOf(dir, 'n2')
+      writeLocalState(dir, stateWith(...agents))
+      const { err } = getAgentPaths(dir, 'n2')
       mkdirSync(join(err, '..'), { recursive: true })
       const said: string[] = []
       const formed = () =>
-        untilFormed(dir, agents, new AbortController().signal, (line) => said.push(line))
+        waitForClusterStart(dir, agents, new AbortController().signal, (line) => said.push(line))
       writeFileSync(err, 'error The disk is full. (data.unwritable)\n')
       await expect(formed()).rejects.toThrow('n2 exited')
       writeFileSync(err, 'error This node was replaced. (self.banned)\n')
@@ -450,7 +472,7 @@ test('Ctrl-C ends the wait for a ring', async () => {
     },
     async (api) => {
       const agents = [{ ...agent(1, played()), api }]
-      const status = await untilSettled(dir, agents, stop.signal, true, () => undefined)
+      const status = await waitForStableCluster(dir, agents, stop.signal, true, () => undefined)
       expect([status, looks]).toEqual([undefined, 2])
     },
   )
@@ -466,33 +488,35 @@ test('the advice for an added agent that is refused asks the cluster of its fold
     },
     async (api) => {
       const added = { ...agent(1, played()), api }
-      writeState(dir, stateWith(added))
+      writeLocalState(dir, stateWith(added))
       const how = { stop: new AbortController().signal, say: () => undefined }
-      await expect(untilOwner(dir, added, 1, how)).rejects.toThrow(`murmur status --api ${api}`)
+      await expect(waitForOwnership(dir, added, 1, how)).rejects.toThrow(
+        `murmur status --api ${api}`,
+      )
     },
   ))
 
 test('advice names the agent wherever a command without --api may ask another cluster', () => {
   const usual = join(dir, '.murmur')
-  writeState(usual, stateWith(agent(1, played(usual))))
-  expect(apiOf(usual, dir, {})).toBeUndefined()
-  expect(apiOf(usual, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
+  writeLocalState(usual, stateWith(agent(1, played(usual))))
+  expect(findRequiredApi(usual, dir, {})).toBeUndefined()
+  expect(findRequiredApi(usual, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
   // The cluster in the usual folder of that place would come before the usual port.
-  expect(apiOf(usual, '/elsewhere', {})).toBe('127.0.0.1:7980')
+  expect(findRequiredApi(usual, '/elsewhere', {})).toBe('127.0.0.1:7980')
 })
 
 test('who kills agents is advised to ask one that is left, and none where none is', async () => {
-  writeState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, played(dir, `n${i}`)))))
+  writeLocalState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, played(dir, `n${i}`)))))
   const [some, last] = [new FakeWorld(), new FakeWorld()]
-  expect(await run(['local', 'kill', 'n1', 'n2', '--dir', dir], some)).toBe(0)
+  expect(await runCli(['local', 'kill', 'n1', 'n2', '--dir', dir], some)).toBe(0)
   expect(some.out.text.match(/--api [\d.:]+/g)).toEqual(Array(2).fill(`--api ${agent(3).api}`))
-  expect(await run(['local', 'kill', 'n3', 'n1', '--dir', dir], last)).toBe(1)
+  expect(await runCli(['local', 'kill', 'n3', 'n1', '--dir', dir], last)).toBe(1)
   expect(last.out.text).toMatch(/^Killed n3 \(process \d+\); no agent is left\.\n$/)
 })
 
 test('an agent whose port no command may ask is not waited for', async () => {
   const agents = [{ ...agent(1), api: '127.0.0.1:10080' }]
-  const formed = untilFormed(dir, agents, AbortSignal.timeout(3000), () => undefined)
+  const formed = waitForClusterStart(dir, agents, AbortSignal.timeout(3000), () => undefined)
   await expect(formed).rejects.toThrow(/n1 .*another --base-port/)
 })
 
@@ -504,7 +528,9 @@ test('what was grave while agents started is not the last word on them', async (
     async (api) => {
       const agents = [{ ...agent(1, played()), api }]
       const { signal } = new AbortController()
-      expect((await untilSettled(dir, agents, signal, false, () => undefined))?.grave).toBe(0)
+      expect((await waitForStableCluster(dir, agents, signal, false, () => undefined))?.grave).toBe(
+        0,
+      )
     },
   )
 })

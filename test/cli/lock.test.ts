@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { FakeWorld } from './fake-world.js'
 import { PlayedAgent, say } from './played-agent.js'
@@ -32,7 +32,7 @@ function worldHere(): FakeWorld {
 }
 
 async function lock(words: string, script: string, world = worldHere()): Promise<Ended> {
-  const code = await run(['lock', ...words.split(' '), '--', 'sh', '-c', script], world)
+  const code = await runCli(['lock', ...words.split(' '), '--', 'sh', '-c', script], world)
   return { code, err: world.err.text }
 }
 
@@ -74,8 +74,8 @@ describe('the command', () => {
 
   test('that cannot be run says so, and gives the lock back', async () => {
     const world = worldHere()
-    expect(await run(['lock', 'a', '--', 'no-such-command'], world)).toBe(127)
-    expect(await run(['lock', 'a', '--', folder], world)).toBe(126)
+    expect(await runCli(['lock', 'a', '--', 'no-such-command'], world)).toBe(127)
+    expect(await runCli(['lock', 'a', '--', folder], world)).toBe(126)
     expect(agent.holder).toBeUndefined()
   })
 
@@ -210,9 +210,9 @@ describe('a lock that is lost', () => {
 
 test('wrong use and a missing agent run nothing', async () => {
   const world = worldHere()
-  expect(await run(['lock', 'a'], world)).toBe(2)
-  expect(await run(['lock', '..', '--', 'true'], world)).toBe(2)
-  expect(await run(['lock', 'a', '--wait', '1', '--try', '--', 'true'], world)).toBe(2)
-  expect(await run(['lock', 'a', '--api', '127.0.0.1:2', '--', 'true'], world)).toBe(125)
+  expect(await runCli(['lock', 'a'], world)).toBe(2)
+  expect(await runCli(['lock', '..', '--', 'true'], world)).toBe(2)
+  expect(await runCli(['lock', 'a', '--wait', '1', '--try', '--', 'true'], world)).toBe(2)
+  expect(await runCli(['lock', 'a', '--api', '127.0.0.1:2', '--', 'true'], world)).toBe(125)
   expect(agent.requests).toEqual([])
 })

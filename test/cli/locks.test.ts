@@ -1,7 +1,7 @@
 /** `murmur locks` and `murmur explain lock`, against an agent that is played. */
 import { expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { FakeWorld, id, json, withServer } from './fake-world.js'
 
@@ -50,7 +50,7 @@ async function call(
   const world = new FakeWorld()
   asked.length = 0
   await withServer(agent, async (api) => {
-    const code = run([...words.split(' '), '--api', api], world)
+    const code = runCli([...words.split(' '), '--api', api], world)
     await ended?.(world)
     expect(await code).toBe(0)
   })
@@ -93,7 +93,7 @@ test('--watch says in a sentence that its agent is gone', async () => {
   await withServer(
     (_, response) => void response.write('{"event":"beat"}\n', () => response.destroy()),
     async (api) => {
-      expect(await run(['locks', '--watch', '--api', api], world)).toBe(1)
+      expect(await runCli(['locks', '--watch', '--api', api], world)).toBe(1)
     },
   )
   expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at .*\n$/)
@@ -116,6 +116,6 @@ test('explain lock begins with a sentence, and says what each voter knows', asyn
 test('a node that is called lock is explained as before', async () => {
   expect((await call('explain lock')).out.text).toMatch(/^lock has been up since /)
   const world = new FakeWorld()
-  expect(await run(['explain', 'n3', 'n4'], world)).toBe(2)
+  expect(await runCli(['explain', 'n3', 'n4'], world)).toBe(2)
   expect(world.err.text).toContain('lock NAME')
 })

@@ -1,10 +1,10 @@
 import { expect, test } from '@jest/globals'
-import { whole } from '../../src/cli/numbers.js'
+import { integerParser } from '../../src/cli/numbers.js'
 
 test('a whole number may be written in each way that --key-bytes of a release took', () => {
-  expect(['512', '  512', '512.0', '1e3', '0x200'].map(whole(0, 1000))).toEqual([
+  expect(['512', '  512', '512.0', '1e3', '0x200'].map(integerParser(0, 1000))).toEqual([
     512, 512, 512, 1000, 512,
   ])
   for (const text of ['', ' ', '1.5', '-1', '1001', 'many'])
-    expect(() => whole(0, 1000)(text)).toThrow('an integer from 0 to 1000.')
+    expect(() => integerParser(0, 1000)(text)).toThrow('an integer from 0 to 1000.')
 })

@@ -1,11 +1,11 @@
 /** `murmur on --once` on two hosts that hear of more events than they take at a time, in virtual time. */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { CommandFailure } from '../../src/cli/failure.js'
-import type { AgentLock, LockRequest } from '../../src/cli/locks/lock.js'
-import { OnOneHost } from '../../src/cli/locks/on.js'
-import { readEvent } from '../../src/cli/layout/event-words.js'
-import { known } from '../../src/base/assert.js'
-import { pause } from '../../src/client/when-aborted.js'
+import type { AgentLock, AcquireRequest } from '../../src/cli/locks/lock.js'
+import { OncePerClusterRunner } from '../../src/cli/locks/on.js'
+import { parseDisplayEvent } from '../../src/cli/layout/event-text.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { abortableSleep } from '../../src/client/when-aborted.js'
 import { FakeWorld, id } from './fake-world.js'
 
 const EVENTS = 300
@@ -19,21 +19,21 @@ afterEach(() => void jest.useRealTimers())
 test('each event of a burst is run once', async () => {
   jest.useFakeTimers()
   const held = new Set<string>()
-  const acquire = async ({ name, wait = 0 }: LockRequest): Promise<AgentLock> => {
+  const acquire = async ({ name, wait = 0 }: AcquireRequest): Promise<AgentLock> => {
     for (let left = wait; held.has(name); left -= AGAIN) {
       if (left <= 0) throw Object.assign(new CommandFailure('held'), { code: 'lock.held' })
-      await pause(AGAIN, undefined)
+      await abortableSleep(AGAIN, undefined)
     }
     held.add(name)
     const release = (): Promise<void> => {
       held.delete(name)
-      return pause(ANSWER, undefined)
+      return abortableSleep(ANSWER, undefined)
     }
     return { held: { release } } as unknown as AgentLock
   }
   const runs: string[] = []
   const host = async (): Promise<void> => {
-    const runner = new OnOneHost('', new FakeWorld(), {
+    const runner = new OncePerClusterRunner('', new FakeWorld(), {
       acquire,
       runGuarded: (_, { input = '' }) => {
         runs.push(input)
@@ -43,8 +43,8 @@ test('each event of a burst is run once', async () => {
     for (let generation = 0; generation < EVENTS; generation++) {
       const head = { time: '2026-03-01T12:00:00.000Z', level: 'warn', agent: 'n1' }
       const input = JSON.stringify({ ...head, event: 'member.down', hostId: id('2'), generation })
-      const event = known(readEvent(input), 'an event')
-      await runner.take({ event, job: { command: ['true'], env: {}, input } })
+      const event = assertDefined(parseDisplayEvent(input), 'an event')
+      await runner.handle({ event, job: { command: ['true'], env: {}, input } })
     }
   }
   const hosts = [host(), host()]

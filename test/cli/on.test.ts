@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { FakeWorld, id } from './fake-world.js'
 import { PlayedAgent } from './played-agent.js'
@@ -29,7 +29,7 @@ async function on(script: string, ...flags: readonly string[]): Promise<Called> 
   world.cwd = folder
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
   const before = agent.listeners
-  const ended = run(['on', 'member.*,view.changed', ...flags, '--', 'sh', '-c', script], world)
+  const ended = runCli(['on', 'member.*,view.changed', ...flags, '--', 'sh', '-c', script], world)
   await until(() => agent.listeners > before)
   return { world, ended }
 }
@@ -126,14 +126,14 @@ test('a command that is not there is found out at once', async () => {
   const world = new FakeWorld()
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
   const before = agent.listeners
-  expect(await run(['on', 'member.down', '--', 'no-such-command'], world)).toBe(127)
+  expect(await runCli(['on', 'member.down', '--', 'no-such-command'], world)).toBe(127)
   expect(agent.listeners).toBe(before)
 })
 
 test('a name that no event has is a slip of the fingers', async () => {
   const world = new FakeWorld()
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: '127.0.0.1:2' }
-  await run(['on', 'member.dwon,member.*,ring.changed,x,y.*', '--', 'true'], world)
+  await runCli(['on', 'member.dwon,member.*,ring.changed,x,y.*', '--', 'true'], world)
   expect(world.err.text.match(/(?<=Unknown event ).*/g)).toEqual([
     'member.dwon: did you mean member.down?',
     'x: docs/api.md lists the events.',
@@ -172,6 +172,6 @@ test('a command that may not be run is not said to be missing', async () => {
   world.cwd = folder
   world.env = { MURMUR_API: agent.api }
   writeFileSync(join(folder, 'page.sh'), 'true\n')
-  expect(await run(['on', 'member.down', '--', './page.sh'], world)).toBe(126)
+  expect(await runCli(['on', 'member.down', '--', './page.sh'], world)).toBe(126)
   expect(world.err.text).toContain('Cannot run ./page.sh')
 })

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../src/agent/running.js'
-import { known } from '../../src/base/assert.js'
-import { run } from '../../src/cli/run.js'
+import type { Agent } from '../../src/agent/running-agent.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { runCli } from '../../src/cli/run.js'
 import type { RingStatus } from '../../src/cluster/reports/ring-status.js'
 import { until } from '../until.js'
 import { FakeWorld } from './fake-world.js'
@@ -33,13 +33,13 @@ async function start(name: string, expects: number): Promise<Agent> {
 /** Asks the agent a. */
 async function ask(words: string): Promise<{ code: number; out: string; err: string }> {
   const world = new FakeWorld()
-  const api = known(agents.get('a'), 'a').api
-  const code = await run([...words.split(' '), '--api', api], world)
+  const api = assertDefined(agents.get('a'), 'a').api
+  const code = await runCli([...words.split(' '), '--api', api], world)
   return { code, out: world.out.text, err: world.err.text }
 }
 
 const seen = (name: string): string | undefined => {
-  const a = known(agents.get('a'), 'a')
+  const a = assertDefined(agents.get('a'), 'a')
   const node = a.node.status(a.now()).nodes.find((each) => each.name === name)
   return node && `${node.liveness} ${node.state}`
 }
@@ -83,7 +83,7 @@ test.each([
 ])('%s %s ends that agent alone, and changes no owner', async (how, name, then) => {
   const before = await owners()
   expect((await ask(`${how} ${name}`)).code).toBe(0)
-  await known(agents.get(name), name).ended
+  await assertDefined(agents.get(name), name).ended
   await until(() => seen(name) === then)
   expect(seen('a')).toBe('up normal')
   expect(await owners()).toEqual(before)

@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { runningAgents } from '../../src/cli/local/cluster.js'
+import { listRunningAgents } from '../../src/cli/local/cluster.js'
 import { coming, until } from '../until.js'
 import { clusterStatus, json, nodeStatus, withServer } from './fake-world.js'
 import { buildCommand, ending, freeBasePort, LiveCluster } from './live-cluster.js'
@@ -180,5 +180,5 @@ test('a local cluster ends with its command, also where nobody reads that any mo
   const ended = once(child, 'exit')
   child.stdout?.once('data', () => child.stdout?.destroy())
   await coming(ended, 'the end of the command')
-  await until(() => runningAgents(cluster.dir).length === 0, 'the end of its agent')
+  await until(() => listRunningAgents(cluster.dir).length === 0, 'the end of its agent')
 })

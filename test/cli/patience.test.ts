@@ -4,7 +4,7 @@ import { createServer, type AddressInfo } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { anySignal } from '../../src/client/any-signal.js'
-import { ask } from '../../src/cli/client/api.js'
+import { callAgent } from '../../src/cli/client/api.js'
 
 /** Its connections stand, and nothing is ever read of them. */
 const agent = createServer({ pauseOnConnect: true })
@@ -26,7 +26,7 @@ afterAll(() => {
 
 test('a question that can be broken off ends in time all the same', async () => {
   const stop = new AbortController()
-  const asked = ask(url, 'GET /v1/status', {}, { patience: 200, signal: stop.signal })
+  const asked = callAgent(url, 'GET /v1/status', {}, { patience: 200, signal: stop.signal })
   await expect(asked).rejects.toThrow('timed out')
   expect(stop.signal.aborted).toBe(false)
 })

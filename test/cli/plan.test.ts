@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { Command } from 'commander'
 import * as v from 'valibot'
 import { CommandFailure } from '../../src/cli/failure.js'
-import { planCommands } from '../../src/cli/plan/plan.js'
-import { tokenCommand } from '../../src/cli/token.js'
+import { addPlanCommands } from '../../src/cli/plan/plan.js'
+import { addTokenCommand } from '../../src/cli/token.js'
 import { FakeWorld } from './fake-world.js'
 
 const file = new URL('../../examples/topologies/three-racks.json', import.meta.url)
@@ -36,8 +36,8 @@ async function call(...args: string[]): Promise<string> {
   const program = new Command('murmur')
     .exitOverride()
     .configureOutput({ writeErr: () => undefined })
-  tokenCommand(program, world)
-  planCommands(program, world)
+  addTokenCommand(program, world)
+  addPlanCommands(program, world)
   await program.parseAsync(args, { from: 'user' })
   return world.out.text
 }

@@ -4,9 +4,9 @@ import type { Command } from 'commander'
 import { readFileSync } from 'node:fs'
 import { commandsPage } from '../../book/workshop/command-reference.js'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
-import { FORMER } from '../../src/cli/former-names.js'
+import { FOREIGN_COMMANDS } from '../../src/cli/foreign-commands.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { settingsPage } from '../../src/cli/settings-reference.js'
+import { renderSettingsPage } from '../../src/cli/settings-reference.js'
 import { FakeWorld } from './fake-world.js'
 
 const read = (path: string): string =>
@@ -16,7 +16,7 @@ const read = (path: string): string =>
 const INTERNAL_FLAGS = ['--until-killed']
 
 describe.each([
-  ['docs/settings.md', settingsPage, 4000],
+  ['docs/settings.md', renderSettingsPage, 4000],
   ['docs/cli.md', commandsPage, 4500],
 ])('%s', (path, generate, maxWords) => {
   test('equals the output of `npm run references`', () => {
@@ -35,7 +35,7 @@ test('the references name every command and every flag that the CLI accepts', ()
   addSimulations(program, world)
   const pages = read('docs/cli.md') + read('docs/settings.md')
   const findMissing = (command: Command, name: string): string[] => {
-    if (FORMER.has(name.replace('murmur ', ''))) return []
+    if (FOREIGN_COMMANDS.has(name.replace('murmur ', ''))) return []
     const flags = command.options.filter(
       (option) =>
         !INTERNAL_FLAGS.includes(option.long ?? '') &&

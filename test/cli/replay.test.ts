@@ -8,8 +8,8 @@ import type { ChildProcess } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { known } from '../../src/base/assert.js'
-import { readTime } from '../../src/cli/replay-command.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { parseReplayTime } from '../../src/cli/replay-command.js'
 import { buildCommand, ending, freeBasePort, LiveCluster, type Ended } from './live-cluster.js'
 import { sample } from '../soak.js'
 import { coming, until } from '../until.js'
@@ -82,8 +82,11 @@ afterAll(async () => {
 const replay = (...args: readonly string[]): Promise<Ended> => cluster.ask('replay', ...args)
 
 test('a time without a zone is that of this machine, also where it is a date alone', () => {
-  expect(readTime('2026-03-01')).toEqual({ kind: 'at', wall: new Date(2026, 2, 1).getTime() })
-  expect(readTime('2026-03-01T01:00')).toEqual({
+  expect(parseReplayTime('2026-03-01')).toEqual({
+    kind: 'at',
+    wall: new Date(2026, 2, 1).getTime(),
+  })
+  expect(parseReplayTime('2026-03-01T01:00')).toEqual({
     kind: 'at',
     wall: new Date(2026, 2, 1, 1).getTime(),
   })
@@ -92,7 +95,7 @@ test('a time without a zone is that of this machine, also where it is a date alo
 describe('agents that are recorded', () => {
   test('see each other, lose one, and end', async () => {
     await Promise.all(speakers.map((one) => one.until('member.up', ALL)))
-    const n3 = known(speakers[2], 'n3')
+    const n3 = assertDefined(speakers[2], 'n3')
     // It comes when the view has stood for a while: by then steps have been written down.
     await n3.until('view.changed', [])
     n3.process.kill('SIGKILL')

@@ -1,18 +1,18 @@
 /** `ring` against nodetool's layout (4.x) to the letter, `endpoints`, the drawing. */
 import { describe, expect, test } from '@jest/globals'
-import type { RingAnswer } from '../../src/client/answers.js'
+import type { RingResponse } from '../../src/client/response-schemas.js'
 import {
-  drawnRing,
-  endpointsLines,
-  endpointsNote,
-  rangesLines,
-  ringLines,
+  drawRingStrip,
+  formatEndpoints,
+  formatEndpointsNote,
+  formatRanges,
+  formatRing,
 } from '../../src/cli/layout/ring.js'
 import { id, nodeStatus } from './fake-world.js'
 
-type RingNode = RingAnswer['nodes'][number]
+type RingNode = RingResponse['nodes'][number]
 
-function ringOf(nodes: readonly RingNode[], part: Partial<RingAnswer> = {}): RingAnswer {
+function ringOf(nodes: readonly RingNode[], part: Partial<RingResponse> = {}): RingResponse {
   const none = { clusterId: null, epoch: null, digest: null, keyspace: null, replication: null }
   return { cluster: 'demo', ...none, waitingFor: [], nodes: [...nodes], clashes: [], ...part }
 }
@@ -35,7 +35,7 @@ describe('ring', () => {
       node(1, ['-5', '12'], { owns: 0.25, load: 103546.88 }),
       node(2, ['3'], { owns: 0.75, liveness: 'down', state: 'leaving' }),
     ])
-    expect(ringLines(ring)).toEqual([
+    expect(formatRing(ring)).toEqual([
       '',
       'Datacenter: dc1',
       '==========',
@@ -53,7 +53,7 @@ describe('ring', () => {
   })
 
   test('single tokens: no warning; one table a datacenter, in order; suspects are ?', () => {
-    const lines = ringLines(
+    const lines = formatRing(
       ringOf([
         node(1, ['9223372036854775807'], { dc: 'dc10' }),
         node(2, ['-9223372036854775808'], { dc: 'dc2', liveness: 'suspect' }),
@@ -78,7 +78,7 @@ describe('ring', () => {
       waitingFor: [{ name: 'n2', hostId: id('2'), for: 'its tokens' }],
       clashes: [{ token: '1', winner: id('1'), loser: id('2') }],
     })
-    const lines = ringLines(ring, true)
+    const lines = formatRing(ring, true)
     expect(lines.find((text) => text.startsWith('n1 '))?.startsWith('n1       rack1  ')).toBe(true)
     expect(lines.slice(-3)).toEqual([
       'Cluster demo: 1 tokens of 1 nodes, provisional until the ring is bootstrapped; ' +
@@ -89,13 +89,13 @@ describe('ring', () => {
   })
 
   test('the epoch, once there is one', () => {
-    expect(ringLines(ringOf([node(1, ['1'])], { epoch: 7 })).at(-1)).toBe(
+    expect(formatRing(ringOf([node(1, ['1'])], { epoch: 7 })).at(-1)).toBe(
       'Cluster demo: 1 tokens of 1 nodes, epoch 7',
     )
   })
 
   test('of nobody has no table', () => {
-    expect(ringLines(ringOf([]))).toEqual([
+    expect(formatRing(ringOf([]))).toEqual([
       '',
       'Cluster demo: 0 tokens of 0 nodes, provisional until the ring is bootstrapped',
     ])
@@ -103,7 +103,7 @@ describe('ring', () => {
 
   test('drawn: a row a node by name, the line of tokens as wide as the terminal', () => {
     const down = { ...node(10, ['9223372036854775807']), liveness: 'down', owns: 0.5 } as const
-    expect(drawnRing(ringOf([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual([
+    expect(drawRingStrip(ringOf([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual([
       'n2  │█████████         │  50.0%',
       'n10 │         █████████│  50.0% down',
       '     -2^63         2^63',
@@ -113,7 +113,7 @@ describe('ring', () => {
   test('fits 80 columns with every token whole', () => {
     const tokens = ['-9223372036854775807', '9223372036854775807']
     const wide = { ...node(1, tokens), address: '192.168.100.100:7946', load: 103547, owns: 1 }
-    const lines = ringLines(ringOf([wide]), false, 80)
+    const lines = formatRing(ringOf([wide]), false, 80)
     expect(lines.filter((line) => line.length > 80)).toEqual([])
     expect(lines.flatMap((line) => /-?\d{19}$/.exec(line) ?? [])).toEqual(tokens)
   })
@@ -130,11 +130,11 @@ test('endpoints: address, letters, name, datacenter, rack; the note says whose c
     waitingFor: [{ name: 'n3', hostId: id('3'), for: 'its tokens' }],
     endpoints: [{ ...one }, { ...two }],
   }
-  expect(endpointsLines(answer)).toEqual([
+  expect(formatEndpoints(answer)).toEqual([
     '127.0.0.1:7946  UN  n1   dc1  rack1',
     '127.0.0.1:7957  DM  n12  dc2  rack1',
   ])
-  expect(endpointsNote(answer)).toBe(
+  expect(formatEndpointsNote(answer)).toBe(
     'ks: SimpleStrategy {2} (default; change it with --replication); token 42; ' +
       'waiting for the tokens of n3',
   )
@@ -153,12 +153,12 @@ test('describering: a line a range with all replicas, by address or by name', ()
       { range: ['-5', '12'] as [string, string], replicas: [id('2'), id('1')] },
     ],
   }
-  expect(rangesLines(answer)).toEqual([
+  expect(formatRanges(answer)).toEqual([
     'After  Up to  Replicas',
     '12     -5     127.0.0.1:7946 127.0.0.1:7947',
     '-5     12     127.0.0.1:7947 127.0.0.1:7946',
     '',
     'Keyspace ks: SimpleStrategy {2}, 2 ranges, epoch 7',
   ])
-  expect(rangesLines(answer, true)[2]).toBe('-5     12     n2 n1')
+  expect(formatRanges(answer, true)[2]).toBe('-5     12     n2 n1')
 })

@@ -1,9 +1,9 @@
 /** `--wait`: a change is followed to its own end, whatever else happens to the ring and to the agent. */
 import { expect, test } from '@jest/globals'
-import { AskedChanges } from '../../src/client/asked-changes.js'
-import type { ChangeBody } from '../../src/client/wishes.js'
-import { run } from '../../src/cli/run.js'
-import { settled } from '../../src/cli/changes/ring-wait.js'
+import { ChangeTracker } from '../../src/client/change-tracker.js'
+import type { ChangeBody } from '../../src/client/request-schemas.js'
+import { runCli } from '../../src/cli/run.js'
+import { waitForRing } from '../../src/cli/changes/ring-wait.js'
 import { FakeWorld, json, withServer } from './fake-world.js'
 
 /** What the asked agent says at one look. */
@@ -106,9 +106,9 @@ async function waitFor(looks: readonly Look[], played: Played = {}) {
     },
     async (address) => {
       const [first = { epoch: 0 }] = looks
-      const changes = new AskedChanges(movesOf(first))
+      const changes = new ChangeTracker(movesOf(first))
       changes.add(change, ids)
-      const waiting = settled(`http://${address}`, changes, world, {
+      const waiting = waitForRing(`http://${address}`, changes, world, {
         pauseMs: 1,
         until: played.until ?? 'settled',
       })
@@ -264,7 +264,7 @@ async function found(looks: number) {
       json(response, request.url === '/v1/moves' ? movesOf(look) : clusterOf(look))
     },
     async (api) => {
-      const code = await run(['cluster', 'found', '--wait', '--api', api], world)
+      const code = await runCli(['cluster', 'found', '--wait', '--api', api], world)
       expect([code, world.err.text]).toEqual([0, ''])
     },
   )
@@ -277,7 +277,7 @@ test('`cluster found --wait` founds, and says when the ring is there', async () 
 
 test('what is only tried is not waited for', async () => {
   const world = new FakeWorld()
-  expect(await run(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], world)).toBe(2)
+  expect(await runCli(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], world)).toBe(2)
   expect(world.err.text).toMatch(/'--wait' cannot be used with option '--dry-run'/)
 })
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
 import type { FileOptions } from '../../src/cli/kv/options.js'
-import { openRows } from '../../src/cli/kv/rows-file.js'
+import { openRowsFile } from '../../src/cli/kv/rows-file.js'
 import { FakeWorld } from './fake-world.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-rows-'))
@@ -27,7 +27,7 @@ async function read(
   world.cwd = folder
   if (name === '-') world.input = Readable.from([Buffer.from(content)])
   else writeFileSync(join(folder, name), content)
-  const { rows, size, notices } = await openRows(name, options, world)
+  const { rows, size, notices } = await openRowsFile(name, options, world)
   const all: [string, string][] = []
   for await (const some of rows) for (const { key, value } of some) all.push([key, value])
   return { rows: all, size, notices }
@@ -357,7 +357,7 @@ describe('what cannot be read is refused before any row is given', () => {
 
   test('a folder, and a file that is not there', async () => {
     const world = new FakeWorld()
-    await expect(openRows(folder, {}, world)).rejects.toThrow(/is a directory/)
-    await expect(openRows('none.csv', {}, world)).rejects.toThrow(/not found: .*none\.csv/)
+    await expect(openRowsFile(folder, {}, world)).rejects.toThrow(/is a directory/)
+    await expect(openRowsFile('none.csv', {}, world)).rejects.toThrow(/not found: .*none\.csv/)
   })
 })

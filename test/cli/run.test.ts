@@ -4,8 +4,8 @@
  */
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { FEATURES } from '../../src/cluster/record/features.js'
-import { run } from '../../src/cli/run.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { FakeWorld, clusterStatus, id, json, nodeStatus, withServer } from './fake-world.js'
 
@@ -16,7 +16,7 @@ interface Called {
 }
 
 async function call(args: readonly string[], world = new FakeWorld()): Promise<Called> {
-  const code = await run(args, world)
+  const code = await runCli(args, world)
   return { code, out: world.out.text, err: world.err.text }
 }
 
@@ -369,10 +369,10 @@ describe('help and version', () => {
     expect(JSON.parse((await call(['version', '--json'])).out)).toEqual({
       version: out.trim(),
       commit: null,
-      featureLevel: FEATURES,
+      featureLevel: MAX_FEATURE_LEVEL,
       node: process.version,
     })
-    expect(err).toContain(String(FEATURES))
+    expect(err).toContain(String(MAX_FEATURE_LEVEL))
     expect((await call(['--version'])).out).toBe(out)
   })
 })

@@ -1,7 +1,7 @@
 /** `murmur services` and `murmur service` against an agent that is played. */
 import { expect, test } from '@jest/globals'
 import type { ServerResponse } from 'node:http'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { FakeWorld, id, json, withServer } from './fake-world.js'
 
@@ -15,7 +15,7 @@ test.each(['add', 'drain', 'resume', 'remove'])('service %s --json prints JSON',
     (_, response) => void response.writeHead(204).end(),
     async (api) => {
       const world = new FakeWorld()
-      expect(await run(['service', deed, 'web:80', '--json', '--api', api], world)).toBe(0)
+      expect(await runCli(['service', deed, 'web:80', '--json', '--api', api], world)).toBe(0)
       expect(JSON.parse(world.out.text)).toEqual({ id: 'web:80' })
     },
   ),
@@ -38,7 +38,7 @@ test('--watch tells of a service that fails just after the list was made', () =>
     },
     async (api) => {
       const world = new FakeWorld()
-      const over = run(['services', '--watch', '--api', api], world)
+      const over = runCli(['services', '--watch', '--api', api], world)
       await until(() => ears.length > 0 && world.out.text.includes('10.0.0.1:80'), 'the list')
       for (const ear of ears) tell(ear, 'service.up', 'db')
       await until(() => world.out.text.includes('service db'), 'a later event')

@@ -5,7 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { FakeWorld, json, withServer } from './fake-world.js'
 
 const all = mkdtempSync(join(tmpdir(), 'murmur-save-'))
@@ -18,7 +18,7 @@ afterAll(() => rmSync(all, { recursive: true }))
 async function save(api: string, ...file: readonly string[]): Promise<readonly [number, string]> {
   const world = new FakeWorld()
   world.cwd = folder
-  const code = await run(['snapshot', 'save', ...file, '--api', api], world)
+  const code = await runCli(['snapshot', 'save', ...file, '--api', api], world)
   return [code, world.out.text + world.err.text]
 }
 

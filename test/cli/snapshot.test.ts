@@ -14,8 +14,8 @@ import { join } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../src/agent/running.js'
-import { run } from '../../src/cli/run.js'
+import type { Agent } from '../../src/agent/running-agent.js'
+import { runCli } from '../../src/cli/run.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { ALL_KEYS } from '../../src/rows/storage.js'
 import { sample } from '../soak.js'
@@ -92,7 +92,7 @@ const api = (): string => agents[0]?.api ?? ''
 async function called(...words: readonly string[]): Promise<{ code: number; world: FakeWorld }> {
   const world = new FakeWorld()
   world.cwd = folder
-  return { code: await run(words, world), world }
+  return { code: await runCli(words, world), world }
 }
 
 async function command(...words: readonly string[]): Promise<string> {

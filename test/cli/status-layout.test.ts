@@ -1,9 +1,9 @@
 /** `status` against nodetool's rules (4.x): headers, letters, widths, and our one line more. */
 import { describe, expect, test } from '@jest/globals'
-import { loadText, statusLines, summaryLine } from '../../src/cli/layout/status.js'
-import { plain } from '../../src/cli/command-context.js'
-import { statusFor, statusWithin } from '../../src/cli/layout/fitted-status.js'
-import { pictureLines } from '../../src/cli/layout/picture.js'
+import { formatLoad, formatStatus, formatStatusSummary } from '../../src/cli/layout/status.js'
+import { NO_COLOURS } from '../../src/cli/command-context.js'
+import { formatStatusForOutput, formatFittedStatus } from '../../src/cli/layout/fitted-status.js'
+import { renderLiveView } from '../../src/cli/layout/live-view.js'
 import { clusterStatus, id, nodeStatus } from './fake-world.js'
 
 describe('status', () => {
@@ -12,7 +12,7 @@ describe('status', () => {
       nodeStatus(2, { liveness: 'down', load: 103546.88, owns: 1 / 3 }),
       nodeStatus(1, { load: 512, owns: 2 / 3 }),
     ])
-    expect(statusLines(status, { effective: true })).toEqual([
+    expect(formatStatus(status, { effective: true })).toEqual([
       'Datacenter: dc1',
       '===============',
       'Status=Up/Down',
@@ -27,7 +27,7 @@ describe('status', () => {
   })
 
   test('before there is a ring: Owns is ?, Load is ?', () => {
-    const [, , , , head, row] = statusLines(clusterStatus([nodeStatus(1)]))
+    const [, , , , head, row] = formatStatus(clusterStatus([nodeStatus(1)]))
     expect(head).toBe(
       '--  Address         Load  Tokens  Owns  Host ID                               Rack ',
     )
@@ -43,7 +43,7 @@ describe('status', () => {
       nodeStatus(5, { state: 'joining' }),
       nodeStatus(6, { state: 'moving' }),
     ]
-    const letters = statusLines(clusterStatus(nodes))
+    const letters = formatStatus(clusterStatus(nodes))
       .slice(5, 11)
       .map((line) => line.slice(0, 2))
     expect(letters).toEqual(['UN', '?N', 'DN', 'UL', 'UJ', 'UM'])
@@ -55,7 +55,7 @@ describe('status', () => {
       nodeStatus(2, { dc: 'east', address: '10.0.0.12:7946', rack: 'a-long-rack' }),
       nodeStatus(3, { dc: 'east', address: '10.0.0.2:7946', rack: 'r1' }),
     ])
-    const lines = statusLines(status)
+    const lines = formatStatus(status)
     expect(lines.filter((line) => line.startsWith('Datacenter'))).toEqual([
       'Datacenter: east',
       'Datacenter: west',
@@ -71,7 +71,7 @@ describe('status', () => {
   })
 
   test('names instead of addresses, short host ids for narrow terminals', () => {
-    const lines = statusLines(clusterStatus([nodeStatus(10), nodeStatus(2)]), {
+    const lines = formatStatus(clusterStatus([nodeStatus(10), nodeStatus(2)]), {
       names: true,
       short: true,
     })
@@ -85,7 +85,7 @@ describe('status', () => {
   test('nodes that left are named in the last line only, as long as they run', () => {
     const left = nodeStatus(2, { liveness: 'down', state: 'left' })
     const running = nodeStatus(3, { state: 'left' })
-    const lines = statusLines(clusterStatus([nodeStatus(1), left, running]))
+    const lines = formatStatus(clusterStatus([nodeStatus(1), left, running]))
     expect(lines.filter((line) => /^[DU][A-Z] /.test(line))).toHaveLength(1)
     expect(lines.at(-1)).toBe('Cluster demo: 1 up, 1 left (n3); settled')
   })
@@ -102,7 +102,7 @@ describe('the last line', () => {
         { name: 'n5', hostId: id('5'), for: 'waits for n5 to copy its ranges' },
       ],
     })
-    expect(summaryLine(status)).toBe(
+    expect(formatStatusSummary(status)).toBe(
       'Cluster demo: 1 up, 1 suspect (n2); waiting for n2 (a suspicion to be refuted), ' +
         'n3, n4 (the same view of the members), n5 to copy its ranges',
     )
@@ -111,9 +111,9 @@ describe('the last line', () => {
   test('names a handful and counts the rest', () => {
     const nodes = Array.from({ length: 9 }, (_, i) => nodeStatus(i + 1, { liveness: 'down' }))
     const up = clusterStatus([nodeStatus(1)])
-    expect(summaryLine({ ...up, grave: 1 })).toContain('murmur doctor')
-    expect(summaryLine({ ...up, grave: 0 })).not.toContain('murmur doctor')
-    expect(summaryLine(clusterStatus(nodes))).toBe(
+    expect(formatStatusSummary({ ...up, grave: 1 })).toContain('murmur doctor')
+    expect(formatStatusSummary({ ...up, grave: 0 })).not.toContain('murmur doctor')
+    expect(formatStatusSummary(clusterStatus(nodes))).toBe(
       'Cluster demo: 0 up, 9 down (n1, n2, n3, n4, n5, n6 and 3 more); run `murmur doctor`',
     )
   })
@@ -132,20 +132,20 @@ describe('on a terminal', () => {
         { settled: false, waitingFor: [{ name: 'n18', hostId: id('1'), for: 'the same view' }] },
       )
       const look = { effective: true, tags: true }
-      const lines = statusWithin(many, look, 80)
+      const lines = formatFittedStatus(many, look, 80)
       expect(lines.filter((line) => line.length > 80)).toEqual([])
       expect(lines.filter((line) => /^[UD]N /.test(line))).toHaveLength(100)
       const end = lines.slice(lines.lastIndexOf('') + 1).join(' ')
-      expect(end).toBe(summaryLine(many))
+      expect(end).toBe(formatStatusSummary(many))
     }
   })
 
   test('a wide one has the whole table, a pipe has it to the byte', () => {
     const status = clusterStatus(nodes)
-    const whole = statusLines(status)
+    const whole = formatStatus(status)
     const trimmed = whole.map((line) => line.trimEnd())
-    expect(statusFor({ terminal: true, columns: 200 }, status, {})).toEqual(trimmed)
-    expect(statusFor({ terminal: false, columns: 40 }, status, {})).toEqual(whole)
+    expect(formatStatusForOutput({ terminal: true, columns: 200 }, status, {})).toEqual(trimmed)
+    expect(formatStatusForOutput({ terminal: false, columns: 40 }, status, {})).toEqual(whole)
   })
 
   test.each([
@@ -153,9 +153,9 @@ describe('on a terminal', () => {
     ['five', (i: number) => ({ dc: `dc${i % 5}` })],
   ])('24 rows show the dead and the last line of 100 nodes in %s', (_, part) => {
     const status = clusterStatus(nodes.map((node, i) => ({ ...node, ...part(i) })))
-    const seen = { status, from: 'a:1', events: [], trouble: undefined }
-    const picture = { title: 'T', seen, names: true, foot: ['Advice', 'Ctrl-C ends.'] }
-    const lines = pictureLines(picture, 80, 24, plain)
+    const seen = { status, from: 'a:1', events: [], error: undefined }
+    const picture = { title: 'T', seen, names: true, footer: ['Advice', 'Ctrl-C ends.'] }
+    const lines = renderLiveView(picture, 80, 24, NO_COLOURS)
     expect(lines.length).toBeLessThanOrEqual(24)
     const dead = lines.filter((line) => line.startsWith('DN')).map((line) => line.split(/ +/)[1])
     expect(dead).toEqual(['n18', 'n45', 'n91'])
@@ -168,7 +168,7 @@ describe('on a terminal', () => {
 test('--versions adds a column, with ? for an agent that reports no version', () => {
   const build = { version: '0.2.0', commit: '3f9a1c2d77', featureLevel: 5 }
   const status = clusterStatus([nodeStatus(1, { build }), nodeStatus(2)])
-  const rows = statusLines(status, { versions: true }).slice(4, 7)
+  const rows = formatStatus(status, { versions: true }).slice(4, 7)
   expect(rows.map((row) => row.trim().split(/ +/).at(-1))).toEqual([
     'Version',
     '0.2.0+3f9a1c2d',
@@ -177,7 +177,7 @@ test('--versions adds a column, with ? for an agent that reports no version', ()
 })
 
 test('a load as Cassandra writes it', () => {
-  expect([0, 1023, 1024, 103546.88, 5 * 1024 ** 3, 3.5 * 1024 ** 5].map(loadText)).toEqual([
+  expect([0, 1023, 1024, 103546.88, 5 * 1024 ** 3, 3.5 * 1024 ** 5].map(formatLoad)).toEqual([
     '0 bytes',
     '1023 bytes',
     '1 KiB',
@@ -185,5 +185,5 @@ test('a load as Cassandra writes it', () => {
     '5 GiB',
     '3584 TiB',
   ])
-  expect(loadText(null)).toBe('?')
+  expect(formatLoad(null)).toBe('?')
 })

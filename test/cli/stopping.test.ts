@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { FakeWorld, id, json, withServer } from './fake-world.js'
 
 const reasons = [{ code: 'ring.frozen', what: 'the ring would be frozen' }]
@@ -26,7 +26,7 @@ async function asked(
       response.end(JSON.stringify(status === 404 && request.method === 'GET' ? { error } : answer))
     },
     async (api) => {
-      code = await run([...words, '--api', api], world)
+      code = await runCli([...words, '--api', api], world)
     },
   )
   return { code, out: world.out.text, err: world.err.text, requests }
@@ -47,7 +47,7 @@ test('--check names the locks that end with it', async () => {
   await withServer(
     (_, response) => json(response, { safe: true, node: 'n5', reasons: [], locks }),
     async (api) => {
-      expect(await run(['drain', '--check', '--api', api], world)).toBe(0)
+      expect(await runCli(['drain', '--check', '--api', api], world)).toBe(0)
     },
   )
   expect(world.out.text).toContain('backup, nightly and 1 more')
@@ -61,15 +61,15 @@ test('--wait asks again until it may, and says what it waits for', async () => {
     json(response, { safe, node: 'n5', reasons: safe ? [] : reasons }, safe ? 200 : 503)
   }
   await withServer(server, async (api) => {
-    expect(await run(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
+    expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
     expect([asked, world.err.text, world.out.text]).toEqual([
       2,
       'Not safe yet: the ring would be frozen.\n',
       'n5 is safe to stop.\n',
     ])
-    expect(await run(['drain', '--check', '--wait', '0.01', '--api', api], world)).toBe(1)
+    expect(await runCli(['drain', '--check', '--wait', '0.01', '--api', api], world)).toBe(1)
     expect(asked).toBe(4)
-    expect(await run(['drain', '--wait', '60', '--api', api], world)).toBe(2)
+    expect(await runCli(['drain', '--wait', '60', '--api', api], world)).toBe(2)
     expect(asked).toBe(4)
   })
 })
@@ -83,10 +83,10 @@ test('--wait outlives a question that gets no answer, and no agent that is gone'
     else json(response, { safe: asked > 2, node: 'n5', reasons }, asked > 2 ? 200 : 503)
   }
   await withServer(server, async (api) => {
-    expect(await run(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
+    expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
     expect([asked, world.out.text]).toEqual([3, 'n5 is safe to stop.\n'])
     ;[asked, silent] = [0, Infinity]
-    expect(await run(['drain', '--check', '--wait', '0.6', '--api', api], world)).toBe(1)
+    expect(await runCli(['drain', '--check', '--wait', '0.6', '--api', api], world)).toBe(1)
     expect(world.err.text).toContain('Cannot reach an agent')
   })
 })
@@ -100,7 +100,7 @@ test('Ctrl-C while the agent thinks about it stops no node', async () => {
     json(response, { safe: true, node: 'n5', reasons: [] })
   }
   await withServer(server, async (api) => {
-    expect(await run(['drain', '--if-safe', '--api', api], world)).toBe(1)
+    expect(await runCli(['drain', '--if-safe', '--api', api], world)).toBe(1)
   })
   expect(requests).toEqual(['GET'])
   expect(world.err.text).toBe('murmur: Interrupted. The node was not stopped.\n')
@@ -180,7 +180,7 @@ describe('a node that is named', () => {
             json(response, story)
           },
           async (one) => {
-            code = await run([...words.split(' '), '--api', one], world)
+            code = await runCli([...words.split(' '), '--api', one], world)
           },
         ),
     )

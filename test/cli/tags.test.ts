@@ -1,6 +1,6 @@
 /** `murmur tag`, and `status --tag --state`, against an agent that is played. */
 import { expect, test } from '@jest/globals'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { clusterStatus, FakeWorld, json, nodeStatus, withServer } from './fake-world.js'
 
@@ -34,7 +34,7 @@ async function call(words: string, answer = status): Promise<Called> {
       })
     },
     async (api) => {
-      code = await run([...words.split(' '), '--api', api], world)
+      code = await runCli([...words.split(' '), '--api', api], world)
     },
   )
   return { code, out: world.out.text, err: world.err.text, requests }
@@ -119,7 +119,7 @@ test('--watch at an agent that is too old to know tags ends, and leaves nothing 
     async (api) => {
       const world = new FakeWorld()
       world.out.terminal = true
-      expect(await run(['status', '--watch', '--tag', 'role', '--api', api], world)).toBe(1)
+      expect(await runCli(['status', '--watch', '--tag', 'role', '--api', api], world)).toBe(1)
       expect(world.err.text).toContain('too old to support tags')
       await until(() => closed === opened, 'the end of the streams')
     },

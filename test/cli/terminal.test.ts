@@ -1,10 +1,10 @@
 /** The terminal: lines cut as the eye sees them, and a screen that writes only what differs. */
 import { describe, expect, jest, test } from '@jest/globals'
 import { clip, visibleLength, wrap } from '../../src/cli/terminal/clip.js'
-import { Screen, difference } from '../../src/cli/terminal/screen.js'
-import { tableLines } from '../../src/cli/layout/table.js'
-import { pictureLines } from '../../src/cli/layout/picture.js'
-import { ownContext, plain } from '../../src/cli/command-context.js'
+import { Screen, diffScreen } from '../../src/cli/terminal/screen.js'
+import { formatPaddedTable } from '../../src/cli/layout/table.js'
+import { renderLiveView } from '../../src/cli/layout/live-view.js'
+import { createProcessContext, NO_COLOURS } from '../../src/cli/command-context.js'
 import { FakeWorld, clusterStatus, nodeStatus } from './fake-world.js'
 
 const RED = '\u001b[31m'
@@ -34,7 +34,7 @@ describe('characters that take two columns, or none', () => {
 
   test('stand in line in a table', () => {
     expect(
-      tableLines([
+      formatPaddedTable([
         ['東京', 'up'],
         ['n1', 'up'],
       ]),
@@ -52,10 +52,10 @@ describe('breaking lines', () => {
 
 describe('a screen', () => {
   test('writes only the lines that differ', () => {
-    expect(difference(['a', 'b', 'c'], ['a', 'x'], 80)).toBe(
+    expect(diffScreen(['a', 'b', 'c'], ['a', 'x'], 80)).toBe(
       '\u001b[2;1Hx\u001b[K\u001b[3;1H\u001b[K',
     )
-    expect(difference(['a'], ['a'], 80)).toBe('')
+    expect(diffScreen(['a'], ['a'], 80)).toBe('')
   })
 
   test('erases nothing behind a line that is full: the cursor is still on its last character', () => {
@@ -110,7 +110,7 @@ test('a terminal that does not know its size counts as one of 80 by 24', () => {
   const { isTTY, columns, rows } = process.stdout
   Object.assign(process.stdout, { isTTY: true, columns: 0, rows: 0 })
   try {
-    expect(ownContext().out).toMatchObject({ columns: 80, rows: 24 })
+    expect(createProcessContext().out).toMatchObject({ columns: 80, rows: 24 })
   } finally {
     Object.assign(process.stdout, { isTTY, columns, rows })
   }
@@ -121,9 +121,9 @@ test('a terminal that cannot move its cursor is written to like a pipe', () => {
   const env = jest.replaceProperty(process, 'env', { ...process.env, TERM: 'xterm' })
   Object.assign(process.stdout, { isTTY: true })
   try {
-    expect(ownContext().out.terminal).toBe(true)
+    expect(createProcessContext().out.terminal).toBe(true)
     env.replaceValue({ ...process.env, TERM: 'dumb' })
-    expect(ownContext().out.terminal).toBe(false)
+    expect(createProcessContext().out.terminal).toBe(false)
   } finally {
     Object.assign(process.stdout, { isTTY })
     env.restore()
@@ -134,11 +134,11 @@ describe('the live picture', () => {
   const status = clusterStatus([nodeStatus(1), nodeStatus(2)])
   const time = new Date(2026, 2, 1, 12).toISOString()
   const events = Array.from({ length: 40 }, (_, i) => ({ time, event: `e${i + 1}` }))
-  const seen = { status, from: 'a:1', events, trouble: undefined }
-  const picture = { title: 'T', seen, names: true, foot: ['Try this:', 'one', 'Ctrl-C ends.'] }
+  const seen = { status, from: 'a:1', events, error: undefined }
+  const picture = { title: 'T', seen, names: true, footer: ['Try this:', 'one', 'Ctrl-C ends.'] }
 
   test('fills the room with the newest events and keeps the foot', () => {
-    const lines = pictureLines(picture, 100, 30, plain)
+    const lines = renderLiveView(picture, 100, 30, NO_COLOURS)
     expect(lines.length).toBe(30)
     expect(lines[0]).toBe('T')
     expect(lines.at(-1)).toBe('Ctrl-C ends.')
@@ -147,7 +147,7 @@ describe('the live picture', () => {
   })
 
   test('in few rows the advice gives way, in few columns the host ids', () => {
-    const lines = pictureLines(picture, 60, 16, plain)
+    const lines = renderLiveView(picture, 60, 16, NO_COLOURS)
     expect(lines.length).toBeLessThanOrEqual(16)
     expect(lines.at(-1)).toBe('Ctrl-C ends.')
     expect(lines).not.toContain('one')
@@ -155,9 +155,9 @@ describe('the live picture', () => {
   })
 
   test('says when it is out of date, and what it waits for before the first answer', () => {
-    const late = { ...picture, seen: { ...seen, trouble: 'no agent is running' } }
-    expect(pictureLines(late, 100, 40, plain)).toContain('Out of date: no agent is running')
+    const late = { ...picture, seen: { ...seen, error: 'no agent is running' } }
+    expect(renderLiveView(late, 100, 40, NO_COLOURS)).toContain('Out of date: no agent is running')
     const none = { ...picture, waiting: 'Starting n1 ...', seen: { ...seen, status: undefined } }
-    expect(pictureLines(none, 100, 40, plain)).toContain('Starting n1 ...')
+    expect(renderLiveView(none, 100, 40, NO_COLOURS)).toContain('Starting n1 ...')
   })
 })

@@ -9,7 +9,7 @@ import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { PARTING } from '../../src/cluster/locks/times.js'
+import { CLIENT_STOP_MS } from '../../src/cluster/locks/timing.js'
 import { sample } from '../soak.js'
 import { until } from '../until.js'
 import { json, withServer } from './fake-world.js'
@@ -86,7 +86,7 @@ test('a killed murmur frees nothing while its command works', async () => {
   const after = ['sh', '-c', 'echo second >>order']
   const next = ending(cluster.start('lock', 'job', '--api', 'n2', '--', ...after))
   // By then an agent has given back the lock of a client that is gone.
-  await sleep(PARTING + 500)
+  await sleep(CLIENT_STOP_MS + 500)
   expect(await cluster.murmur('lock', 'job', '--try', '--api', 'n3', '--', 'true')).toMatchObject({
     code: 75,
     err: expect.stringContaining('The lock job is held by n1 (pid'),

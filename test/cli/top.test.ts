@@ -2,10 +2,10 @@
 import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { NodeStatus } from '../../src/cluster/reports/status.js'
-import { plain } from '../../src/cli/command-context.js'
-import { topLines, type TopAnswers, type TopLook } from '../../src/cli/layout/top.js'
+import { NO_COLOURS } from '../../src/cli/command-context.js'
+import { renderTop, type TopDetails, type TopView } from '../../src/cli/layout/top.js'
 import { visibleLength } from '../../src/cli/terminal/clip.js'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { clusterStatus, FakeWorld, id, json, nodeStatus, withServer } from './fake-world.js'
 
@@ -23,24 +23,24 @@ const MOVE = {
   ],
 }
 
-function found(...findings: TopAnswers['doctor']['findings']): TopAnswers['doctor'] {
+function found(...findings: TopDetails['doctor']['findings']): TopDetails['doctor'] {
   const reasons = [{ code: 'ring.frozen', what: 'it votes' }]
   const needed = [{ name: 'n1', hostId: id('1'), reasons }]
   return { well: findings.every(({ grave }) => !grave), findings, mayFail: 1, needed }
 }
 
-function lockOf(number: number): TopAnswers['locks'][number] {
+function lockOf(number: number): TopDetails['locks'][number] {
   const since = new Date(NOW - 60_000).toISOString()
   const holder = { hostId: id('1'), name: 'n1' }
   return { name: `lock-${number}`, token: number, holder, since, note: 'pid 7', waiting: 2 }
 }
 
-function look(nodes: readonly NodeStatus[], more: Partial<TopAnswers> = {}): TopLook {
+function look(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}): TopView {
   const seen = {
     status: clusterStatus(nodes, { epoch: 7 }),
     from: 'a:1',
     events: [],
-    trouble: undefined,
+    error: undefined,
   }
   const answers = {
     doctor: found(),
@@ -49,7 +49,7 @@ function look(nodes: readonly NodeStatus[], more: Partial<TopAnswers> = {}): Top
     since: [],
     ...more,
   }
-  return { seen, answers, now: NOW, order: 's', isReversed: false, skipped: 0 }
+  return { seen, answers, now: NOW, order: 's', isReversed: false, scrollOffset: 0 }
 }
 
 const three = [nodeStatus(1), nodeStatus(2, { liveness: 'down' }), nodeStatus(3)]
@@ -62,7 +62,7 @@ describe('the picture', () => {
       locks: [lockOf(1)],
       since: [[id('2'), NOW - 250_000]] as const,
     }
-    expect(topLines(look(three, told), 80, 24, plain).filter((line) => line !== '')).toEqual([
+    expect(renderTop(look(three, told), 80, 24, NO_COLOURS).filter((line) => line !== '')).toEqual([
       'ring frozen.',
       'Bring nodes back. Run `murmur doctor` for details.',
       'Data and the ring can tolerate 1 more node failure, but not every node is safe',
@@ -93,7 +93,7 @@ describe('the picture', () => {
       moves: { moves: Array.from({ length: 9 }, () => MOVE), intents: [] },
       locks: Array.from({ length: 40 }, (_, i) => lockOf(i)),
     }
-    const lines = topLines(look(nodes, told), 80, rows, plain)
+    const lines = renderTop(look(nodes, told), 80, rows, NO_COLOURS)
     expect(lines).toHaveLength(rows)
     expect(lines.filter((line) => visibleLength(line) > 80)).toEqual([])
     expect(lines.find((line) => /^[UD]N /.test(line))).toContain(`n${count}`)
@@ -103,7 +103,7 @@ describe('the picture', () => {
   test('does not say that all is well, nor who may be restarted, once the agent is silent', () => {
     const told = look(three)
     const trouble = 'No agent answers at a:1, connection refused'
-    const lines = topLines({ ...told, seen: { ...told.seen, trouble } }, 80, 24, plain)
+    const lines = renderTop({ ...told, seen: { ...told.seen, error: trouble } }, 80, 24, NO_COLOURS)
     expect(lines[0]).toBe(`Out of date: ${trouble}.`)
     expect(lines.join(' ')).toContain('as last seen by a:1: 2 up, 1 down')
     expect(lines.join(' ')).not.toMatch(/well|restart/)
@@ -111,7 +111,7 @@ describe('the picture', () => {
 
   test('shows nodes also after most of those that were scrolled past have left', () => {
     const nodes = Array.from({ length: 30 }, (_, i) => nodeStatus(i + 1, { hostId: `h${i}` }))
-    const lines = topLines({ ...look(nodes), skipped: 99 }, 80, 24, plain)
+    const lines = renderTop({ ...look(nodes), scrollOffset: 99 }, 80, 24, NO_COLOURS)
     expect(lines.filter((line) => line.startsWith('UN'))).toHaveLength(1)
     expect(lines).toContain('30 to 30 of 30 nodes')
   })
@@ -135,7 +135,7 @@ describe('the command', () => {
     withServer(answer, async (address) => {
       const world = new FakeWorld()
       world.out.terminal = true
-      const over = run(['top', '--api', address], world)
+      const over = runCli(['top', '--api', address], world)
       await until(() => world.out.text.includes('for 9 s'), 'the picture')
       const first = (): string | undefined => /\u001b\[8;1H(?:\u001b\[\d+m)*(..)/.exec(last())?.[1]
       const last = (): string => world.out.pieces.at(-1) ?? ''
@@ -161,7 +161,7 @@ describe('the command', () => {
       async (address) => {
         const world = new FakeWorld()
         world.out.terminal = true
-        const over = run(['top', '--api', address], world)
+        const over = runCli(['top', '--api', address], world)
         await until(() => world.out.text.includes('n2 is down.'), 'the picture')
         isBusy = true
         await until(() => world.out.text.includes('Out of date'), 'the warning')
@@ -185,7 +185,7 @@ describe('the command', () => {
       async (address) => {
         const world = new FakeWorld()
         world.out.terminal = true
-        const over = run(['top', '--api', address], world)
+        const over = runCli(['top', '--api', address], world)
         await until(() => world.out.text.includes('n2 is down.'), 'the picture')
         const before = refused
         await until(() => refused > before + 1, 'further refusals')
@@ -199,7 +199,7 @@ describe('the command', () => {
   test('prints once where nobody watches', () =>
     withServer(answer, async (address) => {
       const world = new FakeWorld()
-      expect(await run(['top', '--api', address], world)).toBe(0)
+      expect(await runCli(['top', '--api', address], world)).toBe(0)
       expect(world.out.text).toMatch(
         /^n2 is down\.\nStart it again\.\nData and the ring .*\n.*\n\n--.*\nDN {2}n2 .* for 9 s\n/,
       )
@@ -215,7 +215,7 @@ describe('the command', () => {
       },
       async (address) => {
         const world = new FakeWorld()
-        expect(await run(['top', '--api', address], world)).toBe(0)
+        expect(await runCli(['top', '--api', address], world)).toBe(0)
         expect(world.out.text).toMatch(/\nDN {2}n2 /)
       },
     ))

@@ -1,15 +1,20 @@
 /** Commands that an agent advises ask the agent that the reader has asked, whatever the usual one is. */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { apiIn, renderReceived, styleFor } from '../../src/cli/client/typed-here.js'
-import { advise, sayAll, toldStep } from '../../src/base/advice.js'
-import { targetOf } from '../../src/cli/local/target.js'
+import {
+  findApiFlag,
+  renderReceivedAdvice,
+  createCommandStyle,
+} from '../../src/cli/client/command-style.js'
+import { createAdvice, formatSteps, toApiStep } from '../../src/base/advice.js'
+import { resolveTargetUrl } from '../../src/cli/local/target.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { run } from '../../src/cli/run.js'
+import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
 import { clusterStatus, FakeWorld, id, json, nodeStatus, withServer } from './fake-world.js'
 
-const typedHere = (text: string, api?: string): string => renderReceived(text, styleFor(api))
+const typedHere = (text: string, api?: string): string =>
+  renderReceivedAdvice(text, createCommandStyle(api))
 
 /** The names of all commands that do something, each with whether it asks an agent. */
 function commandsOf(
@@ -34,7 +39,7 @@ test.each(commandsOf(buildProgram(new FakeWorld())))(
 )
 
 test('what is typed elsewhere stays as it is', () => {
-  const { steps } = advise(
+  const { steps } = createAdvice(
     { do: 'run', argv: ['murmur', 'remove', 'n3'] },
     { do: 'run', argv: ['murmur', 'doctor'], on: 'n3' },
     { do: 'restart', node: 'n3' },
@@ -42,7 +47,7 @@ test('what is typed elsewhere stays as it is', () => {
     'Restart it once `murmur drain --check` on its host says that it may stop',
     'See `murmur moves`',
   )
-  const text = typedHere(sayAll(steps), 'n1')
+  const text = typedHere(formatSteps(steps), 'n1')
   expect(text.match(/`[^`]*`/g)).toEqual([
     '`murmur remove n3 --api n1`',
     '`murmur doctor`',
@@ -66,27 +71,27 @@ test('what names an agent, or is for the host with the keyring, stays as it is',
 })
 
 test('the agent is found in the call', () => {
-  expect(apiIn(['doctor', '--api', 'n2'])).toBe('n2')
-  expect(apiIn(['doctor', '--api=n2'])).toBe('n2')
+  expect(findApiFlag(['doctor', '--api', 'n2'])).toBe('n2')
+  expect(findApiFlag(['doctor', '--api=n2'])).toBe('n2')
   // The last one is asked, as after an alias that has one.
-  expect(apiIn(['doctor', '--api', 'n1', '--api', 'n2'])).toBe('n2')
-  expect(apiIn(['doctor', '--api', 'n1', '--api=n2'])).toBe('n2')
-  expect(apiIn(['lock', 'a', '--', 'curl', '--api', 'n2'])).toBeUndefined()
+  expect(findApiFlag(['doctor', '--api', 'n1', '--api', 'n2'])).toBe('n2')
+  expect(findApiFlag(['doctor', '--api', 'n1', '--api=n2'])).toBe('n2')
+  expect(findApiFlag(['lock', 'a', '--', 'curl', '--api', 'n2'])).toBeUndefined()
 })
 
 test('an empty --api is as none, so MURMUR_API counts', () => {
   const world = new FakeWorld()
   world.env = { MURMUR_API: '10.0.0.1:7980' }
-  expect(targetOf('', world)).toBe('http://10.0.0.1:7980')
+  expect(resolveTargetUrl('', world)).toBe('http://10.0.0.1:7980')
   expect(typedHere('See `murmur moves`.', '')).toBe('See `murmur moves`.')
 })
 
 describe('what a command prints', () => {
-  const advice = advise(
+  const advice = createAdvice(
     { do: 'run', argv: ['murmur', 'remove', 'n3'] },
     { do: 'run', argv: ['murmur', 'info'], on: 'n3' },
   )
-  const told = { next: advice.next, steps: advice.steps.map(toldStep) }
+  const told = { next: advice.next, steps: advice.steps.map(toApiStep) }
   const finding = { code: 'node.down', grave: false, what: 'n3 is down', ...told }
   const event = { time: '2026-03-01T12:00:00Z', event: 'command.refused', reason: advice.next }
   const own = 'see `murmur ring`'
@@ -130,7 +135,7 @@ describe('what a command prints', () => {
         return json(response, { verdict: 'waits', why, plan: null, ...told })
       },
       async (api) => {
-        const over = run([...words.split(' '), '--api', api], world)
+        const over = runCli([...words.split(' '), '--api', api], world)
         await until(() => world.out.text.includes('`'), 'the advice')
         world.interrupt()
         expect(await over).toBe(0)
@@ -186,7 +191,7 @@ test.each([
     ({ url }, response) => json(response, url === '/v1/gossip' ? { members: [member] } : story),
     async (api) => {
       const world = new FakeWorld()
-      expect(await run([...words.split(' '), '--api', api], world)).toBe(1)
+      expect(await runCli([...words.split(' '), '--api', api], world)).toBe(1)
       expect(world.err.text).toContain(`Run \`murmur ${words}\` on its host`)
     },
   )

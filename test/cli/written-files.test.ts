@@ -8,17 +8,17 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openCertificate } from '../../src/agent/api/certificate.js'
-import { readGrants } from '../../src/agent/api/grants.js'
+import { parseGrants } from '../../src/agent/api/grants.js'
 import {
-  CONFIGURATION_BYTES,
-  readConfiguration,
+  MAX_CONFIGURATION_BYTES,
+  readBoundedFile,
 } from '../../src/agent/configuration/configuration-file.js'
 import { loadConfiguration, type Loaded } from '../../src/agent/configuration/configuration.js'
 import { openKeyring } from '../../src/agent/encryption/keyring-file.js'
-import { textOf } from '../../src/client/text-file.js'
-import { run } from '../../src/cli/run.js'
-import { ownToken, TOKEN_VARIABLE } from '../../src/client/own-token.js'
-import { first } from '../agent/api/certificates.js'
+import { decodeTextFile } from '../../src/client/text-file.js'
+import { runCli } from '../../src/cli/run.js'
+import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.js'
+import { initialPem } from '../agent/api/certificates.js'
 import { FakeWorld } from './fake-world.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-written-'))
@@ -31,7 +31,7 @@ beforeEach(() => {
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 
-const call = (words: string): Promise<number> => run(words.split(' '), world)
+const call = (words: string): Promise<number> => runCli(words.split(' '), world)
 const crlf = (text: string): string => text.replaceAll('\n', '\r\n')
 /** In the way of each shell, the first part with `>` and the second with `>>`. */
 const shells: readonly (readonly [string, (first: string, more?: string) => Buffer])[] = [
@@ -55,7 +55,7 @@ function load(config: string): Promise<Loaded> {
   return loadConfiguration({
     flags: { config: file(config) },
     env: {},
-    readFile: readConfiguration,
+    readFile: readBoundedFile,
   })
 }
 
@@ -78,15 +78,15 @@ describe.each(shells)('written by %s', (_, written) => {
     const [alice, bob] = ['alice', 'bob'].map((name) => `${name} rows ${'a'.repeat(64)}\n`)
     writeFileSync(file('tokens'), written(alice ?? '', bob))
     expect(await call(`access new ${file('tokens')} carol`)).toBe(0)
-    const { grants, problems } = readGrants(textOf(readFileSync(file('tokens'))))
+    const { grants, problems } = parseGrants(decodeTextFile(readFileSync(file('tokens'))))
     expect([grants.map(({ name }) => name), problems]).toEqual([['alice', 'bob', 'carol'], []])
   })
 
   test('a token, and a certificate with its key', async () => {
     writeFileSync(file('token'), written('murmur_abc\n'))
-    expect(ownToken({ [TOKEN_VARIABLE]: file('token') })).toBe('murmur_abc')
-    writeFileSync(file('cert.pem'), written(`${first.cert}\n`))
-    writeFileSync(file('key.pem'), written(`${first.key}\n`))
+    expect(readUserToken({ [TOKEN_VARIABLE]: file('token') })).toBe('murmur_abc')
+    writeFileSync(file('cert.pem'), written(`${initialPem.cert}\n`))
+    writeFileSync(file('key.pem'), written(`${initialPem.key}\n`))
     const files = { apiCert: file('cert.pem'), apiKey: file('key.pem') }
     const certificate = await openCertificate(files, () => undefined)
     certificate.close()
@@ -112,7 +112,7 @@ test.each([
 ])('murmur %s says in a sentence why it cannot', async (call, said) => {
   writeFileSync(file('plain'), '')
   const words = call.split(' ').map((word) => (word === 'FOLDER' ? folder : word))
-  expect([await run(words, world), world.err.text]).toEqual([1, expect.stringContaining(said)])
+  expect([await runCli(words, world), world.err.text]).toEqual([1, expect.stringContaining(said)])
 })
 
 test('a tokens file that is no UTF-8 is named, with what to do', async () => {
@@ -144,8 +144,8 @@ describe('a file that no parser should be given', () => {
     ['of aliases', `a: &a [1, 2]\n${laughs.join('')}`, 'the YAML aliases expand to more than 100'],
     [
       'too large',
-      '#'.repeat(CONFIGURATION_BYTES + 1),
-      `it is larger than ${CONFIGURATION_BYTES} bytes`,
+      '#'.repeat(MAX_CONFIGURATION_BYTES + 1),
+      `it is larger than ${MAX_CONFIGURATION_BYTES} bytes`,
     ],
   ])('is named: %s', async (_, text, says) => {
     writeFileSync(file('bad.yaml'), text)

@@ -1,6 +1,6 @@
 /** The address of an agent as people give it: what is one, and what only looks like one. */
 import { expect, test } from '@jest/globals'
-import { agentUrl } from '../../src/client/address.js'
+import { parseAgentUrl } from '../../src/client/address.js'
 
 test.each([
   ['localhost', 'http://localhost:7980'],
@@ -14,7 +14,7 @@ test.each([
   ['https://host/murmur/', 'https://host/murmur'],
   ['unix:/run/murmur.sock', 'unix:/run/murmur.sock'],
 ])('%s is %s', (given, url) => {
-  expect(agentUrl(given)).toBe(url)
+  expect(parseAgentUrl(given)).toBe(url)
 })
 
 test.each([
@@ -25,5 +25,5 @@ test.each([
   ...['ftp://host', 'ftp://host:1', 'file:///host', 'mailto:me@host', 'http:/host'],
   ...['http://host:1?', 'http://host:1/?a=1', 'http://host:1/#a'],
 ])('%j is no address', (given) => {
-  expect(agentUrl(given)).toBeUndefined()
+  expect(parseAgentUrl(given)).toBeUndefined()
 })

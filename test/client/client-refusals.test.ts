@@ -1,8 +1,8 @@
 /** Played agents that refuse what they like, each for a reason of its own: whoever can answer is found. */
 import { expect, jest, test } from '@jest/globals'
 import fc from 'fast-check'
-import { API_FACT } from '../../src/client/address.js'
-import { MEANT_HOST } from '../../src/client/meant.js'
+import { API_METADATA_KEY } from '../../src/client/address.js'
+import { HOST_ID_HEADER } from '../../src/client/identity-headers.js'
 import { Client } from '../../src/client/index.js'
 
 /** What an agent does with a request for a row. */
@@ -25,7 +25,7 @@ function gossipOf(count: number, asked: number, unlike: readonly object[] = []):
     const text = `127.0.0.1:${place + 1}`
     const known = { hostId: `${place}`, name: `${place}`, address: text, dc: 'd', rack: 'r' }
     const seen = { liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null }
-    const facts = [{ key: API_FACT, version: 1, size: text.length, text }]
+    const facts = [{ key: API_METADATA_KEY, version: 1, size: text.length, text }]
     const all = { ...known, ...seen, version: 1, ring: null, self: place === asked, facts }
     return { ...all, ...unlike[place] }
   }
@@ -53,7 +53,7 @@ class Played {
       const cause = Object.assign(new Error(mood), { code: mood, syscall: 'connect' })
       return Promise.reject(new TypeError('fetch failed', { cause }))
     }
-    const meant = new Headers(init?.headers).get(MEANT_HOST)
+    const meant = new Headers(init?.headers).get(HOST_ID_HEADER)
     if (meant !== null && meant !== (this.hostIds[place] ?? `${place}`))
       return Promise.resolve(json(409, { error: { code: 'agent.other', message: '', next: '' } }))
     if (pathname === '/v1/gossip')
@@ -245,7 +245,7 @@ test('a client that heard of the cluster from a minority of two knows the others
 })
 
 const secure = [
-  { key: API_FACT, version: 2, size: 11, text: '127.0.0.1:2' },
+  { key: API_METADATA_KEY, version: 2, size: 11, text: '127.0.0.1:2' },
   { key: 'apiScheme', version: 1, size: 5, text: 'https' },
 ]
 

@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../src/agent/running.js'
-import { at, known } from '../../src/base/assert.js'
+import type { Agent } from '../../src/agent/running-agent.js'
+import { at, assertDefined } from '../../src/base/assert.js'
 import { Client, ClientError } from '../../src/client/index.js'
-import { TOKEN_VARIABLE } from '../../src/client/own-token.js'
+import { TOKEN_VARIABLE } from '../../src/client/user-token.js'
 import { routes } from '../../src/client/routes.js'
 import { PlayedAgent, say } from '../cli/played-agent.js'
 import { until } from '../until.js'
@@ -158,7 +158,7 @@ test('gives up at once when a signal aborts, whatever the reason', async () => {
     '127.0.0.1',
   )
   await once(server, 'listening')
-  const address = known(server.address(), 'an address')
+  const address = assertDefined(server.address(), 'an address')
   const client = new Client({ agents: `127.0.0.1:${(address as { port: number }).port}` })
   await client.description()
   server.closeAllConnections()
@@ -434,7 +434,7 @@ test('a lock that is lost stays with its holder until that has ended its work', 
   try {
     const lock = await new Client({ agents: agent.api }).lock('nightly')
     const lost = once(lock.signal, 'abort')
-    const stream = known(agent.holder, 'the stream of the holder')
+    const stream = assertDefined(agent.holder, 'the stream of the holder')
     const closed = once(stream, 'close').then(() => 'closed')
     say(stream, { event: 'lost', why: 'It stops.' })
     await lost

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { runAgent } from '../../src/agent/agent.js'
 import type { UsualSettings } from '../../src/agent/configuration/agent-settings.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../src/agent/running.js'
+import type { Agent } from '../../src/agent/running-agent.js'
 import { Client } from '../../src/client/index.js'
 import { until } from '../until.js'
 

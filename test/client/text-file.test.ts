@@ -1,7 +1,12 @@
 /** One text however it was saved; and what is none is named. */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
-import { beginningOf, invisibleIn, lineFor, textOf } from '../../src/client/text-file.js'
+import {
+  readFilePrefix,
+  describeInvisibleSpace,
+  encodeAppendedLine,
+  decodeTextFile,
+} from '../../src/client/text-file.js'
 
 const TEXT = 'name: Zoë\nrack: r1\n'
 const utf16 = Buffer.from(TEXT, 'utf16le')
@@ -17,7 +22,7 @@ test.each([
   ['in UTF-16 without a mark', utf16],
   ['in UTF-16 without a mark, the other way round', swapped(utf16)],
 ])('a text saved %s is the same', (_, bytes) => {
-  expect(textOf(bytes)).toBe(TEXT)
+  expect(decodeTextFile(bytes)).toBe(TEXT)
 })
 
 /** As `>` and `>>` of Windows PowerShell 5 write it, those of cmd and Git, and PowerShell 7. */
@@ -36,14 +41,16 @@ test.each([
   ['the other UTF-16, then cmd', [swapped(Buffer.from(`\ufeff${TEXT}`, 'utf16le')), cmd(added)]],
 ])('a text that was written by %s is the same', (_, parts) => {
   const bytes = Buffer.concat(parts)
-  expect(textOf(bytes)).toBe(FILE)
-  expect(textOf(Buffer.concat([...parts, ...parts]))).toBe(`${FILE}${FILE}`)
-  expect(textOf(Buffer.concat([bytes, lineFor(bytes, 'rack: r2')]))).toBe(`${FILE}rack: r2\n`)
+  expect(decodeTextFile(bytes)).toBe(FILE)
+  expect(decodeTextFile(Buffer.concat([...parts, ...parts]))).toBe(`${FILE}${FILE}`)
+  expect(decodeTextFile(Buffer.concat([bytes, encodeAppendedLine(bytes, 'rack: r2')]))).toBe(
+    `${FILE}rack: r2\n`,
+  )
 })
 
 test('a line is added to a file whose last one has no end', () => {
   for (const held of [cmd('a: 1'), powershell('a: 1', '\ufeff'), cmd('')]) {
-    const text = textOf(Buffer.concat([held, lineFor(held, 'b: 2')]))
+    const text = decodeTextFile(Buffer.concat([held, encodeAppendedLine(held, 'b: 2')]))
     expect(text).toBe(held.length === 0 ? 'b: 2\n' : 'a: 1\nb: 2\n')
   }
 })
@@ -57,14 +64,14 @@ test('any text is the same after any shell has added any other to it', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(shell, line), { minLength: 1, maxLength: 6 }), (parts) => {
       const bytes = Buffer.concat(parts.map(([write, text]) => write(text)))
-      expect(textOf(bytes)).toBe(parts.map(([, text]) => text).join(''))
+      expect(decodeTextFile(bytes)).toBe(parts.map(([, text]) => text).join(''))
     }),
   )
 })
 
 test('a text that is longer than may be is refused, and no more of it is read', async () => {
-  expect(() => textOf(Buffer.from('four'), 3)).toThrow('3 bytes')
-  expect((await beginningOf('/dev/zero', 70_000)).length).toBe(70_000)
+  expect(() => decodeTextFile(Buffer.from('four'), 3)).toThrow('3 bytes')
+  expect((await readFilePrefix('/dev/zero', 70_000)).length).toBe(70_000)
 })
 
 test.each([
@@ -81,10 +88,10 @@ test.each([
   ['name: \xcc\xee\xf1\xea\xe2\xe0', 'latin1', 'such as Windows-1251, GBK'],
   ['\x7fELF\x02\x01\x01\0\0\xff', 'latin1', 'it is not a text file. Save it as UTF-8.'],
 ] as const)('%j is refused by its line and its likely encoding', (text, encoding, says) => {
-  expect(() => textOf(Buffer.from(text, encoding))).toThrow(says)
+  expect(() => decodeTextFile(Buffer.from(text, encoding))).toThrow(says)
 })
 
 test('a space that nobody sees is named by its line', () => {
-  expect(invisibleIn('a: 1\nb:\u00a02\n')).toContain('line 2 ')
-  expect(invisibleIn('a: 1\n')).toBe('')
+  expect(describeInvisibleSpace('a: 1\nb:\u00a02\n')).toContain('line 2 ')
+  expect(describeInvisibleSpace('a: 1\n')).toBe('')
 })

@@ -1,19 +1,24 @@
 /** Arbitrary values of the chain: every record, intent and message that a node could make. */
 import fc from 'fast-check'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { intentOf, type Intent, type Newcomer, type RingChange } from '../../src/cluster/intent.js'
-import type { Inputs } from '../../src/cluster/plan/plan.js'
-import type { ChainBody, ChainMessage } from '../../src/cluster/changes/message.js'
+import {
+  createChangeRequest,
+  type ChangeRequest,
+  type JoiningNode,
+  type RingChange,
+} from '../../src/cluster/change-request.js'
+import type { PlannerInputs } from '../../src/cluster/plan/plan.js'
+import type { RingMessageBody, RingMessage } from '../../src/cluster/changes/message.js'
 import { hasFeature } from '../../src/cluster/record/features.js'
 import {
-  type Banned,
+  type BannedNode,
   type RecordKeyspace,
   type LockVoters,
   type Move,
   type RecordMember,
   type RingRecord,
 } from '../../src/cluster/record/record.js'
-import { hostIdFromWords, NAME_MAX } from '../../src/gossip/identity.js'
+import { hostIdFromWords, MAX_NAME_BYTES } from '../../src/gossip/identity.js'
 import type { Replication } from '../../src/ring/replication.js'
 import { compareTokens, sameToken, type Token } from '../../src/ring/token.js'
 
@@ -22,7 +27,7 @@ const count = fc.nat(1_000_000)
 /** A grapheme may take many bytes, and a longer name is refused at the door. */
 const name = fc
   .string({ unit: 'grapheme', minLength: 1, maxLength: 8 })
-  .filter((text) => encodeUtf8(text).length <= NAME_MAX)
+  .filter((text) => encodeUtf8(text).length <= MAX_NAME_BYTES)
 const id = fc
   .uint8Array({ minLength: 8, maxLength: 8 })
   .map((bytes) => [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join(''))
@@ -61,7 +66,7 @@ const member: fc.Arbitrary<RecordMember> = fc.record({
   features: count,
 })
 
-const banned: fc.Arbitrary<Banned> = fc.record({
+const banned: fc.Arbitrary<BannedNode> = fc.record({
   hostId,
   name,
   as: fc.constantFrom('left', 'removed', 'replaced', 'cancelled'),
@@ -123,7 +128,7 @@ export const record: fc.Arbitrary<RingRecord> = fc
   .map((made) => (made.epoch === 1 ? { ...made, parent: '', clusterId: '' } : made))
   .map((made) => (hasFeature(made.features, 'locks') ? made : { ...made, locks: null }))
 
-const newcomer: fc.Arbitrary<Newcomer> = fc.record({
+const newcomer: fc.Arbitrary<JoiningNode> = fc.record({
   hostId,
   name,
   address,
@@ -156,11 +161,11 @@ const wish: fc.Arbitrary<RingChange> = fc.oneof(
   }),
 )
 
-export const intent: fc.Arbitrary<Intent> = fc
+export const intent: fc.Arbitrary<ChangeRequest> = fc
   .tuple(hostId, count, count, wish)
-  .map((parts) => intentOf(...parts))
+  .map((parts) => createChangeRequest(...parts))
 
-const inputs: fc.Arbitrary<Inputs> = fc.record({
+const inputs: fc.Arbitrary<PlannerInputs> = fc.record({
   intents: fc.array(intent, { maxLength: 3 }),
   applied: fc.array(fc.tuple(hostId, count), { maxLength: 3 }),
   copied: fc.array(fc.tuple(id, hostId), { maxLength: 3 }),
@@ -170,7 +175,7 @@ const ballot = fc.record({ round: count, by: hostId })
 const bytes = fc.uint8Array({ maxLength: 40 })
 const accepted = fc.option(fc.record({ ballot, value: bytes }))
 
-const body: fc.Arbitrary<ChainBody> = fc.oneof(
+const body: fc.Arbitrary<RingMessageBody> = fc.oneof(
   fc.record({ kind: fc.constant('ask'), epoch: count, digest }),
   fc.record({ kind: fc.constant('records'), records: fc.array(bytes, { maxLength: 3 }) }),
   fc.record({ kind: fc.constantFrom('prepare', 'accepted'), ballot }),
@@ -190,7 +195,7 @@ const body: fc.Arbitrary<ChainBody> = fc.oneof(
   }),
 )
 
-export const message: fc.Arbitrary<ChainMessage> = fc.record({
+export const message: fc.Arbitrary<RingMessage> = fc.record({
   head: fc.record({ sender: hostId, clusterId: digest, epoch: count, digest, ballots: count }),
   body,
 })

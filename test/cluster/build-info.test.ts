@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import {
-  BUILD_FACT,
+  BUILD_METADATA_KEY,
   encodeBuild,
   findBuild,
   groupByBuild,
@@ -11,7 +11,7 @@ import {
 const build = { version: '0.2.0', commit: '1a2b3c4d', featureLevel: 5 }
 
 function createMember(name: string, value?: Uint8Array) {
-  const facts = value === undefined ? [] : [{ key: BUILD_FACT, value, version: 1 }]
+  const facts = value === undefined ? [] : [{ key: BUILD_METADATA_KEY, value, version: 1 }]
   return { name, facts, gone: null }
 }
 

@@ -1,14 +1,18 @@
 /** Records, intents and messages of the chain as bytes: one form each, and junk is a value. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { known } from '../../src/base/assert.js'
-import { restoreRing, ringKeys, sightingsBytes } from '../../src/cluster/durable-ring.js'
-import { intentsBytes, intentsOf } from '../../src/cluster/intent.js'
-import { isOfChain, messageBytes, readMessage } from '../../src/cluster/changes/message.js'
-import { bytesOf } from '../../src/cluster/record/fields.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { restoreRing, ringKeys, encodeHighWaterMarks } from '../../src/cluster/durable-ring.js'
+import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.js'
+import {
+  isRingMessage,
+  encodeRingMessage,
+  decodeRingMessage,
+} from '../../src/cluster/changes/message.js'
+import { encodeOrThrow } from '../../src/cluster/record/fields.js'
 import { RingRecord } from '../../src/cluster/record/record.js'
-import { encodeRecord, decodeRecord } from '../../src/cluster/record/record-bytes.js'
-import { decode } from '../../src/gossip/wire/codec.js'
+import { encodeRecord, decodeRecord } from '../../src/cluster/record/record-codec.js'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { intent, message, record } from './arbitrary.js'
 import { sample } from '../soak.js'
 import { founders, idOf } from './fixture.js'
@@ -17,7 +21,7 @@ describe('a record', () => {
   test('is read as it was written, and has the digest of its bytes', () => {
     fc.assert(
       fc.property(record, (made) => {
-        const sealed = known(encodeRecord(made), 'a record that fits')
+        const sealed = assertDefined(encodeRecord(made), 'a record that fits')
         expect(decodeRecord(sealed.bytes)).toEqual(sealed)
       }),
     )
@@ -30,7 +34,8 @@ describe('a record', () => {
       value: 'x'.repeat(16_000),
     }))
     const large = (attempt: number): Uint8Array =>
-      known(encodeRecord({ ...first, features: 2, config, attempt }), 'a record that fits').bytes
+      assertDefined(encodeRecord({ ...first, features: 2, config, attempt }), 'a record that fits')
+        .bytes
     const bytes = large(0)
     const decoded = decodeRecord(bytes)
     expect(decodeRecord(bytes) === decoded).toBe(true)
@@ -41,7 +46,7 @@ describe('a record', () => {
   test('has one form: whatever is read has the bytes that it was read from', () => {
     fc.assert(
       fc.property(record, fc.nat(), fc.nat(255), (made, place, byte) => {
-        const bytes = known(encodeRecord(made), 'a record that fits').bytes.slice()
+        const bytes = assertDefined(encodeRecord(made), 'a record that fits').bytes.slice()
         bytes[place % bytes.length] = byte
         const read = decodeRecord(bytes)
         if (read !== undefined) expect(encodeRecord(read.record)?.bytes).toEqual(bytes)
@@ -53,7 +58,7 @@ describe('a record', () => {
   test('cut short, or with more behind it, is none', () => {
     fc.assert(
       fc.property(record, fc.nat(), (made, place) => {
-        const { bytes } = known(encodeRecord(made), 'a record that fits')
+        const { bytes } = assertDefined(encodeRecord(made), 'a record that fits')
         expect(decodeRecord(bytes.slice(0, place % bytes.length))).toBeUndefined()
         expect(decodeRecord(Uint8Array.from([...bytes, 0]))).toBeUndefined()
       }),
@@ -66,7 +71,7 @@ describe('a record', () => {
         fc.pre(made.members.length > 1)
         const turned = { ...made, members: [...made.members].reverse() }
         expect(encodeRecord(turned)).toBeUndefined()
-        expect(decodeRecord(bytesOf(RingRecord, turned))).toBeUndefined()
+        expect(decodeRecord(encodeOrThrow(RingRecord, turned))).toBeUndefined()
       }),
     )
   })
@@ -75,7 +80,7 @@ describe('a record', () => {
 test('intents are read as they were written, ids included', () => {
   fc.assert(
     fc.property(fc.array(intent, { maxLength: 5 }), (made) => {
-      expect(intentsOf(intentsBytes(made))).toEqual(made)
+      expect(decodeChangeRequests(encodeChangeRequests(made))).toEqual(made)
     }),
   )
 })
@@ -84,8 +89,8 @@ describe('a message', () => {
   test('is read as it was written', () => {
     fc.assert(
       fc.property(message, (made) => {
-        const bytes = known(messageBytes(made), 'a message that fits')
-        expect(readMessage(bytes)).toEqual(made)
+        const bytes = assertDefined(encodeRingMessage(made), 'a message that fits')
+        expect(decodeRingMessage(bytes)).toEqual(made)
       }),
     )
   })
@@ -100,8 +105,8 @@ describe('a message', () => {
       [`n${'🐦'.repeat(600)}`, 511],
     ] as const) {
       const body = { kind: 'refused', ballot, reason } as const
-      const bytes = known(messageBytes({ head, body }), 'a message that fits')
-      const read = readMessage(bytes)?.body
+      const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message that fits')
+      const read = decodeRingMessage(bytes)?.body
       expect(read).toEqual({ ...body, reason: reason.slice(0, left) })
     }
   })
@@ -109,9 +114,9 @@ describe('a message', () => {
   test('is junk to gossip, as gossip is to the chain', () => {
     fc.assert(
       fc.property(message, (made) => {
-        const bytes = known(messageBytes(made), 'a message that fits')
-        expect(isOfChain(bytes)).toBe(true)
-        expect(decode(bytes, 1_000_000)).toEqual({ kind: 'junk', reason: 'version' })
+        const bytes = assertDefined(encodeRingMessage(made), 'a message that fits')
+        expect(isRingMessage(bytes)).toBe(true)
+        expect(decodeGossipMessage(bytes, 1_000_000)).toEqual({ kind: 'junk', reason: 'version' })
       }),
     )
   })
@@ -119,10 +124,10 @@ describe('a message', () => {
   test('with a byte changed or missing never throws', () => {
     fc.assert(
       fc.property(message, fc.nat(), fc.nat(255), (made, place, byte) => {
-        const bytes = known(messageBytes(made), 'a message that fits').slice()
-        expect(readMessage(bytes.slice(0, place % bytes.length))).toBeUndefined()
+        const bytes = assertDefined(encodeRingMessage(made), 'a message that fits').slice()
+        expect(decodeRingMessage(bytes.slice(0, place % bytes.length))).toBeUndefined()
         bytes[place % bytes.length] = byte
-        readMessage(bytes)
+        decodeRingMessage(bytes)
       }),
       { numRuns: sample(1000, 100) },
     )
@@ -135,6 +140,6 @@ test('a node restarts with the votes that it saw of 1,500 voters, after a recove
     epoch: 9,
     ballots: 1,
   }))
-  const restored = restoreRing(new Map([[ringKeys.seen, sightingsBytes(seen)]]))
+  const restored = restoreRing(new Map([[ringKeys.seen, encodeHighWaterMarks(seen)]]))
   expect(restored).toMatchObject({ kind: 'restored', ring: { seen } })
 })

@@ -1,12 +1,12 @@
 /** Metadata of the cluster: settings with bounds, keyspaces that keep another number of copies. */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { settingsIn } from '../../src/cluster/cluster-settings.js'
-import { footprintOf } from '../../src/cluster/plan/footprint.js'
-import { ringOf } from '../../src/cluster/plan/layout.js'
-import { encodeRecord } from '../../src/cluster/record/record-bytes.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
+import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { Placement } from '../../src/ring/placement.js'
-import { network, describeReplication } from '../../src/ring/replication.js'
+import { networkTopologyStrategy, describeReplication } from '../../src/ring/replication.js'
 import {
   after,
   allAcks,
@@ -21,13 +21,13 @@ import {
 const three = founders('n1', 'n2', 'n3')
 const configure = (name: string, value: string) => ({ kind: 'configure', name, value }) as const
 const alter = (copies: number, name = 'shop') =>
-  ({ kind: 'alter', name, replication: network({ dc1: copies }) }) as const
+  ({ kind: 'alter', name, replication: networkTopologyStrategy({ dc1: copies }) }) as const
 
 describe('a setting', () => {
   test('is in the record from one epoch on, and gone from it with its default', () => {
     const slow = after(three, [configure('autoReplaceAfter', '1800')])
     expect(slow.record.config).toEqual([{ name: 'autoReplaceAfter', value: '1800' }])
-    expect(settingsIn(slow.record.config)).toMatchObject({
+    expect(parseClusterSettings(slow.record.config)).toMatchObject({
       autoReplaceAfter: 1800,
       autoReplace: false,
     })
@@ -59,7 +59,7 @@ describe('a setting', () => {
 
   test('that this version does not know is left out, and kept for those who do', () => {
     const config = [{ name: 'later', value: 'x' }]
-    expect(settingsIn(config)).toEqual(settingsIn([]))
+    expect(parseClusterSettings(config)).toEqual(parseClusterSettings([]))
   })
 })
 
@@ -71,10 +71,13 @@ describe('a keyspace that is altered', () => {
     const [move] = prepared.record.moves
     expect(move).toMatchObject({ kind: 'alter', stage: 'prepare', alters: { name: 'shop' } })
     expect(copiesIn(prepared)).toBe('NetworkTopologyStrategy {dc1=2}')
-    const { targets, olds, news } = footprintOf(prepared.record, move ?? neverBegun())
+    const { targets, oldGroups, newGroups } = getAffectedReplicas(
+      prepared.record,
+      move ?? neverBegun(),
+    )
     expect(targets).toHaveLength(4)
-    expect(olds.every((group) => group.length === 2)).toBe(true)
-    expect(news.every((group) => group.length === 3)).toBe(true)
+    expect(oldGroups.every((group) => group.length === 2)).toBe(true)
+    expect(newGroups.every((group) => group.length === 3)).toBe(true)
     const reading = after(prepared, [], allAcks(prepared))
     expect(copiesIn(reading)).toBe('NetworkTopologyStrategy {dc1=2}')
     const done = after(reading, [], allAcks(reading))
@@ -84,11 +87,14 @@ describe('a keyspace that is altered', () => {
 
   test('to fewer copies moves nothing, and drops nobody before all know', () => {
     const prepared = after(shop, [alter(1)])
-    const { targets } = footprintOf(prepared.record, prepared.record.moves[0] ?? neverBegun())
+    const { targets } = getAffectedReplicas(
+      prepared.record,
+      prepared.record.moves[0] ?? neverBegun(),
+    )
     expect(targets).toEqual([])
     const done = finished(prepared)
     const { replication } = done.record.keyspaces[0] ?? neverBegun()
-    expect(new Placement(ringOf(done.record), replication).replicasAt(0)).toHaveLength(1)
+    expect(new Placement(getTokenRing(done.record), replication).replicasAt(0)).toHaveLength(1)
   })
 
   test('holds every range: what would move one waits, and it waits for what does', () => {
@@ -105,7 +111,7 @@ describe('a keyspace that is altered', () => {
 
   test('is copied by the rules by which it began: the feature level that changes them waits', () => {
     const members = shop.record.members.map((member) => ({ ...member, features: 3 }))
-    const able = known(encodeRecord({ ...shop.record, members }), 'a record that fits')
+    const able = assertDefined(encodeRecord({ ...shop.record, members }), 'a record that fits')
     const altering = after(able, [alter(3)])
     const verdicts = [2, 3].map((features) => verdict(altering, { kind: 'upgrade', features }))
     expect(verdicts).toMatchObject([
@@ -139,7 +145,7 @@ describe('a keyspace that is altered', () => {
     ],
     [
       'to a datacenter without nodes',
-      { ...alter(3), replication: network({ dc7: 3 }) },
+      { ...alter(3), replication: networkTopologyStrategy({ dc7: 3 }) },
       'refused',
       { code: 'keyspace.unknown-dc', dc: 'dc7' },
     ],

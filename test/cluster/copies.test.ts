@@ -1,8 +1,8 @@
 /** What a node, and a store in another process beside it, are told of the rows that movements bring and leave behind. */
 import { expect, test } from '@jest/globals'
-import { MovedRows, ToldMoves } from '../../src/cluster/changes/copies.js'
+import { RangeStreaming, MoveNotifier } from '../../src/cluster/changes/stream-tasks.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
-import type { RingChange } from '../../src/cluster/intent.js'
+import type { RingChange } from '../../src/cluster/change-request.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import {
   after,
@@ -26,9 +26,9 @@ test('the end of a copy says which of three it is', () => {
   const cancelled = after(moving, [{ kind: 'cancel', move }])
   const whys = [[moving], [moving, reading, finished(moving)], [moving, cancelled]].map(
     (history) => {
-      const told = new ToldMoves()
-      told.news({ copies: [copy], drop: null, history: [moving] }, 0, 0)
-      return told.news({ copies: [], drop: null, history }, 0, 0)
+      const told = new MoveNotifier()
+      told.takeNotifications({ copies: [copy], drop: null, history: [moving] }, 0, 0)
+      return told.takeNotifications({ copies: [], drop: null, history }, 0, 0)
     },
   )
   expect(whys).toEqual([
@@ -39,48 +39,48 @@ test('the end of a copy says which of three it is', () => {
 })
 
 test('what may be deleted is told again until it is done, ever more rarely', () => {
-  const told = new ToldMoves()
+  const told = new MoveNotifier()
   const drop = { epoch: still.record.epoch, spares: [], keyspaces: [] }
   const owed = { copies: [], drop, history: [still] }
   const at: number[] = []
   for (let second = 0; second < 3600; second++)
-    if (told.news(owed, 0, second * 1000).length > 0) at.push(second)
+    if (told.takeNotifications(owed, 0, second * 1000).length > 0) at.push(second)
   expect(at.slice(0, 4)).toEqual([0, 30, 90, 210])
   expect(at.length).toBeLessThan(12)
-  expect(told.news(owed, drop.epoch, 100 * MINUTE)).toEqual([])
+  expect(told.takeNotifications(owed, drop.epoch, 100 * MINUTE)).toEqual([])
 })
 
 test('a copy is told of once its acknowledgement is on the disk, and not before', () => {
   const outbox = new RingOutbox()
   const facts = () => outbox.drain().filter(({ kind }) => kind === 'publish').length
   const restored = { copied: ['a'], served: null }
-  const copies = new MovedRows(
-    { self: idOf('n1'), empty: false, grace: 0, restored },
+  const copies = new RangeStreaming(
+    { self: idOf('n1'), hasNoStore: false, grace: 0, restored },
     outbox,
     peersOf(),
   )
-  const told = () => [copies.own({ clusterId: '', epoch: 1 }).copied, facts()]
+  const told = () => [copies.getLocalAcks({ clusterId: '', epoch: 1 }).copied, facts()]
   expect(told()).toEqual([['a'], 1])
   copies.acknowledge('b')
   expect(told()).toEqual([['a'], 0])
-  copies.stored(ringKeys.copied)
+  copies.handlePersisted(ringKeys.copied)
   expect(told()).toEqual([['a', 'b'], 1])
 })
 
 test('the grace period goes on over records that change no range, and begins anew with one that does', () => {
   const restored = { copied: [], served: null }
-  const options = { self: idOf('n1'), empty: false, grace: MINUTE, restored }
+  const options = { self: idOf('n1'), hasNoStore: false, grace: MINUTE, restored }
   const first = withKeyspace(founders('n1'), 1)
   const dropsAfter = (wish: RingChange): boolean => {
-    const copies = new MovedRows(options, new RingOutbox(), peersOf())
+    const copies = new RangeStreaming(options, new RingOutbox(), peersOf())
     const { record } = after(first, [wish])
-    const own = copies.own({ clusterId: '', epoch: record.epoch })
-    copies.drop(first.record, own, true, 0)
+    const own = copies.getLocalAcks({ clusterId: '', epoch: record.epoch })
+    copies.advanceCleanup(first.record, own, true, 0)
     // Others tell of the next record before the disk here has it.
-    copies.drop(first.record, own, false, 1)
+    copies.advanceCleanup(first.record, own, false, 1)
     expect(copies.wakeAt).toBe(Infinity)
-    copies.drop(record, own, true, MINUTE)
-    return copies.droppableUnder(record) !== undefined
+    copies.advanceCleanup(record, own, true, MINUTE)
+    return copies.getDroppable(record) !== undefined
   }
   expect(dropsAfter({ kind: 'configure', name: 'autoReplace', value: 'true' })).toBe(true)
   expect(dropsAfter({ kind: 'drop', name: 'shop' })).toBe(false)

@@ -3,10 +3,10 @@ import { createHash } from 'node:crypto'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { afterEach, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
-import { digestHex, hashBy } from '../../src/cluster/record/digest.js'
+import { digestHex, setSha256Implementation } from '../../src/cluster/record/digest.js'
 
 afterEach(() => {
-  hashBy(sha256)
+  setSha256Implementation(sha256)
 })
 
 test("the host's own SHA-256 gives the same digests", () => {
@@ -16,7 +16,7 @@ test("the host's own SHA-256 gives the same digests", () => {
   )
   const plain = inputs.map(digestHex)
   let calls = 0
-  hashBy((bytes) => {
+  setSha256Implementation((bytes) => {
     calls++
     return createHash('sha256').update(bytes).digest()
   })

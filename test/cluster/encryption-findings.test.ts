@@ -1,8 +1,8 @@
 /** Each step from plain to sealed, and from key to key: who hinders it, and what it is. */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { ENCRYPTION_FACT } from '../../src/cluster/reports/encryption-fact.js'
-import { encryptionFindings } from '../../src/cluster/reports/encryption-findings.js'
+import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
+import { checkEncryptionRollout } from '../../src/cluster/reports/encryption-findings.js'
 import type { MemberView } from '../../src/gossip/view.js'
 
 /** @param said `NAME: FACT`, with `!` before the name of one that is down */
@@ -17,7 +17,7 @@ function member(said: string): MemberView {
   }
   const seen = { gone: null, phi: null, rtt: null, since: 0, version: 1, tokenCount: 1 }
   const facts = [
-    { key: fact === '' ? 'load' : ENCRYPTION_FACT, version: 1, value: encodeUtf8(fact) },
+    { key: fact === '' ? 'load' : ENCRYPTION_METADATA_KEY, version: 1, value: encodeUtf8(fact) },
   ]
   const isDown = name.startsWith('!')
   return {
@@ -28,7 +28,7 @@ function member(said: string): MemberView {
 
 /** Code, `!` where it is grave, and what follows from it. */
 function found(...members: readonly string[]) {
-  return encryptionFindings({ members: members.map(member) })
+  return checkEncryptionRollout({ members: members.map(member) })
 }
 
 /** The evidence and the first step of a finding that waits for n3. */
@@ -99,7 +99,7 @@ test('a member of the ring that has left gossip is waited for, and nobody else w
     (each) => ({ ...each, gone: each.hostId === '!n2' ? 'left' : null }) as const,
   )
   const next = (ring?: readonly MemberView[]): unknown =>
-    encryptionFindings({ members: left }, ring)[0]?.next
+    checkEncryptionRollout({ members: left }, ring)[0]?.next
   expect(next(members)).toMatch(/^Start n2 again/)
   expect(next()).toMatch(/^Move key 2/)
 })
@@ -116,7 +116,7 @@ test('while a member is away that would be shut out, no step to more encryption 
 
 test('of keyrings that do not fit the one that suits most is copied', () => {
   const steps = (...members: readonly string[]): unknown =>
-    encryptionFindings({ members: members.map(member) }).flatMap((each) => each.steps)
+    checkEncryptionRollout({ members: members.map(member) }).flatMap((each) => each.steps)
   const copied = (from: string, ...to: readonly string[]): unknown => [
     { do: 'copy keyring', from, to },
   ]

@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { sample, soaking } from '../soak.js'
 import { explore, type Scenario, type Violation } from './fencing-model/explore.js'
 import type { ClientRequest } from './fencing-model/requests.js'
@@ -27,7 +27,11 @@ const THREE_DATACENTERS: Topology = { nodes: ['dc1', 'dc2', 'dc3'] }
 const ADDING_DC2: Topology = {
   ...STABLE,
   replication: { dc1: 2 },
-  change: () => ({ kind: 'alter', name: 'shop', replication: network({ dc1: 2, dc2: 1 }) }),
+  change: () => ({
+    kind: 'alter',
+    name: 'shop',
+    replication: networkTopologyStrategy({ dc1: 2, dc2: 1 }),
+  }),
 }
 const REMOVING_DESTROYED_DC2: Topology = {
   nodes: ['dc1', 'dc1', 'dc1', 'dc2', 'dc2'],

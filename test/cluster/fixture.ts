@@ -1,23 +1,27 @@
 /** Records made by hand: founders by name, what the planner makes of wishes, and members that gossip knows. */
-import { known } from '../../src/base/assert.js'
-import { intentOf, type Newcomer, type RingChange } from '../../src/cluster/intent.js'
-import { Peers } from '../../src/cluster/peers.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { handoverOf } from '../../src/cluster/plan/committee.js'
+import { assertDefined } from '../../src/base/assert.js'
 import {
-  NO_INPUTS,
-  plan,
-  type Blocked,
+  createChangeRequest,
+  type JoiningNode,
+  type RingChange,
+} from '../../src/cluster/change-request.js'
+import { Peers } from '../../src/cluster/peers.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { getLockHandoverId } from '../../src/cluster/plan/committee.js'
+import {
+  EMPTY_PLANNER_INPUTS,
+  computePlan,
+  type BlockedChange,
   type DecidedRequest,
-  type Inputs,
-  type Planned,
+  type PlannerInputs,
+  type PlannerResult,
 } from '../../src/cluster/plan/plan.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 
 /** `n7` has the host id ...0007; `n7@rack2` stands in rack2, `n7@dc2/rack2` in dc2. */
-export function newcomer(called: string, tokens = 8, features = 1): Newcomer {
+export function newcomer(called: string, tokens = 8, features = 1): JoiningNode {
   const [name = '', place = 'rack1'] = called.split('@')
   const [rack = '', dc = 'dc1'] = place.split('/').reverse()
   const hostId = idOf(name)
@@ -31,7 +35,7 @@ export function idOf(name: string): string {
 }
 
 export function founders(...called: string[]): EncodedRecord {
-  return firstRecord(
+  return createFirstRecord(
     called.map((each) => newcomer(each)),
     0,
   )
@@ -41,44 +45,50 @@ export function founders(...called: string[]): EncodedRecord {
 export function planned(
   parent: EncodedRecord,
   wishes: readonly RingChange[],
-  acks: Partial<Omit<Inputs, 'intents'>> = {},
-): Planned {
-  const intents = wishes.map((wish, i) => intentOf(idOf('n1'), parent.record.epoch, i, wish))
+  acks: Partial<Omit<PlannerInputs, 'intents'>> = {},
+): PlannerResult {
+  const intents = wishes.map((wish, i) =>
+    createChangeRequest(idOf('n1'), parent.record.epoch, i, wish),
+  )
   intents.sort((a, b) => (a.id < b.id ? -1 : 1))
-  return plan(parent, { ...NO_INPUTS, ...acks, intents })
+  return computePlan(parent, { ...EMPTY_PLANNER_INPUTS, ...acks, intents })
 }
 
 /** The record that comes of them. @throws {Error} when nothing does */
 export function after(
   parent: EncodedRecord,
   wishes: readonly RingChange[],
-  acks: Partial<Omit<Inputs, 'intents'>> = {},
+  acks: Partial<Omit<PlannerInputs, 'intents'>> = {},
 ): EncodedRecord {
   const made = planned(parent, wishes, acks)
   if (made.kind === 'nothing') throw new Error(`nothing: ${JSON.stringify(made.blocked)}`)
-  return known(encodeRecord(made.record), 'a record that fits')
+  return assertDefined(encodeRecord(made.record), 'a record that fits')
 }
 
 /** The verdict on one wish. */
 export function verdict(
   parent: EncodedRecord,
   wish: RingChange,
-): DecidedRequest['verdict'] | (Blocked & { kind: 'waits' }) {
+): DecidedRequest['verdict'] | (BlockedChange & { kind: 'waits' }) {
   const made = planned(parent, [wish])
   const [taken] = made.kind === 'next' ? made.taken : []
-  return taken?.verdict ?? { kind: 'waits', ...known(made.blocked.at(-1), 'a blocked request') }
+  return (
+    taken?.verdict ?? { kind: 'waits', ...assertDefined(made.blocked.at(-1), 'a blocked request') }
+  )
 }
 
 /** The record with a keyspace of so many copies in dc1. */
 export function withKeyspace(parent: EncodedRecord, copies = 3): EncodedRecord {
-  return after(parent, [{ kind: 'create', name: 'shop', replication: network({ dc1: copies }) }])
+  return after(parent, [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: copies }) },
+  ])
 }
 
 /** Everybody has applied the record, and whoever gains has its copies. */
-export function allAcks({ record }: EncodedRecord): Omit<Inputs, 'intents'> {
+export function allAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'intents'> {
   const hosts = record.members.map(({ hostId }) => hostId)
   const applied = hosts.map((hostId) => [hostId, record.epoch] as const)
-  const ids = [...record.moves.map(({ id }) => id), handoverOf(record) ?? []].flat()
+  const ids = [...record.moves.map(({ id }) => id), getLockHandoverId(record) ?? []].flat()
   const copied = ids.flatMap((id) => hosts.map((hostId) => [id, hostId] as const))
   return { applied, copied }
 }
@@ -102,8 +112,8 @@ export function peersOf(up: readonly string[] = []): Peers {
   const roll = {
     member: () => undefined,
     state: (hostId: string) => (up.includes(hostId) ? ('alive' as const) : undefined),
-    facts: () => [],
-    present: () => [],
+    getMetadata: () => [],
+    presentMembers: () => [],
   }
-  return new Peers(roll, { remember: () => undefined })
+  return new Peers(roll, { observe: () => undefined })
 }

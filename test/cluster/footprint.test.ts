@@ -1,8 +1,8 @@
 /** What a movement touches, against the replicas of every range before and after it. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { at, known } from '../../src/base/assert.js'
-import { footprintOf } from '../../src/cluster/plan/footprint.js'
+import { at, assertDefined } from '../../src/base/assert.js'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
 import {
   majority,
   type RecordKeyspace,
@@ -10,8 +10,8 @@ import {
   type RecordMember,
   type RingRecord,
 } from '../../src/cluster/record/record.js'
-import type { TokenClaim } from '../../src/ring/member.js'
-import { Placement, placeOf } from '../../src/ring/placement.js'
+import type { TokenAssignment } from '../../src/ring/member.js'
+import { Placement, getEffectiveLocation } from '../../src/ring/placement.js'
 import { Ring } from '../../src/ring/ring.js'
 import { sameToken, type Token } from '../../src/ring/token.js'
 import { anyClaims, anyReplication, anyToken } from '../ring/arbitrary.js'
@@ -22,7 +22,7 @@ interface Case {
   readonly record: RingRecord
   readonly move: Move
   /** The ring that the movement leads to. */
-  readonly then: readonly TokenClaim[]
+  readonly then: readonly TokenAssignment[]
 }
 
 const KINDS = ['join', 'leave', 'remove', 'replace', 'rebalance', 'alter'] as const
@@ -38,9 +38,9 @@ const anyCase: fc.Arbitrary<Case> = fc
   })
   .map(({ claims, kind, replications, altered, tokens }) => {
     const [one, other, ...rest] = unclashed([...claims, { ...at(claims, 0), tokens }])
-    const [first, second] = [known(one, 'a member'), known(other, 'another')]
+    const [first, second] = [assertDefined(one, 'a member'), assertDefined(other, 'another')]
     const others = rest.slice(0, -1)
-    const fresh = { ...first, tokens: known(rest.at(-1), 'other tokens').tokens }
+    const fresh = { ...first, tokens: assertDefined(rest.at(-1), 'other tokens').tokens }
     const keyspaces = replications.map((replication, i) => ({
       name: `k${i}`,
       replication,
@@ -71,7 +71,7 @@ const anyCase: fc.Arbitrary<Case> = fc
   })
 
 /** The same without tokens that an earlier one has. */
-function unclashed(claims: readonly TokenClaim[]): TokenClaim[] {
+function unclashed(claims: readonly TokenAssignment[]): TokenAssignment[] {
   const taken: Token[] = []
   return claims.map((claim) => {
     const tokens = claim.tokens.filter((token) => {
@@ -83,7 +83,7 @@ function unclashed(claims: readonly TokenClaim[]): TokenClaim[] {
   })
 }
 
-function memberOf({ id, dc, rack, tokens }: TokenClaim, joins: boolean): RecordMember {
+function memberOf({ id, dc, rack, tokens }: TokenAssignment, joins: boolean): RecordMember {
   const state = joins ? 'joining' : 'normal'
   const called = { hostId: id, name: id, address: '10.0.0.1:7946', features: 1 }
   return { ...called, dc, rack, weight: 1000, state, tokens: joins ? [] : tokens }
@@ -119,7 +119,7 @@ function replicationThen(
 function compare(before: Placement, after: Placement, end: Token, found: Plain): void {
   const [olds, news] = [groupsOf(before, end), groupsOf(after, end)]
   const [all, then] = [before, after].map((each) => each.replicasOf(end).map(({ id }) => id))
-  const [held, holds] = [known(all, 'before'), known(then, 'after')]
+  const [held, holds] = [assertDefined(all, 'before'), assertDefined(then, 'after')]
   if (held.join() === holds.join()) return
   for (const id of holds) if (!held.includes(id)) found.targets.add(id)
   const alike = before.replication.kind === after.replication.kind
@@ -143,7 +143,7 @@ function isLess(olds: number, news: number): boolean {
 function groupsOf(placement: Placement, end: Token): Map<string, string[]> {
   const groups = new Map<string, string[]>()
   for (const member of placement.replicasOf(end)) {
-    const { dc } = placeOf(member, placement.replication)
+    const { dc } = getEffectiveLocation(member, placement.replication)
     groups.set(dc, [...(groups.get(dc) ?? []), member.id])
   }
   return groups
@@ -151,16 +151,19 @@ function groupsOf(placement: Placement, end: Token): Map<string, string[]> {
 
 test('a footprint is what the replicas of every range say', () => {
   const run = fc.property(anyCase, (drawn) => {
-    const { targets, parties, olds, news } = footprintOf(drawn.record, drawn.move)
+    const { targets, participants, oldGroups, newGroups } = getAffectedReplicas(
+      drawn.record,
+      drawn.move,
+    )
     const plain = look(drawn)
     expect(targets).toEqual([...plain.targets].sort())
-    const sets = [olds, news].map((groups) => groups.map((group) => group.join()).sort())
+    const sets = [oldGroups, newGroups].map((groups) => groups.map((group) => group.join()).sort())
     expect(sets).toEqual([[...plain.olds].sort(), [...plain.news].sort()])
     const all = [
       ...plain.targets,
       ...[...plain.olds, ...plain.news].flatMap((set) => set.split(',')),
     ]
-    expect(parties).toEqual([...new Set(all)].sort())
+    expect(participants).toEqual([...new Set(all)].sort())
   })
   fc.assert(run, { numRuns: sample(20_000, 150) })
 })

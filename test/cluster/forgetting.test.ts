@@ -3,28 +3,33 @@
  * horizon rises with each intent that is decided meanwhile.
  */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { Random } from '../../src/base/random.js'
-import { Chain } from '../../src/cluster/changes/chain.js'
+import { RingConsensus } from '../../src/cluster/changes/ring-consensus.js'
 import { NOTHING_RESTORED, ringKeys } from '../../src/cluster/durable-ring.js'
-import { intentOf, intentsBytes, intentsOf, NOBODY_ASKED } from '../../src/cluster/intent.js'
-import type { Intent, RingChange } from '../../src/cluster/intent.js'
 import {
-  cancelOfMove,
-  isKept,
-  keepFromAutoReplace,
-  Requests,
+  createChangeRequest,
+  encodeChangeRequests,
+  decodeChangeRequests,
+  NO_AUTHOR,
+} from '../../src/cluster/change-request.js'
+import type { ChangeRequest, RingChange } from '../../src/cluster/change-request.js'
+import {
+  createVoterRollback,
+  isExemptFromAutoReplace,
+  createAutoReplaceExemption,
+  ChangeRequests,
 } from '../../src/cluster/changes/requests.js'
-import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { SETTLED_MAX, type RingRecord } from '../../src/cluster/record/record.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { MAX_RECORDED_DECISIONS, type RingRecord } from '../../src/cluster/record/record.js'
 import { RingOutbox, type RingTask } from '../../src/cluster/ring-outbox.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
-import { VoteMemory } from '../../src/cluster/changes/voter.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
   after,
   allAcks,
@@ -42,18 +47,24 @@ const n4 = idOf('n4')
 /** The ring at a feature level, after as many decided intents as a record remembers. */
 function full(parent: EncodedRecord, features: number): EncodedRecord {
   const { epoch } = parent.record
-  const settled = Array.from({ length: SETTLED_MAX }, (_, i) => {
+  const settled = Array.from({ length: MAX_RECORDED_DECISIONS }, (_, i) => {
     return { id: `old ${i}`, epoch: epoch + i + 1, outcome: 'done' } as const
   })
   const chained = { parent: parent.digest, clusterId: parent.digest }
-  const record = { ...parent.record, ...chained, features, epoch: epoch + SETTLED_MAX, settled }
-  return known(encodeRecord(record), 'a record that fits')
+  const record = {
+    ...parent.record,
+    ...chained,
+    features,
+    epoch: epoch + MAX_RECORDED_DECISIONS,
+    settled,
+  }
+  return assertDefined(encodeRecord(record), 'a record that fits')
 }
 
-function decide(parent: EncodedRecord, ...intents: readonly Intent[]): EncodedRecord {
-  const made = plan(parent, { ...NO_INPUTS, intents })
+function decide(parent: EncodedRecord, ...intents: readonly ChangeRequest[]): EncodedRecord {
+  const made = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents })
   if (made.kind === 'nothing') throw new Error('nothing follows')
-  return known(encodeRecord(made.record), 'a record that fits')
+  return assertDefined(encodeRecord(made.record), 'a record that fits')
 }
 
 /** Decides so many changes of a setting, one a record. */
@@ -69,52 +80,67 @@ describe('a node whose removal was cancelled is spared', () => {
   const ring = busy(full(four, FEATURE_LEVELS.lastingReplaceExemption), 3)
 
   test('until 256 further intents were decided, and again once it is asked for again', () => {
-    const mark = keepFromAutoReplace(ring.record, n4, 1)
-    expect(intentsOf(intentsBytes([mark]))).toEqual([mark])
+    const mark = createAutoReplaceExemption(ring.record, n4, 1)
+    expect(decodeChangeRequests(encodeChangeRequests([mark]))).toEqual([mark])
     // Another intent is decided before the mark.
     const spared = decide(busy(ring, 1), mark)
-    expect(isKept(spared.record, n4, 1)).toBe(true)
-    expect(isKept(spared.record, n4, 2)).toBe(false)
-    const last = busy(spared, SETTLED_MAX - 1)
-    expect(isKept(last.record, n4, 1)).toBe(true)
+    expect(isExemptFromAutoReplace(spared.record, n4, 1)).toBe(true)
+    expect(isExemptFromAutoReplace(spared.record, n4, 2)).toBe(false)
+    const last = busy(spared, MAX_RECORDED_DECISIONS - 1)
+    expect(isExemptFromAutoReplace(last.record, n4, 1)).toBe(true)
     const forgotten = busy(last, 1)
-    expect(isKept(forgotten.record, n4, 1)).toBe(false)
+    expect(isExemptFromAutoReplace(forgotten.record, n4, 1)).toBe(false)
     expect(
-      isKept(decide(forgotten, keepFromAutoReplace(forgotten.record, n4, 1)).record, n4, 1),
+      isExemptFromAutoReplace(
+        decide(forgotten, createAutoReplaceExemption(forgotten.record, n4, 1)).record,
+        n4,
+        1,
+      ),
     ).toBe(true)
   })
 
   test('together with another that was to be removed with it', () => {
     const { record } = decide(
       ring,
-      keepFromAutoReplace(ring.record, idOf('n3'), 1),
-      keepFromAutoReplace(ring.record, n4, 1),
+      createAutoReplaceExemption(ring.record, idOf('n3'), 1),
+      createAutoReplaceExemption(ring.record, n4, 1),
     )
-    expect([idOf('n3'), n4].map((hostId) => isKept(record, hostId, 1))).toEqual([true, true])
+    expect([idOf('n3'), n4].map((hostId) => isExemptFromAutoReplace(record, hostId, 1))).toEqual([
+      true,
+      true,
+    ])
   })
 
   test('by the mark of an earlier program too, as that program finds it below the level', () => {
     const wish = { kind: 'cancel', move: `of ${n4} by autoReplace` } as const
-    expect(keepFromAutoReplace(four.record, n4, 1)).toEqual(intentOf(NOBODY_ASKED, 0, 1, wish))
-    const marked = decide(four, keepFromAutoReplace(four.record, n4, 1))
+    expect(createAutoReplaceExemption(four.record, n4, 1)).toEqual(
+      createChangeRequest(NO_AUTHOR, 0, 1, wish),
+    )
+    const marked = decide(four, createAutoReplaceExemption(four.record, n4, 1))
     const later: RingRecord = { ...marked.record, horizon: 9 }
-    expect(isKept(marked.record, n4, 1)).toBe(true)
-    expect(isKept(later, n4, 1)).toBe(false)
-    expect(isKept({ ...later, features: FEATURE_LEVELS.lastingReplaceExemption }, n4, 1)).toBe(true)
+    expect(isExemptFromAutoReplace(marked.record, n4, 1)).toBe(true)
+    expect(isExemptFromAutoReplace(later, n4, 1)).toBe(false)
+    expect(
+      isExemptFromAutoReplace(
+        { ...later, features: FEATURE_LEVELS.lastingReplaceExemption },
+        n4,
+        1,
+      ),
+    ).toBe(true)
   })
 })
 
 /** The agent n1 as it starts with this record and these intents on its disk. */
-function restarted(record: EncodedRecord, intents: readonly Intent[]) {
+function restarted(record: EncodedRecord, intents: readonly ChangeRequest[]) {
   const outbox = new RingOutbox()
-  const memory = new VoteMemory(outbox, [])
+  const memory = new VoterHighWaterMarks(outbox, [])
   const gossipPeriod = 1000
   const { features } = record.record
-  const own = { self: n1, expect: 0, empty: true, replaces: '', features, lockTtl: 0 }
+  const own = { self: n1, bootstrapExpect: 0, hasNoStore: true, replaces: '', features, lockTtl: 0 }
   const restored = { ...NOTHING_RESTORED, record, intents }
   const settings = withDefaults(ringSettings, {})
   const options = { ...own, settings, gossipPeriod, restored, memory, random: Random.from(1) }
-  const chain = new Chain(options, outbox, peersOf())
+  const chain = new RingConsensus(options, outbox, peersOf())
   chain.start()
   return { chain, outbox }
 }
@@ -127,15 +153,15 @@ describe('a decommission that was turned back for a removal is asked for again',
   /** The agent n1, with what an earlier life has stored. */
   function agent(
     { record }: EncodedRecord,
-    stored: readonly Intent[] = [],
+    stored: readonly ChangeRequest[] = [],
     up: readonly HostId[] = [],
   ) {
     const outbox = new RingOutbox()
-    const requests = new Requests(n1, { outbox, peers: peersOf(up) }, stored)
-    requests.work(record, [], 0)
-    const learn = (next: EncodedRecord): void => requests.settle(next.record, 0)
+    const requests = new ChangeRequests(n1, { outbox, peers: peersOf(up) }, stored)
+    requests.tick(record, [], 0)
+    const learn = (next: EncodedRecord): void => requests.applyRecord(next.record, 0)
     const tasks = (): readonly RingTask[] => outbox.drain()
-    return { requests, learn, tasks, asked: () => requests.mine.map(({ wish }) => wish) }
+    return { requests, learn, tasks, asked: () => requests.localPending.map(({ wish }) => wish) }
   }
 
   /** n1 was asked for a change, by default the decommission of n4, which is a movement now. */
@@ -144,7 +170,7 @@ describe('a decommission that was turned back for a removal is asked for again',
     wish: RingChange = { kind: 'leave', hostId: n4, force: false },
   ) {
     const ring = busy(full(five, features), 1)
-    const leave = intentOf(n1, ring.record.epoch, 7, wish)
+    const leave = createChangeRequest(n1, ring.record.epoch, 7, wish)
     const { requests, ...asked } = agent(ring)
     requests.add(leave, 0)
     const moving = decide(ring, leave)
@@ -153,24 +179,24 @@ describe('a decommission that was turned back for a removal is asked for again',
   }
 
   /** What is on the disk after these tasks. */
-  function storedBy(tasks: readonly RingTask[]): readonly Intent[] {
+  function storedBy(tasks: readonly RingTask[]): readonly ChangeRequest[] {
     const writes = tasks.flatMap((task) =>
       task.kind === 'persist' && task.key === ringKeys.intents ? [task.bytes] : [],
     )
     const last = writes.at(-1) ?? null
-    return last === null ? [] : known(intentsOf(last), 'intents')
+    return last === null ? [] : assertDefined(decodeChangeRequests(last), 'intents')
   }
 
   test.each([2, 3])('at feature level %i', (features) => {
     const { moving, leave, learn, asked } = leaving(features)
     learn(moving)
-    learn(decide(busy(moving, 1), cancelOfMove(leave.id)))
+    learn(decide(busy(moving, 1), createVoterRollback(leave.id)))
     expect(asked()).toEqual([leave.wish])
   })
 
   test('even if the agent that was asked missed the records between', () => {
     const { moving, leave, learn, asked } = leaving(3)
-    learn(decide(moving, cancelOfMove(leave.id)))
+    learn(decide(moving, createVoterRollback(leave.id)))
     expect(asked()).toEqual([leave.wish])
   })
 
@@ -178,11 +204,11 @@ describe('a decommission that was turned back for a removal is asked for again',
     const { moving, leave, learn, asked } = leaving(3)
     learn(moving)
     const read = after(moving, [], allAcks(moving))
-    const going = decide(read, cancelOfMove(leave.id))
+    const going = decide(read, createVoterRollback(leave.id))
     expect(going.record.moves.map(({ stage }) => stage)).toEqual(['back'])
     learn(going)
     expect(asked()).toEqual([])
-    const later = busy(going, SETTLED_MAX)
+    const later = busy(going, MAX_RECORDED_DECISIONS)
     learn(after(later, [], allAcks(later)))
     expect(asked()).toEqual([leave.wish])
   })
@@ -190,30 +216,30 @@ describe('a decommission that was turned back for a removal is asked for again',
   test.each<RingChange>([
     { kind: 'leave', hostId: n4, force: false },
     removal,
-    { kind: 'alter', name: 'shop', replication: network({ dc1: 4 }) },
+    { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 4 }) },
   ])('even if the agent was restarted meanwhile: $kind', (wish) => {
     const { moving, leave, learn, tasks } = leaving(3, wish)
     learn(moving)
     const later = agent(moving, storedBy(tasks()))
     expect(later.asked()).toEqual([])
     expect(storedBy(later.tasks())).toEqual([leave])
-    later.learn(decide(moving, cancelOfMove(leave.id)))
+    later.learn(decide(moving, createVoterRollback(leave.id)))
     expect(later.asked()).toEqual([wish])
   })
 
   test('even if the agent stopped between the write of the last record and what follows from it', () => {
     const { moving, leave } = leaving(3)
-    const back = decide(moving, cancelOfMove(leave.id))
+    const back = decide(moving, createVoterRollback(leave.id))
     const { chain } = restarted(back, [leave])
-    chain.work(0)
-    expect(chain.requests.mine.map(({ wish }) => wish)).toContainEqual(leave.wish)
+    chain.tick(0)
+    expect(chain.requests.localPending.map(({ wish }) => wish)).toContainEqual(leave.wish)
   })
 
   test('and stays on the disk if an agent is asked for another change as soon as it starts', () => {
     const { moving, leave } = leaving(3)
     const { chain, outbox } = restarted(moving, [leave])
     const wish = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
-    expect(chain.intend(wish, 8, 0)).toMatchObject({ intents: [{ wish }] })
+    expect(chain.requestChange(wish, 8, 0)).toMatchObject({ intents: [{ wish }] })
     expect(storedBy(outbox.drain())).toContainEqual(leave)
   })
 
@@ -221,7 +247,7 @@ describe('a decommission that was turned back for a removal is asked for again',
     const { moving, leave, learn, tasks } = leaving(3, removal)
     learn(moving)
     const later = agent(moving, storedBy(tasks()), [n4])
-    later.learn(decide(moving, cancelOfMove(leave.id)))
+    later.learn(decide(moving, createVoterRollback(leave.id)))
     expect(later.asked()).toEqual([])
     const event = {
       kind: 'ring.withdrawn',
@@ -243,8 +269,8 @@ describe('a decommission that was turned back for a removal is asked for again',
     const { moving, leave, learn, asked } = leaving(3)
     learn(moving)
     const cancel = { kind: 'cancel', move: leave.id } as const
-    const byHand = intentOf(idOf('n2'), moving.record.epoch, 8, cancel)
-    learn(decide(moving, byHand, cancelOfMove(leave.id)))
+    const byHand = createChangeRequest(idOf('n2'), moving.record.epoch, 8, cancel)
+    learn(decide(moving, byHand, createVoterRollback(leave.id)))
     expect(asked()).toEqual([])
   })
 })
@@ -256,9 +282,9 @@ describe('an intent that waits while more than 256 others are decided', () => {
   /** What n1 tells of a wish of its own. */
   function asked(wish: RingChange) {
     const outbox = new RingOutbox()
-    const requests = new Requests(n1, { outbox, peers: peersOf() }, [])
-    const intent = intentOf(n1, ring.record.epoch, 7, wish)
-    const learn = ({ record }: EncodedRecord): void => requests.settle(record, 0)
+    const requests = new ChangeRequests(n1, { outbox, peers: peersOf() }, [])
+    const intent = createChangeRequest(n1, ring.record.epoch, 7, wish)
+    const learn = ({ record }: EncodedRecord): void => requests.applyRecord(record, 0)
     learn(ring)
     requests.add(intent, 0)
     const told = (): string[] =>
@@ -267,12 +293,12 @@ describe('an intent that waits while more than 256 others are decided', () => {
         .flatMap((task) =>
           task.kind === 'event' && task.event.kind === 'ring.withdrawn' ? [task.event.code] : [],
         )
-    return { intent, learn, told, isPending: () => requests.mine.length > 0 }
+    return { intent, learn, told, isPending: () => requests.localPending.length > 0 }
   }
 
   test('is void, and its operator is told to ask again', () => {
     const { learn, told, isPending } = asked(leave)
-    const last = busy(ring, SETTLED_MAX)
+    const last = busy(ring, MAX_RECORDED_DECISIONS)
     learn(last)
     expect([isPending(), told()]).toEqual([true, []])
     learn(busy(last, 1))
@@ -284,11 +310,11 @@ describe('an intent that waits while more than 256 others are decided', () => {
     const { intent, learn, told } = asked(leave)
     const left = decide(ring, intent)
     const reason = 'outcome-unknown'
-    learn(busy(left, 2 * SETTLED_MAX))
+    learn(busy(left, 2 * MAX_RECORDED_DECISIONS))
     // The movement is still there: it was decided.
     expect(told()).toEqual([])
     const late = asked(leave)
-    late.learn(busy(ring, 2 * SETTLED_MAX))
+    late.learn(busy(ring, 2 * MAX_RECORDED_DECISIONS))
     expect(late.told()).toEqual([reason])
   })
 
@@ -296,7 +322,7 @@ describe('an intent that waits while more than 256 others are decided', () => {
     const decided = asked({ kind: 'configure', name: 'autoReplace', value: 'true' })
     decided.learn(decide(ring, decided.intent))
     const joining = asked({ kind: 'join', who: newcomer('n1') })
-    joining.learn(busy(ring, SETTLED_MAX + 1))
+    joining.learn(busy(ring, MAX_RECORDED_DECISIONS + 1))
     expect([decided, joining].map(({ isPending }) => isPending())).toEqual([false, false])
     expect([decided, joining].flatMap(({ told }) => told())).toEqual([])
   })
@@ -304,21 +330,22 @@ describe('an intent that waits while more than 256 others are decided', () => {
   test('is told of as a cancel only where there is still something to cancel', () => {
     const moving = asked(leave)
     const vain = asked({ kind: 'cancel', move: moving.intent.id })
-    vain.learn(busy(ring, SETTLED_MAX + 1))
+    vain.learn(busy(ring, MAX_RECORDED_DECISIONS + 1))
     expect(vain.told()).toEqual([])
     const late = asked({ kind: 'cancel', move: moving.intent.id })
     const begun = decide(ring, moving.intent)
     late.learn(begun)
-    late.learn(busy(begun, SETTLED_MAX))
+    late.learn(busy(begun, MAX_RECORDED_DECISIONS))
     expect(late.told()).toEqual(['expired'])
   })
 })
 
 test('the votes of members are remembered, and not those of all who ever came and went', () => {
-  const memory = new VoteMemory(new RingOutbox(), [])
+  const memory = new VoterHighWaterMarks(new RingOutbox(), [])
   const passing = Array.from({ length: 2000 }, (_, i) => `gone ${i}`)
-  for (const hostId of [n1, ...passing]) memory.remember(hostId, { epoch: 5, ballots: 5 })
-  memory.work(founders('n1', 'n2').record, 0)
-  const isKnown = (hostId: HostId) => memory.forgot(hostId, { epoch: 1, ballots: 0 }) !== undefined
+  for (const hostId of [n1, ...passing]) memory.observe(hostId, { epoch: 5, ballots: 5 })
+  memory.persistIfDue(founders('n1', 'n2').record, 0)
+  const isKnown = (hostId: HostId) =>
+    memory.detectRollback(hostId, { epoch: 1, ballots: 0 }) !== undefined
   expect([n1, ...passing].filter(isKnown)).toEqual([n1])
 })

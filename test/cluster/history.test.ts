@@ -1,9 +1,9 @@
 /** The records that are kept: within bounds, whole over restarts, and taken from nobody's word. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { restoreRing, ringKeys } from '../../src/cluster/durable-ring.js'
 import { RecordLog } from '../../src/cluster/changes/log.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { after, founders } from './fixture.js'
 
@@ -15,7 +15,7 @@ function chain(length: number): EncodedRecord[] {
   while (records.length < length) {
     const value = `${300 + records.length}`
     const wish = { kind: 'configure', name: 'autoReplaceAfter', value } as const
-    records.push(after(known(records.at(-1), 'a parent'), [wish]))
+    records.push(after(assertDefined(records.at(-1), 'a parent'), [wish]))
   }
   return records
 }
@@ -46,16 +46,16 @@ class Rig {
   }
 
   get epochs(): number[] {
-    return this.log.kept.map(({ record }) => record.epoch)
+    return this.log.history.map(({ record }) => record.epoch)
   }
 
   private store(): void {
-    while (!this.outbox.empty)
+    while (!this.outbox.isEmpty)
       for (const task of this.outbox.drain()) {
         if (task.kind !== 'persist') continue
         if (task.bytes === null) this.disk.delete(task.key)
         else this.disk.set(task.key, task.bytes)
-        if (task.key === ringKeys.record) this.log.stored()
+        if (task.key === ringKeys.record) this.log.handlePersisted()
       }
   }
 }
@@ -66,7 +66,7 @@ test('what was learnt one by one is kept over a restart, and ends with the recor
   for (const sealed of records) rig.learn([sealed])
   expect(rig.epochs).toEqual([1, 2, 3, 4, 5, 6])
   const again = new Rig(WIDE, rig.disk)
-  expect(again.log.kept.map(({ digest }) => digest)).toEqual(records.map(({ digest }) => digest))
+  expect(again.log.history.map(({ digest }) => digest)).toEqual(records.map(({ digest }) => digest))
   again.learn(chain(7).slice(6))
   expect(new Rig(WIDE, again.disk).epochs).toEqual([1, 2, 3, 4, 5, 6, 7])
 })
@@ -76,7 +76,7 @@ test('no more than the bounds allow is kept, on the disk neither', () => {
   for (const sealed of chain(9)) few.learn([sealed])
   expect(few.epochs).toEqual([7, 8, 9])
   expect([...few.disk.keys()].sort()).toEqual(['ring/history/7', 'ring/history/8', ringKeys.record])
-  const size = known(chain(9).at(-1), 'the last').bytes.length
+  const size = assertDefined(chain(9).at(-1), 'the last').bytes.length
   const small = new Rig({ ...WIDE, historyBytes: size * 2.5 }, few.disk)
   expect(small.epochs).toEqual([8, 9])
   const one = new Rig({ ...WIDE, historyBytes: 0 }, small.disk)
@@ -107,8 +107,11 @@ test('a record that is no ancestor is not taken, whoever tells of it', () => {
   const records = chain(5)
   const rig = new Rig()
   rig.learn(records.slice(4))
-  const third = known(records[2], 'the third')
-  const forged = known(encodeRecord({ ...third.record, why: ['never agreed on'] }), 'a record')
+  const third = assertDefined(records[2], 'the third')
+  const forged = assertDefined(
+    encodeRecord({ ...third.record, why: ['never agreed on'] }),
+    'a record',
+  )
   expect(rig.recall([forged])).toBe(0)
   expect(rig.recall([forged, ...records.slice(3, 4)])).toBe(1)
   expect(rig.epochs).toEqual([4, 5])

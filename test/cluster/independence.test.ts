@@ -3,13 +3,13 @@
  * could finish, and the replicas of every range after each step.
  */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { clash } from '../../src/cluster/plan/footprint.js'
-import { ringAfter } from '../../src/cluster/plan/layout.js'
+import { findConflictingMoves } from '../../src/cluster/plan/affected-ranges.js'
+import { applyRingChanges } from '../../src/cluster/plan/layout.js'
 import type { Member } from '../../src/ring/member.js'
 import { Placement } from '../../src/ring/placement.js'
-import { network, type Replication } from '../../src/ring/replication.js'
+import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.js'
 import { Ring, type PendingChange } from '../../src/ring/ring.js'
 import type { Token } from '../../src/ring/token.js'
 import { sample } from '../soak.js'
@@ -48,7 +48,7 @@ function drawChange(random: Random, ring: Ring, index: number, racks: number): P
 
 /** A replacement stands in the rack of the one whose place it takes. */
 function memberAt(ring: Ring, id: string): Member {
-  return known(
+  return assertDefined(
     ring.members.find((member) => member.id === id),
     id,
   )
@@ -81,11 +81,13 @@ function interferes(
   tokens: readonly Token[],
 ): boolean {
   const first = new Placement(ring, replication)
-  const alone = changes.map((change) => new Placement(ringAfter(ring, [change]), replication))
+  const alone = changes.map(
+    (change) => new Placement(applyRingChanges(ring, [change]), replication),
+  )
   const moments = orders(changes).flatMap((order) => {
     let held = ring
     return order.map((change, i) => {
-      held = ringAfter(held, [change])
+      held = applyRingChanges(held, [change])
       return { done: order.slice(0, i + 1), placement: new Placement(held, replication) }
     })
   })
@@ -111,13 +113,13 @@ test('movements that do not clash can finish in any order, each range moved by o
     const random = Random.from(seed)
     const racks = 1 + random.int(3)
     const ring = drawRing(random, 3 + random.int(20), racks)
-    const replication = network({ dc1: 1 + random.int(3) })
+    const replication = networkTopologyStrategy({ dc1: 1 + random.int(3) })
     const count = 2 + random.int(2)
     const changes = Array.from({ length: count }, (_, i) => drawChange(random, ring, i, racks))
     const ids = changes.map((change) => (change.kind === 'join' ? change.claim.id : change.id))
     if (new Set(ids).size < ids.length) continue
     const moves = changes.map((change) => [change])
-    if (clash(ring, [replication], moves) !== undefined) {
+    if (findConflictingMoves(ring, [replication], moves) !== undefined) {
       apart++
       continue
     }

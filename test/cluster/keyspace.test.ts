@@ -1,14 +1,14 @@
 /** The placements of keyspaces, which clients may name without end. */
 import { expect, test } from '@jest/globals'
-import { placementIn, type Keyspace } from '../../src/cluster/keyspace.js'
-import { ringOf } from '../../src/cluster/plan/layout.js'
-import { simple } from '../../src/ring/replication.js'
+import { getKeyspacePlacement, type Keyspace } from '../../src/cluster/keyspace.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
+import { simpleStrategy } from '../../src/ring/replication.js'
 import { founders } from './fixture.js'
 
 test('of the replications that clients name only the latest are kept, of the record all', () => {
-  const ring = ringOf(founders('n1', 'n2', 'n3').record)
+  const ring = getTokenRing(founders('n1', 'n2', 'n3').record)
   const place = (copies: number, from: Keyspace['from']): object =>
-    placementIn(ring, { name: 'shop', replication: simple(copies), from })
+    getKeyspacePlacement(ring, { name: 'shop', replication: simpleStrategy(copies), from })
   const [agreed, asked] = [place(1, 'record'), place(2, 'asked')]
   expect(place(2, 'asked')).toBe(asked)
   for (let copies = 3; copies < 100; copies++) place(copies, 'asked')

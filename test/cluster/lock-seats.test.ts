@@ -1,15 +1,15 @@
 /** Who keeps the registers of the locks: from which level on, for how long, and who comes next. */
 import { describe, expect, test } from '@jest/globals'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { memberOf, nameIn, type LockVoters } from '../../src/cluster/record/record.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { findRingMember, getNodeName, type LockVoters } from '../../src/cluster/record/record.js'
 import { after, allAcks, idOf, names, newcomer, planned, verdict, withKeyspace } from './fixture.js'
 
 const who = (called: string, features = 2) => newcomer(called, 8, features)
 const founded = (...called: string[]): EncodedRecord =>
-  firstRecord(
+  createFirstRecord(
     called.map((each) => who(each)),
     0,
   )
@@ -24,7 +24,7 @@ function locksOf({ record }: EncodedRecord): LockVoters {
 }
 
 function called({ record }: EncodedRecord, hostIds: readonly string[]): string[] {
-  return hostIds.map((hostId) => nameIn(record, hostId))
+  return hostIds.map((hostId) => getNodeName(record, hostId))
 }
 
 function seats(held: EncodedRecord): string[] {
@@ -43,13 +43,13 @@ function settled(held: EncodedRecord): EncodedRecord {
 }
 
 test('nobody keeps locks in a ring that a program of level 1 founded with others', () => {
-  const { record } = firstRecord([who('n1'), who('n2'), who('n3', 1)], 0)
+  const { record } = createFirstRecord([who('n1'), who('n2'), who('n3', 1)], 0)
   expect(record).toMatchObject({ features: 1, locks: null })
   expect(record.members.map(({ features }) => features)).toEqual([2, 2, 1])
 })
 
 test('the record that raises the level seats them, and all begins empty', () => {
-  const old = firstRecord([who('n1'), who('n2'), who('n3', 1)], 0)
+  const old = createFirstRecord([who('n1'), who('n2'), who('n3', 1)], 0)
   const told = after(old, [{ kind: 'understand', hostId: idOf('n3'), features: 2 }])
   expect(told.record.locks).toBeNull()
   const raised = after(told, [{ kind: 'upgrade', features: 2 }])
@@ -77,7 +77,7 @@ describe('there are', () => {
   test('no two in one rack as long as another has none', () => {
     const places = ['n1@a', 'n2@a', 'n3@a', 'n4@a', 'n5@b', 'n6@b', 'n7@c', 'n8@d', 'n9@e']
     const ring = founded(...places)
-    const racks = locksOf(ring).voters.map((hostId) => memberOf(ring.record, hostId)?.rack)
+    const racks = locksOf(ring).voters.map((hostId) => findRingMember(ring.record, hostId)?.rack)
     expect(racks.sort()).toEqual(['a', 'b', 'c', 'd', 'e'])
   })
 })
@@ -152,7 +152,7 @@ describe('whoever leaves', () => {
 describe('a voter whose disk is an old copy', () => {
   const features = FEATURE_LEVELS.staleLockVoterReplacement
   const ring = (count: number, level = features): EncodedRecord =>
-    firstRecord(
+    createFirstRecord(
       Array.from({ length: count }, (_, i) => who(`n${i + 1}`, level)),
       0,
     )

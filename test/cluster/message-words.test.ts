@@ -1,24 +1,27 @@
 /** What nodes say of the ring and of locks, as people read it in replays and simulated runs. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { messageBytes, type ChainBody } from '../../src/cluster/changes/message.js'
-import { lockBytes, type LockBody } from '../../src/cluster/locks/lock-message.js'
-import { wireWords } from '../../src/cluster/message-words.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { encodeRingMessage, type RingMessageBody } from '../../src/cluster/changes/message.js'
+import { encodeLockMessage, type LockBody } from '../../src/cluster/locks/lock-message.js'
+import { formatWireMessage } from '../../src/cluster/message-format.js'
 import { founders, idOf } from './fixture.js'
 
 const names = new Map(['n1', 'n2', 'n3'].map((name) => [idOf(name), name]))
 const legend = { tag: String, sequence: String, host: (hostId: string) => names.get(hostId) }
 const first = founders('n1', 'n2', 'n3')
 
-function ofRing(body: ChainBody): string {
+function ofRing(body: RingMessageBody): string {
   const head = { sender: idOf('n1'), clusterId: first.digest, epoch: 1, digest: first.digest }
-  const bytes = messageBytes({ head: { ...head, ballots: 7 }, body })
-  return wireWords(known(bytes, 'a message that fits'), legend)
+  const bytes = encodeRingMessage({ head: { ...head, ballots: 7 }, body })
+  return formatWireMessage(assertDefined(bytes, 'a message that fits'), legend)
 }
 
 function ofLocks(body: LockBody): string {
   const head = { sender: idOf('n1'), cluster: 5, since: 4, writes: 9 }
-  return wireWords(known(lockBytes({ head, body }), 'a message that fits'), legend)
+  return formatWireMessage(
+    assertDefined(encodeLockMessage({ head, body }), 'a message that fits'),
+    legend,
+  )
 }
 
 test('of the ring: the record that the sender holds, ballots with their proposer, records by epoch', () => {
@@ -42,5 +45,5 @@ test('of locks: the committee, the questions one by one, and no more than four o
 })
 
 test('of neither: junk, with the reason', () => {
-  expect(wireWords(Uint8Array.of(0x52, 9), legend)).toMatch(/^undecodable \(\w+\)$/)
+  expect(formatWireMessage(Uint8Array.of(0x52, 9), legend)).toMatch(/^undecodable \(\w+\)$/)
 })

@@ -8,11 +8,11 @@
  * `fencing-model.test.ts` adds fencing tokens, several datacenters and lost disks.
  */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { barrierOf } from '../../src/cluster/plan/stages.js'
-import { NOBODY, type Acks } from '../../src/cluster/plan/step.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { memberOf, type Move } from '../../src/cluster/record/record.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { checkBarrier } from '../../src/cluster/plan/stages.js'
+import { NO_ABANDONED_NODES, type AckLookup } from '../../src/cluster/plan/step.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { findRingMember, type Move } from '../../src/cluster/record/record.js'
 import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 type Place = 'O' | 'PREPARE' | 'READ_NEW' | 'BACK' | 'N'
@@ -66,7 +66,7 @@ function prepare(): { readonly parent: EncodedRecord; readonly move: Move } {
   const first = withKeyspace(founders('n1', 'n2', 'n3'))
   const wish = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4'), loseData: false } as const
   const parent = after(first, [wish])
-  return { parent, move: known(parent.record.moves[0], 'a movement') }
+  return { parent, move: assertDefined(parent.record.moves[0], 'a movement') }
 }
 
 interface State {
@@ -180,15 +180,15 @@ class Model {
     const held = this.answers.get(asked)
     if (held !== undefined) return held
     const copied = state.copied
-    const acks: Acks = {
-      applied: (hostId) => epochs[NAMES.indexOf(nameOf(hostId))] ?? 0,
-      givenUp: NOBODY,
-      copied: () => copied,
+    const acks: AckLookup = {
+      getAppliedEpoch: (hostId) => epochs[NAMES.indexOf(nameOf(hostId))] ?? 0,
+      abandoned: NO_ABANDONED_NODES,
+      hasStreamed: () => copied,
     }
     const move = { ...prepared.move, stage, since: 1000 } as const
     // Without the first barrier, a copy alone is enough.
     const early = !this.rules.copyBarrier && stage === 'prepare' && copied
-    const fallen = early || barrierOf(record, move, acks) === undefined
+    const fallen = early || checkBarrier(record, move, acks) === undefined
     this.answers.set(asked, fallen)
     return fallen
   }
@@ -278,7 +278,7 @@ class Model {
   }
 
   private place(epoch: number): Place {
-    return known(this.rules.path[epoch], 'a place on the path')
+    return assertDefined(this.rules.path[epoch], 'a place on the path')
   }
 
   private writeSet(epoch: number): readonly number[] {
@@ -293,7 +293,7 @@ class Model {
 }
 
 function at(list: readonly number[], i: number): number {
-  return known(list[i], 'a replica')
+  return assertDefined(list[i], 'a replica')
 }
 
 function put<T>(list: readonly T[], i: number, value: T): T[] {
@@ -302,8 +302,8 @@ function put<T>(list: readonly T[], i: number, value: T): T[] {
 
 function nameOf(hostId: string): (typeof NAMES)[number] {
   const { record } = prepared.parent
-  const name = memberOf(record, hostId)?.name
-  return known(
+  const name = findRingMember(record, hostId)?.name
+  return assertDefined(
     NAMES.find((each) => each === name),
     'one of the four',
   )

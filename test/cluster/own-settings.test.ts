@@ -1,12 +1,12 @@
 /** Settings that users name themselves: what is taken, what is refused, and what is told. */
 import { describe, expect, test } from '@jest/globals'
-import { ownChanges, ownSettingsIn } from '../../src/cluster/cluster-settings.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
+import { diffCustomSettings, getCustomSettings } from '../../src/cluster/cluster-settings.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { decodeRecord } from '../../src/cluster/record/record-bytes.js'
+import { decodeRecord } from '../../src/cluster/record/record-codec.js'
 import { after, founders, newcomer, verdict } from './fixture.js'
 
-const ring = firstRecord(
+const ring = createFirstRecord(
   ['n1', 'n2', 'n3'].map((name) => newcomer(name, 8, 2)),
   0,
 )
@@ -14,14 +14,14 @@ const configure = (name: string, value: string) => ({ kind: 'configure', name, v
 
 test('one is in the record from one epoch on, beside those of the cluster, until it is unset', () => {
   const set = after(ring, [configure('app.schema', '7'), configure('autoReplace', 'true')])
-  expect(ownSettingsIn(set.record.config)).toEqual({ 'app.schema': '7' })
+  expect(getCustomSettings(set.record.config)).toEqual({ 'app.schema': '7' })
   expect(set.record.why).toContain('app.schema is set to 7')
   expect(decodeRecord(set.bytes)?.record.config).toEqual(set.record.config)
-  expect(ownChanges(ring.record.config, set.record.config)).toEqual(['app.schema'])
+  expect(diffCustomSettings(ring.record.config, set.record.config)).toEqual(['app.schema'])
   const unset = after(set, [configure('app.schema', '')])
   expect(unset.record.config).toEqual([{ name: 'autoReplace', value: 'true' }])
   expect(unset.record.why).toEqual(['app.schema is unset'])
-  expect(ownChanges(set.record.config, unset.record.config)).toEqual(['app.schema'])
+  expect(diffCustomSettings(set.record.config, unset.record.config)).toEqual(['app.schema'])
 })
 
 test('the longest name and value fit, and text may be of any script and of several lines', () => {
@@ -84,7 +84,7 @@ test.each([
   [FEATURE_LEVELS.characterSafeTruncation - 1, '\ufffd...'],
 ])('at feature level %i a reason that is cut within an emoji ends in %s', (features, end) => {
   const begun = 'a'.repeat(59)
-  const set = after(firstRecord([newcomer('n1', 8, features)], 0), [
+  const set = after(createFirstRecord([newcomer('n1', 8, features)], 0), [
     configure('app.x', `${begun}😀`),
   ])
   expect(decodeRecord(set.bytes)?.record.why).toEqual([`app.x is set to ${begun}${end}`])

@@ -1,24 +1,24 @@
 /** Who keeps a row while something moves: the old replicas and the new ones, whatever moves. */
 import { describe, expect, test } from '@jest/globals'
-import { placesOf } from '../../src/cluster/plan/places.js'
-import type { RingChange } from '../../src/cluster/intent.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { network } from '../../src/ring/replication.js'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
+import type { RingChange } from '../../src/cluster/change-request.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { tokenOf } from '../../src/ring/token.js'
 import { after, allAcks, finished, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const shop = withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2)
 const keys = Array.from({ length: 64 }, (_, i) => Uint8Array.of(i))
 const wishes: readonly RingChange[] = [
-  { kind: 'alter', name: 'shop', replication: network({ dc1: 3 }) },
-  { kind: 'alter', name: 'shop', replication: network({ dc1: 1 }) },
+  { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
+  { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) },
   { kind: 'join', who: newcomer('n5') },
   { kind: 'leave', hostId: idOf('n2'), force: false },
 ]
 
 /** The ids of those a key is written to, set by set, and of those it is read from. */
 function heldUnder({ record }: EncodedRecord, key: Uint8Array) {
-  const places = placesOf(record, { keyspace: 'shop@2', token: tokenOf(key) })
+  const places = getReplicaPlan(record, { keyspace: 'shop@2', token: tokenOf(key) })
   const ids = (copies = places?.reads): string[] =>
     (copies?.members ?? []).map(({ id }) => id).sort()
   return { writes: (places?.writes ?? []).map((copies) => ids(copies)), reads: ids() }

@@ -1,14 +1,14 @@
 /** The planner: what follows from which wishes, and the sentence with which it says no. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { known } from '../../src/base/assert.js'
-import { intentOf } from '../../src/cluster/intent.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { NO_INPUTS, plan, planned as kept } from '../../src/cluster/plan/plan.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { createChangeRequest } from '../../src/cluster/change-request.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { EMPTY_PLANNER_INPUTS, computePlan, getPlan as kept } from '../../src/cluster/plan/plan.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { SETTLED_MAX, votersOf } from '../../src/cluster/record/record.js'
-import { network, simple } from '../../src/ring/replication.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { MAX_RECORDED_DECISIONS, getRingVoters } from '../../src/cluster/record/record.js'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
 import {
   after,
   allAcks,
@@ -61,7 +61,7 @@ describe('a movement', () => {
 
   test('is planned anew for other acknowledgements, though they are as many', () => {
     const prepared = after(shop, [join('n4')])
-    const acks = { ...NO_INPUTS, ...allAcks(prepared) }
+    const acks = { ...EMPTY_PLANNER_INPUTS, ...allAcks(prepared) }
     const late = acks.applied.map(([hostId]) => [hostId, 2] as const)
     expect(kept(prepared, { ...acks, applied: late }).kind).toBe('nothing')
     expect(kept(prepared, acks).kind).toBe('next')
@@ -170,13 +170,13 @@ describe('it is refused, with the reason and the next step,', () => {
     [
       'to create a keyspace in a datacenter without nodes',
       three,
-      { kind: 'create', name: 'k', replication: network({ dc9: 3 }) },
+      { kind: 'create', name: 'k', replication: networkTopologyStrategy({ dc9: 3 }) },
       { code: 'keyspace.unknown-dc', dc: 'dc9' },
     ],
     [
       'to create a keyspace over another',
       shop,
-      { kind: 'create', name: 'shop', replication: network({ dc1: 2 }) },
+      { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
       { code: 'keyspace.conflict', replication: 'NetworkTopologyStrategy {dc1=3}' },
     ],
   ])('%s', (_, parent, wish, reason) => {
@@ -211,17 +211,23 @@ describe('it is refused, with the reason and the next step,', () => {
 describe('a keyspace keeps its last copy', () => {
   const far = (features: number, ...others: string[]): EncodedRecord => {
     const all = ['n1', 'n2', ...others].map((each) => newcomer(each, 8, features))
-    const replication = network({ dc2: 1 })
-    return after(firstRecord(all, 0), [{ kind: 'create', name: 'far', replication }])
+    const replication = networkTopologyStrategy({ dc2: 1 })
+    return after(createFirstRecord(all, 0), [{ kind: 'create', name: 'far', replication }])
   }
-  const none = { kind: 'alter', name: 'far', replication: network({ dc1: 0 }) } as const
+  const none = {
+    kind: 'alter',
+    name: 'far',
+    replication: networkTopologyStrategy({ dc1: 0 }),
+  } as const
   const emptied = { kind: 'refused', reason: { code: 'move.no-replica', keyspace: 'far' } }
 
   test('against an alter and a forced leave, until its copies are elsewhere or it is dropped', () => {
     const held = far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a')
     expect(verdict(held, none)).toMatchObject(emptied)
     expect(verdict(held, leave('n3', true))).toMatchObject(emptied)
-    const moved = finished(after(held, [{ ...none, replication: network({ dc1: 1 }) }]))
+    const moved = finished(
+      after(held, [{ ...none, replication: networkTopologyStrategy({ dc1: 1 }) }]),
+    )
     for (const mended of [moved, after(held, [{ kind: 'drop', name: 'far' }])])
       expect(verdict(mended, leave('n3')).kind).toBe('done')
   })
@@ -237,7 +243,11 @@ describe('a keyspace keeps its last copy', () => {
     const leaving = after(far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc3/a'), [
       leave('n4'),
     ])
-    const late = { kind: 'create', name: 'late', replication: network({ dc3: 1 }) } as const
+    const late = {
+      kind: 'create',
+      name: 'late',
+      replication: networkTopologyStrategy({ dc3: 1 }),
+    } as const
     expect(verdict(leaving, late).kind).toBe('waits')
     expect(verdict(finished(leaving), late)).toMatchObject({
       reason: { code: 'keyspace.unknown-dc', dc: 'dc3' },
@@ -259,42 +269,42 @@ describe('a keyspace keeps its last copy', () => {
 
 describe('an intent', () => {
   test('is taken up once, however often it is heard again', () => {
-    const intent = intentOf(idOf('n1'), 1, 7, { kind: 'drop', name: 'shop' })
-    const inputs = { ...NO_INPUTS, intents: [intent] }
-    const once = plan(shop, inputs)
+    const intent = createChangeRequest(idOf('n1'), 1, 7, { kind: 'drop', name: 'shop' })
+    const inputs = { ...EMPTY_PLANNER_INPUTS, intents: [intent] }
+    const once = computePlan(shop, inputs)
     if (once.kind === 'nothing') throw new Error('it was not taken up')
     const next = encodeRecord(once.record)
-    expect(next && plan(next, inputs).kind).toBe('nothing')
+    expect(next && computePlan(next, inputs).kind).toBe('nothing')
   })
 
   test('that is too old to be remembered is void', () => {
     let held = three
-    const old = intentOf(idOf('n1'), 1, 0, { kind: 'drop', name: 'no such' })
-    for (let i = 0; i <= SETTLED_MAX; i++) {
+    const old = createChangeRequest(idOf('n1'), 1, 0, { kind: 'drop', name: 'no such' })
+    for (let i = 0; i <= MAX_RECORDED_DECISIONS; i++) {
       const wish = { kind: 'drop', name: `k${i}` } as const
       held = after(held, [wish])
     }
-    expect(held.record.settled).toHaveLength(SETTLED_MAX)
+    expect(held.record.settled).toHaveLength(MAX_RECORDED_DECISIONS)
     expect(held.record.horizon).toBe(2)
-    expect(plan(held, { ...NO_INPUTS, intents: [old] }).kind).toBe('nothing')
+    expect(computePlan(held, { ...EMPTY_PLANNER_INPUTS, intents: [old] }).kind).toBe('nothing')
   })
 })
 
 test('of two values that two agents were asked for, the later one stays', () => {
   const { record } = three
-  const upgraded = known(
+  const upgraded = assertDefined(
     encodeRecord({ ...record, features: FEATURE_LEVELS.requestOrder }),
     'a record that fits',
   )
   for (let i = 0; i < 8; i++) {
     const [first, last] = ['7', '8'].map((value, later) =>
-      intentOf(idOf(`n${later + 1}`), record.epoch, 10 * i + later, {
+      createChangeRequest(idOf(`n${later + 1}`), record.epoch, 10 * i + later, {
         ...{ kind: 'configure', name: 'app.schema', value },
       } as const),
     )
-    const made = plan(upgraded, {
-      ...NO_INPUTS,
-      intents: [known(last, 'one'), known(first, 'one')],
+    const made = computePlan(upgraded, {
+      ...EMPTY_PLANNER_INPUTS,
+      intents: [assertDefined(last, 'one'), assertDefined(first, 'one')],
     })
     expect(made).toMatchObject({ record: { config: [{ name: 'app.schema', value: '8' }] } })
   }
@@ -307,29 +317,30 @@ test('the same inputs give the same bytes, in whatever order the intents come', 
     leave('n1', true),
     { kind: 'drop', name: 'shop' },
   ] as const
-  const intents = wishes.map((wish, i) => intentOf(idOf('n2'), 2, i, wish))
-  const expected = plan(shop, { ...NO_INPUTS, intents })
+  const intents = wishes.map((wish, i) => createChangeRequest(idOf('n2'), 2, i, wish))
+  const expected = computePlan(shop, { ...EMPTY_PLANNER_INPUTS, intents })
   fc.assert(
     fc.property(fc.shuffledSubarray(intents, { minLength: intents.length }), (shuffled) => {
-      expect(plan(shop, { ...NO_INPUTS, intents: shuffled })).toEqual(expected)
+      expect(computePlan(shop, { ...EMPTY_PLANNER_INPUTS, intents: shuffled })).toEqual(expected)
     }),
     { numRuns: 20 },
   )
 })
 
 test('nor does the order matter in which a request names datacenters: others hear of it in another one', () => {
-  const [asked, heard] = [network({ dc2: 1, dc1: 2 }), network({ dc1: 2, dc2: 1 })].map(
-    (replication) => {
-      const ring = founders('n1', 'n2', 'n3@dc2/rack1')
-      const made = after(ring, [{ kind: 'create', name: 'shop', replication }])
-      const again = verdict(made, {
-        kind: 'alter',
-        name: 'shop',
-        replication: network({ dc2: 1, dc1: 2 }),
-      })
-      return { digest: made.digest, again: again.kind }
-    },
-  )
+  const [asked, heard] = [
+    networkTopologyStrategy({ dc2: 1, dc1: 2 }),
+    networkTopologyStrategy({ dc1: 2, dc2: 1 }),
+  ].map((replication) => {
+    const ring = founders('n1', 'n2', 'n3@dc2/rack1')
+    const made = after(ring, [{ kind: 'create', name: 'shop', replication }])
+    const again = verdict(made, {
+      kind: 'alter',
+      name: 'shop',
+      replication: networkTopologyStrategy({ dc2: 1, dc1: 2 }),
+    })
+    return { digest: made.digest, again: again.kind }
+  })
   expect(asked).toEqual(heard)
   expect(asked?.again).toBe('void')
 })
@@ -340,7 +351,7 @@ describe('the committee', () => {
   )
 
   test('votes beyond fifty members: nine seats, three in each of three racks', () => {
-    const seats = votersOf(many.record)
+    const seats = getRingVoters(many.record)
     expect(seats).toHaveLength(9)
     const racks = seats.map(({ rack }) => rack).sort()
     expect(racks.join('')).toBe('aaabbbccc')
@@ -357,7 +368,7 @@ describe('the committee', () => {
   })
 
   test('is not needed up to fifty', () => {
-    expect(votersOf(three.record)).toHaveLength(3)
+    expect(getRingVoters(three.record)).toHaveLength(3)
     expect(three.record.committee).toEqual([])
   })
 })
@@ -368,7 +379,7 @@ test('a request that cannot be written is refused for what is wrong with it', ()
     { kind: 'cancel', move: '' },
     { kind: 'cancel', move: 'f'.repeat(300) },
     { kind: 'drop', name: 'k'.repeat(300) },
-    { kind: 'create', name: 'k'.repeat(300), replication: network({ dc1: 3 }) },
+    { kind: 'create', name: 'k'.repeat(300), replication: networkTopologyStrategy({ dc1: 3 }) },
   ] as const
   for (const wish of wishes)
     expect(verdict(ring, wish)).toMatchObject({
@@ -383,8 +394,8 @@ test.each([
   [FEATURE_LEVELS.simpleStrategyIgnoresRacks - 1, 'refused'],
 ])('at feature level %i the leave of a whole rack is %s with SimpleStrategy', (features, kind) => {
   const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((called) => newcomer(called, 4, features))
-  const ring = after(firstRecord(all, 0), [
-    { kind: 'create', name: 'shop', replication: simple(3) },
+  const ring = after(createFirstRecord(all, 0), [
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
   ])
   expect(verdict(ring, leave('n4')).kind).toBe(kind)
 })

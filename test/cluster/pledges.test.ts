@@ -1,10 +1,14 @@
 /** A node without a ring that is asked to found one: what it answers, and when, so that it never belongs to two. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Effect, Ticket } from '../../src/base/machine.js'
-import { messageBytes, readMessage, type ChainBody } from '../../src/cluster/changes/message.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import {
+  encodeRingMessage,
+  decodeRingMessage,
+  type RingMessageBody,
+} from '../../src/cluster/changes/message.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { newcomer } from './fixture.js'
@@ -13,7 +17,7 @@ import { newcomer } from './fixture.js'
 class Asked {
   private readonly world = new World({ seed: 1 })
   private readonly hosts = this.world.boot(6)
-  private readonly node = known(this.host('n1').node, 'a node')
+  private readonly node = assertDefined(this.host('n1').node, 'a node')
   /** What the disk has not taken yet; bounded by the test. */
   private tickets: Ticket[] = []
 
@@ -27,15 +31,15 @@ class Asked {
       const { hostId, address } = this.host(name)
       return { ...newcomer(name), hostId, address }
     })
-    return firstRecord(founders, 0)
+    return createFirstRecord(founders, 0)
   }
 
   /** @param ring whose record the sender holds. @returns the kinds of all that is said then */
-  hear(from: string, body: ChainBody, ring?: EncodedRecord): string[] {
+  hear(from: string, body: RingMessageBody, ring?: EncodedRecord): string[] {
     const { hostId: sender, address } = this.host(from)
     const { digest = '', record } = ring ?? {}
     const head = { sender, clusterId: digest, epoch: record?.epoch ?? 0, digest, ballots: 0 }
-    const bytes = known(messageBytes({ head, body }), 'a message')
+    const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message')
     return this.said(this.node.receive(address, bytes, 'stream', this.world.now))
   }
 
@@ -53,7 +57,7 @@ class Asked {
   }
 
   private host(name: string): VirtualHost {
-    return known(
+    return assertDefined(
       this.hosts.find((host) => host.name === name),
       name,
     )
@@ -62,7 +66,7 @@ class Asked {
   private said(effects: readonly Effect<unknown>[]): string[] {
     return effects.flatMap((effect) => {
       if (effect.kind === 'persist') this.tickets.push(effect.ticket)
-      const body = effect.kind === 'stream' ? readMessage(effect.bytes)?.body : undefined
+      const body = effect.kind === 'stream' ? decodeRingMessage(effect.bytes)?.body : undefined
       return body?.kind ?? []
     })
   }

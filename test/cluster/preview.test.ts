@@ -1,8 +1,12 @@
 /** What a dry run says: who copies how much, from whom, and about how many bytes. */
 import { expect, test } from '@jest/globals'
-import type { RingChange } from '../../src/cluster/intent.js'
-import { changePreview, preview, type ChangePreview } from '../../src/cluster/changes/preview.js'
-import { network } from '../../src/ring/replication.js'
+import type { RingChange } from '../../src/cluster/change-request.js'
+import {
+  createChangePreview,
+  previewChange,
+  type ChangePreview,
+} from '../../src/cluster/changes/preview.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
@@ -11,7 +15,7 @@ const shop = withKeyspace(founders(...NAMES))
 const loads = new Map(NAMES.map((name) => [idOf(name), 3]))
 
 function of(wish: RingChange, from = loads): ChangePreview {
-  return changePreview(shop.record, after(shop, [wish]).record, from)
+  return createChangePreview(shop.record, after(shop, [wish]).record, from)
 }
 
 const copies = ({ copies: [only] }: ChangePreview) => only ?? { keyspace: '', moved: 0, flows: [] }
@@ -26,7 +30,9 @@ test('a joiner copies as much of each as it takes over', () => {
 })
 
 test('those who stay in a range with fewer copies are brought up to date by the others', () => {
-  const { flows } = copies(of({ kind: 'alter', name: 'shop', replication: network({ dc1: 1 }) }))
+  const { flows } = copies(
+    of({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) }),
+  )
   expect(new Set(flows.map(({ from }) => from))).toEqual(new Set(['replicas']))
   const share = flows.reduce((sum, flow) => sum + flow.share, 0)
   expect(share).toBeCloseTo(1)
@@ -49,7 +55,7 @@ const called = (from: number, to: number): string[] =>
 /** What a wish comes to in a ring without rows, while some are down. */
 function outlook(ring: readonly string[], down: readonly string[], wish: RingChange): string {
   const away = down.map((name) => idOf(name.split('@')[0] ?? ''))
-  return preview(founders(...ring), wish, idOf('n1'), (hostId) => away.includes(hostId)).kind
+  return previewChange(founders(...ring), wish, idOf('n1'), (hostId) => away.includes(hostId)).kind
 }
 
 test('a node does not leave voters behind of whom too few are up', () => {

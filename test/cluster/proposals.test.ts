@@ -2,26 +2,39 @@
 import { describe, expect, test } from '@jest/globals'
 import { withDefaults } from '../../src/base/settings.js'
 import { Random } from '../../src/base/random.js'
-import { Requests } from '../../src/cluster/changes/requests.js'
-import { intentOf, NOBODY_ASKED, type Intent, type RingChange } from '../../src/cluster/intent.js'
+import { ChangeRequests } from '../../src/cluster/changes/requests.js'
+import {
+  createChangeRequest,
+  NO_AUTHOR,
+  type ChangeRequest,
+  type RingChange,
+} from '../../src/cluster/change-request.js'
 import { Peers, type Membership } from '../../src/cluster/peers.js'
-import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
-import type { ChainBody } from '../../src/cluster/changes/message.js'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
+import type { RingMessageBody } from '../../src/cluster/changes/message.js'
 import {
   Proposals,
-  Proposer,
+  RingProposer,
   type BallotOutcome,
   type Proposal,
 } from '../../src/cluster/changes/proposals.js'
-import { BYTES_MAX } from '../../src/cluster/record/fields.js'
-import { votersOf } from '../../src/cluster/record/record.js'
-import { cancelOfRequest } from '../../src/cluster/changes/requests.js'
-import { encodeRecord, sizeOf, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { MAX_RING_MESSAGE_BYTES } from '../../src/cluster/record/fields.js'
+import { getRingVoters } from '../../src/cluster/record/record.js'
+import { createRequestCancellation } from '../../src/cluster/changes/requests.js'
+import {
+  encodeRecord,
+  measureRecord,
+  type EncodedRecord,
+} from '../../src/cluster/record/record-codec.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { ringSettings } from '../../src/cluster/ring-settings.js'
-import { accept, promise, VoteMemory } from '../../src/cluster/changes/voter.js'
-import { noVote, type Vote } from '../../src/cluster/durable-ring.js'
-import { known } from '../../src/base/assert.js'
+import {
+  applyAccept,
+  applyPrepare,
+  VoterHighWaterMarks,
+} from '../../src/cluster/changes/ring-acceptor.js'
+import { createEmptyAcceptorState, type RingAcceptorState } from '../../src/cluster/durable-ring.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Identity } from '../../src/gossip/identity.js'
 import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
@@ -31,27 +44,31 @@ const four = founders('n1', 'n2', 'n3', 'n4')
 /** n1's view: n4 has been down since 0, the others are alive. */
 function proposals(
   wishes: readonly RingChange[] = [],
-  own: readonly Intent[] = [],
+  own: readonly ChangeRequest[] = [],
   outbox = new RingOutbox(),
 ): Proposals {
   return voterWith(wishes, own, outbox).proposals
 }
 
-function voterWith(wishes: readonly RingChange[], own: readonly Intent[], outbox: RingOutbox) {
+function voterWith(
+  wishes: readonly RingChange[],
+  own: readonly ChangeRequest[],
+  outbox: RingOutbox,
+) {
   const state = (hostId: string) => (hostId === idOf('n4') ? 'down' : 'alive')
   const roll: Membership = {
     member: (hostId) => ({ identity: identityOf(hostId), state: state(hostId), since: 0 }),
     state,
-    facts: () => [],
-    present: () => [],
+    getMetadata: () => [],
+    presentMembers: () => [],
   }
-  const peers = new Peers(roll, new VoteMemory(outbox, []))
-  const requests = new Requests(idOf('n1'), { outbox, peers }, [])
-  for (const wish of wishes) requests.add(intentOf(idOf('n1'), 1, 0, wish), 0)
+  const peers = new Peers(roll, new VoterHighWaterMarks(outbox, []))
+  const requests = new ChangeRequests(idOf('n1'), { outbox, peers }, [])
+  for (const wish of wishes) requests.add(createChangeRequest(idOf('n1'), 1, 0, wish), 0)
   for (const intent of own) requests.add(intent, 0)
-  const proposer = new Proposer(idOf('n1'), outbox)
+  const proposer = new RingProposer(idOf('n1'), outbox)
   const voter = { hasAccepted: () => false }
-  const parts = { outbox, peers, requests, voter, proposer, random: Random.from(1) }
+  const parts = { outbox, peers, requests, acceptor: voter, proposer, random: Random.from(1) }
   return { ...parts, proposals: new Proposals(parts, withDefaults(ringSettings, {}), 200) }
 }
 
@@ -65,7 +82,7 @@ function identityOf(hostId: string): Identity {
 function blockedBy(wish: RingChange): string {
   const asked = proposals([wish])
   const own = { hostId: idOf('n1'), clusterId: four.digest, epoch: 1, copied: [] }
-  asked.work(four, own, true, HOUR)
+  asked.tick(four, own, true, HOUR)
   return asked.blocked.map(({ why }) => why).join('; ')
 }
 
@@ -74,23 +91,23 @@ function ringOf(bytes: number): EncodedRecord {
   const { record } = withKeyspace(founders('n1'), 1)
   const left = (place: number, name: string) =>
     ({ hostId: idOf(`n${place + 100}`), name, as: 'left', epoch: 1 }) as const
-  const least = sizeOf({ ...record, banned: [left(0, 'n')] }) - sizeOf(record)
-  const most = Math.floor((bytes - sizeOf(record)) / (least + 63)) - 1
+  const least = measureRecord({ ...record, banned: [left(0, 'n')] }) - measureRecord(record)
+  const most = Math.floor((bytes - measureRecord(record)) / (least + 63)) - 1
   const banned = Array.from({ length: most }, (_, i) => left(i, 'n'.repeat(64)))
-  const rest = bytes - sizeOf({ ...record, banned }) - 2 * least
+  const rest = bytes - measureRecord({ ...record, banned }) - 2 * least
   const last = ['n'.repeat(1 + Math.floor(rest / 2)), 'n'.repeat(1 + Math.ceil(rest / 2))]
   const all = [...banned, ...last.map((name, i) => left(most + i, name))]
-  return known(encodeRecord({ ...record, banned: all }), 'a record that fits')
+  return assertDefined(encodeRecord({ ...record, banned: all }), 'a record that fits')
 }
 
 test('a change that does not fit into the record is put aside, and the others go on', () => {
   const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
-  const full = ringOf(BYTES_MAX - 450)
+  const full = ringOf(MAX_RING_MESSAGE_BYTES - 450)
   const outbox = new RingOutbox()
   const create = { kind: 'create', name: 'long'.repeat(16), replication } as const
   const asked = proposals([create, { kind: 'drop', name: 'shop' }], [], outbox)
   const own = { hostId: idOf('n1'), clusterId: full.digest, epoch: 2, copied: [] }
-  for (let now = HOUR; now < HOUR + 20_000; now += 250) asked.work(full, own, true, now)
+  for (let now = HOUR; now < HOUR + 20_000; now += 250) asked.tick(full, own, true, now)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
   expect(events).toMatchObject([{ kind: 'ring.proposed', why: ['keyspace shop dropped'] }])
   expect(asked.blocked).toMatchObject([
@@ -104,16 +121,16 @@ test('beside voters that lag, a request is proposed that took the place of anoth
   const { digest } = four
   for (const sender of [idOf('n2'), idOf('n3')]) {
     const head = { sender, clusterId: digest, epoch: 1, digest, ballots: 0 }
-    peers.reported(head, { kind: 'holds', generation: 1, copied: [] })
+    peers.handleDirectAck(head, { kind: 'holds', generation: 1, copied: [] })
   }
   const own = { hostId: idOf('n1'), clusterId: digest, epoch: 1, copied: [] }
-  proposals.work(four, own, true, HOUR)
+  proposals.tick(four, own, true, HOUR)
   const late = proposals.wakeAt - 1
-  requests.add(intentOf(idOf('n1'), 1, 1, set('b')), late)
+  requests.add(createChangeRequest(idOf('n1'), 1, 1, set('b')), late)
   // Nothing else happens: the node wakes only when it has asked to.
-  for (let now = late; !proposer.busy && now < late + HOUR; now = proposals.wakeAt)
-    proposals.work(four, own, true, now)
-  expect(proposer.busy).toBe(true)
+  for (let now = late; !proposer.isBallotInFlight && now < late + HOUR; now = proposals.wakeAt)
+    proposals.tick(four, own, true, now)
+  expect(proposer.isBallotInFlight).toBe(true)
 })
 
 describe('while a node joins', () => {
@@ -123,9 +140,9 @@ describe('while a node joins', () => {
 
   test('a removal that waits is not proposed beside other changes if voters would object to it', () => {
     const remove = { kind: 'remove', hostIds: [idOf('n4')], loseData: false } as const
-    const asked = proposals([set], [intentOf(NOBODY_ASKED, 1, 0, remove)])
-    asked.work(joining, own, true, HOUR)
-    asked.work(joining, own, true, HOUR + 100)
+    const asked = proposals([set], [createChangeRequest(NO_AUTHOR, 1, 0, remove)])
+    asked.tick(joining, own, true, HOUR)
+    asked.tick(joining, own, true, HOUR + 100)
     expect(asked.blocked.map(({ why }) => why)).toContain('autoReplace is off')
   })
 
@@ -136,9 +153,9 @@ describe('while a node joins', () => {
     const proposed = () =>
       outbox.drain().some((task) => task.kind === 'event' && task.event.kind === 'ring.proposed')
     let now = HOUR
-    while (!proposed() && now < HOUR + 20_000) asked.work(alone, own, true, (now += 50))
-    asked.lost('a reason', 3, now, true)
-    asked.work(alone, own, true, now + 50)
+    while (!proposed() && now < HOUR + 20_000) asked.tick(alone, own, true, (now += 50))
+    asked.handleLostBallot('a reason', 3, now, true)
+    asked.tick(alone, own, true, now + 50)
     expect(asked.blocked.map(({ why }) => why)).toContain('voters object: a reason')
   })
 })
@@ -167,9 +184,9 @@ test.each<[string, RingChange]>([
 
 /** What n1 says to a proposal of others that nobody asked for. */
 function objection(parent: EncodedRecord, wish: RingChange, now: number): string | undefined {
-  const intent = intentOf(NOBODY_ASKED, parent.record.epoch, 7, wish)
+  const intent = createChangeRequest(NO_AUTHOR, parent.record.epoch, 7, wish)
   const { value, inputs } = proposalOf(parent, intent)
-  return proposals().objection(parent, value, inputs, now)
+  return proposals().findObjection(parent, value, inputs, now)
 }
 
 test('a removal that nobody asked for needs the policy, and to have been seen long enough', () => {
@@ -200,12 +217,14 @@ test('nothing else happens that nobody asked for', () => {
 class Voters {
   private readonly parent: EncodedRecord
   private readonly judge: Proposals
-  private readonly votes: Map<string, Vote>
+  private readonly votes: Map<string, RingAcceptorState>
 
-  constructor(parent: EncodedRecord, cancels: readonly Intent[]) {
+  constructor(parent: EncodedRecord, cancels: readonly ChangeRequest[]) {
     this.parent = parent
     this.judge = proposals([], cancels)
-    this.votes = new Map(votersOf(parent.record).map(({ hostId }) => [hostId, noVote(2, 0)]))
+    this.votes = new Map(
+      getRingVoters(parent.record).map(({ hostId }) => [hostId, createEmptyAcceptorState(2, 0)]),
+    )
   }
 
   get accepted(): number {
@@ -213,27 +232,28 @@ class Voters {
   }
 
   ballot(by: string, round: number, proposal: Proposal): BallotOutcome | undefined {
-    const letters: [string, ChainBody][] = []
-    const proposer = new Proposer(by, { say: (to, body) => void letters.push([to, body]) })
-    proposer.saw({ round, by })
-    proposer.begin(proposal, [...this.votes.keys()], { hear: 5, end: 10 })
+    const letters: [string, RingMessageBody][] = []
+    const proposer = new RingProposer(by, { send: (to, body) => void letters.push([to, body]) })
+    proposer.observeBallot({ round, by })
+    proposer.startBallot(proposal, [...this.votes.keys()], { extraPromises: 5, timeout: 10 })
     for (let letter = letters.shift(); letter !== undefined; letter = letters.shift()) {
-      const outcome = proposer.hear(letter[0], this.answer(by, ...letter))
+      const outcome = proposer.handleReply(letter[0], this.answer(by, ...letter))
       if (outcome !== undefined) return outcome
     }
     return undefined
   }
 
-  private answer(by: string, to: string, body: ChainBody): ChainBody {
+  private answer(by: string, to: string, body: RingMessageBody): RingMessageBody {
     const vote = this.votes.get(to)
     if (vote === undefined || (body.kind !== 'prepare' && body.kind !== 'accept'))
       throw new Error(`${body.kind} to ${to}`)
     const { ballot } = body
     if (body.kind === 'accept' && body.inputs !== null && to !== by) {
-      const reason = this.judge.objection(this.parent, body.value, body.inputs, HOUR / 2)
+      const reason = this.judge.findObjection(this.parent, body.value, body.inputs, HOUR / 2)
       if (reason !== undefined) return { kind: 'refused', ballot, reason }
     }
-    const given = body.kind === 'prepare' ? promise(vote, ballot) : accept(vote, ballot, body.value)
+    const given =
+      body.kind === 'prepare' ? applyPrepare(vote, ballot) : applyAccept(vote, ballot, body.value)
     if (given.kind === 'bound') return { kind: 'bound', ballot, by: given.by }
     this.votes.set(to, given.vote)
     return body.kind === 'prepare'
@@ -249,17 +269,22 @@ describe('what most voters object to is over, and no later ballot takes it over'
   }
   const taken = { ...newcomer('n9'), address: newcomer('n3').address }
   const many = founders(...Array.from({ length: 51 }, (_, i) => `n${i + 1}`))
-  const seat = known(many.record.committee[1], 'a member of the committee')
+  const seat = assertDefined(many.record.committee[1], 'a member of the committee')
   const shop = withKeyspace(four)
   const on = after(shop, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
-  const gone = intentOf(n1, 1, 0, remove('n4'))
+  const gone = createChangeRequest(n1, 1, 0, remove('n4'))
 
-  test.each<[string, EncodedRecord, Intent, RegExp]>([
-    ['a live node is removed', four, intentOf(n1, 1, 0, remove('n3')), /n3 still answers/],
+  test.each<[string, EncodedRecord, ChangeRequest, RegExp]>([
+    [
+      'a live node is removed',
+      four,
+      createChangeRequest(n1, 1, 0, remove('n3')),
+      /n3 still answers/,
+    ],
     [
       'a live node is replaced',
       four,
-      intentOf(n1, 1, 0, {
+      createChangeRequest(n1, 1, 0, {
         kind: 'replace',
         hostId: idOf('n3'),
         by: newcomer('n9'),
@@ -270,42 +295,47 @@ describe('what most voters object to is over, and no later ballot takes it over'
     [
       'a live member of the committee gives up its seat',
       many,
-      intentOf(NOBODY_ASKED, 1, 0, { kind: 'replaceVoters', hostIds: [seat] }),
+      createChangeRequest(NO_AUTHOR, 1, 0, { kind: 'replaceVoters', hostIds: [seat] }),
       /still answers/,
     ],
     [
       'a node joins at the address of a live one',
       four,
-      intentOf(n1, 1, 0, { kind: 'join', who: taken }),
+      createChangeRequest(n1, 1, 0, { kind: 'join', who: taken }),
       /the address of n3, which is alive/,
     ],
     [
       'a node replaces another at the address of a live one',
       four,
-      intentOf(n1, 1, 0, { kind: 'replace', hostId: idOf('n4'), by: taken, loseData: false }),
+      createChangeRequest(n1, 1, 0, {
+        kind: 'replace',
+        hostId: idOf('n4'),
+        by: taken,
+        loseData: false,
+      }),
       /the address of n3, which is alive/,
     ],
     [
       'autoReplace removes a node, and is off',
       four,
-      intentOf(NOBODY_ASKED, 1, 0, remove('n4')),
+      createChangeRequest(NO_AUTHOR, 1, 0, remove('n4')),
       /autoReplace is off/,
     ],
     [
       'autoReplace removes a node too early',
       on,
-      intentOf(NOBODY_ASKED, 1, 0, remove('n4')),
+      createChangeRequest(NO_AUTHOR, 1, 0, remove('n4')),
       /n4 has not been down long enough/,
     ],
     [
       'something happens that nobody asked for, and no policy would do',
       shop,
-      intentOf(NOBODY_ASKED, 1, 0, { kind: 'drop', name: 'shop' }),
+      createChangeRequest(NO_AUTHOR, 1, 0, { kind: 'drop', name: 'shop' }),
       /has no author/,
     ],
     ['an intent was cancelled', four, gone, /remove n4 was cancelled/],
   ])('%s', (_, parent, intent, reason) => {
-    const voters = new Voters(parent, [cancelOfRequest(gone)])
+    const voters = new Voters(parent, [createRequestCancellation(gone)])
     const lost = voters.ballot(n1, 1, proposalOf(parent, intent))
     expect(lost).toEqual({
       kind: 'lost',
@@ -315,7 +345,7 @@ describe('what most voters object to is over, and no later ballot takes it over'
     expect(voters.accepted).toBe(0)
     const other = proposalOf(
       parent,
-      intentOf(n1, parent.record.epoch, 1, {
+      createChangeRequest(n1, parent.record.epoch, 1, {
         kind: 'configure',
         name: 'autoRebalance',
         value: 'false',
@@ -335,9 +365,9 @@ describe('what most voters object to is over, and no later ballot takes it over'
   })
 })
 
-function proposalOf(parent: EncodedRecord, intent: Intent): Proposal {
-  const inputs = { ...NO_INPUTS, intents: [intent] }
-  const made = plan(parent, inputs)
+function proposalOf(parent: EncodedRecord, intent: ChangeRequest): Proposal {
+  const inputs = { ...EMPTY_PLANNER_INPUTS, intents: [intent] }
+  const made = computePlan(parent, inputs)
   if (made.kind === 'nothing') throw new Error('nothing follows from it')
-  return { value: known(encodeRecord(made.record), 'a record that fits').bytes, inputs }
+  return { value: assertDefined(encodeRecord(made.record), 'a record that fits').bytes, inputs }
 }

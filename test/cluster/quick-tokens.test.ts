@@ -1,11 +1,15 @@
 /** Agents of earlier releases choose the tokens of a joiner among all places, and so does this one at their feature level. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { allocationOf, ringMember, ringOf } from '../../src/cluster/plan/layout.js'
-import { newMember } from '../../src/cluster/plan/membership.js'
+import { assertDefined } from '../../src/base/assert.js'
+import {
+  getAllocationReplication,
+  toRingMember,
+  getTokenRing,
+} from '../../src/cluster/plan/layout.js'
+import { createJoiningMember } from '../../src/cluster/plan/membership.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { encodeRecord } from '../../src/cluster/record/record-bytes.js'
-import { allocate } from '../../src/ring/allocate.js'
+import { encodeRecord } from '../../src/cluster/record/record-codec.js'
+import { allocateTokens } from '../../src/ring/allocate.js'
 import { compareTokens } from '../../src/ring/token.js'
 import { after, founders, newcomer, withKeyspace } from './fixture.js'
 
@@ -14,12 +18,18 @@ test.each([
   [FEATURE_LEVELS.fastTokenAllocation - 1, false],
 ])('at feature level %i: quickly is %s', (features, isQuick) => {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3'))
-  const parent = known(encodeRecord({ ...record, features }), 'a record that fits')
+  const parent = assertDefined(encodeRecord({ ...record, features }), 'a record that fits')
   const who = newcomer('n4', 64, features)
   const joined = after(parent, [{ kind: 'join', who }])
-  const wanted = { joiner: ringMember(newMember(who)), count: 64 }
+  const wanted = { joiner: toRingMember(createJoiningMember(who)), count: 64 }
   const tokens = (quick: boolean) =>
-    allocate(ringOf(record), allocationOf(record, ['dc1']), wanted, parent.digest, quick)
+    allocateTokens(
+      getTokenRing(record),
+      getAllocationReplication(record, ['dc1']),
+      wanted,
+      parent.digest,
+      quick,
+    )
       .sort(compareTokens)
       .map(({ hi, lo }) => ({ hi, lo }))
   expect(joined.record.moves).toMatchObject([{ tokens: [{ tokens: tokens(isQuick) }] }])

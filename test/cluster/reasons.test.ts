@@ -1,24 +1,24 @@
 /** How ring records store their reasons: as frozen sentences up to level 4, then as codes. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { utf8Length } from '../../src/base/utf8.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { decodeReason, encodeReason, type PlanReason } from '../../src/cluster/record/reason.js'
-import { decodeRecord } from '../../src/cluster/record/record-bytes.js'
+import { decodeRecord } from '../../src/cluster/record/record-codec.js'
 import {
   describeReasons,
   readReasons,
-  reasonsJson,
+  toReasonsJson,
 } from '../../src/cluster/record/record-reasons.js'
-import { REASON_BYTES_MAX } from '../../src/cluster/record/record.js'
+import { MAX_ENCODED_REASON_BYTES } from '../../src/cluster/record/record.js'
 import { after, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const LEVEL = FEATURE_LEVELS.reasonCodes
 
 function ringAt(level: number) {
-  return firstRecord(
+  return createFirstRecord(
     ['n1', 'n2', 'n3'].map((name) => newcomer(name, 4, level)),
     0,
   )
@@ -35,7 +35,7 @@ test('a level 5 record stores codes and values, which survive encoding', () => {
     '["done","keyspace.dropped","shop"]',
     '["void","keyspace.not-found","other"]',
   ])
-  expect(reasonsJson(known(decodeRecord(bytes), 'a record').record)).toEqual([
+  expect(toReasonsJson(assertDefined(decodeRecord(bytes), 'a record').record)).toEqual([
     { outcome: 'done', code: 'keyspace.dropped', values: { keyspace: 'shop' } },
     { outcome: 'void', code: 'keyspace.not-found', values: { keyspace: 'other' } },
   ])
@@ -45,7 +45,7 @@ test('a level 4 record stores the frozen sentences, which are displayed as they 
   const { record } = after(withKeyspace(ringAt(LEVEL - 1)), dropBoth)
   expect(record.why).toEqual(['keyspace shop dropped', 'void: there is no keyspace other'])
   expect(describeReasons(record)).toEqual(record.why)
-  expect(reasonsJson(record)).toEqual([
+  expect(toReasonsJson(record)).toEqual([
     { outcome: 'done', code: null, values: null },
     { outcome: 'void', code: null, values: null },
   ])
@@ -84,7 +84,7 @@ test('an encoded reason fits into a record, whatever its names contain', () => {
         keyspace: by,
       }
       const encoded = encodeReason({ outcome: 'done', reason })
-      expect(utf8Length(encoded)).toBeLessThanOrEqual(REASON_BYTES_MAX)
+      expect(utf8Length(encoded)).toBeLessThanOrEqual(MAX_ENCODED_REASON_BYTES)
       expect(decodeReason(encoded)?.reason.code).toBe('move.completed')
     }),
     { seed: 1, numRuns: 50 },

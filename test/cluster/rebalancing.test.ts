@@ -1,14 +1,14 @@
 /** A rebalance of nodes whose weights differ much, and of keyspaces that ignore datacenters. */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { isWorthLevelling } from '../../src/cluster/changes/rules.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { ringOf } from '../../src/cluster/plan/layout.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { imbalanceOf } from '../../src/ring/ownership.js'
-import { placed } from '../../src/ring/placement.js'
-import { simple } from '../../src/ring/replication.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { getImbalance } from '../../src/ring/ownership.js'
+import { getPlacement } from '../../src/ring/placement.js'
+import { simpleStrategy } from '../../src/ring/replication.js'
 import { parseToken } from '../../src/ring/token.js'
 import { after, finished, founders, newcomer, verdict, withKeyspace } from './fixture.js'
 
@@ -29,10 +29,14 @@ test.each([
 ])('at feature level %i one that makes the ring less even is %s', (features, kind) => {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 2)
   const members = record.members.map((member, i) => {
-    const [weight, ...tokens] = known(HELD[i], 'a holding')
-    return { ...member, weight, tokens: tokens.map((text) => known(parseToken(text), text)) }
+    const [weight, ...tokens] = assertDefined(HELD[i], 'a holding')
+    return {
+      ...member,
+      weight,
+      tokens: tokens.map((text) => assertDefined(parseToken(text), text)),
+    }
   })
-  const uneven = known(encodeRecord({ ...record, features, members }), 'a record that fits')
+  const uneven = assertDefined(encodeRecord({ ...record, features, members }), 'a record that fits')
   expect(verdict(uneven, { kind: 'rebalance', bar: 1050 }).kind).toBe(kind)
 })
 
@@ -44,21 +48,21 @@ test('one datacenter is levelled although another, less even one cannot be', () 
   const others = [4, 5, 6, 7, 8].map((n) =>
     newcomer(`n${n}@dc2/rack1`, 1, FEATURE_LEVELS.rebalanceMustImprove),
   )
-  const { record } = firstRecord([...heavy, ...others], 0)
+  const { record } = createFirstRecord([...heavy, ...others], 0)
   const members = record.members.map((member, i) =>
     member.dc === 'dc1' ? member : { ...member, tokens: [{ hi: i * 2 ** 28, lo: 7 }] },
   )
-  const uneven = known(encodeRecord({ ...record, members }), 'a record that fits')
+  const uneven = assertDefined(encodeRecord({ ...record, members }), 'a record that fits')
   expect(verdict(uneven, { kind: 'rebalance', bar: 1050 }).kind).toBe('done')
-  expect(isWorthLevelling(uneven.record)).toBe(true)
+  expect(isWorthRebalancing(uneven.record)).toBe(true)
 })
 
 describe('where all keyspaces have SimpleStrategy', () => {
-  const replication = simple(1)
+  const replication = simpleStrategy(1)
   const unevenness = ({ record }: EncodedRecord): number =>
-    imbalanceOf(placed(ringOf(record), replication))
+    getImbalance(getPlacement(getTokenRing(record), replication))
   const grown = (features: number): EncodedRecord => {
-    const first = firstRecord(
+    const first = createFirstRecord(
       ['n1', 'n2', 'n3'].map((name) => newcomer(name, 16, features)),
       0,
     )
@@ -79,7 +83,7 @@ describe('where all keyspaces have SimpleStrategy', () => {
     expect(unevenness(old)).toBeGreaterThan(1.1)
     expect(verdict(old, wish).kind).toBe('void')
     const record = { ...old.record, features: FEATURE_LEVELS.simpleStrategyIgnoresRacks }
-    const upgraded = known(encodeRecord(record), 'a record that fits')
+    const upgraded = assertDefined(encodeRecord(record), 'a record that fits')
     expect(unevenness(finished(after(upgraded, [wish])))).toBeLessThan(1.051)
   })
 })
@@ -89,6 +93,6 @@ test.each([
   [FEATURE_LEVELS.rebalanceMustImprove - 1, 'rebalance.no-moves'],
 ])('at feature level %i one that finds no move says %s', (features, code) => {
   const heavy = [1, 1, 4].map((tokens, i) => newcomer(`n${i + 1}`, tokens, features))
-  const held = withKeyspace(firstRecord(heavy, 0))
+  const held = withKeyspace(createFirstRecord(heavy, 0))
   expect(verdict(held, { kind: 'rebalance', bar: 1050 }).reason?.code).toBe(code)
 })

@@ -1,22 +1,22 @@
 /** What to do about members that are down: one order, whatever is missing, and what gives something up comes last. */
 import { expect, test } from '@jest/globals'
 import type { AdvisedStep } from '../../src/base/advice.js'
-import { known } from '../../src/base/assert.js'
-import { recoverySteps, type Lacking } from '../../src/cluster/recovery-advice.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { listRecoverySteps, type QuorumLoss } from '../../src/cluster/recovery-advice.js'
 import { founders, idOf } from './fixture.js'
 
 const { record } = founders('n1', 'n2', 'n3', 'n4', 'n5@dc2/r 7')
 const deeds = (steps: readonly AdvisedStep[]): string =>
   steps.map((step) => (step.do === 'run' ? step.argv.slice(1, 2) : step.do)).join()
 
-test.each<[Lacking, readonly string[], string]>([
+test.each<[QuorumLoss, readonly string[], string]>([
   ['nothing', ['n3'], 'start,reconnect,replace,remove'],
   ['nothing', ['n3', 'n4'], 'start,reconnect,replace,remove'],
   ['majority', ['n3', 'n4'], 'start,reconnect,remove'],
   ['last copies', ['n3'], 'start,reconnect,replace,replace,remove'],
   ['voters', ['n2', 'n3', 'n4'], 'start,reconnect,join,read'],
 ])('where %s is missing without %j: %s', (lacking, names, expected) => {
-  const steps = recoverySteps(record, names.map(idOf), lacking)
+  const steps = listRecoverySteps(record, names.map(idOf), lacking)
   expect(deeds(steps)).toBe(expected)
   expect(steps[0]).toEqual({ do: 'start', nodes: names })
   // Whatever risks data says so, and only that.
@@ -30,19 +30,19 @@ test.each<[Lacking, readonly string[], string]>([
 })
 
 test('a step has the place where it is none of the usual, and an id only where names are shared', () => {
-  const [, , replaced] = recoverySteps(record, [idOf('n5')])
+  const [, , replaced] = listRecoverySteps(record, [idOf('n5')])
   expect(replaced).toMatchObject({ do: 'replace', node: 'n5', dc: 'dc2', rack: 'r 7' })
   const members = record.members.map((each, i) => (i < 2 ? { ...each, name: 'same' } : each))
-  const [, , shared, removed] = recoverySteps({ ...record, members }, [idOf('n1')])
+  const [, , shared, removed] = listRecoverySteps({ ...record, members }, [idOf('n1')])
   expect(shared).toMatchObject({ do: 'replace', node: idOf('n1') })
   expect(removed).toMatchObject({ argv: ['murmur', 'remove', idOf('n1')] })
 })
 
 test('one that had only begun to join is started again, or its join is cancelled', () => {
   const [first, ...others] = record.members
-  const joining = { ...known(first, 'a member'), state: 'joining' } as const
+  const joining = { ...assertDefined(first, 'a member'), state: 'joining' } as const
   const move = { id: 'f00', by: '', nodes: [joining.hostId] } as never
-  const steps = recoverySteps({ ...record, members: [joining, ...others], moves: [move] }, [
+  const steps = listRecoverySteps({ ...record, members: [joining, ...others], moves: [move] }, [
     joining.hostId,
   ])
   expect(deeds(steps)).toBe('start,cancel')
@@ -52,16 +52,16 @@ test('one that had only begun to join is started again, or its join is cancelled
 test('nobody is asked to start a node again whose place another one is taking', () => {
   const move = { id: 'f00', by: idOf('n5'), nodes: [idOf('n3')], stage: 'prepare' } as never
   const moving = { ...record, moves: [move] }
-  expect(deeds(recoverySteps(moving, [idOf('n3')]))).toBe('wait')
-  const both = recoverySteps(moving, [idOf('n3'), idOf('n4')])
+  expect(deeds(listRecoverySteps(moving, [idOf('n3')]))).toBe('wait')
+  const both = listRecoverySteps(moving, [idOf('n3'), idOf('n4')])
   expect(both.slice(0, 2)).toMatchObject([{ do: 'wait' }, { do: 'start', nodes: ['n4'] }])
 })
 
 test('nobody is to replace or remove a node that is being removed', () => {
   const move = { id: 'f00', kind: 'remove', stage: 'prepare', by: '', nodes: [idOf('n3')] }
-  const during = (changed: object, lost: string[], lacking?: Lacking): string => {
+  const during = (changed: object, lost: string[], lacking?: QuorumLoss): string => {
     const moves = [{ ...move, ...changed } as never]
-    return deeds(recoverySteps({ ...record, moves }, lost.map(idOf), lacking))
+    return deeds(listRecoverySteps({ ...record, moves }, lost.map(idOf), lacking))
   }
   expect(during({}, ['n3'])).toBe('wait')
   expect(during({}, ['n3'], 'last copies')).toBe('wait')

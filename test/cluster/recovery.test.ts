@@ -1,14 +1,18 @@
 /** After a majority is lost: what the survivors go on with, and what they must not. */
 import { describe, expect, test } from '@jest/globals'
-import { givenUp, mayAdopt, recoverRing } from '../../src/cluster/changes/recovery.js'
-import { intentOf } from '../../src/cluster/intent.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { footprintOf } from '../../src/cluster/plan/footprint.js'
-import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
+import {
+  computeKeyspaceLosses,
+  findAdoptionObstacle,
+  recoverRing,
+} from '../../src/cluster/changes/recovery.js'
+import { createChangeRequest } from '../../src/cluster/change-request.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { clusterIdOf, votersOf } from '../../src/cluster/record/record.js'
-import { network } from '../../src/ring/replication.js'
+import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { getClusterId, getRingVoters } from '../../src/cluster/record/record.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
   after,
   finished,
@@ -33,11 +37,11 @@ describe('a recovered record', () => {
   const made = recovered(five, 'n1', 'n2')
 
   test('goes on as another cluster: nothing of the old one is ever merged into it', () => {
-    expect(clusterIdOf(made.record, made.digest)).not.toBe(clusterIdOf(five.record, five.digest))
+    expect(getClusterId(made.record, made.digest)).not.toBe(getClusterId(five.record, five.digest))
     expect(made.record).toMatchObject({ epoch: 3, generation: 1, parent: five.digest })
     expect(decodeRecord(made.bytes)?.digest).toBe(made.digest)
     const others = recovered(five, 'n1', 'n3')
-    expect(clusterIdOf(others.record, '')).not.toBe(clusterIdOf(made.record, ''))
+    expect(getClusterId(others.record, '')).not.toBe(getClusterId(made.record, ''))
   })
 
   test('has no place for a successor of a lost node, which is told to join instead', () => {
@@ -54,7 +58,7 @@ describe('a recovered record', () => {
   })
 
   test('is voted on by the survivors alone, who carry the removal out and ban the rest', () => {
-    expect(votersOf(made.record).map(({ name }) => name)).toEqual(['n1', 'n2'])
+    expect(getRingVoters(made.record).map(({ name }) => name)).toEqual(['n1', 'n2'])
     expect(names(made.record)).toEqual(['n1', 'n2', 'n3 lost', 'n4 lost', 'n5 lost'])
     const done = finished(made)
     expect(names(done.record)).toEqual(['n1', 'n2'])
@@ -63,7 +67,7 @@ describe('a recovered record', () => {
       'n4 removed',
       'n5 removed',
     ])
-    expect(clusterIdOf(done.record, done.digest)).toBe(made.record.clusterId)
+    expect(getClusterId(done.record, done.digest)).toBe(made.record.clusterId)
   })
 
   test('has none of the movements and wishes of before', () => {
@@ -80,7 +84,7 @@ describe('a recovered record', () => {
     const many = Array.from({ length: 25 }, (_, i) => {
       return { ...newcomer(`n${i + 1}`), name: `n${i + 1}-${'long'.repeat(14)}` }
     })
-    const { bytes, digest, record } = recovered(firstRecord(many, 0), 'n1')
+    const { bytes, digest, record } = recovered(createFirstRecord(many, 0), 'n1')
     expect(decodeRecord(bytes)?.digest).toBe(digest)
     expect(record.why[0]).toMatch(/^recovered without n2-long.*\.\.\.$/)
   })
@@ -89,7 +93,7 @@ describe('a recovered record', () => {
     const many = Array.from({ length: 1100 }, (_, i) => {
       return { ...newcomer(`n${i + 1}`, 1), address: `10.0.0.1:${i + 1}` }
     })
-    const { bytes, digest } = recovered(firstRecord(many, 0), 'n1', 'n2')
+    const { bytes, digest } = recovered(createFirstRecord(many, 0), 'n1', 'n2')
     expect(decodeRecord(bytes)?.digest).toBe(digest)
   })
 
@@ -103,12 +107,14 @@ describe('a recovered record', () => {
 })
 
 test('what is given up is counted: ranges without a copy, and without a majority', () => {
-  const [loss] = givenUp(five.record, ids('n3', 'n4', 'n5'))
+  const [loss] = computeKeyspaceLosses(five.record, ids('n3', 'n4', 'n5'))
   expect(loss).toMatchObject({ keyspace: 'shop', ranges: 40 })
   const { gone = 0, thin = 0 } = loss ?? {}
   expect(gone).toBeGreaterThan(0)
   expect(gone + thin).toBeLessThanOrEqual(40)
-  expect(givenUp(five.record, [])).toEqual([{ keyspace: 'shop', ranges: 40, gone: 0, thin: 0 }])
+  expect(computeKeyspaceLosses(five.record, [])).toEqual([
+    { keyspace: 'shop', ranges: 40, gone: 0, thin: 0 },
+  ])
 })
 
 describe('it is refused, with the next step,', () => {
@@ -124,18 +130,22 @@ describe('it is refused, with the next step,', () => {
 
   test('to use the record on a node that is not of it, or is further on', () => {
     const made = recovered(five, 'n1', 'n2')
-    expect(mayAdopt(five, made, idOf('n2'))).toBeUndefined()
-    expect(mayAdopt(five, made, idOf('n3'))?.why).toBe(
+    expect(findAdoptionObstacle(five, made, idOf('n2'))).toBeUndefined()
+    expect(findAdoptionObstacle(five, made, idOf('n3'))?.why).toBe(
       "this node is not among the record's survivors",
     )
     const later = after(five, [{ kind: 'drop', name: 'shop' }])
-    expect(mayAdopt(later, made, idOf('n2'))?.why).toBe('this node is already at epoch 3')
-    expect(mayAdopt(made, made, idOf('n2'))?.why).toBe('this node already has that record')
+    expect(findAdoptionObstacle(later, made, idOf('n2'))?.why).toBe(
+      'this node is already at epoch 3',
+    )
+    expect(findAdoptionObstacle(made, made, idOf('n2'))?.why).toBe(
+      'this node already has that record',
+    )
     const again = recovered(later, 'n1', 'n2')
-    expect(mayAdopt(finished(made), again, idOf('n2'))?.why).toMatch(
+    expect(findAdoptionObstacle(finished(made), again, idOf('n2'))?.why).toMatch(
       /generation 1, but the record is at 1/,
     )
-    expect(mayAdopt(again, made, idOf('n2'))).toBeDefined()
+    expect(findAdoptionObstacle(again, made, idOf('n2'))).toBeDefined()
   })
 })
 
@@ -143,29 +153,31 @@ test('of two survivors that are removed at once none is to copy, whichever reque
   const all = Array.from({ length: 11 }, (_, i) =>
     newcomer(`n${i + 1}`, 8, FEATURE_LEVELS.noWaitForDeadNodes),
   )
-  const made = recovered(withKeyspace(firstRecord(all, 0)), 'n1', 'n2', 'n3', 'n4', 'n5')
+  const made = recovered(withKeyspace(createFirstRecord(all, 0)), 'n1', 'n2', 'n3', 'n4', 'n5')
   const intents = ['n4', 'n5'].map((name, i) => {
     const wish = { kind: 'remove', hostIds: ids(name), loseData: true } as const
-    return intentOf(idOf('n1'), made.record.epoch, i, wish)
+    return createChangeRequest(idOf('n1'), made.record.epoch, i, wish)
   })
-  plan(made, { ...NO_INPUTS, intents: intents.slice(1) })
-  const both = plan(made, { ...NO_INPUTS, intents })
+  computePlan(made, { ...EMPTY_PLANNER_INPUTS, intents: intents.slice(1) })
+  const both = computePlan(made, { ...EMPTY_PLANNER_INPUTS, intents })
   const { record } = both.kind === 'next' ? both : made
-  const targets = record.moves.map((move) => footprintOf(record, move).targets)
+  const targets = record.moves.map((move) => getAffectedReplicas(record, move).targets)
   expect(targets).toEqual([ids('n1', 'n2', 'n3')])
 })
 
 test('a survivor that recovered first, and was not the furthest on, takes the record of the one that is', () => {
   const later = after(five, [{ kind: 'drop', name: 'shop' }])
   const hasty = recovered(five, 'n1', 'n2')
-  expect(mayAdopt(later, hasty, idOf('n2'))?.next).toMatch(/^Recover on the node with the highest/)
-  expect(mayAdopt(hasty, recovered(later, 'n1', 'n2'), idOf('n1'))).toBeUndefined()
+  expect(findAdoptionObstacle(later, hasty, idOf('n2'))?.next).toMatch(
+    /^Recover on the node with the highest/,
+  )
+  expect(findAdoptionObstacle(hasty, recovered(later, 'n1', 'n2'), idOf('n1'))).toBeUndefined()
 })
 
 test('a range lacks its majority if it does so in one datacenter: writes may have reached no other', () => {
   const six = founders('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
-  const replication = network({ dc1: 3, dc2: 3 })
+  const replication = networkTopologyStrategy({ dc1: 3, dc2: 3 })
   const { record } = after(six, [{ kind: 'create', name: 'shop', replication }])
-  expect(givenUp(record, ids('n1', 'n4'))).toMatchObject([{ gone: 0, thin: 0 }])
-  expect(givenUp(record, ids('n1', 'n2'))).toMatchObject([{ gone: 0, thin: 48 }])
+  expect(computeKeyspaceLosses(record, ids('n1', 'n4'))).toMatchObject([{ gone: 0, thin: 0 }])
+  expect(computeKeyspaceLosses(record, ids('n1', 'n2'))).toMatchObject([{ gone: 0, thin: 48 }])
 })

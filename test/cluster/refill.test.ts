@@ -4,19 +4,23 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { known } from '../../src/base/assert.js'
-import { tasksOf } from '../../src/cluster/changes/copies.js'
-import { placesOf } from '../../src/cluster/plan/places.js'
-import { labelOf, majority } from '../../src/cluster/record/record.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { planStreamTasks } from '../../src/cluster/changes/stream-tasks.js'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
+import { getKeyspaceLabel, majority } from '../../src/cluster/record/record.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { refills } from '../../src/cluster/plan/footprint.js'
+import { computeRequiredRefills } from '../../src/cluster/plan/affected-ranges.js'
 import { Placement } from '../../src/ring/placement.js'
 import type { Member } from '../../src/ring/member.js'
-import { network, simple, type Replication } from '../../src/ring/replication.js'
+import {
+  networkTopologyStrategy,
+  simpleStrategy,
+  type Replication,
+} from '../../src/ring/replication.js'
 import { sameToken } from '../../src/ring/token.js'
-import { differences } from '../../src/ring/transfer.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { ringOf } from '../../src/cluster/plan/layout.js'
+import { diffPlacements } from '../../src/ring/transfer.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { sample } from '../soak.js'
 import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
@@ -33,17 +37,20 @@ function atLeast<T>(some: readonly T[], count: number): T[][] {
 
 describe.each([1, 2, 3, 4, 5])('from %i copies', (before) => {
   test.each([1, 2, 3, 4, 5])('to %i', (next) => {
-    const [old, then] = [before, next].map((n) => new Placement(ringOf(record), simple(n)))
-    const [from, to] = [known(old, 'before'), known(then, 'after')]
-    const refilled = refills(record, from, to)
-    for (const { parties, range } of differences(from, to)) {
-      const { olds, news } = parties
-      const stay = news.filter(({ id }) => olds.some((each) => each.id === id))
-      const gained = news.length - stay.length
+    const [old, then] = [before, next].map(
+      (n) => new Placement(getTokenRing(record), simpleStrategy(n)),
+    )
+    const [from, to] = [assertDefined(old, 'before'), assertDefined(then, 'after')]
+    const refilled = computeRequiredRefills(record, from, to)
+    for (const { replicas, range } of diffPlacements(from, to)) {
+      const { oldReplicas, newReplicas } = replicas
+      const stay = newReplicas.filter(({ id }) => oldReplicas.some((each) => each.id === id))
+      const gained = newReplicas.length - stay.length
       // Whoever gains a range has merged a majority of the old replicas.
-      const isSafe = atLeast(olds, majority(olds.length)).every(
+      const isSafe = atLeast(oldReplicas, majority(oldReplicas.length)).every(
         (wrote) =>
-          stay.filter((each) => wrote.includes(each)).length + gained >= majority(news.length),
+          stay.filter((each) => wrote.includes(each)).length + gained >=
+          majority(newReplicas.length),
       )
       const here = refilled.filter((each) => sameToken(each.range.right, range.right))
       expect(here.map(({ target }) => target.id).sort()).toEqual(
@@ -83,29 +90,29 @@ function quorums(sets: readonly Member[][]): Member[][] {
 
 const sized = fc.integer({ min: 0, max: 3 })
 const anyReplication = fc.oneof(
-  fc.integer({ min: 1, max: 5 }).map(simple),
+  fc.integer({ min: 1, max: 5 }).map(simpleStrategy),
   fc
     .record({ dc1: sized, dc2: sized })
     .filter(({ dc1, dc2 }) => dc1 + dc2 > 0)
-    .map((copies) => network(copies)),
+    .map((copies) => networkTopologyStrategy(copies)),
 )
 
 test('whatever a keyspace was, and becomes: each quorum meets what one of its kind acknowledged', () => {
   const names = ['n1@dc1/r', 'n2@dc2/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc1/r', 'n6@dc2/r']
-  const wide = firstRecord(
+  const wide = createFirstRecord(
     names.map((name) => newcomer(name, 1)),
     0,
   )
-  const ring = ringOf(wide.record)
+  const ring = getTokenRing(wide.record)
   const now = { ...wide.record, features: FEATURE_LEVELS.refillOnStrategyChange }
   const run = fc.property(anyReplication, anyReplication, (before, next) => {
     const [from, to] = [new Placement(ring, before), new Placement(ring, next)]
-    const refilled = refills(now, from, to)
+    const refilled = computeRequiredRefills(now, from, to)
     const seen = new Set<unknown>()
-    for (const { parties, range } of differences(from, to, true)) {
-      if (seen.has(parties)) continue
-      seen.add(parties)
-      const { olds, news } = parties
+    for (const { replicas, range } of diffPlacements(from, to, true)) {
+      if (seen.has(replicas)) continue
+      seen.add(replicas)
+      const { oldReplicas, newReplicas } = replicas
       const filled = new Set(
         refilled
           .filter((each) => sameToken(each.range.right, range.right))
@@ -113,12 +120,12 @@ test('whatever a keyspace was, and becomes: each quorum meets what one of its ki
       )
       for (const level of levels)
         for (const dc of DCS)
-          for (const wrote of quorums(level(from, olds, dc))) {
+          for (const wrote of quorums(level(from, oldReplicas, dc))) {
             const ids = new Set(wrote.map(({ id }) => id))
             // Whoever gains the range, or is refilled, has copied from a quorum of each kind.
             const has = ({ id }: Member): boolean =>
-              ids.has(id) || filled.has(id) || olds.every((old) => old.id !== id)
-            const missing = quorums(level(to, news, dc)).find((read) => !read.some(has))
+              ids.has(id) || filled.has(id) || oldReplicas.every((old) => old.id !== id)
+            const missing = quorums(level(to, newReplicas, dc)).find((read) => !read.some(has))
             if (missing !== undefined)
               throw new Error(`${missing.map(({ id }) => id).join()} miss it`)
           }
@@ -129,41 +136,44 @@ test('whatever a keyspace was, and becomes: each quorum meets what one of its ki
 
 test('three copies anywhere become two and one in a datacenter: all ranges are refilled', () => {
   const wide = founders('n1@dc1/r', 'n2@dc1/r', 'n3@dc2/r')
-  const was = after(wide, [{ kind: 'create', name: 'shop', replication: simple(3) }])
+  const was = after(wide, [{ kind: 'create', name: 'shop', replication: simpleStrategy(3) }])
   const shop = {
     ...was,
     record: { ...was.record, features: FEATURE_LEVELS.refillOnStrategyChange },
   }
-  const replication = network({ dc1: 2, dc2: 1 })
+  const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
   const altered = after(shop, [{ kind: 'alter', name: 'shop', replication }])
-  const move = known(altered.record.moves[0], 'the movement')
+  const move = assertDefined(altered.record.moves[0], 'the movement')
   const shares = ['n1', 'n2', 'n3'].map((name) =>
-    tasksOf(altered.record, move, idOf(name)).reduce((sum, { share }) => sum + share, 0),
+    planStreamTasks(altered.record, move, idOf(name)).reduce((sum, { share }) => sum + share, 0),
   )
   for (const share of shares) expect(share).toBeCloseTo(1)
   // Until it is over, a write reaches a quorum of either kind.
-  const token = ringOf(altered.record).tokenAt(0)
-  const [keyspace] = altered.record.keyspaces.map(labelOf)
-  const places = placesOf(altered.record, { keyspace: known(keyspace, 'a keyspace'), token })
+  const token = getTokenRing(altered.record).tokenAt(0)
+  const [keyspace] = altered.record.keyspaces.map(getKeyspaceLabel)
+  const places = getReplicaPlan(altered.record, {
+    keyspace: assertDefined(keyspace, 'a keyspace'),
+    token,
+  })
   expect(places?.writes.map((copies) => copies.replication.kind)).toEqual(['simple', 'network'])
 })
 
 test('a datacenter that loses a copy is looked at by itself', () => {
   const two = founders('n1@dc1/r', 'n2@dc1/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
   const place = (dc1: number, dc2: number): Placement =>
-    new Placement(ringOf(two.record), network({ dc1, dc2 }))
-  expect(refills(two.record, place(3, 2), place(3, 3))).toEqual([])
-  const refilled = refills(two.record, place(3, 2), place(2, 3))
+    new Placement(getTokenRing(two.record), networkTopologyStrategy({ dc1, dc2 }))
+  expect(computeRequiredRefills(two.record, place(3, 2), place(3, 3))).toEqual([])
+  const refilled = computeRequiredRefills(two.record, place(3, 2), place(2, 3))
   expect(refilled.length).toBeGreaterThan(0)
 })
 
 test('a datacenter without copies leaves what its own quorum acknowledged to the others', () => {
   const wide = founders('n1@dc1/r', 'n2@dc2/r')
-  const replication = network({ dc1: 1, dc2: 1 })
+  const replication = networkTopologyStrategy({ dc1: 1, dc2: 1 })
   const shop = after(wide, [{ kind: 'create', name: 'shop', replication }])
   const leaving = after(shop, [{ kind: 'leave', hostId: idOf('n1'), force: true }])
-  const move = known(leaving.record.moves[0], 'the movement')
-  const tasks = tasksOf(leaving.record, move, idOf('n2'))
+  const move = assertDefined(leaving.record.moves[0], 'the movement')
+  const tasks = planStreamTasks(leaving.record, move, idOf('n2'))
   expect(tasks.length).toBeGreaterThan(0)
   for (const { quorums } of tasks) expect(quorums).toContainEqual({ of: [idOf('n1')], needed: 1 })
 })
@@ -172,7 +182,7 @@ test('who stays copies from so many of the others that one of each quorum is amo
   const shop = withKeyspace(founders('n1', 'n2', 'n3'), 3)
   const leaving = after(shop, [{ kind: 'leave', hostId: idOf('n3'), force: true }])
   const [move] = leaving.record.moves
-  const tasks = tasksOf(leaving.record, known(move, 'the movement'), idOf('n1'))
+  const tasks = planStreamTasks(leaving.record, assertDefined(move, 'the movement'), idOf('n1'))
   expect(tasks.length).toBeGreaterThan(0)
   for (const { source, quorums } of tasks) {
     expect(source).toBeNull()

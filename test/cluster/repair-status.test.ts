@@ -1,27 +1,34 @@
 /** What nodes tell of their repair, put together: the least of each keyspace, the sum of all hints. */
 import { expect, test } from '@jest/globals'
-import { labelOf } from '../../src/cluster/record/record.js'
-import { known } from '../../src/base/assert.js'
-import { repairStatus } from '../../src/cluster/reports/repair-status.js'
-import { copiesUnproved } from '../../src/cluster/reports/doctor.js'
-import { CURRENT_FACT, currentFactBytes } from '../../src/cluster/reports/current-fact.js'
-import { REPAIR_FACT, repairFactBytes, type Repair } from '../../src/cluster/reports/repair-fact.js'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { createRepairStatus } from '../../src/cluster/reports/repair-status.js'
+import { checkOverdueRepairs } from '../../src/cluster/reports/doctor.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  encodeCaughtUpGeneration,
+} from '../../src/cluster/reports/caught-up-metadata.js'
+import {
+  REPAIR_METADATA_KEY,
+  encodeRepairMetadata,
+  type RepairMetadata,
+} from '../../src/cluster/reports/repair-metadata.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { idOf, newcomer, withKeyspace } from './fixture.js'
 
 const names = ['n1', 'n2', 'n3'] as const
 const { record } = withKeyspace(
-  firstRecord(
+  createFirstRecord(
     names.map((name) => newcomer(name, 8, 2)),
     0,
   ),
 )
-const shop = labelOf(known(record.keyspaces[0], 'the keyspace'))
+const shop = getKeyspaceLabel(assertDefined(record.keyspaces[0], 'the keyspace'))
 const HOUR = 3_600_000
 const NOW = 1_000 * HOUR
 
-interface Told extends Partial<Repair> {
+interface Told extends Partial<RepairMetadata> {
   readonly name: string
   /** Of the start after which it was up to date. */
   readonly current?: number
@@ -30,8 +37,8 @@ interface Told extends Partial<Repair> {
 function viewOf(...all: readonly Told[]): GossipView {
   const members = all.map(({ name, current = 5, proofs = [], hints = [] }) => {
     const facts = [
-      { key: CURRENT_FACT, version: 1, value: currentFactBytes(current) },
-      { key: REPAIR_FACT, version: 2, value: repairFactBytes({ proofs, hints }) },
+      { key: CAUGHT_UP_METADATA_KEY, version: 1, value: encodeCaughtUpGeneration(current) },
+      { key: REPAIR_METADATA_KEY, version: 2, value: encodeRepairMetadata({ proofs, hints }) },
     ]
     return {
       name,
@@ -44,7 +51,7 @@ function viewOf(...all: readonly Told[]): GossipView {
   return { members } as unknown as GossipView
 }
 
-const proof = (upTo: number | null, ...waitsFor: string[]): Pick<Repair, 'proofs'> => {
+const proof = (upTo: number | null, ...waitsFor: string[]): Pick<RepairMetadata, 'proofs'> => {
   const least = { upTo, since: upTo === null ? NOW - 25 * HOUR : 0, marks: 7 }
   return { proofs: [{ keyspace: shop, ...least, waitsFor: waitsFor.map(idOf) }] }
 }
@@ -54,22 +61,22 @@ test('a keyspace is proved as far as the node whose copies are proved least', ()
     { name: 'n1', ...proof(NOW - HOUR) },
     { name: 'n2', ...proof(NOW - 30 * HOUR, 'n3') },
   )
-  expect(repairStatus(view, record)).toEqual({
+  expect(createRepairStatus(view, record)).toEqual({
     keyspaces: [
       { keyspace: 'shop', provedTo: NOW - 30 * HOUR, since: 0, marks: 14, waitsFor: ['n3'] },
     ],
     behind: [],
   })
-  expect(copiesUnproved(view, record, { steps: [] }, NOW)).toMatchObject([
+  expect(checkOverdueRepairs(view, record, { steps: [] }, NOW)).toMatchObject([
     { code: 'copies.unproved', evidence: { keyspace: 'shop', hours: 30, waitingFor: ['n3'] } },
   ])
-  expect(copiesUnproved(view, record, { steps: [] }, NOW - 7 * HOUR)).toEqual([])
+  expect(checkOverdueRepairs(view, record, { steps: [] }, NOW - 7 * HOUR)).toEqual([])
   const partly = viewOf({ name: 'n1', ...proof(NOW) }, { name: 'n2', ...proof(null) })
-  expect(repairStatus(partly, record).keyspaces).toMatchObject([{ provedTo: null }])
-  expect(copiesUnproved(partly, record, { steps: [] }, NOW)).toMatchObject([
+  expect(createRepairStatus(partly, record).keyspaces).toMatchObject([{ provedTo: null }])
+  expect(checkOverdueRepairs(partly, record, { steps: [] }, NOW)).toMatchObject([
     { evidence: { hours: 25, waitingFor: [] } },
   ])
-  expect(copiesUnproved(partly, record, { steps: [] }, NOW - 2 * HOUR)).toEqual([])
+  expect(checkOverdueRepairs(partly, record, { steps: [] }, NOW - 2 * HOUR)).toEqual([])
 })
 
 test('with more keyspaces than a node names, none is said to be proved farther than it is', () => {
@@ -80,13 +87,19 @@ test('with more keyspaces than a node names, none is said to be proved farther t
   const many = { ...record, keyspaces } as typeof record
   const proofs = (upTo: (place: number) => number) =>
     many.keyspaces.map((each, place) => {
-      return { keyspace: labelOf(each), upTo: upTo(place) * HOUR, since: 0, marks: 0, waitsFor: [] }
+      return {
+        keyspace: getKeyspaceLabel(each),
+        upTo: upTo(place) * HOUR,
+        since: 0,
+        marks: 0,
+        waitsFor: [],
+      }
     })
   const view = viewOf(
     { name: 'n1', proofs: proofs((place) => (place === 0 ? 300 : 400)) },
     { name: 'n2', proofs: proofs((place) => (place === 0 ? 200 : 100)) },
   )
-  const told = repairStatus(view, many).keyspaces
+  const told = createRepairStatus(view, many).keyspaces
   expect(told).toHaveLength(18)
   expect(told.every(({ provedTo }) => (provedTo ?? 0) <= 200 * HOUR)).toBe(true)
 })
@@ -98,7 +111,7 @@ test('who started anew is behind until it says otherwise, and by all rows that i
     { name: 'n2', ...proof(NOW), current: 4, hints: [hint('n3', 5, NOW)] },
     { name: 'n3', ...proof(NOW) },
   )
-  expect(repairStatus(view, record).behind).toMatchObject([
+  expect(createRepairStatus(view, record).behind).toMatchObject([
     { name: 'n2', rows: 0, more: false },
     { name: 'n3', rows: 12, more: true },
   ])
@@ -106,7 +119,7 @@ test('who started anew is behind until it says otherwise, and by all rows that i
 
 test('rows are counted for a member that has been down since before all others started', () => {
   const view = viewOf({ name: 'n1', hints: [{ hostId: idOf('n3'), count: 40, more: 0 }] })
-  expect(repairStatus(view, record).behind).toEqual([
+  expect(createRepairStatus(view, record).behind).toEqual([
     { name: 'n3', hostId: idOf('n3'), liveness: 'down', rows: 40, more: false },
   ])
 })

@@ -1,24 +1,24 @@
 /** What an agent tells others of the requests that it has. */
 import { expect, jest, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import {
-  HOSTS_MAX,
-  intentOf,
-  intentsBytes,
-  intentsOf,
-  OWN_MAX,
-  type Intent,
-} from '../../src/cluster/intent.js'
-import { cancelOfMove, Requests } from '../../src/cluster/changes/requests.js'
+  MAX_HOSTS_PER_REQUEST,
+  createChangeRequest,
+  encodeChangeRequests,
+  decodeChangeRequests,
+  MAX_REQUESTS_PER_NODE,
+  type ChangeRequest,
+} from '../../src/cluster/change-request.js'
+import { createVoterRollback, ChangeRequests } from '../../src/cluster/changes/requests.js'
 import type { RingPeer } from '../../src/cluster/peers.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
-import { INTENTS_FACT } from '../../src/cluster/ring-fact.js'
+import { REQUESTS_METADATA_KEY } from '../../src/cluster/ring-metadata.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
-import { VALUE_MAX } from '../../src/gossip/wire/claim.js'
-import { network } from '../../src/ring/replication.js'
+import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
   after,
   allAcks,
@@ -31,36 +31,43 @@ import {
 } from './fixture.js'
 
 /** The requests of n1, which knows nobody. */
-function asked(intents: readonly Intent[]) {
+function asked(intents: readonly ChangeRequest[]) {
   const outbox = new RingOutbox()
-  const requests = new Requests(idOf('n1'), { outbox, peers: peersOf() }, [])
+  const requests = new ChangeRequests(idOf('n1'), { outbox, peers: peersOf() }, [])
   for (const intent of intents) requests.add(intent, 0)
   return { requests, told: () => toldBy(requests, outbox) }
 }
 
 /** The lists that others are told once the disk has taken all. */
-function toldBy(requests: Requests, outbox: RingOutbox): (readonly Intent[] | undefined)[] {
+function toldBy(
+  requests: ChangeRequests,
+  outbox: RingOutbox,
+): (readonly ChangeRequest[] | undefined)[] {
   for (const task of outbox.drain())
     if (task.kind === 'persist')
-      if (outbox.stored(task.ticket, true, 0)?.isLatest === true) requests.stored(0)
+      if (outbox.handleWriteResult(task.ticket, true, 0)?.isLatest === true)
+        requests.handlePersisted(0)
   return outbox
     .drain()
     .flatMap((task) =>
-      task.kind === 'publish' && task.key === INTENTS_FACT && task.value !== null
-        ? [intentsOf(task.value)]
+      task.kind === 'publish' && task.key === REQUESTS_METADATA_KEY && task.value !== null
+        ? [decodeChangeRequests(task.value)]
         : [],
     )
 }
 
 test('others can read the requests of an agent that cancels one of theirs while its own list is full', () => {
-  const drops = Array.from({ length: OWN_MAX }, (_, i) => {
-    return intentOf(idOf('n1'), 1, i, { kind: 'drop', name: `shop${i}` })
+  const drops = Array.from({ length: MAX_REQUESTS_PER_NODE }, (_, i) => {
+    return createChangeRequest(idOf('n1'), 1, i, { kind: 'drop', name: `shop${i}` })
   })
   const { requests, told } = asked(drops)
-  expect(requests.hasRoomFor({ kind: 'drop', name: 'other' })).toBe(false)
-  requests.add(intentOf(idOf('n2'), 1, 0, { kind: 'cancel', move: 'a request of n2' }), 0)
+  expect(requests.hasCapacityFor({ kind: 'drop', name: 'other' })).toBe(false)
+  requests.add(
+    createChangeRequest(idOf('n2'), 1, 0, { kind: 'cancel', move: 'a request of n2' }),
+    0,
+  )
   expect(told()).toEqual([drops])
-  expect(requests.standings(founders('n1').record).map(({ state }) => state)).toEqual([
+  expect(requests.listStatuses(founders('n1').record).map(({ state }) => state)).toEqual([
     ...drops.map(() => 'told'),
     'stored',
   ])
@@ -69,55 +76,55 @@ test('others can read the requests of an agent that cancels one of theirs while 
 test('others hear of large requests though the cancels beside them leave no room in the fact', () => {
   const value = 'x'.repeat(SETTING_VALUE_BYTES)
   const large = ['app.rules', 'app.schema'].map((name) => {
-    return intentOf(idOf('n1'), 1, 0, { kind: 'configure', name, value })
+    return createChangeRequest(idOf('n1'), 1, 0, { kind: 'configure', name, value })
   })
   const cancels = Array.from({ length: 30 }, (_, i) => {
-    return intentOf(idOf('n1'), 1, 0, { kind: 'cancel', move: `request ${i}` })
+    return createChangeRequest(idOf('n1'), 1, 0, { kind: 'cancel', move: `request ${i}` })
   })
   const all = [...large, ...cancels]
-  const heard = known(asked(all).told()[0], 'a list')
+  const heard = assertDefined(asked(all).told()[0], 'a list')
   expect(heard).toEqual(all.slice(0, heard.length))
   expect(heard.length).toBeGreaterThan(large.length)
-  expect(intentsBytes(heard).length).toBeLessThanOrEqual(VALUE_MAX)
+  expect(encodeChangeRequests(heard).length).toBeLessThanOrEqual(MAX_METADATA_VALUE_BYTES)
 })
 
 test('an agent that restarts does not say that a movement began with that', () => {
   const ring = withKeyspace(founders('n1', 'n2', 'n3'))
   const { record } = after(ring, [{ kind: 'join', who: newcomer('n4') }])
-  const { id } = known(record.moves[0], 'a movement')
+  const { id } = assertDefined(record.moves[0], 'a movement')
   const parts = { outbox: new RingOutbox(), peers: peersOf() }
-  const restored = intentOf(idOf('n1'), 1, 0, { kind: 'drop', name: 'shop' })
-  const sinceOf = (requests: Requests) =>
-    requests.standings(record).find((each) => each.id === id)?.since
-  const requests = new Requests(idOf('n1'), parts, [restored])
-  requests.work(record, [], 5000)
+  const restored = createChangeRequest(idOf('n1'), 1, 0, { kind: 'drop', name: 'shop' })
+  const sinceOf = (requests: ChangeRequests) =>
+    requests.listStatuses(record).find((each) => each.id === id)?.since
+  const requests = new ChangeRequests(idOf('n1'), parts, [restored])
+  requests.tick(record, [], 5000)
   expect(sinceOf(requests)).toBeUndefined()
-  const witness = new Requests(idOf('n1'), parts, [])
-  witness.settle(record, 5000)
+  const witness = new ChangeRequests(idOf('n1'), parts, [])
+  witness.applyRecord(record, 5000)
   expect(sinceOf(witness)).toBe(5000)
 })
 
 const shop = withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2)
 
 /** n1 is asked for so many copies. */
-function copies(all: number, stamp: number): Intent {
-  const replication = network({ dc1: all })
-  return intentOf(idOf('n1'), 2, stamp, { kind: 'alter', name: 'shop', replication })
+function copies(all: number, stamp: number): ChangeRequest {
+  const replication = networkTopologyStrategy({ dc1: all })
+  return createChangeRequest(idOf('n1'), 2, stamp, { kind: 'alter', name: 'shop', replication })
 }
 
-function next(parent: EncodedRecord, ...intents: readonly Intent[]): EncodedRecord {
-  const made = plan(parent, { ...NO_INPUTS, intents })
-  return known(made.kind === 'next' ? encodeRecord(made.record) : undefined, 'a record')
+function next(parent: EncodedRecord, ...intents: readonly ChangeRequest[]): EncodedRecord {
+  const made = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents })
+  return assertDefined(made.kind === 'next' ? encodeRecord(made.record) : undefined, 'a record')
 }
 
 test('a movement that voters turned back does not outdate what the operator asked for since', () => {
   const [first, second] = [copies(3, 1), copies(4, 2)]
   const { requests } = asked([first])
   const moving = next(shop, first)
-  requests.settle(moving.record, 0)
+  requests.applyRecord(moving.record, 0)
   requests.add(second, 0)
-  requests.settle(next(moving, cancelOfMove(first.id)).record, 0)
-  expect(requests.mine).toEqual([second])
+  requests.applyRecord(next(moving, createVoterRollback(first.id)).record, 0)
+  expect(requests.localPending).toEqual([second])
   expect(requests.ended.map(({ code }) => code)).toEqual(['rolled-back-superseded'])
 })
 
@@ -126,76 +133,79 @@ test('a movement that voters undo is not asked for again if an operator cancels 
   const { requests } = asked([alter])
   const moving = next(shop, alter)
   const reading = after(moving, [], allAcks(moving))
-  const back = next(reading, cancelOfMove(alter.id))
-  for (const { record } of [moving, reading, back]) requests.settle(record, 0)
+  const back = next(reading, createVoterRollback(alter.id))
+  for (const { record } of [moving, reading, back]) requests.applyRecord(record, 0)
   expect(back.record.moves).toMatchObject([{ stage: 'back' }])
-  requests.pending(back.record, 0)
+  requests.refreshPending(back.record, 0)
   expect(requests.cancel(alter.id, back.record, 0)).toBe(true)
-  const told = next(back, known(requests.mine[0], 'a cancel'))
-  requests.settle(told.record, 0)
-  expect(requests.mine).toEqual([])
-  requests.settle(finished(told).record, 0)
-  expect(requests.mine).toEqual([])
+  const told = next(back, assertDefined(requests.localPending[0], 'a cancel'))
+  requests.applyRecord(told.record, 0)
+  expect(requests.localPending).toEqual([])
+  requests.applyRecord(finished(told).record, 0)
+  expect(requests.localPending).toEqual([])
   expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled'])
 })
 
 test('a movement is undone that began while its agent cancelled the request', () => {
   const alter = copies(3, 1)
   const { requests } = asked([alter])
-  requests.pending(shop.record, 0)
+  requests.refreshPending(shop.record, 0)
   expect(requests.cancel(alter.id, shop.record, 0)).toBe(true)
   const moving = next(shop, alter)
-  requests.settle(moving.record, 0)
-  const [cancel, ...others] = requests.mine
+  requests.applyRecord(moving.record, 0)
+  const [cancel, ...others] = requests.localPending
   expect([cancel?.wish, others]).toEqual([{ kind: 'cancel', move: alter.id }, []])
-  const undone = next(moving, known(cancel, 'a cancel'))
-  requests.settle(undone.record, 0)
-  expect([undone.record.moves, requests.mine]).toEqual([[], []])
+  const undone = next(moving, assertDefined(cancel, 'a cancel'))
+  requests.applyRecord(undone.record, 0)
+  expect([undone.record.moves, requests.localPending]).toEqual([[], []])
 })
 
 /** n1 is asked for a value of a setting. */
-function setting(value: string, stamp = 1, name = 'autoReplaceAfter'): Intent {
-  return intentOf(idOf('n1'), 2, stamp, { kind: 'configure', name, value })
+function setting(value: string, stamp = 1, name = 'autoReplaceAfter'): ChangeRequest {
+  return createChangeRequest(idOf('n1'), 2, stamp, { kind: 'configure', name, value })
 }
 
 test('a setting is taken back that was decided while its agent cancelled the request', () => {
   const before = next(shop, setting('7200', 0))
   const { requests } = asked([setting('10800')])
-  requests.settle(before.record, 0)
-  requests.pending(before.record, 0)
+  requests.applyRecord(before.record, 0)
+  requests.refreshPending(before.record, 0)
   expect(requests.cancel(setting('10800').id, before.record, 0)).toBe(true)
   const decided = next(before, setting('10800'))
-  requests.settle(decided.record, 0)
-  const undo = known(requests.mine[0], 'a request for the value before')
+  requests.applyRecord(decided.record, 0)
+  const undo = assertDefined(requests.localPending[0], 'a request for the value before')
   expect(next(decided, undo).record.config).toEqual(before.record.config)
-  requests.settle(next(decided, undo).record, 0)
-  expect(requests.mine).toEqual([])
+  requests.applyRecord(next(decided, undo).record, 0)
+  expect(requests.localPending).toEqual([])
 })
 
 test('also by another agent that was told to cancel it, of which the first has not heard yet', () => {
   const before = next(shop, setting('7200', 0))
   const peers = peersOf()
-  jest.spyOn(peers, 'wishers').mockImplementation(() => [wishing(setting('10800'))].values())
-  const requests = new Requests(idOf('n2'), { outbox: new RingOutbox(), peers }, [])
-  requests.settle(before.record, 0)
-  requests.pending(before.record, 0)
+  jest.spyOn(peers, 'listRequesters').mockImplementation(() => [wishing(setting('10800'))].values())
+  const requests = new ChangeRequests(idOf('n2'), { outbox: new RingOutbox(), peers }, [])
+  requests.applyRecord(before.record, 0)
+  requests.refreshPending(before.record, 0)
   expect(requests.cancel(setting('10800').id, before.record, 0)).toBe(true)
   const decided = next(before, setting('10800'))
-  requests.settle(decided.record, 0)
-  const undone = next(decided, known(requests.mine[0], 'a request for the value before'))
+  requests.applyRecord(decided.record, 0)
+  const undone = next(
+    decided,
+    assertDefined(requests.localPending[0], 'a request for the value before'),
+  )
   expect(undone.record.config).toEqual(before.record.config)
-  requests.settle(undone.record, 0)
-  expect(requests.mine).toEqual([])
+  requests.applyRecord(undone.record, 0)
+  expect(requests.localPending).toEqual([])
 })
 
 test('unless its operator has asked for another value since', () => {
   const { requests } = asked([setting('10800')])
-  requests.settle(shop.record, 0)
-  requests.pending(shop.record, 0)
+  requests.applyRecord(shop.record, 0)
+  requests.refreshPending(shop.record, 0)
   requests.cancel(setting('10800').id, shop.record, 0)
   requests.add(setting('14400', 2), 0)
-  requests.settle(next(shop, setting('10800')).record, 0)
-  expect(requests.mine).toEqual([setting('14400', 2)])
+  requests.applyRecord(next(shop, setting('10800')).record, 0)
+  expect(requests.localPending).toEqual([setting('14400', 2)])
 })
 
 test.each([
@@ -203,100 +213,111 @@ test.each([
   ['is decided with it', [1], ['cancelled', 'cancel-too-late']],
 ])('no setting is taken back over the value of another agent that %s', (_, decided, said) => {
   const wish = { kind: 'configure', name: 'autoReplaceAfter', value: '14400' } as const
-  const [mine, theirs] = [setting('10800'), intentOf(idOf('n2'), 2, 2, wish)]
+  const [mine, theirs] = [setting('10800'), createChangeRequest(idOf('n2'), 2, 2, wish)]
   const peers = peersOf()
-  jest.spyOn(peers, 'wishers').mockImplementation(() => [wishing(theirs)].values())
-  const requests = new Requests(idOf('n1'), { outbox: new RingOutbox(), peers }, [])
+  jest.spyOn(peers, 'listRequesters').mockImplementation(() => [wishing(theirs)].values())
+  const requests = new ChangeRequests(idOf('n1'), { outbox: new RingOutbox(), peers }, [])
   requests.add(mine, 0)
-  requests.settle(shop.record, 0)
-  requests.pending(shop.record, 0)
+  requests.applyRecord(shop.record, 0)
+  requests.refreshPending(shop.record, 0)
   requests.cancel(mine.id, shop.record, 0)
-  requests.settle(next(shop, mine, ...decided.map(() => theirs)).record, 0)
-  expect(requests.mine).toEqual([])
+  requests.applyRecord(next(shop, mine, ...decided.map(() => theirs)).record, 0)
+  expect(requests.localPending).toEqual([])
   expect(requests.ended.map(({ code }) => code)).toEqual(said)
 })
 
 /** The agent that made a request, as gossip shows it. */
-function wishing(intent: Intent): RingPeer {
-  const silent = { ring: undefined, served: undefined, founder: undefined, current: false }
-  return { ...silent, hostId: intent.author, intents: [intent], applied: 0, copied: [] }
+function wishing(intent: ChangeRequest): RingPeer {
+  const silent = {
+    ring: undefined,
+    storeEpoch: undefined,
+    bootstrapOffer: undefined,
+    isUpToDate: false,
+  }
+  return {
+    ...silent,
+    hostId: intent.author,
+    requests: [intent],
+    appliedEpoch: 0,
+    streamedMoves: [],
+  }
 }
 
 test('after a restart a request waits for the disk, and nobody is told of one that a rule made', () => {
   const remove = { kind: 'remove', hostIds: [idOf('n2')], loseData: false } as const
-  const restored = [setting('10800'), intentOf(idOf('n1'), 2, 0, remove)]
+  const restored = [setting('10800'), createChangeRequest(idOf('n1'), 2, 0, remove)]
   const parts = { outbox: new RingOutbox(), peers: peersOf() }
-  const requests = new Requests(idOf('n1'), parts, restored)
-  requests.work(shop.record, [], 0)
+  const requests = new ChangeRequests(idOf('n1'), parts, restored)
+  requests.tick(shop.record, [], 0)
   expect(requests.ended).toEqual([])
-  expect(requests.standings(shop.record).map(({ state }) => state)).toEqual(['asked'])
+  expect(requests.listStatuses(shop.record).map(({ state }) => state)).toEqual(['asked'])
 })
 
 test('what cannot be taken back is said to be decided', () => {
-  const drop = intentOf(idOf('n1'), 2, 1, { kind: 'drop', name: 'shop' })
+  const drop = createChangeRequest(idOf('n1'), 2, 1, { kind: 'drop', name: 'shop' })
   const { requests } = asked([drop])
-  requests.settle(shop.record, 0)
-  requests.pending(shop.record, 0)
+  requests.applyRecord(shop.record, 0)
+  requests.refreshPending(shop.record, 0)
   requests.cancel(drop.id, shop.record, 0)
-  requests.settle(next(shop, drop).record, 0)
+  requests.applyRecord(next(shop, drop).record, 0)
   expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled', 'cancel-too-late'])
 })
 
 test('the cancel of a movement that has ended needs no decision', () => {
   const alter = copies(3, 1)
   const moving = next(shop, alter)
-  const cancel = intentOf(idOf('n1'), 3, 2, { kind: 'cancel', move: alter.id })
+  const cancel = createChangeRequest(idOf('n1'), 3, 2, { kind: 'cancel', move: alter.id })
   const { requests } = asked([cancel])
-  requests.settle(moving.record, 0)
-  expect(requests.pending(moving.record, 0)).toEqual([cancel])
+  requests.applyRecord(moving.record, 0)
+  expect(requests.refreshPending(moving.record, 0)).toEqual([cancel])
   const ended = finished(moving).record
-  expect(requests.pending(ended, 0)).toEqual([])
-  requests.settle(ended, 0)
-  expect(requests.mine).toEqual([])
+  expect(requests.refreshPending(ended, 0)).toEqual([])
+  requests.applyRecord(ended, 0)
+  expect(requests.localPending).toEqual([])
 })
 
 test('an agent with a full list takes a new value for a setting that waits in it', () => {
-  const all = Array.from({ length: OWN_MAX }, (_, i) => setting('7', i, `app.n${i}`))
+  const all = Array.from({ length: MAX_REQUESTS_PER_NODE }, (_, i) => setting('7', i, `app.n${i}`))
   const { requests } = asked(all)
-  expect(requests.hasRoomFor(setting('8', 99, 'app.other').wish)).toBe(false)
-  expect(requests.hasRoomFor(setting('8', 99, 'app.n3').wish)).toBe(true)
+  expect(requests.hasCapacityFor(setting('8', 99, 'app.other').wish)).toBe(false)
+  expect(requests.hasCapacityFor(setting('8', 99, 'app.n3').wish)).toBe(true)
   requests.add(setting('8', 99, 'app.n3'), 0)
-  expect(requests.mine).toHaveLength(OWN_MAX)
+  expect(requests.localPending).toHaveLength(MAX_REQUESTS_PER_NODE)
 })
 
 test('a value that is asked for twice is one request, unless another one came between', () => {
   const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
   const { requests } = asked([])
-  const current = firstRecord([newcomer('n1', 8, 2)], 0)
-  const first = requests.request(set('7'), current, 1, 0)
-  expect(requests.request(set('7'), current, 2, 0)).toEqual(first)
+  const current = createFirstRecord([newcomer('n1', 8, 2)], 0)
+  const first = requests.submit(set('7'), current, 1, 0)
+  expect(requests.submit(set('7'), current, 2, 0)).toEqual(first)
   expect(requests.ended).toEqual([])
-  requests.request(set('8'), current, 3, 0)
-  requests.request(set('7'), current, 4, 0)
-  expect(requests.mine).toMatchObject([{ stamp: 4, wish: set('7') }])
+  requests.submit(set('8'), current, 3, 0)
+  requests.submit(set('7'), current, 4, 0)
+  expect(requests.localPending).toMatchObject([{ stamp: 4, wish: set('7') }])
 })
 
 test('a replication is not set back beside its movement, though another change of it waits', () => {
   const alter = (dc1: number) =>
-    ({ kind: 'alter', name: 'shop', replication: network({ dc1 }) }) as const
+    ({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1 }) }) as const
   const moving = after(withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2), [alter(3)])
   const { requests } = asked([])
-  expect(requests.request(alter(4), moving, 1, 0)).toHaveProperty('intents')
+  expect(requests.submit(alter(4), moving, 1, 0)).toHaveProperty('intents')
   const steps = [{ argv: ['murmur', 'cancel', moving.record.moves[0]?.id] }]
-  expect(requests.request(alter(2), moving, 2, 0)).toMatchObject({ steps })
+  expect(requests.submit(alter(2), moving, 2, 0)).toMatchObject({ steps })
 })
 
 test('two removals that wait for each other stay two where one could not name all their nodes', () => {
   const { record } = founders('n1')
-  const ids = Array.from({ length: HOSTS_MAX + 1 }, (_, i) => idOf(`n${i + 2}`))
-  const members = ids.map((hostId) => ({ ...known(record.members[0], 'a member'), hostId }))
+  const ids = Array.from({ length: MAX_HOSTS_PER_REQUEST + 1 }, (_, i) => idOf(`n${i + 2}`))
+  const members = ids.map((hostId) => ({ ...assertDefined(record.members[0], 'a member'), hostId }))
   const large = { ...record, members }
   const removals = [ids.slice(0, 600), ids.slice(600)].map((hostIds) => {
-    return intentOf(idOf('n1'), 1, 1, { kind: 'remove', hostIds, loseData: true })
+    return createChangeRequest(idOf('n1'), 1, 1, { kind: 'remove', hostIds, loseData: true })
   })
   const { requests } = asked(removals)
-  requests.pending(large, 0)
+  requests.refreshPending(large, 0)
   const blocked = removals.map(({ id }) => ({ id, why: '', missing: ids }))
-  requests.work(large, blocked, 0)
-  expect(requests.mine).toEqual(removals)
+  requests.tick(large, blocked, 0)
+  expect(requests.localPending).toEqual(removals)
 })

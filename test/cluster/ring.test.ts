@@ -1,24 +1,24 @@
 /** The ring that nodes wish: from what was heard, the same everywhere, junk and gaps survived. */
 import { describe, expect, test } from '@jest/globals'
-import { endpointsOf } from '../../src/cluster/reports/endpoints.js'
-import { keyspaceOf, type Keyspace } from '../../src/cluster/keyspace.js'
-import { ringStatusOf } from '../../src/cluster/reports/ring-status.js'
-import { statusOf } from '../../src/cluster/reports/status.js'
-import { TOKENS_FACT, initialTokens } from '../../src/cluster/initial-tokens.js'
-import { knownRing } from '../../src/cluster/reports/known-ring.js'
-import type { FactView, GossipView, MemberView } from '../../src/gossip/view.js'
+import { createEndpointsReport } from '../../src/cluster/reports/endpoints.js'
+import { parseKeyspace, type Keyspace } from '../../src/cluster/keyspace.js'
+import { createRingStatus } from '../../src/cluster/reports/ring-status.js'
+import { createClusterStatus } from '../../src/cluster/reports/status.js'
+import { TOKENS_METADATA_KEY, generateInitialTokens } from '../../src/cluster/initial-tokens.js'
+import { resolveKnownRing } from '../../src/cluster/reports/known-ring.js'
+import type { MetadataEntryView, GossipView, MemberView } from '../../src/gossip/view.js'
 import { describeReplication } from '../../src/ring/replication.js'
-import { MOST_TOKENS } from '../../src/ring/sorted.js'
-import { formed, nth, viewOf } from '../world/story.js'
+import { MAX_RING_TOKENS } from '../../src/ring/sorted-tokens.js'
+import { formCluster, nth, getGossipView } from '../world/cluster-helpers.js'
 
 function hostId(number: number): string {
   return `00000000-0000-4000-8000-00000000000${number}`
 }
 
-function tokensFact(...tokens: readonly bigint[]): FactView {
+function tokensFact(...tokens: readonly bigint[]): MetadataEntryView {
   const value = new Uint8Array(tokens.length * 8)
   tokens.forEach((token, i) => new DataView(value.buffer).setBigInt64(i * 8, token))
-  return { key: TOKENS_FACT, version: 1, value }
+  return { key: TOKENS_METADATA_KEY, version: 1, value }
 }
 
 function member(
@@ -54,7 +54,7 @@ function heard(...members: readonly MemberView[]): GossipView {
 }
 
 function keyspace(view: GossipView, replication?: string): Keyspace {
-  const read = keyspaceOf(knownRing(view).ring, 'ks', replication)
+  const read = parseKeyspace(resolveKnownRing(view).ring, 'ks', replication)
   if (read.kind === 'refused') throw new Error(read.says)
   return read.keyspace
 }
@@ -69,7 +69,7 @@ const four = heard(
 
 describe('the ring that nodes wish', () => {
   test('is what they published, with their shares in status and ring', () => {
-    const { nodes, clashes, waitingFor, epoch } = ringStatusOf(four)
+    const { nodes, clashes, waitingFor, epoch } = createRingStatus(four)
     expect(nodes.map(({ tokens }) => tokens)).toEqual([
       ['-4611686018427387904'],
       ['0'],
@@ -78,13 +78,15 @@ describe('the ring that nodes wish', () => {
     ])
     expect(nodes.map(({ owns }) => owns)).toEqual([0.25, 0.25, 0.25, 0.25])
     expect({ clashes, waitingFor, epoch }).toEqual({ clashes: [], waitingFor: [], epoch: null })
-    expect(statusOf(four).nodes.map(({ owns }) => owns)).toEqual([0.25, 0.25, 0.25, 0.25])
+    expect(createClusterStatus(four).nodes.map(({ owns }) => owns)).toEqual([
+      0.25, 0.25, 0.25, 0.25,
+    ])
   })
 
   test('with a keyspace counts every copy', () => {
-    const owns = statusOf(four, keyspace(four, 'dc1=3')).nodes.map((node) => node.owns)
+    const owns = createClusterStatus(four, keyspace(four, 'dc1=3')).nodes.map((node) => node.owns)
     expect(owns).toEqual([0.75, 0.75, 0.75, 0.75])
-    const status = ringStatusOf(four, keyspace(four))
+    const status = createRingStatus(four, keyspace(four))
     expect(status).toMatchObject({
       keyspace: 'ks',
       replication: 'NetworkTopologyStrategy {dc1=3}',
@@ -98,9 +100,9 @@ describe('the ring that nodes wish', () => {
       member(3, [9n], { liveness: 'down', gone: 'left' }),
       member(4, [7n], { liveness: 'down', gone: 'removed' }),
     )
-    expect(knownRing(view).ring.members.map(({ id }) => id)).toEqual([hostId(1), hostId(2)])
-    expect(ringStatusOf(view).nodes.map(({ name }) => name)).toEqual(['n1', 'n2'])
-    expect(statusOf(view).nodes.map(({ owns }) => owns === null)).toEqual([
+    expect(resolveKnownRing(view).ring.members.map(({ id }) => id)).toEqual([hostId(1), hostId(2)])
+    expect(createRingStatus(view).nodes.map(({ name }) => name)).toEqual(['n1', 'n2'])
+    expect(createClusterStatus(view).nodes.map(({ owns }) => owns === null)).toEqual([
       false,
       false,
       true,
@@ -110,7 +112,7 @@ describe('the ring that nodes wish', () => {
 
   test('gives a token that two wish to the lower host id, and says so', () => {
     const view = heard(member(1, [3n, 8n]), member(2, [8n, -1n]))
-    expect(ringStatusOf(view)).toMatchObject({
+    expect(createRingStatus(view)).toMatchObject({
       nodes: [{ tokens: ['3', '8'] }, { tokens: ['-1'] }],
       clashes: [{ token: '8', winner: hostId(1), loser: hostId(2) }],
     })
@@ -118,28 +120,30 @@ describe('the ring that nodes wish', () => {
 
   test.each([
     ['nothing', []],
-    ['half a token', [{ key: TOKENS_FACT, version: 1, value: new Uint8Array(12) }]],
-    ['no bytes', [{ key: TOKENS_FACT, version: 1, value: new Uint8Array(0) }]],
+    ['half a token', [{ key: TOKENS_METADATA_KEY, version: 1, value: new Uint8Array(12) }]],
+    ['no bytes', [{ key: TOKENS_METADATA_KEY, version: 1, value: new Uint8Array(0) }]],
     ['fewer tokens than it has', [tokensFact(1n)]],
     ['more tokens than it has', [tokensFact(1n, 2n, 3n)]],
   ])('waits for a node that published %s', (_, facts) => {
     const view = heard(member(1, [0n]), member(2, [1n, 2n], { facts }))
-    const { nodes, waitingFor } = ringStatusOf(view)
+    const { nodes, waitingFor } = createRingStatus(view)
     expect(nodes[1]).toMatchObject({ tokens: [], owns: null })
     expect(waitingFor).toEqual([{ name: 'n2', hostId: hostId(2), for: 'its tokens' }])
-    expect(endpointsOf(view, keyspace(view), new Uint8Array(0)).waitingFor).toEqual(waitingFor)
+    expect(createEndpointsReport(view, keyspace(view), new Uint8Array(0)).waitingFor).toEqual(
+      waitingFor,
+    )
   })
 
   test('stays within what a ring can hold, and waits for the rest', () => {
-    const value = new Uint8Array(MOST_TOKENS * 8)
-    const facts = [{ key: TOKENS_FACT, version: 1, value }]
-    const view = heard(member(1, [1n]), member(2, [], { tokenCount: MOST_TOKENS, facts }))
-    expect(knownRing(view).unheard).toEqual([hostId(2)])
+    const value = new Uint8Array(MAX_RING_TOKENS * 8)
+    const facts = [{ key: TOKENS_METADATA_KEY, version: 1, value }]
+    const view = heard(member(1, [1n]), member(2, [], { tokenCount: MAX_RING_TOKENS, facts }))
+    expect(resolveKnownRing(view).missingTokens).toEqual([hostId(2)])
   })
 
   test('wishes the same tokens after each start, and others than another node', () => {
-    expect(initialTokens(hostId(1), 16)).toEqual(initialTokens(hostId(1), 16))
-    expect(initialTokens(hostId(1), 16)).not.toEqual(initialTokens(hostId(2), 16))
+    expect(generateInitialTokens(hostId(1), 16)).toEqual(generateInitialTokens(hostId(1), 16))
+    expect(generateInitialTokens(hostId(1), 16)).not.toEqual(generateInitialTokens(hostId(2), 16))
   })
 })
 
@@ -148,7 +152,7 @@ describe('the endpoints of a key', () => {
     const down = heard(
       ...four.members.map((one, i): MemberView => (i === 1 ? { ...one, liveness: 'down' } : one)),
     )
-    const found = endpointsOf(down, keyspace(down, '2'), new TextEncoder().encode('123'))
+    const found = createEndpointsReport(down, keyspace(down, '2'), new TextEncoder().encode('123'))
     expect(found).toMatchObject({
       keyspace: 'ks',
       replication: 'NetworkTopologyStrategy {dc1=2}',
@@ -186,15 +190,15 @@ describe('a keyspace', () => {
     ['a b', '3', '"a b" is not a valid keyspace name'],
     ['', '3', '"" is not a valid keyspace name'],
   ])('%j with the replication %j is refused', (name, asked, says) => {
-    const read = keyspaceOf(knownRing(two).ring, name, asked)
+    const read = parseKeyspace(resolveKnownRing(two).ring, name, asked)
     expect(read.kind === 'refused' && read.says).toContain(says)
   })
 })
 
 test.each([1, 2])('every agent of a cluster answers the same (seed %i)', (seed) => {
-  const { world, hosts } = formed(12, { seed })
+  const { world, hosts } = formCluster(12, { seed })
   const answer = (host: (typeof hosts)[number]): unknown => {
-    const { nodes, clashes, waitingFor } = ringStatusOf(viewOf(world, host))
+    const { nodes, clashes, waitingFor } = createRingStatus(getGossipView(world, host))
     return {
       nodes: nodes.map(({ name, tokens, owns }) => ({ name, tokens, owns })),
       clashes,
@@ -207,11 +211,11 @@ test.each([1, 2])('every agent of a cluster answers the same (seed %i)', (seed) 
 })
 
 test("the fact that holds a node's tokens is not published by anybody else", () => {
-  const { world, hosts } = formed(3, { seed: 3 })
+  const { world, hosts } = formCluster(3, { seed: 3 })
   const owner = nth(hosts, 0)
-  const before = ringStatusOf(viewOf(world, owner)).nodes
-  world.tell(owner, { kind: 'publish', key: TOKENS_FACT, value: new Uint8Array(8) })
+  const before = createRingStatus(getGossipView(world, owner)).nodes
+  world.tell(owner, { kind: 'publish', key: TOKENS_METADATA_KEY, value: new Uint8Array(8) })
   world.run(3000)
-  const after = ringStatusOf(viewOf(world, nth(hosts, 1))).nodes
+  const after = createRingStatus(getGossipView(world, nth(hosts, 1))).nodes
   expect(after.map(({ tokens }) => tokens)).toEqual(before.map(({ tokens }) => tokens))
 })

@@ -1,24 +1,24 @@
 /** A ring whose record would be too large is not founded and does not grow, and says what to do. */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { RingEvidence } from '../../src/cluster/changes/ring-evidence.js'
-import { Founding } from '../../src/cluster/changes/founding.js'
-import { isSendable } from '../../src/cluster/changes/message.js'
-import { intentOf } from '../../src/cluster/intent.js'
-import { acksWithin } from '../../src/cluster/changes/acks.js'
+import { RingBootstrap } from '../../src/cluster/changes/bootstrap.js'
+import { proposalFitsInFrame } from '../../src/cluster/changes/message.js'
+import { createChangeRequest } from '../../src/cluster/change-request.js'
+import { collectAcksWithinLimit } from '../../src/cluster/changes/acks.js'
 import { Peers, type Membership } from '../../src/cluster/peers.js'
-import { isWorthLevelling } from '../../src/cluster/changes/rules.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { BANNED_KEPT } from '../../src/cluster/plan/stages.js'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { MAX_BANNED_NODES } from '../../src/cluster/plan/stages.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import type { RecordMember, RingRecord } from '../../src/cluster/record/record.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { compareTokens } from '../../src/ring/token.js'
-import { FOUND_FACT, foundBytes } from '../../src/cluster/ring-fact.js'
+import { BOOTSTRAP_METADATA_KEY, encodeBootstrapOffer } from '../../src/cluster/ring-metadata.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
-import { VoteMemory } from '../../src/cluster/changes/voter.js'
-import { identityOf, type Identity } from '../../src/gossip/identity.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
+import { createIdentity, type Identity } from '../../src/gossip/identity.js'
 import { after, allAcks, founders, idOf, newcomer, verdict, withKeyspace } from './fixture.js'
 
 const COUNT = 122
@@ -36,7 +36,7 @@ function scene(tokens: number) {
     for (let place = 0; place < COUNT; place++) {
       const who = newcomer(name(place))
       const born = { generation: count, tokenCount: count, tokenDigest: 0 }
-      crowd.set(who.hostId, identityOf({ ...who, ...born }))
+      crowd.set(who.hostId, createIdentity({ ...who, ...born }))
     }
   }
   restart(tokens)
@@ -46,31 +46,41 @@ function scene(tokens: number) {
       return identity && { identity, state: 'alive', since: 0 }
     },
     state: () => 'alive',
-    facts: () => [
-      { key: FOUND_FACT, version: 1, value: foundBytes({ expect: COUNT, features: 1 }) },
+    getMetadata: () => [
+      {
+        key: BOOTSTRAP_METADATA_KEY,
+        version: 1,
+        value: encodeBootstrapOffer({ expect: COUNT, features: 1 }),
+      },
     ],
-    present: () => crowd.values(),
+    presentMembers: () => crowd.values(),
   }
   const outbox = new RingOutbox()
-  const peers = new Peers(roll, new VoteMemory(outbox, []))
-  for (const hostId of crowd.keys()) peers.told(hostId)
-  const times = { quiet: 100, rankDelay: 0, patience: 1000 }
+  const peers = new Peers(roll, new VoterHighWaterMarks(outbox, []))
+  for (const hostId of crowd.keys()) peers.refreshPeer(hostId)
+  const times = { debounce: 100, rankDelay: 0, timeout: 1000 }
   const restored = { value: null, refused: [], attempt: 0 }
   const evidence = new RingEvidence(idOf('n1'), { outbox, peers })
-  const founding = new Founding(idOf('n1'), { outbox, peers, evidence }, times, COUNT, restored)
+  const founding = new RingBootstrap(
+    idOf('n1'),
+    { outbox, peers, evidence },
+    times,
+    COUNT,
+    restored,
+  )
   return { founding, outbox, restart }
 }
 
 test('122 founders of 1,024 tokens are told to take fewer, and found a ring once they do', () => {
   const { founding, outbox, restart } = scene(1024)
-  for (const now of [0, 100, 5000]) founding.work(now)
+  for (const now of [0, 100, 5000]) founding.tick(now)
   const reason = { code: 'record.full-for-tokens', nodes: COUNT, tokens: COUNT * 1024 }
   const event = { kind: 'ring.refused', wish: 'found', reason: founding.obstacle?.why, steps }
   expect(outbox.drain()).toMatchObject([{ kind: 'event', event }])
   expect(founding.obstacle).toMatchObject({ kind: 'refused', reason, steps })
-  expect(founding.found()).toEqual(founding.obstacle)
+  expect(founding.force()).toEqual(founding.obstacle)
   restart(1)
-  for (const now of [6000, 6100]) founding.work(now)
+  for (const now of [6000, 6100]) founding.tick(now)
   expect(founding.obstacle).toBeUndefined()
   expect(outbox.drain().filter(({ kind }) => kind === 'say')).toHaveLength(COUNT)
 })
@@ -86,7 +96,7 @@ function fullRing(): EncodedRecord {
     })
     return { ...member, tokens }
   })
-  return known(encodeRecord({ ...record, members }), 'a record that fits')
+  return assertDefined(encodeRecord({ ...record, members }), 'a record that fits')
 }
 
 test('a full ring takes no newcomer of 1,024 tokens, and one of 16', () => {
@@ -101,11 +111,11 @@ test('a full ring is levelled only while it holds no data', () => {
   const empty = fullRing()
   const level = { kind: 'rebalance', bar: 1150 } as const
   expect(verdict(empty, level).kind).toBe('done')
-  expect(isWorthLevelling(empty.record)).toBe(true)
+  expect(isWorthRebalancing(empty.record)).toBe(true)
   const full = withKeyspace(empty)
   const reason = { code: 'record.full-for-rebalance' }
   expect(verdict(full, level)).toMatchObject({ kind: 'refused', reason, steps })
-  expect(isWorthLevelling(full.record)).toBe(false)
+  expect(isWorthRebalancing(full.record)).toBe(false)
 })
 
 /** So many nodes that have left, the first one at epoch 2. */
@@ -118,7 +128,7 @@ function leftBy(count: number): RingRecord['banned'] {
 function ringWith(more: Partial<RingRecord>): EncodedRecord {
   const { record, digest } = founders('n1', 'n2', 'n3')
   const chained = { epoch: 30_000, parent: digest, clusterId: digest }
-  return known(encodeRecord({ ...record, ...chained, ...more }), 'a record that fits')
+  return assertDefined(encodeRecord({ ...record, ...chained, ...more }), 'a record that fits')
 }
 
 describe('after very many nodes have left', () => {
@@ -127,9 +137,11 @@ describe('after very many nodes have left', () => {
   test('the record names the latest ones, and no longer grows', () => {
     const full = ringWith({ features: FEATURE_LEVELS.banPruning, banned: leftBy(20_000) })
     const left = ended(after(full, [leave]))
-    expect(left.record.banned).toHaveLength(BANNED_KEPT)
+    expect(left.record.banned).toHaveLength(MAX_BANNED_NODES)
     expect(left.record.banned).toContainEqual(expect.objectContaining({ hostId: idOf('n3') }))
-    expect(Math.min(...left.record.banned.map(({ epoch }) => epoch))).toBe(20_003 - BANNED_KEPT)
+    expect(Math.min(...left.record.banned.map(({ epoch }) => epoch))).toBe(
+      20_003 - MAX_BANNED_NODES,
+    )
     expect(left.bytes.length).toBeLessThan(full.bytes.length / 10)
   })
 
@@ -191,12 +203,16 @@ function largeRing(count: number, features: number): EncodedRecord {
       tokens: tokens.sort(compareTokens),
     }
   })
-  const keyspaces = [{ name: 'shop', replication: network({ dc1: 2 }), born: 1 }]
+  const keyspaces = [{ name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }), born: 1 }]
   return ringWith({ features, members, keyspaces })
 }
 
 test('a change begins only if the answers of all nodes that it concerns fit beside the record', () => {
-  const alter = { kind: 'alter', name: 'shop', replication: network({ dc1: 3 }) } as const
+  const alter = {
+    kind: 'alter',
+    name: 'shop',
+    replication: networkTopologyStrategy({ dc1: 3 }),
+  } as const
   const said = verdict(largeRing(4600, FEATURE_LEVELS.ackSizeCheck), alter)
   expect(said).toMatchObject({
     reason: { code: 'record.full-for-acks', nodes: 4600 },
@@ -204,23 +220,27 @@ test('a change begins only if the answers of all nodes that it concerns fit besi
   const begun = after(largeRing(1000, FEATURE_LEVELS.ackSizeCheck), [alter])
   const acks = allAcks(begun)
   const next = after(begun, [], acks)
-  expect(isSendable(next.bytes, { ...acks, intents: [] })).toBe(true)
+  expect(proposalFitsInFrame(next.bytes, { ...acks, intents: [] })).toBe(true)
 })
 
 test('a change that began on an earlier release and cannot end does not keep the ring from others', () => {
-  const alter = { kind: 'alter', name: 'shop', replication: network({ dc1: 3 }) } as const
+  const alter = {
+    kind: 'alter',
+    name: 'shop',
+    replication: networkTopologyStrategy({ dc1: 3 }),
+  } as const
   const begun = after(largeRing(4600, FEATURE_LEVELS.ackSizeCheck - 1), [alter])
   const { epoch, clusterId, moves } = begun.record
   const [move] = moves
   const said = { ring: { clusterId }, applied: epoch, copied: moves.map(({ id }) => id) }
   const peers = { get: () => said } as unknown as Peers
   const own = { hostId: idOf('n10000'), clusterId, epoch, copied: said.copied }
-  const { acks, without } = acksWithin(begun, peers, own)
+  const { acks, without } = collectAcksWithinLimit(begun, peers, own)
   expect(without).toEqual([move])
   const cancel = { kind: 'cancel', move: move?.id ?? '' } as const
   const next = after(begun, [cancel], acks)
   expect(next.record.moves).toEqual([])
-  const intents = [intentOf(idOf('n10000'), epoch, 0, cancel)]
-  expect(isSendable(next.bytes, { ...acks, intents })).toBe(true)
-  expect(isSendable(next.bytes, { ...allAcks(begun), intents })).toBe(false)
+  const intents = [createChangeRequest(idOf('n10000'), epoch, 0, cancel)]
+  expect(proposalFitsInFrame(next.bytes, { ...acks, intents })).toBe(true)
+  expect(proposalFitsInFrame(next.bytes, { ...allAcks(begun), intents })).toBe(false)
 })

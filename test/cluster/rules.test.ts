@@ -1,14 +1,18 @@
 /** What a node asks for by itself, for as long as there is a reason, and unless an operator cancels it. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { keepFromAutoReplace, Requests } from '../../src/cluster/changes/requests.js'
-import { Rules } from '../../src/cluster/changes/rules.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { createAutoReplaceExemption, ChangeRequests } from '../../src/cluster/changes/requests.js'
+import { AutomaticRules } from '../../src/cluster/changes/rules.js'
 import { Peers, type MemberEntry, type Membership } from '../../src/cluster/peers.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
-import { VoteMemory } from '../../src/cluster/changes/voter.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { NO_INPUTS, plan, type Blocked } from '../../src/cluster/plan/plan.js'
-import { encodeRecord } from '../../src/cluster/record/record-bytes.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import {
+  EMPTY_PLANNER_INPUTS,
+  computePlan,
+  type BlockedChange,
+} from '../../src/cluster/plan/plan.js'
+import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const ring = founders('n1', 'n2')
@@ -31,29 +35,35 @@ function asking(called: string, replaces = '', others: readonly MemberEntry[] = 
   const roll: Membership = {
     member,
     state: (id) => member(id)?.state,
-    facts: () => [],
-    present: () => all.filter(({ state }) => state === 'alive').map(({ identity }) => identity),
+    getMetadata: () => [],
+    presentMembers: () =>
+      all.filter(({ state }) => state === 'alive').map(({ identity }) => identity),
   }
   const outbox = new RingOutbox()
-  const peers = new Peers(roll, new VoteMemory(outbox, []))
-  const requests = new Requests(hostId, { outbox, peers }, [])
+  const peers = new Peers(roll, new VoterHighWaterMarks(outbox, []))
+  const requests = new ChangeRequests(hostId, { outbox, peers }, [])
   const times = { silentFor: 0, joinerPatience: PATIENCE, lockTtl: 0 }
   const settings = { replaces, expect: 0, features: 2, ...times }
-  const rules = new Rules(hostId, { outbox, peers, requests }, settings)
+  const rules = new AutomaticRules(hostId, { outbox, peers, requests }, settings)
   const own = { hostId, clusterId: '', epoch: 0, copied: [] }
-  const kinds = (now: number, votes = true, current = ring, blocked: Blocked[] = []): string[] => {
-    requests.work(current.record, [], now)
-    rules.work({
+  const kinds = (
+    now: number,
+    votes = true,
+    current = ring,
+    blocked: BlockedChange[] = [],
+  ): string[] => {
+    requests.tick(current.record, [], now)
+    rules.tick({
       current,
       record: current.record,
-      own,
-      votes,
-      isOldCopy: false,
+      localAcks: own,
+      canVote: votes,
+      isDiskStale: false,
       blocked,
-      isBeside: false,
+      hasForeignRing: false,
       now,
     })
-    return requests.mine.map(({ wish }) => wish.kind)
+    return requests.localPending.map(({ wish }) => wish.kind)
   }
   return { requests, kinds, rules, outbox }
 }
@@ -68,7 +78,7 @@ test('a node whose disk has forgotten something stays out, and takes back that i
 test('a join that an operator cancelled is not asked for again', () => {
   const { requests, kinds } = asking('n3')
   expect(kinds(0)).toEqual(['join'])
-  const [join] = requests.pending(ring.record, 0)
+  const [join] = requests.refreshPending(ring.record, 0)
   expect(requests.cancel(join?.id ?? '', ring.record, 0)).toBe(true)
   for (const now of [0, 40_000, 400_000]) expect(kinds(now)).toEqual([])
 })
@@ -76,17 +86,17 @@ test('a join that an operator cancelled is not asked for again', () => {
 test('what a program understands is told again with the next record, though an operator cancelled that', () => {
   const { requests, kinds } = asking('n1')
   expect(kinds(0)).toEqual(['understand'])
-  const [told] = requests.pending(ring.record, 0)
+  const [told] = requests.refreshPending(ring.record, 0)
   requests.cancel(told?.id ?? '', ring.record, 0)
   expect([kinds(0), kinds(40_000)]).toEqual([[], []])
   const next = after(ring, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
-  requests.settle(next.record, 50_000)
+  requests.applyRecord(next.record, 50_000)
   expect(kinds(50_000, true, next)).toEqual(['understand'])
 })
 
 test('a node that may replace either of two members is told so in time, though nobody else says anything', () => {
   const members = ['n1', 'n2'].map((each) => ({ ...newcomer(each), name: 'twin' }))
-  const twins = firstRecord(members, 0)
+  const twins = createFirstRecord(members, 0)
   const { kinds, rules, outbox } = asking('n3', 'twin')
   for (let now = 0; now < 10_000; now = rules.wakeAt) kinds(now, true, twins)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
@@ -96,20 +106,25 @@ test('a node that may replace either of two members is told so in time, though n
 test('autoReplace removes a node in time though one that died earlier is kept', () => {
   const five = founders('n1', 'n2', 'n3', 'n4', 'n5')
   const replacing = after(five, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
-  const intents = [keepFromAutoReplace(replacing.record, idOf('n5'), 1)]
-  const next = plan(replacing, { ...NO_INPUTS, intents })
-  const current = known(next.kind === 'next' ? encodeRecord(next.record) : undefined, 'a record')
+  const intents = [createAutoReplaceExemption(replacing.record, idOf('n5'), 1)]
+  const next = computePlan(replacing, { ...EMPTY_PLANNER_INPUTS, intents })
+  const current = assertDefined(
+    next.kind === 'next' ? encodeRecord(next.record) : undefined,
+    'a record',
+  )
   const hour = 3_600_000
   const others = [entryOf('n2'), entryOf('n3'), entryOf('n4', hour), entryOf('n5', 0)]
   const { kinds, rules, requests } = asking('n1', '', others)
   for (let now = hour; now <= 2 * hour; now = rules.wakeAt) kinds(now, true, current)
-  const removals = requests.mine.map(({ wish }) => wish).filter(({ kind }) => kind === 'remove')
+  const removals = requests.localPending
+    .map(({ wish }) => wish)
+    .filter(({ kind }) => kind === 'remove')
   expect(removals).toMatchObject([{ hostIds: [idOf('n4')] }])
 })
 
 test('the join of a node that gossip has forgotten ends, after the patience, for a change that waits', () => {
   const current = after(withKeyspace(ring), [{ kind: 'join', who: newcomer('n3') }])
-  const behind = known(current.record.moves[0], 'a movement').id
+  const behind = assertDefined(current.record.moves[0], 'a movement').id
   const blocked = [{ id: 'another join', why: '', missing: [], behind }]
   const { kinds, rules } = asking('n1', '', [entryOf('n2')])
   // It may be a newcomer of which gossip has not told yet.
@@ -120,7 +135,7 @@ test('the join of a node that gossip has forgotten ends, after the patience, for
 
 test('a node without its disk takes its own place also once gossip has forgotten who it was', () => {
   const former = { ...newcomer('n3'), hostId: idOf('n9') }
-  const current = firstRecord([newcomer('n1'), newcomer('n2'), former], 0)
+  const current = createFirstRecord([newcomer('n1'), newcomer('n2'), former], 0)
   const { kinds } = asking('n3', '', [entryOf('n1'), entryOf('n2')])
   expect([kinds(0, true, current), kinds(5000, true, current)]).toEqual([[], ['replace']])
 })

@@ -1,21 +1,21 @@
 /** What nodes tell each other and store beside records, ballots and locks: one of each kind. */
-import * as copies from '../../src/rows/copying/copy-bytes.js'
-import { noteBytes } from '../../src/rows/copying/copy-journal.js'
-import { introductionBytes } from '../../src/agent/data/rpc-hello.js'
-import { shareAskBytes, shareReplyBytes } from '../../src/agent/locks/share-bytes.js'
-import { currentFactBytes } from '../../src/cluster/reports/current-fact.js'
-import { replyBytes, requestBytes } from '../../src/rows/requests/request-bytes.js'
-import { versionBytes } from '../../src/rows/version.js'
-import { sharesBytes } from '../../src/cluster/locks/sharing.js'
-import { copyFactBytes } from '../../src/cluster/changes/copy-fact.js'
-import { loadFactBytes } from '../../src/cluster/changes/load-fact.js'
-import { factBytes } from '../../src/rows/repair/cleaned-fact.js'
-import { heapEntry } from '../../src/rows/repair/hint-bytes.js'
-import { questionBytes, repairAnswerBytes } from '../../src/rows/repair/question.js'
-import { repairFactBytes } from '../../src/cluster/reports/repair-fact.js'
-import { findingsFactBytes } from '../../src/cluster/reports/findings-fact.js'
-import { missedFactBytes } from '../../src/cluster/reports/missed-fact.js'
-import * as facts from '../../src/cluster/ring-fact.js'
+import * as copies from '../../src/rows/copying/streaming-codec.js'
+import { encodeJournalRecord } from '../../src/rows/copying/streaming-journal.js'
+import { encodeRpcHandshake } from '../../src/agent/data/rpc-handshake.js'
+import { encodeShareRequest, encodeShareReply } from '../../src/agent/locks/share-messages.js'
+import { encodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
+import { encodeReplicaReply, encodeReplicaRequest } from '../../src/rows/requests/request-codec.js'
+import { encodeRowVersion } from '../../src/rows/version.js'
+import { encodeGroupMemberships } from '../../src/cluster/locks/shard-assignment.js'
+import { encodeStreamProgress } from '../../src/cluster/changes/streaming-metadata.js'
+import { encodeLoad } from '../../src/cluster/changes/load-metadata.js'
+import { encodeNumberMetadata } from '../../src/rows/repair/cleanup-metadata.js'
+import { encodeHintTotals } from '../../src/rows/repair/hint-codec.js'
+import { encodeRepairRequest, encodeRepairResponse } from '../../src/rows/repair/repair-messages.js'
+import { encodeRepairMetadata } from '../../src/cluster/reports/repair-metadata.js'
+import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
+import { encodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
+import * as facts from '../../src/cluster/ring-metadata.js'
 
 const a = '11111111-2222-4333-8444-555555555555'
 const b = 'aaaaaaaa-bbbb-4ccc-8ddd-eeeeeeeeeeee'
@@ -82,59 +82,68 @@ const progress = {
 const proof = { keyspace: 'shop@2', marks: 12, waitsFor: [b] }
 
 export const spoken: Readonly<Record<string, Uint8Array | null | undefined>> = {
-  ring: facts.ringFactBytes({
+  ring: facts.encodeRingState({
     ...{ clusterId: digest, epoch, digest, intents: 0xfedcba98, votes: true, ballots: 1000 },
   }),
-  copied: facts.copiedBytes(['5f1c09a7b2e4d863', 'locks@7']),
-  found: facts.foundBytes({ expect: 3, features: 2 }),
-  cleaned: factBytes(epoch),
-  ownStore: factBytes(12_345),
-  load: loadFactBytes(5_000_000_000),
-  current: currentFactBytes(1_790_000_000),
-  repair: repairFactBytes({
+  copied: facts.encodeStreamedMoves(['5f1c09a7b2e4d863', 'locks@7']),
+  found: facts.encodeBootstrapOffer({ expect: 3, features: 2 }),
+  cleaned: encodeNumberMetadata(epoch),
+  ownStore: encodeNumberMetadata(12_345),
+  load: encodeLoad(5_000_000_000),
+  current: encodeCaughtUpGeneration(1_790_000_000),
+  repair: encodeRepairMetadata({
     proofs: [
       { ...proof, upTo: time, since: 0 },
       { ...proof, upTo: null, since: time },
     ],
     hints: [{ hostId: a, count: 5, more: time }],
   }),
-  copying: copyFactBytes([progress]),
-  missed: missedFactBytes([
+  copying: encodeStreamProgress([progress]),
+  missed: encodeMissedWrites([
     { hostId: a, keyspace: 'shop', epoch, from: time, away: 1500.4, since: 0, hinted: false },
   ]),
-  findings: findingsFactBytes([
+  findings: encodeFindings([
     { code: 'disk.failing', grave: true, what: 'its disk fails', next: 'Exchange it.' },
   ]),
-  shares: sharesBytes([
+  shares: encodeGroupMemberships([
     { group: 'workers', parts: 64, since: time },
     { group: 'andere', parts: 2, since: time },
   ]),
   ...Object.fromEntries(
-    wishes.map((request) => [request.kind, questionBytes({ ...round, request })]),
+    wishes.map((request) => [request.kind, encodeRepairRequest({ ...round, request })]),
   ),
-  ...Object.fromEntries(said.map((each) => [`said ${each.kind}`, repairAnswerBytes(each)])),
+  ...Object.fromEntries(said.map((each) => [`said ${each.kind}`, encodeRepairResponse(each)])),
   ...Object.fromEntries(
-    asks.map((ask, i) => [`ask ${i}`, requestBytes({ epoch, by: a, to: b, ask })]),
+    asks.map((ask, i) => [`ask ${i}`, encodeReplicaRequest({ epoch, by: a, to: b, ask })]),
   ),
   ...Object.fromEntries(
-    answers.map((answer, i) => [`answer ${i}`, replyBytes({ answer, moment: stamp })]),
+    answers.map((answer, i) => [`answer ${i}`, encodeReplicaReply({ answer, moment: stamp })]),
   ),
-  version: versionBytes({ stamp, value }),
-  'deleted version': versionBytes({ stamp, value: null }),
-  'guarded version': versionBytes({ stamp, value, guard, bid }),
-  'freed version': versionBytes({ stamp, value: null, guard: { ...guard, free: true } }),
-  hints: heapEntry({ hostId: a, count: 5, bytes: 900, more: time }).value,
-  'copy request': copies.requestBytes({ of: b, move: '5f1c09a7b2e4d863', epoch, ...span }),
-  addressed: copies.addressedBytes({ of: b, body: value }),
-  handed: copies.handedBytes({ epoch, by: a, rows: value }),
-  span: copies.spanBytes({ from: key, to: value }),
-  digest: copies.digestBytes({ entries: 300, bytes: 70_000, hash: 'c0ffee' }),
-  bounds: copies.boundsBytes([{ ...span, bounds: { promise: time, floor: 0 } }]),
-  introduction: introductionBytes({ cluster: 'blue', clusterId: digest, address: '10.0.0.1:7946' }),
-  'note end': noteBytes({ kind: 'end', move: 'm', part: 'shop (1, 2]', source: a }),
-  'note key': noteBytes({ kind: 'key', key, move: 'm', part: 'shop (1, 2]', source: a }),
-  'note over': noteBytes({ kind: 'over', move: 'm' }),
-  'share ask': shareAskBytes({ group: 'workers', key: 'k', patience: 2000, bytes: value }),
-  'share answered': shareReplyBytes({ kind: 'answered', bytes: value }),
-  'share elsewhere': shareReplyBytes({ kind: 'elsewhere', owner: a }),
+  version: encodeRowVersion({ stamp, value }),
+  'deleted version': encodeRowVersion({ stamp, value: null }),
+  'guarded version': encodeRowVersion({ stamp, value, guard, bid }),
+  'freed version': encodeRowVersion({ stamp, value: null, guard: { ...guard, free: true } }),
+  hints: encodeHintTotals({ hostId: a, count: 5, bytes: 900, more: time }).value,
+  'copy request': copies.encodeStreamingRequest({
+    of: b,
+    move: '5f1c09a7b2e4d863',
+    epoch,
+    ...span,
+  }),
+  addressed: copies.encodeAddressedRequest({ of: b, body: value }),
+  handed: copies.encodeHandover({ epoch, by: a, rows: value }),
+  span: copies.encodeDigestRequest({ from: key, to: value }),
+  digest: copies.encodeSpanDigest({ entries: 300, bytes: 70_000, hash: 'c0ffee' }),
+  bounds: copies.encodeWatermarkSpans([{ ...span, bounds: { promise: time, floor: 0 } }]),
+  introduction: encodeRpcHandshake({
+    cluster: 'blue',
+    clusterId: digest,
+    address: '10.0.0.1:7946',
+  }),
+  'note end': encodeJournalRecord({ kind: 'end', move: 'm', part: 'shop (1, 2]', source: a }),
+  'note key': encodeJournalRecord({ kind: 'key', key, move: 'm', part: 'shop (1, 2]', source: a }),
+  'note over': encodeJournalRecord({ kind: 'over', move: 'm' }),
+  'share ask': encodeShareRequest({ group: 'workers', key: 'k', patience: 2000, bytes: value }),
+  'share answered': encodeShareReply({ kind: 'answered', bytes: value }),
+  'share elsewhere': encodeShareReply({ kind: 'elsewhere', owner: a }),
 }

@@ -1,11 +1,14 @@
 /** What the API says of who is written to and read from is what the built-in store goes by. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { changedSince } from '../../src/rows/requests/fence.js'
-import { placesOf } from '../../src/cluster/plan/places.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { hasPlanChangedSince } from '../../src/rows/requests/epoch-fence.js'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { servedKey, servedRanges } from '../../src/cluster/reports/served-ranges.js'
-import { holds } from '../../src/ring/range.js'
+import {
+  computeKeyReplicaSets,
+  computeServedRanges,
+} from '../../src/cluster/reports/served-ranges.js'
+import { rangeContains } from '../../src/ring/range.js'
 import { parseToken, tokenOf } from '../../src/ring/token.js'
 import { after, allAcks, finished, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
@@ -26,26 +29,29 @@ test('each range names all who take its writes, who is read, and its last change
   const kept = 'shop@2'
   for (let end = 2; end <= records.length; end++) {
     const upTo = records.slice(0, end)
-    const newest = known(records[end - 1], 'a record')
-    const ranges = servedRanges(upTo, kept).map((served) => {
-      const [left, right] = served.range.map((end) => known(parseToken(end), 'a token'))
+    const newest = assertDefined(records[end - 1], 'a record')
+    const ranges = computeServedRanges(upTo, kept).map((served) => {
+      const [left, right] = served.range.map((end) => assertDefined(parseToken(end), 'a token'))
       return {
         served,
-        bounds: { left: known(left, 'a left end'), right: known(right, 'a right end') },
+        bounds: {
+          left: assertDefined(left, 'a left end'),
+          right: assertDefined(right, 'a right end'),
+        },
       }
     })
     for (let i = 0; i < 200; i++) {
       const token = tokenOf(`key ${i}`)
       const place = { keyspace: kept, token }
-      const places = known(placesOf(newest, place), 'places')
-      const [found, ...others] = ranges.filter(({ bounds }) => holds(bounds, token))
+      const places = assertDefined(getReplicaPlan(newest, place), 'places')
+      const [found, ...others] = ranges.filter(({ bounds }) => rangeContains(bounds, token))
       expect(others).toEqual([])
-      const served = known(servedKey(upTo, kept, token), 'who serves the key')
+      const served = assertDefined(computeKeyReplicaSets(upTo, kept, token), 'who serves the key')
       expect(found?.served).toMatchObject(served)
       expect(served.writes).toEqual(places.writes.map(({ members }) => members.map(({ id }) => id)))
       expect(served.reads).toEqual(places.reads.members.map(({ id }) => id))
       for (let epoch = 2; epoch <= newest.epoch; epoch++)
-        expect(epoch < served.since).toBe(changedSince(upTo, place, epoch))
+        expect(epoch < served.since).toBe(hasPlanChangedSince(upTo, place, epoch))
     }
   }
 })

@@ -3,12 +3,12 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import { ringOf } from '../../simulations/ringed.js'
 import { World } from '../../simulations/world.js'
-import { at, known } from '../../src/base/assert.js'
+import { at, assertDefined } from '../../src/base/assert.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { Peers } from '../../src/cluster/peers.js'
-import { FEATURES } from '../../src/cluster/record/features.js'
-import { votersOf } from '../../src/cluster/record/record.js'
-import { Members } from '../../src/gossip/table/members.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { getRingVoters } from '../../src/cluster/record/record.js'
+import { MemberTable } from '../../src/gossip/table/members.js'
 
 const NODES = 120
 
@@ -21,13 +21,13 @@ function added(): World {
 }
 
 function founderOf({ name, hostId, address, dc, rack }: VirtualHost) {
-  return { hostId, name, address, dc, rack, tokens: 1, features: FEATURES }
+  return { hostId, name, address, dc, rack, tokens: 1, features: MAX_FEATURE_LEVEL }
 }
 
 test('a voter looks up only a few members when one goes', () => {
   const world = added()
   const { record, bytes } = ringOf(world.hosts.map(founderOf))
-  const voters = votersOf(record).map(({ name }) => name)
+  const voters = getRingVoters(record).map(({ name }) => name)
   const voter = world.host(at(voters, 0))
   voter.disk.set(ringKeys.record, bytes)
   world.settle(world.hosts)
@@ -35,10 +35,10 @@ test('a voter looks up only a few members when one goes', () => {
   const forget = (index: number): void =>
     world.tell(voter, { kind: 'ban', hostId: at(others, index).hostId, as: 'left' })
   forget(0)
-  const lookups = jest.spyOn(Members.prototype, 'rowOfHost')
+  const lookups = jest.spyOn(MemberTable.prototype, 'rowOfHost')
   forget(1)
   const count = lookups.mock.calls.length
-  expect(known(voter.node, 'the voter').table.present).toBe(NODES - 2)
+  expect(assertDefined(voter.node, 'the voter').table.present).toBe(NODES - 2)
   expect(count).toBeLessThan(NODES / 2)
 })
 
@@ -54,8 +54,8 @@ test('a node without a ring does not go through all members when one goes', () =
 test('a node never counts itself as away, though no event tells of its own end', () => {
   const hosts = added().hosts.slice(0, 2)
   const { record } = ringOf(hosts.map(founderOf))
-  const nobody = { member: () => undefined, facts: () => [], present: () => [] }
-  const peers = new Peers({ ...nobody, state: () => 'down' }, { remember: () => undefined })
-  const away = peers.awayFrom(record, at(hosts, 0).hostId)
+  const nobody = { member: () => undefined, getMetadata: () => [], presentMembers: () => [] }
+  const peers = new Peers({ ...nobody, state: () => 'down' }, { observe: () => undefined })
+  const away = peers.listAbsentMembers(record, at(hosts, 0).hostId)
   expect(away.map(({ name }) => name)).toEqual(['n1'])
 })

@@ -1,25 +1,25 @@
 /** A new agent is told all that it needs to come into the cluster of whoever asks. */
 import { expect, test } from '@jest/globals'
-import { commandOf } from '../../src/base/advice.js'
-import { ENCRYPTION_FACT } from '../../src/cluster/reports/encryption-fact.js'
-import { asTypedHere } from '../../src/cluster/reports/start-flags.js'
+import { getStepCommand } from '../../src/base/advice.js'
+import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
+import { addClusterFlags } from '../../src/cluster/reports/start-flags.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 
 /** @param modes how each of them encrypts; the first one is asked */
 function typed(cluster: string, host: string, ...modes: readonly string[]): string {
   const members = modes.map((mode, i) => {
-    const value = mode === 'off' ? [] : [{ key: ENCRYPTION_FACT, value: Buffer.from(`${mode} 1:abcd`) }] // prettier-ignore
+    const value = mode === 'off' ? [] : [{ key: ENCRYPTION_METADATA_KEY, value: Buffer.from(`${mode} 1:abcd`) }] // prettier-ignore
     const facts = [...value, { key: 'keeps', value: Buffer.from('kv') }]
     const seen = { name: `n${i}`, hostId: `n${i}`, address: `${host}:700${i}`, self: i === 0 }
     return { ...seen, liveness: 'up', gone: null, facts } as unknown as MemberView
   })
   const view = { cluster, self: 'n0', members } as unknown as GossipView
   const step = { do: 'replace', node: 'n9' } as const
-  const [once = step] = asTypedHere([step], view)
+  const [once = step] = addClusterFlags([step], view)
   // What another agent has typed is typed anew.
-  const [again = step] = asTypedHere([once], view)
+  const [again = step] = addClusterFlags([once], view)
   expect(again).toEqual(once)
-  return (commandOf(once) ?? []).slice(4).join(' ')
+  return (getStepCommand(once) ?? []).slice(4).join(' ')
 }
 
 test('without keys it gets addresses, and listens where others reach it', () => {

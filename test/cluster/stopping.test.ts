@@ -1,20 +1,27 @@
 /** Whether a node may stop now: for each thing that the others could not do without it. */
 import { expect, test } from '@jest/globals'
-import { DATA_FACT } from '../../src/cluster/changes/copy-fact.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { STORE_KIND_METADATA_KEY } from '../../src/cluster/changes/streaming-metadata.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { PeerView, RingView } from '../../src/cluster/reports/ring-view.js'
-import { objectionsTo, reserveOf, type Lately } from '../../src/cluster/reports/stopping.js'
-import { FINDINGS_FACT, findingsFactBytes } from '../../src/cluster/reports/findings-fact.js'
-import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
-import { network } from '../../src/ring/replication.js'
 import {
-  fit,
-  readUnwell,
-  SERVICES_FACT,
-  servicesBytes,
-  UNWELL_FACT,
-  unwellBytes,
-} from '../../src/cluster/reports/service-facts.js'
+  findStopObjections,
+  computeFailureTolerance,
+  type RecentObservations,
+} from '../../src/cluster/reports/stop-safety.js'
+import {
+  FINDINGS_METADATA_KEY,
+  encodeFindings,
+} from '../../src/cluster/reports/findings-metadata.js'
+import type { GossipView, Liveness, MemberView } from '../../src/gossip/view.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import {
+  canPublishServices,
+  decodeUnhealthyServices,
+  SERVICES_METADATA_KEY,
+  encodeServices,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+  encodeUnhealthyServices,
+} from '../../src/cluster/reports/service-metadata.js'
 import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const REFUSED = { code: 'rows.refused', grave: true, what: 'rows are refused', next: '' } as const
@@ -27,8 +34,8 @@ function seenOf(
   refusing: readonly string[] = [],
 ): readonly [GossipView, RingView] {
   const members = (held?.record.members ?? []).map(({ hostId, name }) => {
-    const told = refusing.includes(name) ? findingsFactBytes([REFUSED]) : null
-    const facts = told === null ? [] : [{ key: FINDINGS_FACT, value: told, version: 1 }]
+    const told = refusing.includes(name) ? encodeFindings([REFUSED]) : null
+    const facts = told === null ? [] : [{ key: FINDINGS_METADATA_KEY, value: told, version: 1 }]
     const member: Partial<MemberView> = { hostId, name, gone: null, facts }
     return { ...member, liveness: seen[name] ?? 'up' } as MemberView
   })
@@ -38,7 +45,7 @@ function seenOf(
 }
 
 function codes(...seen: Parameters<typeof seenOf>): string[] {
-  return objectionsTo(...seenOf(...seen)).map(({ code }) => code)
+  return findStopObjections(...seenOf(...seen)).map(({ code }) => code)
 }
 
 const names = ['n1', 'n2', 'n3', 'n4', 'n5'] as const
@@ -57,7 +64,7 @@ test.each(['down', 'suspect'] as const)('not while a replica beside it is %s', (
 test('not while a replica beside it refuses rows, though that one may stop', () => {
   const held = withKeyspace(founders('n1', 'n2', 'n3'), 3)
   expect(codes(held, {}, {}, ['n3'])).toEqual(['rows.unavailable'])
-  const { mayFail, needed } = reserveOf(held.record, ...seenOf(held, {}, {}, ['n3']))
+  const { mayFail, needed } = computeFailureTolerance(held.record, ...seenOf(held, {}, {}, ['n3']))
   expect([mayFail, [...needed.keys()].sort()]).toEqual([0, [idOf('n1'), idOf('n2')].sort()])
 })
 
@@ -78,11 +85,11 @@ test('not while a replica beside it has a disk that cannot be trusted: that one 
 test('while the ring is frozen nobody may stop: a node that starts serves no rows until it is not', () => {
   const ring = founders('n1', 'n2', 'n3', 'n4', 'n5')
   const seen = seenOf(ring, { n3: 'down', n4: 'down', n5: 'down' })
-  expect(reserveOf(ring.record, ...seen).needed.size).toBe(5)
+  expect(computeFailureTolerance(ring.record, ...seen).needed.size).toBe(5)
 })
 
 /** Evidence of n3 alone. */
-const lately = (refuted: number): Lately => ({
+const lately = (refuted: number): RecentObservations => ({
   now: 1_000_000,
   lockTtl: 5000,
   evidence: (hostId) =>
@@ -94,7 +101,7 @@ const lately = (refuted: number): Lately => ({
 test('a member that is up for a moment between two suspicions counts as absent', () => {
   const seen = seenOf(founders('n1', 'n2', 'n3'), {}, {})
   const found = (refuted: number): string[] =>
-    objectionsTo(...seen, lately(refuted)).map(({ code }) => code)
+    findStopObjections(...seen, lately(refuted)).map(({ code }) => code)
   expect(found(1000)).toEqual(['ring.frozen'])
   expect(found(60_000)).toEqual([])
 })
@@ -111,7 +118,7 @@ test('not while another voter on locks has just come back, and answers nobody ye
       return { ...each, since: each.hostId === voters[1] ? 1_000_000 - since : 0 }
     })
     const seen = { ...view, self: voters[0] ?? '', members }
-    return objectionsTo(seen, ring, { ...lately(60_000), lockTtl }).map(({ code }) => code)
+    return findStopObjections(seen, ring, { ...lately(60_000), lockTtl }).map(({ code }) => code)
   }
   expect(found(1000)).toEqual(['locks.frozen'])
   expect(found(5000)).toEqual([])
@@ -136,13 +143,21 @@ test('not while no other instance of a service is up, where there are more', () 
       const state = states[i] ?? ''
       const unwell = state === 'failing' ? [{ id: 'web', state, words: '' }] : []
       const facts = [
-        { key: SERVICES_FACT, version: 1, value: servicesBytes(state === '' ? [] : [web]) },
-        { key: UNWELL_FACT, version: 1, value: unwellBytes(unwell) },
+        {
+          key: SERVICES_METADATA_KEY,
+          version: 1,
+          value: encodeServices(state === '' ? [] : [web]),
+        },
+        {
+          key: UNHEALTHY_SERVICES_METADATA_KEY,
+          version: 1,
+          value: encodeUnhealthyServices(unwell),
+        },
       ].flatMap(({ value, ...fact }) => (value === null ? [] : [{ ...fact, value }]))
       const stopped = state === 'drained' && ({ liveness: 'down', gone: 'left' } as const)
       return { ...member, address: '10.0.0.1:7946', facts, ...stopped }
     })
-    return objectionsTo({ ...view, members }, ring).map(({ what }) => what)
+    return findStopObjections({ ...view, members }, ring).map(({ what }) => what)
   }
   expect(seen('up', 'up')).toEqual([])
   expect(seen('up', 'failing')).toEqual([expect.stringMatching(/web .*n2/)])
@@ -159,13 +174,17 @@ test('a replica whose database is not up counts as away, unless its agent keeps 
       const unwell =
         member.name === ill ? [{ id: 'db', state: 'draining', words: '' } as const] : []
       const facts = [
-        { key: SERVICES_FACT, version: 1, value: servicesBytes([db]) },
-        { key: UNWELL_FACT, version: 1, value: unwellBytes(unwell) },
-        { key: DATA_FACT, version: 1, value: Buffer.from(keeps) },
+        { key: SERVICES_METADATA_KEY, version: 1, value: encodeServices([db]) },
+        {
+          key: UNHEALTHY_SERVICES_METADATA_KEY,
+          version: 1,
+          value: encodeUnhealthyServices(unwell),
+        },
+        { key: STORE_KIND_METADATA_KEY, version: 1, value: Buffer.from(keeps) },
       ].flatMap(({ value, ...fact }) => (value === null ? [] : [{ ...fact, value }]))
       return { ...member, address: '10.0.0.1:7946', facts }
     })
-    return objectionsTo({ ...view, members }, ring).map(({ what }) => what)
+    return findStopObjections({ ...view, members }, ring).map(({ what }) => what)
   }
   expect(seen('n2', 'own')).toEqual([expect.stringMatching(/no quorum.*db on n2 is draining$/)])
   expect(seen('n1', 'own')).toEqual([])
@@ -181,7 +200,7 @@ test('not where it keeps the only copy, or one of two', () => {
 test('each datacenter is looked at by itself', () => {
   const placed = ['n1@dc1/r', 'n2@dc1/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r']
   const two = after(founders(...placed), [
-    { kind: 'create', name: 'shop', replication: network({ dc1: 3, dc2: 3 }) },
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3, dc2: 3 }) },
   ])
   expect(codes(two, { n4: 'down' })).toEqual([])
   expect(codes(two, { n2: 'down' })).toEqual(['rows.unavailable'])
@@ -196,7 +215,7 @@ test('not while rows are copied from it or to it, or a ring is being founded wit
 
 test('says how many more may fail, and who is needed when none may', () => {
   const reserve = (held: EncodedRecord, seen: Readonly<Record<string, Liveness>> = {}) => {
-    const { mayFail, needed } = reserveOf(held.record, ...seenOf(held, seen))
+    const { mayFail, needed } = computeFailureTolerance(held.record, ...seenOf(held, seen))
     return { mayFail, needed: [...needed.keys()].sort() }
   }
   expect(reserve(founders(...names))).toEqual({ mayFail: 2, needed: [] })
@@ -219,19 +238,23 @@ test('all services that an agent takes may fail at once, however long their ids 
     const id = String(i).padEnd(i === 0 ? 158 : 255, 'x')
     return { id, name: 'a', host: '', port: 1, tags: [], texts: [] }
   })
-  expect(fit(services)).toBe(true)
+  expect(canPublishServices(services)).toBe(true)
   const words = 'w'.repeat(200)
-  const told = unwellBytes(services.map(({ id }) => ({ id, state: 'failing', words })))
-  expect(readUnwell(told ?? new Uint8Array())).toHaveLength(104)
+  const told = encodeUnhealthyServices(services.map(({ id }) => ({ id, state: 'failing', words })))
+  expect(decodeUnhealthyServices(told ?? new Uint8Array())).toHaveLength(104)
 })
 
 test('not while another voter on locks has an old disk, and votes on the ring alone', () => {
   const sealed = founders('n1', 'n2', 'n3')
   const locks = { since: 1, voters: ['n1', 'n2', 'n3'].map(idOf), before: [], began: 1, resets: 0 }
   const [view, ring] = seenOf({ ...sealed, record: { ...sealed.record, locks } })
-  const value = findingsFactBytes([{ ...REFUSED, code: 'locks.old-disk' }]) ?? new Uint8Array()
+  const value = encodeFindings([{ ...REFUSED, code: 'locks.old-disk' }]) ?? new Uint8Array()
   const members = view.members.map((each) =>
-    each.name === 'n2' ? { ...each, facts: [{ key: FINDINGS_FACT, value, version: 1 }] } : each,
+    each.name === 'n2'
+      ? { ...each, facts: [{ key: FINDINGS_METADATA_KEY, value, version: 1 }] }
+      : each,
   )
-  expect(objectionsTo({ ...view, members }, ring).map(({ code }) => code)).toEqual(['locks.frozen'])
+  expect(findStopObjections({ ...view, members }, ring).map(({ code }) => code)).toEqual([
+    'locks.frozen',
+  ])
 })

@@ -1,48 +1,64 @@
 /** The planner's rule for delayed requests, checked for every order in which they can arrive. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { intentOf, type Intent, type RingChange } from '../../src/cluster/intent.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { NO_INPUTS, plan } from '../../src/cluster/plan/plan.js'
+import { assertDefined } from '../../src/base/assert.js'
+import {
+  createChangeRequest,
+  type ChangeRequest,
+  type RingChange,
+} from '../../src/cluster/change-request.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import {
   decodeRecord,
   encodeRecord,
   type EncodedRecord,
-} from '../../src/cluster/record/record-bytes.js'
-import { network } from '../../src/ring/replication.js'
+} from '../../src/cluster/record/record-codec.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { finished, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const LEVEL = FEATURE_LEVELS.staleRequestRejection
 
 function ringAt(level: number): EncodedRecord {
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => newcomer(name, 2, level))
-  return withKeyspace(firstRecord(nodes, 0))
+  return withKeyspace(createFirstRecord(nodes, 0))
 }
 
 const ring = ringAt(LEVEL)
 const drop = { kind: 'drop', name: 'shop' } as const
-const create = { kind: 'create', name: 'shop', replication: network({ dc1: 3 }) } as const
+const create = {
+  kind: 'create',
+  name: 'shop',
+  replication: networkTopologyStrategy({ dc1: 3 }),
+} as const
 const alter = (dc1: number) =>
-  ({ ...create, kind: 'alter', replication: network({ dc1 }) }) as const
+  ({ ...create, kind: 'alter', replication: networkTopologyStrategy({ dc1 }) }) as const
 const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
 
 /** A request made at `agent` while that held the record `seen`. */
-function request(agent: string, seen: EncodedRecord, stamp: number, wish: RingChange): Intent {
-  return intentOf(idOf(agent), seen.record.epoch, stamp, wish)
+function request(
+  agent: string,
+  seen: EncodedRecord,
+  stamp: number,
+  wish: RingChange,
+): ChangeRequest {
+  return createChangeRequest(idOf(agent), seen.record.epoch, stamp, wish)
 }
 
 /** Decides the requests in one record each, which passes through its encoding. */
-function decide(from: EncodedRecord, ...intents: readonly Intent[]): EncodedRecord {
+function decide(from: EncodedRecord, ...intents: readonly ChangeRequest[]): EncodedRecord {
   return intents.reduce((parent, intent) => {
-    const next = plan(parent, { ...NO_INPUTS, intents: [intent] })
+    const next = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents: [intent] })
     if (next.kind === 'nothing') return parent
-    return known(decodeRecord(known(encodeRecord(next.record), 'a record').bytes), 'a record')
+    return assertDefined(
+      decodeRecord(assertDefined(encodeRecord(next.record), 'a record').bytes),
+      'a record',
+    )
   }, from)
 }
 
-function judge(parent: EncodedRecord, intent: Intent): string | undefined {
-  const next = plan(parent, { ...NO_INPUTS, intents: [intent] })
+function judge(parent: EncodedRecord, intent: ChangeRequest): string | undefined {
+  const next = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents: [intent] })
   const verdict = next.kind === 'next' ? next.taken[0]?.verdict : next.blocked.at(-1)
   return verdict?.reason?.code
 }
@@ -69,7 +85,7 @@ test('of three concurrent replication changes the last one stays, in any order o
   const requests = [2, 5, 4].map((factor, i) => request(`n${i + 1}`, ring, i + 1, alter(factor)))
   for (const order of permutations(requests)) {
     const { record } = order.reduce((parent, each) => finished(decide(parent, each)), ring)
-    expect(record.keyspaces).toMatchObject([{ replication: network({ dc1: 4 }) }])
+    expect(record.keyspaces).toMatchObject([{ replication: networkTopologyStrategy({ dc1: 4 }) }])
   }
 })
 

@@ -1,8 +1,8 @@
 /** What a voter says of its votes, and when. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { Bug, known } from '../../src/base/assert.js'
-import { assertTransition, RingVoter } from '../../src/cluster/changes/voter.js'
+import { Bug, assertDefined } from '../../src/base/assert.js'
+import { assertTransition, RingAcceptor } from '../../src/cluster/changes/ring-acceptor.js'
 import { NOTHING_RESTORED } from '../../src/cluster/durable-ring.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { idOf, peersOf } from './fixture.js'
@@ -10,8 +10,8 @@ import { idOf, peersOf } from './fixture.js'
 const proposer = idOf('n1')
 const ballot = { round: 1, by: proposer }
 
-function voterWith(outbox: RingOutbox): RingVoter {
-  return new RingVoter(idOf('n1'), { outbox, peers: peersOf() }, 1000, NOTHING_RESTORED)
+function voterWith(outbox: RingOutbox): RingAcceptor {
+  return new RingAcceptor(idOf('n1'), { outbox, peers: peersOf() }, 1000, NOTHING_RESTORED)
 }
 
 /** What is said, and what is being written, since the last look. */
@@ -25,11 +25,11 @@ function seen(outbox: RingOutbox): { said: string[]; tickets: number[] } {
 test('a promise is said once it is on the disk', () => {
   const outbox = new RingOutbox()
   const voter = voterWith(outbox)
-  voter.prepare(proposer, ballot, 2)
+  voter.handlePrepare(proposer, ballot, 2)
   const { said, tickets } = seen(outbox)
   expect(said).toEqual([])
   expect(tickets).toHaveLength(1)
-  voter.stored(tickets[0] ?? 0, 2)
+  voter.handlePersisted(tickets[0] ?? 0, 2)
   expect(seen(outbox).said).toEqual(['promise'])
 })
 
@@ -38,19 +38,19 @@ test.each(['promise', 'acceptance'])(
   (what) => {
     const outbox = new RingOutbox()
     const voter = voterWith(outbox)
-    if (what === 'promise') voter.prepare(proposer, ballot, 2)
-    else voter.accept(proposer, ballot, 2, Uint8Array.of(1))
+    if (what === 'promise') voter.handlePrepare(proposer, ballot, 2)
+    else voter.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
     const { tickets } = seen(outbox)
-    voter.stored(tickets[0] ?? 0, 3)
+    voter.handlePersisted(tickets[0] ?? 0, 3)
     expect(seen(outbox).said).toEqual([])
-    expect(voter.ballots).toBe(1)
+    expect(voter.persistedVoteCount).toBe(1)
   },
 )
 
 test('a refused vote is stored anew after a pause, and only then said', () => {
   const outbox = new RingOutbox()
   const voter = voterWith(outbox)
-  voter.prepare(proposer, ballot, 2)
+  voter.handlePrepare(proposer, ballot, 2)
   const [ticket = 0] = seen(outbox).tickets
   for (const [at, pause] of [
     [0, 1000],
@@ -60,35 +60,45 @@ test('a refused vote is stored anew after a pause, and only then said', () => {
     [15_000, 10_000],
     [25_000, 10_000],
   ] as const) {
-    expect(outbox.stored(ticket, false, at)).toBeUndefined()
-    voter.accept(proposer, ballot, 2, Uint8Array.of(1))
-    outbox.persistAgain(at + pause - 1)
-    expect([voter.votes, voter.ballots, seen(outbox)]).toEqual([
+    expect(outbox.handleWriteResult(ticket, false, at)).toBeUndefined()
+    voter.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
+    outbox.retryFailedWrites(at + pause - 1)
+    expect([voter.canVote, voter.persistedVoteCount, seen(outbox)]).toEqual([
       false,
       0,
       { said: [], tickets: [] },
     ])
     expect(outbox.wakeAt).toBe(at + pause)
-    outbox.persistAgain(at + pause)
-    expect([voter.votes, seen(outbox).tickets]).toEqual([false, [ticket]])
+    outbox.retryFailedWrites(at + pause)
+    expect([voter.canVote, seen(outbox).tickets]).toEqual([false, [ticket]])
   }
-  voter.stored(known(outbox.stored(ticket, true, 35_000), 'a write').upTo, 2)
-  expect([voter.votes, voter.ballots, seen(outbox).said]).toEqual([true, 1, ['promise']])
+  voter.handlePersisted(
+    assertDefined(outbox.handleWriteResult(ticket, true, 35_000), 'a write').upTo,
+    2,
+  )
+  expect([voter.canVote, voter.persistedVoteCount, seen(outbox).said]).toEqual([
+    true,
+    1,
+    ['promise'],
+  ])
   expect(outbox.wakeAt).toBe(Infinity)
 })
 
 test('an earlier vote is never written over a later one: what has the later has both', () => {
   const outbox = new RingOutbox()
   const voter = voterWith(outbox)
-  voter.prepare(proposer, ballot, 2)
-  voter.accept(proposer, ballot, 2, Uint8Array.of(1))
+  voter.handlePrepare(proposer, ballot, 2)
+  voter.handleAccept(proposer, ballot, 2, Uint8Array.of(1))
   const [first = 0, second = 0] = seen(outbox).tickets
-  outbox.stored(first, false, 0)
-  outbox.persistAgain(60_000)
+  outbox.handleWriteResult(first, false, 0)
+  outbox.retryFailedWrites(60_000)
   expect(seen(outbox).tickets).toEqual([])
-  expect(outbox.stored(second, true, 60_000)).toMatchObject({ upTo: second, isLatest: true })
-  expect(outbox.stored(first, true, 60_000)).toBeUndefined()
-  outbox.persistAgain(120_000)
+  expect(outbox.handleWriteResult(second, true, 60_000)).toMatchObject({
+    upTo: second,
+    isLatest: true,
+  })
+  expect(outbox.handleWriteResult(first, true, 60_000)).toBeUndefined()
+  outbox.retryFailedWrites(120_000)
   expect(seen(outbox).tickets).toEqual([])
 })
 
@@ -97,11 +107,11 @@ test('a disk that hung leaves one answer for each proposer, however many ballots
   const voter = voterWith(outbox)
   const other = idOf('n2')
   for (let round = 1; round <= 100; round++)
-    for (const by of [proposer, other]) voter.prepare(by, { round, by }, 2)
-  voter.accept(other, { round: 100, by: other }, 2, Uint8Array.of(1))
+    for (const by of [proposer, other]) voter.handlePrepare(by, { round, by }, 2)
+  voter.handleAccept(other, { round: 100, by: other }, 2, Uint8Array.of(1))
   const { tickets } = seen(outbox)
-  voter.stored(tickets.at(-1) ?? 0, 2)
-  expect([seen(outbox).said, voter.ballots]).toEqual([['promise', 'accepted'], 201])
+  voter.handlePersisted(tickets.at(-1) ?? 0, 2)
+  expect([seen(outbox).said, voter.persistedVoteCount]).toEqual([['promise', 'accepted'], 201])
 })
 
 test('no sequence of messages trips an assertion of the acceptor, whatever vote it restored', () => {
@@ -120,15 +130,16 @@ test('no sequence of messages trips an assertion of the acceptor, whatever vote 
   const property = fc.property(restored, steps, (vote, sequence) => {
     const outbox = new RingOutbox()
     const parts = { outbox, peers: peersOf() }
-    const voter = new RingVoter(idOf('n3'), parts, 1000, { ...NOTHING_RESTORED, vote })
+    const voter = new RingAcceptor(idOf('n3'), parts, 1000, { ...NOTHING_RESTORED, vote })
     for (const step of sequence) {
-      if (step.kind === 'prepare') voter.prepare(step.ballot.by, step.ballot, step.epoch)
-      if (step.kind === 'accept') voter.accept(step.ballot.by, step.ballot, step.epoch, step.value)
-      if (step.kind === 'forget') voter.forget(step.ballot, step.epoch)
-      if (step.kind === 'stored') voter.stored(seen(outbox).tickets[0] ?? 0, step.epoch)
-      if (step.kind === 'stale') voter.seen({ epoch: step.epoch, ballots: 0 }, 2)
+      if (step.kind === 'prepare') voter.handlePrepare(step.ballot.by, step.ballot, step.epoch)
+      if (step.kind === 'accept')
+        voter.handleAccept(step.ballot.by, step.ballot, step.epoch, step.value)
+      if (step.kind === 'forget') voter.discardAccepted(step.ballot, step.epoch)
+      if (step.kind === 'stored') voter.handlePersisted(seen(outbox).tickets[0] ?? 0, step.epoch)
+      if (step.kind === 'stale') voter.handleStaleNotice({ epoch: step.epoch, ballots: 0 }, 2)
     }
-    expect(voter.ballots).toBeGreaterThanOrEqual(vote.ballots)
+    expect(voter.persistedVoteCount).toBeGreaterThanOrEqual(vote.ballots)
   })
   fc.assert(property, { seed: 1, numRuns: 200 })
 })

@@ -1,29 +1,44 @@
 /** Every format of the project that has limits, with its writer, its reader and values. */
 import fc from 'fast-check'
-import { introductionBytes, readIntroduction } from '../../src/agent/data/rpc-hello.js'
-import * as shares from '../../src/agent/locks/share-bytes.js'
-import * as channels from '../../src/agent/programs/channel-bytes.js'
-import { messageBytes, readMessage } from '../../src/cluster/changes/message.js'
+import { encodeRpcHandshake, decodeRpcHandshake } from '../../src/agent/data/rpc-handshake.js'
+import * as shares from '../../src/agent/locks/share-messages.js'
+import * as channels from '../../src/agent/programs/channel-codec.js'
+import { encodeRingMessage, decodeRingMessage } from '../../src/cluster/changes/message.js'
 import * as durable from '../../src/cluster/durable-ring.js'
-import { intentsBytes, intentsOf } from '../../src/cluster/intent.js'
-import { lockBytes, readLockMessage } from '../../src/cluster/locks/lock-message.js'
-import { readShares, sharesBytes } from '../../src/cluster/locks/sharing.js'
-import { registerWrite, restoreLocks } from '../../src/cluster/locks/voter.js'
-import { copyFactBytes, readCopyFact } from '../../src/cluster/changes/copy-fact.js'
-import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-bytes.js'
-import { findingsFactBytes, readFindings } from '../../src/cluster/reports/findings-fact.js'
-import { missedFactBytes, readMissed } from '../../src/cluster/reports/missed-fact.js'
-import { readRepairFact, repairFactBytes } from '../../src/cluster/reports/repair-fact.js'
-import * as services from '../../src/cluster/reports/service-facts.js'
-import * as facts from '../../src/cluster/ring-fact.js'
-import { decode } from '../../src/gossip/wire/codec.js'
-import { identityOf } from '../../src/gossip/identity.js'
-import { noteBytes, readNote } from '../../src/rows/copying/copy-journal.js'
-import * as copies from '../../src/rows/copying/copy-bytes.js'
-import * as hints from '../../src/rows/repair/hint-bytes.js'
-import * as questions from '../../src/rows/repair/question.js'
-import * as requests from '../../src/rows/requests/request-bytes.js'
-import { readVersion, versionBytes } from '../../src/rows/version.js'
+import { encodeChangeRequests, decodeChangeRequests } from '../../src/cluster/change-request.js'
+import { encodeLockMessage, decodeLockMessage } from '../../src/cluster/locks/lock-message.js'
+import {
+  decodeGroupMemberships,
+  encodeGroupMemberships,
+} from '../../src/cluster/locks/shard-assignment.js'
+import { createRegisterWrite, restoreLocks } from '../../src/cluster/locks/acceptor.js'
+import {
+  encodeStreamProgress,
+  decodeStreamProgress,
+} from '../../src/cluster/changes/streaming-metadata.js'
+import { decodeRecord, encodeRecord } from '../../src/cluster/record/record-codec.js'
+import { encodeFindings, decodeFindings } from '../../src/cluster/reports/findings-metadata.js'
+import {
+  encodeMissedWrites,
+  decodeMissedWrites,
+} from '../../src/cluster/reports/missed-writes-metadata.js'
+import {
+  decodeRepairMetadata,
+  encodeRepairMetadata,
+} from '../../src/cluster/reports/repair-metadata.js'
+import * as services from '../../src/cluster/reports/service-metadata.js'
+import * as facts from '../../src/cluster/ring-metadata.js'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
+import { createIdentity } from '../../src/gossip/identity.js'
+import {
+  encodeJournalRecord,
+  decodeJournalRecord,
+} from '../../src/rows/copying/streaming-journal.js'
+import * as copies from '../../src/rows/copying/streaming-codec.js'
+import * as hints from '../../src/rows/repair/hint-codec.js'
+import * as questions from '../../src/rows/repair/repair-messages.js'
+import * as requests from '../../src/rows/requests/request-codec.js'
+import { decodeRowVersion, encodeRowVersion } from '../../src/rows/version.js'
 import * as chain from '../cluster/arbitrary.js'
 import { lockMessage, value as lockValue } from '../cluster/locks/arbitrary.js'
 import * as gossip from '../gossip/arbitrary.js'
@@ -69,10 +84,10 @@ const ring: readonly Format[] = [
     write: (record) => encodeRecord(record)?.bytes,
     read: (bytes) => decodeRecord(bytes)?.record,
   }),
-  format('a message of the chain', chain.message, { write: messageBytes, read: readMessage, cuts: true }), // prettier-ignore
-  format('intents', fc.array(chain.intent, { minLength: 1, maxLength: 3 }), { write: intentsBytes, read: intentsOf, cuts: true }), // prettier-ignore
+  format('a message of the chain', chain.message, { write: encodeRingMessage, read: decodeRingMessage, cuts: true }), // prettier-ignore
+  format('intents', fc.array(chain.intent, { minLength: 1, maxLength: 3 }), { write: encodeChangeRequests, read: decodeChangeRequests, cuts: true }), // prettier-ignore
   format('a vote', fc.record({ epoch: count, ballots: count, promised: ballot, accepted }), {
-    write: durable.voteBytes,
+    write: durable.encodeAcceptorState,
     read: (bytes) => restored(ringKeys.vote, bytes)?.vote,
   }),
   format(
@@ -82,7 +97,7 @@ const ring: readonly Format[] = [
       .map((seen) => ({ seen })),
     {
       // prettier-ignore
-      write: ({ seen }) => durable.sightingsBytes(seen),
+      write: ({ seen }) => durable.encodeHighWaterMarks(seen),
       read: (bytes) => {
         const seen = restored(ringKeys.seen, bytes)?.seen
         return seen && { seen }
@@ -98,19 +113,19 @@ const ring: readonly Format[] = [
     }),
     {
       // prettier-ignore
-      write: durable.pledgeBytes,
+      write: durable.encodeBootstrapVote,
       read: (bytes) => restored(ringKeys.pledge, bytes)?.pledge,
     },
   ),
 ]
 
 const locks: readonly Format[] = [
-  format('a message of the locks', lockMessage, { write: lockBytes, read: readLockMessage, cuts: true }), // prettier-ignore
+  format('a message of the locks', lockMessage, { write: encodeLockMessage, read: decodeLockMessage, cuts: true }), // prettier-ignore
   format(
     'a register',
     lockValue.map((value) => ({ at: 7, value })),
     {
-      write: (register) => registerWrite('nightly', register)[1],
+      write: (register) => createRegisterWrite('nightly', register)[1],
       read: (bytes) => {
         const found = restoreLocks(new Map([['lock/held/nightly', bytes]]))
         return typeof found === 'string' ? undefined : found
@@ -118,10 +133,10 @@ const locks: readonly Format[] = [
       cuts: true,
     },
   ),
-  format('the groups of a program', fc.record({ group: word, parts: fc.constant(64), since: count }).map((one) => [one]), { write: sharesBytes, read: readShares }), // prettier-ignore
-  format('a question to an owner', fc.record({ group: word, key: word, patience: count, bytes: few }), { write: shares.shareAskBytes, read: shares.readShareAsk }), // prettier-ignore
-  format('what a program says of itself', fc.record({ url: word, channels: fc.tuple(word) }), { write: channels.programBytes, read: channels.readProgram }), // prettier-ignore
-  format('a message to another copy', fc.record({ channel: word, from: hostId, message: count, at: count, size: count, bytes: few }), { write: channels.channelPartBytes, read: channels.readChannelPart }), // prettier-ignore
+  format('the groups of a program', fc.record({ group: word, parts: fc.constant(64), since: count }).map((one) => [one]), { write: encodeGroupMemberships, read: decodeGroupMemberships }), // prettier-ignore
+  format('a question to an owner', fc.record({ group: word, key: word, patience: count, bytes: few }), { write: shares.encodeShareRequest, read: shares.decodeShareRequest }), // prettier-ignore
+  format('what a program says of itself', fc.record({ url: word, channels: fc.tuple(word) }), { write: channels.encodeApplicationMetadata, read: channels.decodeApplicationMetadata }), // prettier-ignore
+  format('a message to another copy', fc.record({ channel: word, from: hostId, message: count, at: count, size: count, bytes: few }), { write: channels.encodeChannelChunk, read: channels.decodeChannelChunk }), // prettier-ignore
 ]
 
 const progress = fc.record({
@@ -150,37 +165,39 @@ function some<T>(list: readonly T[]): readonly T[] | undefined {
 }
 
 const told: readonly Format[] = [
-  format('the fact of the ring', fc.record({ clusterId: chain.digest, epoch: count, digest: chain.digest, intents: count, votes: fc.boolean(), ballots: count }), { write: facts.ringFactBytes, read: facts.readRingFact }), // prettier-ignore
-  format('finished copies', fc.array(word, { minLength: 1 }), { write: facts.copiedBytes, read: (bytes) => some(facts.readCopied(bytes)), cuts: true }), // prettier-ignore
-  format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), { write: copyFactBytes, read: (bytes) => some(readCopyFact(bytes)), cuts: true }), // prettier-ignore
-  format('proofs', fc.record({ proofs: fc.tuple(proof), hints: fc.tuple(fc.record({ hostId, count, more: fc.constant(0) })) }), { write: repairFactBytes, read: (bytes) => some(readRepairFact(bytes).proofs), cuts: true }), // prettier-ignore
-  format('findings', fc.tuple(finding), { write: findingsFactBytes, read: (bytes) => some(readFindings(bytes)), cuts: true }), // prettier-ignore
-  format('services', fc.tuple(service), { write: services.servicesBytes, read: (bytes) => some(services.readServices(bytes)), cuts: true }), // prettier-ignore
-  format('services that are not up', fc.tuple(unwell), { write: services.unwellBytes, read: (bytes) => some(services.readUnwell(bytes)), cuts: true }), // prettier-ignore
-  format('missed writes', fc.tuple(missed), { write: missedFactBytes, read: (bytes) => some(readMissed(bytes)), cuts: true }), // prettier-ignore
+  format('the fact of the ring', fc.record({ clusterId: chain.digest, epoch: count, digest: chain.digest, intents: count, votes: fc.boolean(), ballots: count }), { write: facts.encodeRingState, read: facts.decodeRingState }), // prettier-ignore
+  format('finished copies', fc.array(word, { minLength: 1 }), { write: facts.encodeStreamedMoves, read: (bytes) => some(facts.decodeStreamedMoves(bytes)), cuts: true }), // prettier-ignore
+  format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), { write: encodeStreamProgress, read: (bytes) => some(decodeStreamProgress(bytes)), cuts: true }), // prettier-ignore
+  format('proofs', fc.record({ proofs: fc.tuple(proof), hints: fc.tuple(fc.record({ hostId, count, more: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => some(decodeRepairMetadata(bytes).proofs), cuts: true }), // prettier-ignore
+  format('findings', fc.tuple(finding), { write: encodeFindings, read: (bytes) => some(decodeFindings(bytes)), cuts: true }), // prettier-ignore
+  format('services', fc.tuple(service), { write: services.encodeServices, read: (bytes) => some(services.decodeServices(bytes)), cuts: true }), // prettier-ignore
+  format('services that are not up', fc.tuple(unwell), { write: services.encodeUnhealthyServices, read: (bytes) => some(services.decodeUnhealthyServices(bytes)), cuts: true }), // prettier-ignore
+  format('missed writes', fc.tuple(missed), { write: encodeMissedWrites, read: (bytes) => some(decodeMissedWrites(bytes)), cuts: true }), // prettier-ignore
 ]
 
 const members: readonly Format[] = [
   format('a message of gossip', gossip.message, {
     // An identity is named by a hash of its own fields, and keeps the bytes that it was read from.
     write: (sent) =>
-      gossip.bytesOf({
+      gossip.encodeMessage({
         ...sent,
         rumors: sent.rumors.map((each) =>
-          each.kind === 'introduction' ? { ...each, identity: identityOf(each.identity) } : each,
+          each.kind === 'introduction'
+            ? { ...each, identity: createIdentity(each.identity) }
+            : each,
         ),
       }),
     read: (bytes) => {
-      const read = decode(bytes, 1_048_576)
+      const read = decodeGossipMessage(bytes, 1_048_576)
       return 'reason' in read ? undefined : read
     },
     cuts: true,
     // Gossip writes its numbers as they are: what counts up from 0 never reaches the limit of 48 bits.
     bits: 47,
-    // Folds of the member table, at most ACCUSERS_MAX accusers, addresses of sockets, and versions in their order.
+    // Folds of the member table, at most MAX_ACCUSERS accusers, addresses of sockets, and versions in their order.
     typed: ['fold', 'told', 'buckets', 'accusers', 'address', 'after', 'version'],
   }),
-  format('an introduction', fc.record({ cluster: word, clusterId: word, address: word }), { write: introductionBytes, read: readIntroduction }), // prettier-ignore
+  format('an introduction', fc.record({ cluster: word, clusterId: word, address: word }), { write: encodeRpcHandshake, read: decodeRpcHandshake }), // prettier-ignore
 ]
 
 const request = { epoch: count, by: hostId, to: hostId }
@@ -207,15 +224,15 @@ const wish = fc.oneof(
 const round = { life: count, keyspace: word, range: fc.record({ left: token, right: token }), promise: count, upTo: count, floor: count } // prettier-ignore
 
 const rows: readonly Format[] = [
-  format('a request to a replica', fc.record({ ...request, ask }), { write: requests.requestBytes, read: requests.readRequest }), // prettier-ignore
-  format('its reply', fc.record({ moment, answer }), { write: requests.replyBytes, read: requests.readReply, cuts: true }), // prettier-ignore
-  format('many rows', fc.record({ ...request, entries: fc.tuple(entry) }), { write: requests.batchBytes, read: requests.readBatch }), // prettier-ignore
-  format('a version of a row', fc.record({ stamp, value: few, guard, bid }), { write: versionBytes, read: readVersion, cuts: true }), // prettier-ignore
-  format('what is asked of a source', fc.record({ of: hostId, move: word, epoch: count, from: few, to: few }), { write: copies.requestBytes, read: copies.readRequest }), // prettier-ignore
-  format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), { write: copies.digestBytes, read: copies.readDigest }), // prettier-ignore
-  format('a note of a copy', fc.record({ kind: fc.constant('key' as const), move: word, part: word, source: hostId, key: few }), { write: noteBytes, read: readNote }), // prettier-ignore
-  format('the number of hints', fc.record({ hostId: fc.constant('10000000-0000-0000-0000-000000000001'), count, bytes: count, more: count }), { write: (heap) => hints.heapEntry(heap).value, read: (value) => hints.readHeap({ ...hints.heapEntry({ hostId: '10000000-0000-0000-0000-000000000001', count: 1, bytes: 1, more: 1 }), value }), cuts: true }), // prettier-ignore
-  format('a question of a repair', fc.record({ ...request, ...round, request: wish }), { write: questions.questionBytes, read: questions.readQuestion }), // prettier-ignore
+  format('a request to a replica', fc.record({ ...request, ask }), { write: requests.encodeReplicaRequest, read: requests.decodeReplicaRequest }), // prettier-ignore
+  format('its reply', fc.record({ moment, answer }), { write: requests.encodeReplicaReply, read: requests.decodeReplicaReply, cuts: true }), // prettier-ignore
+  format('many rows', fc.record({ ...request, entries: fc.tuple(entry) }), { write: requests.encodeWriteBatch, read: requests.decodeWriteBatch }), // prettier-ignore
+  format('a version of a row', fc.record({ stamp, value: few, guard, bid }), { write: encodeRowVersion, read: decodeRowVersion, cuts: true }), // prettier-ignore
+  format('what is asked of a source', fc.record({ of: hostId, move: word, epoch: count, from: few, to: few }), { write: copies.encodeStreamingRequest, read: copies.decodeStreamingRequest }), // prettier-ignore
+  format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), { write: copies.encodeSpanDigest, read: copies.decodeSpanDigest }), // prettier-ignore
+  format('a note of a copy', fc.record({ kind: fc.constant('key' as const), move: word, part: word, source: hostId, key: few }), { write: encodeJournalRecord, read: decodeJournalRecord }), // prettier-ignore
+  format('the number of hints', fc.record({ hostId: fc.constant('10000000-0000-0000-0000-000000000001'), count, bytes: count, more: count }), { write: (heap) => hints.encodeHintTotals(heap).value, read: (value) => hints.decodeHintTotals({ ...hints.encodeHintTotals({ hostId: '10000000-0000-0000-0000-000000000001', count: 1, bytes: 1, more: 1 }), value }), cuts: true }), // prettier-ignore
+  format('a question of a repair', fc.record({ ...request, ...round, request: wish }), { write: questions.encodeRepairRequest, read: questions.decodeRepairRequest }), // prettier-ignore
 ]
 
 export const formats: readonly Format[] = [...ring, ...locks, ...told, ...members, ...rows]

@@ -1,7 +1,7 @@
 /** One rack after another takes a change. cases.sh has the same with Kubernetes. */
 import { expect, test } from '@jest/globals'
 import { hold, inTurn, type Rack } from '../../deploy/helm/turns.mjs'
-import { errorText } from '../../src/base/thrown.js'
+import { errorMessage } from '../../src/base/error-details.js'
 
 /**
  * Racks of two pods, of which Kubernetes changes one in each pause where it may.
@@ -36,7 +36,7 @@ async function changed(ready: Record<string, number>, stuck: string, hasReserve 
     say: () => undefined,
   }).then(
     () => 'done',
-    (error: unknown) => errorText(error),
+    (error: unknown) => errorMessage(error),
   )
   return [...begun, end].join(' ')
 }

@@ -11,8 +11,8 @@ import { join } from 'node:path'
 import { onPath } from '../../scripts/mdbook.mjs'
 import { runAgent } from '../../src/agent/agent.js'
 import { configurationOf } from '../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../src/agent/running.js'
-import { run } from '../../src/cli/run.js'
+import type { Agent } from '../../src/agent/running-agent.js'
+import { runCli } from '../../src/cli/run.js'
 import { buildCommand } from '../built.js'
 import { FakeWorld } from '../cli/fake-world.js'
 import { until } from '../until.js'
@@ -54,7 +54,7 @@ afterAll(async () => {
 
 async function murmur(...args: readonly string[]): Promise<string> {
   const world = new FakeWorld()
-  const code = await run(args, world)
+  const code = await runCli(args, world)
   return `${world.out.text}${world.err.text}${code}`
 }
 

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { chromium, type Browser, type Page } from 'playwright-core'
 import { readFileSync } from 'node:fs'
 import * as v from 'valibot'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { browserPath } from '../browser.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../cli/live-cluster.js'
 import { PATIENCE, until } from '../until.js'
@@ -31,7 +31,7 @@ here(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
     const up = ['up', '-n', '3', '--detach', '--expect', '3', '--base-port', String(base)]
     const { code, err } = await cluster.murmur('local', ...up, '--', ...own)
     expect({ code, err }).toEqual({ code: 0, err: '' })
-    const executablePath = known(browserPath, 'a browser')
+    const executablePath = assertDefined(browserPath, 'a browser')
     browser = await chromium.launch({ executablePath, args: ['--no-sandbox'], timeout: PATIENCE })
   })
 
@@ -56,7 +56,7 @@ here(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
   async function ownerOfLobby(): Promise<string> {
     const answer = await fetch(`http://127.0.0.1:${base + PAGE}/where?room=lobby`)
     const [[, owner] = []] = v.parse(Where, await answer.json()).owners
-    return known(owner ?? undefined, 'the owner')
+    return assertDefined(owner ?? undefined, 'the owner')
   }
 
   test('two browsers go on writing when the process dies that has their room', async () => {

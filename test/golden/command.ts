@@ -13,20 +13,20 @@ export interface Command {
 }
 
 /** Parses seconds, such as `1.5`, and returns milliseconds. */
-export function millisOf(word: string | undefined): number {
+export function parseSecondsAsMillis(word: string | undefined): number {
   const seconds = Number(word)
   if (word === undefined || !(seconds >= 0))
     throw new Error(`${word ?? 'nothing'} is no time in seconds`)
   return seconds * 1000
 }
 
-export function given(word: string | undefined, what: string): string {
+export function requireArgument(word: string | undefined, what: string): string {
   if (word === undefined) throw new Error(`${what} is missing`)
   return word
 }
 
 /** Returns the arguments before and after a separator such as `->` or `for`. */
-export function split(words: readonly string[], at: string): [string[], string[]] {
+export function splitArguments(words: readonly string[], at: string): [string[], string[]] {
   const place = words.indexOf(at)
   return place < 0 ? [[...words], []] : [words.slice(0, place), words.slice(place + 1)]
 }

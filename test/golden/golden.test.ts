@@ -5,7 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { commands, played } from './script.js'
+import { commands, runScript } from './script.js'
 
 const folder = new URL('scripts/', import.meta.url).pathname
 const scripts = readdirSync(folder).filter((name) => name.endsWith('.txt'))
@@ -14,7 +14,7 @@ const rewriting = process.env['GOLDEN'] === 'rewrite'
 test.each(scripts)('%s produces its recorded output (update it with npm run golden)', (name) => {
   const path = join(folder, name)
   const script = readFileSync(path, 'utf8')
-  const now = played(script)
+  const now = runScript(script)
   if (rewriting) writeFileSync(path, now)
   else expect(now).toBe(script)
 })
@@ -43,7 +43,7 @@ describe('the golden scripts', () => {
 
   test('print an error directly below an invalid command', () => {
     const wrong = '# Wrong.\n> settled a\n> cras a\n> crash b\n'
-    expect(played(wrong).split('\n')).toEqual([
+    expect(runScript(wrong).split('\n')).toEqual([
       '# Wrong.',
       '> settled a',
       'a knows itself at 0.005 s',

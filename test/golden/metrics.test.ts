@@ -9,8 +9,8 @@ import {
   METRICS,
   type MetricDefinition,
 } from '../../src/agent/system/metric-definitions.js'
-import type { JunkReason } from '../../src/gossip/wire/message.js'
-import { ownAgents } from '../agent/own-agents.js'
+import type { DecodeFailureReason } from '../../src/gossip/wire/message.js'
+import { setUpAgentFixture } from '../agent/agent-fixture.js'
 import { until } from '../until.js'
 import { expectGeneratedFile } from './generated.js'
 
@@ -48,7 +48,7 @@ test('the gossip metrics are exactly the counters that src/gossip increments', (
     .map((path) => readFileSync(join(folder, path), 'utf8'))
     .join('\n')
   // These names are computed, so the search below does not find them.
-  const decodeErrors: Record<JunkReason, string> = {
+  const decodeErrors: Record<DecodeFailureReason, string> = {
     empty: 'junk.empty',
     version: 'junk.version',
     kind: 'junk.kind',
@@ -63,7 +63,7 @@ test('the gossip metrics are exactly the counters that src/gossip increments', (
   )
 })
 
-const { start } = ownAgents({ api: '127.0.0.1:0' })
+const { start } = setUpAgentFixture({ api: '127.0.0.1:0' })
 
 test('an agent with a key-value store and a keyring exports every declared metric', async () => {
   const agent = await start('n1', { kv: true, new: true })

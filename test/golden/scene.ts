@@ -2,12 +2,12 @@
  * The simulated cluster of one golden script. Nodes have short labels, links have a delay of 1 ms,
  * and messages and events are collected as output lines.
  */
-import { sayingOf } from '../../src/agent/events/events.js'
-import { eventWords } from '../../src/cli/layout/event-words.js'
+import { toEventPayload } from '../../src/agent/events/events.js'
+import { formatEventSummary } from '../../src/cli/layout/event-text.js'
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
-import { decode } from '../../src/gossip/wire/codec.js'
-import { FRAME_LIMIT } from '../../src/gossip/dissemination/message-sender.js'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
+import { MAX_RECEIVED_FRAME_BYTES } from '../../src/gossip/dissemination/message-sender.js'
 import type { GossipSettings } from '../../src/gossip/settings.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { Sent } from '../../simulations/network.js'
@@ -18,27 +18,27 @@ import { World } from '../../simulations/world.js'
 const SEED = 1
 
 /** Which messages and events are shown. */
-export interface Shown {
+export interface OutputFilter {
   /** Message or event kinds. `messages` selects all messages, and `events` all events. */
   readonly kinds: readonly string[]
   /** Labels of the nodes whose messages and events are shown. Empty means all nodes. */
-  readonly of: readonly string[]
+  readonly nodes: readonly string[]
 }
 
 export class Scene {
-  shown: Shown = { kinds: ['events'], of: [] }
+  filter: OutputFilter = { kinds: ['events'], nodes: [] }
   settings: Partial<GossipSettings> = {}
   /** Pending output, bounded by what one command prints. */
   private lines: string[] = []
   /** Bounded by the hosts of the script. */
   private readonly hosts = new Map<string, VirtualHost>()
   private readonly legend = new HostLegend(() => this.hosts)
-  private made: World | undefined
+  private cachedWorld: World | undefined
 
   /** Created lazily, so that a script can change settings before it adds the first node. */
   get world(): World {
-    this.made ??= this.make()
-    return this.made
+    this.cachedWorld ??= this.createWorld()
+    return this.cachedWorld
   }
 
   add(label: string, name = label): VirtualHost {
@@ -54,7 +54,7 @@ export class Scene {
     return host
   }
 
-  labelOf(host: VirtualHost | undefined): string {
+  findLabel(host: VirtualHost | undefined): string {
     for (const [label, other] of this.hosts) if (other === host) return label
     return 'nobody'
   }
@@ -63,7 +63,7 @@ export class Scene {
     return [...this.hosts.keys()]
   }
 
-  take(): string[] {
+  takeOutput(): string[] {
     const taken = this.lines
     this.lines = []
     return taken
@@ -74,46 +74,46 @@ export class Scene {
     return `${clockText(this.world.now).trim()} s`
   }
 
-  private make(): World {
+  private createWorld(): World {
     const link = { delay: { kind: 'constant', of: 1 } } as const
     const world = new World({ seed: SEED, link, settings: this.settings })
     world.network.onSent = (sent) => this.onSent(sent)
-    world.onTold = ({ by, event }) => this.onTold(by, event)
+    world.onTold = ({ by, event }) => this.onEvent(by, event)
     return world
   }
 
   private onSent(sent: Sent): void {
-    const message = decode(sent.bytes, FRAME_LIMIT)
+    const message = decodeGossipMessage(sent.bytes, MAX_RECEIVED_FRAME_BYTES)
     if ('kind' in message) return
-    const from = this.labelOf(sent.from)
-    const to = this.labelOf(this.world.network.at(sent.to))
-    if (!this.shows(['messages', message.body.kind], [from, to])) return
+    const from = this.findLabel(sent.from)
+    const to = this.findLabel(this.world.network.at(sent.to))
+    if (!this.matchesFilter(['messages', message.body.kind], [from, to])) return
     this.lines.push(messageLine({ ...sent, from, to }, this.legend))
   }
 
-  private onTold(by: string, event: NodeEvent): void {
-    if (isLockEvent(event) || !this.shows(['events', event.kind], [by])) return
-    const { level, event: kind, about, details } = sayingOf(event)
+  private onEvent(by: string, event: NodeEvent): void {
+    if (isLockEvent(event) || !this.matchesFilter(['events', event.kind], [by])) return
+    const { level, event: kind, about, details } = toEventPayload(event)
     if (level === 'debug') return
-    const words = eventWords({ time: '', event: kind, node: about?.name, ...details })
-    this.say(`${by} says ${this.named(words)}`)
+    const words = formatEventSummary({ time: '', event: kind, node: about?.name, ...details })
+    this.print(`${by} says ${this.replaceHostIds(words)}`)
   }
 
   /** Replaces random host IDs with node labels, for readability. */
-  private named(words: string): string {
+  private replaceHostIds(words: string): string {
     return [...this.hosts].reduce(
       (text, [label, host]) => text.replaceAll(host.hostId, label),
       words,
     )
   }
 
-  private shows(kinds: readonly string[], labels: readonly string[]): boolean {
-    const { shown } = this
-    if (!kinds.some((kind) => shown.kinds.includes(kind))) return false
-    return shown.of.length === 0 || labels.some((label) => shown.of.includes(label))
+  private matchesFilter(kinds: readonly string[], labels: readonly string[]): boolean {
+    const { filter } = this
+    if (!kinds.some((kind) => filter.kinds.includes(kind))) return false
+    return filter.nodes.length === 0 || labels.some((label) => filter.nodes.includes(label))
   }
 
-  private say(words: string): void {
+  private print(words: string): void {
     this.lines.push(`${clockText(this.world.now)}  ${words}`)
   }
 }

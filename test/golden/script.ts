@@ -14,7 +14,7 @@ import { settled } from './commands/settled.js'
 import { show } from './commands/show.js'
 import { stall } from './commands/stall.js'
 import { start } from './commands/start.js'
-import { drain, leave } from './commands/tell.js'
+import { drain, leave } from './commands/shutdown.js'
 import { until } from './commands/until.js'
 import { view } from './commands/view.js'
 import type { Command } from './command.js'
@@ -39,29 +39,30 @@ export const commands: readonly Command[] = [
   count,
 ]
 
-const MARK = '> '
+const COMMAND_PREFIX = '> '
 
 /** Runs the commands and returns the script with fresh output. */
-export function played(script: string): string {
+export function runScript(script: string): string {
   const scene = new Scene()
   const lines: string[] = []
   let printed = false
   for (const line of script.trimEnd().split('\n')) {
     // Drop the recorded output and the blank lines after it; both are regenerated.
-    const kept = line.startsWith(MARK) || line.startsWith('#') || (line === '' && !printed)
+    const kept =
+      line.startsWith(COMMAND_PREFIX) || line.startsWith('#') || (line === '' && !printed)
     if (!kept) continue
     if (printed) lines.push('')
     printed = false
     lines.push(line)
-    if (!line.startsWith(MARK)) continue
-    const said = obey(scene, line.slice(MARK.length))
-    lines.push(...said)
-    printed = said.length > 0
+    if (!line.startsWith(COMMAND_PREFIX)) continue
+    const output = runCommand(scene, line.slice(COMMAND_PREFIX.length))
+    lines.push(...output)
+    printed = output.length > 0
   }
   return `${lines.join('\n')}\n`
 }
 
-function obey(scene: Scene, line: string): readonly string[] {
+function runCommand(scene: Scene, line: string): readonly string[] {
   const [name = '', ...words] = line.trim().split(/\s+/)
   const command = commands.find((one) => one.name === name)
   if (command === undefined) return [`there is no command ${name}`]

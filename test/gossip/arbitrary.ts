@@ -1,25 +1,35 @@
 /** fast-check generators for every valid gossip rumor and message, and an encoder for them. */
 import fc from 'fast-check'
 import { Writer } from '../../src/base/bytes.js'
-import { ACCUSERS_MAX, NUMBER_LIMIT, writeRumor, type Rumor } from '../../src/gossip/wire/claim.js'
+import {
+  MAX_ACCUSERS,
+  WIRE_NUMBER_LIMIT,
+  writeRumor,
+  type Rumor,
+} from '../../src/gossip/wire/member-update.js'
 import {
   closeSection,
   openSection,
   SECTION,
-  writeHead,
-  writeRows,
-  writeWant,
+  writeHeaderAndBody,
+  writeMemberDigests,
+  writeFetchRequest,
 } from '../../src/gossip/wire/codec.js'
-import { hostIdFromWords, identityOf, NAME_MAX, type Identity } from '../../src/gossip/identity.js'
-import type { MessageBody, Message, RowsPart } from '../../src/gossip/wire/message.js'
-import { isGone, states } from '../../src/gossip/precedence.js'
+import {
+  hostIdFromWords,
+  createIdentity,
+  MAX_NAME_BYTES,
+  type Identity,
+} from '../../src/gossip/identity.js'
+import type { MessageBody, Message, MemberDigestSection } from '../../src/gossip/wire/message.js'
+import { isGone, MEMBER_STATES } from '../../src/gossip/precedence.js'
 
-const word = fc.nat(0xffffffff)
+const uint32 = fc.nat(0xffffffff)
 export const tag = fc.integer({ min: 0, max: 2 ** 48 - 1 })
 /** A mix of typical small numbers and numbers up to the decoder's limit. */
-export const count = fc.oneof(fc.nat(300), fc.integer({ min: 0, max: NUMBER_LIMIT - 1 }))
+export const count = fc.oneof(fc.nat(300), fc.integer({ min: 0, max: WIRE_NUMBER_LIMIT - 1 }))
 const name = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 8 })
-const state = fc.constantFrom(...states)
+const state = fc.constantFrom(...MEMBER_STATES)
 
 export const address = fc.oneof(
   fc.tuple(fc.ipV4(), fc.integer({ min: 1, max: 65535 })).map(([host, port]) => `${host}:${port}`),
@@ -28,16 +38,16 @@ export const address = fc.oneof(
 
 export const identity: fc.Arbitrary<Identity> = fc
   .record({
-    hostId: fc.tuple(word, word, word, word).map((words) => hostIdFromWords(...words)),
-    generation: fc.integer({ min: 1, max: NUMBER_LIMIT - 1 }),
+    hostId: fc.tuple(uint32, uint32, uint32, uint32).map((words) => hostIdFromWords(...words)),
+    generation: fc.integer({ min: 1, max: WIRE_NUMBER_LIMIT - 1 }),
     address,
     name,
     dc: name,
     rack: name,
     tokenCount: count,
-    tokenDigest: word,
+    tokenDigest: uint32,
   })
-  .map(identityOf)
+  .map(createIdentity)
 
 const accusation = fc.record({ by: tag, phi: fc.nat(255).map((tenths) => tenths / 10) })
 
@@ -47,7 +57,7 @@ export const rumor: fc.Arbitrary<Rumor> = fc.oneof(
     about: tag,
     state,
     incarnation: count,
-    accusers: fc.array(accusation, { maxLength: ACCUSERS_MAX }),
+    accusers: fc.array(accusation, { maxLength: MAX_ACCUSERS }),
   }),
   fc
     .record({
@@ -71,11 +81,11 @@ export const rumor: fc.Arbitrary<Rumor> = fc.oneof(
   fc.record({ kind: fc.constant('version'), about: tag, version: count }),
 )
 
-const seq = word
+const seq = uint32
 export const body: fc.Arbitrary<MessageBody> = fc.oneof(
   fc.record({ kind: fc.constant('ping'), seq, target: tag }),
   fc.record({ kind: fc.constantFrom('ack', 'nack', 'mistaken'), seq }),
-  fc.record({ kind: fc.constant('ping-req'), seq, target: tag, address, patience: count }),
+  fc.record({ kind: fc.constant('ping-req'), seq, target: tag, address, nackTimeout: count }),
   fc.record({ kind: fc.constant('relayed'), seq, target: tag, incarnation: count }),
   fc.record({ kind: fc.constant('gossip') }),
   fc.record({ kind: fc.constant('foreign'), cluster: name, id: name }),
@@ -83,20 +93,22 @@ export const body: fc.Arbitrary<MessageBody> = fc.oneof(
 
 const fold = fc.constantFrom(1, 2, 8, 256)
 
-const rows: fc.Arbitrary<RowsPart> = fold.chain((size) =>
+const rows: fc.Arbitrary<MemberDigestSection> = fold.chain((size) =>
   fc.record({
-    fold: fc.constant(size),
-    told: fc.uniqueArray(fc.nat(size - 1), { maxLength: 8 }),
-    rows: fc.array(fc.record({ about: tag, stand: count, version: count }), { maxLength: 8 }),
+    bucketCount: fc.constant(size),
+    includedBuckets: fc.uniqueArray(fc.nat(size - 1), { maxLength: 8 }),
+    digests: fc.array(fc.record({ about: tag, stateVersion: count, version: count }), {
+      maxLength: 8,
+    }),
   }),
 )
 
 export const message: fc.Arbitrary<Message> = fc.record({
   body,
-  cluster: word,
+  cluster: uint32,
   sender: tag,
   incarnation: count,
-  digest: word,
+  digest: uint32,
   whoAreYou: fc.boolean(),
   settled: fc.boolean(),
   clusterName: fc.oneof(fc.constant(''), name),
@@ -104,36 +116,36 @@ export const message: fc.Arbitrary<Message> = fc.record({
   rumors: fc.array(rumor, { maxLength: 5 }),
   buckets: fc.oneof(
     fc.constant([]),
-    fold.chain((size) => fc.array(word, { minLength: size, maxLength: size })),
+    fold.chain((size) => fc.array(uint32, { minLength: size, maxLength: size })),
   ),
-  rows: fc.option(rows),
-  wants: fc.array(fc.record({ about: tag, after: count }), { maxLength: 4 }),
+  memberDigests: fc.option(rows),
+  fetchRequests: fc.array(fc.record({ about: tag, after: count }), { maxLength: 4 }),
   clock: fc.nat(2 ** 48 - 1),
   time: fc.nat(2 ** 48 - 1),
 })
 
 /** Encodes a message, with its sections in numeric order. */
-export function bytesOf(sent: Message): Uint8Array {
+export function encodeMessage(sent: Message): Uint8Array {
   const out = new Writer(65536)
-  writeHead(out, sent, sent.body)
-  section(out, SECTION.cluster, () => {
+  writeHeaderAndBody(out, sent, sent.body)
+  writeSection(out, SECTION.cluster, () => {
     if (sent.clusterName + sent.clusterId === '') return
-    out.text(sent.clusterName, NAME_MAX)
-    out.text(sent.clusterId, NAME_MAX)
+    out.text(sent.clusterName, MAX_NAME_BYTES)
+    out.text(sent.clusterId, MAX_NAME_BYTES)
   })
-  section(out, SECTION.rumors, () => {
+  writeSection(out, SECTION.rumors, () => {
     for (const one of sent.rumors) writeRumor(out, one)
   })
-  section(out, SECTION.buckets, () => {
+  writeSection(out, SECTION.buckets, () => {
     for (const sum of sent.buckets) out.u32(sum)
   })
-  section(out, SECTION.rows, () => {
-    if (sent.rows !== null) writeRows(out, sent.rows)
+  writeSection(out, SECTION.rows, () => {
+    if (sent.memberDigests !== null) writeMemberDigests(out, sent.memberDigests)
   })
-  section(out, SECTION.wants, () => {
-    for (const want of sent.wants) writeWant(out, want)
+  writeSection(out, SECTION.wants, () => {
+    for (const want of sent.fetchRequests) writeFetchRequest(out, want)
   })
-  section(out, SECTION.clock, () => {
+  writeSection(out, SECTION.clock, () => {
     if (sent.clock + sent.time > 0) out.u48(sent.clock)
     if (sent.time > 0) out.u48(sent.time)
   })
@@ -144,7 +156,7 @@ export function bytesOf(sent: Message): Uint8Array {
  * Skips the section if the writer has overflowed, because closing an empty section would clear the
  * overflow.
  */
-function section(out: Writer, number: number, write: () => void): void {
+function writeSection(out: Writer, number: number, write: () => void): void {
   if (out.full) return
   const mark = openSection(out, number)
   write()

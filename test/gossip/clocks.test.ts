@@ -4,34 +4,34 @@
  */
 import { expect, test } from '@jest/globals'
 import { Outbox } from '../../src/gossip/outbox.js'
-import { clocksOf, node } from './fixture.js'
+import { createClocks, createTestIdentity } from './fixture.js'
 
 const WALL = 1_800_000_000_000
 const HOUR = 3_600_000
 
 test('skewed clocks are tracked longer than correct ones, but do not shift the cluster time', () => {
-  const clocks = clocksOf(new Outbox(), WALL)
+  const clocks = createClocks(new Outbox(), WALL)
   const times = new Set<number>()
   for (let number = 1; number <= 1000; number++) {
     const clock = number % 10 === 0 ? WALL + HOUR : WALL
-    clocks.heard(node(number), { clock, time: 0 }, node(0))
+    clocks.recordSample(createTestIdentity(number), { clock, time: 0 }, createTestIdentity(0))
     times.add(clocks.time - WALL)
   }
   expect([...times]).toEqual([0])
-  const named = clocks.views(node(0))
+  const named = clocks.views(createTestIdentity(0))
   expect(new Set(named.map(({ ahead }) => ahead))).toEqual(new Set([HOUR]))
   expect(named.length).toBeGreaterThanOrEqual(64)
   expect(named.length).toBeLessThan(100)
 })
 
 test('a node whose clock jumps after a suspend keeps the new time although one peer still reports the old time', () => {
-  const clocks = clocksOf(new Outbox(), WALL)
-  const hear = (number: number, clock: number): void =>
-    clocks.heard(node(number), { clock, time: 0 }, node(0))
-  for (let number = 1; number <= 10; number++) hear(number, WALL)
-  clocks.set(WALL + HOUR, node(0))
-  hear(1, WALL + HOUR)
-  hear(2, WALL + HOUR)
-  hear(3, WALL)
+  const clocks = createClocks(new Outbox(), WALL)
+  const receiveClock = (number: number, clock: number): void =>
+    clocks.recordSample(createTestIdentity(number), { clock, time: 0 }, createTestIdentity(0))
+  for (let number = 1; number <= 10; number++) receiveClock(number, WALL)
+  clocks.handleClockSet(WALL + HOUR, createTestIdentity(0))
+  receiveClock(1, WALL + HOUR)
+  receiveClock(2, WALL + HOUR)
+  receiveClock(3, WALL)
   expect(clocks.time).toBe(WALL + HOUR)
 })

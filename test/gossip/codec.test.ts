@@ -6,14 +6,14 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Reader, Writer } from '../../src/base/bytes.js'
-import { NUMBER_LIMIT, readRumor, writeRumor } from '../../src/gossip/wire/claim.js'
-import { clusterTag, decode, SECTION, WIRE_VERSION } from '../../src/gossip/wire/codec.js'
+import { WIRE_NUMBER_LIMIT, readRumor, writeRumor } from '../../src/gossip/wire/member-update.js'
+import { fnv1a, decodeGossipMessage, SECTION, WIRE_VERSION } from '../../src/gossip/wire/codec.js'
 import type { Identity } from '../../src/gossip/identity.js'
-import type { Junk, Message } from '../../src/gossip/wire/message.js'
+import type { DecodeFailure, Message } from '../../src/gossip/wire/message.js'
 import { sample } from '../soak.js'
-import { bytesOf, message, rumor } from './arbitrary.js'
+import { encodeMessage, message, rumor } from './arbitrary.js'
 
-const LIMIT = 1048576
+const MAX_MESSAGE_BYTES = 1048576
 
 const ping: Message = {
   body: { kind: 'ping', seq: 7, target: 9 },
@@ -27,30 +27,30 @@ const ping: Message = {
   clusterId: '',
   rumors: [],
   buckets: [],
-  rows: null,
-  wants: [],
+  memberDigests: null,
+  fetchRequests: [],
   clock: 0,
   time: 0,
 }
 
-function isJunk(found: Message | Junk): found is Junk {
+function isDecodeError(found: Message | DecodeFailure): found is DecodeFailure {
   return 'kind' in found
 }
 
-function reasonOf(bytes: Uint8Array, limit = LIMIT): string {
-  const found = decode(bytes, limit)
-  return isJunk(found) ? found.reason : 'message'
+function decodeOutcome(bytes: Uint8Array, limit = MAX_MESSAGE_BYTES): string {
+  const found = decodeGossipMessage(bytes, limit)
+  return isDecodeError(found) ? found.reason : 'message'
 }
 
-function withSection(number: number, ...content: number[]): Uint8Array {
-  return Uint8Array.from([...bytesOf(ping), number, 0, 0, content.length, ...content])
+function encodePingWithSection(number: number, ...content: number[]): Uint8Array {
+  return Uint8Array.from([...encodeMessage(ping), number, 0, 0, content.length, ...content])
 }
 
 describe('gossip codec round trip', () => {
   test('preserves every message, with any combination of sections', () => {
     fc.assert(
       fc.property(message, (sent) => {
-        expect(decode(bytesOf(sent), LIMIT)).toEqual(sent)
+        expect(decodeGossipMessage(encodeMessage(sent), MAX_MESSAGE_BYTES)).toEqual(sent)
       }),
       { numRuns: sample(300, 100) },
     )
@@ -76,9 +76,11 @@ describe('gossip codec round trip', () => {
         for (const told of sent.rumors) {
           if (told.kind === 'introduction') known.set(told.identity.tag, told.identity)
         }
-        const found = decode(bytesOf(sent), LIMIT, (tag) => known.get(tag))
+        const found = decodeGossipMessage(encodeMessage(sent), MAX_MESSAGE_BYTES, (tag) =>
+          known.get(tag),
+        )
         expect(found).toEqual(sent)
-        if (isJunk(found)) return
+        if (isDecodeError(found)) return
         for (const told of found.rumors) {
           if (told.kind !== 'introduction') continue
           expect(known.get(told.identity.tag)).toBe(told.identity)
@@ -88,7 +90,7 @@ describe('gossip codec round trip', () => {
   })
 
   test('a ping without rumors takes 27 bytes', () => {
-    expect(bytesOf(ping)).toHaveLength(27)
+    expect(encodeMessage(ping)).toHaveLength(27)
   })
 
   test('phi is encoded in tenths and capped at 25.5', () => {
@@ -105,8 +107,8 @@ describe('decoding corrupt input never throws', () => {
     const first = fc.constantFrom(WIRE_VERSION, WIRE_VERSION - 1)
     fc.assert(
       fc.property(first, fc.nat(0x1f), fc.uint8Array({ maxLength: 200 }), (version, kind, rest) => {
-        decode(rest, LIMIT)
-        decode(Uint8Array.from([version, kind, ...rest]), LIMIT)
+        decodeGossipMessage(rest, MAX_MESSAGE_BYTES)
+        decodeGossipMessage(Uint8Array.from([version, kind, ...rest]), MAX_MESSAGE_BYTES)
       }),
       { numRuns: sample(1000, 200) },
     )
@@ -115,11 +117,12 @@ describe('decoding corrupt input never throws', () => {
   test('on truncated messages', () => {
     fc.assert(
       fc.property(message, (sent) => {
-        const bytes = bytesOf(sent)
+        const bytes = encodeMessage(sent)
         const step = Math.max(1, Math.floor(bytes.length / 60))
         for (let size = 0; size < bytes.length; size += step) {
-          const found = decode(bytes.subarray(0, size), LIMIT)
-          if (isJunk(found)) expect(['empty', 'truncated', 'malformed']).toContain(found.reason)
+          const found = decodeGossipMessage(bytes.subarray(0, size), MAX_MESSAGE_BYTES)
+          if (isDecodeError(found))
+            expect(['empty', 'truncated', 'malformed']).toContain(found.reason)
           else expect(found.body).toEqual(sent.body)
         }
       }),
@@ -131,14 +134,14 @@ describe('decoding corrupt input never throws', () => {
     const flips = fc.array(fc.nat(), { minLength: 1, maxLength: 6 })
     fc.assert(
       fc.property(message, flips, (sent, places) => {
-        const bytes = Uint8Array.from(bytesOf(sent))
+        const bytes = Uint8Array.from(encodeMessage(sent))
         for (const place of places) {
           const index = place % bytes.length
           bytes[index] = (bytes[index] ?? 0) ^ (1 << (place % 8))
         }
-        const found = decode(bytes, LIMIT)
-        if (isJunk(found)) expect(found.reason).not.toBe('')
-        else expect(decode(bytesOf(found), LIMIT)).toEqual(found)
+        const found = decodeGossipMessage(bytes, MAX_MESSAGE_BYTES)
+        if (isDecodeError(found)) expect(found.reason).not.toBe('')
+        else expect(decodeGossipMessage(encodeMessage(found), MAX_MESSAGE_BYTES)).toEqual(found)
       }),
       { numRuns: sample(1000, 200) },
     )
@@ -146,39 +149,59 @@ describe('decoding corrupt input never throws', () => {
 })
 
 describe('a decode error reports its reason', () => {
-  const whole = bytesOf(ping)
+  const validPing = encodeMessage(ping)
 
   test.each([
     ['nothing', Uint8Array.of(), 'empty'],
     ['one byte', Uint8Array.of(WIRE_VERSION), 'empty'],
-    ['a future version', Uint8Array.of(WIRE_VERSION + 1, ...whole.subarray(1)), 'version'],
-    ['an obsolete version', Uint8Array.of(WIRE_VERSION + 254, ...whole.subarray(1)), 'version'],
-    ['an unknown message kind', Uint8Array.of(WIRE_VERSION, 0x0f, ...whole.subarray(2)), 'kind'],
-    ['a truncated header', whole.subarray(0, 26), 'truncated'],
-    ['a truncated section', withSection(SECTION.wants, 1, 2, 3).subarray(0, 32), 'malformed'],
-    ['a truncated pull request', withSection(SECTION.wants, 1, 2, 3), 'malformed'],
-    ['three buckets', withSection(SECTION.buckets, ...new Array<number>(12).fill(1)), 'malformed'],
-    ['a fold of three', withSection(SECTION.rows, 3, 0), 'malformed'],
-    ['more listed buckets than exist', withSection(SECTION.rows, 1, 2, 0, 0), 'malformed'],
-    ['an unknown member state', withSection(SECTION.rumors, 7, 0, 0, 0, 0, 0, 1, 0), 'malformed'],
+    ['a future version', Uint8Array.of(WIRE_VERSION + 1, ...validPing.subarray(1)), 'version'],
+    ['an obsolete version', Uint8Array.of(WIRE_VERSION + 254, ...validPing.subarray(1)), 'version'],
     [
-      'a name too long',
-      withSection(SECTION.cluster, 65, ...new Array<number>(65).fill(97)),
+      'an unknown message kind',
+      Uint8Array.of(WIRE_VERSION, 0x0f, ...validPing.subarray(2)),
+      'kind',
+    ],
+    ['a truncated header', validPing.subarray(0, 26), 'truncated'],
+    [
+      'a truncated section',
+      encodePingWithSection(SECTION.wants, 1, 2, 3).subarray(0, 32),
       'malformed',
     ],
-    ['a name that is invalid UTF-8', withSection(SECTION.cluster, 1, 0xff), 'malformed'],
+    ['a truncated pull request', encodePingWithSection(SECTION.wants, 1, 2, 3), 'malformed'],
+    [
+      'three buckets',
+      encodePingWithSection(SECTION.buckets, ...new Array<number>(12).fill(1)),
+      'malformed',
+    ],
+    ['a fold of three', encodePingWithSection(SECTION.rows, 3, 0), 'malformed'],
+    [
+      'more listed buckets than exist',
+      encodePingWithSection(SECTION.rows, 1, 2, 0, 0),
+      'malformed',
+    ],
+    [
+      'an unknown member state',
+      encodePingWithSection(SECTION.rumors, 7, 0, 0, 0, 0, 0, 1, 0),
+      'malformed',
+    ],
+    [
+      'a name too long',
+      encodePingWithSection(SECTION.cluster, 65, ...new Array<number>(65).fill(97)),
+      'malformed',
+    ],
+    ['a name that is invalid UTF-8', encodePingWithSection(SECTION.cluster, 1, 0xff), 'malformed'],
   ])('for %s', (_, bytes, reason) => {
-    expect(reasonOf(bytes)).toBe(reason)
+    expect(decodeOutcome(bytes)).toBe(reason)
   })
 
   test('for a message over the size limit', () => {
-    expect(reasonOf(whole, whole.length)).toBe('message')
-    expect(reasonOf(whole, whole.length - 1)).toBe('oversized')
+    expect(decodeOutcome(validPing, validPing.length)).toBe('message')
+    expect(decodeOutcome(validPing, validPing.length - 1)).toBe('oversized')
   })
 
   test('for an incarnation beyond the number limit', () => {
-    const beyond = { ...ping, incarnation: NUMBER_LIMIT }
-    expect(reasonOf(bytesOf(beyond))).toBe('truncated')
+    const beyond = { ...ping, incarnation: WIRE_NUMBER_LIMIT }
+    expect(decodeOutcome(encodeMessage(beyond))).toBe('truncated')
   })
 })
 
@@ -186,9 +209,9 @@ describe('wire version compatibility', () => {
   test('messages of the previous version are decoded', () => {
     fc.assert(
       fc.property(message, (sent) => {
-        const bytes = Uint8Array.from(bytesOf(sent))
+        const bytes = Uint8Array.from(encodeMessage(sent))
         bytes[0] = WIRE_VERSION - 1
-        expect(decode(bytes, LIMIT)).toEqual(sent)
+        expect(decodeGossipMessage(bytes, MAX_MESSAGE_BYTES)).toEqual(sent)
       }),
     )
   })
@@ -201,20 +224,24 @@ describe('wire version compatibility', () => {
     fc.assert(
       fc.property(message, later, (sent, { number, content }) => {
         const section = [number, 0, 0, content.length, ...content]
-        const head = bytesOf({
+        const head = encodeMessage({
           ...sent,
           clusterName: '',
           clusterId: '',
           rumors: [],
           buckets: [],
-          rows: null,
-          wants: [],
+          memberDigests: null,
+          fetchRequests: [],
           clock: 0,
           time: 0,
         })
-        const rest = bytesOf(sent).subarray(head.length)
-        expect(decode(Uint8Array.from([...head, ...section, ...rest]), LIMIT)).toEqual(sent)
-        expect(decode(Uint8Array.from([...head, ...rest, ...section]), LIMIT)).toEqual(sent)
+        const rest = encodeMessage(sent).subarray(head.length)
+        expect(
+          decodeGossipMessage(Uint8Array.from([...head, ...section, ...rest]), MAX_MESSAGE_BYTES),
+        ).toEqual(sent)
+        expect(
+          decodeGossipMessage(Uint8Array.from([...head, ...rest, ...section]), MAX_MESSAGE_BYTES),
+        ).toEqual(sent)
       }),
     )
   })
@@ -222,7 +249,7 @@ describe('wire version compatibility', () => {
 
 test('the cluster tag is the FNV-1a hash of the cluster name', () => {
   // Values of the reference tests of FNV-1a, 32 bits (Noll).
-  expect(clusterTag('')).toBe(0x811c9dc5)
-  expect(clusterTag('a')).toBe(0xe40c292c)
-  expect(clusterTag('foobar')).toBe(0xbf9cf968)
+  expect(fnv1a('')).toBe(0x811c9dc5)
+  expect(fnv1a('a')).toBe(0xe40c292c)
+  expect(fnv1a('foobar')).toBe(0xbf9cf968)
 })

@@ -4,12 +4,12 @@ import fc from 'fast-check'
 import {
   hostIdFromWords,
   hostIdWords,
-  identityOf,
+  createIdentity,
   isHostId,
-  NOBODY,
-  tagOf,
+  NO_INSTANCE,
+  computeInstanceId,
 } from '../../src/gossip/identity.js'
-import { node } from './fixture.js'
+import { createTestIdentity } from './fixture.js'
 
 const word = fc.nat(0xffffffff)
 const words = fc.tuple(word, word, word, word)
@@ -39,33 +39,34 @@ describe('a host id', () => {
 
 describe('an instance ID', () => {
   test('is a 48-bit integer with a fixed value for each host ID and generation', () => {
-    expect(node(1).tag).toBe(9131996778469)
-    expect(tagOf(hostIdFromWords(1, 2, 3, 4), 0)).toBe(79697964870496)
+    expect(createTestIdentity(1).tag).toBe(9131996778469)
+    expect(computeInstanceId(hostIdFromWords(1, 2, 3, 4), 0)).toBe(79697964870496)
     fc.assert(
       fc.property(words, fc.nat(), (parts, generation) => {
-        const tag = tagOf(hostIdFromWords(...parts), generation)
-        expect(Number.isInteger(tag) && tag > NOBODY && tag < 2 ** 48).toBe(true)
+        const tag = computeInstanceId(hostIdFromWords(...parts), generation)
+        expect(Number.isInteger(tag) && tag > NO_INSTANCE && tag < 2 ** 48).toBe(true)
       }),
     )
   })
 
   test('is never the reserved value, even for an all-zero host ID', () => {
-    expect(tagOf(hostIdFromWords(0, 0, 0, 0), 0)).not.toBe(NOBODY)
+    expect(computeInstanceId(hostIdFromWords(0, 0, 0, 0), 0)).not.toBe(NO_INSTANCE)
   })
 
   test('differs for every host id and every generation', () => {
     const tags = new Set<number>()
     for (let number = 0; number < 200; number++) {
-      const { hostId } = node(number)
-      for (let generation = 0; generation < 20; generation++) tags.add(tagOf(hostId, generation))
-      tags.add(tagOf(hostId, 2 ** 32))
-      tags.add(tagOf(hostId, 2 ** 32 + 1))
+      const { hostId } = createTestIdentity(number)
+      for (let generation = 0; generation < 20; generation++)
+        tags.add(computeInstanceId(hostId, generation))
+      tags.add(computeInstanceId(hostId, 2 ** 32))
+      tags.add(computeInstanceId(hostId, 2 ** 32 + 1))
     }
     expect(tags.size).toBe(200 * 22)
   })
 
   test("does not depend on the node's name or address", () => {
-    const moved = { ...node(1), name: 'other', address: '10.9.9.9:1' }
-    expect(identityOf(moved).tag).toBe(node(1).tag)
+    const moved = { ...createTestIdentity(1), name: 'other', address: '10.9.9.9:1' }
+    expect(createIdentity(moved).tag).toBe(createTestIdentity(1).tag)
   })
 })

@@ -3,28 +3,28 @@
  * one cut off.
  */
 import { expect, test } from '@jest/globals'
-import { Isolation } from '../../src/gossip/probes/health.js'
+import { IsolationGuard } from '../../src/gossip/probes/local-health.js'
 
-const CAP = 6000
+const CAP_MS = 6000
 
 test('a failed probe is ignored if no member has responded since it began', () => {
-  const isolation = new Isolation(CAP, 0)
-  isolation.proved(1000)
-  expect(isolation.explains(1001, 1500, 5)).toBe(true)
-  expect(isolation.explains(1000, 1500, 5)).toBe(false)
-  isolation.proved(1200)
-  expect(isolation.explains(1001, 1500, 5)).toBe(false)
+  const isolation = new IsolationGuard(CAP_MS, 0)
+  isolation.recordConnectivity(1000)
+  expect(isolation.isIsolatedSince(1001, 1500, 5)).toBe(true)
+  expect(isolation.isIsolatedSince(1000, 1500, 5)).toBe(false)
+  isolation.recordConnectivity(1200)
+  expect(isolation.isIsolatedSince(1001, 1500, 5)).toBe(false)
 })
 
 test('failures are ignored only up to the cap, so a sole survivor can still mark its peers down', () => {
-  const isolation = new Isolation(CAP, 0)
-  expect(isolation.explains(100, CAP, 3)).toBe(true)
-  expect(isolation.explains(100, CAP + 1, 3)).toBe(false)
+  const isolation = new IsolationGuard(CAP_MS, 0)
+  expect(isolation.isIsolatedSince(100, CAP_MS, 3)).toBe(true)
+  expect(isolation.isIsolatedSince(100, CAP_MS + 1, 3)).toBe(false)
 })
 
 test('failures are never ignored in a cluster of two, which has no third member to respond', () => {
-  const isolation = new Isolation(CAP, 0)
-  expect([1, 2, 3].map((present) => isolation.explains(100, 200, present))).toEqual([
+  const isolation = new IsolationGuard(CAP_MS, 0)
+  expect([1, 2, 3].map((present) => isolation.isIsolatedSince(100, 200, present))).toEqual([
     false,
     false,
     true,
@@ -32,14 +32,17 @@ test('failures are never ignored in a cluster of two, which has no third member 
 })
 
 test('a process pause does not count toward the isolation cap', () => {
-  const isolation = new Isolation(CAP, 0)
-  isolation.shift(10000)
-  expect(isolation.explains(10100, 10200, 5)).toBe(true)
-  expect(isolation.explains(9900, 10200, 5)).toBe(false)
+  const isolation = new IsolationGuard(CAP_MS, 0)
+  isolation.compensateForPause(10000)
+  expect(isolation.isIsolatedSince(10100, 10200, 5)).toBe(true)
+  expect(isolation.isIsolatedSince(9900, 10200, 5)).toBe(false)
 })
 
 test('isolation is reported as expired once the cap has passed', () => {
-  const isolation = new Isolation(CAP, 0)
-  isolation.proved(1000)
-  expect([isolation.outlasted(1000 + CAP), isolation.outlasted(1001 + CAP)]).toEqual([false, true])
+  const isolation = new IsolationGuard(CAP_MS, 0)
+  isolation.recordConnectivity(1000)
+  expect([isolation.hasTimedOut(1000 + CAP_MS), isolation.hasTimedOut(1001 + CAP_MS)]).toEqual([
+    false,
+    true,
+  ])
 })

@@ -6,26 +6,29 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import {
-  Accrual,
-  deviationsFor,
-  PHI_MAX,
-  phiOf,
+  PhiAccrual,
+  deviationsForPhi,
+  MAX_PHI,
+  computePhi,
   type PhiSettings,
 } from '../../src/gossip/probes/phi.js'
 import { sample } from '../soak.js'
 
 /** Akka's defaults, as far as they apply. */
 const akka: PhiSettings = { phiWindow: 1000, phiFloor: 100, phiPause: 0 }
-const PRIOR = 1000
+const PRIOR_INTERVAL_MS = 1000
 
-function after(arrivals: readonly number[], settings: Partial<PhiSettings> = {}): Accrual {
+function createDetector(
+  arrivals: readonly number[],
+  settings: Partial<PhiSettings> = {},
+): PhiAccrual {
   const [first = 0, ...rest] = arrivals
-  const accrual = new Accrual({ ...akka, ...settings }, PRIOR, first)
-  for (const arrival of rest) accrual.arrive(arrival)
+  const accrual = new PhiAccrual({ ...akka, ...settings }, PRIOR_INTERVAL_MS, first)
+  for (const arrival of rest) accrual.recordHeartbeat(arrival)
   return accrual
 }
 
-const every = (count: number, step: number): number[] =>
+const regularArrivals = (count: number, step: number): number[] =>
   Array.from({ length: count }, (_, i) => i * step)
 
 describe('phi as a function of standard deviations', () => {
@@ -47,19 +50,19 @@ describe('phi as a function of standard deviations', () => {
     [7.5, 18.1326767801],
     [8, 21.2416002122],
   ])('at %d is %d', (deviations, expected) => {
-    expect(phiOf(deviations)).toBeCloseTo(expected, 9)
+    expect(computePhi(deviations)).toBeCloseTo(expected, 9)
   })
 
   test.each([[10], [15], [1e9], [Infinity]])('at %d is capped at the maximum', (deviations) => {
-    expect(phiOf(deviations)).toBe(PHI_MAX)
+    expect(computePhi(deviations)).toBe(MAX_PHI)
   })
 
   test('is monotonic and lies between 0 and the maximum', () => {
     const some = fc.double({ min: -100, max: 100, noNaN: true })
     fc.assert(
       fc.property(some, some, (a, b) => {
-        const [low, high] = [phiOf(Math.min(a, b)), phiOf(Math.max(a, b))]
-        expect(low >= 0 && low <= high && high <= PHI_MAX).toBe(true)
+        const [low, high] = [computePhi(Math.min(a, b)), computePhi(Math.max(a, b))]
+        expect(low >= 0 && low <= high && high <= MAX_PHI).toBe(true)
       }),
       { numRuns: sample(500, 100) },
     )
@@ -69,7 +72,7 @@ describe('phi as a function of standard deviations', () => {
     // 1 - the distribution function at 0, 0.6, 1.5, 2, 2.5, 3.5 and 4 (AccrualFailureDetectorSpec).
     const tails = [0.5, 0.2743, 0.0668, 0.02275, 0.00621, 0.00023, 0.00003]
     ;[0, 0.6, 1.5, 2, 2.5, 3.5, 4].forEach((deviations, i) => {
-      expect(Math.abs(10 ** -phiOf(deviations) - (tails[i] ?? NaN))).toBeLessThan(2e-4)
+      expect(Math.abs(10 ** -computePhi(deviations) - (tails[i] ?? NaN))).toBeLessThan(2e-4)
     })
   })
 })
@@ -78,36 +81,39 @@ describe('the inverse of phi', () => {
   test('returns the smallest deviation that reaches the threshold', () => {
     fc.assert(
       fc.property(fc.double({ min: 0.32, max: 25.4, noNaN: true }), (phi) => {
-        const deviations = deviationsFor(phi)
-        expect(phiOf(deviations)).toBeGreaterThanOrEqual(phi)
-        expect(phiOf(deviations - 1e-9)).toBeLessThan(phi)
+        const deviations = deviationsForPhi(phi)
+        expect(computePhi(deviations)).toBeGreaterThanOrEqual(phi)
+        expect(computePhi(deviations - 1e-9)).toBeLessThan(phi)
       }),
     )
-    expect(deviationsFor(8)).toBeCloseTo(5.225986644, 8)
+    expect(deviationsForPhi(8)).toBeCloseTo(5.225986644, 8)
   })
 
   test.each([[0.3], [25.5], [NaN]])('throws for the threshold %d', (phi) => {
-    expect(() => deviationsFor(phi)).toThrow('threshold')
+    expect(() => deviationsForPhi(phi)).toThrow('threshold')
   })
 })
 
 describe('cases of AccrualFailureDetectorSpec', () => {
   test('after a single heartbeat, the prior is used with a deviation of a quarter', () => {
-    const accrual = after([0])
+    const accrual = createDetector([0])
     expect(accrual.phi(1000)).toBeCloseTo(0.30103, 5)
     expect(accrual.phi(2000)).toBeCloseTo(4.7366946, 6)
     expect(accrual.phi(3000)).toBeCloseTo(21.2416, 4)
   })
 
   test('missed heartbeats', () => {
-    const accrual = after([0, 1000, 1100])
+    const accrual = createDetector([0, 1000, 1100])
     expect(accrual.phi(1200)).toBeCloseTo(0.025714294, 8)
-    expect(accrual.phi(8200)).toBe(PHI_MAX)
+    expect(accrual.phi(8200)).toBe(MAX_PHI)
   })
 
   test('an acceptable pause is tolerated, but a longer one raises phi', () => {
-    expect(after(every(4, 1000), { phiPause: 3000 }).phi(7000)).toBeCloseTo(0.30103, 5)
-    const later = after([...every(6, 1000), 6000], { phiPause: 3000 })
+    expect(createDetector(regularArrivals(4, 1000), { phiPause: 3000 }).phi(7000)).toBeCloseTo(
+      0.30103,
+      5,
+    )
+    const later = createDetector([...regularArrivals(6, 1000), 6000], { phiPause: 3000 })
     expect(later.phi(6500)).toBeLessThan(1e-9)
     expect(later.phi(11000)).toBeCloseTo(21.2416, 4)
   })
@@ -115,21 +121,21 @@ describe('cases of AccrualFailureDetectorSpec', () => {
   test('a long pause is excluded from the window, and phi recovers afterwards', () => {
     // Akka discards any interval that ended in unavailability. This detector discards intervals of
     // at least ten times the prior.
-    const accrual = after(every(1000, 1000), { phiPause: 3000, phiWindow: 64 })
-    expect(accrual.phi(1299000)).toBe(PHI_MAX)
-    accrual.arrive(1299100)
+    const accrual = createDetector(regularArrivals(1000, 1000), { phiPause: 3000, phiWindow: 64 })
+    expect(accrual.phi(1299000)).toBe(MAX_PHI)
+    accrual.recordHeartbeat(1299100)
     expect(accrual.phi(1300000)).toBe(0)
-    accrual.arrive(1300100)
+    accrual.recordHeartbeat(1300100)
     expect(accrual.phi(1307100)).toBeGreaterThan(8)
-    accrual.arrive(1307200)
+    accrual.recordHeartbeat(1307200)
     expect(accrual.phi(1308100)).toBeLessThan(0.01)
   })
 
   test('a window of three discards older intervals', () => {
     const arrivals = [0, 100, 200, 300]
     const [early, late] = [arrivals, [...arrivals, 1000, 1500, 2000, 2500]]
-    expect(after(early, { phiWindow: 3 }).phi(400)).toBeCloseTo(0.30103, 5)
-    expect(after(late, { phiWindow: 3 }).phi(3000)).toBeCloseTo(0.30103, 5)
+    expect(createDetector(early, { phiWindow: 3 }).phi(400)).toBeCloseTo(0.30103, 5)
+    expect(createDetector(late, { phiWindow: 3 }).phi(3000)).toBeCloseTo(0.30103, 5)
   })
 })
 
@@ -138,8 +144,8 @@ describe('the sampling window', () => {
    * Derives the detector's mean and standard deviation from the times at which it reaches 0 and 1
    * deviations.
    */
-  function statistics(accrual: Accrual, last: number): [number, number] {
-    return [accrual.reaches(0) - last, accrual.reaches(1) - accrual.reaches(0)]
+  function statistics(accrual: PhiAccrual, last: number): [number, number] {
+    return [accrual.thresholdTime(0) - last, accrual.thresholdTime(1) - accrual.thresholdTime(0)]
   }
 
   test('matches a recomputed mean and deviation, including the prior samples', () => {
@@ -147,9 +153,9 @@ describe('the sampling window', () => {
     const size = fc.integer({ min: 2, max: 8 })
     fc.assert(
       fc.property(fc.array(interval, { maxLength: 30 }), size, (intervals, phiWindow) => {
-        const accrual = after([0], { phiWindow, phiFloor: 1e-6 })
+        const accrual = createDetector([0], { phiWindow, phiFloor: 1e-6 })
         let now = 0
-        for (const step of intervals) accrual.arrive((now += step))
+        for (const step of intervals) accrual.recordHeartbeat((now += step))
         const kept = [750, 1250, ...intervals].slice(-phiWindow)
         const mean = kept.reduce((all, one) => all + one, 0) / kept.length
         const squares = kept.reduce((all, one) => all + (one - mean) ** 2, 0)
@@ -166,9 +172,9 @@ describe('the sampling window', () => {
       [[100, 110, 90, 140], 113.333333, 422.222222],
       [[100, 110, 90, 140, 80], 103.333333, 688.88888889],
     ] as const) {
-      const accrual = after([0], { phiWindow: 3, phiFloor: 1e-6 })
+      const accrual = createDetector([0], { phiWindow: 3, phiFloor: 1e-6 })
       let now = 0
-      for (const sample of samples) accrual.arrive((now += sample))
+      for (const sample of samples) accrual.recordHeartbeat((now += sample))
       const found = statistics(accrual, now)
       expect(found[0]).toBeCloseTo(mean, 5)
       expect(found[1] ** 2).toBeCloseTo(variance, 5)
@@ -176,30 +182,33 @@ describe('the sampling window', () => {
   })
 
   test('uses the minimum deviation if all intervals are equal', () => {
-    const accrual = after(every(2000, 333.3), { phiWindow: 64 })
+    const accrual = createDetector(regularArrivals(2000, 333.3), { phiWindow: 64 })
     expect(statistics(accrual, 1999 * 333.3)[1]).toBeCloseTo(100, 6)
   })
 })
 
 describe("a peer's silence", () => {
   test('crosses the threshold at the predicted time, and is reset by any sign of life', () => {
-    const accrual = after(every(20, 1000))
-    const at = accrual.reaches(deviationsFor(8))
+    const accrual = createDetector(regularArrivals(20, 1000))
+    const at = accrual.thresholdTime(deviationsForPhi(8))
     expect(accrual.phi(at - 1)).toBeLessThan(8)
     expect(accrual.phi(at + 1)).toBeGreaterThan(8)
-    accrual.touch(at)
+    accrual.resetSilence(at)
     expect(accrual.phi(at + 1)).toBeLessThan(0.1)
-    expect(accrual.reaches(0) - at).toBeCloseTo(1000, 6)
+    expect(accrual.thresholdTime(0) - at).toBeCloseTo(1000, 6)
   })
 
   test('does not count during a local process pause', () => {
-    const [still, well] = [after(every(20, 1000)), after(every(20, 1000))]
-    still.shift(5000)
+    const [still, well] = [
+      createDetector(regularArrivals(20, 1000)),
+      createDetector(regularArrivals(20, 1000)),
+    ]
+    still.compensateForPause(5000)
     expect(still.phi(25000)).toBe(well.phi(20000))
   })
 
   test('ended by two simultaneous arrivals yields one interval', () => {
-    const accrual = after([0, 1000, 1000])
-    expect(accrual.reaches(0)).toBeCloseTo(2000, 6)
+    const accrual = createDetector([0, 1000, 1000])
+    expect(accrual.thresholdTime(0)).toBeCloseTo(2000, 6)
   })
 })

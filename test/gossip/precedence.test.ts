@@ -8,31 +8,32 @@ import {
   isBanned,
   isGone,
   isPresent,
-  states,
+  MEMBER_STATES,
   supersedes,
   type MemberState,
 } from '../../src/gossip/precedence.js'
 import { sample } from '../soak.js'
 
-interface Stated {
+interface StateVersion {
   readonly state: MemberState
   readonly incarnation: number
 }
 
-const stated: fc.Arbitrary<Stated> = fc.record({
-  state: fc.constantFrom(...states),
+const stateVersion: fc.Arbitrary<StateVersion> = fc.record({
+  state: fc.constantFrom(...MEMBER_STATES),
   incarnation: fc.nat(4),
 })
 
 /** Applies the updates in order and returns the resulting state. */
-function merge(claims: readonly Stated[]): Stated | undefined {
-  let held = claims[0]
-  for (const heard of claims) if (held !== undefined && supersedes(heard, held)) held = heard
-  return held
+function merge(claims: readonly StateVersion[]): StateVersion | undefined {
+  let current = claims[0]
+  for (const received of claims)
+    if (current !== undefined && supersedes(received, current)) current = received
+  return current
 }
 
 /** Drops the incarnation of a tombstone, for which it is irrelevant. */
-function meaning(claim: Stated | undefined): unknown {
+function normalize(claim: StateVersion | undefined): unknown {
   return claim === undefined || isGone(claim.state) ? claim?.state : claim
 }
 
@@ -78,9 +79,9 @@ describe('precedence of member updates', () => {
     ['replaced', 'left', '456'],
     ['replaced', 'removed', ''],
     ['replaced', 'replaced', ''],
-  ] as const)('received %s overrides stored %s at incarnations %j', (heard, held, wins) => {
+  ] as const)('received %s overrides stored %s at incarnations %j', (received, current, wins) => {
     const found = [4, 5, 6].filter((incarnation) =>
-      supersedes({ state: heard, incarnation }, { state: held, incarnation: 5 }),
+      supersedes({ state: received, incarnation }, { state: current, incarnation: 5 }),
     )
     expect(found.join('')).toBe(wins)
   })
@@ -89,7 +90,7 @@ describe('precedence of member updates', () => {
 describe('precedence is a strict order', () => {
   test('it is irreflexive and asymmetric', () => {
     fc.assert(
-      fc.property(stated, stated, (a, b) => {
+      fc.property(stateVersion, stateVersion, (a, b) => {
         expect(supersedes(a, a)).toBe(false)
         expect(supersedes(a, b) && supersedes(b, a)).toBe(false)
       }),
@@ -98,16 +99,16 @@ describe('precedence is a strict order', () => {
 
   test('updates that do not override each other are equivalent', () => {
     fc.assert(
-      fc.property(stated, stated, (a, b) => {
+      fc.property(stateVersion, stateVersion, (a, b) => {
         fc.pre(!supersedes(a, b) && !supersedes(b, a))
-        expect(meaning(a)).toEqual(meaning(b))
+        expect(normalize(a)).toEqual(normalize(b))
       }),
     )
   })
 
   test('it is transitive', () => {
     fc.assert(
-      fc.property(stated, stated, stated, (a, b, c) => {
+      fc.property(stateVersion, stateVersion, stateVersion, (a, b, c) => {
         fc.pre(supersedes(a, b) && supersedes(b, c))
         expect(supersedes(a, c)).toBe(true)
       }),
@@ -117,7 +118,7 @@ describe('precedence is a strict order', () => {
 
   test('reordered and duplicated updates converge to the same state', () => {
     const reordered = fc
-      .array(stated, { minLength: 1, maxLength: 8 })
+      .array(stateVersion, { minLength: 1, maxLength: 8 })
       .chain((claims) =>
         fc.tuple(
           fc.constant(claims),
@@ -126,7 +127,7 @@ describe('precedence is a strict order', () => {
       )
     fc.assert(
       fc.property(reordered, ([claims, again]) => {
-        expect(meaning(merge(again))).toEqual(meaning(merge(claims)))
+        expect(normalize(merge(again))).toEqual(normalize(merge(claims)))
       }),
       { numRuns: sample(500, 150) },
     )
@@ -134,7 +135,7 @@ describe('precedence is a strict order', () => {
 })
 
 test('each state is classified correctly as present, gone or banned', () => {
-  expect(states.filter(isPresent)).toEqual(['alive', 'suspect'])
-  expect(states.filter(isGone)).toEqual(['left', 'removed', 'replaced'])
-  expect(states.filter(isBanned)).toEqual(['removed', 'replaced'])
+  expect(MEMBER_STATES.filter(isPresent)).toEqual(['alive', 'suspect'])
+  expect(MEMBER_STATES.filter(isGone)).toEqual(['left', 'removed', 'replaced'])
+  expect(MEMBER_STATES.filter(isBanned)).toEqual(['removed', 'replaced'])
 })

@@ -1,82 +1,82 @@
 /** Tests round-trip time estimates and the ack timeout derived from them, per member or pooled. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { deviationsFor, phiOf } from '../../src/gossip/probes/phi.js'
-import { RoundTrips } from '../../src/gossip/probes/round-trip.js'
+import { deviationsForPhi, computePhi } from '../../src/gossip/probes/phi.js'
+import { RttEstimator } from '../../src/gossip/probes/round-trip.js'
 
 const settings = { ackFloor: 150, ackPrior: 200, ackCap: 500, lagCap: 20000, phiThreshold: 8 }
 const trip = fc.double({ min: 0.01, max: 5000, noNaN: true })
 
 describe('the ack timeout', () => {
   test('equals the prior before any measurement', () => {
-    expect(new RoundTrips(settings).patience(3)).toBe(200)
+    expect(new RttEstimator(settings).probeTimeout(3)).toBe(200)
   })
 
   test('lies between floor and cap after any measurements', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(20), trip), { minLength: 1 }), (measured) => {
-        const trips = new RoundTrips(settings)
-        for (const [row, millis] of measured) trips.measured(row, millis)
+        const trips = new RttEstimator(settings)
+        for (const [row, millis] of measured) trips.addSample(row, millis)
         for (let row = 0; row < 30; row++) {
-          expect(trips.patience(row)).toBeGreaterThanOrEqual(150)
-          expect(trips.patience(row)).toBeLessThanOrEqual(500)
+          expect(trips.probeTimeout(row)).toBeGreaterThanOrEqual(150)
+          expect(trips.probeTimeout(row)).toBeLessThanOrEqual(500)
         }
       }),
     )
   })
 
   test('is the delay at which phi reaches the threshold', () => {
-    const trips = new RoundTrips({ ...settings, ackFloor: 0, ackCap: 60000 })
-    for (let i = 0; i < 200; i++) trips.measured(1, 100)
-    expect(trips.patience(1)).toBeCloseTo(100 + deviationsFor(8) * 10, 3)
-    expect(trips.phi(1, trips.patience(1))).toBeCloseTo(8, 3)
-    expect(trips.phi(1, 110)).toBeCloseTo(phiOf(1), 3)
+    const trips = new RttEstimator({ ...settings, ackFloor: 0, ackCap: 60000 })
+    for (let i = 0; i < 200; i++) trips.addSample(1, 100)
+    expect(trips.probeTimeout(1)).toBeCloseTo(100 + deviationsForPhi(8) * 10, 3)
+    expect(trips.phi(1, trips.probeTimeout(1))).toBeCloseTo(8, 3)
+    expect(trips.phi(1, 110)).toBeCloseTo(computePhi(1), 3)
   })
 
   test('of an unmeasured member is derived from the pooled measurements', () => {
-    const trips = new RoundTrips({ ...settings, ackFloor: 0, ackCap: 60000 })
-    for (let row = 1; row < 50; row++) trips.measured(row, 40)
-    expect(trips.patience(99)).toBeGreaterThan(40)
-    expect(trips.patience(99)).toBeLessThan(150)
+    const trips = new RttEstimator({ ...settings, ackFloor: 0, ackCap: 60000 })
+    for (let row = 1; row < 50; row++) trips.addSample(row, 40)
+    expect(trips.probeTimeout(99)).toBeGreaterThan(40)
+    expect(trips.probeTimeout(99)).toBeLessThan(150)
   })
 })
 
 describe('the lag of a member', () => {
   test('is 0 while its acks arrive within the timeout cap', () => {
-    const trips = new RoundTrips(settings)
-    expect(trips.lag(1)).toBe(0)
-    for (let i = 0; i < 20; i++) trips.measured(1, 400)
-    expect(trips.lag(1)).toBe(0)
+    const trips = new RttEstimator(settings)
+    expect(trips.slowMemberAllowance(1)).toBe(0)
+    for (let i = 0; i < 20; i++) trips.addSample(1, 400)
+    expect(trips.slowMemberAllowance(1)).toBe(0)
   })
 
   test('tracks late acks up to the lag cap, and returns to 0 when acks are timely again', () => {
-    const trips = new RoundTrips(settings)
-    for (let i = 0; i < 50; i++) trips.measured(1, 5000)
-    expect(trips.lag(1)).toBeCloseTo(4520, 0)
-    for (let i = 0; i < 50; i++) trips.measured(1, 60_000)
-    expect(trips.lag(1)).toBe(20_000)
-    for (let i = 0; i < 60; i++) trips.measured(1, 20)
-    expect(trips.lag(1)).toBe(0)
+    const trips = new RttEstimator(settings)
+    for (let i = 0; i < 50; i++) trips.addSample(1, 5000)
+    expect(trips.slowMemberAllowance(1)).toBeCloseTo(4520, 0)
+    for (let i = 0; i < 50; i++) trips.addSample(1, 60_000)
+    expect(trips.slowMemberAllowance(1)).toBe(20_000)
+    for (let i = 0; i < 60; i++) trips.addSample(1, 20)
+    expect(trips.slowMemberAllowance(1)).toBe(0)
   })
 })
 
 describe('the smoothed round-trip time', () => {
   test('starts at the first sample and moves an eighth of the way to each later one', () => {
-    const trips = new RoundTrips(settings)
-    expect(trips.of(1)).toBeNull()
-    trips.measured(1, 80)
-    expect(trips.of(1)).toBe(80)
-    trips.measured(1, 160)
-    expect(trips.of(1)).toBe(90)
-    expect(trips.of(2)).toBeNull()
+    const trips = new RttEstimator(settings)
+    expect(trips.getMean(1)).toBeNull()
+    trips.addSample(1, 80)
+    expect(trips.getMean(1)).toBe(80)
+    trips.addSample(1, 160)
+    expect(trips.getMean(1)).toBe(90)
+    expect(trips.getMean(2)).toBeNull()
   })
 
   test('stays within the range of the samples', () => {
     fc.assert(
       fc.property(fc.array(trip, { minLength: 1 }), (measured) => {
-        const trips = new RoundTrips(settings)
-        for (const millis of measured) trips.measured(1, millis)
-        const found = trips.of(1) ?? NaN
+        const trips = new RttEstimator(settings)
+        for (const millis of measured) trips.addSample(1, millis)
+        const found = trips.getMean(1) ?? NaN
         expect(found).toBeGreaterThanOrEqual(Math.min(...measured) * 0.999)
         expect(found).toBeLessThanOrEqual(Math.max(...measured) * 1.001)
       }),
@@ -84,10 +84,10 @@ describe('the smoothed round-trip time', () => {
   })
 
   test('of a forgotten member is cleared, but the pooled estimate remains', () => {
-    const trips = new RoundTrips(settings)
-    trips.measured(40, 300)
+    const trips = new RttEstimator(settings)
+    trips.addSample(40, 300)
     trips.forget(40)
-    expect(trips.of(40)).toBeNull()
-    expect(trips.patience(40)).toBe(500)
+    expect(trips.getMean(40)).toBeNull()
+    expect(trips.probeTimeout(40)).toBe(500)
   })
 })

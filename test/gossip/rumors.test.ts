@@ -6,23 +6,27 @@ import { describe, expect, test } from '@jest/globals'
 import { serialize } from 'node:v8'
 import fc from 'fast-check'
 import { Writer } from '../../src/base/bytes.js'
-import { NEWS, Rumors, type News } from '../../src/gossip/dissemination/rumors.js'
+import {
+  RUMOR_CONTENT,
+  RumorQueue,
+  type PendingRumor,
+} from '../../src/gossip/dissemination/rumors.js'
 
 /**
  * Fills a datagram that has space for the given number of rumors.
  * @returns the indexes of the members whose rumors were included
  */
-function told(rumors: Rumors, room: number, present = 9): number[] {
-  const out = new Writer(1000).reset(room)
-  const count = rumors.fill(out, present, (into, { row }) => into.u8(row))
+function fillDatagram(rumors: RumorQueue, capacity: number, present = 9): number[] {
+  const out = new Writer(1000).reset(capacity)
+  const count = rumors.fill(out, present, (into, { index }) => into.u8(index))
   const rows = [...out.take()]
   expect(rows).toHaveLength(count)
   return rows
 }
 
 /** Returns the queued rumors as they are passed to the encoder. */
-function newsOf(rumors: Rumors): News[] {
-  const all: News[] = []
+function listPendingRumors(rumors: RumorQueue): PendingRumor[] {
+  const all: PendingRumor[] = []
   rumors.fill(new Writer(10), 9, (_, news) => void all.push({ ...news }))
   return all
 }
@@ -37,57 +41,57 @@ describe('a rumor', () => {
       [100, 12],
       [9999, 16],
     ] as const) {
-      const rumors = new Rumors(4)
-      rumors.spread(1, NEWS.state)
+      const rumors = new RumorQueue(4)
+      rumors.spread(1, RUMOR_CONTENT.state)
       let count = 0
-      while (rumors.pending) count += told(rumors, 10, present).length
+      while (rumors.hasPending) count += fillDatagram(rumors, 10, present).length
       expect(count).toBe(times)
     }
   })
 
   test('does not leak memory if updates always arrive faster than they can be sent', () => {
-    const rumors = new Rumors(4)
+    const rumors = new RumorQueue(4)
     for (let sent = 0; sent < 1000; sent++) {
-      for (let row = 1; row <= 10; row++) rumors.spread(row, NEWS.facts)
-      told(rumors, 2)
+      for (let row = 1; row <= 10; row++) rumors.spread(row, RUMOR_CONTENT.facts)
+      fillDatagram(rumors, 2)
     }
     expect(serialize(rumors).length).toBeLessThan(1500)
   })
 
   test('resets its send count when the member is updated again', () => {
-    const rumors = new Rumors(4)
-    rumors.spread(1, NEWS.state)
-    for (let i = 0; i < 3; i++) told(rumors, 10)
-    rumors.spread(1, NEWS.state)
+    const rumors = new RumorQueue(4)
+    rumors.spread(1, RUMOR_CONTENT.state)
+    for (let i = 0; i < 3; i++) fillDatagram(rumors, 10)
+    rumors.spread(1, RUMOR_CONTENT.state)
     let count = 0
-    while (rumors.pending) count += told(rumors, 10).length
+    while (rumors.hasPending) count += fillDatagram(rumors, 10).length
     expect(count).toBe(4)
   })
 
   test('is forgotten with its member', () => {
-    const rumors = new Rumors(4)
-    rumors.spread(1, NEWS.state)
+    const rumors = new RumorQueue(4)
+    rumors.spread(1, RUMOR_CONTENT.state)
     rumors.forget(1)
-    expect([rumors.pending, told(rumors, 10)]).toEqual([false, []])
+    expect([rumors.hasPending, fillDatagram(rumors, 10)]).toEqual([false, []])
   })
 })
 
 describe('rumor priority', () => {
   test('every rumor is sent once before any is repeated', () => {
-    const rumors = new Rumors(4)
-    for (let row = 1; row <= 9; row++) rumors.spread(row, NEWS.state)
-    const order = Array.from({ length: 6 }, () => told(rumors, 3)).flat()
+    const rumors = new RumorQueue(4)
+    for (let row = 1; row <= 9; row++) rumors.spread(row, RUMOR_CONTENT.state)
+    const order = Array.from({ length: 6 }, () => fillDatagram(rumors, 3)).flat()
     expect(order.slice(0, 9)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9])
     expect(new Set(order.slice(9))).toEqual(new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]))
   })
 
   test('a new rumor precedes those already sent', () => {
-    const rumors = new Rumors(4)
-    rumors.spread(1, NEWS.state)
-    rumors.spread(2, NEWS.state)
-    told(rumors, 2)
-    rumors.spread(3, NEWS.state)
-    expect(told(rumors, 2)).toEqual([3, 1])
+    const rumors = new RumorQueue(4)
+    rumors.spread(1, RUMOR_CONTENT.state)
+    rumors.spread(2, RUMOR_CONTENT.state)
+    fillDatagram(rumors, 2)
+    rumors.spread(3, RUMOR_CONTENT.state)
+    expect(fillDatagram(rumors, 2)).toEqual([3, 1])
   })
 
   test('send counts of pending rumors never differ by more than one', () => {
@@ -97,16 +101,16 @@ describe('rumor priority', () => {
     })
     fc.assert(
       fc.property(run, ({ rows, rooms }) => {
-        const rumors = new Rumors(32)
+        const rumors = new RumorQueue(32)
         const counts = new Map<number, number>()
         for (let row = 1; row <= rows; row++) {
-          rumors.spread(row, NEWS.state)
+          rumors.spread(row, RUMOR_CONTENT.state)
           counts.set(row, 0)
         }
-        for (const room of rooms) {
-          const now = told(rumors, room)
+        for (const capacity of rooms) {
+          const now = fillDatagram(rumors, capacity)
           expect(new Set(now).size).toBe(now.length)
-          expect(now).toHaveLength(Math.min(room, rows))
+          expect(now).toHaveLength(Math.min(capacity, rows))
           for (const row of now) counts.set(row, (counts.get(row) ?? 0) + 1)
           const values = [...counts.values()]
           expect(Math.max(...values) - Math.min(...values)).toBeLessThanOrEqual(1)
@@ -118,54 +122,60 @@ describe('rumor priority', () => {
 
 describe('updates about one member', () => {
   test('merge into one rumor, with metadata from the oldest version on', () => {
-    const rumors = new Rumors(4)
-    rumors.spread(1, NEWS.facts, 7)
-    rumors.spread(1, NEWS.state)
-    rumors.spread(1, NEWS.facts, 5)
-    rumors.spread(1, NEWS.facts, 9)
-    rumors.spread(1, NEWS.introduction)
-    const what = NEWS.facts | NEWS.state | NEWS.introduction
-    expect(newsOf(rumors)).toEqual([{ row: 1, what, after: 5, sends: 0 }])
+    const rumors = new RumorQueue(4)
+    rumors.spread(1, RUMOR_CONTENT.facts, 7)
+    rumors.spread(1, RUMOR_CONTENT.state)
+    rumors.spread(1, RUMOR_CONTENT.facts, 5)
+    rumors.spread(1, RUMOR_CONTENT.facts, 9)
+    rumors.spread(1, RUMOR_CONTENT.introduction)
+    const what = RUMOR_CONTENT.facts | RUMOR_CONTENT.state | RUMOR_CONTENT.introduction
+    expect(listPendingRumors(rumors)).toEqual([
+      { index: 1, content: what, afterVersion: 5, sendCount: 0 },
+    ])
   })
 
   test('keep the starting version of metadata that is merged into a state rumor', () => {
-    const rumors = new Rumors(4)
-    rumors.spread(1, NEWS.state)
-    rumors.spread(1, NEWS.facts, 7)
-    expect(newsOf(rumors)).toMatchObject([{ what: NEWS.facts | NEWS.state, after: 7 }])
+    const rumors = new RumorQueue(4)
+    rumors.spread(1, RUMOR_CONTENT.state)
+    rumors.spread(1, RUMOR_CONTENT.facts, 7)
+    expect(listPendingRumors(rumors)).toMatchObject([
+      { content: RUMOR_CONTENT.facts | RUMOR_CONTENT.state, afterVersion: 7 },
+    ])
   })
 
   test('occupy one queue entry however often they are queued', () => {
-    const rumors = new Rumors(4)
-    for (let i = 0; i < 50; i++) rumors.spread(1, NEWS.facts, i)
-    let asked = 0
+    const rumors = new RumorQueue(4)
+    for (let i = 0; i < 50; i++) rumors.spread(1, RUMOR_CONTENT.facts, i)
+    let encodeCalls = 0
     rumors.fill(new Writer(10).reset(0), 9, (into) => {
-      asked++
+      encodeCalls++
       into.u8(1)
     })
-    expect(asked).toBe(1)
+    expect(encodeCalls).toBe(1)
   })
 })
 
 describe('filling a datagram', () => {
   test('skips a rumor that does not fit and adds smaller ones after it', () => {
-    const rumors = new Rumors(4)
-    for (let row = 1; row <= 3; row++) rumors.spread(row, NEWS.state)
+    const rumors = new RumorQueue(4)
+    for (let row = 1; row <= 3; row++) rumors.spread(row, RUMOR_CONTENT.state)
     const out = new Writer(10).reset(4)
-    rumors.fill(out, 9, (into, { row }) => into.raw(new Uint8Array(row === 1 ? 5 : 2).fill(row)))
+    rumors.fill(out, 9, (into, { index }) =>
+      into.raw(new Uint8Array(index === 1 ? 5 : 2).fill(index)),
+    )
     expect([...out.take()]).toEqual([2, 2, 3, 3])
-    expect(told(rumors, 1)).toEqual([1])
+    expect(fillDatagram(rumors, 1)).toEqual([1])
   })
 
   test('stops after four rumors that do not fit', () => {
-    const rumors = new Rumors(4)
-    for (let row = 1; row <= 100; row++) rumors.spread(row, NEWS.state)
-    let asked = 0
-    rumors.fill(new Writer(10).reset(0), 9, (into, { row }) => {
-      asked++
-      into.u8(row)
+    const rumors = new RumorQueue(4)
+    for (let row = 1; row <= 100; row++) rumors.spread(row, RUMOR_CONTENT.state)
+    let encodeCalls = 0
+    rumors.fill(new Writer(10).reset(0), 9, (into, { index }) => {
+      encodeCalls++
+      into.u8(index)
     })
-    expect(asked).toBe(4)
-    expect(told(rumors, 200)).toHaveLength(100)
+    expect(encodeCalls).toBe(4)
+    expect(fillDatagram(rumors, 200)).toHaveLength(100)
   })
 })

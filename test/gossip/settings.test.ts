@@ -1,7 +1,7 @@
 /** Tests that the default gossip settings and every profile are valid and consistent. */
 import { describe, expect, test } from '@jest/globals'
-import { settle } from '../../src/base/settings.js'
-import { gossipSettings, settingsFor } from '../../src/gossip/settings.js'
+import { resolveSettings } from '../../src/base/settings.js'
+import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.js'
 
 const declared = Object.entries(gossipSettings)
 
@@ -11,20 +11,21 @@ describe('gossip settings', () => {
       expect(one.default).toBeGreaterThanOrEqual(one.min)
       expect(one.default).toBeLessThanOrEqual(one.max)
     }
-    expect(settle(gossipSettings, { [key]: one.default }).problems).toEqual([])
+    expect(resolveSettings(gossipSettings, { [key]: one.default }).problems).toEqual([])
     expect(one.why).toMatch(/^[A-Z0-9].*\.$/)
   })
 })
 
 describe('gossip profiles', () => {
   test('lan equals the defaults, and calm and wan have longer suspicion timeouts', () => {
-    expect(settingsFor('lan')).toEqual(settle(gossipSettings, {}).values)
-    expect(settingsFor('calm').suspicionFactor).toBe(2)
-    expect(settingsFor('wan').suspicionFactor).toBe(4)
+    expect(createGossipSettings('lan')).toEqual(resolveSettings(gossipSettings, {}).values)
+    expect(createGossipSettings('calm').suspicionFactor).toBe(2)
+    expect(createGossipSettings('wan').suspicionFactor).toBe(4)
   })
 
   test.each(['lan', 'calm', 'wan'] as const)('%s has mutually consistent timeouts', (profile) => {
-    const { ackFloor, ackPrior, ackCap, relayWait, probePeriod, ...rest } = settingsFor(profile)
+    const { ackFloor, ackPrior, ackCap, relayWait, probePeriod, ...rest } =
+      createGossipSettings(profile)
     expect(ackFloor).toBeLessThanOrEqual(ackPrior)
     expect(ackPrior).toBeLessThanOrEqual(ackCap)
     expect(2 * rest.checkGap).toBeLessThan(rest.suspicionFactor * 1000)
@@ -34,7 +35,12 @@ describe('gossip profiles', () => {
   })
 
   test('accept overrides and report every invalid one', () => {
-    expect(settingsFor('calm', { edges: 2 })).toMatchObject({ edges: 2, suspicionFactor: 2 })
-    expect(() => settingsFor('lan', { edges: 99, relays: -1 })).toThrow(/edges: 99.*relays: -1/)
+    expect(createGossipSettings('calm', { edges: 2 })).toMatchObject({
+      edges: 2,
+      suspicionFactor: 2,
+    })
+    expect(() => createGossipSettings('lan', { edges: 99, relays: -1 })).toThrow(
+      /edges: 99.*relays: -1/,
+    )
   })
 })

@@ -28,7 +28,7 @@ const step = fc.oneof(
 )
 
 /** Creates an index backed by a plain array in place of a member table. */
-function indexed(): { index: TagIndex; tags: Tagged[] } {
+function createIndex(): { index: TagIndex; tags: Tagged[] } {
   const tags: Tagged[] = []
   const rows = {
     tag: (place: number) => tags[place]?.tag ?? 0,
@@ -37,19 +37,19 @@ function indexed(): { index: TagIndex; tags: Tagged[] } {
   return { index: new TagIndex(rows, 'tag'), tags }
 }
 
-const row = (tag: number): Tagged => ({ tag, hostTag: 1 })
+const createEntry = (tag: number): Tagged => ({ tag, hostTag: 1 })
 
 test('the index agrees with a Map after any insertions and deletions', () => {
   fc.assert(
     fc.property(fc.array(step, { size: '+1' }), fc.array(tag), (steps, others) => {
-      const { index, tags } = indexed()
+      const { index, tags } = createIndex()
       const map = new Map<number, number>()
       for (const { kind, tag: key } of steps) {
         if (kind === 'delete') {
           index.delete(key)
           map.delete(key)
         } else if (!map.has(key)) {
-          map.set(key, tags.push(row(key)) - 1)
+          map.set(key, tags.push(createEntry(key)) - 1)
           index.add(tags.length - 1)
         }
         expect(index.find(key)).toBe(map.get(key) ?? -1)
@@ -61,8 +61,8 @@ test('the index agrees with a Map after any insertions and deletions', () => {
 })
 
 test('the index grows to thousands of entries and can be emptied again', () => {
-  const { index, tags } = indexed()
-  for (let i = 0; i < 5000; i++) tags.push(row((i + 1) * 0x10001))
+  const { index, tags } = createIndex()
+  for (let i = 0; i < 5000; i++) tags.push(createEntry((i + 1) * 0x10001))
   tags.forEach((_, place) => index.add(place))
   expect(tags.every((key, place) => index.find(key.tag) === place)).toBe(true)
   for (const key of tags) index.delete(key.tag)
@@ -70,8 +70,8 @@ test('the index grows to thousands of entries and can be emptied again', () => {
 })
 
 test('reserving capacity does not change lookups', () => {
-  const { index, tags } = indexed()
-  tags.push(row(5), row(21), row(37))
+  const { index, tags } = createIndex()
+  tags.push(createEntry(5), createEntry(21), createEntry(37))
   index.add(0)
   index.add(1)
   index.reserve(1000)
@@ -80,10 +80,10 @@ test('reserving capacity does not change lookups', () => {
 })
 
 test('key 0 is never found and cannot be inserted', () => {
-  const { index, tags } = indexed()
+  const { index, tags } = createIndex()
   expect(index.find(0)).toBe(-1)
-  for (let key = 1; key <= 8; key++) index.add(tags.push(row(key * 16)) - 1)
+  for (let key = 1; key <= 8; key++) index.add(tags.push(createEntry(key * 16)) - 1)
   expect(index.find(0)).toBe(-1)
-  tags.push(row(0))
+  tags.push(createEntry(0))
   expect(() => index.add(8)).toThrow('a tag is positive')
 })

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Client } from '../../src/client/client.js'
-import { FEATURES } from '../../src/cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { buildCommand, LiveCluster } from '../cli/live-cluster.js'
 import { until } from '../until.js'
 import { RELEASED_BUILDS } from './fixtures.js'
@@ -96,7 +96,7 @@ describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 }
       const readValues = () => Promise.all(['key-5', 'key-6', 'special'].map(readValue))
       const before = await readValues()
       expect(await cluster.ask('config', 'upgrade')).toMatchObject({ code: 0 })
-      await until(async () => (await client.cluster()).features === FEATURES)
+      await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
       expect(await readValues()).toEqual(before)
     })
   },

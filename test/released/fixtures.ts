@@ -1,7 +1,7 @@
 /** The released builds, and the layout of the fixtures that were recorded from them. */
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
-import type { Newcomer } from '../../src/cluster/intent.js'
+import type { JoiningNode } from '../../src/cluster/change-request.js'
 
 export const RELEASED_BUILDS = ['da68b56', '62f1bdf', '1ad6ef40', 'c9db32be'] as const
 
@@ -35,7 +35,7 @@ export type PlannerStep = ({ readonly inputs: string } | { readonly survivors: s
 export interface PlannerHistory {
   readonly level: number
   readonly seed: number
-  readonly founders: readonly Newcomer[]
+  readonly founders: readonly JoiningNode[]
   readonly firstDigest: string
   readonly steps: readonly PlannerStep[]
 }

@@ -3,12 +3,12 @@
  * than a released one at a released feature level, ring changes would stall in a rolling upgrade.
  */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { parse } from '../../src/base/codec.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { decodeBytes } from '../../src/base/codec.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { Inputs, plan } from '../../src/cluster/plan/plan.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { PlannerInputs, computePlan } from '../../src/cluster/plan/plan.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { fromHex, readJsonLines, type PlannerHistory, type PlannerStep } from './fixtures.js'
 
 function replayStep(parent: EncodedRecord, step: PlannerStep): EncodedRecord | undefined {
@@ -16,14 +16,17 @@ function replayStep(parent: EncodedRecord, step: PlannerStep): EncodedRecord | u
     const recovery = recoverRing(parent, step.survivors)
     return recovery.kind === 'recovered' ? recovery.sealed : undefined
   }
-  const planned = plan(parent, known(parse(Inputs, fromHex(step.inputs)), 'planner inputs'))
+  const planned = computePlan(
+    parent,
+    assertDefined(decodeBytes(PlannerInputs, fromHex(step.inputs)), 'planner inputs'),
+  )
   return planned.kind === 'next' ? encodeRecord(planned.record) : undefined
 }
 
 test.each(readJsonLines<PlannerHistory>('planner-c9db32be.jsonl.gz'))(
   'the planner produces the records of c9db32be at feature level $level (history $seed)',
   ({ founders, firstDigest, steps }) => {
-    let current = firstRecord(founders, 0)
+    let current = createFirstRecord(founders, 0)
     expect(current.digest).toBe(firstDigest)
     for (const [index, step] of steps.entries()) {
       const next = replayStep(current, step)

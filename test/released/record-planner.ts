@@ -1,20 +1,20 @@
 /** Prints random histories of this checkout's planner at each feature level. See README.md. */
-import { encoded } from '../../src/base/codec.js'
+import { encodeToBytes } from '../../src/base/codec.js'
 import { Random } from '../../src/base/random.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import {
-  givenUpBy,
-  intentOf,
-  type Intent,
-  type Newcomer,
+  getRemovedHosts,
+  createChangeRequest,
+  type ChangeRequest,
+  type JoiningNode,
   type RingChange,
-} from '../../src/cluster/intent.js'
-import { firstRecord } from '../../src/cluster/plan/first.js'
-import { Inputs, plan } from '../../src/cluster/plan/plan.js'
-import { FEATURES } from '../../src/cluster/record/features.js'
-import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+} from '../../src/cluster/change-request.js'
+import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
+import { PlannerInputs, computePlan } from '../../src/cluster/plan/plan.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { network, simple } from '../../src/ring/replication.js'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
 import { allAcks, idOf, newcomer } from '../cluster/fixture.js'
 import { toHex, type PlannerHistory, type PlannerStep } from './fixtures.js'
 
@@ -37,25 +37,25 @@ const SETTINGS = [
 /** The first requests of some histories, by seed. They reach rules that random requests rarely do. */
 const OPENINGS: Readonly<Record<number, readonly RingChange[]>> = {
   1: [
-    { kind: 'create', name: 'shop', replication: network({ dc1: 3, dc2: 3 }) },
-    { kind: 'alter', name: 'shop', replication: simple(6) },
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3, dc2: 3 }) },
+    { kind: 'alter', name: 'shop', replication: simpleStrategy(6) },
   ],
   3: [
-    { kind: 'create', name: 'shop', replication: network({ dc2: 1 }) },
-    { kind: 'alter', name: 'shop', replication: network({ dc1: 0 }) },
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc2: 1 }) },
+    { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 0 }) },
   ],
   5: [
-    { kind: 'create', name: 'logs', replication: simple(3) },
+    { kind: 'create', name: 'logs', replication: simpleStrategy(3) },
     { kind: 'remove', hostIds: [idOf('n2')], loseData: false },
-    { kind: 'create', name: 'shop', replication: simple(1) },
+    { kind: 'create', name: 'shop', replication: simpleStrategy(1) },
   ],
   7: [
-    { kind: 'join', who: newcomer('n99', 4, FEATURES) },
+    { kind: 'join', who: newcomer('n99', 4, MAX_FEATURE_LEVEL) },
     { kind: 'remove', hostIds: [idOf('n99')], loseData: false },
   ],
   9: [
-    { kind: 'create', name: 'shop', replication: simple(3) },
-    { kind: 'join', who: newcomer('n99', 150, FEATURES) },
+    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    { kind: 'join', who: newcomer('n99', 150, MAX_FEATURE_LEVEL) },
   ],
 }
 
@@ -65,7 +65,7 @@ class HistoryRecorder {
   private readonly level: number
   private readonly seed: number
   private nodeCount = 0
-  private pending: Intent[] = []
+  private pending: ChangeRequest[] = []
   private readonly opening: RingChange[]
 
   constructor(level: number, seed: number) {
@@ -82,7 +82,7 @@ class HistoryRecorder {
             newcomer(`n${++this.nodeCount}@${dc}/a`, 4, this.level),
           )
         : Array.from({ length: this.pick([1, 3, 4, 6, 9]) }, () => this.drawNode())
-    const first = firstRecord(founders, 0)
+    const first = createFirstRecord(founders, 0)
     let current = first
     const steps: PlannerStep[] = []
     while (steps.length < STEPS_PER_HISTORY) {
@@ -110,30 +110,33 @@ class HistoryRecorder {
         ? scripted
         : Array.from({ length: this.pick([0, 1, 1, 2]) }, () => this.drawChange(record))
     const added = changes.map((change) =>
-      intentOf(idOf('n1'), record.epoch, this.random.int(1000), change),
+      createChangeRequest(idOf('n1'), record.epoch, this.random.int(1000), change),
     )
     const waiting = this.pending.filter(() => this.chance(0.6))
     const intents = [...waiting, ...added].sort((a, b) => (a.id < b.id ? -1 : 1))
     const { applied, copied } = allAcks(parent)
     const ackRate = scripted.length > 0 ? 0 : this.pick([0, 0.7, 1, 1])
     // A node that is being removed is dead, and acknowledges nothing.
-    const dead = intents.flatMap(({ wish }) => givenUpBy(wish))
+    const dead = intents.flatMap(({ wish }) => getRemovedHosts(wish))
     const acknowledges = (hostId: string) => !dead.includes(hostId) && this.chance(ackRate)
     const inputs = {
       intents,
       applied: applied.filter(([hostId]) => acknowledges(hostId)),
       copied: copied.filter(([, hostId]) => acknowledges(hostId)),
     }
-    const planned = plan(parent, inputs)
+    const planned = computePlan(parent, inputs)
     this.pending = intents.filter(({ id }) => planned.blocked.some((each) => each.id === id))
     const next = planned.kind === 'next' ? encodeRecord(planned.record) : undefined
     return [
-      { inputs: toHex(encoded(Inputs, inputs, MAX_INPUT_BYTES)), digest: next?.digest ?? null },
+      {
+        inputs: toHex(encodeToBytes(PlannerInputs, inputs, MAX_INPUT_BYTES)),
+        digest: next?.digest ?? null,
+      },
       next,
     ]
   }
 
-  private drawNode(): Newcomer {
+  private drawNode(): JoiningNode {
     const locations = this.seed % 2 === 0 ? ['dc1/a'] : ['dc1/a', 'dc1/b', 'dc1/c', 'dc2/a']
     const tokens = this.chance(0.01) ? 100 : this.pick([1, 4, 8])
     return newcomer(`n${++this.nodeCount}@${this.pick(locations)}`, tokens, this.level)
@@ -146,14 +149,14 @@ class HistoryRecorder {
     const name = this.pick(['shop', 'logs'])
     const replicas = this.pick([1, 2, 3, 5])
     const replication = this.pick([
-      simple(replicas),
-      network({ dc1: replicas }),
-      network({ dc1: replicas, dc2: 1 }),
-      network({ dc2: 1 }),
+      simpleStrategy(replicas),
+      networkTopologyStrategy({ dc1: replicas }),
+      networkTopologyStrategy({ dc1: replicas, dc2: 1 }),
+      networkTopologyStrategy({ dc2: 1 }),
     ])
     const [setting, value] = this.pick(SETTINGS)
     const cancellable = [...record.moves, ...this.pending, { id: 'unknown' }]
-    const features = this.pick([this.level, Math.min(this.level + 1, FEATURES)])
+    const features = this.pick([this.level, Math.min(this.level + 1, MAX_FEATURE_LEVEL)])
     const join = (): RingChange => ({ kind: 'join', who: this.drawNode() })
     return this.pick<() => RingChange>([
       join,
@@ -184,6 +187,6 @@ class HistoryRecorder {
   }
 }
 
-for (let level = 1; level <= FEATURES; level++)
+for (let level = 1; level <= MAX_FEATURE_LEVEL; level++)
   for (let seed = 1; seed <= HISTORIES_PER_LEVEL; seed++)
     console.log(JSON.stringify(new HistoryRecorder(level, seed).record()))

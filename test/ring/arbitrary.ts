@@ -1,7 +1,11 @@
 /** fast-check generators for tokens, token assignments and replication strategies. */
 import fc from 'fast-check'
-import type { TokenClaim } from '../../src/ring/member.js'
-import { network, simple, type Replication } from '../../src/ring/replication.js'
+import type { TokenAssignment } from '../../src/ring/member.js'
+import {
+  networkTopologyStrategy,
+  simpleStrategy,
+  type Replication,
+} from '../../src/ring/replication.js'
 import { parseToken, type Token } from '../../src/ring/token.js'
 
 export function token(text: string | number | bigint): Token {
@@ -17,7 +21,7 @@ export const anyToken: fc.Arbitrary<Token> = fc
 
 export function anyClaims(
   options: { min?: number; max?: number } = {},
-): fc.Arbitrary<TokenClaim[]> {
+): fc.Arbitrary<TokenAssignment[]> {
   const claim = fc.record({
     id: fc.integer({ min: 0, max: 99 }).map((n) => `n${String(n).padStart(2, '0')}`),
     dc: fc.constantFrom('dc1', 'dc1', 'dc2'),
@@ -32,8 +36,8 @@ export function anyClaims(
 }
 
 export const anyReplication: fc.Arbitrary<Replication> = fc.oneof(
-  fc.integer({ min: 1, max: 5 }).map(simple),
+  fc.integer({ min: 1, max: 5 }).map(simpleStrategy),
   fc
     .record({ dc1: fc.integer({ min: 0, max: 4 }), dc2: fc.integer({ min: 0, max: 3 }) })
-    .map(network),
+    .map(networkTopologyStrategy),
 )

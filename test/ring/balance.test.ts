@@ -7,49 +7,49 @@ import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { allocate, allocateAll, randomTokens } from '../../src/ring/allocate.js'
+import { allocateTokens, allocateTokensForAll, randomTokens } from '../../src/ring/allocate.js'
 import type { Member } from '../../src/ring/member.js'
-import { groupsOf, imbalanceOf, ownershipOf } from '../../src/ring/ownership.js'
+import { getRackOwnership, getImbalance, getOwnership } from '../../src/ring/ownership.js'
 import { Placement } from '../../src/ring/placement.js'
 import { rebalance, searchMoves } from '../../src/ring/rebalance.js'
-import { network, simple } from '../../src/ring/replication.js'
+import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
-import { emptySorted } from '../../src/ring/sorted.js'
-import { compareTokens, formatToken, stepFrom } from '../../src/ring/token.js'
-import { transfer } from '../../src/ring/transfer.js'
-import { newEffect, Zone } from '../../src/ring/zone.js'
+import { allocateSortedTokens } from '../../src/ring/sorted-tokens.js'
+import { compareTokens, formatToken, offsetToken } from '../../src/ring/token.js'
+import { computeTransfers } from '../../src/ring/transfer.js'
+import { createGapEffect, Zone } from '../../src/ring/zone.js'
 import { sample } from '../soak.js'
 import { anyClaims, anyReplication, token } from './arbitrary.js'
 
-const RF3 = network({ dc1: 3 })
+const RF3 = networkTopologyStrategy({ dc1: 3 })
 
 /** Seeds for token allocation. Few are used, because growing a ring is slow. */
 const SEEDS = sample(['a', 'b'], ['a'])
-const LARGEST = sample(100, 48)
+const MAX_NODES = sample(100, 48)
 
-function memberNumber(n: number, racks: number, dc = 'dc1'): Member {
+function createMember(n: number, racks: number, dc = 'dc1'): Member {
   return { id: `n${String(n).padStart(3, '0')}`, dc, rack: `r${n % racks}` }
 }
 
 function join(ring: Ring, joiner: Member, seed: string): Ring {
-  return ring.with({ ...joiner, tokens: allocate(ring, RF3, { joiner }, seed) })
+  return ring.with({ ...joiner, tokens: allocateTokens(ring, RF3, { joiner }, seed) })
 }
 
 /**
  * Rings of every size, by rack count and seed. Cached because growing them dominates the run time.
  */
-const grown = new Map<string, Ring[]>()
+const ringCache = new Map<string, Ring[]>()
 
-function grow(size: number, racks: number, seed: string): Ring {
-  const rings = grown.get(`${racks} ${seed}`) ?? [Ring.of([])]
-  grown.set(`${racks} ${seed}`, rings)
+function growRing(size: number, racks: number, seed: string): Ring {
+  const rings = ringCache.get(`${racks} ${seed}`) ?? [Ring.of([])]
+  ringCache.set(`${racks} ${seed}`, rings)
   for (let n = rings.length; n <= size; n++)
-    rings.push(join(rings[n - 1] ?? Ring.of([]), memberNumber(n, racks), seed))
+    rings.push(join(rings[n - 1] ?? Ring.of([]), createMember(n, racks), seed))
   return rings[size] ?? Ring.of([])
 }
 
-function imbalance(ring: Ring): number {
-  return imbalanceOf(new Placement(ring, RF3))
+function computeImbalance(ring: Ring): number {
+  return getImbalance(new Placement(ring, RF3))
 }
 
 describe('token allocation for nodes that join one at a time (16 tokens, RF 3)', () => {
@@ -59,10 +59,10 @@ describe('token allocation for nodes that join one at a time (16 tokens, RF 3)',
   ] as const
   const cases = kinds.flatMap((kind) => SEEDS.map((seed) => [...kind, seed] as const))
   test.each(cases)(
-    `%s (%i): at most 1.05 at every size from 6 to ${LARGEST}, seed %s`,
+    `%s (%i): at most 1.05 at every size from 6 to ${MAX_NODES}, seed %s`,
     (_, racks, seed) => {
-      for (let n = 6; n <= LARGEST; n++) {
-        const worst = Math.max(imbalance(grow(n, racks, seed)), 1.05)
+      for (let n = 6; n <= MAX_NODES; n++) {
+        const worst = Math.max(computeImbalance(growRing(n, racks, seed)), 1.05)
         expect({ n, worst }).toEqual({ n, worst: 1.05 })
       }
     },
@@ -70,51 +70,53 @@ describe('token allocation for nodes that join one at a time (16 tokens, RF 3)',
 
   test('gives the same tokens for the same ring and seed, and others for another seed', () => {
     const shown = (seed: string): string[] =>
-      allocate(grow(5, 1, 'a'), RF3, { joiner: memberNumber(6, 1) }, seed).map(formatToken)
+      allocateTokens(growRing(5, 1, 'a'), RF3, { joiner: createMember(6, 1) }, seed).map(
+        formatToken,
+      )
     expect(shown('x')).toEqual(shown('x'))
     const first = (seed: string): string[] =>
-      allocate(Ring.of([]), RF3, { joiner: memberNumber(1, 1) }, seed).map(formatToken)
+      allocateTokens(Ring.of([]), RF3, { joiner: createMember(1, 1) }, seed).map(formatToken)
     expect(first('x')).not.toEqual(first('y'))
   })
 
   test('gives a node of weight 2 twice the tokens and twice the share', () => {
-    const joiner = { ...memberNumber(99, 1), weight: 2 }
-    const ring = grow(11, 1, 'a')
-    const tokens = allocate(ring, RF3, { joiner })
+    const joiner = { ...createMember(99, 1), weight: 2 }
+    const ring = growRing(11, 1, 'a')
+    const tokens = allocateTokens(ring, RF3, { joiner })
     expect(tokens).toHaveLength(32)
     const placement = new Placement(ring.with({ ...joiner, tokens }), RF3)
-    const [group] = groupsOf(placement)
+    const [group] = getRackOwnership(placement)
     expect(group?.ratio).toBeLessThan(1.05)
     const index = placement.ring.indexOf(joiner.id) ?? -1
-    expect(ownershipOf(placement).effective[index]).toBeCloseTo((3 * 2) / 13, 1)
+    expect(getOwnership(placement).effective[index]).toBeCloseTo((3 * 2) / 13, 1)
   })
 
   test('moves data to the joiner alone', () => {
-    const ring = grow(12, 3, 'a')
-    const after = new Placement(join(ring, memberNumber(13, 3), 'm'), RF3)
-    const moves = transfer(new Placement(ring, RF3), after)
+    const ring = growRing(12, 3, 'a')
+    const after = new Placement(join(ring, createMember(13, 3), 'm'), RF3)
+    const moves = computeTransfers(new Placement(ring, RF3), after)
     expect(new Set(moves.map(({ target }) => target.id))).toEqual(new Set(['n013']))
   })
 
   test('random tokens are far worse, which is why they are only an option', () => {
     let ring = Ring.of([])
     for (let n = 1; n <= 24; n++) {
-      const member = memberNumber(n, 1)
+      const member = createMember(n, 1)
       ring = ring.with({ ...member, tokens: randomTokens(ring, 16, member.id) })
     }
-    expect(imbalance(ring)).toBeGreaterThan(1.15)
+    expect(computeImbalance(ring)).toBeGreaterThan(1.15)
   })
 })
 
 test('a new datacenter allocated at once is balanced and has no token collisions', () => {
-  const ring = grow(9, 3, 'a')
-  const both = network({ dc1: 3, dc2: 3 })
-  const joiners = [20, 21, 22, 23, 24, 25].map((n) => ({ joiner: memberNumber(n, 3, 'dc2') }))
-  const claims = allocateAll(ring, both, joiners, 'd')
+  const ring = growRing(9, 3, 'a')
+  const both = networkTopologyStrategy({ dc1: 3, dc2: 3 })
+  const joiners = [20, 21, 22, 23, 24, 25].map((n) => ({ joiner: createMember(n, 3, 'dc2') }))
+  const claims = allocateTokensForAll(ring, both, joiners, 'd')
   const wider = claims.reduce((all, claim) => all.with(claim), ring)
   expect(wider.size).toBe(15 * 16)
   expect(wider.clashes).toEqual([])
-  const groups = groupsOf(new Placement(wider, both)).filter(({ dc }) => dc === 'dc2')
+  const groups = getRackOwnership(new Placement(wider, both)).filter(({ dc }) => dc === 'dc2')
   for (const { ratio } of groups) expect(ratio).toBeLessThan(1.001)
 })
 
@@ -127,11 +129,11 @@ describe('rebalancing after half of the nodes left', () => {
   test.each(cases)(
     'restores the balance with little data movement (%i nodes, %i racks, seed %s)',
     (size, racks, seed) => {
-      const ring = halve(grow(size, racks, seed), seed)
+      const ring = removeHalf(growRing(size, racks, seed), seed)
       const plan = rebalance(ring, RF3)
       expect(plan.after).toBeLessThanOrEqual(1.0501)
       expect(plan.moved).toBeLessThanOrEqual(plan.unavoidable * 1.3)
-      expect(imbalance(plan.ring)).toBe(plan.after)
+      expect(computeImbalance(plan.ring)).toBe(plan.after)
       const claims = ring.claims().map((claim) => {
         const moves = plan.moves.filter(({ id }) => id === claim.id)
         const tokens = claim.tokens.map((token) => {
@@ -145,23 +147,23 @@ describe('rebalancing after half of the nodes left', () => {
   )
 
   test('leaves a balanced ring unchanged and gives the reason', () => {
-    const plan = rebalance(grow(12, 3, 'a'), RF3)
+    const plan = rebalance(growRing(12, 3, 'a'), RF3)
     expect(plan.moves).toEqual([])
     expect(plan.reason).toMatch(/within 1\.050$/)
   })
 
   test('also balances nodes that have a single token', () => {
     const claims = [0, 1, 2, 3, 4].map((n) => ({
-      ...memberNumber(n, 1),
+      ...createMember(n, 1),
       tokens: [{ hi: n * n * 1000, lo: 0 }],
     }))
-    const plan = rebalance(Ring.of(claims), simple(1))
+    const plan = rebalance(Ring.of(claims), simpleStrategy(1))
     expect(plan.before).toBeGreaterThan(4)
     expect(plan.after).toBeLessThan(1.6)
   })
 })
 
-function halve(ring: Ring, seed: string): Ring {
+function removeHalf(ring: Ring, seed: string): Ring {
   const random = Random.from(0).fork(seed)
   let result = ring
   for (const rack of new Set(ring.members.map((member) => member.rack))) {
@@ -181,10 +183,10 @@ test.each([
   'incrementally updated ownership matches a recomputation (%i racks, %i nodes, RF %i)',
   (racks, size, copies) => {
     const random = Random.from(7)
-    const nodes = Array.from({ length: size }, (_, i) => memberNumber(i, racks))
-    const tokens = emptySorted(size * 2)
+    const nodes = Array.from({ length: size }, (_, i) => createMember(i, racks))
+    const tokens = allocateSortedTokens(size * 2)
     tokens.owners.forEach((_, i) => {
-      const { hi, lo } = stepFrom({ hi: -0x80000000, lo: 0 }, (i + 0.5) / (size * 2))
+      const { hi, lo } = offsetToken({ hi: -0x80000000, lo: 0 }, (i + 0.5) / (size * 2))
       tokens.hi[i] = hi
       tokens.lo[i] = lo
       tokens.owners[i] = i % size
@@ -195,15 +197,15 @@ test.each([
       for (let steps = random.int(zone.size); steps > 0; steps--) token = at(zone.next, token)
       return token
     }
-    const effect = newEffect()
+    const effect = createGapEffect()
     for (let step = 0; step < 100; step++) {
       const [gap, node] = [anyToken(), random.int(size)]
       const width = at(zone.widths, gap) * random.between(0, 1)
-      zone.weigh(effect, gap, node)
+      zone.computeEffect(effect, gap, node)
       zone.insert(gap, node, { hi: step, lo: step }, width, effect)
       if (step % 2 === 1) zone.remove(anyToken(), effect)
       const carried = [...zone.loads]
-      zone.recount()
+      zone.recomputeLoads()
       carried.forEach((load, i) => expect(load).toBeCloseTo(zone.loads[i] ?? 0, 9))
     }
   },
@@ -214,7 +216,7 @@ test('allocated tokens are sorted and distinct for any ring', () => {
   fc.assert(
     fc.property(anyClaims(), anyReplication, count, (claims, copies, wanted) => {
       const joiner = { id: 'joiner', dc: 'dc1', rack: 'r1' }
-      const tokens = allocate(Ring.of(claims), copies, { joiner, count: wanted })
+      const tokens = allocateTokens(Ring.of(claims), copies, { joiner, count: wanted })
       expect(tokens).toEqual([...tokens].sort(compareTokens))
       expect(new Set(tokens.map(formatToken)).size).toBe(wanted)
     }),
@@ -228,10 +230,10 @@ test('a rebalance moves nothing if the best moves found would worsen the balance
     ['-5862188201237345324', '-22', '0', '1678258829099337684'],
     ['1', '2'],
   ]
-  const ring = Ring.of(tokens.map((own, n) => ({ ...memberNumber(n, 1), tokens: own.map(token) })))
-  const found = searchMoves(ring, simple(2), 1.05)
+  const ring = Ring.of(tokens.map((own, n) => ({ ...createMember(n, 1), tokens: own.map(token) })))
+  const found = searchMoves(ring, simpleStrategy(2), 1.05)
   expect(found.after).toBeGreaterThan(found.before)
-  const plan = rebalance(ring, simple(2))
+  const plan = rebalance(ring, simpleStrategy(2))
   expect([plan.ring, plan.moves, plan.moved, plan.after]).toEqual([ring, [], 0, found.before])
   expect(plan.reason).toMatch(/^no token moves/)
 })

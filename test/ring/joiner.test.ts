@@ -5,15 +5,15 @@
  */
 import { createHash } from 'node:crypto'
 import { expect, test } from '@jest/globals'
-import { allocate, randomTokens, type TokenRequest } from '../../src/ring/allocate.js'
-import { imbalanceOf } from '../../src/ring/ownership.js'
-import { placed } from '../../src/ring/placement.js'
-import { network } from '../../src/ring/replication.js'
+import { allocateTokens, randomTokens, type TokenRequest } from '../../src/ring/allocate.js'
+import { getImbalance } from '../../src/ring/ownership.js'
+import { getPlacement } from '../../src/ring/placement.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 
-const RF3 = network({ dc1: 3 })
+const RF3 = networkTopologyStrategy({ dc1: 3 })
 
-const released = [
+const RELEASED_DIGESTS = [
   [5, 300, 1, '652b1be778b05d61'],
   [7, 64, 3, 'dc333275d1331fe3'],
   [40, 60, 5, 'a748aac9cd97286d'],
@@ -21,22 +21,22 @@ const released = [
   [3, 7, 2, '7439ce1936746324'],
 ] as const
 
-function wanted(n: number, count: number, racks: number): TokenRequest {
+function createTokenRequest(n: number, count: number, racks: number): TokenRequest {
   return { joiner: { id: `n${n}`, dc: 'dc1', rack: `r${n % racks}`, weight: count / 16 }, count }
 }
 
-test.each(released)(
+test.each(RELEASED_DIGESTS)(
   'two nodes that join %i nodes with %i tokens in %i racks get the same tokens as in released builds',
   (nodes, count, racks, digest) => {
     const claims = Array.from({ length: nodes }, (_, n) => {
-      const { joiner } = wanted(n, count, racks)
+      const { joiner } = createTokenRequest(n, count, racks)
       return { ...joiner, tokens: randomTokens(Ring.of([]), count, joiner.id) }
     })
     const hash = createHash('sha256')
     let ring = Ring.of(claims)
     for (const n of [nodes, nodes + 1]) {
-      const next = wanted(n, count, racks)
-      const tokens = allocate(ring, RF3, next)
+      const next = createTokenRequest(n, count, racks)
+      const tokens = allocateTokens(ring, RF3, next)
       ring = ring.with({ ...next.joiner, tokens })
       hash.update(tokens.map(({ hi, lo }) => `${hi} ${lo}`).join())
     }
@@ -49,15 +49,17 @@ test.each([64, 512])(
   (count) => {
     let ring = Ring.of([])
     for (let n = 0; n < 9; n++) {
-      const next = wanted(n, count, 1)
-      ring = ring.with({ ...next.joiner, tokens: allocate(ring, RF3, next, '', true) })
-      expect(imbalanceOf(placed(ring, RF3))).toBeLessThan(1.03)
+      const next = createTokenRequest(n, count, 1)
+      ring = ring.with({ ...next.joiner, tokens: allocateTokens(ring, RF3, next, '', true) })
+      expect(getImbalance(getPlacement(ring, RF3))).toBeLessThan(1.03)
     }
   },
 )
 
 test('with 32 tokens per node, the candidate set is not reduced', () => {
-  const ring = Ring.of([{ ...wanted(0, 32, 1).joiner, tokens: randomTokens(Ring.of([]), 32, '') }])
-  const next = wanted(1, 32, 1)
-  expect(allocate(ring, RF3, next, '', true)).toEqual(allocate(ring, RF3, next))
+  const ring = Ring.of([
+    { ...createTokenRequest(0, 32, 1).joiner, tokens: randomTokens(Ring.of([]), 32, '') },
+  ])
+  const next = createTokenRequest(1, 32, 1)
+  expect(allocateTokens(ring, RF3, next, '', true)).toEqual(allocateTokens(ring, RF3, next))
 })

@@ -6,10 +6,10 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import * as v from 'valibot'
-import type { TokenClaim, Member } from '../../src/ring/member.js'
-import { ownershipOf } from '../../src/ring/ownership.js'
+import type { TokenAssignment, Member } from '../../src/ring/member.js'
+import { getOwnership } from '../../src/ring/ownership.js'
 import { Placement } from '../../src/ring/placement.js'
-import { readReplication, simple, type Replication } from '../../src/ring/replication.js'
+import { parseReplication, simpleStrategy, type Replication } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 import type { Token } from '../../src/ring/token.js'
 import { sample } from '../soak.js'
@@ -43,8 +43,8 @@ const file = new URL('./vectors/replica-placement-published.json', import.meta.u
 const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
 const { cases } = v.parse(v.object({ cases: v.array(Case) }), text)
 
-function replicationOf({ strategy, rf }: Case): Replication {
-  const read = readReplication(strategy, rf)
+function readCaseReplication({ strategy, rf }: Case): Replication {
+  const read = parseReplication(strategy, rf)
   if (read.kind === 'refused') throw new Error(JSON.stringify(read.problems))
   return read.replication
 }
@@ -60,8 +60,8 @@ interface Node {
  * Builds the nodes of a test case, and a function that converts its tokens. Tokens of other
  * partitioners are mapped by rank, since only their order matters.
  */
-function layOut(one: Case): { claims: TokenClaim[]; place: (text: string) => Token } {
-  const nodes = one.generate === undefined ? one.nodes : generated(one)
+function buildTopology(one: Case): { claims: TokenAssignment[]; place: (text: string) => Token } {
+  const nodes = one.generate === undefined ? one.nodes : generateNodes(one)
   if (one.partitioner === undefined) {
     const claims = nodes.map((node) => ({ ...node, tokens: node.tokens.map(token) }))
     return { claims, place: token }
@@ -72,7 +72,7 @@ function layOut(one: Case): { claims: TokenClaim[]; place: (text: string) => Tok
   return { claims: nodes.map((node) => ({ ...node, tokens: node.tokens.map(place) })), place }
 }
 
-function generated(one: Case): Node[] {
+function generateNodes(one: Case): Node[] {
   if (one.name.startsWith('python'))
     return [0, 1, 2].map((host) => ({
       id: `dc1.${host}`,
@@ -100,22 +100,24 @@ function generated(one: Case): Node[] {
   )
 }
 
-function named(one: Case, placement: Placement, at: Token): string[] {
+function listReplicaNames(one: Case, placement: Placement, at: Token): string[] {
   const names = placement.replicasOf(at).map(({ id }) => id)
   return one.ordered ? names : names.sort()
 }
 
 describe('replica placement in published cases', () => {
   test.each(cases)('$name ($source)', (one) => {
-    const { claims, place } = layOut(one)
-    const placement = new Placement(Ring.of(claims), replicationOf(one))
+    const { claims, place } = buildTopology(one)
+    const placement = new Placement(Ring.of(claims), readCaseReplication(one))
     for (const [key, all] of Object.entries({ ...one.expect, ...one.expect_keys })) {
       // Transient replicas are treated as full replicas.
       const names = all.map((name) => name.replace(' (transient)', ''))
-      expect(named(one, placement, place(key))).toEqual(one.ordered ? names : names.sort())
+      expect(listReplicaNames(one, placement, place(key))).toEqual(
+        one.ordered ? names : names.sort(),
+      )
     }
     for (const [key, size] of Object.entries(one.expect_sizes))
-      expect(new Set(named(one, placement, place(key))).size).toBe(size)
+      expect(new Set(listReplicaNames(one, placement, place(key))).size).toBe(size)
     if (one.expect_all_tokens !== undefined)
       for (let i = 0; i < placement.ring.size; i++)
         expect(
@@ -124,13 +126,14 @@ describe('replica placement in published cases', () => {
             .map(({ id }) => id)
             .sort(),
         ).toEqual(one.expect_all_tokens)
-    if (one.expect_counts !== undefined) expect(rangeCounts(placement)).toEqual(one.expect_counts)
+    if (one.expect_counts !== undefined)
+      expect(countRangesPerNode(placement)).toEqual(one.expect_counts)
   })
 
   test('SimpleStrategy takes the next nodes for every RF (SimpleStrategyTest)', () => {
     const claims = [0, 1, 2, 3, 4].map((i) => ({ ...dc1, id: `n${i}`, tokens: [token(i * 10)] }))
     for (const rf of [1, 2, 3, 5]) {
-      const placement = new Placement(Ring.of(claims), replicate('SimpleStrategy', rf))
+      const placement = new Placement(Ring.of(claims), createReplication('SimpleStrategy', rf))
       for (let i = 0; i < 5; i++)
         expect(placement.replicasOf(token(i * 10 + 5)).map(({ id }) => id)).toEqual(
           Array.from({ length: rf }, (_, k) => `n${(i + 1 + k) % 5}`),
@@ -143,7 +146,7 @@ describe('replica placement in published cases', () => {
  * Returns the number of primary and replica ranges per node, assuming that all nodes have equally
  * many.
  */
-function rangeCounts({ ring, width }: Placement): Record<string, number> {
+function countRangesPerNode({ ring, width }: Placement): Record<string, number> {
   const nodes = ring.members.length
   return {
     primary_ranges_per_node: ring.size / nodes,
@@ -153,9 +156,9 @@ function rangeCounts({ ring, width }: Placement): Record<string, number> {
 
 describe('replication options', () => {
   test('are rejected with the same messages as in Cassandra', () => {
-    const network = readReplication('NetworkTopologyStrategy', { replication_factor: 3 })
+    const network = parseReplication('NetworkTopologyStrategy', { replication_factor: 3 })
     expect(JSON.stringify(network)).toContain('replication_factor should not appear')
-    expect(JSON.stringify(readReplication('SimpleStrategy', {}))).toContain(
+    expect(JSON.stringify(parseReplication('SimpleStrategy', {}))).toContain(
       'SimpleStrategy requires a replication_factor strategy option.',
     )
   })
@@ -163,25 +166,25 @@ describe('replication options', () => {
   test.each(['3/', 'a/1', 'a', '3/a', '-1', '', '3/3', 2.5, null])(
     '%j is not a valid replication factor',
     (factor) => {
-      expect(readReplication('NetworkTopologyStrategy', { dc1: factor }).kind).toBe('refused')
+      expect(parseReplication('NetworkTopologyStrategy', { dc1: factor }).kind).toBe('refused')
     },
   )
 
   test.each(['3', '3/1', 3, 0])(
     '%j is a valid replication factor (python ReplicationFactor tests)',
     (factor) => {
-      expect(readReplication('NetworkTopologyStrategy', { dc1: factor }).kind).toBe('replication')
+      expect(parseReplication('NetworkTopologyStrategy', { dc1: factor }).kind).toBe('replication')
     },
   )
 
   test('an empty ring has no replicas and no error (SimpleStrategyTest)', () => {
-    const placement = new Placement(Ring.of([]), replicate('SimpleStrategy', 3))
+    const placement = new Placement(Ring.of([]), createReplication('SimpleStrategy', 3))
     expect(placement.replicasOf(token(1))).toEqual([])
   })
 })
 
-function replicate(strategy: 'SimpleStrategy', rf: number): Replication {
-  const read = readReplication(strategy, { replication_factor: rf })
+function createReplication(strategy: 'SimpleStrategy', rf: number): Replication {
+  const read = parseReplication(strategy, { replication_factor: rf })
   if (read.kind === 'refused') throw new Error('refused')
   return read.replication
 }
@@ -189,7 +192,7 @@ function replicate(strategy: 'SimpleStrategy', rf: number): Replication {
 const dc1 = { dc: 'dc1', rack: 'r1' }
 
 /** A naive reference implementation of Cassandra's replica placement. */
-function byHand(ring: Ring, replication: Replication, from: Token): string[] {
+function referenceReplicas(ring: Ring, replication: Replication, from: Token): string[] {
   const order = Array.from({ length: ring.size }, (_, i) =>
     ring.ownerAt((ring.find(from) + i) % ring.size),
   )
@@ -220,7 +223,7 @@ describe('replica placement properties', () => {
       fc.property(anyClaims(), anyReplication, anyToken, (claims, replication, from) => {
         const ring = Ring.of(claims)
         const ids = new Placement(ring, replication).replicasOf(from).map(({ id }) => id)
-        expect(ids).toEqual(byHand(ring, replication, from))
+        expect(ids).toEqual(referenceReplicas(ring, replication, from))
       }),
       { numRuns: sample(2000, 300) },
     )
@@ -255,7 +258,7 @@ describe('replica placement properties', () => {
           const row = [...table.subarray(i * width, (i + 1) * width)]
           expect(row.map((k) => ring.members[k])).toEqual(placement.replicasAt(i))
         }
-        const { effective, primary } = ownershipOf(placement)
+        const { effective, primary } = getOwnership(placement)
         expect(effective.reduce((a, b) => a + b, 0)).toBeCloseTo(width, 9)
         expect(primary.reduce((a, b) => a + b, 0)).toBeCloseTo(1, 9)
       }),
@@ -267,5 +270,5 @@ test('a fractional replication factor throws', () => {
   const ring = Ring.of(
     ['1', '2', '3'].map((id) => ({ id, dc: 'd', rack: 'r', tokens: [token(id)] })),
   )
-  expect(() => new Placement(ring, simple(1.5))).toThrow(/1\.5 copies/)
+  expect(() => new Placement(ring, simpleStrategy(1.5))).toThrow(/1\.5 copies/)
 })

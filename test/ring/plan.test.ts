@@ -5,13 +5,19 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import { formatBytes, formatSeconds } from '../../src/base/quantity.js'
-import { pageOf } from '../../src/ring/page.js'
-import { drawPlan } from '../../src/ring/picture.js'
-import { compare, placementOf, planChange, type Plan, type WhatIf } from '../../src/ring/plan.js'
+import { renderPlanPage } from '../../src/ring/plan-report.js'
+import { drawPlan } from '../../src/ring/plan-diagram.js'
+import {
+  comparePlacements,
+  createPlacement,
+  planChange,
+  type Plan,
+  type WhatIf,
+} from '../../src/ring/plan.js'
 import { Ring } from '../../src/ring/ring.js'
-import { stripOf } from '../../src/ring/strip.js'
-import { readTopology, type Topology, type TopologyProblem } from '../../src/ring/topology.js'
-import { warningsOf } from '../../src/ring/warnings.js'
+import { renderOwnershipChart } from '../../src/ring/terminal-chart.js'
+import { parseTopology, type Topology, type TopologyProblem } from '../../src/ring/topology.js'
+import { findPlacementWarnings } from '../../src/ring/warnings.js'
 
 const node = (name: string, rack: string, ...tokens: string[]): object => ({
   name,
@@ -19,35 +25,35 @@ const node = (name: string, rack: string, ...tokens: string[]): object => ({
   rack,
   tokens,
 })
-const good = {
+const validTopology = {
   strategy: 'NetworkTopologyStrategy',
   replication: { dc1: 2 },
   nodes: [node('a', 'r1', '-6000000000000000000'), node('b', 'r2', '0'), node('c', 'r1', '6')],
 }
 
-function topology(given: unknown): Topology {
-  const read = readTopology(given)
+function parseValidTopology(input: unknown): Topology {
+  const read = parseTopology(input)
   if (read.kind === 'refused') throw new Error(JSON.stringify(read.problems))
   return read.topology
 }
 
-function problems(given: unknown): readonly TopologyProblem[] {
-  const read = readTopology(given)
+function listProblems(input: unknown): readonly TopologyProblem[] {
+  const read = parseTopology(input)
   return read.kind === 'refused' ? read.problems : []
 }
 
-function planned(given: unknown, ...changes: WhatIf[]): Plan {
-  const result = planChange(topology(given), changes)
+function createPlan(input: unknown, ...changes: WhatIf[]): Plan {
+  const result = planChange(parseValidTopology(input), changes)
   if (result.kind === 'refused') throw new Error(result.says)
   return result.plan
 }
 
 describe('a topology file', () => {
   test('is parsed if valid, as are the bundled examples', () => {
-    expect(topology(good).nodes.map(({ id }) => id)).toEqual(['a', 'b', 'c'])
+    expect(parseValidTopology(validTopology).nodes.map(({ id }) => id)).toEqual(['a', 'b', 'c'])
     for (const name of ['three-racks', 'two-datacenters']) {
       const file = new URL(`../../examples/topologies/${name}.json`, import.meta.url)
-      expect(problems(JSON.parse(readFileSync(file, 'utf8')))).toEqual([])
+      expect(listProblems(JSON.parse(readFileSync(file, 'utf8')))).toEqual([])
     }
   })
 
@@ -62,7 +68,7 @@ describe('a topology file', () => {
         7,
       ],
     }
-    expect(problems(bad).map(({ place }) => place)).toEqual([
+    expect(listProblems(bad).map(({ place }) => place)).toEqual([
       'stratgy',
       'nodes[0].tokens[1]',
       'nodes[0].tokens[2]',
@@ -79,17 +85,25 @@ describe('a topology file', () => {
   test.each([
     ['nothing', undefined, ''],
     ['a list', [], ''],
-    ['no nodes', { ...good, nodes: [] }, 'nodes'],
-    ['no strategy', { ...good, strategy: 'Local' }, 'strategy'],
-    ['a number for datacenters', { ...good, replication: 3 }, 'replication'],
-    ['a node without tokens', { ...good, nodes: [node('a', 'r')] }, 'nodes[0].tokens'],
-    ['a million tokens', { ...good, nodes: [{ ...node('a', 'r'), tokens: million() }] }, 'nodes'],
-  ])('with %s is rejected', (_, given, place) => {
-    expect(problems(given)[0]?.place).toBe(place)
+    ['no nodes', { ...validTopology, nodes: [] }, 'nodes'],
+    ['no strategy', { ...validTopology, strategy: 'Local' }, 'strategy'],
+    ['a number for datacenters', { ...validTopology, replication: 3 }, 'replication'],
+    ['a node without tokens', { ...validTopology, nodes: [node('a', 'r')] }, 'nodes[0].tokens'],
+    [
+      'a million tokens',
+      { ...validTopology, nodes: [{ ...node('a', 'r'), tokens: createMillionTokens() }] },
+      'nodes',
+    ],
+  ])('with %s is rejected', (_, input, place) => {
+    expect(listProblems(input)[0]?.place).toBe(place)
   })
 
   test('with SimpleStrategy accepts a plain number as replication', () => {
-    const read = topology({ ...good, strategy: 'SimpleStrategy', replication: 3 })
+    const read = parseValidTopology({
+      ...validTopology,
+      strategy: 'SimpleStrategy',
+      replication: 3,
+    })
     expect(read.replication).toEqual({ kind: 'simple', factor: { all: 3, transient: 0 } })
   })
 })
@@ -106,7 +120,7 @@ describe('rebalancing a topology', () => {
       { name: 'normal', tokens: [...normal, '2674777890687884750'] },
       { name: 'large', weight: 4, tokens: ['-5506353106002300675'] },
     ]
-    const { moved, imbalance } = planned(simple(2, nodes), { kind: 'rebalance' })
+    const { moved, imbalance } = createPlan(simple(2, nodes), { kind: 'rebalance' })
     expect({ moved, after: imbalance.after }).toEqual({ moved: 0, after: imbalance.before })
   })
 
@@ -126,12 +140,12 @@ describe('rebalancing a topology', () => {
       { name: 'd', weight: 0.5, tokens: ['-9223372036854775807', '4294967295'] },
       { name: 'e', weight: 2, tokens: ['10', '14', '17', '4294967296'] },
     ]
-    const { after } = planned(simple(2, nodes), { kind: 'rebalance' })
+    const { after } = createPlan(simple(2, nodes), { kind: 'rebalance' })
     expect(after.ring.size).toBe(26)
   })
 })
 
-function million(): string[] {
+function createMillionTokens(): string[] {
   return Array.from({ length: 1_000_000 }, (_, i) => String(i))
 }
 
@@ -139,7 +153,7 @@ describe('a plan', () => {
   const joins: WhatIf = { kind: 'add', member: { id: 'd', dc: 'dc1', rack: 'r2' } }
 
   test('for a join streams only to the joining node, and sent and received totals match', () => {
-    const plan = planned(good, joins)
+    const plan = createPlan(validTopology, joins)
     expect(plan.nodes.find(({ member }) => member.id === 'd')?.before).toBeUndefined()
     expect(plan.flows.every(({ to }) => to.id === 'd')).toBe(true)
     const received = plan.nodes.reduce((sum, { receives }) => sum + receives, 0)
@@ -149,18 +163,26 @@ describe('a plan', () => {
   })
 
   test("for a replacement streams exactly the old node's data to the new node", () => {
-    const plan = planned(good, { kind: 'replace', name: 'b', by: 'z' })
+    const plan = createPlan(validTopology, { kind: 'replace', name: 'b', by: 'z' })
     const old = plan.nodes.find(({ member }) => member.id === 'b')
     expect(plan.flows).toHaveLength(1)
     expect(plan.moved).toBeCloseTo(old?.before?.effective ?? 0, 12)
   })
 
   test('covers a higher replication factor, a rack change, a removal and a rebalance', () => {
-    const more = planned(good, { kind: 'copies', dc: 'dc1', factor: { all: 3, transient: 0 } })
+    const more = createPlan(validTopology, {
+      kind: 'copies',
+      dc: 'dc1',
+      factor: { all: 3, transient: 0 },
+    })
     expect(more.moved).toBeCloseTo(1, 12)
-    expect(planned(good, { kind: 'rack', name: 'c', rack: 'r2' }).moved).toBeGreaterThan(0)
-    expect(planned(good, { kind: 'remove', name: 'c' }).after.ring.members).toHaveLength(2)
-    const level = planned(good, { kind: 'rebalance' })
+    expect(
+      createPlan(validTopology, { kind: 'rack', name: 'c', rack: 'r2' }).moved,
+    ).toBeGreaterThan(0)
+    expect(
+      createPlan(validTopology, { kind: 'remove', name: 'c' }).after.ring.members,
+    ).toHaveLength(2)
+    const level = createPlan(validTopology, { kind: 'rebalance' })
     expect(level.imbalance.after).toBeLessThan(level.imbalance.before)
   })
 
@@ -172,35 +194,41 @@ describe('a plan', () => {
     [{ kind: 'copies', dc: 'dc9', factor: { all: 1, transient: 0 } }, /no node is in dc9/],
     [{ kind: 'copies', dc: '', factor: { all: 1, transient: 0 } }, /DC=FACTOR/],
   ])('for %j is rejected', (change, says) => {
-    const result = planChange(topology(good), [change])
+    const result = planChange(parseValidTopology(validTopology), [change])
     expect(result.kind === 'refused' && result.says).toMatch(says)
   })
 
   test('warns about valid but risky topologies', () => {
-    const kinds = (given: unknown): string[] =>
-      warningsOf(placementOf(topology(given))).map(({ kind }) => kind)
-    expect(kinds({ ...good, replication: { dc1: 4 } })).toContain('rf-unreachable')
-    expect(kinds({ ...good, replication: { dc1: 3 } })).toContain('few-racks')
-    expect(kinds(good)).toContain('small-rack')
+    const kinds = (input: unknown): string[] =>
+      findPlacementWarnings(createPlacement(parseValidTopology(input))).map(({ kind }) => kind)
+    expect(kinds({ ...validTopology, replication: { dc1: 4 } })).toContain('rf-unreachable')
+    expect(kinds({ ...validTopology, replication: { dc1: 3 } })).toContain('few-racks')
+    expect(kinds(validTopology)).toContain('small-rack')
     const uneven = [node('a', 'r', '0'), node('b', 'r', '9'), node('c', 'r', '-4')]
-    expect(kinds({ ...good, nodes: uneven, replication: { dc1: 1 } })).toContain('hot-node')
+    expect(kinds({ ...validTopology, nodes: uneven, replication: { dc1: 1 } })).toContain(
+      'hot-node',
+    )
     const heavy = [...uneven.slice(1), { ...node('a', 'r', '0'), weight: 2 }]
-    expect(kinds({ ...good, nodes: heavy, replication: { dc1: 3 } })).toEqual([])
+    expect(kinds({ ...validTopology, nodes: heavy, replication: { dc1: 3 } })).toEqual([])
     const idle = { ...node('d', 'r', '5'), dc: 'dc2' }
-    expect(kinds({ ...good, nodes: [...good.nodes, idle] })).toContain('no-copies')
-    const warnings = warningsOf(placementOf(topology({ ...good, replication: { dc1: 4 } })))
+    expect(kinds({ ...validTopology, nodes: [...validTopology.nodes, idle] })).toContain(
+      'no-copies',
+    )
+    const warnings = findPlacementWarnings(
+      createPlacement(parseValidTopology({ ...validTopology, replication: { dc1: 4 } })),
+    )
     expect(warnings[0]?.says).toContain('Your replication factor')
   })
 
-  const said = (given: unknown): string[] =>
-    warningsOf(placementOf(topology(given))).map(({ says }) => says)
+  const listWarnings = (input: unknown): string[] =>
+    findPlacementWarnings(createPlacement(parseValidTopology(input))).map(({ says }) => says)
 
   test('does not call any rack the largest if all have the same size', () => {
     const nodes = ['0', '1', '2'].map((place) => node(`n${place}`, `r${place}`, place))
     const late = node('n3', 'r3', '6917529027641081856')
-    expect(said({ ...good, nodes: [...nodes, late], replication: { dc1: 2 } })).toContainEqual(
-      expect.stringMatching(/^rack r0 of dc1 has 1 node: .* rack r2$/),
-    )
+    expect(
+      listWarnings({ ...validTopology, nodes: [...nodes, late], replication: { dc1: 2 } }),
+    ).toContainEqual(expect.stringMatching(/^rack r0 of dc1 has 1 node: .* rack r2$/))
   })
 
   test('does not advise a rebalance if a high-weight node holds all data and the others are balanced', () => {
@@ -210,21 +238,26 @@ describe('a plan', () => {
     )
     const between = [-1n, 1n, 3n].map((times) => String(times * step))
     const heavy = { ...node('d', 'r', '0'), tokens: between, weight: 10 }
-    expect(said({ ...good, nodes: [...nodes, heavy], replication: { dc1: 2 } })).toEqual([])
+    expect(
+      listWarnings({ ...validTopology, nodes: [...nodes, heavy], replication: { dc1: 2 } }),
+    ).toEqual([])
   })
 
   test('of 1,000 nodes lists one row for each', () => {
     const nodes = Array.from({ length: 1000 }, (_, i) =>
       node(`n${i}`, `r${i % 3}`, String(BigInt(i) * 18014398509481984n - 2n ** 63n)),
     )
-    const plan = planned({ ...good, nodes }, { kind: 'remove', name: 'n7' })
+    const plan = createPlan({ ...validTopology, nodes }, { kind: 'remove', name: 'n7' })
     expect(plan.nodes).toHaveLength(1000)
     expect(drawPlan(plan)).toContain('and 960 more')
   })
 })
 
 describe('plan rendering', () => {
-  const plan = planned(good, { kind: 'add', member: { id: '<d&>', dc: 'dc1', rack: 'r2' } })
+  const plan = createPlan(validTopology, {
+    kind: 'add',
+    member: { id: '<d&>', dc: 'dc1', rack: 'r2' },
+  })
 
   test('is deterministic, with one arc per range and per transfer', () => {
     const svg = drawPlan(plan)
@@ -234,21 +267,24 @@ describe('plan rendering', () => {
   })
 
   test('escapes names in HTML', () => {
-    const page = pageOf(plan, 'a <b>', { data: 1e12, rate: 5e7 })
+    const page = renderPlanPage(plan, 'a <b>', { data: 1e12, rate: 5e7 })
     expect(page).toContain('&lt;d&amp;&gt;')
     expect(page).not.toContain('<d&>')
     expect(page).toContain('<title>a &lt;b&gt;</title>')
   })
 
   test('states that no data is streamed if nothing moves', () => {
-    const placement = placementOf(topology(good))
-    expect(drawPlan(compare(placement, placement))).toContain('No data is streamed.')
+    const placement = createPlacement(parseValidTopology(validTopology))
+    expect(drawPlan(comparePlacements(placement, placement))).toContain('No data is streamed.')
   })
 
   test("shows each node's ranges in the terminal chart", () => {
     const quarters = ['-4611686018427387904', '0', '4611686018427387904', '9223372036854775807']
     const nodes = quarters.map((token, i) => node(`n${i}`, 'r', token))
-    const rows = stripOf(placementOf(topology({ ...good, nodes })).ring, 8)
+    const rows = renderOwnershipChart(
+      createPlacement(parseValidTopology({ ...validTopology, nodes })).ring,
+      8,
+    )
     expect(rows).toEqual(['██      ', '  ██    ', '    ██  ', '      ██'])
   })
 
@@ -260,7 +296,7 @@ describe('plan rendering', () => {
 
 test('adding a node beyond the limit of 65535 is rejected', () => {
   const nodes = Array.from({ length: 65_535 }, (_, i) => ({ name: `n${i}`, tokens: [i] }))
-  const full = topology({ strategy: 'SimpleStrategy', replication: 1, nodes })
+  const full = parseValidTopology({ strategy: 'SimpleStrategy', replication: 1, nodes })
   const member = { id: 'one more', dc: 'dc1', rack: 'rack1' }
   const says = 'a plan can have at most 65535 nodes'
   expect(planChange(full, [{ kind: 'add', member }])).toEqual({ kind: 'refused', says })
@@ -269,8 +305,8 @@ test('adding a node beyond the limit of 65535 is rejected', () => {
 
 test('a plan that ends with a rebalance does not advise one', () => {
   const nodes = [node('a', 'r', '0'), node('b', 'r', '1'), node('c', 'r', '2'), node('d', 'r', '3')]
-  const given = { ...good, nodes: nodes.map((one, i) => ({ ...one, weight: 1 + i })) }
-  const hot = planned(given, { kind: 'rebalance' }).warnings.filter(
+  const input = { ...validTopology, nodes: nodes.map((one, i) => ({ ...one, weight: 1 + i })) }
+  const hot = createPlan(input, { kind: 'rebalance' }).warnings.filter(
     ({ kind }) => kind === 'hot-node',
   )
   expect(hot.map(({ says }) => says)).toEqual([expect.stringMatching(/even after the rebalance$/)])

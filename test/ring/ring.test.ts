@@ -4,8 +4,8 @@ import fc from 'fast-check'
 import { readFileSync } from 'node:fs'
 import * as v from 'valibot'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import type { TokenClaim } from '../../src/ring/member.js'
-import { holds } from '../../src/ring/range.js'
+import type { TokenAssignment } from '../../src/ring/member.js'
+import { rangeContains } from '../../src/ring/range.js'
 import { Ring } from '../../src/ring/ring.js'
 import { compareTokens, formatToken, tokenOf, type Token } from '../../src/ring/token.js'
 import { sample } from '../soak.js'
@@ -20,7 +20,7 @@ const TokenOwnership = v.object({
 })
 
 /** Reference lookup: the owner of the first token at or after the given one, wrapping around. */
-function scan(claims: readonly TokenClaim[], wanted: Token): string | undefined {
+function findOwnerByScan(claims: readonly TokenAssignment[], wanted: Token): string | undefined {
   const all = claims
     .flatMap(({ id, tokens }) => tokens.map((own) => ({ id, own })))
     .sort((a, b) => compareTokens(a.own, b.own) || (a.id < b.id ? -1 : 1))
@@ -28,7 +28,7 @@ function scan(claims: readonly TokenClaim[], wanted: Token): string | undefined 
 }
 
 /** Returns a plain representation of a ring for equality checks. */
-function shown(ring: Ring): unknown {
+function snapshotRing(ring: Ring): unknown {
   const tokens = Array.from(ring.tokens.hi, (_, i) => [
     formatToken(ring.tokenAt(i)),
     ring.ownerAt(i).id,
@@ -41,7 +41,7 @@ describe('token owners', () => {
     const file = new URL('./vectors/replica-placement-published.json', import.meta.url)
     const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
     const { tokens, owner_of } = v.parse(TokenOwnership, text).token_ownership
-    const claims = tokens.map((own) => ({ ...place, id: `n${own}`, tokens: [token(own)] }))
+    const claims = tokens.map((own) => ({ ...location, id: `n${own}`, tokens: [token(own)] }))
     const ring = Ring.of(claims)
     for (const [key, owner] of Object.entries(owner_of))
       expect(ring.ownerOf(token(key))?.id).toBe(`n${owner}`)
@@ -50,7 +50,7 @@ describe('token owners', () => {
   test('agree with a linear scan', () => {
     fc.assert(
       fc.property(anyClaims(), anyToken, (claims, wanted) => {
-        expect(Ring.of(claims).ownerOf(wanted)?.id).toBe(scan(claims, wanted))
+        expect(Ring.of(claims).ownerOf(wanted)?.id).toBe(findOwnerByScan(claims, wanted))
       }),
       { numRuns: sample(1000, 200) },
     )
@@ -63,7 +63,9 @@ describe('token owners', () => {
         const own = tokenOf(key)
         expect(ring.ownerOfKey(encodeUtf8(key))).toBe(ring.ownerOf(own))
         expect(ring.ownerOfKey(key)).toBe(ring.ownerOf(own))
-        const held = Array.from({ length: ring.size }, (_, i) => holds(ring.rangeAt(i), own))
+        const held = Array.from({ length: ring.size }, (_, i) =>
+          rangeContains(ring.rangeAt(i), own),
+        )
         expect(held.filter(Boolean)).toHaveLength(1)
         expect(held[ring.find(own)]).toBe(true)
       }),
@@ -72,7 +74,7 @@ describe('token owners', () => {
 
   test('are found among 1,000 densely packed tokens', () => {
     const tokens = Array.from({ length: 1000 }, (_, i) => token(i * 3))
-    const ring = Ring.of([{ id: 'a', ...place, tokens }])
+    const ring = Ring.of([{ id: 'a', ...location, tokens }])
     for (const i of [0, 1, 2, 500, 997, 999]) {
       expect(ring.find(token(i * 3))).toBe(i)
       expect(ring.find(token(i * 3 - 1))).toBe(i)
@@ -93,7 +95,7 @@ describe('a ring', () => {
       fc.property(anyClaims(), fc.infiniteStream(fc.nat()), (claims, chance) => {
         const order = [...claims].sort(() => ((chance.next().value ?? 0) % 2 === 0 ? 1 : -1))
         const grown = order.reduce((ring, claim) => ring.with(claim), Ring.of([]))
-        expect(shown(grown)).toEqual(shown(Ring.of(claims)))
+        expect(snapshotRing(grown)).toEqual(snapshotRing(Ring.of(claims)))
       }),
     )
   })
@@ -103,7 +105,9 @@ describe('a ring', () => {
       fc.property(anyClaims({ min: 1 }), fc.nat(), (claims, n) => {
         const gone = claims[n % claims.length]?.id ?? ''
         const left = Ring.of(claims).without(gone)
-        expect(shown(left)).toEqual(shown(Ring.of(claims.filter(({ id }) => id !== gone))))
+        expect(snapshotRing(left)).toEqual(
+          snapshotRing(Ring.of(claims.filter(({ id }) => id !== gone))),
+        )
       }),
     )
   })
@@ -112,7 +116,7 @@ describe('a ring', () => {
     fc.assert(
       fc.property(anyClaims(), (claims) => {
         const ring = Ring.of(claims)
-        expect(shown(Ring.of(ring.claims()))).toEqual(shown(ring))
+        expect(snapshotRing(Ring.of(ring.claims()))).toEqual(snapshotRing(ring))
       }),
     )
   })
@@ -130,12 +134,12 @@ describe('a ring', () => {
   })
 
   test('gives a contested token to the lowest ID, reports the collision, and reassigns it if the winner leaves', () => {
-    const a = { id: 'a', ...place, tokens: [token(1), token(9)] }
-    const b = { id: 'b', ...place, tokens: [token(1), token(5)] }
+    const a = { id: 'a', ...location, tokens: [token(1), token(9)] }
+    const b = { id: 'b', ...location, tokens: [token(1), token(5)] }
     const ring = Ring.of([b, a])
     expect(ring.ownerOf(token(1))?.id).toBe('a')
     expect(ring.clashes).toEqual([
-      { token: token(1), winner: { id: 'a', ...place }, loser: { id: 'b', ...place } },
+      { token: token(1), winner: { id: 'a', ...location }, loser: { id: 'b', ...location } },
     ])
     const left = ring.without('a')
     expect(left.ownerOf(token(1))?.id).toBe('b')
@@ -154,4 +158,4 @@ describe('a ring', () => {
   })
 })
 
-const place = { dc: 'dc1', rack: 'r1' }
+const location = { dc: 'dc1', rack: 'r1' }

@@ -1,22 +1,22 @@
 /** Tests the initial token assignment for a datacenter that has no tokens yet. */
 import { expect, test } from '@jest/globals'
-import { allocateAll } from '../../src/ring/allocate.js'
-import { groupsOf, imbalanceOf } from '../../src/ring/ownership.js'
+import { allocateTokensForAll } from '../../src/ring/allocate.js'
+import { getRackOwnership, getImbalance } from '../../src/ring/ownership.js'
 import { Placement } from '../../src/ring/placement.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 
-const RF3 = network({ dc1: 3 })
+const RF3 = networkTopologyStrategy({ dc1: 3 })
 
-function founded(counts: readonly number[], racks: number, seed = 'a'): Ring {
+function bootstrapRing(counts: readonly number[], racks: number, seed = 'a'): Ring {
   const wanted = counts.map((count, i) => ({
     joiner: { id: `n${i}`, dc: 'dc1', rack: `r${i % racks}`, weight: count / 16 },
     count,
   }))
-  return Ring.of(allocateAll(Ring.of([]), RF3, wanted, seed))
+  return Ring.of(allocateTokensForAll(Ring.of([]), RF3, wanted, seed))
 }
 
-function alike(nodes: number, count: number): number[] {
+function equalTokenCounts(nodes: number, count: number): number[] {
   return Array.from({ length: nodes }, () => count)
 }
 
@@ -31,31 +31,31 @@ test.each([
 ])(
   '%i initial nodes with %i tokens each in %i racks are balanced within 1 %%',
   (nodes, count, racks) => {
-    const ring = founded(alike(nodes, count), racks)
+    const ring = bootstrapRing(equalTokenCounts(nodes, count), racks)
     expect(ring.size).toBe(nodes * count)
     expect(ring.clashes).toEqual([])
-    expect(imbalanceOf(new Placement(ring, RF3))).toBeLessThan(1.01)
+    expect(getImbalance(new Placement(ring, RF3))).toBeLessThan(1.01)
   },
 )
 
 test('initial ownership follows node weight, even if one node has most of the tokens', () => {
-  const ring = founded([16, 16, 16, 16, 32, 32], 1)
-  const [group] = groupsOf(new Placement(ring, RF3))
+  const ring = bootstrapRing([16, 16, 16, 16, 32, 32], 1)
+  const [group] = getRackOwnership(new Placement(ring, RF3))
   expect(group?.ratio).toBeLessThan(1.15)
-  const lopsided = founded([1, 1, 1, 200], 1)
+  const lopsided = bootstrapRing([1, 1, 1, 200], 1)
   expect(lopsided.tokensOf('n3')).toHaveLength(200)
 })
 
 test("a node's tokens have many different successors, so its load is spread if it fails", () => {
-  const ring = founded(alike(12, 16), 1)
-  const heirs = new Set<string>()
+  const ring = bootstrapRing(equalTokenCounts(12, 16), 1)
+  const successors = new Set<string>()
   for (let i = 0; i < ring.size; i++)
-    if (ring.ownerAt(i).id === 'n0') heirs.add(ring.ownerAt((i + 1) % ring.size).id)
-  expect(heirs.size).toBeGreaterThan(5)
+    if (ring.ownerAt(i).id === 'n0') successors.add(ring.ownerAt((i + 1) % ring.size).id)
+  expect(successors.size).toBeGreaterThan(5)
 })
 
 test('initial tokens are determined by the seed', () => {
-  const tokens = (seed: string): unknown => founded(alike(5, 16), 1, seed).tokens
+  const tokens = (seed: string): unknown => bootstrapRing(equalTokenCounts(5, 16), 1, seed).tokens
   expect(tokens('a')).toEqual(tokens('a'))
   expect(tokens('a')).not.toEqual(tokens('b'))
 })

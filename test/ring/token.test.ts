@@ -26,25 +26,25 @@ const load = createRequire(import.meta.url)
 const file = new URL('./vectors/murmur3-tokens.json', import.meta.url)
 const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
 const vectors = v.parse(Vectors, text)
-const bytesOf = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, 'hex'))
+const decodeHex = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, 'hex'))
 const anyToken = fc
   .bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
   .map((value) => ({ value, token: tokens.parseToken(value.toString()) ?? tokens.MIN_TOKEN }))
 
 describe('the Murmur3 token hash', () => {
   test.each(vectors.published)('gives $h1 for $hex ($source)', ({ hex, h1 }) => {
-    expect(tokens.formatToken(tokens.hashOf(bytesOf(hex)))).toBe(h1)
+    expect(tokens.formatToken(tokens.hashKey(decodeHex(hex)))).toBe(h1)
   })
 
   test.each(vectors.vectors)('gives token $token for $hex', ({ hex, h1, token }) => {
-    expect(tokens.formatToken(tokens.hashOf(bytesOf(hex)))).toBe(h1)
-    expect(tokens.formatToken(tokens.tokenOf(bytesOf(hex)))).toBe(token)
+    expect(tokens.formatToken(tokens.hashKey(decodeHex(hex)))).toBe(h1)
+    expect(tokens.formatToken(tokens.tokenOf(decodeHex(hex)))).toBe(token)
   })
 
   test('matches a BigInt reference implementation at every key length', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 70 }), (key) => {
-        expect(tokens.formatToken(tokens.hashOf(key))).toBe(slowHash(key).toString())
+        expect(tokens.formatToken(tokens.hashKey(key))).toBe(referenceHash(key).toString())
       }),
       { numRuns: sample(500, 200) },
     )
@@ -101,8 +101,8 @@ describe('token arithmetic', () => {
           a.value < b.value ? -1 : a.value > b.value ? 1 : 0,
         )
         const width = BigInt.asUintN(64, b.value - a.value)
-        expect(tokens.shareBetween(a.token, b.token)).toBeCloseTo(Number(width) / 2 ** 64, 15)
-        const step = tokens.stepFrom(a.token, Number(width >> 11n) / 2 ** 53)
+        expect(tokens.fractionBetween(a.token, b.token)).toBeCloseTo(Number(width) / 2 ** 64, 15)
+        const step = tokens.offsetToken(a.token, Number(width >> 11n) / 2 ** 53)
         expect(tokens.formatToken(step)).toBe(
           BigInt.asIntN(64, a.value + ((width >> 11n) << 11n)).toString(),
         )
@@ -117,7 +117,7 @@ describe('token arithmetic', () => {
 /**
  * Reference implementation of MurmurHash3_x64_128 with seed 0 and Cassandra's signed tail bytes.
  */
-function slowHash(key: Uint8Array): bigint {
+function referenceHash(key: Uint8Array): bigint {
   const u = (x: bigint): bigint => BigInt.asUintN(64, x)
   const rotl = (x: bigint, r: bigint): bigint => u((u(x) << r) | (u(x) >> (64n - r)))
   const C1 = 0x87c37b91114253d5n

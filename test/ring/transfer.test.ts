@@ -6,20 +6,20 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import * as v from 'valibot'
-import { known } from '../../src/base/assert.js'
-import type { TokenClaim } from '../../src/ring/member.js'
-import { pendingRanges, unionOf, writeReplicas } from '../../src/ring/pending.js'
+import { assertDefined } from '../../src/base/assert.js'
+import type { TokenAssignment } from '../../src/ring/member.js'
+import { pendingRanges, mergeRanges, writeReplicas } from '../../src/ring/pending.js'
 import { Placement } from '../../src/ring/placement.js'
-import { formatRange, holds, shareOf, type Range } from '../../src/ring/range.js'
-import { simple } from '../../src/ring/replication.js'
-import { changed, Ring, type PendingChange } from '../../src/ring/ring.js'
+import { formatRange, rangeContains, rangeFraction, type Range } from '../../src/ring/range.js'
+import { simpleStrategy } from '../../src/ring/replication.js'
+import { applyPendingChange, Ring, type PendingChange } from '../../src/ring/ring.js'
 import { compareTokens, nextToken, sameToken, type Token } from '../../src/ring/token.js'
-import { movedShare, transfer } from '../../src/ring/transfer.js'
+import { totalTransferFraction, computeTransfers } from '../../src/ring/transfer.js'
 import { anyClaims, anyReplication, anyToken, token } from './arbitrary.js'
 import { sample } from '../soak.js'
 
 /** Returns each token of the rings and its successor, which samples every subrange. */
-function probes(...rings: readonly Ring[]): Token[] {
+function listBoundaryTokens(...rings: readonly Ring[]): Token[] {
   return rings
     .flatMap((ring) =>
       Array.from({ length: ring.size }, (_, i) => [ring.tokenAt(i), nextToken(ring.tokenAt(i))]),
@@ -31,7 +31,10 @@ function probes(...rings: readonly Ring[]): Token[] {
  * Removes tokens that other members hold, because taking over a token would also move data between
  * existing members.
  */
-function unclaimed(claim: TokenClaim, others: readonly TokenClaim[]): TokenClaim {
+function withoutTakenTokens(
+  claim: TokenAssignment,
+  others: readonly TokenAssignment[],
+): TokenAssignment {
   const taken = others.flatMap(({ tokens }) => tokens)
   const free = (token: Token): boolean => !taken.some((other) => sameToken(other, token))
   return { ...claim, tokens: claim.tokens.filter(free) }
@@ -47,11 +50,11 @@ describe('range transfers', () => {
       (old, next, r1, r2) => {
         const before = new Placement(Ring.of(old), r1)
         const after = new Placement(Ring.of(next), r2)
-        const transfers = transfer(before, after)
-        for (const probe of probes(before.ring, after.ring)) {
+        const transfers = computeTransfers(before, after)
+        for (const probe of listBoundaryTokens(before.ring, after.ring)) {
           const olds = before.replicasOf(probe).map(({ id }) => id)
           const news = after.replicasOf(probe).map(({ id }) => id)
-          const here = transfers.filter(({ range }) => holds(range, probe))
+          const here = transfers.filter(({ range }) => rangeContains(range, probe))
           const targets = here.map(({ target }) => target.id)
           expect(targets.sort()).toEqual(news.filter((id) => !olds.includes(id)).sort())
           const sources = here.flatMap(({ source }) => (source === undefined ? [] : [source.id]))
@@ -70,13 +73,13 @@ describe('range transfers', () => {
   test('for a join go only to the joining node, from the replicas that it displaces', () => {
     fc.assert(
       fc.property(anyClaims({ min: 4 }), ([drawn, ...others]) => {
-        const joiner = unclaimed(known(drawn, 'a joiner'), others)
-        const before = new Placement(Ring.of(others), simple(3))
-        const after = new Placement(Ring.of(others).with(joiner), simple(3))
-        for (const { target, source, range, share } of transfer(before, after)) {
+        const joiner = withoutTakenTokens(assertDefined(drawn, 'a joiner'), others)
+        const before = new Placement(Ring.of(others), simpleStrategy(3))
+        const after = new Placement(Ring.of(others).with(joiner), simpleStrategy(3))
+        for (const { target, source, range, share } of computeTransfers(before, after)) {
           expect(target.id).toBe(joiner.id)
           if (before.width === 3) expect(source).toBeDefined()
-          expect(share).toBeCloseTo(shareOf(range), 12)
+          expect(share).toBeCloseTo(rangeFraction(range), 12)
         }
       }),
     )
@@ -84,12 +87,12 @@ describe('range transfers', () => {
 
   test('are empty for equal placements, and have no source for the first ring', () => {
     const ring = Ring.of([{ id: 'a', dc: 'd', rack: 'r', tokens: [token(3)] }])
-    const placement = new Placement(ring, simple(1))
-    expect(transfer(placement, placement)).toEqual([])
-    const first = transfer(new Placement(Ring.of([]), simple(1)), placement)
+    const placement = new Placement(ring, simpleStrategy(1))
+    expect(computeTransfers(placement, placement)).toEqual([])
+    const first = computeTransfers(new Placement(Ring.of([]), simpleStrategy(1)), placement)
     expect(first).toHaveLength(1)
     expect(first[0]?.source).toBeUndefined()
-    expect(movedShare(first)).toBe(1)
+    expect(totalTransferFraction(first)).toBe(1)
   })
 })
 
@@ -98,11 +101,11 @@ describe('a union of ranges', () => {
     const anyRange = fc.record({ left: anyToken, right: anyToken })
     fc.assert(
       fc.property(fc.array(anyRange, { maxLength: 6 }), anyToken, (ranges, probe) => {
-        const union = unionOf(ranges)
+        const union = mergeRanges(ranges)
         const near = ranges.flatMap(({ left, right }) => [left, nextToken(left), right])
         for (const at of [probe, ...near]) {
-          const held = ranges.some((range) => holds(range, at))
-          expect(union.filter((range) => holds(range, at))).toHaveLength(held ? 1 : 0)
+          const held = ranges.some((range) => rangeContains(range, at))
+          expect(union.filter((range) => rangeContains(range, at))).toHaveLength(held ? 1 : 0)
         }
         for (const range of union)
           if (union.length > 1)
@@ -161,17 +164,17 @@ const file = new URL('./vectors/pending-ranges.json', import.meta.url)
 const text: unknown = JSON.parse(readFileSync(file, 'utf8'))
 const vectors = v.parse(Vectors, text)
 
-function claimOf({ node, token: own }: { node: string; token: number }): TokenClaim {
+function toTokenAssignment({ node, token: own }: { node: string; token: number }): TokenAssignment {
   return { id: node, dc: 'dc1', rack: 'r1', tokens: [token(own)] }
 }
 
-function expectWrites(
+function expectWriteReplicas(
   ring: Ring,
   rf: number,
   changes: readonly PendingChange[],
   wanted: v.InferOutput<typeof Expected>,
 ): void {
-  const now = new Placement(ring, simple(rf))
+  const now = new Placement(ring, simpleStrategy(rf))
   const pending = pendingRanges(now, changes)
   for (const [key, names] of Object.entries(wanted)) {
     const writes = writeReplicas(now, pending, token(key)).map(({ id }) => id)
@@ -181,20 +184,25 @@ function expectWrites(
 
 const join = (node: { node: string; token: number }): PendingChange => ({
   kind: 'join',
-  claim: claimOf(node),
+  claim: toTokenAssignment(node),
 })
 const leave = (id: string): PendingChange => ({ kind: 'leave', id })
 
 describe('pending ranges', () => {
   const staged = vectors.write_endpoints.filter(({ stage1 }) => stage1 !== undefined)
   test.each(staged)('$name (LeaveAndBootstrapTest)', ({ rf = 1, ring: nodes, stage1, stage2 }) => {
-    const ring = Ring.of(nodes.map(claimOf))
+    const ring = Ring.of(nodes.map(toTokenAssignment))
     if (stage1 === undefined || stage2 === undefined) throw new Error('two stages')
     const first = [...stage1.leaving.map(leave), ...stage1.bootstrapping.map(join)]
-    expectWrites(ring, rf, first, stage1.write_endpoints_by_key_token)
+    expectWriteReplicas(ring, rf, first, stage1.write_endpoints_by_key_token)
     const done = [...stage2.now_left.map(leave), ...stage2.now_normal.map(join)]
     const then = [...stage2.still_leaving.map(leave), ...stage2.still_bootstrapping.map(join)]
-    expectWrites(done.reduce(changed, ring), rf, then, stage2.write_endpoints_by_key_token)
+    expectWriteReplicas(
+      done.reduce(applyPendingChange, ring),
+      rf,
+      then,
+      stage2.write_endpoints_by_key_token,
+    )
   })
 
   test('while one node bootstraps (SimpleStrategyTest.testGetEndpointsDuringBootstrap)', () => {
@@ -205,32 +213,39 @@ describe('pending ranges', () => {
         return [String(key), i >= 10 - rf ? [...old, '127.0.0.11'] : old] as const
       })
       const changes = (one?.bootstrapping ?? []).map(join)
-      expectWrites(Ring.of((one?.ring ?? []).map(claimOf)), rf, changes, Object.fromEntries(wanted))
+      expectWriteReplicas(
+        Ring.of((one?.ring ?? []).map(toTokenAssignment)),
+        rf,
+        changes,
+        Object.fromEntries(wanted),
+      )
     }
   })
 
   test('cover the replicas that result from any subset of the changes completing', () => {
-    const ring = Ring.of([10, 20, 30, 40].map((own) => claimOf({ node: `n${own}`, token: own })))
+    const ring = Ring.of(
+      [10, 20, 30, 40].map((own) => toTokenAssignment({ node: `n${own}`, token: own })),
+    )
     const changes: PendingChange[] = [
       { kind: 'move', id: 'n10', tokens: [token(35)] },
       { kind: 'move', id: 'n20', tokens: [token(37)] },
       join({ node: 'n25', token: 25 }),
     ]
     for (const rf of [1, 2]) {
-      const now = new Placement(ring, simple(rf))
+      const now = new Placement(ring, simpleStrategy(rf))
       const pending = pendingRanges(now, changes)
       for (let ended = 0; ended < 2 ** changes.length; ended++) {
-        const then = changes.filter((_, i) => (ended >> i) & 1).reduce(changed, ring)
-        for (const probe of probes(ring, then))
+        const then = changes.filter((_, i) => (ended >> i) & 1).reduce(applyPendingChange, ring)
+        for (const probe of listBoundaryTokens(ring, then))
           expect(writeReplicas(now, pending, probe)).toEqual(
-            expect.arrayContaining(new Placement(then, simple(rf)).replicasOf(probe)),
+            expect.arrayContaining(new Placement(then, simpleStrategy(rf)).replicasOf(probe)),
           )
       }
     }
   })
 
   test.each(vectors.pending_ranges)('$name (PendingRangesTest)', (one) => {
-    const ring = Ring.of(one.ring.map(claimOf))
+    const ring = Ring.of(one.ring.map(toTokenAssignment))
     const changes: PendingChange[] = [
       ...one.leaving.map(leave),
       ...one.moving.map(({ node, to }): PendingChange => ({
@@ -244,25 +259,27 @@ describe('pending ranges', () => {
         by: { id: by, dc: 'dc1', rack: 'r1' },
       })),
     ]
-    const pending = pendingRanges(new Placement(ring, simple(one.rf)), changes)
-    const rangesOf = (name: string): readonly Range[] =>
+    const pending = pendingRanges(new Placement(ring, simpleStrategy(one.rf)), changes)
+    const findPendingRanges = (name: string): readonly Range[] =>
       pending.find(({ member }) => member.id === name)?.ranges ?? []
     for (const [name, ranges] of Object.entries(one.pending_by_node ?? {}))
-      expect(rangesOf(name).map(formatRange).sort()).toEqual(merged(ranges).sort())
+      expect(findPendingRanges(name).map(formatRange).sort()).toEqual(
+        mergeAdjacentRanges(ranges).sort(),
+      )
     if (one.pending !== undefined)
       for (const name of new Set(Object.values(one.pending).flat())) {
         const ranges = Object.entries(one.pending).filter(([, names]) => names.includes(name))
-        const wanted = merged(ranges.map(([range]) => range))
-        expect(rangesOf(name).map(formatRange)).toEqual(wanted)
+        const wanted = mergeAdjacentRanges(ranges.map(([range]) => range))
+        expect(findPendingRanges(name).map(formatRange)).toEqual(wanted)
       }
   })
 })
 
 /** Merges adjacent ranges, which Cassandra's cases sometimes list separately. */
-function merged(ranges: readonly string[]): string[] {
+function mergeAdjacentRanges(ranges: readonly string[]): string[] {
   const read = ranges.map((range) => {
     const [left = '', right = ''] = range.slice(1, -1).split(',')
     return { left: token(left), right: token(right) }
   })
-  return unionOf(read).map(formatRange)
+  return mergeRanges(read).map(formatRange)
 }

@@ -1,26 +1,35 @@
 /** What a new replica takes over from its source, and when. */
 import { expect, test } from '@jest/globals'
-import { adopted, outlived } from '../../src/rows/copying/mover.js'
-import { withBid } from '../../src/rows/store/guard.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { createWatermarkAdoption, findPurgedRows } from '../../src/rows/copying/range-streamer.js'
+import { withPresentedToken } from '../../src/rows/store/row-fence.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import { idOf } from '../cluster/fixture.js'
 
 test('the promise comes before the rows, the floor after them, and neither ever falls', () => {
   const source = { promise: 20, floor: 10 }
-  expect(adopted(source, false)({ promise: 5, floor: 3 })).toEqual({ promise: 20, floor: 3 })
-  expect(adopted(source, true)({ promise: 5, floor: 3 })).toEqual({ promise: 20, floor: 10 })
-  expect(adopted(source, true)({ promise: 25, floor: 12 })).toEqual({ promise: 25, floor: 12 })
+  expect(createWatermarkAdoption(source, false)({ promise: 5, floor: 3 })).toEqual({
+    promise: 20,
+    floor: 3,
+  })
+  expect(createWatermarkAdoption(source, true)({ promise: 5, floor: 3 })).toEqual({
+    promise: 20,
+    floor: 10,
+  })
+  expect(createWatermarkAdoption(source, true)({ promise: 25, floor: 12 })).toEqual({
+    promise: 25,
+    floor: 12,
+  })
 })
 
 test('what the source knows to be deleted goes, and a token that was shown meanwhile stays', () => {
   const stamp = { millis: 5, counter: 0, hostId: idOf('n1') }
   const key = Uint8Array.of(7)
-  const old = rowEntry({ keyspace: 'shop', key, value: key, stamp })
+  const old = encodeRowEntry({ keyspace: 'shop', key, value: key, stamp })
   const bid = { lock: 'a', token: 2, stamp }
-  const shown = { key: old.key, value: withBid(null, bid) }
-  const guarded = { key: old.key, value: withBid(old.value, bid) }
+  const shown = { key: old.key, value: withPresentedToken(null, bid) }
+  const guarded = { key: old.key, value: withPresentedToken(old.value, bid) }
   const source = [{ from: new Uint8Array(), to: null, bounds: { promise: 9, floor: 9 } }]
-  expect(outlived([old], source)).toEqual([{ ...old, left: null }])
-  expect(outlived([shown], source)).toEqual([])
-  expect(outlived([guarded], source)).toEqual([{ ...guarded, left: shown.value }])
+  expect(findPurgedRows([old], source)).toEqual([{ ...old, left: null }])
+  expect(findPurgedRows([shown], source)).toEqual([])
+  expect(findPurgedRows([guarded], source)).toEqual([{ ...guarded, left: shown.value }])
 })

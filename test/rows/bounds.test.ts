@@ -4,12 +4,12 @@ import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import {
-  BOUNDS_SPAN,
-  BoundsMap,
-  NO_BOUNDS,
-  raised,
-  type Bounds,
-} from '../../src/rows/store/bounds.js'
+  WATERMARK_KEYS_SPAN,
+  WatermarkMap,
+  NO_WATERMARKS,
+  raiseWatermarksTo,
+  type RepairWatermarks,
+} from '../../src/rows/store/repair-watermarks.js'
 
 const KEYS = 12
 const keyAt = (place: number): Uint8Array => Uint8Array.of(0x61, place)
@@ -27,20 +27,20 @@ test('a cut inherits them, equal neighbours are one, and the store holds the sam
   await fc.assert(
     fc.asyncProperty(fc.array(anyChange, { maxLength: 12 }), async (changes) => {
       const storage = new MemoryStorage()
-      const plain = Array.from({ length: KEYS }, (): Bounds => NO_BOUNDS)
-      let map = BoundsMap.of([])
+      const plain = Array.from({ length: KEYS }, (): RepairWatermarks => NO_WATERMARKS)
+      let map = WatermarkMap.fromEntries([])
       for (const { from, width, toTheEnd, forgets, ...by } of changes) {
-        const change = forgets ? (): Bounds => NO_BOUNDS : raised(by)
+        const change = forgets ? (): RepairWatermarks => NO_WATERMARKS : raiseWatermarksTo(by)
         const span = { from: keyAt(from), to: toTheEnd ? null : keyAt(from + width) }
         const next = map.with(span, change)
         await storage.write(next.changesFrom(map))
         map = next
         for (let i = from; i < (toTheEnd ? KEYS : Math.min(KEYS, from + width)); i++)
-          plain[i] = change(plain[i] ?? NO_BOUNDS)
+          plain[i] = change(plain[i] ?? NO_WATERMARKS)
       }
       const stored = []
-      for await (const batch of storage.scan(BOUNDS_SPAN)) stored.push(...batch)
-      for (const each of [map, BoundsMap.of(stored)]) {
+      for await (const batch of storage.scan(WATERMARK_KEYS_SPAN)) stored.push(...batch)
+      for (const each of [map, WatermarkMap.fromEntries(stored)]) {
         expect(plain.map((_, i) => each.at(keyAt(i)))).toEqual(plain)
         const parts = each.within({ from: keyAt(0), to: null })
         parts.forEach(({ from, bounds }, i) => {

@@ -3,26 +3,32 @@ import { afterEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../src/agent/system/clock.js'
 import { deferred } from '../../src/agent/system/deferred.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { WorkerClock } from '../../src/base/timers.js'
-import { factBytes } from '../../src/rows/repair/cleaned-fact.js'
-import { piecesOf } from '../../src/rows/repair/piece.js'
+import { encodeNumberMetadata } from '../../src/rows/repair/cleanup-metadata.js'
+import { computeRepairSegments } from '../../src/rows/repair/segment.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { CatchUp } from '../../src/rows/repair/catch-up.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { RpcError, UNKNOWN_SERVICE } from '../../src/base/rpc.js'
-import { CURRENT_FACT, readCurrentFact } from '../../src/cluster/reports/current-fact.js'
+import { RpcError, UNKNOWN_SERVICE_CODE } from '../../src/base/rpc.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  decodeCaughtUpGeneration,
+} from '../../src/cluster/reports/caught-up-metadata.js'
 import { Hints } from '../../src/rows/repair/hints.js'
-import type { Proof } from '../../src/cluster/reports/proof.js'
-import { REPAIR_FACT, repairFactBytes } from '../../src/cluster/reports/repair-fact.js'
+import type { RepairProgress } from '../../src/cluster/reports/repair-progress.js'
+import {
+  REPAIR_METADATA_KEY,
+  encodeRepairMetadata,
+} from '../../src/cluster/reports/repair-metadata.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
-import { CopyJournal } from '../../src/rows/copying/copy-journal.js'
-import { NodeSight } from '../../src/rows/node-sight.js'
+import { StreamingJournal } from '../../src/rows/copying/streaming-journal.js'
+import { NodeSight } from '../../src/rows/cluster-view.js'
 import { MissedLog } from '../../src/rows/requests/missed-log.js'
 import { RowServices } from '../../src/rows/row-services.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { TcpRpc } from '../../src/agent/data/tcp-rpc.js'
-import { MemoryWal } from '../agent/data/rig.js'
+import { MemoryWal } from '../agent/data/streaming-fixtures.js'
 import { until } from '../until.js'
 import { VirtualTime } from '../virtual-time.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
@@ -50,23 +56,23 @@ async function town(earlier?: number, { record } = withKeyspace(bare)) {
     time: () => STARTED,
     said: () => facts,
   }
-  const proofs: Proof[] = []
+  const proofs: RepairProgress[] = []
   const said: number[] = []
   const filled: string[] = []
   const others = new Map<string, CatchUp>()
   const ask = (to: string, method: string, body: Uint8Array): Promise<Uint8Array> =>
     others.get(to)?.answer(method, body) ??
-    Promise.reject(new RpcError('refused', `knows no ${method}`, undefined, UNKNOWN_SERVICE))
+    Promise.reject(new RpcError('refused', `knows no ${method}`, undefined, UNKNOWN_SERVICE_CODE))
   const open = async (): Promise<{ hints: Hints; node: CatchUp }> => {
     const pause = (): Promise<void> => Promise.resolve()
-    const hints = await Hints.open(new MemoryStorage(), { pause, time: () => NOW, most: 30 })
+    const hints = await Hints.open(new MemoryStorage(), { pause, time: () => NOW, maxBytes: 30 })
     const node = new CatchUp({
-      ...{ sight, hints, rpc: { ask }, proving: { proofs }, play: () => undefined },
-      ...{ time: machineClock, earlier },
-      filled: (hostId) => filled.push(hostId),
+      ...{ sight, hints, rpc: { ask }, proving: { proofs }, startHintReplay: () => undefined },
+      ...{ time: machineClock, staleRepairTarget: earlier },
+      onCaughtUp: (hostId) => filled.push(hostId),
       command: (command) => {
-        if (command.kind === 'publish' && command.key === CURRENT_FACT)
-          said.push(readCurrentFact(command.value))
+        if (command.kind === 'publish' && command.key === CAUGHT_UP_METADATA_KEY)
+          said.push(decodeCaughtUpGeneration(command.value))
       },
     })
     running.push(node)
@@ -82,12 +88,12 @@ test('it is up to date once those that are there keep no hints, of whatever buil
   const { node, hints, said, down } = await town()
   hints.add(idOf('n1'), Uint8Array.of(0x61, 0, 1))
   down.add(idOf('n2'))
-  node.hear(started)
+  node.handleEvent(started)
   await until(() => said.length > 0, 'n3 keeps none')
   expect(said).toEqual([GENERATION])
   // It held n1 for down, and comes back.
   down.clear()
-  node.hear(up('n2'))
+  node.handleEvent(up('n2'))
   await until(() => said.length > 1, 'n2 keeps one')
   expect(said).toEqual([GENERATION, 0])
   await hints.forget(idOf('n1'))
@@ -99,9 +105,9 @@ test('what it was told before it was in trouble does not count', async () => {
   const { node, other, hints, said } = await town()
   const told = deferred<Uint8Array>()
   const answer = jest.spyOn(other, 'answer').mockReturnValueOnce(told.promise)
-  node.hear(started)
+  node.handleEvent(started)
   hints.add(idOf('n1'), Uint8Array.of(0x61, 0, 1))
-  node.hear({ kind: 'health.changed', score: 1 })
+  node.handleEvent({ kind: 'health.changed', score: 1 })
   told.resolve(Uint8Array.of(0))
   await until(() => said.length > 0 || answer.mock.calls.length > 1, 'n2 is asked again')
   expect(said).toEqual([])
@@ -114,8 +120,8 @@ test('what no hint names it has once its copies are proved up to that time', asy
   const { node, hints, said, proofs, filled } = await town()
   hints.add(idOf('n1'), new Uint8Array(31).fill(0x61))
   await hints.close()
-  expect(hints.of(idOf('n1'))).toEqual({ count: 0, more: NOW })
-  node.hear(started)
+  expect(hints.getPending(idOf('n1'))).toEqual({ count: 0, more: NOW })
+  node.handleEvent(started)
   expect(filled).toEqual([])
   proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
   await until(() => said.length > 0, 'proved')
@@ -126,28 +132,28 @@ test('what no hint names it has once its copies are proved up to that time', asy
 
 test('it learns by gossip that it has missed rows without hints while it was up', async () => {
   const { node, hints, said, proofs, filled, facts } = await town()
-  node.hear(started)
+  node.handleEvent(started)
   await until(() => said.length > 0, 'nobody keeps hints')
   filled.length = 0
-  hints.doubt([idOf('n1')])
+  hints.markHintsLost([idOf('n1')])
   await hints.close()
   const heaps = hints.all.map((heap) => ({ ...heap, more: STARTED }))
-  facts.set(idOf('n2'), repairFactBytes({ proofs: [], hints: heaps }) ?? new Uint8Array())
+  facts.set(idOf('n2'), encodeRepairMetadata({ proofs: [], hints: heaps }) ?? new Uint8Array())
   proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
-  node.hear({ ...up('n2'), kind: 'member.facts', keys: [REPAIR_FACT] } as NodeEvent)
+  node.handleEvent({ ...up('n2'), kind: 'member.facts', keys: [REPAIR_METADATA_KEY] } as NodeEvent)
   await until(() => filled.length > 0, 'n2 hears how far it is proved')
   expect(hints.all).toEqual([])
 })
 
 test('what its own full disk refused it has once its copies are proved up to that time', async () => {
   const { node, own, said, proofs, filled } = await town()
-  node.hear(started)
+  node.handleEvent(started)
   await until(() => said.length > 0, 'nobody keeps hints')
   own.add(idOf('n1'), new Uint8Array(31).fill(0x61))
   await own.close()
   // By the word of n2.
   expect(filled.splice(0)).toEqual([idOf('n1')])
-  node.look()
+  node.pollIfMissingOwnWrites()
   await until(() => said.length > 1, 'it keeps one for itself')
   expect(filled).toEqual([])
   proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
@@ -160,9 +166,9 @@ test('with an earlier copy of its rows it is behind until all were compared sinc
   const { node, said, proofs } = await town()
   const proof = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
   proofs.push({ ...proof, upTo: STARTED - 600_000 })
-  node.hear(started)
+  node.handleEvent(started)
   await until(() => said.length > 0, 'nobody keeps hints')
-  node.recalled()
+  node.markStale()
   expect(said).toEqual([GENERATION, 0])
   proofs[0] = { ...proof, upTo: STARTED }
   await until(() => said.length > 2, 'compared')
@@ -173,9 +179,9 @@ test('what an earlier run found of its rows holds after a restart, until they we
   const { node, said, proofs } = await town(STARTED)
   const proof = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
   proofs.push({ ...proof, upTo: STARTED - 1 })
-  node.hear(started)
-  expect(node.recalled()).toBeUndefined()
-  node.look()
+  node.handleEvent(started)
+  expect(node.markStale()).toBeUndefined()
+  node.pollIfMissingOwnWrites()
   expect(said).toEqual([])
   proofs[0] = { ...proof, upTo: STARTED }
   await until(() => said.length > 0, 'compared')
@@ -184,9 +190,9 @@ test('what an earlier run found of its rows holds after a restart, until they we
 
 test('a node that keeps no range any more waits for no proof', async () => {
   const { node, hints, said } = await town(undefined, bare)
-  hints.doubt([idOf('n1')])
+  hints.markHintsLost([idOf('n1')])
   await hints.close()
-  node.hear(started)
+  node.handleEvent(started)
   await until(() => said.length > 0, 'it lacks nothing')
   expect(said).toEqual([GENERATION])
 })
@@ -202,13 +208,13 @@ async function servicesWith(sleep: () => Promise<void>, clock?: WorkerClock) {
     sight,
     stored,
     versions: new VersionedStore(stored),
-    journal: await CopyJournal.open(new MemoryWal()),
+    journal: await StreamingJournal.open(new MemoryWal()),
     hints: await Hints.open(stored, { pause: sleep, time: () => NOW }),
     misses: new MissedLog({ missed: [] }, files),
     rpc: new TcpRpc({ introduce: jest.fn<() => never>(), dial: jest.fn<() => never>() }),
     settings: { rate: 0, linkRate: 0, parallel: 1 },
     time: { ...machineClock, sleep, ...clock },
-    ...{ life: 1, size: () => 0, command: nothing, say: nothing, tell: nothing },
+    ...{ sessionId: 1, size: () => 0, command: nothing, say: nothing, tell: nothing },
     onEarlier: nothing,
   })
   return { services, sight }
@@ -218,13 +224,16 @@ test('a round that began before rows were lost raises no floor', async () => {
   const { services, sight } = await servicesWith(turn)
   const record = { ...withKeyspace(bare).record, features: FEATURE_LEVELS.repair }
   jest.spyOn(sight, 'record', 'get').mockReturnValue(record)
-  const { keyspace, range } = known(piecesOf(record, idOf('n1'), 1)[0], 'a piece')
+  const { keyspace, range } = assertDefined(
+    computeRepairSegments(record, idOf('n1'), 1)[0],
+    'a piece',
+  )
   const round = { epoch: record.epoch, by: idOf('n2'), to: idOf('n1'), keyspace, range }
   const times = { promise: NOW, upTo: NOW, floor: 0 }
   const raise = { ...round, ...times, life: 1, request: { kind: 'raise' } } as const
-  expect(await services.answers.said(raise)).toEqual({ kind: 'raised' })
-  void services.regain()
-  const answer = await services.answers.said(raise)
+  expect(await services.repairReplica.handleRequest(raise)).toEqual({ kind: 'raised' })
+  void services.recoverLostRows()
+  const answer = await services.repairReplica.handleRequest(raise)
   await services.close()
   expect(answer).toBeUndefined()
 })
@@ -246,7 +255,7 @@ test('lost rows are not back before the movements have ended that were under way
   jest.spyOn(services.repairer, 'proofs', 'get').mockReturnValue([proof])
   moving('under way')
   let isWhole: boolean | undefined
-  void services.regain().then((outcome) => (isWhole = outcome))
+  void services.recoverLostRows().then((outcome) => (isWhole = outcome))
   await until(() => looks > 10 || isWhole !== undefined, 'looks')
   expect(isWhole).toBeUndefined()
   moving('begun after the loss')
@@ -261,13 +270,15 @@ test('nor by the proof of the ranges that the node kept before a movement brough
   const moves = [{ id: 'under way' }] as unknown as typeof before.moves
   const record = jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...before, moves })
   const isUnderWay = jest.spyOn(sight, 'isUnderWay').mockReturnValue(true)
-  const cleaned = before.members.map(({ hostId }) => [hostId, factBytes(before.epoch)] as const)
+  const cleaned = before.members.map(
+    ({ hostId }) => [hostId, encodeNumberMetadata(before.epoch)] as const,
+  )
   jest.spyOn(sight, 'said').mockReturnValue(new Map(cleaned))
   let isWhole = false
-  void services.regain().then((outcome) => (isWhole = outcome))
+  void services.recoverLostRows().then((outcome) => (isWhole = outcome))
   record.mockReturnValue(before)
   await turn()
-  services.repairer.begin()
+  services.repairer.start()
   await time.until(() => false, 5000)
   expect(services.repairer.proofs).toMatchObject([{ upTo: expect.any(Number) }])
   // The new ranges are not compared, for their other replicas cannot be reached.

@@ -1,10 +1,14 @@
 /** Levels against a dumb restatement: which sets of answers are enough. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { needsOf, Tally } from '../../src/rows/requests/consistency.js'
-import { LEVELS, type Level } from '../../src/base/level.js'
+import { getAckRequirements, AckTally } from '../../src/rows/requests/consistency.js'
+import { CONSISTENCY_LEVELS, type ConsistencyLevel } from '../../src/base/consistency-level.js'
 import type { Member } from '../../src/ring/member.js'
-import { network, simple, type Replication } from '../../src/ring/replication.js'
+import {
+  networkTopologyStrategy,
+  simpleStrategy,
+  type Replication,
+} from '../../src/ring/replication.js'
 
 function member(id: string, dc: string): Member {
   return { id, dc, rack: 'r' }
@@ -12,16 +16,22 @@ function member(id: string, dc: string): Member {
 
 const near = ['a', 'b', 'c'].map((id) => member(id, 'dc1'))
 const far = ['x', 'y'].map((id) => member(id, 'dc2'))
-const both = network({ dc1: 3, dc2: 2 })
+const both = networkTopologyStrategy({ dc1: 3, dc2: 2 })
 
-function met(level: Level, yes: readonly string[], replication: Replication = both): boolean {
-  const tally = new Tally(needsOf(level, { members: [...near, ...far], replication }, 'dc1'))
+function met(
+  level: ConsistencyLevel,
+  yes: readonly string[],
+  replication: Replication = both,
+): boolean {
+  const tally = new AckTally(
+    getAckRequirements(level, { members: [...near, ...far], replication }, 'dc1'),
+  )
   for (const id of yes) tally.accept(id)
   return tally.met
 }
 
 describe('what is enough of three in dc1 and two in dc2', () => {
-  test.each<[Level, string, boolean]>([
+  test.each<[ConsistencyLevel, string, boolean]>([
     ['ONE', 'y', true],
     ['TWO', 'y', false],
     ['TWO', 'ay', true],
@@ -38,14 +48,14 @@ describe('what is enough of three in dc1 and two in dc2', () => {
   })
 
   test('SimpleStrategy knows no datacenters', () => {
-    expect(met('LOCAL_QUORUM', ['a', 'b'], simple(5))).toBe(false)
-    expect(met('EACH_QUORUM', ['a', 'x', 'y'], simple(5))).toBe(true)
+    expect(met('LOCAL_QUORUM', ['a', 'b'], simpleStrategy(5))).toBe(false)
+    expect(met('EACH_QUORUM', ['a', 'x', 'y'], simpleStrategy(5))).toBe(true)
   })
 })
 
 test('nobody who keeps it can meet no level', () => {
-  for (const level of LEVELS) {
-    const tally = new Tally(needsOf(level, { members: [], replication: both }, 'dc1'))
+  for (const level of CONSISTENCY_LEVELS) {
+    const tally = new AckTally(getAckRequirements(level, { members: [], replication: both }, 'dc1'))
     expect([level, tally.met, tally.hopeless]).toEqual([level, false, true])
   }
 })
@@ -58,7 +68,7 @@ const members = fc
 const answers = fc.array(fc.constantFrom('yes', 'no', 'silent'), { minLength: 7, maxLength: 7 })
 
 /** The dumb way: counted from scratch, in the words of the documentation. */
-function enough(level: Level, all: readonly Member[], yes: readonly Member[]): boolean {
+function enough(level: ConsistencyLevel, all: readonly Member[], yes: readonly Member[]): boolean {
   const dcs = [...new Set(all.map(({ dc }) => dc))]
   const most = (dc?: string): boolean => {
     const among = (list: readonly Member[]): number =>
@@ -83,8 +93,10 @@ function enough(level: Level, all: readonly Member[], yes: readonly Member[]): b
 
 test('met and hopeless say what the words say', () => {
   fc.assert(
-    fc.property(fc.constantFrom(...LEVELS), members, answers, (level, all, said) => {
-      const tally = new Tally(needsOf(level, { members: all, replication: both }, 'dc1'))
+    fc.property(fc.constantFrom(...CONSISTENCY_LEVELS), members, answers, (level, all, said) => {
+      const tally = new AckTally(
+        getAckRequirements(level, { members: all, replication: both }, 'dc1'),
+      )
       all.forEach(({ id }, i) => {
         if (said[i] === 'yes') tally.accept(id)
         if (said[i] === 'no') tally.refuse(id)

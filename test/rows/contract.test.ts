@@ -1,7 +1,7 @@
 /** The contract of a store on the sorted array that stands in for one; and that it has teeth. */
 import { describe, expect, test } from '@jest/globals'
 import { RpcError, type Rpc } from '../../src/base/rpc.js'
-import type { Case } from '../../src/rows/contract/case.js'
+import type { ContractCase } from '../../src/rows/contract/case.js'
 import { checkBatches, engineContract } from '../../src/rows/contract/engine-contract.js'
 import { rpcContract } from '../../src/rows/contract/rpc-contract.js'
 import { storageContract } from '../../src/rows/contract/storage-contract.js'
@@ -11,7 +11,7 @@ import type { Change, Digest, Engine, Entry, Span, Storage } from '../../src/row
 import { sample } from '../soak.js'
 import type { Wal } from '../../src/rows/wal.js'
 
-function casesOn(made: () => Storage): readonly Case[] {
+function casesOn(made: () => Storage): readonly ContractCase[] {
   return storageContract(() => {
     const subject = made()
     return Promise.resolve({ subject, end: () => subject.close() })

@@ -2,20 +2,20 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { Coordinator, type CoordinatorEffect } from '../../src/rows/requests/coordinator.js'
-import type { Outcome } from '../../src/rows/requests/coordinator.js'
-import type { Level } from '../../src/base/level.js'
-import type { Answer, Ask } from '../../src/rows/requests/request.js'
-import { rowKey } from '../../src/rows/row.js'
+import type { RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
+import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
+import type { ReplicaResponse, ReplicaCommand } from '../../src/rows/requests/request.js'
+import { encodeRowKey } from '../../src/rows/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { after, allAcks, founders, idOf, newcomer, withKeyspace } from '../cluster/fixture.js'
 
 const [old, prepared, readNew] = stages()
-const key = rowKey('shop@2', encodeUtf8('a key'))
-const write: Ask = { kind: 'write', entry: { key, value: version(5) } }
-const read: Ask = { kind: 'read', key }
+const key = encodeRowKey('shop@2', encodeUtf8('a key'))
+const write: ReplicaCommand = { kind: 'write', entry: { key, value: version(5) } }
+const read: ReplicaCommand = { kind: 'read', key }
 
 /** n4 takes the place of n3 where there are three nodes, each with every key. */
 function stages(): [RingRecord, RingRecord, RingRecord] {
@@ -35,7 +35,7 @@ class Story {
   readonly down = new Set<string>()
   readonly behind = new Set<string>()
   readonly coordinator: Coordinator
-  outcome: Outcome | undefined
+  outcome: RowOperationOutcome | undefined
   /** `n2 write`, each once, in order; bounded by the story. */
   asked: string[] = []
   caughtUp = 0
@@ -43,8 +43,8 @@ class Story {
 
   /** @param fills for a read: the replica that missed a write */
   constructor(
-    ask: Ask,
-    level: Level = 'QUORUM',
+    ask: ReplicaCommand,
+    level: ConsistencyLevel = 'QUORUM',
     record: RingRecord | undefined = old,
     fills?: string,
   ) {
@@ -71,8 +71,8 @@ class Story {
     return this
   }
 
-  answer(name: string, answer: Answer, attempt = this.attempt): this {
-    this.take(this.coordinator.answered(idOf(name), attempt, answer, 1))
+  answer(name: string, answer: ReplicaResponse, attempt = this.attempt): this {
+    this.take(this.coordinator.handleResponse(idOf(name), attempt, answer, 1))
     return this
   }
 
@@ -89,12 +89,12 @@ class Story {
   }
 
   lose(name: string): this {
-    this.take(this.coordinator.answered(idOf(name), this.attempt, undefined, 1))
+    this.take(this.coordinator.handleResponse(idOf(name), this.attempt, undefined, 1))
     return this
   }
 
   at(now: number): this {
-    this.take(this.coordinator.work(now))
+    this.take(this.coordinator.tick(now))
     return this
   }
 
@@ -127,7 +127,7 @@ describe('writing', () => {
     const guard = { lock: 'till', token: 7, own: true, free: false }
     const story = new Story(write).begin().written('n1').answer('n2', { kind: 'guarded', guard })
     expect(story.outcome).toBeUndefined()
-    story.at(known(story.coordinator.wakeAt, 'the end of its patience'))
+    story.at(assertDefined(story.coordinator.wakeAt, 'the end of its patience'))
     expect(story.outcome).toMatchObject({ trouble: 'guarded', guard, doubt: true })
     const quick = new Story(write).begin().answer('n2', { kind: 'guarded', guard })
     expect(quick.written('n1').written('n3').outcome).toMatchObject({ kind: 'written' })
@@ -182,7 +182,7 @@ describe('writing', () => {
   })
 
   test('no keyspace, or no ring', () => {
-    const other: Ask = { kind: 'read', key: rowKey('none', encodeUtf8('a')) }
+    const other: ReplicaCommand = { kind: 'read', key: encodeRowKey('none', encodeUtf8('a')) }
     expect(new Story(other).begin().outcome).toMatchObject({ trouble: 'no keyspace', epoch: 2 })
     const lost = new Story(write, 'ONE')
     lost.record = undefined
@@ -236,9 +236,9 @@ describe('reading', () => {
     const slow = new Story(read).begin()
     const first = [...slow.asked]
     expect(first.length).toBe(2)
-    expect(slow.at(known(slow.coordinator.wakeAt, 'a hedge')).asked.length).toBe(3)
+    expect(slow.at(assertDefined(slow.coordinator.wakeAt, 'a hedge')).asked.length).toBe(3)
     const refused = new Story(read).begin()
-    expect(refused.lose(known(first[0], 'the first').slice(0, 2)).asked.length).toBe(3)
+    expect(refused.lose(assertDefined(first[0], 'the first').slice(0, 2)).asked.length).toBe(3)
   })
 
   test('does not ask who is down', () => {

@@ -5,14 +5,14 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
-import { network } from '../../src/ring/replication.js'
-import { NO_MOMENT } from '../../src/rows/hybrid-clock.js'
-import { hasGuard } from '../../src/rows/version.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
+import { hasGuardOrToken } from '../../src/rows/version.js'
 import { after, founders } from '../cluster/fixture.js'
 import { apple, NOON, replicas, row } from './three-replicas.js'
 
 const layout = after(founders('n1', 'n2', 'n3@dc2/rack1'), [
-  { kind: 'create', name: 'shop', replication: network({ dc1: 2, dc2: 1 }) },
+  { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2, dc2: 1 }) },
 ])
 const fence = { lock: 'till', token: 7 }
 const nextFence = { ...fence, token: 8 }
@@ -22,7 +22,7 @@ function createCluster(features: number = FEATURE_LEVELS.datacenterFencing) {
   const cluster = replicas({ layout, features })
   const local = { ...apple, level: 'LOCAL_QUORUM' } as const
   const startLocalPut = (text: string) =>
-    cluster.c.kv.put({ ...local, value: encodeUtf8(text), seen: NO_MOMENT }, 90)
+    cluster.c.kv.put({ ...local, value: encodeUtf8(text), seen: MIN_HLC_TIME }, 90)
   return {
     ...cluster,
     startLocalPut,
@@ -36,7 +36,7 @@ test('the first token of a row is rejected while a datacenter is down, and says 
   const { a, c, down, told, put, get } = createCluster()
   await put('0')
   down.add(c.id)
-  const write = a.kv.put({ ...apple, value: encodeUtf8('1'), seen: NO_MOMENT, fence }, 90)
+  const write = a.kv.put({ ...apple, value: encodeUtf8('1'), seen: MIN_HLC_TIME, fence }, 90)
   const read = a.kv.get({ ...apple, fence: nextFence }, 90)
   await told(write)
   const escalation = 'first-token'
@@ -105,7 +105,7 @@ test('a replica that could not store a token checks for it before a write replac
   c.storage.isDamaged = true
   const bid = { ...fence, stamp: { millis: NOON, counter: 0, hostId: a.id } }
   // The token reaches c first, so c finds the row lost and unfenced.
-  const stored = c.versions.bid(key, bid).then(hasGuard, () => false)
+  const stored = c.versions.bid(key, bid).then(hasGuardOrToken, () => false)
   await told(a.kv.get(apple, 90))
   expect(await stored).toBe(false)
   for (const { versions } of [a, b]) await versions.bid(key, bid)

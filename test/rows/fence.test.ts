@@ -1,12 +1,16 @@
 /** The fence against a dumb restatement, over whole movements and in the cases that lose writes. */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { changedSince, rule, type Ruling } from '../../src/rows/requests/fence.js'
-import { placesOf, type RowPlace } from '../../src/cluster/plan/places.js'
-import { rowPlace, rowKey } from '../../src/rows/row.js'
-import type { Request } from '../../src/rows/requests/request.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import {
+  hasPlanChangedSince,
+  checkEpochFence,
+  type EpochFenceDecision,
+} from '../../src/rows/requests/epoch-fence.js'
+import { getReplicaPlan, type RowLocation } from '../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
+import type { ReplicaRowRequest } from '../../src/rows/requests/request.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { after, allAcks, founders, idOf, newcomer, withKeyspace } from '../cluster/fixture.js'
 
@@ -16,24 +20,24 @@ const chain = makeChain()
 function makeChain(): readonly EncodedRecord[] {
   const first = founders('n1', 'n2', 'n3')
   const made = [first, withKeyspace(first)]
-  const last = (): EncodedRecord => known(made.at(-1), 'a record')
+  const last = (): EncodedRecord => assertDefined(made.at(-1), 'a record')
   const wish = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4'), loseData: false } as const
   made.push(after(last(), [wish]))
   while (last().record.moves.length > 0) made.push(after(last(), [], allAcks(last())))
   made.push(after(last(), [{ kind: 'join', who: newcomer('n5') }]))
-  const move = known(last().record.moves[0], 'a movement').id
+  const move = assertDefined(last().record.moves[0], 'a movement').id
   made.push(after(last(), [{ kind: 'cancel', move }]))
   return made
 }
 
 const records = chain.map(({ record }) => record)
-const keys = Array.from({ length: 40 }, (_, i) => rowKey('shop@2', encodeUtf8(`key ${i}`)))
+const keys = Array.from({ length: 40 }, (_, i) => encodeRowKey('shop@2', encodeUtf8(`key ${i}`)))
 
 function upTo(epoch: number): readonly RingRecord[] {
   return records.filter((record) => record.epoch <= epoch)
 }
 
-type Unsent = Omit<Request, 'to'>
+type Unsent = Omit<ReplicaRowRequest, 'to'>
 
 function request(epoch: number, key: Uint8Array, kind: 'read' | 'write', by = idOf('n1')): Unsent {
   const ask =
@@ -43,17 +47,17 @@ function request(epoch: number, key: Uint8Array, kind: 'read' | 'write', by = id
   return { epoch, by, ask }
 }
 
-function ruled(asked: Unsent, self: string, history: readonly RingRecord[]): Ruling {
-  return rule({ ...asked, to: self }, self, history)
+function ruled(asked: Unsent, self: string, history: readonly RingRecord[]): EpochFenceDecision {
+  return checkEpochFence({ ...asked, to: self }, self, history)
 }
 
-function place(key: Uint8Array): RowPlace {
-  return known(rowPlace(key), 'the place of a row')
+function place(key: Uint8Array): RowLocation {
+  return assertDefined(decodeRowLocation(key), 'the place of a row')
 }
 
 /** Whom to write to and read from, in words. */
 function said(record: RingRecord, key: Uint8Array): string {
-  const places = placesOf(record, place(key))
+  const places = getReplicaPlan(record, place(key))
   const ids = (list: readonly { id: string }[]): string =>
     list
       .map(({ id }) => id)
@@ -70,7 +74,7 @@ test('whatever the key and the epochs, it is stale exactly where something chang
       for (const asked of records.filter((each) => each.epoch <= epoch)) {
         const between = upTo(epoch).filter((each) => each.epoch >= asked.epoch)
         const changed = new Set(between.map((each) => said(each, key))).size > 1
-        expect(changedSince(upTo(epoch), place(key), asked.epoch)).toBe(changed)
+        expect(hasPlanChangedSince(upTo(epoch), place(key), asked.epoch)).toBe(changed)
         if (changed) stale++
       }
   expect(stale).toBeGreaterThan(100)
@@ -78,7 +82,10 @@ test('whatever the key and the epochs, it is stale exactly where something chang
 
 test('a range that a change does not touch is served at every epoch', () => {
   const epochs = records.map(({ epoch }) => epoch)
-  const [join, cancelled] = [known(epochs.at(-2), 'join'), known(epochs.at(-1), 'cancel')]
+  const [join, cancelled] = [
+    assertDefined(epochs.at(-2), 'join'),
+    assertDefined(epochs.at(-1), 'cancel'),
+  ]
   const rulings = keys.map(
     (key) => ruled(request(join - 1, key, 'write'), idOf('n1'), upTo(cancelled)).kind,
   )
@@ -87,17 +94,22 @@ test('a range that a change does not touch is served at every epoch', () => {
 
 describe('what is refused', () => {
   const [key] = keys
-  const newest = known(records.at(-1), 'a record').epoch
-  const ask = (epoch: number, self: string, history: readonly RingRecord[], by?: string): Ruling =>
-    ruled(request(epoch, known(key, 'a key'), 'write', by && idOf(by)), idOf(self), history)
+  const newest = assertDefined(records.at(-1), 'a record').epoch
+  const ask = (
+    epoch: number,
+    self: string,
+    history: readonly RingRecord[],
+    by?: string,
+  ): EpochFenceDecision =>
+    ruled(request(epoch, assertDefined(key, 'a key'), 'write', by && idOf(by)), idOf(self), history)
 
   test('the epoch before the change, with the own epoch as the reason', () => {
     expect(ask(2, 'n1', upTo(3))).toEqual({ kind: 'stale', epoch: 3 })
   })
 
   test('a request from before a movement that was begun and cancelled', () => {
-    const join = known(records.at(-2), 'join')
-    const moved = keys.filter((each) => placesOf(join, place(each))?.writes.length === 2)
+    const join = assertDefined(records.at(-2), 'join')
+    const moved = keys.filter((each) => getReplicaPlan(join, place(each))?.writes.length === 2)
     const again = moved.map((each) => ruled(request(newest - 2, each, 'read'), idOf('n1'), records))
     expect(again.length).toBeGreaterThan(0)
     expect(new Set(again.map(({ kind }) => kind))).toEqual(new Set(['stale']))
@@ -120,9 +132,9 @@ describe('what is refused', () => {
   })
 
   test('a question without a key from before any change, for its row may have other replicas now', () => {
-    const moment = (epoch: number, by = 'n1'): Ruling => {
+    const moment = (epoch: number, by = 'n1'): EpochFenceDecision => {
       const ask = { kind: 'moment', key: new Uint8Array() } as const
-      return rule({ epoch, by: idOf(by), to: idOf('n2'), ask }, idOf('n2'), records)
+      return checkEpochFence({ epoch, by: idOf(by), to: idOf('n2'), ask }, idOf('n2'), records)
     }
     expect(moment(newest - 1)).toEqual({ kind: 'stale', epoch: newest })
     expect(moment(newest)).toEqual({ kind: 'serve' })
@@ -133,7 +145,11 @@ describe('what is refused', () => {
   test('who does not keep the key, and reads from who only receives', () => {
     expect(ask(2, 'n4', upTo(2))).toMatchObject({ kind: 'refuse' })
     const prepared = 3
-    const read = ruled(request(prepared, known(key, 'a key'), 'read'), idOf('n4'), upTo(prepared))
+    const read = ruled(
+      request(prepared, assertDefined(key, 'a key'), 'read'),
+      idOf('n4'),
+      upTo(prepared),
+    )
     expect(read).toMatchObject({ kind: 'refuse' })
     expect(ask(prepared, 'n4', upTo(prepared))).toEqual({ kind: 'serve' })
   })
@@ -141,10 +157,10 @@ describe('what is refused', () => {
 
 test('what is meant for another is refused, also by a replica that lives where that one lived', () => {
   const [newest] = records.slice(-1)
-  const { epoch } = known(newest, 'a record')
+  const { epoch } = assertDefined(newest, 'a record')
   for (const key of keys)
     for (const kind of ['read', 'write'] as const) {
       const asked = { ...request(epoch, key, kind), to: idOf('n9') }
-      expect(rule(asked, idOf('n1'), records).kind).toBe('refuse')
+      expect(checkEpochFence(asked, idOf('n1'), records).kind).toBe('refuse')
     }
 })

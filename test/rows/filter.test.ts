@@ -1,7 +1,10 @@
 /** Two filters laid over each other tell where their rows differ, or that they cannot tell. */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
-import { cellsFor, Filter } from '../../src/rows/repair/filter.js'
+import {
+  estimateFilterCells,
+  InvertibleBloomFilter,
+} from '../../src/rows/repair/invertible-bloom-filter.js'
 import { formatToken, type Token } from '../../src/ring/token.js'
 
 const PARTS = 256
@@ -17,7 +20,9 @@ test.each([0, 1, 10, 100, 1000])('of %i rows with another version', (count) => {
   for (let run = 0; run < runs; run++) {
     const changed = Array.from({ length: count }, () => word64(random))
     const different = new Set(changed.map(() => random.int(PARTS))).size
-    const [one, two] = [0, 0].map(() => new Filter(cellsFor(different, PARTS)))
+    const [one, two] = [0, 0].map(
+      () => new InvertibleBloomFilter(estimateFilterCells(different, PARTS)),
+    )
     if (one === undefined || two === undefined) throw new Error('two filters')
     for (let same = 0; same < 500; same++) {
       const [token, hash] = [word64(random), word64(random)]
@@ -26,7 +31,7 @@ test.each([0, 1, 10, 100, 1000])('of %i rows with another version', (count) => {
     for (const token of changed) {
       for (const filter of [one, two]) filter.toggle(token, word64(random))
     }
-    const found = Filter.of(one.bytes).tokensUnlike(two)
+    const found = InvertibleBloomFilter.decode(one.bytes).findDifferingTokens(two)
     if (found === undefined) continue
     told++
     expect(new Set(found.map(formatToken))).toEqual(new Set(changed.map(formatToken)))
@@ -37,8 +42,14 @@ test.each([0, 1, 10, 100, 1000])('of %i rows with another version', (count) => {
 
 test('junk has an end, and too small a filter says so', () => {
   const random = Random.from(1)
-  const junk = Filter.of(Uint8Array.from({ length: 2000 }, () => random.int(256)))
-  expect(junk.tokensUnlike(new Filter(100))).toBeUndefined()
-  expect(junk.tokensUnlike(new Filter(4))).toBeUndefined()
-  expect(Filter.of(new Uint8Array()).tokensUnlike(new Filter(0))).toBeUndefined()
+  const junk = InvertibleBloomFilter.decode(
+    Uint8Array.from({ length: 2000 }, () => random.int(256)),
+  )
+  expect(junk.findDifferingTokens(new InvertibleBloomFilter(100))).toBeUndefined()
+  expect(junk.findDifferingTokens(new InvertibleBloomFilter(4))).toBeUndefined()
+  expect(
+    InvertibleBloomFilter.decode(new Uint8Array()).findDifferingTokens(
+      new InvertibleBloomFilter(0),
+    ),
+  ).toBeUndefined()
 })

@@ -2,28 +2,33 @@
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
-import { joined, refusal, shownBy, withBid } from '../../src/rows/store/guard.js'
 import {
-  readVersion,
-  versionBytes,
+  mergeVersions,
+  findRejectingFence,
+  getWriteFence,
+  withPresentedToken,
+} from '../../src/rows/store/row-fence.js'
+import {
+  decodeRowVersion,
+  encodeRowVersion,
   type FenceToken,
-  type Guard,
-  type Stamp,
+  type RowGuard,
+  type RowTimestamp,
   type Version,
 } from '../../src/rows/version.js'
 import { idOf } from '../cluster/fixture.js'
 
 const hostId = idOf('n1')
-const at = (millis: number): Stamp => ({ millis, counter: 0, hostId })
+const at = (millis: number): RowTimestamp => ({ millis, counter: 0, hostId })
 const value = Uint8Array.of(7)
-const own = (token: number, lock = 'a'): Guard => ({ lock, token, own: true, free: false })
+const own = (token: number, lock = 'a'): RowGuard => ({ lock, token, own: true, free: false })
 const bid = (token: number, millis = 9, lock = 'a'): FenceToken => ({
   lock,
   token,
   stamp: at(millis),
 })
-const plain = versionBytes({ stamp: at(5), value })
-const guarded = versionBytes({ stamp: at(1), value, guard: own(3) })
+const plain = encodeRowVersion({ stamp: at(5), value })
+const guarded = encodeRowVersion({ stamp: at(1), value, guard: own(3) })
 
 const stamp = fc.nat(4).map((millis) => at(millis + 1))
 const token = fc.integer({ min: 1, max: 4 })
@@ -36,12 +41,12 @@ const anyVersion: fc.Arbitrary<Uint8Array> = fc
     bid: fc.option(anyBid, { nil: undefined }),
   })
   .map(({ stamp, guard, bid }) => {
-    const version = versionBytes({
+    const version = encodeRowVersion({
       stamp,
       value: Uint8Array.of(stamp.millis, guard?.token ?? 0),
       ...(guard && { guard: { lock: 'a', free: false, ...guard } }),
     })
-    return bid === undefined ? version : withBid(version, bid)
+    return bid === undefined ? version : withPresentedToken(version, bid)
   })
 
 test('a version is read back as it was written, and junk is none', () => {
@@ -52,11 +57,11 @@ test('a version is read back as it was written, and junk is none', () => {
     { stamp: at(0), value: null, bid: bid(2 ** 48) },
   ]
   for (const version of versions) {
-    const bytes = versionBytes(version)
-    expect(readVersion(bytes)).toEqual(version)
+    const bytes = encodeRowVersion(version)
+    expect(decodeRowVersion(bytes)).toEqual(version)
     const end = bytes.length - (version.value?.length ?? 0)
     for (let size = 0; size < end; size++)
-      expect(readVersion(bytes.subarray(0, size))).toBeUndefined()
+      expect(decodeRowVersion(bytes.subarray(0, size))).toBeUndefined()
   }
 })
 
@@ -69,9 +74,9 @@ describe('versions', () => {
   test('is commutative, associative and idempotent', () => {
     fc.assert(
       fc.property(anyVersion, anyVersion, anyVersion, (a, b, c) => {
-        expect(joined(a, b)).toEqual(joined(b, a))
-        expect(joined(joined(a, b), c)).toEqual(joined(a, joined(b, c)))
-        expect(joined(a, a)).toBe(a)
+        expect(mergeVersions(a, b)).toEqual(mergeVersions(b, a))
+        expect(mergeVersions(mergeVersions(a, b), c)).toEqual(mergeVersions(a, mergeVersions(b, c)))
+        expect(mergeVersions(a, a)).toBe(a)
       }),
     )
   })
@@ -79,46 +84,57 @@ describe('versions', () => {
   test('keeps the newer version, and refuses whatever either refused', () => {
     fc.assert(
       fc.property(anyVersion, anyVersion, anyBid, (a, b, { lock, token }) => {
-        const both = joined(a, b)
-        const newer = readVersion(compareBytes(a, b) > 0 ? a : b)
-        expect(readVersion(both)).toMatchObject({ value: newer?.value, stamp: newer?.stamp })
+        const both = mergeVersions(a, b)
+        const newer = decodeRowVersion(compareBytes(a, b) > 0 ? a : b)
+        expect(decodeRowVersion(both)).toMatchObject({ value: newer?.value, stamp: newer?.stamp })
         for (const one of [a, b])
-          if (refusal(one, { lock, token })) expect(refusal(both, { lock, token })).toBeDefined()
+          if (findRejectingFence(one, { lock, token }))
+            expect(findRejectingFence(both, { lock, token })).toBeDefined()
       }),
     )
   })
 
   test('a guarded version wins over any that came later without a token', () => {
-    expect(joined(plain, guarded)).toBe(guarded)
+    expect(mergeVersions(plain, guarded)).toBe(guarded)
   })
 })
 
 describe('a guarded row', () => {
-  const cases: [string, Uint8Array, Parameters<typeof refusal>[1], boolean][] = [
+  const cases: [string, Uint8Array, Parameters<typeof findRejectingFence>[1], boolean][] = [
     ['takes the same token again', guarded, own(3), true],
     ['takes a higher one', guarded, own(4), true],
     ['refuses a lower one', guarded, own(2), false],
     ['refuses another lock, however high its token', guarded, own(9, 'b'), false],
     ['refuses who shows nothing', guarded, undefined, false],
-    ['refuses what is below a bid', withBid(guarded, bid(5)), own(4), false],
-    ['refuses who shows nothing from the first bid on', withBid(plain, bid(1)), undefined, false],
-    ['takes who was granted the lock after the bid', withBid(plain, bid(1)), bid(2, 1), true],
-    ['refuses an earlier bid of one token', withBid(plain, bid(1, 9)), bid(1, 8), false],
-    ['takes any write of that token', withBid(plain, bid(1, 9)), own(1), true],
+    ['refuses what is below a bid', withPresentedToken(guarded, bid(5)), own(4), false],
+    [
+      'refuses who shows nothing from the first bid on',
+      withPresentedToken(plain, bid(1)),
+      undefined,
+      false,
+    ],
+    [
+      'takes who was granted the lock after the bid',
+      withPresentedToken(plain, bid(1)),
+      bid(2, 1),
+      true,
+    ],
+    ['refuses an earlier bid of one token', withPresentedToken(plain, bid(1, 9)), bid(1, 8), false],
+    ['takes any write of that token', withPresentedToken(plain, bid(1, 9)), own(1), true],
   ]
   test.each(cases)('%s', (_, held, shown, isTaken) => {
-    expect(refusal(held, shown) === undefined).toBe(isTaken)
+    expect(findRejectingFence(held, shown) === undefined).toBe(isTaken)
   })
 
   test('is written as its holder, or as its holder found it', () => {
-    expect(shownBy(plain)).toBeUndefined()
-    expect(shownBy(guarded)).toEqual({ lock: 'a', token: 3 })
-    const found = versionBytes({ stamp: at(4), value, guard: { ...own(3), own: false } })
-    expect(shownBy(found)).toEqual({ lock: 'a', token: 3, stamp: at(4) })
+    expect(getWriteFence(plain)).toBeUndefined()
+    expect(getWriteFence(guarded)).toEqual({ lock: 'a', token: 3 })
+    const found = encodeRowVersion({ stamp: at(4), value, guard: { ...own(3), own: false } })
+    expect(getWriteFence(found)).toEqual({ lock: 'a', token: 3, stamp: at(4) })
   })
 
   test('forgets what another lock bid before it had one', () => {
-    const raced = withBid(plain, bid(9, 9, 'b'))
-    expect(joined(raced, guarded)).toBe(guarded)
+    const raced = withPresentedToken(plain, bid(9, 9, 'b'))
+    expect(mergeVersions(raced, guarded)).toBe(guarded)
   })
 })

@@ -5,9 +5,9 @@
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { AHEAD_MAX } from '../../src/rows/hybrid-clock.js'
+import { MAX_CLOCK_AHEAD_MS } from '../../src/rows/hybrid-clock.js'
 import { DataPlane } from '../../src/rows/requests/data-plane.js'
-import { readVersion, versionBytes, type Fence } from '../../src/rows/version.js'
+import { decodeRowVersion, encodeRowVersion, type Fence } from '../../src/rows/version.js'
 import { History } from '../../simulations/data/history.js'
 import { sample } from '../soak.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
@@ -117,12 +117,12 @@ test('a write without a token says under which guard it came: no earlier one hid
   const { outcome } = told(undefined, 'anybody')
   const taken = outcome?.kind === 'written' ? outcome.version : new Uint8Array()
   const guard = { lock: 'a', token: 6, own: true, free: true }
-  expect(readVersion(taken)).toMatchObject({ value: encodeUtf8('anybody'), guard })
+  expect(decodeRowVersion(taken)).toMatchObject({ value: encodeUtf8('anybody'), guard })
 
-  const stamp = { millis: 9 * AHEAD_MAX, counter: 0, hostId: idOf('n1') }
+  const stamp = { millis: 9 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: idOf('n1') }
   const history = new History('shop', ['dc1'])
   const hidden = [5, 6].map((token) => {
-    const version = versionBytes({ stamp, value: key, guard: { ...guard, token } })
+    const version = encodeRowVersion({ stamp, value: key, guard: { ...guard, token } })
     return history.hidden('row', { version, losses: 0 }, taken)
   })
   expect(hidden).toEqual([undefined, expect.stringContaining('hidden')])

@@ -1,8 +1,8 @@
 /** Rows that one node hands to another go by a record, as requests do. */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { NodeSight, type Handing } from '../../src/rows/node-sight.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { NodeSight, type HandoverOrigin } from '../../src/rows/cluster-view.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import {
   after,
   allAcks,
@@ -19,12 +19,12 @@ const prepared = after(first, [wish])
 const done = finished(after(prepared, [], allAcks(prepared)))
 const stamp = { millis: 1, counter: 0, hostId: idOf('n1') }
 const rows = ['a', 'b'].map((key) =>
-  rowEntry({ keyspace: 'shop@2', key: encodeUtf8(key), value: encodeUtf8('v'), stamp }),
+  encodeRowEntry({ keyspace: 'shop@2', key: encodeUtf8(key), value: encodeUtf8('v'), stamp }),
 )
 const now = done.record.epoch
 
 /** What a node says to rows that it is handed. */
-function said(to: string, handing: Handing): string | undefined {
+function said(to: string, handing: HandoverOrigin): string | undefined {
   const node = { records: [first, prepared, done], trusted: true, time: () => 0 }
   const members = { isPresent: () => true, addressOf: () => undefined }
   return new NodeSight({ ...node, ...members }, idOf(to), 'dc1').objectionToRows(rows, handing)

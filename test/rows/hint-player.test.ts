@@ -2,9 +2,9 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { HintPlayer } from '../../src/rows/repair/hint-player.js'
+import { HintReplayer } from '../../src/rows/repair/hint-replayer.js'
 import { Hints } from '../../src/rows/repair/hints.js'
-import { rowKey } from '../../src/rows/row.js'
+import { encodeRowKey } from '../../src/rows/row.js'
 import { founders, idOf } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
@@ -21,32 +21,36 @@ async function playing(count: number, fill: (row: number) => boolean) {
   })
   const places = new Map<string, number>()
   for (let i = 0; i < count; i++) {
-    const key = rowKey('shop@2', encodeUtf8(`row ${i}`))
+    const key = encodeRowKey('shop@2', encodeUtf8(`row ${i}`))
     hints.add(n2, key)
   }
   await hints.close()
   // In the order in which they are stored.
-  for (let keys = await hints.next(n2); keys.length > 0; keys = await hints.next(n2, keys.at(-1)))
+  for (
+    let keys = await hints.readBatch(n2);
+    keys.length > 0;
+    keys = await hints.readBatch(n2, keys.at(-1))
+  )
     for (const key of keys) places.set(key.join(), places.size)
   const seen = { tries: 0, isThere: true }
-  const player = new HintPlayer({
+  const player = new HintReplayer({
     hints,
     sight: { record, isPresent: () => seen.isThere },
-    pace: { take: () => time.clock().sleep(1) as Promise<void> },
+    pace: { acquire: () => time.clock().sleep(1) as Promise<void> },
     time: time.clock(),
-    fill: (_, key) => {
+    deliverRow: (_, key) => {
       seen.tries++
       return Promise.resolve(fill(places.get(key.join()) ?? -1))
     },
-    filled: () => undefined,
+    onCaughtUp: () => undefined,
   })
-  player.look()
+  player.startPendingReplays()
   return { time, hints, player, seen }
 }
 
 test('rows that can be given are, behind hundreds that cannot', async () => {
   const { time, hints, player } = await playing(1000, (row) => row >= 700)
-  expect(await time.until(() => hints.of(n2).count === 700, HOUR)).toBe(true)
+  expect(await time.until(() => hints.getPending(n2).count === 700, HOUR)).toBe(true)
   expect(time.now).toBeLessThan(2000)
   player.close()
 })
@@ -60,8 +64,8 @@ test('rows that cannot be given take little work, and are given once the member 
   expect(seen.tries / 4000).toBeLessThan(14)
   isBack = true
   const since = time.now
-  player.again()
-  expect(await time.until(() => hints.of(n2).count === 0, HOUR)).toBe(true)
+  player.retryNow()
+  expect(await time.until(() => hints.getPending(n2).count === 0, HOUR)).toBe(true)
   expect(time.now - since).toBeLessThan(2000)
   player.close()
 })

@@ -1,12 +1,12 @@
 /** Hints are kept once for each row, within their bound, over restarts, until they are played back. */
 import { expect, jest, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { ALL_ROWS, rowKey } from '../../src/rows/row.js'
+import { ALL_ROWS, encodeRowKey } from '../../src/rows/row.js'
 import { DamagedRow, StorageError } from '../../src/rows/storage.js'
-import { heapEntry } from '../../src/rows/repair/hint-bytes.js'
+import { encodeHintTotals } from '../../src/rows/repair/hint-codec.js'
 import { Hints } from '../../src/rows/repair/hints.js'
 import { idOf } from '../cluster/fixture.js'
 
@@ -15,16 +15,16 @@ const NOW = 1000
 const atOnce = { pause: () => Promise.resolve(), time: () => NOW }
 
 function key(name: string): Uint8Array {
-  return rowKey('shop@2', encodeUtf8(name))
+  return encodeRowKey('shop@2', encodeUtf8(name))
 }
 
 /** The names of the rows that a replica is said to have missed. */
 async function namesFor(hints: Hints, hostId: string): Promise<string[]> {
   const names: string[] = []
-  let keys = await hints.next(hostId)
+  let keys = await hints.readBatch(hostId)
   while (keys.length > 0) {
     names.push(...keys.map((each) => readUtf8(each, 'shop@2'.length + 9, each.length) ?? ''))
-    keys = await hints.next(hostId, keys.at(-1))
+    keys = await hints.readBatch(hostId, keys.at(-1))
   }
   return names.sort()
 }
@@ -53,7 +53,7 @@ test('many are played back in batches, each of them once', async () => {
   const names = Array.from({ length: 1000 }, (_, i) => `row ${i}`)
   for (const name of names) hints.add(n1, key(name))
   await hints.close()
-  expect((await hints.next(n1)).length).toBeLessThan(1000)
+  expect((await hints.readBatch(n1)).length).toBeLessThan(1000)
   expect(await namesFor(hints, n1)).toEqual(names.sort())
 })
 
@@ -62,19 +62,19 @@ test('what is played back goes, but for rows that were missed again meanwhile', 
   const hints = await Hints.open(storage, atOnce)
   for (const name of ['a', 'b', 'c']) hints.add(n1, key(name))
   await hints.close()
-  await hints.next(n1)
+  await hints.readBatch(n1)
   hints.add(n1, key('b'))
-  await hints.played(n1, [key('a'), key('b')])
+  await hints.markDelivered(n1, [key('a'), key('b')])
   await hints.close()
   expect(await namesFor(hints, n1)).toEqual(['b', 'c'])
-  await hints.played(n1, await hints.next(n1))
-  expect(hints.of(n1)).toEqual({ count: 0, more: 0 })
+  await hints.markDelivered(n1, await hints.readBatch(n1))
+  expect(hints.getPending(n1)).toEqual({ count: 0, more: 0 })
   expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
 })
 
 test('beyond their bound there is only a word, which lasts', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, { ...atOnce, most: 2 * key('a').length })
+  const hints = await Hints.open(storage, { ...atOnce, maxBytes: 2 * key('a').length })
   for (const name of ['a', 'b', 'c', 'd']) hints.add(n1, key(name))
   hints.add(n2, key('a'))
   await hints.close()
@@ -83,10 +83,10 @@ test('beyond their bound there is only a word, which lasts', async () => {
     { count: 2, more: NOW },
     { count: 1, more: 0 },
   ])
-  await hints.played(n1, await hints.next(n1))
-  await hints.proved(n1, NOW - 1)
-  expect(hints.of(n1)).toEqual({ count: 0, more: NOW })
-  await hints.proved(n1, NOW)
+  await hints.markDelivered(n1, await hints.readBatch(n1))
+  await hints.markRepaired(n1, NOW - 1)
+  expect(hints.getPending(n1)).toEqual({ count: 0, more: NOW })
+  await hints.markRepaired(n1, NOW)
   expect((await Hints.open(storage, atOnce)).all).toMatchObject([{ hostId: n2 }])
 })
 
@@ -98,7 +98,7 @@ test('damaged totals are counted anew, and keep no agent from starting', async (
   before.add(n2, key('a'))
   await before.close()
   const [lost, kept] = before.all
-  const { key: bad } = heapEntry(known(lost, 'totals'))
+  const { key: bad } = encodeHintTotals(assertDefined(lost, 'totals'))
   const scan = storage.scan.bind(storage)
   storage.scan = async function* (span) {
     for await (const batch of scan(span)) {
@@ -113,24 +113,24 @@ test('damaged totals are counted anew, and keep no agent from starting', async (
 
 test('whoever may have lost hints waits until repair has proved that nothing is missing', async () => {
   const hints = await Hints.open(new MemoryStorage(), atOnce)
-  hints.doubt([n1])
-  expect(hints.isStored).toBe(false)
+  hints.markHintsLost([n1])
+  expect(hints.isFlushed).toBe(false)
   await hints.close()
-  expect(hints.isStored).toBe(true)
+  expect(hints.isFlushed).toBe(true)
   expect(hints.all).toMatchObject([{ hostId: n1, count: 0, more: NOW }])
-  await hints.proved(n1, NOW)
+  await hints.markRepaired(n1, NOW)
   expect(hints.all).toEqual([])
 })
 
 test('what is missed while an earlier miss is proved stays', async () => {
   let now = NOW
   const hints = await Hints.open(new MemoryStorage(), { ...atOnce, time: () => now })
-  hints.doubt([n1])
+  hints.markHintsLost([n1])
   await hints.close()
   now++
-  hints.doubt([n1])
-  await Promise.all([hints.close(), hints.proved(n1, NOW)])
-  expect(hints.of(n1)).toEqual({ count: 0, more: now })
+  hints.markHintsLost([n1])
+  await Promise.all([hints.close(), hints.markRepaired(n1, NOW)])
+  expect(hints.getPending(n1)).toEqual({ count: 0, more: now })
 })
 
 test('a disk that refuses them costs hints, and is said to', async () => {
@@ -140,7 +140,7 @@ test('a disk that refuses them costs hints, and is said to', async () => {
   const write = jest.spyOn(storage, 'write').mockRejectedValueOnce(full)
   hints.add(n1, key('a'))
   await hints.close()
-  expect(hints.of(n1)).toEqual({ count: 0, more: NOW })
+  expect(hints.getPending(n1)).toEqual({ count: 0, more: NOW })
   expect(write).toHaveBeenCalledTimes(1)
   hints.add(n1, key('b'))
   await hints.close()
@@ -153,13 +153,13 @@ test('a word that the disk refused is written before repair ends it, not with th
   const full = new StorageError('full', 'no room', 'Make some.')
   jest.spyOn(storage, 'write').mockRejectedValueOnce(full)
   await new Promise<void>((resolve) => {
-    hints.written = resolve
+    hints.onWritten = resolve
     hints.add(n1, key('a'))
   })
-  await hints.proved(n1, NOW - 1)
+  await hints.markRepaired(n1, NOW - 1)
   expect(hints.all).toMatchObject([{ hostId: n1, count: 0, more: NOW }])
-  await hints.proved(n1, NOW)
-  expect(hints.of(n1)).toEqual({ count: 0, more: 0 })
+  await hints.markRepaired(n1, NOW)
+  expect(hints.getPending(n1)).toEqual({ count: 0, more: 0 })
 })
 
 /** The next write fails, and is on the disk all the same. */
@@ -177,12 +177,12 @@ test('hints that are on the disk although it refused them are played back', asyn
   loseAnswer(storage)
   hints.add(n1, key('a'))
   await hints.close()
-  await hints.proved(n1, NOW)
+  await hints.markRepaired(n1, NOW)
   hints.add(n1, key('a'))
   await hints.close()
-  expect(hints.of(n1).count).toBe(1)
-  await hints.played(n1, await hints.next(n1))
-  expect(hints.of(n1).count).toBe(0)
+  expect(hints.getPending(n1).count).toBe(1)
+  await hints.markDelivered(n1, await hints.readBatch(n1))
+  expect(hints.getPending(n1).count).toBe(0)
 })
 
 test('hints that are gone from the disk although it refused to delete them keep no replica waiting', async () => {
@@ -193,9 +193,9 @@ test('hints that are gone from the disk although it refused to delete them keep 
   // `add` has begun a write of its own, which comes now.
   await hints.close()
   loseAnswer(storage)
-  await hints.played(n1, await hints.next(n1))
-  expect(await hints.next(n1)).toEqual([])
-  expect(hints.of(n1).count).toBe(0)
+  await hints.markDelivered(n1, await hints.readBatch(n1))
+  expect(await hints.readBatch(n1)).toEqual([])
+  expect(hints.getPending(n1).count).toBe(0)
 })
 
 test('a hint that cannot be looked up is not taken for one that is there', async () => {
@@ -205,19 +205,19 @@ test('a hint that cannot be looked up is not taken for one that is there', async
   jest.spyOn(storage, 'get').mockRejectedValueOnce(failed)
   hints.add(n1, key('a'))
   await hints.close()
-  expect(hints.of(n1)).not.toEqual({ count: 0, more: 0 })
+  expect(hints.getPending(n1)).not.toEqual({ count: 0, more: 0 })
 })
 
 test('a miss that was noted by a clock a year ahead is proved once that is set right', async () => {
   let now = NOW + 365 * 24 * 3_600_000
   const hints = await Hints.open(new MemoryStorage(), { ...atOnce, time: () => now })
-  hints.doubt([n1])
+  hints.markHintsLost([n1])
   await hints.close()
   now = NOW
-  await hints.proved(n1, NOW - 1)
-  expect(hints.of(n1)).toEqual({ count: 0, more: NOW })
-  await hints.proved(n1, NOW)
-  expect(hints.of(n1)).toEqual({ count: 0, more: 0 })
+  await hints.markRepaired(n1, NOW - 1)
+  expect(hints.getPending(n1)).toEqual({ count: 0, more: NOW })
+  await hints.markRepaired(n1, NOW)
+  expect(hints.getPending(n1)).toEqual({ count: 0, more: 0 })
 })
 
 test.each([
@@ -228,9 +228,11 @@ test.each([
   const first = await Hints.open(storage, atOnce)
   for (const name of ['a', 'b', 'c']) first.add(n1, key(name))
   await first.close()
-  await storage.write([heapEntry({ hostId: n1, count, bytes: count * key('a').length, more: 0 })])
+  await storage.write([
+    encodeHintTotals({ hostId: n1, count, bytes: count * key('a').length, more: 0 }),
+  ])
   const hints = await Hints.open(storage, atOnce)
-  await hints.played(n1, await hints.next(n1))
-  expect(await hints.next(n1)).toEqual([])
-  expect((await Hints.open(storage, atOnce)).of(n1)).toEqual({ count: 0, more: NOW })
+  await hints.markDelivered(n1, await hints.readBatch(n1))
+  expect(await hints.readBatch(n1)).toEqual([])
+  expect((await Hints.open(storage, atOnce)).getPending(n1)).toEqual({ count: 0, more: NOW })
 })

@@ -1,12 +1,12 @@
 /** A host that was written for the data plane of release 0.1.0 serves a ring of today. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DataPlane } from '../../src/index.js'
 import type { Fence, Outcome, PlaneEffect, Reply, Stamp } from '../../src/index.js'
 import { RowStore } from '../../simulations/data/row-store.js'
-import { stampIn } from '../../src/rows/row.js'
-import { readVersion } from '../../src/rows/version.js'
+import { decodeVersionTimestamp } from '../../src/rows/row.js'
+import { decodeRowVersion } from '../../src/rows/version.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
 type Caller = (reply: Reply) => void
@@ -39,7 +39,7 @@ class Host {
       switch (effect.kind) {
         case 'call': {
           const { call, to, request } = effect
-          const other = known(this.all.get(to), 'a node')
+          const other = assertDefined(this.all.get(to), 'a node')
           const answer = (reply: Reply): void => this.act(plane.replied(call, reply, 1))
           other.act(other.plane.called(answer, request, 1))
           break
@@ -83,7 +83,7 @@ class Host {
     this.act(effects)
     const outcome = this.outcomes.get(operation)
     if (outcome?.kind !== 'row' || outcome.value === null) return undefined
-    return Buffer.from(readVersion(outcome.value)?.value ?? []).toString()
+    return Buffer.from(decodeRowVersion(outcome.value)?.value ?? []).toString()
   }
 }
 
@@ -97,7 +97,9 @@ function hosts(): readonly Host[] {
 test('the last write is read, and its host is told the stamp', () => {
   const [fast, , slow] = hosts()
   const first = fast?.put('one')
-  expect(first?.kind === 'written' && stampIn(first.version)).toEqual(fast?.stamps[0])
+  expect(first?.kind === 'written' && decodeVersionTimestamp(first.version)).toEqual(
+    fast?.stamps[0],
+  )
   expect(slow?.put('two')?.kind).toBe('written')
   expect(fast?.get()).toBe('two')
 })
@@ -111,11 +113,11 @@ test('a lock guards a row from its first write on', () => {
 
 test('a host stamps a write first, and sends it later', () => {
   const [one, two] = hosts()
-  const plane = known(one, 'a host').plane
+  const plane = assertDefined(one, 'a host').plane
   const row = { keyspace: 'shop', key: encodeUtf8('a'), value: encodeUtf8('kept') }
   const what = { ...row, level: 'QUORUM', seen } as const
-  const made = known(plane.stamped(what, 1), 'a stamp')
-  expect(stampIn(made.entry.value)).toEqual(made.stamp)
+  const made = assertDefined(plane.stamped(what, 1), 'a stamp')
+  expect(decodeVersionTimestamp(made.entry.value)).toEqual(made.stamp)
   const begun = plane.put(what, 9, 1, made)
   if (begun.kind === 'begun') one?.act(begun.effects)
   expect(begun).toMatchObject({ kind: 'begun', stamp: made.stamp })

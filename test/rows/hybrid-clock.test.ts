@@ -2,11 +2,11 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import {
-  AHEAD_MAX,
-  compareMoments,
+  MAX_CLOCK_AHEAD_MS,
+  compareHlcTimes,
   HybridClock,
   isTooFarAhead,
-  type Moment,
+  type HlcTime,
 } from '../../src/rows/hybrid-clock.js'
 import { idOf } from '../cluster/fixture.js'
 
@@ -41,29 +41,29 @@ test('a full counter carries into the millisecond', () => {
 
 test('what is too far ahead is not followed, and says so', () => {
   const clock = new HybridClock(me)
-  const broken = { millis: 1000 + AHEAD_MAX + 1, counter: 0 }
+  const broken = { millis: 1000 + MAX_CLOCK_AHEAD_MS + 1, counter: 0 }
   expect(clock.saw(broken, 1000)).toBe(false)
-  expect(clock.saw({ millis: 1000 + AHEAD_MAX, counter: 0 }, 1000)).toBe(true)
+  expect(clock.saw({ millis: 1000 + MAX_CLOCK_AHEAD_MS, counter: 0 }, 1000)).toBe(true)
   expect(isTooFarAhead(broken, 1000)).toBe(true)
   expect(() => clock.next(1000, broken)).toThrow('too far in the future')
 })
 
-const moment: fc.Arbitrary<Moment> = fc.record({
-  millis: fc.nat(AHEAD_MAX),
+const moment: fc.Arbitrary<HlcTime> = fc.record({
+  millis: fc.nat(MAX_CLOCK_AHEAD_MS),
   counter: fc.oneof(fc.nat(3), fc.integer({ min: 65_530, max: 65_535 })),
 })
 
 test('whatever it is told, each stamp is later than all before and all seen', () => {
-  const step = fc.record({ wall: fc.nat(AHEAD_MAX), seen: moment, heard: moment })
+  const step = fc.record({ wall: fc.nat(MAX_CLOCK_AHEAD_MS), seen: moment, heard: moment })
   fc.assert(
     fc.property(fc.array(step), (steps) => {
       const clock = new HybridClock(me)
-      let most: Moment = { millis: 0, counter: 0 }
+      let most: HlcTime = { millis: 0, counter: 0 }
       for (const { wall, seen, heard } of steps) {
-        if (clock.saw(heard, wall) && compareMoments(heard, most) > 0) most = heard
+        if (clock.saw(heard, wall) && compareHlcTimes(heard, most) > 0) most = heard
         const stamp = clock.next(wall, seen)
-        expect(compareMoments(stamp, most)).toBeGreaterThan(0)
-        expect(compareMoments(stamp, seen)).toBeGreaterThan(0)
+        expect(compareHlcTimes(stamp, most)).toBeGreaterThan(0)
+        expect(compareHlcTimes(stamp, seen)).toBeGreaterThan(0)
         expect(stamp.counter).toBeLessThanOrEqual(65_535)
         most = stamp
       }

@@ -9,11 +9,11 @@ import { encodeUtf8 } from '../../src/base/utf8.js'
 import {
   Coordinator,
   type CoordinatorEffect,
-  type Outcome,
+  type RowOperationOutcome,
 } from '../../src/rows/requests/coordinator.js'
-import type { Level } from '../../src/base/level.js'
-import type { Answer, Ask } from '../../src/rows/requests/request.js'
-import { rowKey } from '../../src/rows/row.js'
+import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
+import type { ReplicaResponse, ReplicaCommand } from '../../src/rows/requests/request.js'
+import { encodeRowKey } from '../../src/rows/row.js'
 import {
   after,
   allAcks,
@@ -36,7 +36,7 @@ const readNew = after(prepared, [], allAcks(prepared))
 const records = { before: first, prepared, readNew, done: finished(readNew) }
 type Stage = keyof typeof records
 
-const key = rowKey('shop@2', encodeUtf8('a key'))
+const key = encodeRowKey('shop@2', encodeUtf8('a key'))
 
 function version(n: number): Uint8Array {
   return Uint8Array.of(1, n)
@@ -65,7 +65,7 @@ class Replicas {
   }
 
   /** n1 coordinates; answers come in the order of asking, and after the hedge once more. */
-  read(stage: Stage, level: Level): Outcome | undefined {
+  read(stage: Stage, level: ConsistencyLevel): RowOperationOutcome | undefined {
     const { record } = records[stage]
     const outlook = { self: idOf('n1'), dc: 'dc1', record, isPresent: () => true }
     const coordinator = new Coordinator({ level, ask: { kind: 'read', key } }, outlook, 1000)
@@ -79,14 +79,15 @@ class Replicas {
         const { to } = request
         this.asked.push(`n${Number(to.slice(-3))} ${request.ask.kind}`)
         const answer = this.answer(to, request.ask)
-        if (answer !== undefined) waiting.push(...coordinator.answered(to, attempt, answer, now))
+        if (answer !== undefined)
+          waiting.push(...coordinator.handleResponse(to, attempt, answer, now))
       }
-      effects = coordinator.work(now === 1 ? 60 : 1000)
+      effects = coordinator.tick(now === 1 ? 60 : 1000)
     }
     return undefined
   }
 
-  private answer(to: string, ask: Ask): Answer | undefined {
+  private answer(to: string, ask: ReplicaCommand): ReplicaResponse | undefined {
     const manner = this.manners.get(to) ?? 'well'
     const held = this.rows.get(to)
     if (manner === 'silent') return undefined
@@ -141,7 +142,13 @@ test('while a range moves, those that keep it are asked first, and nothing is wr
 
 const manner = fc.constantFrom<Manner>('well', 'well', 'reads only', 'silent')
 const each = <T>(some: fc.Arbitrary<T>) => fc.record({ n1: some, n2: some, n3: some, n4: some })
-const level = fc.constantFrom<Level>('QUORUM', 'LOCAL_QUORUM', 'EACH_QUORUM', 'ALL', 'TWO')
+const level = fc.constantFrom<ConsistencyLevel>(
+  'QUORUM',
+  'LOCAL_QUORUM',
+  'EACH_QUORUM',
+  'ALL',
+  'TWO',
+)
 
 test('no read goes behind the one before it, at whatever stage each of them is', () => {
   const moving = fc.constantFrom<Stage>('prepared', 'readNew')
@@ -172,17 +179,17 @@ test('the word for an older version does not count for the newer one that follow
     1000,
   )
   const row = (name: Name, held: number): readonly CoordinatorEffect[] =>
-    coordinator.answered(idOf(name), 1, { kind: 'row', value: version(held) }, 1)
+    coordinator.handleResponse(idOf(name), 1, { kind: 'row', value: version(held) }, 1)
   coordinator.begin(0)
-  coordinator.work(60)
+  coordinator.tick(60)
   row('n1', 3)
   row('n2', 2)
   row('n3', 4)
   // n2 has the third version now, and n3 alone the fourth.
-  const effects = coordinator.answered(idOf('n2'), 1, { kind: 'written' }, 2)
+  const effects = coordinator.handleResponse(idOf('n2'), 1, { kind: 'written' }, 2)
   expect(effects).toMatchObject([
     { kind: 'call', request: { to: idOf('n2'), ask: { kind: 'write' } } },
   ])
-  const ended = coordinator.answered(idOf('n2'), 1, { kind: 'written' }, 3)
+  const ended = coordinator.handleResponse(idOf('n2'), 1, { kind: 'written' }, 3)
   expect(ended).toMatchObject([{ kind: 'done', outcome: { value: version(4) } }])
 })

@@ -2,9 +2,9 @@
 import { describe, expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
-import { AHEAD_MAX, NO_MOMENT } from '../../src/rows/hybrid-clock.js'
-import type { Answer } from '../../src/rows/requests/request.js'
-import { rowEntry, stampIn } from '../../src/rows/row.js'
+import { MAX_CLOCK_AHEAD_MS, MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
+import type { ReplicaResponse } from '../../src/rows/requests/request.js'
+import { encodeRowEntry, decodeVersionTimestamp } from '../../src/rows/row.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
 const KEY = encodeUtf8('a')
@@ -20,36 +20,41 @@ function coordinator(): DataPlane<string> {
 /** Begins a write, and tells it how late the stamps of the replicas are. */
 function writing(plane: DataPlane<string>, until: number, now: number): Effects {
   const row = { keyspace: 'shop', key: KEY, value: KEY }
-  const begun = plane.put({ ...row, level: 'QUORUM', seen: NO_MOMENT }, until, now)
+  const begun = plane.put({ ...row, level: 'QUORUM', seen: MIN_HLC_TIME }, until, now)
   const asked = 'effects' in begun ? begun.effects : []
-  return answerAll(plane, asked, { kind: 'moment', latest: NO_MOMENT }, now)
+  return answerAll(plane, asked, { kind: 'moment', latest: MIN_HLC_TIME }, now)
 }
 
 function answerAll(
   plane: DataPlane<string>,
   effects: Effects,
-  answer: Answer,
+  answer: ReplicaResponse,
   now = 1000,
 ): Effects {
   return effects.flatMap((effect) =>
-    effect.kind === 'call' ? plane.replied(effect.call, { answer, moment: NO_MOMENT }, now) : [],
+    effect.kind === 'call' ? plane.replied(effect.call, { answer, moment: MIN_HLC_TIME }, now) : [],
   )
 }
 
-test.each([2000, 1000 + 2 * AHEAD_MAX])('a write is stamped after the promise %i', (upTo) => {
-  const plane = coordinator()
-  const first = writing(plane, 9000, 1000)
-  const again = answerAll(plane, first, { kind: 'late', upTo })
-  const stamps = again.flatMap((effect) => {
-    const ask = effect.kind === 'call' ? effect.request.ask : undefined
-    return ask?.kind === 'write' ? [stampIn(ask.entry.value)] : []
-  })
-  expect(stamps).toHaveLength(3)
-  for (const stamp of stamps) expect(stamp?.millis).toBeGreaterThan(upTo)
-  const [done] = answerAll(plane, again, { kind: 'written' })
-  const outcome = done?.kind === 'done' ? done.outcome : undefined
-  expect(outcome?.kind === 'written' && stampIn(outcome.version)).toEqual(stamps[0])
-})
+test.each([2000, 1000 + 2 * MAX_CLOCK_AHEAD_MS])(
+  'a write is stamped after the promise %i',
+  (upTo) => {
+    const plane = coordinator()
+    const first = writing(plane, 9000, 1000)
+    const again = answerAll(plane, first, { kind: 'late', upTo })
+    const stamps = again.flatMap((effect) => {
+      const ask = effect.kind === 'call' ? effect.request.ask : undefined
+      return ask?.kind === 'write' ? [decodeVersionTimestamp(ask.entry.value)] : []
+    })
+    expect(stamps).toHaveLength(3)
+    for (const stamp of stamps) expect(stamp?.millis).toBeGreaterThan(upTo)
+    const [done] = answerAll(plane, again, { kind: 'written' })
+    const outcome = done?.kind === 'done' ? done.outcome : undefined
+    expect(outcome?.kind === 'written' && decodeVersionTimestamp(outcome.version)).toEqual(
+      stamps[0],
+    )
+  },
+)
 
 test('a write whose client has given up is not written again', () => {
   const plane = coordinator()
@@ -63,8 +68,8 @@ test('a write whose client has given up is not written again', () => {
 describe('a replica knows that a version was deleted', () => {
   const stamp = { millis: 5, counter: 0, hostId: idOf('n1') }
   const row = { keyspace: 'shop', key: KEY, stamp }
-  const { value } = rowEntry({ ...row, value: KEY })
-  const mark = rowEntry({ ...row, value: null }).value
+  const { value } = encodeRowEntry({ ...row, value: KEY })
+  const mark = encodeRowEntry({ ...row, value: null }).value
 
   /** One replica has it, another denies it, and the coordinator asks the third. */
   function disputed(): { readonly plane: DataPlane<string>; readonly third: Effects } {
@@ -105,7 +110,7 @@ describe('a replica knows that a version was deleted', () => {
 })
 
 test('a write that replicas may have is not refused for what its client has seen', () => {
-  const seen = { millis: 1000 + 2 * AHEAD_MAX, counter: 0 }
+  const seen = { millis: 1000 + 2 * MAX_CLOCK_AHEAD_MS, counter: 0 }
   const put = { keyspace: 'shop', key: KEY, value: KEY, level: 'QUORUM', seen } as const
   const plane = coordinator()
   expect(plane.put(put, 9000, 1000)).toEqual({ kind: 'too far ahead' })

@@ -1,10 +1,10 @@
 /** A store says how late the stamps are that it has taken, and never too early a time. */
 import { expect, test } from '@jest/globals'
-import { LAST_MOMENT, type Moment } from '../../src/rows/hybrid-clock.js'
+import { MAX_HLC_TIME, type HlcTime } from '../../src/rows/hybrid-clock.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
-import { raised } from '../../src/rows/store/bounds.js'
+import { raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { idOf } from '../cluster/fixture.js'
 
@@ -13,14 +13,14 @@ const NOON = 1_800_000_000_000
 function row(name: string, millis: number): Entry {
   const key = Buffer.from(name)
   const stamp = { millis, counter: 7, hostId: idOf('n1') }
-  return rowEntry({ keyspace: 'shop', key, value: key, stamp })
+  return encodeRowEntry({ keyspace: 'shop', key, value: key, stamp })
 }
 
 /** Asks until the rows of an earlier release were read. */
-async function known(versions: VersionedStore): Promise<Moment> {
+async function known(versions: VersionedStore): Promise<HlcTime> {
   for (let tries = 0; tries < 100; tries++) {
     const moment = await versions.moment()
-    if (moment.millis < LAST_MOMENT.millis) return moment
+    if (moment.millis < MAX_HLC_TIME.millis) return moment
   }
   throw new Error('the store never knows')
 }
@@ -29,7 +29,7 @@ test('rows from an earlier release are read once, and a start needs no look at t
   const storage = new MemoryStorage()
   await storage.write([row('a', NOON), row('b', 5)])
   const versions = new VersionedStore(storage)
-  expect(await versions.moment()).toEqual(LAST_MOMENT)
+  expect(await versions.moment()).toEqual(MAX_HLC_TIME)
   expect(await known(versions)).toEqual({ millis: NOON, counter: 7 })
 
   for (const millis of [NOON + 10, NOON + 90_000, 9]) await versions.merge([row('c', millis)])
@@ -43,7 +43,10 @@ test('rows from an earlier release are read once, and a start needs no look at t
 test('it counts what a round of repair was promised, for such writes would be refused', async () => {
   const versions = new VersionedStore(new MemoryStorage())
   await known(versions)
-  await versions.bind([{ from: Buffer.from('shop'), to: null }], raised({ promise: NOON }))
+  await versions.bind(
+    [{ from: Buffer.from('shop'), to: null }],
+    raiseWatermarksTo({ promise: NOON }),
+  )
   expect(versions.moment()).toMatchObject({ millis: NOON })
 })
 

@@ -2,15 +2,20 @@
  * Data planes whose messages arrive in any order or not at all, whose clocks differ, and which may start again. Everything is
  * drawn from a seed.
  */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { later, NO_MOMENT, type Moment } from '../../src/rows/hybrid-clock.js'
-import type { Outcome } from '../../src/rows/requests/coordinator.js'
+import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../../src/rows/hybrid-clock.js'
+import type { RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
 import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { stampIn } from '../../src/rows/row.js'
-import { momentIn, readVersion, type Fence, type Stamp } from '../../src/rows/version.js'
+import { decodeVersionTimestamp } from '../../src/rows/row.js'
+import {
+  decodeVersionTime,
+  decodeRowVersion,
+  type Fence,
+  type RowTimestamp,
+} from '../../src/rows/version.js'
 import { RowStore } from '../../simulations/data/row-store.js'
 
 const KEY = encodeUtf8('row')
@@ -28,13 +33,13 @@ export interface Told {
   got?: string | null
   /** The stamp of the version that was read or written, as text. */
   stamp?: string
-  outcome?: Outcome
+  outcome?: RowOperationOutcome
 }
 
 interface Disk {
   readonly rows: RowStore
   /** The latest stamp that it has taken. */
-  latest: Moment
+  latest: HlcTime
 }
 
 /** One life of a node. */
@@ -74,7 +79,7 @@ export class LooseCluster {
     this.loses = loses
     this.apart = apart
     for (const { hostId } of record.members)
-      this.start(hostId, { rows: new RowStore(), latest: NO_MOMENT })
+      this.start(hostId, { rows: new RowStore(), latest: MIN_HLC_TIME })
   }
 
   /** A node starts again, or all of them, with other clocks. They keep their disks, and nothing else. */
@@ -89,7 +94,7 @@ export class LooseCluster {
    * @param put what it writes; absent: it reads
    * @param again the stamp of an earlier try
    */
-  ask(fence: Fence | undefined, put?: string | null, again?: Stamp): Told {
+  ask(fence: Fence | undefined, put?: string | null, again?: RowTimestamp): Told {
     const host = this.anybody()
     const what = { keyspace: 'shop', key: KEY, level: 'QUORUM', ...(fence && { fence }) } as const
     const until = this.now + PATIENCE
@@ -101,7 +106,7 @@ export class LooseCluster {
       put === undefined
         ? host.plane.get(what, until, this.now)
         : host.plane.put(
-            { ...what, value, seen: NO_MOMENT, ...(again && { again }) },
+            { ...what, value, seen: MIN_HLC_TIME, ...(again && { again }) },
             until,
             this.now,
           )
@@ -157,7 +162,7 @@ export class LooseCluster {
           if (this.random.int(this.loses) === 0) this.later(host, () => plane.lost(call, this.now))
           else
             this.under.push(() => {
-              const other = known(this.hosts.get(to), 'a node')
+              const other = assertDefined(this.hosts.get(to), 'a node')
               this.act(other, other.plane.called({ from: host, call }, request, this.now))
             })
           break
@@ -173,7 +178,7 @@ export class LooseCluster {
         }
         case 'write':
           this.later(host, () => {
-            disk.latest = later(disk.latest, momentIn(effect.entry.value))
+            disk.latest = maxHlcTime(disk.latest, decodeVersionTime(effect.entry.value))
             const taken = disk.rows.merge(effect.entry, effect.origin)
             return plane.stored(effect.ticket, true, this.now, undefined, taken)
           })
@@ -194,7 +199,7 @@ export class LooseCluster {
         case 'missed':
           break
         case 'done':
-          this.end(known(host.waiting.get(effect.operation), 'a client that waits'), effect)
+          this.end(assertDefined(host.waiting.get(effect.operation), 'a client that waits'), effect)
       }
     }
   }
@@ -208,12 +213,12 @@ export class LooseCluster {
     if (outcome.kind === 'failed') return
     told.until = this.now
     if (outcome.kind !== 'row') return
-    const value = outcome.value && readVersion(outcome.value)?.value
-    told.got = value ? known(readUtf8(value), 'text') : null
+    const value = outcome.value && decodeRowVersion(outcome.value)?.value
+    told.got = value ? assertDefined(readUtf8(value), 'text') : null
     told.stamp = outcome.value === null ? 'none' : stampText(outcome.value)
   }
 }
 
 function stampText(version: Uint8Array): string {
-  return JSON.stringify(stampIn(version))
+  return JSON.stringify(decodeVersionTimestamp(version))
 }

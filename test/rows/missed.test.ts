@@ -2,8 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
-import { NO_MOMENT } from '../../src/rows/hybrid-clock.js'
-import type { Answer } from '../../src/rows/requests/request.js'
+import { MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
+import type { ReplicaResponse } from '../../src/rows/requests/request.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
 /** A write at TWO that goes to four replicas, of which three are called, with its deadline at 1000. */
@@ -20,14 +20,14 @@ function begun() {
   }
   const plane = new DataPlane<string>(sight, { at: (now) => now })
   const key = encodeUtf8('a')
-  const put = { keyspace: 'shop', key, value: key, level: 'TWO', seen: NO_MOMENT } as const
+  const put = { keyspace: 'shop', key, value: key, level: 'TWO', seen: MIN_HLC_TIME } as const
   const tried = plane.stamped(put, plane.keyOf(put), 0)
   const started = plane.put(put, 1000, 0, tried)
   const effects = 'effects' in started ? started.effects : []
   const asked = effects.flatMap((effect) => (effect.kind === 'call' ? [effect] : []))
   const calls = asked.map(({ call }) => call)
-  const reply = (i: number, answer: Answer, now = 1): readonly PlaneEffect<string>[] =>
-    plane.replied(calls[i] ?? 0, { answer, moment: NO_MOMENT }, now)
+  const reply = (i: number, answer: ReplicaResponse, now = 1): readonly PlaneEffect<string>[] =>
+    plane.replied(calls[i] ?? 0, { answer, moment: MIN_HLC_TIME }, now)
   expect(calls.length).toBe(3)
   return { plane, calls, reply, down, last: asked[2]?.to ?? '' }
 }

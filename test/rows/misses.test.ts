@@ -3,20 +3,20 @@
  * other; what several coordinators know is put together.
  */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import type { Away } from '../../src/cluster/reports/away.js'
-import { dataDangers } from '../../src/cluster/reports/data-dangers.js'
-import { Misses } from '../../src/rows/requests/misses.js'
+import { assertDefined } from '../../src/base/assert.js'
+import type { Outage } from '../../src/cluster/reports/outage.js'
+import { checkDataRisks } from '../../src/cluster/reports/data-risks.js'
+import { MissedWriteTracker } from '../../src/rows/requests/missed-write-tracker.js'
 import {
-  MISSED_FACT,
-  missedFactBytes,
-  missedIn,
-  type Missed,
-} from '../../src/cluster/reports/missed-fact.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
-import { labelOf } from '../../src/cluster/record/record.js'
+  MISSED_WRITES_METADATA_KEY,
+  encodeMissedWrites,
+  collectMissedWrites,
+  type MissedWrites,
+} from '../../src/cluster/reports/missed-writes-metadata.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
   after,
   allAcks,
@@ -30,32 +30,32 @@ import {
 const MINUTE = 60_000
 const NOW = 1_000 * MINUTE
 const four = withKeyspace(founders('n1', 'n2', 'n3', 'n4'))
-const shop = labelOf(known(four.record.keyspaces[0], 'the keyspace'))
+const shop = getKeyspaceLabel(assertDefined(four.record.keyspaces[0], 'the keyspace'))
 const n3 = idOf('n3')
 const NONE: ReadonlySet<string> = new Set()
-const NOBODY: Away = {
+const NOBODY: Outage = {
   ...{
     down: NONE,
-    mute: NONE,
-    refusing: NONE,
-    outdated: NONE,
-    able: 4,
+    nonVoting: NONE,
+    rejectingWrites: NONE,
+    staleDisks: NONE,
+    availableVoters: 4,
     lacking: 'nothing',
     steps: [],
   },
 }
 
-function misses(held: EncodedRecord = four): Misses {
-  const made = new Misses([])
-  made.under(held.record)
+function misses(held: EncodedRecord = four): MissedWriteTracker {
+  const made = new MissedWriteTracker([])
+  made.updateRing(held.record)
   return made
 }
 
 /** As any agent sees it to whom these coordinators have told what they know. */
-function viewOf(...told: (readonly Missed[])[]): GossipView {
+function viewOf(...told: (readonly MissedWrites[])[]): GossipView {
   const members = told.map((each) => {
-    const value = missedFactBytes(each)
-    const facts = value === null ? [] : [{ key: MISSED_FACT, version: 1, value }]
+    const value = encodeMissedWrites(each)
+    const facts = value === null ? [] : [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value }]
     return { gone: null, liveness: 'up', facts } as unknown as MemberView
   })
   return { members } as unknown as GossipView
@@ -63,25 +63,26 @@ function viewOf(...told: (readonly Missed[])[]): GossipView {
 
 test('an absence counts from its beginning to its end, if something was written meanwhile', () => {
   const known = misses()
-  known.down(n3, NOW)
-  expect(known.back(n3, NOW + MINUTE)).toBe(false)
+  known.onReplicaDown(n3, NOW)
+  expect(known.onReplicaUp(n3, NOW + MINUTE)).toBe(false)
   expect(known.all).toEqual([])
 
-  known.down(n3, NOW + 10 * MINUTE)
+  known.onReplicaDown(n3, NOW + 10 * MINUTE)
   expect(known.missedWhileDown(n3, shop, NOW + 12 * MINUTE)).toBe(true)
   // It is told and stored once, not with each write.
   expect(known.missedWhileDown(n3, shop, NOW + 13 * MINUTE)).toBe(false)
-  const away = (now: number): number[] => missedIn(viewOf(known.all), now).map((each) => each.away)
+  const away = (now: number): number[] =>
+    collectMissedWrites(viewOf(known.all), now).map((each) => each.away)
   expect(away(NOW + 14 * MINUTE)).toEqual([4 * MINUTE])
-  expect(known.back(n3, NOW + 15 * MINUTE)).toBe(true)
+  expect(known.onReplicaUp(n3, NOW + 15 * MINUTE)).toBe(true)
   expect(away(NOW + 99 * MINUTE)).toEqual([5 * MINUTE])
 
   // What is known outlives a restart, and a second absence is added.
-  const again = new Misses(known.all)
-  again.under(four.record)
+  const again = new MissedWriteTracker(known.all)
+  again.updateRing(four.record)
   again.missedWhileDown(n3, shop, NOW + 100 * MINUTE)
-  again.back(n3, NOW + 101 * MINUTE)
-  expect(missedIn(viewOf(again.all), NOW)).toEqual([
+  again.onReplicaUp(n3, NOW + 101 * MINUTE)
+  expect(collectMissedWrites(viewOf(again.all), NOW)).toEqual([
     { hostId: n3, from: NOW + 10 * MINUTE, away: 6 * MINUTE, since: 0 },
   ])
 })
@@ -90,23 +91,23 @@ test('one that was there and refused a write under an old record is named, and w
   const known = misses()
   expect(known.missedWhileUp(n3, shop, NOW)).toBe(true)
   expect(known.missedWhileUp(n3, shop, NOW + MINUTE)).toBe(false)
-  const found = dataDangers(four.record, NOBODY, viewOf(known.all), NOW + 9 * MINUTE)
+  const found = checkDataRisks(four.record, NOBODY, viewOf(known.all), NOW + 9 * MINUTE)
   expect(found).toMatchObject([{ evidence: { node: 'n3', sinceMs: 9 * MINUTE, downMs: 0 } }])
 })
 
 test('the doctor names each replica once, whoever knows of it', () => {
   const [one, other] = [misses(), misses()]
   one.missedWhileDown(n3, shop, NOW)
-  one.back(n3, NOW + 20 * MINUTE)
+  one.onReplicaUp(n3, NOW + 20 * MINUTE)
   other.missedWhileDown(n3, shop, NOW + 5 * MINUTE)
   other.missedWhileDown(idOf('n4'), shop, NOW + 5 * MINUTE)
   const view = viewOf(one.all, other.all, [])
-  const found = dataDangers(four.record, NOBODY, view, NOW + 10 * MINUTE)
+  const found = checkDataRisks(four.record, NOBODY, view, NOW + 10 * MINUTE)
   expect(found).toMatchObject([
     { code: 'replica.behind', evidence: { node: 'n3', downMs: 20 * MINUTE } },
     { code: 'replica.behind', evidence: { node: 'n4', downMs: 5 * MINUTE } },
   ])
-  expect(dataDangers(four.record, NOBODY, viewOf([]), NOW)).toEqual([])
+  expect(checkDataRisks(four.record, NOBODY, viewOf([]), NOW)).toEqual([])
 })
 
 test('the word of a coordinator that was stopped in order counts for as long as it is a member', () => {
@@ -116,44 +117,46 @@ test('the word of a coordinator that was stopped in order counts for as long as 
     const view = viewOf(known.all)
     const stopped = { hostId: idOf(name), liveness: 'down', gone: 'left' } as const
     const members = view.members.map((each) => ({ ...each, ...stopped }))
-    return dataDangers(four.record, NOBODY, { ...view, members }, NOW).map(({ code }) => code)
+    return checkDataRisks(four.record, NOBODY, { ...view, members }, NOW).map(({ code }) => code)
   }
   expect([found('n1'), found('n9')]).toEqual([['replica.behind'], []])
 })
 
 test('junk that somebody tells is nobody', () => {
-  const facts = [{ key: MISSED_FACT, version: 1, value: Uint8Array.of(9, 1, 2) }]
+  const facts = [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value: Uint8Array.of(9, 1, 2) }]
   const view = { members: [{ gone: null, facts }] } as unknown as GossipView
-  expect(missedIn(view, NOW)).toEqual([])
+  expect(collectMissedWrites(view, NOW)).toEqual([])
 })
 
 test('it ends when the replica is replaced, and when the keyspace is dropped', () => {
   const replaced = misses()
   replaced.missedWhileDown(n3, shop, NOW)
   const wish = { kind: 'replace', hostId: n3, by: newcomer('n9'), loseData: false } as const
-  replaced.under(finished(after(four, [wish])).record)
+  replaced.updateRing(finished(after(four, [wish])).record)
   expect(replaced.all).toEqual([])
 
   const dropped = misses()
   dropped.missedWhileDown(n3, shop, NOW)
-  dropped.under(after(four, [{ kind: 'drop', name: 'shop' }]).record)
+  dropped.updateRing(after(four, [{ kind: 'drop', name: 'shop' }]).record)
   expect(dropped.all).toEqual([])
 })
 
 /** Every record until the movements are over. */
-function follow(known: Misses, begun: EncodedRecord, missedMeanwhile = false): void {
+function follow(known: MissedWriteTracker, begun: EncodedRecord, missedMeanwhile = false): void {
   let held = begun
-  known.under(held.record)
+  known.updateRing(held.record)
   if (missedMeanwhile) known.missedWhileDown(n3, shop, NOW)
   while (held.record.moves.length > 0) {
     held = after(held, [], allAcks(held))
-    known.under(held.record)
+    known.updateRing(held.record)
   }
 }
 
 test('it ends when a movement has copied all that the replica keeps, and began after the last miss', () => {
   // Of two copies one may be the one that missed a write: whoever stays is brought up to date.
-  const fewer = after(four, [{ kind: 'alter', name: 'shop', replication: network({ dc1: 2 }) }])
+  const fewer = after(four, [
+    { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
+  ])
   const filled = misses()
   filled.missedWhileDown(n3, shop, NOW)
   follow(filled, fewer)

@@ -2,9 +2,9 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
-import { newestOf } from '../../src/rows/store/newest.js'
+import { mergeScans } from '../../src/rows/store/merge-scans.js'
 import type { Entry } from '../../src/rows/storage.js'
-import { versionBytes } from '../../src/rows/version.js'
+import { encodeRowVersion } from '../../src/rows/version.js'
 
 const HOST = '00000000-0000-0000-0000-000000000001'
 
@@ -18,7 +18,7 @@ test('each row comes once, in order, as the newest store has it', async () => {
       for (const { key, millis } of drawn.flat())
         newest.set(key, Math.max(millis, newest.get(key) ?? 0))
       const found: Entry[] = []
-      for await (const each of newestOf(drawn.map((store) => scan(store.map(entryOf), size))))
+      for await (const each of mergeScans(drawn.map((store) => scan(store.map(entryOf), size))))
         found.push(each)
       const wanted = [...newest].sort(([a], [b]) => a - b)
       expect(found).toEqual(wanted.map(([key, millis]) => entryOf({ key, millis })))
@@ -38,13 +38,16 @@ test('whoever leaves early lets go of every store', async () => {
       left.push(name)
     }
   }
-  for await (const { key } of newestOf([store('a'), store('b')])) if (key[0] === 3) break
+  for await (const { key } of mergeScans([store('a'), store('b')])) if (key[0] === 3) break
   expect(left.sort()).toEqual(['a', 'b'])
 })
 
 function entryOf({ key, millis }: { key: number; millis: number }): Entry {
   const stamp = { millis, counter: 0, hostId: HOST }
-  return { key: Uint8Array.of(key), value: versionBytes({ stamp, value: Uint8Array.of(millis) }) }
+  return {
+    key: Uint8Array.of(key),
+    value: encodeRowVersion({ stamp, value: Uint8Array.of(millis) }),
+  }
 }
 
 async function* scan(entries: Entry[], size: number): AsyncGenerator<readonly Entry[]> {

@@ -4,22 +4,22 @@ import { encodeUtf8 } from '../../src/base/utf8.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import type { ServiceClock } from '../../src/base/timers.js'
 import { machineClock } from '../../src/agent/system/clock.js'
-import { labelOf } from '../../src/cluster/record/record.js'
-import { placesOf } from '../../src/cluster/plan/places.js'
-import { network } from '../../src/ring/replication.js'
-import { compareMoments, NO_MOMENT } from '../../src/rows/hybrid-clock.js'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { compareHlcTimes, MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { NodeSight } from '../../src/rows/node-sight.js'
+import { NodeSight } from '../../src/rows/cluster-view.js'
 import { Coordinator, type CoordinatorEffect } from '../../src/rows/requests/coordinator.js'
-import { KeyValue, type Wrote } from '../../src/rows/requests/key-value.js'
-import { replyBytes } from '../../src/rows/requests/request-bytes.js'
-import { rowEntry, rowPlace } from '../../src/rows/row.js'
+import { KeyValue, type PutResult } from '../../src/rows/requests/key-value.js'
+import { encodeReplicaReply } from '../../src/rows/requests/request-codec.js'
+import { encodeRowEntry, decodeRowLocation } from '../../src/rows/row.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import type { EncodedRecord } from '../../src/cluster/record/record-bytes.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { after, finished, founders, idOf, newcomer, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
-const apple = { key: encodeUtf8('apple'), value: encodeUtf8('0.80'), seen: NO_MOMENT }
+const apple = { key: encodeUtf8('apple'), value: encodeUtf8('0.80'), seen: MIN_HLC_TIME }
 
 /** A node with a store in memory. */
 function agent(
@@ -49,13 +49,13 @@ function agent(
       command: none,
     },
     sight: new NodeSight(node, idOf(name), 'dc1'),
-    misses: { missedWhileDown, missedWhileUp: none, took: none },
-    meeting: 0,
+    misses: { missedWhileDown, missedWhileUp: none, onWriteAccepted: none },
+    startupGraceMs: 0,
   })
   return { kv, storage, down, node }
 }
 
-function told(wrote: Wrote | undefined): string | undefined {
+function told(wrote: PutResult | undefined): string | undefined {
   if (wrote?.kind !== 'ended') return wrote?.kind
   return wrote.outcome.kind === 'failed' ? wrote.outcome.trouble : wrote.outcome.kind
 }
@@ -67,10 +67,12 @@ test.each([
   ['that has fewer copies than the level needs', 'shop', 'TWO'],
 ] as const)('a keyspace %s takes nothing, alone or in a batch', async (_, keyspace, level) => {
   const ring = after(founders('n1', 'n4@dc2/rack1'), [
-    { kind: 'create', name: 'eu', replication: network({ dc2: 1 }) },
+    { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
   ])
   const left = finished(after(ring, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))
-  const shop = after(left, [{ kind: 'create', name: 'shop', replication: network({ dc1: 1 }) }])
+  const shop = after(left, [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) },
+  ])
   const { kv, storage } = agent(shop, nobody)
   const put = { ...apple, keyspace, level }
   const [many] = await kv.putAll([put], 1000)
@@ -83,14 +85,14 @@ test('a write is only called unavailable if no replica was asked', () => {
   const shop = withKeyspace(founders('n1', 'n2', 'n3'))
   const joining = after(shop, [{ kind: 'join', who: newcomer('n4') }])
   const [keyspace] = shop.record.keyspaces
-  const label = keyspace === undefined ? '' : labelOf(keyspace)
+  const label = keyspace === undefined ? '' : getKeyspaceLabel(keyspace)
   const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
   const entryOf = (i: number) =>
-    rowEntry({ keyspace: label, key: encodeUtf8(`row ${i}`), value: apple.value, stamp })
+    encodeRowEntry({ keyspace: label, key: encodeUtf8(`row ${i}`), value: apple.value, stamp })
   // A row of which n4 takes the place of n3.
   const moves = (i: number): boolean => {
-    const place = rowPlace(entryOf(i).key)
-    const ids = (place && placesOf(joining.record, place)?.writes[1]?.members) ?? []
+    const place = decodeRowLocation(entryOf(i).key)
+    const ids = (place && getReplicaPlan(joining.record, place)?.writes[1]?.members) ?? []
     const names = ids.map(({ id }) => id)
     return names.includes(idOf('n4')) && !names.includes(idOf('n3'))
   }
@@ -106,17 +108,20 @@ test('a write is only called unavailable if no replica was asked', () => {
     2000,
   )
   const said: CoordinatorEffect[] = [...coordinator.begin(0)]
-  said.push(...coordinator.answered(idOf('n1'), 1, { kind: 'written' }, 1))
+  said.push(...coordinator.handleResponse(idOf('n1'), 1, { kind: 'written' }, 1))
   const stale = { kind: 'stale', epoch: joining.record.epoch } as const
-  said.push(...coordinator.answered(idOf('n2'), 1, stale, 2))
+  said.push(...coordinator.handleResponse(idOf('n2'), 1, stale, 2))
   ring.record = joining.record
   for (const name of ['n2', 'n4']) down.add(idOf(name))
-  said.push(...coordinator.work(3))
+  said.push(...coordinator.tick(3))
   expect(said.at(-1)).toMatchObject({ kind: 'done', outcome: { doubt: true } })
 })
 
 test('nor if a batch has brought it to one', async () => {
-  const latest = replyBytes({ answer: { kind: 'moment', latest: NO_MOMENT }, moment: NO_MOMENT })
+  const latest = encodeReplicaReply({
+    answer: { kind: 'moment', latest: MIN_HLC_TIME },
+    moment: MIN_HLC_TIME,
+  })
   const shop = withKeyspace(founders('n1', 'n2', 'n3'))
   const { kv, storage, down } = agent(shop, (to, method) => {
     if (method === 'kv/ask') return Promise.resolve(latest)
@@ -136,7 +141,10 @@ test('nor if a batch has brought it to one', async () => {
 
 test('the rows of a batch go one by one if others may have said how late its stamps are to be', async () => {
   const shop = withKeyspace(founders('n1', 'n2', 'n3'))
-  const latest = replyBytes({ answer: { kind: 'moment', latest: NO_MOMENT }, moment: NO_MOMENT })
+  const latest = encodeReplicaReply({
+    answer: { kind: 'moment', latest: MIN_HLC_TIME },
+    moment: MIN_HLC_TIME,
+  })
   const asked: string[] = []
   let epoch = 0
   const { kv, node } = agent(shop, (_, method) => {
@@ -193,7 +201,7 @@ test('where one part of the agent fails, what else follows from the same news is
     expect(told(await kv.put(put, 5000))).toBe('written')
   }
   down.add(idOf('n3'))
-  expect(() => kv.look()).toThrow('no room for notes')
+  expect(() => kv.tick()).toThrow('no room for notes')
   expect(noted).toBe(3)
   for (const each of [kv, other.kv]) each.close()
 })
@@ -214,7 +222,7 @@ async function three() {
   /** What the client is told of each row within its patience and a little more. */
   const putAll = async (puts: Parameters<KeyValue['putAll']>[0]) => {
     const end = time.now + 2100
-    let wrote: readonly Wrote[] = []
+    let wrote: readonly PutResult[] = []
     void kv.putAll(puts, 2000).then((all) => (wrote = all))
     void clock.sleep(2100)
     await time.until(() => time.now >= end, end + 60_000)
@@ -242,7 +250,7 @@ test('the replicas of a row are shown by the deadline, though the disk of the ag
   const { kv, time, storage, put } = await three()
   storage.get = () => new Promise(() => undefined)
   let silent: readonly string[] | undefined
-  void kv.replicas(put, 2000).then((all = []) => {
+  void kv.readFromEachReplica(put, 2000).then((all = []) => {
     silent = all.filter(({ answer }) => answer === undefined).map(({ hostId }) => hostId)
   })
   await time.until(() => silent !== undefined, time.now + 2100)
@@ -257,7 +265,7 @@ test('once a clock that was a day ahead is corrected, what clients are told to h
   const early = await kv.put(put, 1000)
   node.time = right
   const stamp = early.kind === 'ended' ? early.stamp : undefined
-  for (const seen of [kv.followed(stamp ?? NO_MOMENT), kv.present])
+  for (const seen of [kv.getSessionTimestamp(stamp ?? MIN_HLC_TIME), kv.present])
     expect(told(await kv.put({ ...put, seen }, 1000))).toBe('written')
   // Other rows are stamped by the right time again, and the one of that day is still overwritten.
   const pear = await kv.put({ ...put, key: encodeUtf8('pear') }, 1000)
@@ -266,6 +274,6 @@ test('once a clock that was a day ahead is corrected, what clients are told to h
     each.kind === 'ended' ? each.stamp : undefined,
   )
   expect(other?.millis).toBeLessThan(right(machineClock.now()) + 1000)
-  expect(compareMoments(same ?? NO_MOMENT, stamp ?? NO_MOMENT)).toBeGreaterThan(0)
+  expect(compareHlcTimes(same ?? MIN_HLC_TIME, stamp ?? MIN_HLC_TIME)).toBeGreaterThan(0)
   kv.close()
 })

@@ -1,21 +1,21 @@
 /** Who takes part in a round: only under one record, and not while the range moves. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { labelOf, type RingRecord } from '../../src/cluster/record/record.js'
-import { objectionToRound } from '../../src/rows/repair/permit.js'
-import { piecesOf } from '../../src/rows/repair/piece.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
+import { findRoundRejection } from '../../src/rows/repair/round-admission.js'
+import { computeRepairSegments } from '../../src/rows/repair/segment.js'
 import { after, finished, founders, idOf, newcomer, withKeyspace } from '../cluster/fixture.js'
 
 const settled = withKeyspace(founders('n1', 'n2', 'n3'), 3)
-const label = labelOf(known(settled.record.keyspaces[0], 'a keyspace'))
+const label = getKeyspaceLabel(assertDefined(settled.record.keyspaces[0], 'a keyspace'))
 const moving = after(settled, [{ kind: 'join', who: newcomer('n4') }])
 
 function objections(record: RingRecord, features = 2): readonly (string | undefined)[] {
   const sight = { self: idOf('n2'), record: { ...record, features }, trusted: true }
-  return piecesOf(settled.record, idOf('n1'), 1).map(({ range }) => {
+  return computeRepairSegments(settled.record, idOf('n1'), 1).map(({ range }) => {
     const times = { promise: 5, upTo: 5, floor: 0 }
     const head = { epoch: record.epoch, by: idOf('n1'), to: idOf('n2'), life: 0, keyspace: label }
-    return objectionToRound({ ...head, ...times, range, request: { kind: 'raise' } }, sight, 1)
+    return findRoundRejection({ ...head, ...times, range, request: { kind: 'raise' } }, sight, 1)
   })
 }
 

@@ -3,9 +3,9 @@ import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { Hints } from '../../src/rows/repair/hints.js'
-import { rowEntry, rowKey, spanOfKeyspace } from '../../src/rows/row.js'
+import { encodeRowEntry, encodeRowKey, getKeyspaceSpan } from '../../src/rows/row.js'
 import { DamagedRow, type Change, type Entry } from '../../src/rows/storage.js'
-import { NO_BOUNDS, raised } from '../../src/rows/store/bounds.js'
+import { NO_WATERMARKS, raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { idOf } from '../cluster/fixture.js'
 import { Unsynced } from './unsynced.js'
@@ -27,7 +27,7 @@ class ShortKeys extends MemoryStorage {
 
 function rowOf(key: string): Entry {
   const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
-  return rowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('v'), stamp })
+  return encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('v'), stamp })
 }
 
 test('a row whose key is too long for the engine is refused, and no other', async () => {
@@ -60,17 +60,17 @@ test('a row that the engine takes has its hint there too, and so have the others
   const storage = new ShortKeys()
   const hints = await Hints.open(storage, atOnce)
   const keys = [100, 200, LONGEST - 15, 5000].map((length) =>
-    rowKey(SHOP, encodeUtf8('x'.repeat(length))),
+    encodeRowKey(SHOP, encodeUtf8('x'.repeat(length))),
   )
-  for (let i = 0; i < 50; i++) keys.push(rowKey(SHOP, encodeUtf8(`row ${i}`)))
+  for (let i = 0; i < 50; i++) keys.push(encodeRowKey(SHOP, encodeUtf8(`row ${i}`)))
   for (const key of keys) hints.add(idOf('n2'), key)
   await hints.close()
-  expect(hints.of(idOf('n2'))).toEqual({ count: keys.length, more: 0 })
+  expect(hints.getPending(idOf('n2'))).toEqual({ count: keys.length, more: 0 })
   const again = await Hints.open(storage, atOnce)
-  const found = await again.next(idOf('n2'))
+  const found = await again.readBatch(idOf('n2'))
   expect(found.map(String).sort()).toEqual(keys.map(String).sort())
-  await again.played(idOf('n2'), found)
-  expect(again.of(idOf('n2'))).toEqual({ count: 0, more: 0 })
+  await again.markDelivered(idOf('n2'), found)
+  expect(again.getPending(idOf('n2'))).toEqual({ count: 0, more: 0 })
   expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
 })
 
@@ -90,30 +90,31 @@ test('a damaged hint that no longer names its row is dropped, and leaves it to c
   }
   const storage = new Rotten()
   const hints = await Hints.open(storage, atOnce)
-  for (const name of ['a', 'b']) hints.add(idOf('n2'), rowKey(SHOP, encodeUtf8(name.repeat(100))))
+  for (const name of ['a', 'b'])
+    hints.add(idOf('n2'), encodeRowKey(SHOP, encodeUtf8(name.repeat(100))))
   await hints.close()
   for await (const [entry] of storage.scan({ from: Uint8Array.of(0x21, 0x68), to: null })) {
     storage.bad = entry?.key
     break
   }
-  expect(await hints.next(idOf('n2'))).toHaveLength(1)
-  expect(hints.of(idOf('n2'))).toEqual({ count: 1, more: 1000 })
+  expect(await hints.readBatch(idOf('n2'))).toHaveLength(1)
+  expect(hints.getPending(idOf('n2'))).toEqual({ count: 1, more: 1000 })
 })
 
 test('a floor that was refused does not outlive the rows of its range, when it appears later', async () => {
   const disk = new Unsynced()
   const versions = new VersionedStore(disk)
-  const span = spanOfKeyspace(SHOP)
+  const span = getKeyspaceSpan(SHOP)
   const row = rowOf('apple')
   await versions.merge([row])
   disk.isFull = true
-  await expect(versions.bind([span], raised({ promise: 5000, floor: 5000 }))).rejects.toThrow(
-    'space',
-  )
+  await expect(
+    versions.bind([span], raiseWatermarksTo({ promise: 5000, floor: 5000 })),
+  ).rejects.toThrow('space')
   await versions.boundsNow()
   // There is room again, the movement was cancelled, and the range is deleted here: first its bounds, then its rows.
   disk.isFull = false
-  await versions.bind([span], () => NO_BOUNDS)
+  await versions.bind([span], () => NO_WATERMARKS)
   await versions.remove([row], () => true)
   // The agent starts again, and the range comes back.
   const next = new VersionedStore(disk)
@@ -125,11 +126,11 @@ test('hints that were refused, and appear later, are counted', async () => {
   const disk = new Unsynced()
   const hints = await Hints.open(disk, atOnce)
   disk.isFull = true
-  hints.add(idOf('n2'), rowKey(SHOP, encodeUtf8('a')))
+  hints.add(idOf('n2'), encodeRowKey(SHOP, encodeUtf8('a')))
   await hints.close()
   disk.isFull = false
-  hints.add(idOf('n2'), rowKey(SHOP, encodeUtf8('b')))
+  hints.add(idOf('n2'), encodeRowKey(SHOP, encodeUtf8('b')))
   await hints.close()
-  expect(hints.of(idOf('n2')).count).toBe(2)
-  expect(await hints.next(idOf('n2'))).toHaveLength(2)
+  expect(hints.getPending(idOf('n2')).count).toBe(2)
+  expect(await hints.readBatch(idOf('n2'))).toHaveLength(2)
 })

@@ -7,7 +7,7 @@ import { Random } from '../../src/base/random.js'
 import { sample } from '../soak.js'
 import { founders, withKeyspace } from '../cluster/fixture.js'
 import { LooseCluster, type Told } from './loose-cluster.js'
-import type { Stamp } from '../../src/rows/version.js'
+import type { RowTimestamp } from '../../src/rows/version.js'
 
 // Two of five keep no copy, and only coordinate.
 const { record } = withKeyspace(founders('n1', 'n2', 'n3', 'n4', 'n5'), 3)
@@ -75,7 +75,7 @@ test.each([3, 4])(
   'a write that is repeated later undoes nothing, at feature level %i',
   (features) => {
     const cluster = new LooseCluster(1, { ...record, features }, { loses: 2 ** 30 })
-    const told = (put?: string, again?: Stamp): Told => {
+    const told = (put?: string, again?: RowTimestamp): Told => {
       const one = cluster.ask(undefined, put, again)
       cluster.settle()
       return one
@@ -83,7 +83,7 @@ test.each([3, 4])(
     const { stamp = '' } = told('first')
     cluster.now += 90_000
     told('second')
-    const again = JSON.parse(stamp) as Stamp
+    const again = JSON.parse(stamp) as RowTimestamp
     expect(told('first', again).outcome?.kind).toBe('written')
     expect(told().got).toBe('second')
   },

@@ -1,23 +1,23 @@
 /**
- * An exhaustive test of one repair round over one row and three replicas, on the shipped `Leader`,
- * `RepairAnswers` and `VersionedStore`. One replica lacks the row. At any step a client may reach
+ * An exhaustive test of one repair round over one row and three replicas, on the shipped `RepairLeader`,
+ * `RepairReplica` and `VersionedStore`. One replica lacks the row. At any step a client may reach
  * some of the replicas, and from any step on one replica may stop responding.
  *
  * Below its purge watermark (`floor`) a replica takes a missing row for a deleted one. So the round
  * must neither delete a live row nor raise the watermark of a replica that still lacks it.
  */
 import { describe, expect, test } from '@jest/globals'
-import { at, known } from '../../src/base/assert.js'
+import { at, assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { labelOf } from '../../src/cluster/record/record.js'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { Pace } from '../../src/rows/pace.js'
-import { RepairAnswers } from '../../src/rows/repair/repair-answers.js'
-import { Leader } from '../../src/rows/repair/round.js'
-import { rowEntry, spansOf, tokenIn } from '../../src/rows/row.js'
+import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
+import { RepairReplica } from '../../src/rows/repair/repair-replica.js'
+import { RepairLeader } from '../../src/rows/repair/round.js'
+import { encodeRowEntry, getRangeSpans, decodeRowToken } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { readVersion } from '../../src/rows/version.js'
+import { decodeRowVersion } from '../../src/rows/version.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { sample } from '../soak.js'
 
@@ -29,15 +29,15 @@ const LEADER = idOf('n1')
 const HOST_IDS = [LEADER, idOf('n2'), idOf('n3')]
 const REPLICAS = [0, 1, 2]
 const record = { ...withKeyspace(founders('n1', 'n2', 'n3'), 3).record, features: 4 }
-const keyspace = labelOf(at(record.keyspaces, 0))
+const keyspace = getKeyspaceLabel(at(record.keyspaces, 0))
 const RING_END = { hi: 0x7fffffff, lo: 0xffffffff }
 const range = { left: RING_END, right: RING_END }
-const span = at(spansOf(keyspace, range), 0)
+const span = at(getRangeSpans(keyspace, range), 0)
 
 function createRow(key: string, millis: number, value: string | null): Entry {
   const stamp = { millis, counter: 0, hostId: LEADER }
   const bytes = value === null ? null : encodeUtf8(value)
-  return rowEntry({ keyspace, key: encodeUtf8(key), stamp, value: bytes })
+  return encodeRowEntry({ keyspace, key: encodeUtf8(key), stamp, value: bytes })
 }
 
 const ROW = createRow('k', WRITTEN_AT, 'old')
@@ -47,7 +47,8 @@ const NEIGHBOUR_COUNT = 40
 const NEIGHBOURS = findNeighbours()
 
 function findNeighbours(): Entry[] {
-  const getSegment = ({ key }: Entry): number => known(tokenIn(key), 'a token').hi >> 24
+  const getSegment = ({ key }: Entry): number =>
+    assertDefined(decodeRowToken(key), 'a token').hi >> 24
   const found: Entry[] = []
   for (let i = 0; found.length < NEIGHBOUR_COUNT; i++) {
     const row = createRow(`n${i}`, WRITTEN_AT, 'x')
@@ -89,7 +90,7 @@ type Violation = 'live row deleted' | 'watermark raised over a missing row'
 interface ModelReplica {
   readonly storage: MemoryStorage
   readonly versions: VersionedStore
-  readonly responder: RepairAnswers
+  readonly responder: RepairReplica
 }
 
 async function createReplica(self: string, rows: Entry[], floor: number): Promise<ModelReplica> {
@@ -98,15 +99,15 @@ async function createReplica(self: string, rows: Entry[], floor: number): Promis
   const versions = new VersionedStore(storage)
   await versions.bind([span], () => ({ promise: floor, floor }))
   const time = { now: () => 0, sleep: () => Promise.resolve() }
-  const responder = new RepairAnswers({
+  const responder = new RepairReplica({
     storage,
     versions,
     sight: { self, record, trusted: true, time: () => NOW },
     time,
-    life: 1,
-    pace: new Pace(0, time),
-    tell: () => undefined,
-    onEarlier: () => undefined,
+    sessionId: 1,
+    pace: new AdaptiveRateLimiter(0, time),
+    reportFinding: () => undefined,
+    onStaleDisk: () => undefined,
   })
   return { storage, versions, responder }
 }
@@ -121,7 +122,7 @@ async function runRound(each: Case): Promise<{ steps: number; violation: Violati
     }),
   )
   const round = { epoch: record.epoch, by: LEADER, keyspace, range, promise: NOW, upTo: NOW, floor }
-  const leader = new Leader(round, { replicas: HOST_IDS }).run(() => true)
+  const leader = new RepairLeader(round, { replicas: HOST_IDS }).run(() => true)
 
   let steps = 0
   for (let requests = leader.next(); requests.done !== true; steps++) {
@@ -130,7 +131,7 @@ async function runRound(each: Case): Promise<{ steps: number; violation: Violati
     const down = outage !== undefined && steps >= outage.fromStep ? outage.replica : undefined
     const responses = requests.value.map(async (request) => {
       const i = HOST_IDS.indexOf(request.to)
-      return i === down ? undefined : at(replicas, i).responder.said(request)
+      return i === down ? undefined : at(replicas, i).responder.handleRequest(request)
     })
     requests = leader.next(await Promise.all(responses))
   }
@@ -151,7 +152,7 @@ async function findViolation(
 
 async function readStoredRow({ storage }: ModelReplica): Promise<'original' | 'newer' | 'none'> {
   const bytes = await storage.get(ROW.key)
-  const version = bytes && readVersion(bytes)
+  const version = bytes && decodeRowVersion(bytes)
   if (version === undefined) return 'none'
   if (version.stamp.millis > NOW) return 'newer'
   return version.stamp.millis === WRITTEN_AT && version.value !== null ? 'original' : 'none'

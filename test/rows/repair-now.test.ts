@@ -20,8 +20,8 @@ test('whoever is asked tells all others that keep rows', async () => {
     nodes.set(idOf(name), new RepairNow({ rpc: { ask }, sight, proving }))
   }
   const told = { told: [idOf('n1'), idOf('n2')], silent: [idOf('n3')] }
-  expect(await nodes.get(idOf('n1'))?.hasten('shop@2')).toEqual(told)
-  expect(await nodes.get(idOf('n1'))?.hasten()).toEqual(told)
+  expect(await nodes.get(idOf('n1'))?.triggerRepair('shop@2')).toEqual(told)
+  expect(await nodes.get(idOf('n1'))?.triggerRepair()).toEqual(told)
   expect(hastened).toEqual([
     ['n1', 'shop@2'],
     ['n2', 'shop@2'],

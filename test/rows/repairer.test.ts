@@ -1,13 +1,13 @@
 /** What one replica that refuses every round costs the others. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
-import type { NodeSight } from '../../src/rows/node-sight.js'
-import { readQuestion, repairAnswerBytes } from '../../src/rows/repair/question.js'
-import type { Question, RepairAnswer } from '../../src/rows/repair/question.js'
+import type { NodeSight } from '../../src/rows/cluster-view.js'
+import { decodeRepairRequest, encodeRepairResponse } from '../../src/rows/repair/repair-messages.js'
+import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
 import { Repairer } from '../../src/rows/repair/repairer.js'
-import { NO_ROWS } from '../../src/rows/repair/sketch.js'
-import { BoundsMap } from '../../src/rows/store/bounds.js'
+import { EMPTY_SKETCH } from '../../src/rows/repair/sketch.js'
+import { WatermarkMap } from '../../src/rows/store/repair-watermarks.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
@@ -20,7 +20,7 @@ const OUTLINE = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
 /** The pieces of n1 after some minutes in which n3 answers so. */
 async function piecesAfter(
   minutes: number,
-  n3: (time: VirtualTime, question: Question) => Promise<void>,
+  n3: (time: VirtualTime, question: RepairRoundRequest) => Promise<void>,
   isBehind = (): boolean => false,
   away?: string,
   isLacking = away !== undefined,
@@ -29,8 +29,8 @@ async function piecesAfter(
   const record = { ...shop.record, features: 2 }
   // The replica that is left lacks a row.
   const sketchesOf = (to: string) =>
-    isLacking ? [to === idOf('n3') ? NO_ROWS : { ...NO_ROWS, entries: 1 }] : []
-  const answer = ({ request, to }: Question): RepairAnswer => {
+    isLacking ? [to === idOf('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }] : []
+  const answer = ({ request, to }: RepairRoundRequest): RepairResponse => {
     if (request.kind === 'promise') return { kind: 'sketches', life: 1, sketches: sketchesOf(to) }
     if (request.kind === 'outline')
       return { kind: 'outlines', outlines: to === idOf('n3') ? [] : [OUTLINE] }
@@ -46,22 +46,25 @@ async function piecesAfter(
     said: () => new Map(),
   }
   const ask = async (to: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
-    const question = known(readQuestion(body), 'a question')
+    const question = assertDefined(decodeRepairRequest(body), 'a question')
     if (to === idOf('n3')) await n3(time, question)
-    return known(repairAnswerBytes(answer(question)), 'an answer')
+    return assertDefined(encodeRepairResponse(answer(question)), 'an answer')
   }
   const repairer = new Repairer({
     sight: sight as NodeSight,
-    versions: { boundsNow: () => Promise.resolve(BoundsMap.of([])) },
+    versions: { boundsNow: () => Promise.resolve(WatermarkMap.fromEntries([])) },
     rpc: { ask } as Partial<Rpc> as Rpc,
-    answers: { marks: { of: () => 0 }, said: (question) => Promise.resolve(answer(question)) },
+    answers: {
+      tombstones: { getTotal: () => 0 },
+      handleRequest: (question) => Promise.resolve(answer(question)),
+    },
     ...{ size: () => 0, isBusy: () => false, time: time.clock() },
   })
-  repairer.begin()
+  repairer.start()
   const end = minutes * 60_000
   await time.until(() => time.now > end, end + 60_000)
-  repairer.end()
-  return repairer.pieces.length
+  repairer.stop()
+  return repairer.segments.length
 }
 
 test('a replica that refuses at once, as with a full disk, has no piece halved', async () => {
@@ -72,7 +75,7 @@ test('a replica that refuses at once, as with a full disk, has no piece halved',
 
 test('nor has one whose disk takes promises, and no rows', async () => {
   const whole = await piecesAfter(0.1, () => Promise.resolve())
-  const n3 = (_: VirtualTime, { request }: Question): Promise<void> =>
+  const n3 = (_: VirtualTime, { request }: RepairRoundRequest): Promise<void> =>
     request.kind === 'give' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
   expect(await piecesAfter(0.2, n3, undefined, undefined, true)).toBe(whole)
 })
@@ -88,7 +91,7 @@ test('pieces that a replica cannot read in time are halved', async () => {
 
 test('a replica that missed rows without hints until its return is proved in minutes, and then left alone', async () => {
   const promises: number[] = []
-  const n3 = (_: VirtualTime, { promise }: Question): Promise<void> => {
+  const n3 = (_: VirtualTime, { promise }: RepairRoundRequest): Promise<void> => {
     promises.push(promise)
     return Promise.resolve()
   }
@@ -100,7 +103,7 @@ test('a replica that missed rows without hints until its return is proved in min
 
 test('pieces whose outlines fit into no answer are halved, also while another replica is away', async () => {
   const whole = await piecesAfter(0.1, () => Promise.resolve())
-  const n3 = (_: VirtualTime, { request }: Question): Promise<void> =>
+  const n3 = (_: VirtualTime, { request }: RepairRoundRequest): Promise<void> =>
     request.kind === 'outline' ? Promise.reject(new Error('too long')) : Promise.resolve()
   expect(await piecesAfter(0.1, n3, undefined, idOf('n2'))).toBeGreaterThan(whole)
 })

@@ -2,8 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { Replica, type ReplicaEffect } from '../../src/rows/requests/replica.js'
-import type { Request } from '../../src/rows/requests/request.js'
-import { rowKey } from '../../src/rows/row.js'
+import type { ReplicaRowRequest } from '../../src/rows/requests/request.js'
+import { encodeRowKey } from '../../src/rows/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { after, founders, idOf, newcomer, withKeyspace } from '../cluster/fixture.js'
 
@@ -16,10 +16,10 @@ const replace = {
 } as const
 const old = first.record
 const prepared = after(first, [replace]).record
-const key = rowKey('shop@2', encodeUtf8('a key'))
+const key = encodeRowKey('shop@2', encodeUtf8('a key'))
 const entry = { key, value: Uint8Array.of(1, 2) }
 
-function write(epoch: number): Request {
+function write(epoch: number): ReplicaRowRequest {
   return { epoch, by: idOf('n2'), to: idOf('n1'), ask: { kind: 'write', entry } }
 }
 
@@ -34,19 +34,19 @@ function answers(effects: readonly ReplicaEffect<string>[]): unknown[] {
 
 test('a write is acknowledged when it is on the disk', () => {
   const { replica } = begin([old])
-  const asked = replica.asked('c', write(old.epoch), 0)
+  const asked = replica.handleRequest('c', write(old.epoch), 0)
   expect(asked).toMatchObject([{ kind: 'write', ticket: 1, entry }])
-  expect(answers(replica.written(1, { kind: 'written' }))).toEqual([['c', { kind: 'written' }]])
-  expect(replica.written(1, { kind: 'written' })).toEqual([])
+  expect(answers(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', { kind: 'written' }]])
+  expect(replica.onWriteDone(1, { kind: 'written' })).toEqual([])
 })
 
 test('a write whose range changed on its way to the disk is not acknowledged', () => {
   const { standing, replica } = begin([old])
-  replica.asked('c', write(old.epoch), 0)
+  replica.handleRequest('c', write(old.epoch), 0)
   standing.history = [old, prepared]
   const stale = { kind: 'stale', epoch: prepared.epoch }
-  expect(answers(replica.written(1, { kind: 'written' }))).toEqual([['c', stale]])
-  expect(answers(replica.asked('d', write(old.epoch), 0))).toEqual([['d', stale]])
+  expect(answers(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', stale]])
+  expect(answers(replica.handleRequest('d', write(old.epoch), 0))).toEqual([['d', stale]])
 })
 
 test('nor is one whose coordinator was banned on its way to the disk', () => {
@@ -54,29 +54,29 @@ test('nor is one whose coordinator was banned on its way to the disk', () => {
   const undone = after(after(first, [replace]), [cancel]).record
   expect(undone.banned.map(({ hostId }) => hostId)).toEqual([idOf('n4')])
   const { standing, replica } = begin([old, prepared])
-  replica.asked('c', { ...write(prepared.epoch), by: idOf('n4') }, 0)
+  replica.handleRequest('c', { ...write(prepared.epoch), by: idOf('n4') }, 0)
   standing.history = [old, prepared, undone]
   const refused = { kind: 'refused', why: expect.stringContaining('cancelled') }
-  expect(answers(replica.written(1, { kind: 'written' }))).toEqual([['c', refused]])
+  expect(answers(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', refused]])
 })
 
 test('a request of a later record waits for it', () => {
   const { standing, replica } = begin([old])
-  expect(replica.asked('c', write(prepared.epoch), 0)).toEqual([
+  expect(replica.handleRequest('c', write(prepared.epoch), 0)).toEqual([
     { kind: 'behind', epoch: prepared.epoch, by: idOf('n2') },
   ])
-  expect(replica.waits).toBe(true)
+  expect(replica.hasHeldRequests).toBe(true)
   standing.history = [old, prepared]
-  expect(replica.work(1)).toMatchObject([{ kind: 'write', ticket: 1, entry }])
-  expect(replica.waits).toBe(false)
+  expect(replica.tick(1)).toMatchObject([{ kind: 'write', ticket: 1, entry }])
+  expect(replica.hasHeldRequests).toBe(false)
 })
 
 test('it does not wait for ever', () => {
   const { replica } = begin([old])
-  replica.asked('c', write(prepared.epoch), 0)
+  replica.handleRequest('c', write(prepared.epoch), 0)
   const due = replica.wakeAt
-  expect(answers(replica.work(due - 1))).toEqual([])
-  expect(answers(replica.work(due))).toEqual([
+  expect(answers(replica.tick(due - 1))).toEqual([])
+  expect(answers(replica.tick(due))).toEqual([
     ['c', { kind: 'refused', why: expect.stringContaining('epoch') }],
   ])
   expect(replica.wakeAt).toBe(Infinity)
@@ -84,26 +84,28 @@ test('it does not wait for ever', () => {
 
 test('a disk that may be an old copy takes a write, and answers once it is known to be the latest', () => {
   const { standing, replica } = begin([old], false)
-  expect(replica.asked('c', write(old.epoch), 0)).toMatchObject([{ kind: 'write', ticket: 1 }])
-  expect(replica.written(1, { kind: 'written' })).toEqual([])
-  expect([replica.waits, replica.work(1)]).toEqual([true, []])
+  expect(replica.handleRequest('c', write(old.epoch), 0)).toMatchObject([
+    { kind: 'write', ticket: 1 },
+  ])
+  expect(replica.onWriteDone(1, { kind: 'written' })).toEqual([])
+  expect([replica.hasHeldRequests, replica.tick(1)]).toEqual([true, []])
   standing.trusted = true
-  expect(replica.work(2)).toMatchObject([{ kind: 'write', ticket: 2, entry }])
-  expect(answers(replica.written(2, { kind: 'written' }))).toEqual([['c', { kind: 'written' }]])
+  expect(replica.tick(2)).toMatchObject([{ kind: 'write', ticket: 2, entry }])
+  expect(answers(replica.onWriteDone(2, { kind: 'written' }))).toEqual([['c', { kind: 'written' }]])
 })
 
 test('a read gives what is stored, also that there is nothing, and a failing disk is no answer', () => {
   const { replica } = begin([old])
-  const read: Request = { ...write(old.epoch), ask: { kind: 'read', key } }
-  for (const caller of ['a', 'b', 'c', 'd']) replica.asked(caller, read, 0)
-  expect(answers(replica.found(1, entry.value))).toEqual([
+  const read: ReplicaRowRequest = { ...write(old.epoch), ask: { kind: 'read', key } }
+  for (const caller of ['a', 'b', 'c', 'd']) replica.handleRequest(caller, read, 0)
+  expect(answers(replica.onReadDone(1, entry.value))).toEqual([
     ['a', { kind: 'row', value: entry.value }],
   ])
-  expect(answers(replica.found(2, null))).toEqual([['b', { kind: 'row', value: null }]])
-  expect(answers(replica.found(3, undefined))).toEqual([
+  expect(answers(replica.onReadDone(2, null))).toEqual([['b', { kind: 'row', value: null }]])
+  expect(answers(replica.onReadDone(3, undefined))).toEqual([
     ['c', { kind: 'refused', why: 'storage error' }],
   ])
-  expect(answers(replica.found(4, 'full'))).toEqual([
+  expect(answers(replica.onReadDone(4, 'full'))).toEqual([
     ['d', { kind: 'refused', why: 'disk is full' }],
   ])
 })

@@ -1,13 +1,18 @@
 /** Requests and replies survive the wire, and junk is nothing. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import type { Answer, Ask, Reply, Request } from '../../src/rows/requests/request.js'
+import type {
+  ReplicaResponse,
+  ReplicaCommand,
+  ReplicaReply,
+  ReplicaRowRequest,
+} from '../../src/rows/requests/request.js'
 import {
-  readReply,
-  readRequest,
-  replyBytes,
-  requestBytes,
-} from '../../src/rows/requests/request-bytes.js'
+  decodeReplicaReply,
+  decodeReplicaRequest,
+  encodeReplicaReply,
+  encodeReplicaRequest,
+} from '../../src/rows/requests/request-codec.js'
 import { hostId } from '../cluster/arbitrary.js'
 import { anyCharacter } from '../any-character.js'
 
@@ -23,46 +28,56 @@ const bid = fc
   .tuple(fence, moment, hostId)
   .map(([shown, at, by]) => ({ ...shown, stamp: { ...at, hostId: by } }))
 
-const ask: fc.Arbitrary<Ask> = fc.oneof(
-  fc.record({ key: bytes, bid }).map((made): Ask => ({ kind: 'bid', ...made })),
+const ask: fc.Arbitrary<ReplicaCommand> = fc.oneof(
+  fc.record({ key: bytes, bid }).map((made): ReplicaCommand => ({ kind: 'bid', ...made })),
   fc
     .record({ key: bytes, value: bytes })
-    .map((entry): Ask => ({ kind: 'write', entry, repairs: true })),
-  bytes.map((key): Ask => ({ kind: 'read', key })),
-  fc.record({ key: bytes, value: bytes }).map((entry): Ask => ({ kind: 'write', entry })),
+    .map((entry): ReplicaCommand => ({ kind: 'write', entry, repairs: true })),
+  bytes.map((key): ReplicaCommand => ({ kind: 'read', key })),
+  fc
+    .record({ key: bytes, value: bytes })
+    .map((entry): ReplicaCommand => ({ kind: 'write', entry })),
 )
-const request: fc.Arbitrary<Request> = fc.record({ epoch, by: hostId, to: hostId, ask })
+const request: fc.Arbitrary<ReplicaRowRequest> = fc.record({ epoch, by: hostId, to: hostId, ask })
 
-const answer: fc.Arbitrary<Answer> = fc.oneof(
-  fc.constant<Answer>({ kind: 'written' }),
-  fc.option(bytes).map((value): Answer => ({ kind: 'row', value })),
-  epoch.map((at): Answer => ({ kind: 'stale', epoch: at })),
-  epoch.map((upTo): Answer => ({ kind: 'late', upTo })),
-  fc.constant<Answer>({ kind: 'gone' }),
-  fc.string({ maxLength: 100 }).map((why): Answer => ({ kind: 'refused', why })),
-  fc.tuple(fence, fc.boolean(), fc.boolean()).map(([shown, own, free]): Answer => {
+const answer: fc.Arbitrary<ReplicaResponse> = fc.oneof(
+  fc.constant<ReplicaResponse>({ kind: 'written' }),
+  fc.option(bytes).map((value): ReplicaResponse => ({ kind: 'row', value })),
+  epoch.map((at): ReplicaResponse => ({ kind: 'stale', epoch: at })),
+  epoch.map((upTo): ReplicaResponse => ({ kind: 'late', upTo })),
+  fc.constant<ReplicaResponse>({ kind: 'gone' }),
+  fc.string({ maxLength: 100 }).map((why): ReplicaResponse => ({ kind: 'refused', why })),
+  fc.tuple(fence, fc.boolean(), fc.boolean()).map(([shown, own, free]): ReplicaResponse => {
     return { kind: 'guarded', guard: { ...shown, own, free } }
   }),
 )
-const reply: fc.Arbitrary<Reply> = fc.record({ answer, moment })
+const reply: fc.Arbitrary<ReplicaReply> = fc.record({ answer, moment })
 
 test('what was written is read', () => {
-  fc.assert(fc.property(request, (made) => expect(readRequest(requestBytes(made))).toEqual(made)))
-  fc.assert(fc.property(reply, (made) => expect(readReply(replyBytes(made))).toEqual(made)))
+  fc.assert(
+    fc.property(request, (made) =>
+      expect(decodeReplicaRequest(encodeReplicaRequest(made))).toEqual(made),
+    ),
+  )
+  fc.assert(
+    fc.property(reply, (made) =>
+      expect(decodeReplicaReply(encodeReplicaReply(made))).toEqual(made),
+    ),
+  )
 })
 
 test('junk is undefined, and nothing throws', () => {
   fc.assert(
     fc.property(bytes, (junk) => {
-      readRequest(junk)
-      readReply(junk)
+      decodeReplicaRequest(junk)
+      decodeReplicaReply(junk)
     }),
   )
   fc.assert(
     fc.property(request, fc.nat(20), (made, cut) => {
-      const whole = requestBytes(made)
-      expect(readRequest(whole.slice(0, whole.length - 1 - cut))).toBeUndefined()
-      expect(readRequest(new Uint8Array([...whole, 0]))).toBeUndefined()
+      const whole = encodeReplicaRequest(made)
+      expect(decodeReplicaRequest(whole.slice(0, whole.length - 1 - cut))).toBeUndefined()
+      expect(decodeReplicaRequest(new Uint8Array([...whole, 0]))).toBeUndefined()
     }),
   )
 })

@@ -1,27 +1,27 @@
 /** After a round its replicas are equal, and no row went where it was already. */
 import { expect, jest, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { Random } from '../../src/base/random.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { ALL_ROWS, rowEntry, spansOf, tokenIn } from '../../src/rows/row.js'
+import { ALL_ROWS, encodeRowEntry, getRangeSpans, decodeRowToken } from '../../src/rows/row.js'
 import type { Entry, Span } from '../../src/rows/storage.js'
-import { readVersion } from '../../src/rows/version.js'
-import { labelOf, type RingRecord } from '../../src/cluster/record/record.js'
-import { Pace } from '../../src/rows/pace.js'
-import { RepairAnswers } from '../../src/rows/repair/repair-answers.js'
-import { piecesOf, type RepairPiece } from '../../src/rows/repair/piece.js'
-import type { Question, RepairAnswer } from '../../src/rows/repair/question.js'
+import { decodeRowVersion } from '../../src/rows/version.js'
+import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
+import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
+import { RepairReplica } from '../../src/rows/repair/repair-replica.js'
+import { computeRepairSegments, type RepairSegment } from '../../src/rows/repair/segment.js'
+import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
 import {
-  questionBytes,
-  readQuestion,
-  readRepairAnswer,
-  repairAnswerBytes,
-} from '../../src/rows/repair/question.js'
-import { Leader, type Result } from '../../src/rows/repair/round.js'
+  encodeRepairRequest,
+  decodeRepairRequest,
+  decodeRepairResponse,
+  encodeRepairResponse,
+} from '../../src/rows/repair/repair-messages.js'
+import { RepairLeader, type RepairRoundResult } from '../../src/rows/repair/round.js'
 import type { HostId } from '../../src/gossip/identity.js'
-import { holds } from '../../src/ring/range.js'
+import { rangeContains } from '../../src/ring/range.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { sample, seeds } from '../soak.js'
 
@@ -37,18 +37,18 @@ class Replica {
   time = NOW
   /** Rows that came in by a round. */
   given = 0
-  pace = new Pace(0, { now: () => 0, sleep: () => Promise.resolve() })
+  pace = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
 
-  said(question: Question, record: RingRecord): Promise<RepairAnswer | undefined> {
+  said(question: RepairRoundRequest, record: RingRecord): Promise<RepairResponse | undefined> {
     if (question.request.kind === 'give') this.given += question.request.entries.length
     const sight = { self: question.to, record, trusted: true, time: () => this.time }
     const time = { now: () => 0, sleep: () => Promise.resolve() }
-    return new RepairAnswers({
-      ...{ storage: this.storage, versions: this.versions, sight, time, life: this.life },
+    return new RepairReplica({
+      ...{ storage: this.storage, versions: this.versions, sight, time, sessionId: this.life },
       pace: this.pace,
-      tell: () => undefined,
-      onEarlier: () => (this.isEarlier = true),
-    }).said(question)
+      reportFinding: () => undefined,
+      onStaleDisk: () => (this.isEarlier = true),
+    }).handleRequest(question)
   }
 
   /** Its disk as it is now; calling what is returned brings it back. */
@@ -75,11 +75,11 @@ class Replica {
 const { record: shop } = withKeyspace(founders(...NAMES), 3)
 const record = { ...shop, features: 2 }
 const [keyspace] = record.keyspaces
-const label = labelOf(known(keyspace, 'a keyspace'))
+const label = getKeyspaceLabel(assertDefined(keyspace, 'a keyspace'))
 
 /** All rows as one piece: three nodes keep three copies. */
 const RING_END = { hi: 0x7fffffff, lo: 0xffffffff }
-const WHOLE: RepairPiece = {
+const WHOLE: RepairSegment = {
   keyspace: label,
   range: { left: RING_END, right: RING_END },
   replicas: NAMES.map(idOf),
@@ -88,7 +88,7 @@ const WHOLE: RepairPiece = {
 function row(key: number, millis: number, value: string | null): Entry {
   const stamp = { millis, counter: 0, hostId: idOf('n1') }
   const bytes = value === null ? null : new TextEncoder().encode(value)
-  return rowEntry({
+  return encodeRowEntry({
     keyspace: label,
     key: new TextEncoder().encode(`k${key}`),
     stamp,
@@ -98,30 +98,33 @@ function row(key: number, millis: number, value: string | null): Entry {
 
 async function runRound(
   replicas: ReadonlyMap<HostId, Replica>,
-  piece: RepairPiece,
+  piece: RepairSegment,
   {
     time = NOW,
     floor = 0,
     mayRaise = true,
-    answers = (_: Question): boolean => true,
+    answers = (_: RepairRoundRequest): boolean => true,
     sent = (_: number): void => undefined,
   } = {},
-): Promise<Result> {
+): Promise<RepairRoundResult> {
   const { keyspace: of, range } = piece
   const round = { epoch: record.epoch, by: idOf('n1'), keyspace: of, range }
-  const leader = new Leader({ ...round, promise: time, upTo: time, floor }, piece)
+  const leader = new RepairLeader({ ...round, promise: time, upTo: time, floor }, piece)
   const steps = leader.run(() => mayRaise)
   let step = steps.next()
   while (step.done !== true) {
-    const said = step.value.map(async (asked): Promise<RepairAnswer | undefined> => {
-      const bytes = known(questionBytes(asked), 'bytes')
-      const question = known(readQuestion(bytes), 'a question')
+    const said = step.value.map(async (asked): Promise<RepairResponse | undefined> => {
+      const bytes = assertDefined(encodeRepairRequest(asked), 'bytes')
+      const question = assertDefined(decodeRepairRequest(bytes), 'a question')
       expect(question).toEqual(asked)
-      const answer = await known(replicas.get(question.to), 'a replica').said(question, record)
+      const answer = await assertDefined(replicas.get(question.to), 'a replica').said(
+        question,
+        record,
+      )
       if (answer === undefined || !answers(question)) return undefined
-      const answered = known(repairAnswerBytes(answer), 'bytes')
+      const answered = assertDefined(encodeRepairResponse(answer), 'bytes')
       if (question.to !== question.by) sent(bytes.length + answered.length)
-      return readRepairAnswer(answered)
+      return decodeRepairResponse(answered)
     })
     step = steps.next(await Promise.all(said))
   }
@@ -147,7 +150,7 @@ test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i',
       else await versions.put(last)
     }
   }
-  for (const piece of piecesOf(record, idOf('n1'), 8)) {
+  for (const piece of computeRepairSegments(record, idOf('n1'), 8)) {
     const result = await runRound(replicas, piece)
     expect(result).toMatchObject({ equal: true, compared: piece.replicas })
   }
@@ -160,7 +163,9 @@ test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i',
   expect(given).toBeGreaterThan(lacking - 9)
   for (const { versions } of replicas.values())
     expect((await versions.boundsNow()).least(ALL_ROWS).floor).toBe(0)
-  const spans = piecesOf(record, idOf('n1'), 1).flatMap((each) => spansOf(label, each.range))
+  const spans = computeRepairSegments(record, idOf('n1'), 1).flatMap((each) =>
+    getRangeSpans(label, each.range),
+  )
   for (const { versions } of replicas.values())
     for (const span of spans) expect((await versions.boundsNow()).least(span).floor).toBe(NOW)
 })
@@ -170,11 +175,13 @@ test('the floor stays where a replica is away, and the others are equal all the 
   const [one, two, three] = [...replicas.values()]
   await one?.versions.put(row(1, 5, 'a'))
   const away = idOf('n3')
-  for (const piece of piecesOf(record, idOf('n1'), 1)) {
+  for (const piece of computeRepairSegments(record, idOf('n1'), 1)) {
     const result = await runRound(replicas, piece, { answers: ({ to }) => to !== away })
     expect(result.compared).not.toContain(away)
-    const [span] = spansOf(label, piece.range)
-    const bounds = (await known(one, 'n1').versions.boundsNow()).least(known(span, 'a span'))
+    const [span] = getRangeSpans(label, piece.range)
+    const bounds = (await assertDefined(one, 'n1').versions.boundsNow()).least(
+      assertDefined(span, 'a span'),
+    )
     expect(bounds).toEqual({ promise: NOW, floor: 0 })
   }
   expect(await two?.rows()).toEqual(await one?.rows())
@@ -183,9 +190,9 @@ test('the floor stays where a replica is away, and the others are equal all the 
 
 test('whoever restarts amid a round is out of it', async () => {
   const replicas = cluster()
-  const other = known(replicas.get(idOf('n2')), 'n2')
-  const [piece] = piecesOf(record, idOf('n1'), 1)
-  const result = await runRound(replicas, known(piece, 'a piece'), {
+  const other = assertDefined(replicas.get(idOf('n2')), 'n2')
+  const [piece] = computeRepairSegments(record, idOf('n1'), 1)
+  const result = await runRound(replicas, assertDefined(piece, 'a piece'), {
     answers: ({ request, to }) => {
       if (request.kind === 'promise' && to === idOf('n2')) other.life++
       return true
@@ -193,8 +200,8 @@ test('whoever restarts amid a round is out of it', async () => {
   })
   // Equal as they were, nobody had to be asked again but to raise the floor.
   expect(result.equal).toBe(true)
-  const [span] = spansOf(label, known(piece, 'a piece').range)
-  expect((await other.versions.boundsNow()).least(known(span, 'a span')).floor).toBe(0)
+  const [span] = getRangeSpans(label, assertDefined(piece, 'a piece').range)
+  expect((await other.versions.boundsNow()).least(assertDefined(span, 'a span')).floor).toBe(0)
 })
 
 test('few scattered rows take few bytes, whoever lacks them', async () => {
@@ -215,12 +222,13 @@ test('few scattered rows take few bytes, whoever lacks them', async () => {
 
 test('whoever lost a row is given it again, and what an old disk brings goes', async () => {
   const replicas = cluster()
-  const [piece] = piecesOf(record, idOf('n1'), 1).filter(({ range }) => {
-    return holds(range, known(tokenIn(row(1, 5, '').key), 'a token'))
+  const [piece] = computeRepairSegments(record, idOf('n1'), 1).filter(({ range }) => {
+    return rangeContains(range, assertDefined(decodeRowToken(row(1, 5, '').key), 'a token'))
   })
   const all = [...replicas.values()]
   for (const { versions } of all) await versions.put(row(1, 5, 'kept'))
-  const round = (): Promise<Result> => runRound(replicas, known(piece, 'a piece'))
+  const round = (): Promise<RepairRoundResult> =>
+    runRound(replicas, assertDefined(piece, 'a piece'))
   expect(await round()).toMatchObject({ equal: true })
   await all[1]?.storage.write([{ key: row(1, 5, '').key, value: null }])
   expect(await round()).toMatchObject({ equal: false })
@@ -240,16 +248,16 @@ test('only a replica with an earlier copy of its disk says so, and is given what
   const [, other] = all
   const rounds = async (time: number, floor: number): Promise<readonly boolean[]> => {
     for (const each of all) each.time = time
-    for (const piece of piecesOf(record, idOf('n1'), 4))
+    for (const piece of computeRepairSegments(record, idOf('n1'), 4))
       await runRound(replicas, piece, { time, floor })
     return all.map(({ isEarlier }) => isEarlier)
   }
-  const bare = await known(other, 'n2').copied()
+  const bare = await assertDefined(other, 'n2').copied()
   await rounds(NOW, 0)
-  const old = await known(other, 'n2').copied()
+  const old = await assertDefined(other, 'n2').copied()
   for (const { versions } of all) await versions.put(row(1, NOW + 1, 'new'), 'client')
   // A restart is no earlier copy, nor is a disk that knows of no promise.
-  await known(other, 'n2')
+  await assertDefined(other, 'n2')
     .copied()
     .then((restart) => restart())
   expect(await rounds(NOW + 2, NOW)).toEqual([false, false, false])
@@ -265,8 +273,8 @@ test('while a replica is away nobody knows which of the others is right', async 
   const replicas = cluster()
   const all = [...replicas.values()]
   for (const { versions } of all) await versions.put(row(1, 5, 'kept'))
-  const rounds = async (answers = (_: Question): boolean => true): Promise<void> => {
-    for (const piece of piecesOf(record, idOf('n1'), 1))
+  const rounds = async (answers = (_: RepairRoundRequest): boolean => true): Promise<void> => {
+    for (const piece of computeRepairSegments(record, idOf('n1'), 1))
       await runRound(replicas, piece, { answers })
   }
   await rounds()
@@ -278,20 +286,22 @@ test('while a replica is away nobody knows which of the others is right', async 
 
 test('nobody promises what lies ahead of its clock', async () => {
   const replicas = cluster()
-  known(replicas.get(idOf('n2')), 'n2').time = NOW - 60_001
-  const [piece] = piecesOf(record, idOf('n1'), 1)
-  const { compared } = await runRound(replicas, known(piece, 'a piece'))
+  assertDefined(replicas.get(idOf('n2')), 'n2').time = NOW - 60_001
+  const [piece] = computeRepairSegments(record, idOf('n1'), 1)
+  const { compared } = await runRound(replicas, assertDefined(piece, 'a piece'))
   expect(compared).not.toContain(idOf('n2'))
   expect(compared).toHaveLength(2)
 })
 
 test('the floor stays while somebody may hold rows that it does not keep', async () => {
   const replicas = cluster()
-  for (const piece of piecesOf(record, idOf('n1'), 1)) {
+  for (const piece of computeRepairSegments(record, idOf('n1'), 1)) {
     const result = await runRound(replicas, piece, { mayRaise: false })
     expect(result).toMatchObject({ equal: true, compared: piece.replicas })
   }
-  const spans = piecesOf(record, idOf('n1'), 1).flatMap(({ range }) => spansOf(label, range))
+  const spans = computeRepairSegments(record, idOf('n1'), 1).flatMap(({ range }) =>
+    getRangeSpans(label, range),
+  )
   for (const { versions } of replicas.values())
     for (const span of spans)
       expect((await versions.boundsNow()).least(span)).toEqual({ promise: NOW, floor: 0 })
@@ -313,8 +323,8 @@ test('a replica has promised before it looks at what it has', async () => {
   const replica = new Replica()
   replica.storage = new Watched()
   replica.versions = new VersionedStore(replica.storage)
-  const [piece] = piecesOf(record, idOf('n1'), 1)
-  const { keyspace: of, range } = known(piece, 'a piece')
+  const [piece] = computeRepairSegments(record, idOf('n1'), 1)
+  const { keyspace: of, range } = assertDefined(piece, 'a piece')
   const head = { epoch: record.epoch, by: idOf('n1'), to: idOf('n2'), keyspace: of, range, life: 0 }
   const question = { ...head, promise: NOW, upTo: NOW, floor: 0 }
   const answer = await replica.said({ ...question, request: { kind: 'promise', parts: 4 } }, record)
@@ -335,8 +345,8 @@ test('a row that is stamped far in the future is given to a replica that lacks i
 
 test('keys count for the pace as values do', async () => {
   const replicas = cluster()
-  const { storage, pace } = known(replicas.get(idOf('n1')), 'a replica')
-  const take = jest.spyOn(pace, 'take')
+  const { storage, pace } = assertDefined(replicas.get(idOf('n1')), 'a replica')
+  const take = jest.spyOn(pace, 'acquire')
   const { key, value } = row(1e20, 1000, '')
   await storage.write([{ key, value }])
   await runRound(replicas, WHOLE)
@@ -345,8 +355,8 @@ test('keys count for the pace as values do', async () => {
 
 test('a replica gets a row that another one overwrites during the round, and a third still has', async () => {
   const replicas = cluster()
-  const leader = known(replicas.get(idOf('n1')), 'n1')
-  const lacking = known(replicas.get(idOf('n3')), 'n3')
+  const leader = assertDefined(replicas.get(idOf('n1')), 'n1')
+  const lacking = assertDefined(replicas.get(idOf('n3')), 'n3')
   const acknowledged = row(0, 5, 'acknowledged')
   const rest = Array.from({ length: 8000 }, (_, key) => row(key + 1, 5, ''))
   rest.sort((a, b) => compareBytes(a.key, b.key))
@@ -376,13 +386,13 @@ test('a round deletes no row that most replicas have, though one of them alone w
   for (let round = 0; round < 3; round++) await runRound(replicas, WHOLE)
   for (const { storage } of replicas.values()) {
     const held = await storage.get(kept.key)
-    expect(held && readVersion(held)?.value).toEqual(new TextEncoder().encode('kept'))
+    expect(held && decodeRowVersion(held)?.value).toEqual(new TextEncoder().encode('kept'))
   }
 })
 
 test('a round deletes no row that one replica has lost while another one overwrites it', async () => {
   const replicas = cluster()
-  const named = (name: string) => known(replicas.get(idOf(name)), 'a replica')
+  const named = (name: string) => assertDefined(replicas.get(idOf(name)), 'a replica')
   const [kept, halfDone] = [row(1, 5, 'kept'), row(1, NOW + 1, 'half done')]
   for (const { versions } of replicas.values()) await versions.put(kept)
   await runRound(replicas, WHOLE)
@@ -400,7 +410,7 @@ test.each([
   ['needs two answers for its rows', 300_000, true],
 ])('nor where the one that overwrites %s', async (_, size, isHeard) => {
   const replicas = cluster()
-  const named = (name: string) => known(replicas.get(idOf(name)), 'a replica')
+  const named = (name: string) => assertDefined(replicas.get(idOf(name)), 'a replica')
   const kept = [1, 2].map((key) => row(key, 5, 'kept'))
   for (const { versions } of replicas.values()) for (const each of kept) await versions.put(each)
   await runRound(replicas, WHOLE)

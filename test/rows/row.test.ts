@@ -2,8 +2,16 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
-import { newer, readRow, rowEntry, rowKey, spansOf, tokenIn, type Row } from '../../src/rows/row.js'
-import { holds } from '../../src/ring/range.js'
+import {
+  pickNewerVersion,
+  decodeRowEntry,
+  encodeRowEntry,
+  encodeRowKey,
+  getRangeSpans,
+  decodeRowToken,
+  type Row,
+} from '../../src/rows/row.js'
+import { rangeContains } from '../../src/ring/range.js'
 import { compareTokens, tokenOf } from '../../src/ring/token.js'
 import { anyToken, token } from '../ring/arbitrary.js'
 
@@ -27,28 +35,28 @@ const anyRow: fc.Arbitrary<Row> = fc.record({
 test('a row is read back as it was written', () => {
   fc.assert(
     fc.property(anyRow, (row) => {
-      const entry = rowEntry(row)
-      expect(readRow(entry)).toEqual(row)
-      expect(tokenIn(entry.key)).toEqual(tokenOf(row.key))
+      const entry = encodeRowEntry(row)
+      expect(decodeRowEntry(entry)).toEqual(row)
+      expect(decodeRowToken(entry.key)).toEqual(tokenOf(row.key))
     }),
   )
 })
 
 test('bytes that are no row are told from one', () => {
-  const entry = rowEntry({
+  const entry = encodeRowEntry({
     keyspace: 'shop',
     key: Uint8Array.of(1),
     value: null,
     stamp: { millis: 1, counter: 0, hostId: '00000000-0000-0000-0000-000000000001' },
   })
   for (let size = 0; size < entry.value.length; size++)
-    expect(readRow({ ...entry, value: entry.value.slice(0, size) })).toBeUndefined()
-  expect(readRow({ ...entry, value: Uint8Array.of(...entry.value, 0) })).toBeUndefined()
+    expect(decodeRowEntry({ ...entry, value: entry.value.slice(0, size) })).toBeUndefined()
+  expect(decodeRowEntry({ ...entry, value: Uint8Array.of(...entry.value, 0) })).toBeUndefined()
   for (let size = 0; size < 13; size++)
-    expect(readRow({ ...entry, key: entry.key.slice(0, size) })).toBeUndefined()
+    expect(decodeRowEntry({ ...entry, key: entry.key.slice(0, size) })).toBeUndefined()
   fc.assert(
     fc.property(anyBytes, fc.uint8Array({ maxLength: 40 }), (key, value) => {
-      expect(() => readRow({ key, value })).not.toThrow()
+      expect(() => decodeRowEntry({ key, value })).not.toThrow()
     }),
   )
 })
@@ -61,7 +69,7 @@ test('storage keys are in the order of keyspace, token and key', () => {
         (space < other ? -1 : space > other ? 1 : 0) ||
         compareTokens(tokenOf(key), tokenOf(otherKey)) ||
         compareBytes(key, otherKey)
-      const bytes = compareBytes(rowKey(space, key), rowKey(other, otherKey))
+      const bytes = compareBytes(encodeRowKey(space, key), encodeRowKey(other, otherKey))
       expect(Math.sign(bytes)).toBe(Math.sign(plain))
     }),
   )
@@ -73,14 +81,14 @@ test('a row lies in one of the spans of a range exactly when its token lies in t
   const edge = fc.oneof(anyToken, fc.constantFrom(least, most), anyBytes.map(tokenOf))
   fc.assert(
     fc.property(edge, edge, anyBytes, anyKeyspace, (left, right, key, keyspace) => {
-      const stored = rowKey('shop', key)
-      const spans = spansOf('shop', { left, right }).filter(
+      const stored = encodeRowKey('shop', key)
+      const spans = getRangeSpans('shop', { left, right }).filter(
         ({ from, to }) =>
           compareBytes(from, stored) <= 0 && (to === null || compareBytes(stored, to) < 0),
       )
-      expect(spans.length).toBe(holds({ left, right }, tokenOf(key)) ? 1 : 0)
-      const foreign = rowKey(keyspace, key)
-      const met = spansOf('sho', { left, right }).some(
+      expect(spans.length).toBe(rangeContains({ left, right }, tokenOf(key)) ? 1 : 0)
+      const foreign = encodeRowKey(keyspace, key)
+      const met = getRangeSpans('sho', { left, right }).some(
         ({ from, to }) =>
           compareBytes(from, foreign) <= 0 && (to === null || compareBytes(foreign, to) < 0),
       )
@@ -97,20 +105,22 @@ test('the newer of two versions is that of the higher time, counter, then host i
         a.stamp.counter - b.stamp.counter ||
         (a.stamp.hostId < b.stamp.hostId ? -1 : a.stamp.hostId > b.stamp.hostId ? 1 : 0)
       if (order === 0) return
-      const { value: left } = rowEntry(a)
-      const { value: right } = rowEntry(b)
-      expect(newer(left, right)).toBe(order > 0 ? left : right)
+      const { value: left } = encodeRowEntry(a)
+      const { value: right } = encodeRowEntry(b)
+      expect(pickNewerVersion(left, right)).toBe(order > 0 ? left : right)
     }),
   )
 })
 
 test('merging is commutative, associative and idempotent', () => {
-  const version = anyRow.map((row) => rowEntry(row).value)
+  const version = anyRow.map((row) => encodeRowEntry(row).value)
   fc.assert(
     fc.property(version, version, version, (a, b, c) => {
-      expect(newer(a, b)).toEqual(newer(b, a))
-      expect(newer(newer(a, b), c)).toEqual(newer(a, newer(b, c)))
-      expect(newer(a, a)).toEqual(a)
+      expect(pickNewerVersion(a, b)).toEqual(pickNewerVersion(b, a))
+      expect(pickNewerVersion(pickNewerVersion(a, b), c)).toEqual(
+        pickNewerVersion(a, pickNewerVersion(b, c)),
+      )
+      expect(pickNewerVersion(a, a)).toEqual(a)
     }),
   )
 })

@@ -3,32 +3,32 @@ import { expect, jest, test } from '@jest/globals'
 import { serveSnapshot } from '../../src/agent/api/snapshot.js'
 import { deferred } from '../../src/agent/system/deferred.js'
 import type { ApiSources } from '../../src/agent/api/sources.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { labelOf } from '../../src/cluster/record/record.js'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { MIN_TOKEN } from '../../src/ring/token.js'
-import { addressedBytes, unpacked } from '../../src/rows/copying/copy-bytes.js'
-import { Cleaner } from '../../src/rows/copying/cleaner.js'
+import { encodeAddressedRequest, decodeRowBatch } from '../../src/rows/copying/streaming-codec.js'
+import { RangeCleaner } from '../../src/rows/copying/range-cleaner.js'
 import { Snapshots } from '../../src/rows/copying/snapshots.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { NodeSight } from '../../src/rows/node-sight.js'
-import { Pace } from '../../src/rows/pace.js'
-import { rowEntry, spanOfKeyspace } from '../../src/rows/row.js'
+import { NodeSight } from '../../src/rows/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
+import { encodeRowEntry, getKeyspaceSpan } from '../../src/rows/row.js'
 import { DamagedRow, type Entry, type Span } from '../../src/rows/storage.js'
-import { NO_BOUNDS, raised } from '../../src/rows/store/bounds.js'
+import { NO_WATERMARKS, raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
 const sealed = withKeyspace(founders('n1', 'n2', 'n3'))
-const SHOP = labelOf(known(sealed.record.keyspaces[0], 'a keyspace'))
+const SHOP = getKeyspaceLabel(assertDefined(sealed.record.keyspaces[0], 'a keyspace'))
 const ids = ['n1', 'n2', 'n3'].map(idOf)
-const pace = new Pace(0, { now: () => 0, sleep: () => Promise.resolve() })
+const pace = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
 
 function row(key: string, millis = 1000): Entry {
   const stamp = { millis, counter: 0, hostId: idOf('n1') }
-  return rowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('x'), stamp })
+  return encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('x'), stamp })
 }
 
 /** Of one row only the key can be read, and nobody can mend it now. Rows are read as they are when their turn comes. */
@@ -60,7 +60,7 @@ function snapshotsOf(stores: readonly Rotten[], released = false): Snapshots {
       addressOf: (hostId: string) => hostId,
       time: () => 0,
     }
-    const storage = known(stores[ids.indexOf(self)], 'a store')
+    const storage = assertDefined(stores[ids.indexOf(self)], 'a store')
     const sight = new NodeSight(node, self, 'dc1')
     return new Snapshots({ storage, versions: storage.versions, rpc, pace, sight })
   }
@@ -71,11 +71,11 @@ function snapshotsOf(stores: readonly Rotten[], released = false): Snapshots {
       of(to, rpc).stream(method, released ? askedOf(to) : body, new Uint8Array()),
     close: () => Promise.resolve(),
   }
-  return of(known(ids[0], 'a node'), rpc)
+  return of(assertDefined(ids[0], 'a node'), rpc)
 }
 
 /** The question of a released build. */
-const askedOf = (of: string): Uint8Array => addressedBytes({ of, body: new Uint8Array() })
+const askedOf = (of: string): Uint8Array => encodeAddressedRequest({ of, body: new Uint8Array() })
 
 /** The keys of the saved rows in order, and the lines behind them. */
 async function saved(
@@ -124,7 +124,10 @@ test('where too few can read a row, only --partial saves the others', async () =
 test('a row that was deleted, as all know, is not saved from an earlier copy of a disk', async () => {
   const stores = await threeOf('ab')
   for (const store of stores.slice(0, 2)) {
-    await store.versions.bind([spanOfKeyspace(SHOP)], raised({ promise: 5000, floor: 5000 }))
+    await store.versions.bind(
+      [getKeyspaceSpan(SHOP)],
+      raiseWatermarksTo({ promise: 5000, floor: 5000 }),
+    )
     await store.write([{ key: row('a').key, value: null }])
   }
   // The third came back as it was. What was written above the floor may have missed two replicas.
@@ -139,11 +142,11 @@ test('rows that two nodes give away while they are read are not taken for delete
   const stores = await threeOf('abcdefgh')
   for (const store of stores.slice(0, 2)) {
     const { versions } = store
-    await versions.bind([spanOfKeyspace(SHOP)], raised({ promise: 5000, floor: 5000 }))
+    await versions.bind([getKeyspaceSpan(SHOP)], raiseWatermarksTo({ promise: 5000, floor: 5000 }))
     store.onRow = async () => {
       store.onRow = () => Promise.resolve()
-      await versions.bind([spanOfKeyspace(SHOP)], () => NO_BOUNDS)
-      await store.drop(spanOfKeyspace(SHOP))
+      await versions.bind([getKeyspaceSpan(SHOP)], () => NO_WATERMARKS)
+      await store.drop(getKeyspaceSpan(SHOP))
     }
   }
   expect(await saved(stores)).toEqual(['abcdefgh', '{"rows":8}'])
@@ -151,14 +154,14 @@ test('rows that two nodes give away while they are read are not taken for delete
 
 test('an agent of a released build gets rows alone, and gives them', async () => {
   const stores = await threeOf('ab')
-  const asked = askedOf(known(ids[0], 'a node'))
+  const asked = askedOf(assertDefined(ids[0], 'a node'))
   const found: string[] = []
   for await (const { bytes } of snapshotsOf(stores).stream(
     'snapshot/rows',
     asked,
     new Uint8Array(),
   ))
-    found.push(...(unpacked(bytes) ?? []).map(({ key }) => key.join()))
+    found.push(...(decodeRowBatch(bytes) ?? []).map(({ key }) => key.join()))
   expect(found.sort()).toEqual([row('a').key.join(), row('b').key.join()].sort())
   await stores[2].write([row('c')])
   expect(await saved(stores, false, snapshotsOf(stores, true))).toEqual(['abc', '{"rows":3}'])
@@ -173,19 +176,23 @@ test('rows that have moved away stay until the snapshot has them, for an engine 
   const parts = { storage, versions: storage.versions, rpc, pace, sight }
   const snapshots = new Snapshots(parts)
   const time = new VirtualTime()
-  const cleaner = new Cleaner({ ...parts, time: time.clock(), isRead: () => snapshots.isRead })
+  const cleaner = new RangeCleaner({
+    ...parts,
+    time: time.clock(),
+    isSnapshotActive: () => snapshots.isBeingRead,
+  })
   const { epoch } = sealed.record
   // The new owner was read before it had any row.
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
   const spares = [{ keyspace: SHOP, range, owners: [idOf('n2')] }]
   const found: Entry[] = []
-  for await (const entry of snapshots.rowsOf([self])) {
+  for await (const entry of snapshots.mergeRows([self])) {
     if (found.push(entry) > 1) continue
-    cleaner.begin({ kind: 'ring.drop', epoch, spares, keyspaces: [SHOP] })
-    await time.until(() => cleaner.cleaned === epoch || time.now > 20_000, 60_000)
+    cleaner.enqueue({ kind: 'ring.drop', epoch, spares, keyspaces: [SHOP] })
+    await time.until(() => cleaner.cleanedEpoch === epoch || time.now > 20_000, 60_000)
   }
   expect(found).toHaveLength(8)
-  await time.until(() => cleaner.cleaned === epoch, 60_000)
+  await time.until(() => cleaner.cleanedEpoch === epoch, 60_000)
   expect(cleaner.counts.dropped).toBe(8)
 })
 
@@ -193,7 +200,7 @@ test('an agent that reads only deleted rows for minutes is not silent', async ()
   const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
   const stores = await threeOf('')
   const marks = Array.from({ length: 40 }, (_, i) =>
-    rowEntry({ keyspace: SHOP, key: encodeUtf8(`${i}`), value: null, stamp }),
+    encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(`${i}`), value: null, stamp }),
   )
   await stores[0].write(marks)
   let now = 0

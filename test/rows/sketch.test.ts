@@ -1,13 +1,13 @@
 /** A sketch counts each row in the part in which its token lies, however wide the parts are. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
-import { rowEntry, tokenIn } from '../../src/rows/row.js'
+import { encodeRowEntry, decodeRowToken } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
-import { partOf } from '../../src/rows/repair/piece.js'
+import { getSubrange } from '../../src/rows/repair/segment.js'
 import { Sketcher } from '../../src/rows/repair/sketch.js'
-import { holds, type Range } from '../../src/ring/range.js'
-import { compareTokens, sameToken, stepFrom, type Token } from '../../src/ring/token.js'
+import { rangeContains, type Range } from '../../src/ring/range.js'
+import { compareTokens, sameToken, offsetToken, type Token } from '../../src/ring/token.js'
 
 const PARTS = 256
 const LAST: Token = { hi: 0x7fffffff, lo: 0xffffffff }
@@ -17,22 +17,24 @@ const KEYSPACE = 'shop'
 function rowAt(token: Token): Entry {
   const hostId = '00000000-0000-4000-8000-000000000001'
   const stamp = { millis: 1, counter: 0, hostId }
-  const entry = rowEntry({ keyspace: KEYSPACE, key: new Uint8Array(3), stamp, value: null })
+  const entry = encodeRowEntry({ keyspace: KEYSPACE, key: new Uint8Array(3), stamp, value: null })
   const key = entry.key.slice()
   const place = new DataView(key.buffer, KEYSPACE.length + 1)
   place.setInt32(0, token.hi ^ 0x80000000)
   place.setUint32(4, token.lo)
-  expect(tokenIn(key)).toEqual(token)
+  expect(decodeRowToken(key)).toEqual(token)
   return { key, value: entry.value }
 }
 
 /** How many of the rows lie in each part; of parts that hold nothing both ends are the same. */
 function counted(range: Range, tokens: readonly Token[]): number[] {
-  const parts = Array.from({ length: PARTS }, (_, part) => partOf(range, PARTS, part))
+  const parts = Array.from({ length: PARTS }, (_, part) => getSubrange(range, PARTS, part))
   const counts = parts.map(() => 0)
   for (const token of tokens) {
-    const part = parts.findIndex((each) => !sameToken(each.left, each.right) && holds(each, token))
-    counts[part] = known(counts[part], 'a part of each row') + 1
+    const part = parts.findIndex(
+      (each) => !sameToken(each.left, each.right) && rangeContains(each, token),
+    )
+    counts[part] = assertDefined(counts[part], 'a part of each row') + 1
   }
   return counts
 }
@@ -41,12 +43,12 @@ test.each([1, 0.4, 2 ** -20, 2 ** -50, 2 ** -56, 2 ** -62])('of a range of %d', 
   const random = Random.from(Math.round(1 / share))
   for (let run = 0; run < 20; run++) {
     const left = share === 1 ? LAST : { hi: random.int(2 ** 28) - 2 ** 28, lo: random.bits() >>> 0 }
-    const range = { left, right: share === 1 ? LAST : stepFrom(left, share) }
-    const tokens = Array.from({ length: 40 }, () => stepFrom(left, random.between(0, share)))
+    const range = { left, right: share === 1 ? LAST : offsetToken(left, share) }
+    const tokens = Array.from({ length: 40 }, () => offsetToken(left, random.between(0, share)))
     const rows = [...tokens, range.right].filter((token) => !sameToken(token, left) || share === 1)
     rows.sort(compareTokens)
     const sketcher = new Sketcher(range, PARTS, { upTo: 2, floor: 0 })
     for (const token of rows) sketcher.add(rowAt(token))
-    expect(sketcher.sketches().map(({ entries }) => entries)).toEqual(counted(range, rows))
+    expect(sketcher.finish().map(({ entries }) => entries)).toEqual(counted(range, rows))
   }
 })

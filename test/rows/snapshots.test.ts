@@ -2,8 +2,8 @@
 import { expect, test } from '@jest/globals'
 import { Snapshots } from '../../src/rows/copying/snapshots.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { NodeSight } from '../../src/rows/node-sight.js'
-import { Pace } from '../../src/rows/pace.js'
+import { NodeSight } from '../../src/rows/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
@@ -37,19 +37,23 @@ test('a node whose disk may be an old copy gives its rows only where some may be
     versions: new VersionedStore(storage),
     rpc: NOBODY,
     sight: new NodeSight(node, self, 'dc1'),
-    pace: new Pace(0, { now: () => 0, sleep: () => Promise.resolve() }),
+    pace: new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() }),
   })
   const { record } = sealed
-  expect(snapshots.holders(record, false)).toEqual({ there: others, away: [self], short: [] })
+  expect(snapshots.checkCoverage(record, false)).toEqual({ there: others, away: [self], short: [] })
   node.trusted = true
   node.mute = others[0] ?? ''
   const rest = [self, ...others.slice(1)]
-  expect(snapshots.holders(record, false)).toEqual({ there: rest, away: [node.mute], short: [] })
+  expect(snapshots.checkCoverage(record, false)).toEqual({
+    there: rest,
+    away: [node.mute],
+    short: [],
+  })
   Object.assign(node, { trusted: false, mute: '' })
   node.down = others.slice(1)
   const names = record.keyspaces.map(({ name }) => name)
-  expect(snapshots.holders(record, false).short).toEqual(names)
-  expect(snapshots.holders(record, true).there).toEqual(ids.slice(0, 2))
+  expect(snapshots.checkCoverage(record, false).short).toEqual(names)
+  expect(snapshots.checkCoverage(record, true).there).toEqual(ids.slice(0, 2))
   node.trusted = true
-  expect(snapshots.holders(record, false).short).toEqual([])
+  expect(snapshots.checkCoverage(record, false).short).toEqual([])
 })

@@ -1,30 +1,34 @@
 /** A write is stamped later than what a majority of the replicas have taken, and keeps that stamp. */
 import { expect, test } from '@jest/globals'
-import { AHEAD_MAX, type Moment } from '../../src/rows/hybrid-clock.js'
-import type { Operation, Outcome } from '../../src/rows/requests/coordinator.js'
-import { writing, type Stamps, type RequestSteps } from '../../src/rows/requests/steps.js'
-import { rowEntry } from '../../src/rows/row.js'
-import type { Stamp } from '../../src/rows/version.js'
+import { MAX_CLOCK_AHEAD_MS, type HlcTime } from '../../src/rows/hybrid-clock.js'
+import type { ReplicaOperation, RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
+import {
+  writeRowSteps,
+  type TimestampSource,
+  type RequestSteps,
+} from '../../src/rows/requests/steps.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
+import type { RowTimestamp } from '../../src/rows/version.js'
 import type { Entry } from '../../src/rows/storage.js'
 import { idOf } from '../cluster/fixture.js'
 
 const NOON = 1_800_000_000_000
 const [own, other] = [idOf('n1'), idOf('n2')]
-const moment: Moment = { millis: NOON, counter: 3 }
+const moment: HlcTime = { millis: NOON, counter: 3 }
 const { key } = row({ ...moment, hostId: own })
 const target = { level: 'QUORUM', key, fence: null } as const
 
-function row(stamp: Stamp): Entry {
+function row(stamp: RowTimestamp): Entry {
   const bytes = Buffer.from('apple')
-  return rowEntry({ keyspace: 'shop', key: bytes, value: bytes, stamp })
+  return encodeRowEntry({ keyspace: 'shop', key: bytes, value: bytes, stamp })
 }
 
 /** Stamps one after the moment, and notes which moments it was given. */
-function stamps(given: Moment[] = []): Stamps {
+function stamps(given: HlcTime[] = []): TimestampSource {
   return {
-    stamped: (after, isOfRow) => {
+    timestampWrite: (after, isOfRow) => {
       given.push(after)
-      if (!isOfRow && after.millis > NOON + AHEAD_MAX) return undefined
+      if (!isOfRow && after.millis > NOON + MAX_CLOCK_AHEAD_MS) return undefined
       return row({ millis: after.millis, counter: after.counter + 1, hostId: own })
     },
     next: () => ({ millis: NOON, counter: 0, hostId: own }),
@@ -32,39 +36,53 @@ function stamps(given: Moment[] = []): Stamps {
 }
 
 /** Tells a request the outcomes of its steps. @returns the next step, or what the client is told */
-function after(steps: RequestSteps, ...outcomes: readonly Outcome[]): Operation | Outcome {
+function after(
+  steps: RequestSteps,
+  ...outcomes: readonly RowOperationOutcome[]
+): ReplicaOperation | RowOperationOutcome {
   let next = steps.next()
   for (const outcome of outcomes) next = steps.next(outcome)
   return next.value
 }
 
-const said = (latest: Moment): Outcome => ({ kind: 'moment', latest, attempts: 1, epoch: 1 })
+const said = (latest: HlcTime): RowOperationOutcome => ({
+  kind: 'moment',
+  latest,
+  attempts: 1,
+  epoch: 1,
+})
 const failed = { kind: 'failed', trouble: 'refused', epoch: 1, short: [], said: [] } as const
 
 test('it asks for a moment, and writes after that', () => {
-  expect(after(writing(target, stamps(), true))).toMatchObject({ ask: { kind: 'moment' } })
+  expect(after(writeRowSteps(target, stamps(), true))).toMatchObject({ ask: { kind: 'moment' } })
   const entry = row({ ...moment, counter: 4, hostId: own })
   const write = { ask: { kind: 'write', entry } }
-  expect(after(writing(target, stamps(), true), said(moment))).toMatchObject(write)
+  expect(after(writeRowSteps(target, stamps(), true), said(moment))).toMatchObject(write)
 })
 
 test.each([
   ['an older release is among the replicas', false, []],
   ['a replica has taken a stamp far in the future', true, [said({ millis: 2 * NOON, counter: 0 })]],
 ])('it reads the row itself where %s', (_, knowsMoments, before) => {
-  const look = after(writing(target, stamps(), knowsMoments), ...before)
+  const look = after(writeRowSteps(target, stamps(), knowsMoments), ...before)
   expect(look).toMatchObject({ ask: { kind: 'read' }, looks: true })
   const held = row({ millis: 2 * NOON, counter: 0, hostId: other })
-  const found: Outcome = { kind: 'row', value: held.value, repaired: [], attempts: 1, epoch: 1 }
+  const found: RowOperationOutcome = {
+    kind: 'row',
+    value: held.value,
+    repaired: [],
+    attempts: 1,
+    epoch: 1,
+  }
   const entry = row({ millis: 2 * NOON, counter: 1, hostId: own })
-  const write = after(writing(target, stamps(), knowsMoments), ...before, found)
+  const write = after(writeRowSteps(target, stamps(), knowsMoments), ...before, found)
   expect(write).toMatchObject({ ask: { kind: 'write', entry } })
 })
 
 test('a write that replicas refuse as late gets another stamp only if none of them has it', () => {
   const late = { ...failed, late: NOON + 5 }
-  const given: Moment[] = []
-  const again = after(writing(target, stamps(given), true), said(moment), late)
+  const given: HlcTime[] = []
+  const again = after(writeRowSteps(target, stamps(given), true), said(moment), late)
   expect(again).toMatchObject({ ask: { kind: 'write' } })
   // The replicas refuse all stamps of that millisecond.
   expect(given).toEqual([moment, { millis: NOON + 5, counter: 65_535 }])
@@ -72,7 +90,9 @@ test('a write that replicas refuse as late gets another stamp only if none of th
   // It is brought to the others by a read, and sent once more as it is.
   const none = { kind: 'row', value: null, repaired: [], epoch: 1, attempts: 1 } as const
   given.length = 0
-  expect(after(writing(target, stamps(given), true), said(moment), doubtful, none, late)).toBe(late)
+  expect(
+    after(writeRowSteps(target, stamps(given), true), said(moment), doubtful, none, late),
+  ).toBe(late)
   expect(given).toEqual([moment])
 })
 
@@ -80,9 +100,12 @@ test('a write that is repeated late brings no row back that may have been delete
   const late = { ...failed, late: NOON + 5 }
   const tried = row({ ...moment, hostId: own })
   const once = { attempts: 1, epoch: 1 }
-  const again = (value: Uint8Array | null, ...then: Outcome[]): Operation | Outcome => {
+  const again = (
+    value: Uint8Array | null,
+    ...then: RowOperationOutcome[]
+  ): ReplicaOperation | RowOperationOutcome => {
     const found = { kind: 'row', value, repaired: [], ...once } as const
-    return after(writing(target, stamps(), true, tried, true), late, found, ...then)
+    return after(writeRowSteps(target, stamps(), true, tried, true), late, found, ...then)
   }
   expect(again(null)).toMatchObject({ kind: 'failed', trouble: 'forgotten' })
   // The read has asked a majority only: the others get the row, or are noted to lack it.
@@ -98,18 +121,18 @@ test('a write that may be under the guard of one holder does not go on under tha
   const guard = { lock: 'a', token: 7, own: true, free: true }
   const bytes = Buffer.from('apple')
   const stamp = { ...moment, hostId: other }
-  const { value } = rowEntry({ keyspace: 'shop', key: bytes, value: null, stamp, guard })
-  const held: Outcome = { kind: 'row', value, repaired: [], attempts: 1, epoch: 1 }
+  const { value } = encodeRowEntry({ keyspace: 'shop', key: bytes, value: null, stamp, guard })
+  const held: RowOperationOutcome = { kind: 'row', value, repaired: [], attempts: 1, epoch: 1 }
   const before = [said(moment), { ...failed, guard }, held]
-  expect(after(writing(target, stamps(), true), ...before)).toMatchObject({
+  expect(after(writeRowSteps(target, stamps(), true), ...before)).toMatchObject({
     ask: { kind: 'write' },
   })
   const refused = { ...failed, trouble: 'guarded', guard: { ...guard, token: 8 } } as const
-  const look = after(writing(target, stamps(), true), ...before, refused)
+  const look = after(writeRowSteps(target, stamps(), true), ...before, refused)
   expect(look).toMatchObject({ ask: { kind: 'read' } })
   // The later holder may have deleted what one replica has, and the write would bring it back.
   const doubtful = { ...refused, doubt: true } as const
-  expect(after(writing(target, stamps(), true), ...before, doubtful)).toMatchObject({
+  expect(after(writeRowSteps(target, stamps(), true), ...before, doubtful)).toMatchObject({
     trouble: 'refused',
     doubt: true,
   })

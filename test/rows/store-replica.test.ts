@@ -1,10 +1,10 @@
 /** Stores in other processes take part in the rounds that agents lead, and floors rise by proof. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import { piecesOf, type RepairPiece } from '../../src/rows/repair/piece.js'
-import type { Question, RepairAnswer } from '../../src/rows/repair/question.js'
-import { Leader } from '../../src/rows/repair/round.js'
-import { StoreReplica, type Order } from '../../src/rows/repair/store-replica.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { computeRepairSegments, type RepairSegment } from '../../src/rows/repair/segment.js'
+import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
+import { RepairLeader } from '../../src/rows/repair/round.js'
+import { StoreReplica, type StoreRepairOrder } from '../../src/rows/repair/store-replica.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
@@ -12,54 +12,57 @@ const NOW = 1_000_000
 const NAMES = ['n1', 'n2', 'n3']
 const { record: shop } = withKeyspace(founders(...NAMES), 3)
 const record = { ...shop, features: 2 }
-const pieces = piecesOf(record, idOf('n1'), 1)
-const piece = known(pieces[0], 'a piece')
+const pieces = computeRepairSegments(record, idOf('n1'), 1)
+const piece = assertDefined(pieces[0], 'a piece')
 
 /** Three stores that say at once that they have compared, and what they were told. */
 function town(reached = (_by: HostId, order: { replicas: readonly HostId[] }) => order.replicas) {
-  const told: (readonly [HostId, Order])[] = []
+  const told: (readonly [HostId, StoreRepairOrder])[] = []
   const cleaned: number[] = []
   const stores = new Map(
     NAMES.map(idOf).map((self) => {
       const sight = { self, dc: 'dc1', record, trusted: true }
-      const quiet = { lived: () => undefined, compared: () => undefined }
+      const quiet = { onSessionChange: () => undefined, onCompared: () => undefined }
       const time = { wall: () => NOW, after: () => () => undefined }
       const store = new StoreReplica({
         ...{ sight, ...quiet, ...time },
-        cleaned: (epoch) => cleaned.push(epoch),
+        onCleaned: (epoch) => cleaned.push(epoch),
       })
       return [self, store]
     }),
   )
   const leave = new Map(
     [...stores].map(([self, store]) => {
-      const listener = (order: Order): void => {
+      const listener = (order: StoreRepairOrder): void => {
         told.push([self, order])
-        if (order.kind === 'promise') store.compared(order.round, reached(self, order))
+        if (order.kind === 'promise') store.reportCompared(order.round, reached(self, order))
       }
-      return [self, store.follow(listener)]
+      return [self, store.subscribe(listener)]
     }),
   )
   return { stores, told, leave }
 }
 
-function answerOf(store: StoreReplica, question: Question): Promise<RepairAnswer | undefined> {
-  return new Promise((resolve) => store.answer(question, resolve))
+function answerOf(
+  store: StoreReplica,
+  question: RepairRoundRequest,
+): Promise<RepairResponse | undefined> {
+  return new Promise((resolve) => store.handleRequest(question, resolve))
 }
 
 /** Leads a round over all three. @returns how many of them took part to the end */
 async function round(
   stores: ReadonlyMap<HostId, StoreReplica>,
-  of: RepairPiece = piece,
+  of: RepairSegment = piece,
 ): Promise<number> {
   const { keyspace, range } = of
   const what = { epoch: record.epoch, by: idOf('n1'), keyspace, range }
-  const leader = new Leader({ ...what, promise: NOW, upTo: NOW, floor: 0 }, of)
+  const leader = new RepairLeader({ ...what, promise: NOW, upTo: NOW, floor: 0 }, of)
   const steps = leader.run(() => true)
   let step = steps.next()
   while (step.done !== true) {
     const said = step.value.map((question) =>
-      answerOf(known(stores.get(question.to), 'it'), question),
+      answerOf(assertDefined(stores.get(question.to), 'it'), question),
     )
     step = steps.next(await Promise.all(said))
   }
@@ -75,7 +78,7 @@ test('all promise, compare with all others, and are told of the floor only then'
     ...['promise', 'promise', 'promise'],
     ...['raise', 'raise', 'raise'],
   ])
-  const store = known(stores.get(idOf('n2')), 'n2')
+  const store = assertDefined(stores.get(idOf('n2')), 'n2')
   expect(store.isCurrent(pieces)).toBe(true)
 })
 
@@ -84,10 +87,10 @@ test('the floor stays where one store did not reach another, or is away', async 
   expect(await round(without.stores)).toBe(2)
   expect(without.told.some(([, { kind }]) => kind === 'raise')).toBe(false)
   // With one of two others it has every write that a majority acknowledged.
-  expect(known(without.stores.get(idOf('n1')), 'n1').isCurrent([piece])).toBe(true)
+  expect(assertDefined(without.stores.get(idOf('n1')), 'n1').isCurrent([piece])).toBe(true)
   const alone = town((by, { replicas }) => (by === idOf('n1') ? [] : replicas))
   await round(alone.stores)
-  expect(known(alone.stores.get(idOf('n1')), 'n1').isCurrent([piece])).toBe(false)
+  expect(assertDefined(alone.stores.get(idOf('n1')), 'n1').isCurrent([piece])).toBe(false)
   const away = town()
   away.leave.get(idOf('n3'))?.()
   expect(await round(away.stores)).toBe(2)
@@ -96,10 +99,10 @@ test('the floor stays where one store did not reach another, or is away', async 
 
 test('a store that breaks off has forgotten its promise: the round goes on without it', async () => {
   const { stores, told } = town((by) => {
-    if (by === idOf('n2')) known(stores.get(by), 'n2').follow(() => undefined)
+    if (by === idOf('n2')) assertDefined(stores.get(by), 'n2').subscribe(() => undefined)
     return NAMES.map(idOf)
   })
   expect(await round(stores)).toBe(2)
   expect(told.some(([, { kind }]) => kind === 'raise')).toBe(false)
-  expect(known(stores.get(idOf('n2')), 'n2').compared('1-1', [])).toBe(false)
+  expect(assertDefined(stores.get(idOf('n2')), 'n2').reportCompared('1-1', [])).toBe(false)
 })

@@ -1,18 +1,18 @@
 /** Three key-value services with one row, in virtual time, on disks that can corrupt the row. */
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { labelOf, memberOf } from '../../src/cluster/record/record.js'
-import { NO_MOMENT } from '../../src/rows/hybrid-clock.js'
+import { getKeyspaceLabel, findRingMember } from '../../src/cluster/record/record.js'
+import { MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { NodeSight } from '../../src/rows/node-sight.js'
-import { KeyValue, type Read, type Wrote } from '../../src/rows/requests/key-value.js'
-import { readRequest } from '../../src/rows/requests/request-bytes.js'
-import type { Ask } from '../../src/rows/requests/request.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { NodeSight } from '../../src/rows/cluster-view.js'
+import { KeyValue, type GetResult, type PutResult } from '../../src/rows/requests/key-value.js'
+import { decodeReplicaRequest } from '../../src/rows/requests/request-codec.js'
+import type { ReplicaCommand } from '../../src/rows/requests/request.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import { DamagedRow, type Change, type Entry } from '../../src/rows/storage.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { readVersion } from '../../src/rows/version.js'
+import { decodeRowVersion } from '../../src/rows/version.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
@@ -22,8 +22,8 @@ const record = { ...ring.record, features: 4 }
 export const apple = { keyspace: 'shop', key: encodeUtf8('apple'), level: 'QUORUM' } as const
 
 export function row(millis: number, text: string | null): Entry {
-  return rowEntry({
-    keyspace: labelOf(known(record.keyspaces[0], 'a keyspace')),
+  return encodeRowEntry({
+    keyspace: getKeyspaceLabel(assertDefined(record.keyspaces[0], 'a keyspace')),
     key: apple.key,
     stamp: { millis, counter: 0, hostId: idOf('n1') },
     value: text === null ? null : encodeUtf8(text),
@@ -51,7 +51,7 @@ interface Manners {
   readonly layout?: typeof ring
   readonly features?: number
   /** How long a request is on its way, instead of the usual. */
-  readonly delay?: (to: string, ask: Ask) => number | undefined
+  readonly delay?: (to: string, ask: ReplicaCommand) => number | undefined
 }
 
 /** The three replicas of a row, in the order in which reads ask them. A message to the last is the fastest. */
@@ -62,9 +62,9 @@ export function replicas({ layout = ring, features = record.features, delay }: M
   const ids = record.members.map(({ hostId }) => hostId)
   const last = idOf('n3')
   const ask: Rpc['ask'] = async (to, method, body) => {
-    const millis = delay?.(to, known(readRequest(body), 'a request').ask)
+    const millis = delay?.(to, assertDefined(decodeReplicaRequest(body), 'a request').ask)
     await time.sleep(millis ?? (to === last ? 1 : 2))
-    return known(all[ids.indexOf(to)], 'a replica').kv.answer(method, body)
+    return assertDefined(all[ids.indexOf(to)], 'a replica').kv.answer(method, body)
   }
   const node = {
     records: [{ ...layout, record: { ...layout.record, features } }],
@@ -74,29 +74,35 @@ export function replicas({ layout = ring, features = record.features, delay }: M
     time: (now: number) => NOON + now,
   }
   const none = (): void => undefined
-  const misses = { missedWhileDown: none, missedWhileUp: none, took: none }
+  const misses = { missedWhileDown: none, missedWhileUp: none, onWriteAccepted: none }
   const all = ids.map((id) => {
     const storage = new Disk()
     const versions = new VersionedStore(storage)
     const own = { ...node, trusted: true }
-    const sight = new NodeSight(own, id, known(memberOf(layout.record, id), 'a member').dc)
-    const parts = { storage, versions, sight, time, misses, command: none, meeting: 0 }
+    const sight = new NodeSight(
+      own,
+      id,
+      assertDefined(findRingMember(layout.record, id), 'a member').dc,
+    )
+    const parts = { storage, versions, sight, time, misses, command: none, startupGraceMs: 0 }
     return { id, node: own, storage, versions, kv: new KeyValue({ ...parts, rpc: { ask } }) }
   })
-  const named = (name: string) => known(all[ids.indexOf(idOf(name))], 'a replica')
+  const named = (name: string) => assertDefined(all[ids.indexOf(idOf(name))], 'a replica')
   /** What the client is told: the value, that it was written, or the trouble. */
-  const told = async (request: Promise<Read | Wrote>): Promise<string | null | undefined> => {
+  const told = async (
+    request: Promise<GetResult | PutResult>,
+  ): Promise<string | null | undefined> => {
     await virtual.until(() => false, virtual.now + 100)
     const ended = await request
     if (ended.kind !== 'ended') return ended.kind
     const { outcome } = ended
     if (outcome.kind !== 'row') return outcome.kind === 'failed' ? outcome.trouble : outcome.kind
-    const value = outcome.value && readVersion(outcome.value)?.value
+    const value = outcome.value && decodeRowVersion(outcome.value)?.value
     return value ? readUtf8(value) : null
   }
   const a = named('n1')
   const put = (text: string, more = {}) =>
-    told(a.kv.put({ ...apple, value: encodeUtf8(text), seen: NO_MOMENT, ...more }, 90))
+    told(a.kv.put({ ...apple, value: encodeUtf8(text), seen: MIN_HLC_TIME, ...more }, 90))
   const get = (more = {}) => told(a.kv.get({ ...apple, ...more }, 90))
   return { a, b: named('n2'), c: named('n3'), down, put, get, told }
 }

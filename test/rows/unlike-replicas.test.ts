@@ -1,13 +1,13 @@
 /** Clients notice nothing of replicas that differ in their floors, their promises, or what their disks have kept. */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
-import { network } from '../../src/ring/replication.js'
-import { AHEAD_MAX, LAST_MOMENT } from '../../src/rows/hybrid-clock.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import { ALL_ROWS } from '../../src/rows/row.js'
 import { DamagedRow } from '../../src/rows/storage.js'
-import { raised } from '../../src/rows/store/bounds.js'
-import { LATEST_KEY } from '../../src/rows/store/latest.js'
-import { isUnderLock, readVersion, versionBytes } from '../../src/rows/version.js'
+import { raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
+import { TIMESTAMP_BOUND_KEY } from '../../src/rows/store/latest-timestamp.js'
+import { isUnderLock, decodeRowVersion, encodeRowVersion } from '../../src/rows/version.js'
 import { after, founders, idOf, withKeyspace } from '../cluster/fixture.js'
 import { NOON, replicas, row } from './three-replicas.js'
 
@@ -20,7 +20,7 @@ test.each([
   const { a, b, c, get } = replicas()
   await c.versions.put(row(NOON - 9000, 'deleted'))
   if (hasMark) await b.versions.put(row(NOON - 8000, null))
-  const proved = raised({ promise: NOON - 5000, floor: NOON - 5000 })
+  const proved = raiseWatermarksTo({ promise: NOON - 5000, floor: NOON - 5000 })
   for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], proved)
   expect([await get({ fence }), await get()]).toEqual([null, null])
 })
@@ -36,7 +36,7 @@ test.each([
   ['another one is down', true],
 ])('a replica was away while clocks were far ahead: rows are written if %s', async (_, isDown) => {
   const { a, b, down, put, get } = replicas()
-  const promised = raised({ promise: NOON + 24 * AHEAD_MAX })
+  const promised = raiseWatermarksTo({ promise: NOON + 24 * MAX_CLOCK_AHEAD_MS })
   for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
   if (isDown) down.add(b.id)
   expect([await put('0.80'), await put('0.95'), await get()]).toEqual([
@@ -51,8 +51,8 @@ test.each([
   ['is refused otherwise', false, ['refused', '0.80']],
 ])('a write over a damaged row that may be stamped later %s', async (_, isKnown, told) => {
   const { a, b, c, down, put, get } = replicas()
-  if (!isKnown) c.versions.moment = () => LAST_MOMENT
-  for (const { versions } of [a, b]) await versions.put(row(NOON + 24 * AHEAD_MAX, '0.80'))
+  if (!isKnown) c.versions.moment = () => MAX_HLC_TIME
+  for (const { versions } of [a, b]) await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
   await a.versions.moment()
   a.storage.isDamaged = true
   down.add(b.id)
@@ -69,7 +69,10 @@ test('no store gets a bound above its stamps while an older release may come bac
   a.storage.isDamaged = true
   down.add(b.id)
   await put('0.90')
-  expect([await put('0.95'), await a.storage.get(LATEST_KEY)]).toEqual(['written', undefined])
+  expect([await put('0.95'), await a.storage.get(TIMESTAMP_BOUND_KEY)]).toEqual([
+    'written',
+    undefined,
+  ])
 })
 
 test('the refused write of another lock stays off a replica that has just started', async () => {
@@ -91,7 +94,7 @@ test('an agent that has just started has the write of a holder on its disk when 
   a.node.trusted = false
   expect(await put('0.95', { fence })).toBe('written')
   const held = await a.storage.get(row(0, null).key)
-  expect(held && readVersion(held)?.value).toEqual(encodeUtf8('0.95'))
+  expect(held && decodeRowVersion(held)?.value).toEqual(encodeUtf8('0.95'))
 })
 
 test('a late answer counts for no later step of a request', async () => {
@@ -108,7 +111,7 @@ test('a late answer counts for no later step of a request', async () => {
 
 test('a replica was away while clocks were minutes ahead: rows are written at level 3', async () => {
   const { a, b, put, get } = replicas({ features: 3 })
-  const promised = raised({ promise: NOON + AHEAD_MAX / 2 })
+  const promised = raiseWatermarksTo({ promise: NOON + MAX_CLOCK_AHEAD_MS / 2 })
   for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
   expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
 })
@@ -116,7 +119,7 @@ test('a replica was away while clocks were minutes ahead: rows are written at le
 test('a write wins over a stamp in the future that only a slow replica can still read', async () => {
   const { a, b, c, put, get } = replicas({ delay: (to) => (to === idOf('n3') ? 20 : undefined) })
   for (const { versions } of [a, b, c]) {
-    await versions.put(row(NOON + 24 * AHEAD_MAX, '0.80'))
+    await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
     await versions.moment()
   }
   a.storage.isDamaged = b.storage.isDamaged = true
@@ -126,7 +129,7 @@ test('a write wins over a stamp in the future that only a slow replica can still
 test('a new token reads a row for which the last one was shown while clocks were far ahead', async () => {
   const { a, b, put, get } = replicas()
   await put('0.80')
-  const stamp = { millis: NOON + 24 * AHEAD_MAX, counter: 0, hostId: a.id }
+  const stamp = { millis: NOON + 24 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: a.id }
   for (const { versions } of [a, b]) await versions.bid(row(0, null).key, { ...fence, stamp })
   expect(await get({ fence: { ...fence, token: 8 } })).toBe('0.80')
 })
@@ -153,7 +156,7 @@ test('a read deletes no row that most replicas have, though one of them alone wa
   const kept = row(NOON - 9000, 'kept')
   for (const { versions } of [a, b]) await versions.put(kept)
   await a.versions.bid(kept.key, { ...fence, stamp: { millis: NOON, counter: 0, hostId: a.id } })
-  await c.versions.bind([ALL_ROWS], raised({ promise: NOON - 5000, floor: NOON - 5000 }))
+  await c.versions.bind([ALL_ROWS], raiseWatermarksTo({ promise: NOON - 5000, floor: NOON - 5000 }))
   expect([await get({ level: 'ALL' }), await get()]).toEqual(['refused', 'kept'])
 })
 
@@ -161,7 +164,7 @@ test.each([
   ['slow', false, 'guarded'],
   ['down', true, 'refused'],
 ])('the only copy in a datacenter loses no token while its twin is %s', async (_, isDown, told) => {
-  const replication = network({ dc1: 2, dc2: 1 })
+  const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
   const layout = after(founders('n1', 'n2', 'n3@dc2/r'), [
     { kind: 'create', name: 'shop', replication },
   ])
@@ -171,7 +174,7 @@ test.each([
   // The next holder reaches a majority.
   const stamp = { millis: NOON + 100, counter: 0, hostId: b.id }
   const guard = { ...fence, token: 9, own: true, free: false }
-  const value = versionBytes({ stamp, guard, value: encodeUtf8('0.90') })
+  const value = encodeRowVersion({ stamp, guard, value: encodeUtf8('0.90') })
   for (const { versions } of [b, c]) await versions.put({ ...row(0, null), value })
   c.storage.isDamaged = true
   if (isDown) down.add(b.id)

@@ -3,11 +3,11 @@ import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
-import { BOUNDS_SPAN } from '../../src/rows/store/bounds.js'
-import { GROUP_BYTES, VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { WATERMARK_KEYS_SPAN } from '../../src/rows/store/repair-watermarks.js'
+import { MAX_GROUP_COMMIT_BYTES, VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import type { WriteResult } from '../../src/rows/store/write-rules.js'
-import { readVersion } from '../../src/rows/version.js'
+import { decodeRowVersion } from '../../src/rows/version.js'
 import { idOf } from '../cluster/fixture.js'
 import { DamagedRow, type Change, type Entry, type Span } from '../../src/rows/storage.js'
 
@@ -87,7 +87,7 @@ test('tokens that are shown at the same time share a write, and each sees the wr
   const shown = Array.from({ length: 50 }, async (_, n) => {
     const guard = { lock: 'a', token: 6, own: true, free: false }
     const row = { keyspace: 'shop', key: Uint8Array.of(n), value: Uint8Array.of(n), stamp, guard }
-    const { key, value } = rowEntry(row)
+    const { key, value } = encodeRowEntry(row)
     // The order in which they come must not matter.
     const bids = [7, 8].map((token) => () => versions.bid(key, { lock: 'a', token, stamp }))
     const put = (): Promise<WriteResult> => versions.put({ key, value }, 'client')
@@ -97,7 +97,9 @@ test('tokens that are shown at the same time share a write, and each sees the wr
   })
   for (const answers of await Promise.all(shown)) {
     const taken = answers.find((each) => 'kind' in each)
-    const seen = answers.flatMap((each) => (each instanceof Uint8Array ? [readVersion(each)] : []))
+    const seen = answers.flatMap((each) =>
+      each instanceof Uint8Array ? [decodeRowVersion(each)] : [],
+    )
     const isTaken = taken?.kind === 'written' && taken.instead === undefined
     expect(seen.map((version) => version?.bid?.token)).toEqual([7, 8])
     expect(seen.every((version) => (version?.guard !== undefined) === isTaken)).toBe(true)
@@ -122,11 +124,11 @@ test('what goes out together is bounded in bytes, and what is looked up for it i
   }
   const storage = new Watched()
   const versions = new VersionedStore(storage)
-  const value = new Uint8Array(GROUP_BYTES / 64)
+  const value = new Uint8Array(MAX_GROUP_COMMIT_BYTES / 64)
   const entries = Array.from({ length: 300 }, (_, n) => ({ key: Uint8Array.of(n >> 8, n), value }))
   await Promise.all(entries.map((entry) => versions.put(entry)))
   expect(written.reduce((sum, bytes) => sum + bytes, 0)).toBe(300 * value.length)
-  expect(Math.max(...written)).toBeLessThanOrEqual(GROUP_BYTES)
+  expect(Math.max(...written)).toBeLessThanOrEqual(MAX_GROUP_COMMIT_BYTES)
   expect(written.length).toBeLessThan(10)
   await versions.merge(entries)
   expect(looking.most).toBeLessThanOrEqual(16)
@@ -173,7 +175,7 @@ test('a movement waits for one batch of the rows that clients write elsewhere, n
     }
   }
   const versions = new VersionedStore(new Noted())
-  const value = new Uint8Array(GROUP_BYTES / 8)
+  const value = new Uint8Array(MAX_GROUP_COMMIT_BYTES / 8)
   const rows = Array.from({ length: 80 }, (_, n) => ({ key: Uint8Array.of(1, n), value }))
   const done = rows.map((entry) => versions.put(entry, 'client'))
   const span = { from: Uint8Array.of(2), to: Uint8Array.of(3) }
@@ -236,7 +238,7 @@ test('bounds that the disk has damaged are given up once, and those made since s
     private isDamaged = true
     private drops = 0
     override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
-      if (this.isDamaged && compareBytes(span.from, BOUNDS_SPAN.from) === 0)
+      if (this.isDamaged && compareBytes(span.from, WATERMARK_KEYS_SPAN.from) === 0)
         throw new DamagedRow(span.from, 'The checksum does not fit.')
       yield* super.scan(span)
     }

@@ -1,20 +1,20 @@
 /** What a replica takes by its promise and its floor, and what neither of them is asked about. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import type { Change, Entry } from '../../src/rows/storage.js'
-import { readVersion, type Version } from '../../src/rows/version.js'
-import { NO_BOUNDS, raised } from '../../src/rows/store/bounds.js'
-import { settled } from '../../src/rows/store/write-rules.js'
+import { decodeRowVersion, type Version } from '../../src/rows/version.js'
+import { NO_WATERMARKS, raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
+import { purgeIfBelowWatermark } from '../../src/rows/store/write-rules.js'
 
 const HOST = '00000000-0000-0000-0000-000000000007'
 const ALL = { from: Uint8Array.of(0x30), to: null }
 const LOCK = 'till'
 
 function row(millis: number, text: string | null, more: Partial<Version> = {}): Entry {
-  return rowEntry({
+  return encodeRowEntry({
     keyspace: 'shop@1',
     key: Uint8Array.of(1),
     stamp: { millis, counter: 0, hostId: HOST },
@@ -30,7 +30,7 @@ async function replica(
   const storage = new MemoryStorage()
   const versions = new VersionedStore(storage)
   if (held !== undefined) await versions.put(held)
-  await versions.bind([ALL], raised({ promise: 20, floor: 10 }))
+  await versions.bind([ALL], raiseWatermarksTo({ promise: 20, floor: 10 }))
   return { versions, storage }
 }
 
@@ -73,9 +73,9 @@ test('a mark at the floor deletes what it covers and is not kept', async () => {
 })
 
 test('a mark is kept until the floor has reached it', () => {
-  const mark = known(row(5, null).value, 'a mark')
-  for (const floor of [0, 4]) expect(settled(mark, floor)).toBe(mark)
-  expect(settled(mark, 5)).toBeNull()
+  const mark = assertDefined(row(5, null).value, 'a mark')
+  for (const floor of [0, 4]) expect(purgeIfBelowWatermark(mark, floor)).toBe(mark)
+  expect(purgeIfBelowWatermark(mark, 5)).toBeNull()
 })
 
 test('a row that a lock guards lies above both numbers, and its mark stays', async () => {
@@ -85,7 +85,7 @@ test('a row that a lock guards lies above both numbers, and its mark stays', asy
   expect(await versions.put(row(4, 'kept', { guard }))).toEqual({ kind: 'written' })
   expect(await versions.put(mark, 'client')).toEqual({ kind: 'written' })
   expect(await storage.get(mark.key)).toEqual(mark.value)
-  expect(settled(mark.value, 10)).toBe(mark.value)
+  expect(purgeIfBelowWatermark(mark.value, 10)).toBe(mark.value)
   // The paused holder of an earlier grant finds what refuses it.
   const paused = row(30, 'stale', { guard: { ...guard, token: 2 } })
   expect(await versions.put(paused, 'client')).toEqual({ kind: 'written', instead: mark.value })
@@ -97,7 +97,7 @@ test('a bid on a row that was deleted is kept, the row is not', async () => {
   const { key, value } = row(4, 'old', { bid })
   expect(await versions.put({ key, value })).toEqual({ kind: 'gone' })
   const alone = await storage.get(key)
-  expect(alone).toEqual(settled(row(4, null, { bid }).value, 10))
+  expect(alone).toEqual(purgeIfBelowWatermark(row(4, null, { bid }).value, 10))
   expect(await versions.put({ key, value: alone ?? value })).toEqual({ kind: 'written' })
   expect(await storage.get(key)).toEqual(alone)
 })
@@ -105,7 +105,7 @@ test('a bid on a row that was deleted is kept, the row is not', async () => {
 test('the numbers survive a restart, until they are forgotten', async () => {
   const { versions, storage } = await replica()
   expect(await new VersionedStore(storage).put(row(10, 'old'))).toEqual({ kind: 'gone' })
-  await versions.bind([ALL], () => NO_BOUNDS)
+  await versions.bind([ALL], () => NO_WATERMARKS)
   expect(await new VersionedStore(storage).put(row(10, 'old'))).toEqual({ kind: 'written' })
 })
 
@@ -113,7 +113,7 @@ test('what is under way when a promise is made is on the disk before it counts',
   const storage = new MemoryStorage()
   const versions = new VersionedStore(storage)
   const first = versions.put(row(5, 'first'), 'client')
-  const bound = versions.bind([ALL], raised({ promise: 20 }))
+  const bound = versions.bind([ALL], raiseWatermarksTo({ promise: 20 }))
   const second = versions.put(row(6, 'second'), 'client')
   expect(await first).toEqual({ kind: 'written' })
   await bound
@@ -133,11 +133,11 @@ test('promises whose writing failed are those of the store, whether it has them 
   const storage = new Cut()
   const versions = new VersionedStore(storage)
   const part = { from: Uint8Array.of(0x40), to: Uint8Array.of(0x50) }
-  await versions.bind([ALL], raised({ promise: 20 }))
+  await versions.bind([ALL], raiseWatermarksTo({ promise: 20 }))
   answers = false
-  await expect(versions.bind([part], raised({ promise: 30 }))).rejects.toThrow('broke')
+  await expect(versions.bind([part], raiseWatermarksTo({ promise: 30 }))).rejects.toThrow('broke')
   answers = true
-  await versions.bind([{ ...part, to: null }], raised({ promise: 25 }))
+  await versions.bind([{ ...part, to: null }], raiseWatermarksTo({ promise: 25 }))
   const held = await versions.boundsNow()
   expect(held.within(ALL)).toEqual((await new VersionedStore(storage).boundsNow()).within(ALL))
   expect(held.at(part.from).promise).toBe(30)
@@ -165,7 +165,7 @@ test('whatever a replica had, it holds a copy that it has merged', async () => {
     for (const copy of rows) {
       const { versions } = await replica(held)
       await versions.mergeRun([copy])
-      if (!(await versions.holds([copy]))) lacking.push(readVersion(copy.value))
+      if (!(await versions.holds([copy]))) lacking.push(decodeRowVersion(copy.value))
     }
   expect(lacking).toEqual([])
 })

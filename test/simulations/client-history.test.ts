@@ -1,7 +1,7 @@
 /** What the checker of the swarm takes for the row of a client, and what for one that nobody wrote. */
 import { expect, test } from '@jest/globals'
 import { History } from '../../simulations/data/history.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import { founders, idOf } from '../cluster/fixture.js'
 
 const NOON = 1_800_000_000_000
@@ -12,8 +12,12 @@ const by = { dc: 'dc1', record }
 function version(text: string, millis: number, host = 'n1'): Uint8Array {
   const [key, value] = ['cart', text].map((each) => new TextEncoder().encode(each))
   const stamp = { millis, counter: 0, hostId: idOf(host) }
-  return rowEntry({ keyspace: 'shop', key: key ?? new Uint8Array(), value: value ?? null, stamp })
-    .value
+  return encodeRowEntry({
+    keyspace: 'shop',
+    key: key ?? new Uint8Array(),
+    value: value ?? null,
+    stamp,
+  }).value
 }
 
 test('a write that is stamped again is known until it is acknowledged, and no later', () => {

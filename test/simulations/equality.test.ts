@@ -2,23 +2,24 @@
 import { expect, test } from '@jest/globals'
 import { leftBehind } from '../../simulations/data/equality.js'
 import { RowStore } from '../../simulations/data/row-store.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { placesOf } from '../../src/cluster/plan/places.js'
-import { rowPlace, rowEntry } from '../../src/rows/row.js'
+import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation, encodeRowEntry } from '../../src/rows/row.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
 test('a former replica has rows until it has handed them over', () => {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 2)
   const stamp = { millis: 1, counter: 0, hostId: idOf('n1') }
   const key = encodeUtf8('cart')
-  const row = rowEntry({ keyspace: 'shop@2', key, value: encodeUtf8('milk'), stamp })
+  const row = encodeRowEntry({ keyspace: 'shop@2', key, value: encodeUtf8('milk'), stamp })
   const live = record.members.map(({ hostId }) => hostId)
   const stores = new Map(live.map((hostId) => [hostId, new RowStore()]))
-  const rowsOf = (hostId: string) => known(stores.get(hostId), 'its store')
+  const rowsOf = (hostId: string) => assertDefined(stores.get(hostId), 'its store')
   for (const rows of stores.values()) rows.merge(row)
   expect(leftBehind(record, { live, rowsOf })).toEqual(['a former replica has cart'])
-  const keepers = placesOf(record, known(rowPlace(row.key), 'its place'))?.reads.members
+  const keepers = getReplicaPlan(record, assertDefined(decodeRowLocation(row.key), 'its place'))
+    ?.reads.members
   const former = live.filter((hostId) => keepers?.every(({ id }) => id !== hostId))
   for (const hostId of former) rowsOf(hostId).drop([row])
   expect(former).toHaveLength(1)

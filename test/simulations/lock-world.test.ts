@@ -12,8 +12,8 @@ test.each([0.1, 0.3, 0.5, 0.7, 0.9])(
     world.stall(paused, 10.05)
     for (const voter of ['n1', 'n2']) {
       world.run(gap)
-      world.committees.beginAnew(world.idsOf([voter]))
-      world.learnAll()
+      world.configurations.reset(world.getHostIds([voter]))
+      world.deliverRecordToAll()
     }
     world.run(100)
     expect(world.recordIndex(paused)).toBe(2)
@@ -23,8 +23,8 @@ test.each([0.1, 0.3, 0.5, 0.7, 0.9])(
 test('a partition holds back a ring record from the minority until it heals', () => {
   const { world } = new Stage(5, 3)
   disturb(world, { kind: 'partition', sides: [['n1', 'n2']], span: 5000 }, () => undefined)
-  world.committees.change(world.idsOf(['n3', 'n4', 'n5']))
-  world.announce()
+  world.configurations.reconfigure(world.getHostIds(['n3', 'n4', 'n5']))
+  world.broadcastRecord()
   const records = (): number[] => world.hosts.map((host) => world.recordIndex(host))
   world.run(4900)
   expect(records()).toEqual([0, 0, 1, 1, 1])

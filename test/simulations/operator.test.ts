@@ -3,24 +3,29 @@ import { expect, test } from '@jest/globals'
 import { Advised } from '../../simulations/data/advised.js'
 import { isSalvageable } from '../../simulations/data/operator.js'
 import { World } from '../../simulations/world.js'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { founded, joiner, keyspace, recordOf } from '../world/ring-story.js'
-import { nth } from '../world/story.js'
+import {
+  bootstrapCluster,
+  startJoiningHost,
+  createShopKeyspace,
+  getRingRecord,
+} from '../world/ring-helpers.js'
+import { nth } from '../world/cluster-helpers.js'
 
 test('a newcomer that runs counts for the majority of the ranges that are read from it', () => {
-  const { world, hosts } = founded(3, { seed: 1 })
-  keyspace(world, hosts, 3)
-  const newcomer = joiner(world, 'n4')
+  const { world, hosts } = bootstrapCluster(3, { seed: 1 })
+  createShopKeyspace(world, hosts, 3)
+  const newcomer = startJoiningHost(world, 'n4')
   let reading: RingRecord | undefined
   const isJoining = (): boolean => {
-    const record = recordOf(nth(hosts, 0))
+    const record = getRingRecord(nth(hosts, 0))
     const moves = record.moves.map((move) => ({ ...move, stage: 'read-new' as const }))
     if (moves.length > 0) reading = { ...record, moves }
     return reading !== undefined && newcomer.node?.record !== undefined
   }
   world.until(isJoining, 60_000)
-  const record = known(reading, 'a record with the join')
+  const record = assertDefined(reading, 'a record with the join')
   world.crash(nth(hosts, 2))
   expect(isSalvageable(world, record)).toBe(true)
   world.crash(nth(hosts, 1))
@@ -34,5 +39,5 @@ test('the advised operator founds a ring where the doctor says so', async () => 
   expect(hosts.map(({ node }) => node?.record)).toEqual([undefined, undefined])
   await new Advised(world, () => undefined).follow()
   world.run(20_000)
-  expect(hosts.map((host) => recordOf(host).members.length)).toEqual([2, 2])
+  expect(hosts.map((host) => getRingRecord(host).members.length)).toEqual([2, 2])
 })

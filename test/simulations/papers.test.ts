@@ -3,18 +3,18 @@ import { expect, test } from '@jest/globals'
 import { papers } from '../../simulations/papers/catalogue.js'
 import { MeasuredRun } from '../../simulations/measures/measured.js'
 import type { Summary } from '../../simulations/measures/summary.js'
-import { known } from '../../src/base/assert.js'
-import { run as command } from '../../src/cli/run.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { runCli as command } from '../../src/cli/run.js'
 import { FakeWorld } from '../cli/fake-world.js'
 
 const named = (name: string) =>
-  known(
+  assertDefined(
     papers.find((each) => each.name === name),
     'a paper',
   )
 
 function measured(name: string, run: number): Summary {
-  const { scenario, seed } = known(named(name).runs[run], 'a run')
+  const { scenario, seed } = assertDefined(named(name).runs[run], 'a run')
   const measuring = new MeasuredRun(scenario, seed, { checked: false })
   while (measuring.step(Infinity)) continue
   return measuring.measured.summary

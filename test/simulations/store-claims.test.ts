@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals'
 import { RowStore } from '../../simulations/data/row-store.js'
 import { StoreClaims } from '../../simulations/data/store-claims.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import { MIN_TOKEN } from '../../src/ring/token.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
@@ -14,7 +14,7 @@ const range = { left: MIN_TOKEN, right: MIN_TOKEN }
 
 function row(millis: number) {
   const stamp = { millis, counter: 0, hostId: idOf('n1') }
-  return rowEntry({ keyspace, key: encodeUtf8('cart'), value: encodeUtf8('milk'), stamp })
+  return encodeRowEntry({ keyspace, key: encodeUtf8('cart'), value: encodeUtf8('milk'), stamp })
 }
 
 test('replicas are equal though one has been shown the token of a lock, and not once one lacks a write', () => {

@@ -4,7 +4,7 @@ import { RowStore } from '../../simulations/data/row-store.js'
 import { VirtualStorage } from '../../simulations/data/virtual-storage.js'
 import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { rowEntry } from '../../src/rows/row.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
 import { DamagedRow, type Entry } from '../../src/rows/storage.js'
 import { idOf } from '../cluster/fixture.js'
 
@@ -12,7 +12,7 @@ const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
 const rows = 'abcdefgh'
   .split('')
   .map(encodeUtf8)
-  .map((key) => rowEntry({ keyspace: 'shop', key, stamp, value: key }))
+  .map((key) => encodeRowEntry({ keyspace: 'shop', key, stamp, value: key }))
   .sort((a, b) => compareBytes(a.key, b.key))
 
 test('a scan gives no damaged row, also if that is mended meanwhile', async () => {

@@ -112,7 +112,7 @@ inline start() {
 /* The slowest clock that the protocol allows: one tick per ballot and per restart. */
 inline tick() { clock = clock + hasClock }
 
-/* ---- Proposer (claims.ts) ---- */
+/* ---- Proposer (proposer.ts) ---- */
 
 inline enterPhase(p, next, number) {
   P[p].phase = next; P[p].ballot = number;
@@ -240,7 +240,7 @@ inline accept(a, m, isDurable) {
 #define CAN_EVICT(a) (A[a].value == FREE)
 inline evict(a) { A[a].acceptedAt = 0; A[a].promisedTo = 0 }
 
-/* ---- Leases (claims.ts: Lease, LockHolders; voter.ts: Sessions) ---- */
+/* ---- Leases (proposer.ts: Lease, LockHolders; voter.ts: Sessions) ---- */
 
 #define RENEWS(p, a, set) (!HAS(set, a) || (VOTES_IN(a, P[p].config) && !HAS(P[p].rejectedBy, a)))
 #define CAN_RENEW(p, set) (QUORUM(set, members[P[p].config]) && EVERY_ACCEPTOR(RENEWS, p, set))

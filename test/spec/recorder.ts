@@ -6,19 +6,19 @@
  * They are recorded as tentative where they happen, and confirmed once something depends on them.
  */
 /* oxlint-disable typescript/dot-notation -- index notation reaches private members, with types */
-import { known } from '../../src/base/assert.js'
-import { Claims, Lease } from '../../src/cluster/locks/claims.js'
-import type { BodyOf } from '../../src/cluster/locks/lock-message.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { LockProposer, Lease } from '../../src/cluster/locks/proposer.js'
+import type { LockBodyByKind } from '../../src/cluster/locks/lock-message.js'
 import type { LockValue, SessionId } from '../../src/cluster/locks/lock.js'
-import { Voter } from '../../src/cluster/locks/voter.js'
+import { LockAcceptor } from '../../src/cluster/locks/acceptor.js'
 import { majority, type LockVoters } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../../simulations/checks/check.js'
 import { microsOf } from '../../simulations/clock.js'
-import { Committees } from '../../simulations/locks/committees.js'
-import { drawLocks } from '../../simulations/locks/draw-locks.js'
-import { runLocks } from '../../simulations/locks/lock-run.js'
-import { isPromised } from '../../simulations/locks/lock-scenario.js'
+import { VoterConfigurations } from '../../simulations/locks/voter-configurations.js'
+import { generateLockScenario } from '../../simulations/locks/generate-lock-scenario.js'
+import { runLockScenario } from '../../simulations/locks/lock-run.js'
+import { isSafetyGuaranteed } from '../../simulations/locks/lock-scenario.js'
 import { LockWorld, type VirtualLockHost } from '../../simulations/locks/lock-world.js'
 import { REQUEST_SLOTS, TRANSFER_SLOTS, type Operation, type Step } from './steps.js'
 
@@ -91,13 +91,13 @@ class Recording {
   }
 
   get hosts(): readonly VirtualLockHost[] {
-    return known(this.world, 'a started world').hosts
+    return assertDefined(this.world, 'a started world').hosts
   }
 
   getAgent(hostId: HostId): Agent {
     const index = this.indexes.get(hostId) ?? this.hosts.findIndex((h) => h.hostId === hostId)
     this.indexes.set(hostId, index)
-    return known(this.agents[index], 'an agent')
+    return assertDefined(this.agents[index], 'an agent')
   }
 
   toBitSet(hostIds: readonly HostId[]): number {
@@ -105,7 +105,7 @@ class Recording {
   }
 
   toValue({ holder }: LockValue): number {
-    return holder === null ? 0 : known(this.leases.get(leaseKey(holder.session)), 'a lease')
+    return holder === null ? 0 : assertDefined(this.leases.get(leaseKey(holder.session)), 'a lease')
   }
 
   addRecord(seats: LockVoters, isEphemeral = false): void {
@@ -128,8 +128,8 @@ class Recording {
 
   /** A paused process has not noticed yet that its lease has expired. Returns whether it has. */
   endLeaseIfExpired({ node, clock, hostId }: VirtualLockHost): boolean {
-    const now = clock.at(microsOf(known(this.world, 'a started world').now))
-    const isExpired = node?.locks['claims']['lease'].isOver(now) === true
+    const now = clock.at(microsOf(assertDefined(this.world, 'a started world').now))
+    const isExpired = node?.locks['proposer']['lease'].hasExpired(now) === true
     if (isExpired) this.endLease(this.getAgent(hostId), false)
     return isExpired
   }
@@ -140,7 +140,7 @@ class Recording {
   }
 
   /** Compares an acceptor's register, and notes which step could have written it to disk. */
-  checkRegister(voter: Voter, write?: Entry): void {
+  checkRegister(voter: LockAcceptor, write?: Entry): void {
     const agent = this.getAgent(voter['self'])
     const { at, value } = voter['registers'].get(LOCK)
     this.add('checkRegister', agent.index, toBallot(at), this.toValue(value))
@@ -174,10 +174,10 @@ let recording = new Recording()
 
 /** Returns the trace of a seed, or undefined if its scenario is outside the specification. */
 export function recordTrace(seed: number): Trace | undefined {
-  const scenario = drawLocks(seed)
-  if (!isPromised(scenario) || scenario.texts.writers > 0) return undefined
+  const scenario = generateLockScenario(seed)
+  if (!isSafetyGuaranteed(scenario) || scenario.texts.writers > 0) return undefined
   recording = new Recording()
-  const { violations } = runLocks(scenario, seed)
+  const { violations } = runLockScenario(scenario, seed)
   return { steps: recording.finish(), violations }
 }
 
@@ -212,34 +212,37 @@ const world = LockWorld.prototype
 world['start'] = wrap(world['start'], (self: LockWorld) => {
   if (recording.world !== undefined) return
   recording.world = self
-  recording.addRecord(self.committees.newest)
+  recording.addRecord(self.configurations.newest)
 })
 
 world['crash'] = wrap(world['crash'], (_, { node, hostId }) => {
   if (node !== undefined) recording.endLease(recording.getAgent(hostId), true)
 })
 
-world['renew'] = wrap(world['renew'], (_, { hostId }) => {
+world['assignNewIdentity'] = wrap(world['assignNewIdentity'], (_, { hostId }) => {
   const agent = recording.getAgent(hostId)
   recording.add('replace', agent.index)
   Object.assign(agent, { record: 0, hasStarted: false, writes: [] })
 })
 
-world['foundAnew'] = wrap(world['foundAnew'], (self: LockWorld) => () => {
-  recording.addRecord(self.committees.newest, true)
+world['bootstrapNewRing'] = wrap(world['bootstrapNewRing'], (self: LockWorld) => () => {
+  recording.addRecord(self.configurations.newest, true)
 })
 
-const ring = Committees.prototype
+const ring = VoterConfigurations.prototype
 
-ring['follow'] = wrap(ring['follow'], (self: Committees) => () => recording.addRecord(self.newest))
+ring['append'] = wrap(
+  ring['append'],
+  (self: VoterConfigurations) => () => recording.addRecord(self.newest),
+)
 
 // ---- Acceptors ----
 
-const acceptor = Voter.prototype
+const acceptor = LockAcceptor.prototype
 
-acceptor['seat'] = wrap(acceptor['seat'], (self: Voter, seats) => {
+acceptor['reconfigure'] = wrap(acceptor['reconfigure'], (self: LockAcceptor, seats) => {
   const agent = recording.getAgent(self['self'])
-  if (self['seats'] === undefined && agent.hasStarted) {
+  if (self['configuration'] === undefined && agent.hasStarted) {
     // The registers on a disk from before a recovery count for nothing.
     const isObsolete = seats.resets > self['status'].resets
     const { at, value } = self['registers'].get(LOCK)
@@ -250,13 +253,13 @@ acceptor['seat'] = wrap(acceptor['seat'], (self: Voter, seats) => {
     agent.writes = []
   }
   agent.hasStarted = true
-  const record = known(recording.records.get(seats), 'a ring record')
+  const record = assertDefined(recording.records.get(seats), 'a ring record')
   if (record !== agent.record) recording.add('learn', agent.index, record)
   agent.record = record
   return () => recording.checkRegister(self)
 })
 
-acceptor['settle'] = wrap(acceptor['settle'], (self: Voter) => {
+acceptor['persistVotingStatus'] = wrap(acceptor['persistVotingStatus'], (self: LockAcceptor) => {
   const agent = recording.getAgent(self['self'])
   // The specification's first configuration votes from the start. 'storing' retries a write.
   if (agent.record === 0 || self['phase'] === 'storing') return
@@ -264,18 +267,23 @@ acceptor['settle'] = wrap(acceptor['settle'], (self: Voter) => {
   agent.startVoting = recording.addTentative('startVoting', agent.index)
 })
 
-acceptor['vote'] = wrap(acceptor['vote'], (self: Voter) => {
+acceptor['startVoting'] = wrap(acceptor['startVoting'], (self: LockAcceptor) => {
   const { startVoting } = recording.getAgent(self['self'])
   if (startVoting !== undefined) startVoting.isConfirmed = true
 })
 
-function stateKey(from: HostId, to: Agent, record: number, state: BodyOf<'copied'>): string {
+function stateKey(
+  from: HostId,
+  to: Agent,
+  record: number,
+  state: LockBodyByKind<'copied'>,
+): string {
   const ballots = state.registers.map(({ at }) => at)
   return [from, to.index, Math.ceil(record / 2), state.votes, state.floor, ...ballots].join()
 }
 
-acceptor['sendCopy'] = wrap(acceptor['sendCopy'], (self: Voter, to) => {
-  const letters = self['outbox']['letters']
+acceptor['sendPage'] = wrap(acceptor['sendPage'], (self: LockAcceptor, to) => {
+  const letters = self['outbox']['envelopes']
   const count = letters.length
   return () => {
     const body = letters[count]?.body
@@ -287,13 +295,13 @@ acceptor['sendCopy'] = wrap(acceptor['sendCopy'], (self: Voter, to) => {
   }
 })
 
-acceptor['takeCopy'] = wrap(acceptor['takeCopy'], (self: Voter, from, state) => {
+acceptor['handlePage'] = wrap(acceptor['handlePage'], (self: LockAcceptor, from, state) => {
   const { writes } = self['status']
   return () => {
     if (self['status'].writes === writes) return
     const agent = recording.getAgent(self['self'])
     const key = stateKey(from, agent, agent.record, state)
-    const sent = known(recording.sentStates.get(key), 'the sender of a state')
+    const sent = assertDefined(recording.sentStates.get(key), 'the sender of a state')
     if (!sent.isConfirmed) sent.y = recording.transfers++ % TRANSFER_SLOTS
     sent.isConfirmed = true
     const received = recording.add('receiveState', agent.index, sent.y)
@@ -303,124 +311,157 @@ acceptor['takeCopy'] = wrap(acceptor['takeCopy'], (self: Voter, from, state) => 
   }
 })
 
-acceptor['copyStored'] = wrap(acceptor['copyStored'], (_self, _from, source) => {
-  known(recording.receivedStates.get(source), 'a received state').z = 1
+acceptor['handlePagePersisted'] = wrap(acceptor['handlePagePersisted'], (_self, _from, source) => {
+  assertDefined(recording.receivedStates.get(source), 'a received state').z = 1
 })
 
-acceptor['prepare'] = wrap(acceptor['prepare'], (self: Voter, from, { name, ballot }, replies) => {
-  const count = replies.atOnce.length
-  return () => {
-    const reply = replies.atOnce[count] ?? replies.onceStored.at(-1)
-    if (name !== LOCK || reply?.kind !== 'state') return
-    const { promised, at } = reply
-    const key = [self['self'], from.host, from.life, self['seats']?.since, ballot, promised, at]
-    if (recording.replies.has(key.join())) return
-    const [p, a] = [recording.getAgent(from.host).index, recording.getAgent(self['self']).index]
-    recording.replies.set(key.join(), recording.addTentative(promised ? 'promise' : 'nack', p, a))
-  }
-})
+acceptor['handlePrepare'] = wrap(
+  acceptor['handlePrepare'],
+  (self: LockAcceptor, from, { name, ballot }, replies) => {
+    const count = replies.immediate.length
+    return () => {
+      const reply = replies.immediate[count] ?? replies.afterPersist.at(-1)
+      if (name !== LOCK || reply?.kind !== 'state') return
+      const { promised, at } = reply
+      const key = [
+        self['self'],
+        from.host,
+        from.generation,
+        self['configuration']?.since,
+        ballot,
+        promised,
+        at,
+      ]
+      if (recording.replies.has(key.join())) return
+      const [p, a] = [recording.getAgent(from.host).index, recording.getAgent(self['self']).index]
+      recording.replies.set(key.join(), recording.addTentative(promised ? 'promise' : 'nack', p, a))
+    }
+  },
+)
 
-acceptor['accept'] = wrap(acceptor['accept'], (self: Voter, from, request, { atOnce }) => {
-  const count = atOnce.length
-  return () => {
-    if (request.name !== LOCK || atOnce[count]?.kind === 'outranked') return
-    const key = [from, self['seats']?.since, request.ballot, recording.toValue(request.value)]
-    const proposal = known(recording.proposals.get(key.join()), 'the sender of an accept request')
-    const entry = recording.add('accept', recording.getAgent(self['self']).index)
-    proposal.deliveries.push(entry)
-    proposal.lastDeliveryTo.set(self['self'], entry)
-    recording.checkRegister(self, entry)
-  }
-})
+acceptor['handleAccept'] = wrap(
+  acceptor['handleAccept'],
+  (self: LockAcceptor, from, request, { immediate }) => {
+    const count = immediate.length
+    return () => {
+      if (request.name !== LOCK || immediate[count]?.kind === 'outranked') return
+      const key = [
+        from,
+        self['configuration']?.since,
+        request.ballot,
+        recording.toValue(request.value),
+      ]
+      const proposal = assertDefined(
+        recording.proposals.get(key.join()),
+        'the sender of an accept request',
+      )
+      const entry = recording.add('accept', recording.getAgent(self['self']).index)
+      proposal.deliveries.push(entry)
+      proposal.lastDeliveryTo.set(self['self'], entry)
+      recording.checkRegister(self, entry)
+    }
+  },
+)
 
-acceptor['renew'] = wrap(acceptor['renew'], (self: Voter, { session, sent }) => {
+acceptor['handleRenew'] = wrap(acceptor['handleRenew'], (self: LockAcceptor, { session, sent }) => {
   const key = [self['self'], leaseKey(session), Math.floor(sent)].join()
   if (recording.renewals.has(key)) return
   const votesFrom = recording.getAgent(self['self']).startVoting?.position ?? 0
   recording.renewals.set(key, { entry: recording.addTentative('renew'), votesFrom })
 })
 
-acceptor['refuse'] = wrap(acceptor['refuse'], (self: Voter, session, requester) => {
-  const holder = recording.getAgent(session.host)
-  if (requester === session.host || recording.leases.get(leaseKey(session)) !== holder.lease) return
-  if (recording.endLeaseIfExpired(known(recording.hosts[holder.index], 'a host'))) return
-  const { index } = recording.getAgent(self['self'])
-  recording.revocations.set(session, recording.addTentative('revoke', holder.index, index))
-})
+acceptor['startRevocation'] = wrap(
+  acceptor['startRevocation'],
+  (self: LockAcceptor, session, requester) => {
+    const holder = recording.getAgent(session.host)
+    if (requester === session.host || recording.leases.get(leaseKey(session)) !== holder.lease)
+      return
+    if (recording.endLeaseIfExpired(assertDefined(recording.hosts[holder.index], 'a host'))) return
+    const { index } = recording.getAgent(self['self'])
+    recording.revocations.set(session, recording.addTentative('revoke', holder.index, index))
+  },
+)
 
-acceptor['close'] = wrap(acceptor['close'], (_, session) => {
+acceptor['completeRevocation'] = wrap(acceptor['completeRevocation'], (_, session) => {
   const revocation = recording.revocations.get(session)
   if (revocation !== undefined) revocation.isConfirmed = true
 })
 
 // ---- Proposers ----
 
-const proposer = Claims.prototype
+const proposer = LockProposer.prototype
 
-proposer['seat'] = wrap(proposer['seat'], (self: Claims, seats) => {
+proposer['reconfigure'] = wrap(proposer['reconfigure'], (self: LockProposer, seats) => {
   const agent = recording.getAgent(self['self'])
-  const config = Math.ceil(known(recording.records.get(seats), 'a ring record') / 2)
+  const config = Math.ceil(assertDefined(recording.records.get(seats), 'a ring record') / 2)
   if (config === agent.config) return
   // The implementation ends its lease after a recovery. The specification would end it again.
-  const previous = self['seats']
+  const previous = self['configuration']
   if (previous !== undefined && seats.resets > previous.resets) recording.endLease(agent, false)
   recording.add('follow', agent.index, config)
   agent.config = config
 })
 
-proposer['lose'] = wrap(proposer['lose'], (self: Claims) => {
+proposer['loseAllLocks'] = wrap(proposer['loseAllLocks'], (self: LockProposer) => {
   recording.endLease(recording.getAgent(self['self']), false)
 })
 
-proposer['prepare'] = wrap(proposer['prepare'], (self: Claims, attempt) => () => {
+proposer['prepare'] = wrap(proposer['prepare'], (self: LockProposer, attempt) => () => {
   if (attempt.name === LOCK)
     recording.add('prepare', recording.getAgent(self['self']).index, toBallot(attempt.ballot))
 })
 
-proposer['propose'] = wrap(proposer['propose'], (self: Claims, { name, ballot, states }, value) => {
-  if (name !== LOCK) return
-  const agent = recording.getAgent(self['self'])
-  const since = self['seats']?.since
-  for (const [voter, { promised, at }] of states) {
-    const key = [voter, self['self'], self.generation, since, ballot, promised, at].join()
-    known(recording.replies.get(key), 'the sender of a reply').isConfirmed = true
-  }
-  if (value.holder !== null) recording.leases.set(leaseKey(value.holder.session), agent.lease)
-  const op = value.holder !== null ? 'acquire' : states.size > 0 ? 'disown' : 'release'
-  const sent = recording.add(op, agent.index)
-  const proposal: Proposal = { sent, deliveries: [], lastDeliveryTo: new Map() }
-  agent.proposal = proposal
-  recording.allProposals.push(proposal)
-  recording.proposals.set([self['self'], since, ballot, recording.toValue(value)].join(), proposal)
-})
+proposer['propose'] = wrap(
+  proposer['propose'],
+  (self: LockProposer, { name, ballot, prepareReplies }, value) => {
+    if (name !== LOCK) return
+    const agent = recording.getAgent(self['self'])
+    const since = self['configuration']?.since
+    for (const [voter, { promised, at }] of prepareReplies) {
+      const key = [voter, self['self'], self.generation, since, ballot, promised, at].join()
+      assertDefined(recording.replies.get(key), 'the sender of a reply').isConfirmed = true
+    }
+    if (value.holder !== null) recording.leases.set(leaseKey(value.holder.session), agent.lease)
+    const op = value.holder !== null ? 'acquire' : prepareReplies.size > 0 ? 'disown' : 'release'
+    const sent = recording.add(op, agent.index)
+    const proposal: Proposal = { sent, deliveries: [], lastDeliveryTo: new Map() }
+    agent.proposal = proposal
+    recording.allProposals.push(proposal)
+    recording.proposals.set(
+      [self['self'], since, ballot, recording.toValue(value)].join(),
+      proposal,
+    )
+  },
+)
 
-proposer['decided'] = wrap(proposer['decided'], (self: Claims, attempt) => () => {
+proposer['handleChosen'] = wrap(proposer['handleChosen'], (self: LockProposer, attempt) => () => {
   const grant = self['held'].get(LOCK)
-  if (attempt.name !== LOCK || (attempt.returns === null && grant === undefined)) return
+  if (attempt.name !== LOCK || (attempt.releasedToken === null && grant === undefined)) return
   const { index, proposal } = recording.getAgent(self['self'])
   for (const voter of attempt.accepted)
-    known(proposal?.lastDeliveryTo.get(voter), 'the sender of an accepted reply').z = 1
+    assertDefined(proposal?.lastDeliveryTo.get(voter), 'the sender of an accepted reply').z = 1
   recording.add('handleAccepted', index)
-  if (attempt.returns === null) recording.add('checkToken', index, toBallot(grant?.token ?? 0))
+  if (attempt.releasedToken === null)
+    recording.add('checkToken', index, toBallot(grant?.token ?? 0))
 })
 
 const lease = Lease.prototype
 
 // The specification renews in one step. That step is placed at the first moment when one acceptor
 // of the quorum has received the renewal and all of them vote.
-lease['heard'] = wrap(lease['heard'], (self: Lease) => {
-  const { until } = self
+lease['handleRenewed'] = wrap(lease['handleRenewed'], (self: Lease) => {
+  const { expiresAt } = self
   return () => {
-    if (self.until === until) return
-    const latestFirst = [...self['answered']].sort(([, a], [, b]) => b - a)
+    if (self.expiresAt === expiresAt) return
+    const latestFirst = [...self['acknowledgedAt']].sort(([, a], [, b]) => b - a)
     const quorum = latestFirst.slice(0, majority(self['voters'].length))
     const renewals = quorum.map(([voter, sent]) => {
       const key = [voter, leaseKey(self.id), Math.floor(sent)].join()
-      return known(recording.renewals.get(key), 'the receiver of a renewal')
+      return assertDefined(recording.renewals.get(key), 'the receiver of a renewal')
     })
     const first = Math.min(...renewals.map(({ entry }) => entry.position))
     const position = Math.max(first, ...renewals.map(({ votesFrom }) => votesFrom))
-    const { at, followers } = known(recording.entries[position], 'a step')
+    const { at, followers } = assertDefined(recording.entries[position], 'a step')
     const y = recording.toBitSet(quorum.map(([voter]) => voter))
     followers.push({ op: 'renew', x: recording.getAgent(self.id.host).index, y, z: 0, at })
   }

@@ -71,7 +71,7 @@ testWithSpin(
 const BUGS: readonly (Planted & { readonly seed: number; readonly rejects: Operation })[] = [
   {
     bug: 'state is transferred from one acceptor instead of a quorum',
-    file: 'cluster/locks/voter.ts',
+    file: 'cluster/locks/acceptor.ts',
     right: 'stopped + own >= majority(before.length)',
     wrong: 'stopped > 0',
     rejects: 'startVoting',
@@ -79,7 +79,7 @@ const BUGS: readonly (Planted & { readonly seed: number; readonly rejects: Opera
   },
   {
     bug: 'promises do not survive a restart',
-    file: 'cluster/locks/voter.ts',
+    file: 'cluster/locks/acceptor.ts',
     right: 'new Registers(restored.status.ceiling)',
     wrong: 'new Registers(0)',
     rejects: 'promise',
@@ -87,7 +87,7 @@ const BUGS: readonly (Planted & { readonly seed: number; readonly rejects: Opera
   },
   {
     bug: 'a nack counts as a promise',
-    file: 'cluster/locks/claims.ts',
+    file: 'cluster/locks/proposer.ts',
     right: 'states.filter((state) => state.promised).length',
     wrong: 'states.length',
     rejects: 'acquire',
@@ -95,7 +95,7 @@ const BUGS: readonly (Planted & { readonly seed: number; readonly rejects: Opera
   },
   {
     bug: 'a new ephemeral ring has no grace period',
-    file: 'cluster/locks/voter.ts',
+    file: 'cluster/locks/acceptor.ts',
     right: 'this.rest(this.forgotten, now)',
     wrong: 'this.rest(0, now)',
     rejects: 'endGracePeriod',

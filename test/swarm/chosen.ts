@@ -4,12 +4,12 @@
  * begins with these forgotten, or a bug could be found by what another one left behind.
  */
 import { parentPort } from 'node:worker_threads'
-import { assert, known } from '../../src/base/assert.js'
+import { assert, assertDefined } from '../../src/base/assert.js'
 import {
   encodeRecord,
   decodeRecord,
   type EncodedRecord,
-} from '../../src/cluster/record/record-bytes.js'
+} from '../../src/cluster/record/record-codec.js'
 import { founders } from '../cluster/fixture.js'
 import { NONE, type PlantedTask } from './planted-task.js'
 
@@ -17,7 +17,7 @@ import { NONE, type PlantedTask } from './planted-task.js'
 const OTHERS = 200
 const { record } = founders('n1')
 const others = Array.from({ length: OTHERS }, (_, attempt) =>
-  known(encodeRecord({ ...record, attempt }), 'a record that fits'),
+  assertDefined(encodeRecord({ ...record, attempt }), 'a record that fits'),
 )
 let before = forget()
 
@@ -34,6 +34,8 @@ parentPort?.on('message', ({ bug }: PlantedTask) => {
 
 /** @returns the first of the others, as it was read anew */
 function forget(): EncodedRecord {
-  const read = others.map(({ bytes }) => known(decodeRecord(bytes), 'a record that can be read'))
-  return known(read[0], 'the first')
+  const read = others.map(({ bytes }) =>
+    assertDefined(decodeRecord(bytes), 'a record that can be read'),
+  )
+  return assertDefined(read[0], 'the first')
 }

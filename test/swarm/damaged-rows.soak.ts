@@ -1,4 +1,4 @@
-/** The swarm itself finds that damaged rows are served; the suite shows it of one ring: test/world/rot.test.ts. */
+/** The swarm itself finds that damaged rows are served; the suite shows it of one ring: test/world/bit-rot.test.ts. */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { tryRingSeed } from '../../simulations/data/ring-trial.js'
 import { RowStore } from '../../simulations/data/row-store.js'

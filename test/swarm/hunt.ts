@@ -8,7 +8,7 @@ import { transform } from 'esbuild'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Violation } from '../../simulations/checks/check.js'
 import { Pool } from '../../simulations/laboratory/pool.js'
 import type { Swarm } from '../../simulations/laboratory/swarm/task.js'
@@ -75,7 +75,7 @@ export function hunt(...quarries: readonly Quarry[]): void {
   test.each(bugs)(
     'it is found that $bug',
     async (bug) => {
-      const shared = known(switched, 'the threads')
+      const shared = assertDefined(switched, 'the threads')
       const place = bugs.indexOf(bug)
       // What is computed at load needs a copy with this bug alone.
       const own: Threads | undefined = isSwitchable(bug)
@@ -91,10 +91,10 @@ export function hunt(...quarries: readonly Quarry[]): void {
   async function find(bug: (typeof bugs)[number], wrong: Attempt, right: Attempt): Promise<void> {
     const { swarm, seeds } = bug
     const kept = await keptFor(bug)
-    const last = kept ?? drawn(swarm, known(bug.seed, 'a seed'))
+    const last = kept ?? drawn(swarm, assertDefined(bug.seed, 'a seed'))
     const isLast = (await wrong(last)) !== null
     const found = isLast ? last : await firstFailure(runsFor(bug, last, seeds), wrong, THREADS)
-    const run = known(found, 'a run that finds the bug')
+    const run = assertDefined(found, 'a run that finds the bug')
     // It is the bug that fails there, and nothing else. Of their own seeds the swarms of the suite show that.
     const text = JSON.stringify(run)
     const isShown = !soaking && isLast && kept === undefined && run.seed <= RUNS[swarm]

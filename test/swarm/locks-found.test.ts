@@ -3,7 +3,7 @@
  * do. Each failed once.
  */
 import { expect, test } from '@jest/globals'
-import { runLocks } from '../../simulations/locks/lock-run.js'
+import { runLockScenario } from '../../simulations/locks/lock-run.js'
 import type { LockScenario, LockStep } from '../../simulations/locks/lock-scenario.js'
 
 const AGENTS = {
@@ -31,7 +31,7 @@ test('a session may run out just after the faults, and the line behind its lock 
     ],
     trouble: 6570,
   }
-  expect(runLocks(scenario, 68).violations).toEqual([])
+  expect(runLockScenario(scenario, 68).violations).toEqual([])
 })
 
 test('nobody is served once the only voter has noticed that its disk is an old copy', () => {
@@ -50,11 +50,11 @@ test('nobody is served once the only voter has noticed that its disk is an old c
     ],
     trouble: 4550,
   }
-  const { violations, counts } = runLocks(scenario, 10)
+  const { violations, counts } = runLockScenario(scenario, 10)
   expect(violations).toEqual([])
   expect(counts['voters muted']).toBe(1)
   // Here the disk is from before its seat, and nobody remembers a later write.
-  expect(runLocks(scenario, 2).violations).toEqual([])
+  expect(runLockScenario(scenario, 2).violations).toEqual([])
 })
 
 test('a late answer to one look at a text is none to the next, which knows another version', () => {
@@ -65,5 +65,5 @@ test('a late answer to one look at a text is none to the next, which knows anoth
     texts: { writers: 2, pause: 5 },
     link: { delay: { kind: 'uniform', from: 1, to: 40 }, loss: 0.2, late: 0.02, lateMax: 3000 },
   }
-  expect(runLocks(scenario, 20_068).violations).toEqual([])
+  expect(runLockScenario(scenario, 20_068).violations).toEqual([])
 })

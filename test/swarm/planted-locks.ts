@@ -8,33 +8,33 @@ export const plantedInLocks: readonly Planted[] = [
   {
     bug: 'a voter says that it has closed a session, and answers its renewals later',
     seed: 107,
-    file: 'cluster/locks/voter.ts',
-    right: `    this.refuse(session, to, now)`,
-    wrong: `    this.outbox.say(to, { kind: 'silence', session, close, left: 0 })`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `    this.startRevocation(session, to, now)`,
+    wrong: `    this.outbox.sendMessage(to, { kind: 'silence', session, completeRevocation: close, remainingMs: 0 })`,
   },
   {
     bug: 'a new voter answers before it has copied',
     seed: 32,
-    file: 'cluster/locks/voter.ts',
-    right: `      this.forgive()
-      this.beginCopying(seats, now)`,
-    wrong: `      this.settle()`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `      this.clearRevokedSessions()
+      this.startStateTransfer(configuration, now)`,
+    wrong: `      this.persistVotingStatus()`,
   },
   {
     bug: 'a new voter copies from one of those before it, not from a majority',
     seed: 168,
-    file: 'cluster/locks/voter.ts',
+    file: 'cluster/locks/acceptor.ts',
     right: `stopped + own >= majority(before.length)`,
     wrong: `stopped > 0`,
   },
   {
     bug: 'what was promised is not copied to new voters',
-    file: 'cluster/locks/voter.ts',
-    right: `    this.registers.raise(floor)`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `    this.registers.raiseFloor(floor)`,
     wrong: ``,
     also: [
       {
-        file: 'cluster/locks/voter.ts',
+        file: 'cluster/locks/acceptor.ts',
         right: `names.map((name) => ({ name, ...registers.get(name) }))`,
         wrong: `names.map((name) => ({ name, ...registers.get(name), promised: registers.get(name).at }))`,
       },
@@ -44,35 +44,35 @@ export const plantedInLocks: readonly Planted[] = [
     bug: 'a voter says that it has copied before it has',
     seed: 1,
     quick: true,
-    file: 'cluster/locks/voter.ts',
-    right: `return votes && seats !== undefined`,
-    wrong: `return this.phase !== 'away' && seats !== undefined`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `return isVoting && configuration !== undefined`,
+    wrong: `return this.phase !== 'away' && configuration !== undefined`,
   },
   {
     bug: 'a voter that goes on in the next committee does not begin to wait anew',
     seed: 198,
-    file: 'cluster/locks/voter.ts',
-    right: `    this.sessions = new Sessions(this.members, now, this.sessions.refusals)`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `    this.sessions = new SessionTable(this.members, now, this.sessions.rejectedSessions)`,
     wrong: ``,
   },
   {
     bug: 'a lease is counted from the answer',
     seed: 1215,
-    file: 'cluster/locks/claims.ts',
-    right: `Math.max(this.answered.get(from) ?? 0, sent)`,
-    wrong: `Math.max(this.answered.get(from) ?? 0, now)`,
+    file: 'cluster/locks/proposer.ts',
+    right: `Math.max(this.acknowledgedAt.get(from) ?? 0, sent)`,
+    wrong: `Math.max(this.acknowledgedAt.get(from) ?? 0, now)`,
   },
   {
     bug: 'nobody looks at the lease again after a grant',
     quick: true,
-    file: 'cluster/locks/claims.ts',
-    right: `    if (!this.lease.isValid(now) || proposed === null) return pause(attempt)`,
-    wrong: `    if (proposed === null) return pause(attempt)`,
+    file: 'cluster/locks/proposer.ts',
+    right: `    if (!this.lease.isValid(now) || proposed === null) return pauseAttempt(attempt)`,
+    wrong: `    if (proposed === null) return pauseAttempt(attempt)`,
     also: [
       {
-        file: 'cluster/locks/claims.ts',
+        file: 'cluster/locks/proposer.ts',
         right: `      this.stopWaiting(attempt)
-      pause(attempt)`,
+      pauseAttempt(attempt)`,
         wrong: `      this.stopWaiting(attempt)`,
       },
     ],
@@ -81,17 +81,17 @@ export const plantedInLocks: readonly Planted[] = [
     bug: 'one voter is enough to call a session over',
     seed: 3,
     quick: true,
-    file: 'cluster/locks/claims.ts',
-    right: `    if (holder.closed.size >= majority(this.voters.length)) return 'closed'`,
-    wrong: `    if (holder.closed.size > 0) return 'closed'`,
+    file: 'cluster/locks/proposer.ts',
+    right: `    if (holder.revoked.size >= majority(this.voters.length)) return 'closed'`,
+    wrong: `    if (holder.revoked.size > 0) return 'closed'`,
     also: [
       {
-        file: 'cluster/locks/claims.ts',
-        right: `return holder !== undefined && holder.closed.size >= majority(this.voters.length)`,
-        wrong: `return holder !== undefined && holder.closed.size > 0`,
+        file: 'cluster/locks/proposer.ts',
+        right: `return holder !== undefined && holder.revoked.size >= majority(this.voters.length)`,
+        wrong: `return holder !== undefined && holder.revoked.size > 0`,
       },
       {
-        file: 'cluster/locks/claims.ts',
+        file: 'cluster/locks/proposer.ts',
         right: `return expired.size >= majority(this.voters.length)`,
         wrong: `return expired.size > 0`,
       },
@@ -100,7 +100,7 @@ export const plantedInLocks: readonly Planted[] = [
   {
     bug: 'a session that a voter never heard is over',
     seed: 198,
-    file: 'cluster/locks/voter.ts',
+    file: 'cluster/locks/acceptor.ts',
     right: `      : this.since
   }`,
     wrong: `      : 0
@@ -109,180 +109,184 @@ export const plantedInLocks: readonly Planted[] = [
   {
     bug: 'a voter calls a session over a little before its time',
     seed: 384,
-    file: 'cluster/locks/voter.ts',
-    right: `session.ttl * (1 + DRIFT)`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `session.ttl * (1 + MAX_CLOCK_DRIFT)`,
     wrong: `session.ttl * 0.9`,
   },
   {
     bug: 'a voter promises one ballot to two',
     seed: 9,
     quick: true,
-    file: 'cluster/locks/voter.ts',
-    right: `const isAgain = ballot === highest && last?.host === to.host && last.life === to.life`,
-    wrong: `const isAgain = ballot === highest`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `const isRetry =
+      ballot === highest && last?.host === to.host && last.generation === to.generation`,
+    wrong: `const isRetry = ballot === highest`,
   },
   {
     bug: 'an agent that starts again is promised the ballot of its earlier life',
     seed: 59,
     quick: true,
-    file: 'cluster/locks/voter.ts',
-    right: ` && last.life === to.life`,
+    file: 'cluster/locks/acceptor.ts',
+    right: ` && last.generation === to.generation`,
     wrong: ``,
   },
   {
     bug: 'an answer without a promise counts as one',
     seed: 9,
     quick: true,
-    file: 'cluster/locks/claims.ts',
-    right: `const promised = states.filter((state) => state.promised).length`,
-    wrong: `const promised = states.length`,
+    file: 'cluster/locks/proposer.ts',
+    right: `const promised = prepareReplies.filter((state) => state.promised).length`,
+    wrong: `const promised = prepareReplies.length`,
   },
   {
     bug: 'a voter that starts has forgotten its promises',
-    file: 'cluster/locks/voter.ts',
-    right: `new Registers(restored.status.ceiling)`,
-    wrong: `new Registers(0)`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `new LockRegisters(restored.status.ceiling)`,
+    wrong: `new LockRegisters(0)`,
   },
   {
     bug: 'a grant is answered before it is stored',
     seed: 100,
-    file: 'cluster/locks/voter.ts',
-    right: `      replies.onceStored.push(answer)
+    file: 'cluster/locks/acceptor.ts',
+    right: `      replies.afterPersist.push(reply)
       return`,
-    wrong: `      replies.onceStored.push(answer)
-      replies.atOnce.push(answer)
+    wrong: `      replies.afterPersist.push(reply)
+      replies.immediate.push(reply)
       return`,
   },
   {
     bug: 'with a grant goes no promise of the next ballot, and it is used all the same',
     seed: 12,
     quick: true,
-    file: 'cluster/locks/voter.ts',
-    right: `this.keep(name, { promised: ballot + 1, at: ballot, value })`,
-    wrong: `this.keep(name, { promised: ballot, at: ballot, value })`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `this.store(name, { promised: ballot + 1, at: ballot, value })`,
+    wrong: `this.store(name, { promised: ballot, at: ballot, value })`,
   },
   {
     bug: 'an agent that reads its own name in a register takes that for a grant',
     seed: 10,
     quick: true,
-    file: 'cluster/locks/claims.ts',
-    right: `    attempt.insists = true
+    file: 'cluster/locks/proposer.ts',
+    right: `    attempt.force = true
     const promised`,
-    wrong: `    const held = attempt.returns === null ? value.holder?.session : undefined
+    wrong: `    const held = attempt.releasedToken === null ? value.holder?.session : undefined
     if (held?.host === this.self && this.lease.isValid(now) && held.number === this.lease.id.number) {
       this.attempts.delete(attempt.name)
       this.held.set(attempt.name, value)
       this.outcomes.push({ kind: 'granted', name: attempt.name, token: value.token })
       return
     }
-    attempt.insists = true
+    attempt.force = true
     const promised`,
   },
   {
     bug: 'voters that begin anew grant at once',
-    file: 'cluster/locks/voter.ts',
-    right: `this.rest(TTL_MAX, now)`,
-    wrong: `this.rest(0, now)`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `this.startLeaseGrace(MAX_SESSION_TTL_MS, now)`,
+    wrong: `this.startLeaseGrace(0, now)`,
   },
   {
     bug: 'a ring of agents that keep nothing grants what somebody may still hold of the one before',
-    file: 'cluster/locks/voter.ts',
-    right: `this.restsUntil = Math.max(this.restsUntil, now + this.forgotten)`,
-    wrong: `this.restsUntil = now`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `this.leaseGraceEnd = Math.max(this.leaseGraceEnd, now + this.lostRingLeaseMs)`,
+    wrong: `this.leaseGraceEnd = now`,
   },
   {
     bug: 'the tokens of such a ring begin anew',
     seed: 23,
-    file: 'cluster/locks/voter.ts',
-    right: `this.registers.raise(this.ballotsBefore(now))`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `this.registers.raiseFloor(this.computeClockBallot(now))`,
     wrong: ``,
   },
   {
     bug: 'an agent that begins another generation keeps its locks',
-    file: 'cluster/locks/claims.ts',
-    right: `    this.lose('silence', now)
-    this.lease.live(generation)`,
-    wrong: `    this.lease.live(generation)`,
+    file: 'cluster/locks/proposer.ts',
+    right: `    this.loseAllLocks('silence', now)
+    this.lease.setGeneration(generation)`,
+    wrong: `    this.lease.setGeneration(generation)`,
   },
   {
     bug: 'the next session begins at the moment in which the last one is lost',
-    file: 'cluster/locks/claims.ts',
-    right: `this.lease.begin(now, lost.length > 0 ? now + PARTING : now)`,
-    wrong: `this.lease.begin(now, now)`,
+    file: 'cluster/locks/proposer.ts',
+    right: `this.lease.startNextSession(now, lost.length > 0 ? now + CLIENT_STOP_MS : now)`,
+    wrong: `this.lease.startNextSession(now, now)`,
   },
   {
     bug: 'an agent that starts again gives away what its clients still work on',
-    file: 'cluster/locks/claims.ts',
-    right: `isNew ? now : now + PARTING`,
+    file: 'cluster/locks/proposer.ts',
+    right: `isNew ? now : now + CLIENT_STOP_MS`,
     wrong: `now`,
   },
   {
     bug: 'an agent that starts and stops at once does the same',
     seed: 1246,
-    file: 'cluster/locks/claims.ts',
+    file: 'cluster/locks/proposer.ts',
     right: `const isOpen = now >= this.lease.opensAt`,
     wrong: `const isOpen = true`,
   },
   {
     bug: 'whoever died in line keeps its place',
     quick: true,
-    file: 'cluster/locks/voter.ts',
+    file: 'cluster/locks/acceptor.ts',
     right: `if (first.length > 0) this.offers.set(`,
     wrong: `if (first.length < 0) this.offers.set(`,
   },
   {
     bug: 'a lease ends when the voters may end it, and leaves no time for what it guards',
     quick: true,
-    file: 'cluster/locks/claims.ts',
-    right: `time + this.ttl * (1 - DRIFT) - ENDING`,
-    wrong: `time + this.ttl * (1 - DRIFT) - 100`,
+    file: 'cluster/locks/proposer.ts',
+    right: `time + this.ttl * (1 - MAX_CLOCK_DRIFT) - WORK_STOP_MS`,
+    wrong: `time + this.ttl * (1 - MAX_CLOCK_DRIFT) - 100`,
   },
   {
     bug: 'a ballot is wanted only where every voter has the lock for free',
-    file: 'cluster/locks/claims.ts',
-    right: `    attempt.insists = true
+    file: 'cluster/locks/proposer.ts',
+    right: `    attempt.force = true
     const promised`,
     wrong: `    const promised`,
   },
   {
     bug: 'a text is read that a restart may undo',
-    file: 'cluster/locks/voter.ts',
-    right: `const stored = !this.unstored.has(name)`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `const stored = !this.unpersistedValues.has(name)`,
     wrong: `const stored = true`,
   },
   {
     bug: 'a text is read that one voter has',
     seed: 12,
     quick: true,
-    file: 'cluster/locks/texts.ts',
-    right: `each.at === at).length >= this.needed)`,
+    file: 'cluster/locks/value-registers.ts',
+    right: `each.at === at).length >= this.quorumSize,
+    )`,
     wrong: `each.at >= at).length > 0)`,
   },
   {
     bug: 'a change does not know itself again',
     seed: 12,
     quick: true,
-    file: 'cluster/locks/texts.ts',
-    right: `  if (changes.some((each) => isSame(each, change))) return 'made'`,
+    file: 'cluster/locks/value-registers.ts',
+    right: `  if (changes.some((each) => isSameId(each, change))) return 'made'`,
     wrong: ``,
   },
   {
     bug: 'a writer is told that another was first, while a voter still has its change',
-    file: 'cluster/locks/texts.ts',
-    right: `after !== null && hasText && writing.tried === undefined`,
-    wrong: `after !== null && hasText`,
+    file: 'cluster/locks/value-registers.ts',
+    right: `after !== null &&
+      hasValue &&
+      write.priorChanges === undefined`,
+    wrong: `after !== null && hasValue`,
   },
   {
     bug: 'whoever begins to wait for a text is told an earlier change, which this agent hears of late',
-    file: 'cluster/locks/texts.ts',
-    right: `if (reading.beganAt <= writing.proposedAt) this.answer`,
-    wrong: `if (reading.beganAt <= now) this.answer`,
+    file: 'cluster/locks/value-registers.ts',
+    right: `if (read.beganAt <= write.proposedAt) this.completeRead`,
+    wrong: `if (read.beganAt <= now) this.completeRead`,
   },
   {
     bug: 'new voters forget the texts',
     seed: 20,
-    file: 'cluster/locks/voter.ts',
-    right: `    const names = pieceOf(registers.names(after, '', PIECE))`,
-    wrong: `    const names = pieceOf(registers.names(after < FIRST_LOCK_NAME ? FIRST_LOCK_NAME : after, '', PIECE))`,
+    file: 'cluster/locks/acceptor.ts',
+    right: `    const names = limitPage(registers.listNames(after, '', MAX_REGISTERS_PER_PAGE))`,
+    wrong: `    const names = limitPage(registers.listNames(after < FIRST_LOCK_NAME ? FIRST_LOCK_NAME : after, '', MAX_REGISTERS_PER_PAGE))`,
   },
 ]

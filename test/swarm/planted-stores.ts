@@ -10,21 +10,21 @@ export const plantedInStores: readonly Planted[] = [
     bug: 'copies are called equal though a store did not reach all others',
     seed: 443,
     file: 'rows/repair/store-replica.ts',
-    right: `then(isWhole ? {`,
-    wrong: `then(replicas.length >= 0 ? {`,
+    right: `callback(reachedAll ? {`,
+    wrong: `callback(replicas.length >= 0 ? {`,
   },
   {
     bug: 'a store that has compared with nobody is called up to date',
     story: storesEnd,
     file: 'rows/repair/store-replica.ts',
-    right: `if (isEnough(reached)) this.bind`,
-    wrong: `if (isEnough(replicas)) this.bind`,
+    right: `if (isEnough(reached)) this.raiseWatermarks`,
+    wrong: `if (isEnough(replicas)) this.raiseWatermarks`,
   },
   {
     bug: 'a store that comes back is believed to have what it had compared before',
     story: storesEnd,
     file: 'rows/repair/store-replica.ts',
-    right: `    this.bounds = BoundsMap.of([])
+    right: `    this.bounds = WatermarkMap.fromEntries([])
     this.cleaned = 0`,
     wrong: `    this.cleaned = 0`,
   },
@@ -33,22 +33,30 @@ export const plantedInStores: readonly Planted[] = [
     seed: 3054,
     story: storesMove,
     file: 'cluster/reports/served-ranges.ts',
-    right: `return { writes: writes.map(idsOf), reads: idsOf(reads), since: known(since, 'an epoch') }`,
-    wrong: `const olds = writes.slice(0, 1).map(idsOf)
-  return { writes: olds, reads: olds.flat(), since: known(since, 'an epoch') }`,
+    right: `return {
+    writes: writes.map(getIds),
+    reads: getIds(reads),
+    since: assertDefined(since, 'an epoch'),
+  }`,
+    wrong: `const olds = writes.slice(0, 1).map(getIds)
+  return { writes: olds, reads: olds.flattenEvent(), since: assertDefined(since, 'an epoch') }`,
   },
   {
     bug: 'barriers wait for agents, not for the stores beside them',
     story: storesMove,
     file: 'cluster/peers.ts',
-    right: `Math.min(said?.epoch ?? 0, served ?? Infinity)`,
-    wrong: `Math.min(said?.epoch ?? 0, Infinity)`,
+    right: `Math.min(ringState?.epoch ?? 0, served ?? Infinity)`,
+    wrong: `Math.min(ringState?.epoch ?? 0, Infinity)`,
   },
   {
     bug: 'a store has no fence: it answers requests by any earlier ring',
     seed: 17,
     file: 'cluster/reports/served-ranges.ts',
-    right: `return { writes: writes.map(idsOf), reads: idsOf(reads), since: known(since, 'an epoch') }`,
-    wrong: `return { writes: writes.map(idsOf), reads: idsOf(reads), since: 0 }`,
+    right: `return {
+    writes: writes.map(getIds),
+    reads: getIds(reads),
+    since: assertDefined(since, 'an epoch'),
+  }`,
+    wrong: `return { writes: writes.map(getIds), reads: getIds(reads), since: 0 }`,
   },
 ]

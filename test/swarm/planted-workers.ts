@@ -17,8 +17,8 @@ export const plantedInWorkers: readonly Planted[] = [
   {
     bug: 'a write is judged by what is held while another one is on its way to the disk',
     file: 'rows/store/versioned-store.ts',
-    right: `if (!this.writing) void this.work()`,
-    wrong: `void this.work()`,
+    right: `if (!this.writing) void this.runCommitLoop()`,
+    wrong: `void this.runCommitLoop()`,
   },
   {
     bug: 'a batch that the disk refused counts as stored',
@@ -26,59 +26,59 @@ export const plantedInWorkers: readonly Planted[] = [
     quick: true,
     story: fills,
     file: 'rows/store/versioned-store.ts',
-    right: `      for (const { reject } of able) reject(error)`,
-    wrong: `      for (const { resolve } of able) resolve()`,
+    right: `      for (const { reject } of tasks) reject(error)`,
+    wrong: `      for (const { resolve } of tasks) resolve()`,
   },
   {
     bug: 'a movement is said to be copied while its ranges are on their way',
     seed: 140,
-    file: 'rows/copying/mover.ts',
-    right: `const done = await Promise.all(copies.map((copy) => this.copied(copy)))`,
+    file: 'rows/copying/range-streamer.ts',
+    right: `const done = await Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))`,
     wrong: `const done = [true]
-    void Promise.all(copies.map((copy) => this.copied(copy)))`,
+    void Promise.all(transfers.map((transfer) => this.streamWithRetries(transfer)))`,
   },
   {
     bug: 'a copy that broke off counts as whole',
     seed: 237,
     story: copiesAlone,
-    file: 'rows/copying/mover.ts',
-    right: `        this.silence = Math.min(2 * this.silence, SILENCE_MAX)
+    file: 'rows/copying/range-streamer.ts',
+    right: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
       return false`,
-    wrong: `        this.silence = Math.min(2 * this.silence, SILENCE_MAX)
-      this.sources.took(source)
+    wrong: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
+      this.sources.markCompleted(source)
       return true`,
   },
   {
     bug: 'a snapshot has rows that were deleted, from an earlier copy of a disk',
     seed: 118,
     file: 'rows/copying/snapshots.ts',
-    right: `if (!this.isGone(entry, sources)) yield entry`,
+    right: `if (!this.isPurged(entry, sources)) yield entry`,
     wrong: `yield entry`,
   },
   {
     bug: 'a journal takes the copy of one source for that of another',
-    file: 'rows/copying/copy-journal.ts',
+    file: 'rows/copying/streaming-journal.ts',
     right: 'return `${move} ${part} ${source}`',
     wrong: 'return `${move} ${part} ${source.slice(0, 0)}`',
   },
   {
     bug: 'rows are deleted by a record that is no longer the last',
-    file: 'rows/copying/cleaner.ts',
-    right: `sight.epoch === epoch && !this.ending.isOver`,
-    wrong: `sight.epoch >= epoch && !this.ending.isOver`,
+    file: 'rows/copying/range-cleaner.ts',
+    right: `sight.epoch === epoch && !this.shutdown.isStopped`,
+    wrong: `sight.epoch >= epoch && !this.shutdown.isStopped`,
   },
   {
     bug: 'to take a few rows back, their owner reads all that lie between them',
     seed: 48,
     story: scansSlowly,
-    file: 'rows/copying/cleaner.ts',
-    right: `if (most > FEW) {`,
+    file: 'rows/copying/range-cleaner.ts',
+    right: `if (most > MAX_UNCOMPARED_BYTES) {`,
     wrong: `if (most > 0) {`,
     also: [
       {
-        file: 'rows/copying/cleaner.ts',
-        right: `spanBytes({ ...span, most })`,
-        wrong: `spanBytes(span)`,
+        file: 'rows/copying/range-cleaner.ts',
+        right: `encodeDigestRequest({ ...span, most })`,
+        wrong: `encodeDigestRequest(span)`,
       },
     ],
   },
@@ -86,10 +86,10 @@ export const plantedInWorkers: readonly Planted[] = [
     bug: 'a copy is compared with its source for as long as the movement lasts',
     seed: 385,
     story: copiesMany,
-    file: 'rows/copying/mover.ts',
-    right: `  await compare(from, request, parts)
+    file: 'rows/copying/range-streamer.ts',
+    right: `  await verifyDigests(from, request, deps)
   await`,
-    wrong: `  while (parts.isWanted()) await compare(from, request, parts)
+    wrong: `  while (deps.isMoveActive()) await verifyDigests(from, request, deps)
   await`,
   },
   {
@@ -97,24 +97,26 @@ export const plantedInWorkers: readonly Planted[] = [
     seed: 97,
     story: hasLongKeys,
     file: 'rows/store/versioned-store.ts',
-    right: `if (half > 0 && refused`,
-    wrong: `if (half > 99 && refused`,
+    right: `if (
+        half > 0 &&
+        failures`,
+    wrong: `if (half > 99 && failures`,
   },
   {
     bug: 'rows that the disk has no room for are sent again and again, with hardly a pause',
     seed: 109,
     story: fillsWhileCopying,
-    file: 'rows/copying/mover.ts',
-    right: `this.wait = Math.min(wait * 2, LONGEST_WAIT)`,
-    wrong: `this.wait = Math.min(wait, 50)`,
+    file: 'rows/copying/range-streamer.ts',
+    right: `this.retryDelayMs = Math.min(retryDelayMs * 2, MAX_RETRY_DELAY_MS)`,
+    wrong: `this.retryDelayMs = Math.min(retryDelayMs, 50)`,
   },
   {
     bug: 'rows are deleted though an owner refused them',
     seed: 152,
-    file: 'rows/copying/cleaner.ts',
-    right: `      if (!isUnknown(error)) throw error
-      return ask(TAKE, rows)`,
-    wrong: `      if (!isUnknown(error)) return new Uint8Array()
-      return ask(TAKE, rows)`,
+    file: 'rows/copying/range-cleaner.ts',
+    right: `if (!isUnknownMethodError(error)) throw error
+        return call(LEGACY_HANDOVER_METHOD, rows)`,
+    wrong: `      if (!isUnknownMethodError(error)) return new Uint8Array()
+      return call(LEGACY_HANDOVER_METHOD, rows)`,
   },
 ]

@@ -7,7 +7,7 @@ import { build } from 'esbuild'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { readRing } from '../../simulations/laboratory/ring-file.js'
 import { bundleOptions } from '../../scripts/bundle.mjs'
 import { plant } from './bundle.js'
@@ -27,7 +27,7 @@ function murmur(words: string): { readonly status: number | null; readonly stdou
 }
 
 test('a planted bug is found, made small, and shown again by the command that is printed', async () => {
-  const bug = known(
+  const bug = assertDefined(
     plantedInRing.find((each) => each.bug.startsWith('reads go to the new')),
     'the bug',
   )
@@ -39,7 +39,7 @@ test('a planted bug is found, made small, and shown again by the command that is
   // One seed at a time: each failure that is found is made small, and one will do.
   const tried = (from: number): ReturnType<typeof murmur> =>
     murmur(`simulate swarm --ring --runs 1 --seed ${from}`)
-  const first = known(bug.seed, 'its seed')
+  const first = assertDefined(bug.seed, 'its seed')
   let next = first
   let swarm = tried(next)
   while (swarm.status === 0 && next < first + 20) swarm = tried(++next)

@@ -2,7 +2,7 @@
 import type { Violation } from '../../simulations/checks/check.js'
 import { drawRing } from '../../simulations/data/draw-ring.js'
 import type { Swarm } from '../../simulations/laboratory/swarm/task.js'
-import { drawLocks } from '../../simulations/locks/draw-locks.js'
+import { generateLockScenario } from '../../simulations/locks/generate-lock-scenario.js'
 import { drawScenario } from '../../simulations/swarm/draw.js'
 import { shrinkSteps } from '../../simulations/swarm/shrink.js'
 import type { Run } from './planted-task.js'
@@ -20,7 +20,7 @@ const SHRINKING_RUNS = 100
 
 export function drawn(swarm: Swarm, seed: number): Run {
   if (swarm === 'ring') return { swarm, seed, scenario: drawRing(seed) }
-  if (swarm === 'locks') return { swarm, seed, scenario: drawLocks(seed) }
+  if (swarm === 'locks') return { swarm, seed, scenario: generateLockScenario(seed) }
   return { swarm, seed, scenario: drawScenario(seed) }
 }
 

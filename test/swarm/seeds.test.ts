@@ -12,7 +12,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { Pool } from '../../simulations/laboratory/pool.js'
 import type { SwarmAnswer, SwarmTask } from '../../simulations/laboratory/swarm/task.js'
 import { survey } from '../../simulations/laboratory/swarm/survey.js'
@@ -39,7 +39,7 @@ test.each(['gossip', 'ring', 'locks'] as const)(
   async (swarm) => {
     const runs = RUNS[swarm]
     const what = { swarm, first: 1, runs, threads: THREADS }
-    const found = await survey(known(pool, 'the threads'), what)
+    const found = await survey(assertDefined(pool, 'the threads'), what)
     expect(found.failures).toEqual([])
     // What is rare need not have befallen a few seeds.
     if (soaking) expect(found.idle).toEqual([])

@@ -2,13 +2,13 @@
 import './chosen.js'
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../src/agent/system/entropy.js'
-import { hashBy } from '../../src/cluster/record/digest.js'
+import { setSha256Implementation } from '../../src/cluster/record/digest.js'
 import { tryRing } from '../../simulations/data/ring-trial.js'
-import { tryLocks } from '../../simulations/locks/lock-trial.js'
+import { runLockTrial } from '../../simulations/locks/lock-trial.js'
 import { tryScenario, type SeedTrial } from '../../simulations/swarm/trial.js'
 import type { Run } from './planted-task.js'
 
-hashBy(sha256)
+setSha256Implementation(sha256)
 
 parentPort?.on('message', (run: Run) => {
   void tried(run).then(({ violation }) => parentPort?.postMessage(violation))
@@ -16,5 +16,5 @@ parentPort?.on('message', (run: Run) => {
 
 async function tried({ swarm, scenario, seed }: Run): Promise<SeedTrial> {
   if (swarm === 'ring') return await tryRing(scenario, seed)
-  return swarm === 'locks' ? tryLocks(scenario, seed) : tryScenario(scenario, seed)
+  return swarm === 'locks' ? runLockTrial(scenario, seed) : tryScenario(scenario, seed)
 }

@@ -1,6 +1,6 @@
 /** Regression tests for the changes that nodes request by themselves, after outages and partitions. */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { withDefaults } from '../../src/base/settings.js'
 import { Node } from '../../src/cluster/node.js'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
@@ -8,18 +8,18 @@ import { ringSettings } from '../../src/cluster/ring-settings.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import {
-  founded,
-  heal,
-  intend,
-  joiner,
-  keyspace,
-  membersIn,
-  part,
-  recordOf,
-  ringOf,
-  settle,
-} from './ring-story.js'
-import { nth, tales } from './story.js'
+  bootstrapCluster,
+  healPartition,
+  submitChange,
+  startJoiningHost,
+  createShopKeyspace,
+  listRingMembers,
+  partitionHosts,
+  getRingRecord,
+  getRingView,
+  waitForRingRecord,
+} from './ring-helpers.js'
+import { nth, findEvents } from './cluster-helpers.js'
 
 const [SECOND, MINUTE, HOUR] = [1000, 60_000, 3_600_000]
 const JOINER_TIMEOUT_MS = 40 * SECOND
@@ -28,16 +28,16 @@ const AUTO_REPLACE = { autoReplace: 'true', autoReplaceAfter: '300' }
 /** Four nodes and a keyspace with three replicas. Nodes in `slow` never finish streaming. */
 function createRing(settings: Readonly<Record<string, string>> = {}) {
   const timeouts = withDefaults(ringSettings, { joinerPatience: JOINER_TIMEOUT_MS })
-  const { world, hosts } = founded(4, {
+  const { world, hosts } = bootstrapCluster(4, {
     seed: 1,
     keepsData: true,
     make: (options, now) => new Node({ ...options, ringSettings: timeouts }, now),
   })
   const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
-  keyspace(world, hosts)
+  createShopKeyspace(world, hosts)
   for (const [name, value] of Object.entries(settings))
-    intend(world, n1, { kind: 'configure', name, value })
-  settle(world, hosts, ({ config }) => config.length === Object.keys(settings).length)
+    submitChange(world, n1, { kind: 'configure', name, value })
+  waitForRingRecord(world, hosts, ({ config }) => config.length === Object.keys(settings).length)
 
   const slow = new Set<string>()
   const stream = (): void => {
@@ -55,7 +55,7 @@ function createRing(settings: Readonly<Record<string, string>> = {}) {
       world.run(2 * SECOND)
       world.crash(host)
     },
-    bans: () => recordOf(n1).banned.map(({ name, as }) => `${name} ${as}`),
+    bans: () => getRingRecord(n1).banned.map(({ name, as }) => `${name} ${as}`),
   }
 }
 
@@ -82,8 +82,8 @@ describe('autoReplace', () => {
       world.run(HOUR)
       hosts.slice(0, 3).forEach(start)
       world.run(100 * SECOND)
-      const view = known(n1.node, 'n1').view(world.now)
-      const finding = diagnose(view, ringOf(n1), world.now).find(
+      const view = assertDefined(n1.node, 'n1').view(world.now)
+      const finding = diagnose(view, getRingView(n1), world.now).find(
         ({ code }) => code === 'node.expiring',
       )
       expect(finding).toMatchObject({
@@ -144,7 +144,7 @@ describe('a join that is still streaming', () => {
   function createJoin() {
     const ring = createRing()
     ring.slow.add('n5')
-    const n5 = joiner(ring.world, 'n5')
+    const n5 = startJoiningHost(ring.world, 'n5')
     return { ...ring, n5 }
   }
 
@@ -152,21 +152,21 @@ describe('a join that is still streaming', () => {
     const { world, n1, n4, n5, bans } = createJoin()
     world.network.passes = (...link) => !(link.includes(n4) && link.includes(n5))
     world.run(10 * SECOND)
-    joiner(world, 'n6')
+    startJoiningHost(world, 'n6')
     world.run(2 * JOINER_TIMEOUT_MS)
-    expect(membersIn(recordOf(n1))).toContain('n5 joining')
+    expect(listRingMembers(getRingRecord(n1))).toContain('n5 joining')
     expect(bans()).toEqual([])
   })
 
   test('is not cancelled by a voter that returns from a partition', () => {
     const { world, n4, bans } = createJoin()
     world.run(10 * SECOND)
-    joiner(world, 'n6')
+    startJoiningHost(world, 'n6')
     world.run(10 * SECOND)
-    part(world, [n4])
+    partitionHosts(world, [n4])
     world.run(2 * JOINER_TIMEOUT_MS)
-    expect(ringOf(n4).own).toEqual([])
-    heal(world)
+    expect(getRingView(n4).own).toEqual([])
+    healPartition(world)
     world.run(20 * SECOND)
     expect(bans()).toEqual([])
   })
@@ -177,7 +177,7 @@ describe('a join that is still streaming', () => {
     world.stall(n5, 100)
     start(Object.assign(world.add('n6'), { replaces: 'n5' }))
     world.run(40 * SECOND)
-    expect(membersIn(recordOf(n1))).toEqual(['n1', 'n2', 'n3', 'n4', 'n5 joining'])
+    expect(listRingMembers(getRingRecord(n1))).toEqual(['n1', 'n2', 'n3', 'n4', 'n5 joining'])
     expect(bans()).toEqual([])
   })
 
@@ -213,14 +213,19 @@ describe('after a node has changed its address, a node with its name and an empt
 })
 
 test('an ephemeral ring replaces a dead member although a keyspace has only two replicas', () => {
-  const { world, hosts } = founded(3, {
+  const { world, hosts } = bootstrapCluster(3, {
     seed: 1,
     make: (options, now) => new Node({ ...options, ephemeral: true }, now),
   })
-  keyspace(world, hosts, 2)
+  createShopKeyspace(world, hosts, 2)
   world.crash(nth(hosts, 2))
-  joiner(world, 'n4')
-  settle(world, world.live, (record) => membersIn(record).join() === 'n1,n2,n4', 30 * SECOND)
+  startJoiningHost(world, 'n4')
+  waitForRingRecord(
+    world,
+    world.live,
+    (record) => listRingMembers(record).join() === 'n1,n2,n4',
+    30 * SECOND,
+  )
 })
 
 test("a restarted node's persisted down state does not make peers mark a slow member down", () => {
@@ -232,13 +237,13 @@ test("a restarted node's persisted down state does not make peers mark a slow me
   world.network.links.override({ from: ['n3'], link: { delay } })
   world.run(MINUTE)
   const from = world.now
-  part(world, [isolated])
+  partitionHosts(world, [isolated])
   world.run(2 * MINUTE)
   world.crash(isolated)
-  heal(world)
+  healPartition(world)
   world.start(isolated, [nth(hosts, 0).address])
   world.run(20 * SECOND)
-  const verdicts = tales(world, 'member.down').filter(
+  const verdicts = findEvents(world, 'member.down').filter(
     ({ at, by, event }) => at > from && by !== 'n6' && event.member.name === 'n3',
   )
   expect(verdicts).toEqual([])

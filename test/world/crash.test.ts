@@ -6,9 +6,18 @@ import { describe, expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { sample } from '../soak.js'
-import { calledDown, formed, lastToKnow, namesOf, nth, seenBy, tales, whole } from './story.js'
+import {
+  listMarkedDown,
+  formCluster,
+  measureDetectionTime,
+  listHostNames,
+  nth,
+  listObservedStates,
+  findEvents,
+  hasGossipConverged,
+} from './cluster-helpers.js'
 
-interface Fall {
+interface CrashScenario {
   readonly of: number
   readonly victims: number
   readonly seed: number
@@ -16,7 +25,7 @@ interface Fall {
   readonly within: number
 }
 
-const falls: readonly Fall[] = [
+const scenarios: readonly CrashScenario[] = [
   { of: 2, victims: 1, seed: 1, within: 6000 },
   { of: 2, victims: 1, seed: 2, within: 6000 },
   { of: 3, victims: 1, seed: 3, within: 5000 },
@@ -36,38 +45,44 @@ const falls: readonly Fall[] = [
 ]
 
 /** The quick suite runs every second scenario. */
-const tried = sample(
-  falls,
-  falls.filter((_, i) => i % 2 === 0),
+const selectedScenarios = sample(
+  scenarios,
+  scenarios.filter((_, i) => i % 2 === 0),
 )
 
-describe.each(tried)('$victims of $of crash at once (seed $seed)', (fall) => {
-  const { world, hosts } = formed(fall.of, { seed: fall.seed }, 5000 + fall.seed * 97)
-  const victims = hosts.slice(1, 1 + fall.victims)
+describe.each(selectedScenarios)('$victims of $of crash at once (seed $seed)', (scenario) => {
+  const { world, hosts } = formCluster(
+    scenario.of,
+    { seed: scenario.seed },
+    5000 + scenario.seed * 97,
+  )
+  const victims = hosts.slice(1, 1 + scenario.victims)
   const since = world.now
   for (const victim of victims) world.crash(victim)
-  const known = world.until(() => allKnow(world, victims, since), fall.within, 500)
+  const known = world.until(() => haveAllDetected(world, victims, since), scenario.within, 500)
   world.run(8000)
 
   test('every survivor detects the crashes in time', () => {
     expect(known).toBeDefined()
-    expect(lastToKnow(world, victims, world.live, since)).toBeLessThanOrEqual(fall.within)
+    expect(measureDetectionTime(world, victims, world.live, since)).toBeLessThanOrEqual(
+      scenario.within,
+    )
     for (const victim of victims) {
-      expect(new Set(seenBy(world, world.live, victim))).toEqual(new Set(['down']))
+      expect(new Set(listObservedStates(world, world.live, victim))).toEqual(new Set(['down']))
     }
-    expect(whole(world)).toBe(true)
+    expect(hasGossipConverged(world)).toBe(true)
   })
 
   test('no live node is marked down', () => {
-    expect(calledDown(world, since)).toEqual(namesOf(victims))
+    expect(listMarkedDown(world, since)).toEqual(listHostNames(victims))
   })
 
   test('each survivor emits one member.down per crashed node', () => {
-    expect(tales(world, 'member.down', since)).toHaveLength(victims.length * world.live.length)
+    expect(findEvents(world, 'member.down', since)).toHaveLength(victims.length * world.live.length)
   })
 
   test('each survivor emits between one view change and one per crashed node', () => {
-    const views = tales(world, 'view.changed', since)
+    const views = findEvents(world, 'view.changed', since)
     expect(views.length).toBeGreaterThanOrEqual(world.live.length)
     expect(views.length).toBeLessThanOrEqual(victims.length * world.live.length)
   })
@@ -80,52 +95,57 @@ test.each([
 ])(
   'in a cluster of %i, all survivors report %i simultaneous crashes as the same cut (seed %i)',
   (of, count, seed) => {
-    const { world, hosts } = formed(of, { seed })
+    const { world, hosts } = formCluster(of, { seed })
     const victims = hosts.slice(2, 2 + count)
     const since = world.now
     for (const victim of victims) world.crash(victim)
     world.run(14_000)
-    const cuts = tales(world, 'cut.detected', since)
-    expect(cuts.map(({ by }) => by).sort()).toEqual(namesOf(world.live))
+    const cuts = findEvents(world, 'cut.detected', since)
+    expect(cuts.map(({ by }) => by).sort()).toEqual(listHostNames(world.live))
     expect(new Set(cuts.map(({ event }) => event.id)).size).toBe(1)
     for (const { event } of cuts) {
-      expect(event.members.map(({ name }) => name).sort()).toEqual(namesOf(victims))
+      expect(event.members.map(({ name }) => name).sort()).toEqual(listHostNames(victims))
     }
   },
 )
 
 test('two crashes 12 s apart are reported as two cuts with different IDs (seed 20)', () => {
-  const { world, hosts } = formed(8, { seed: 20 })
+  const { world, hosts } = formCluster(8, { seed: 20 })
   const since = world.now
   world.crash(hosts[6] ?? world.add('none'))
   world.run(12_000)
   world.crash(hosts[7] ?? world.add('none'))
   world.run(12_000)
-  const ids = tales(world, 'cut.detected', since).map(({ event }) => event.id)
+  const ids = findEvents(world, 'cut.detected', since).map(({ event }) => event.id)
   expect(ids).toHaveLength(7 + 6)
   expect(new Set(ids).size).toBe(2)
 })
 
-function allKnow(world: World, victims: readonly VirtualHost[], since: number): boolean {
-  return lastToKnow(world, victims, world.live, since) !== undefined
+function haveAllDetected(world: World, victims: readonly VirtualHost[], since: number): boolean {
+  return measureDetectionTime(world, victims, world.live, since) !== undefined
 }
 
 test('a crash is reported as a cut even while other nodes keep leaving (seed 1)', () => {
-  const { world, hosts } = formed(8, { seed: 1 })
+  const { world, hosts } = formCluster(8, { seed: 1 })
   world.crash(nth(hosts, 1))
   for (const host of hosts.slice(5)) {
     world.run(2000)
     world.tell(host, { kind: 'leave' })
   }
-  expect(tales(world, 'cut.detected').filter(({ by }) => by === 'n1')).toHaveLength(1)
+  expect(findEvents(world, 'cut.detected').filter(({ by }) => by === 'n1')).toHaveLength(1)
 })
 
 test('a crash is still detected with the maximum crashWait (seed 1)', () => {
-  const { world, hosts } = formed(5, {
+  const { world, hosts } = formCluster(5, {
     seed: 1,
     settings: { crashWait: 10_000, suspicionFactor: 30 },
   })
   world.crash(nth(hosts, 1))
   world.run(12_000)
-  expect(seenBy(world, world.live, nth(hosts, 1))).toEqual(['down', 'down', 'down', 'down'])
+  expect(listObservedStates(world, world.live, nth(hosts, 1))).toEqual([
+    'down',
+    'down',
+    'down',
+    'down',
+  ])
 })

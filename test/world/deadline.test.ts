@@ -4,7 +4,7 @@
  */
 import { expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
-import { nth } from './story.js'
+import { nth } from './cluster-helpers.js'
 
 const SEED = 20_261_126
 

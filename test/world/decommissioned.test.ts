@@ -3,29 +3,37 @@
  */
 import { expect, test } from '@jest/globals'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
-import { known } from '../../src/base/assert.js'
-import { founded, heal, intend, part, recordOf, ringOf, settle } from './ring-story.js'
-import { nth, tales } from './story.js'
+import { assertDefined } from '../../src/base/assert.js'
+import {
+  bootstrapCluster,
+  healPartition,
+  submitChange,
+  partitionHosts,
+  getRingRecord,
+  getRingView,
+  waitForRingRecord,
+} from './ring-helpers.js'
+import { nth, findEvents } from './cluster-helpers.js'
 
 test('a restarted decommissioned node reports that it left the ring and how to rejoin', () => {
-  const { world, hosts } = founded(4, { seed: 1 })
+  const { world, hosts } = bootstrapCluster(4, { seed: 1 })
   const [n1, n4] = [nth(hosts, 0), nth(hosts, 3)]
-  intend(world, n1, { kind: 'leave', hostId: n4.hostId, force: false })
-  settle(world, hosts, ({ members }) => members.length === 3)
+  submitChange(world, n1, { kind: 'leave', hostId: n4.hostId, force: false })
+  waitForRingRecord(world, hosts, ({ members }) => members.length === 3)
   world.run(2000)
-  expect(tales(world, 'ring.refused')).toEqual([])
+  expect(findEvents(world, 'ring.refused')).toEqual([])
   world.crash(n4)
   world.start(n4, world.seedsOf(n4))
   world.run(60_000)
   const reason = expect.stringMatching(/left the ring at epoch \d+/)
   const steps = [{ do: 'stop', node: 'n4' }, { do: 'join' }]
-  const told = tales(world, 'ring.refused').map(({ by, event }) => ({ by, event }))
+  const told = findEvents(world, 'ring.refused').map(({ by, event }) => ({ by, event }))
   expect(told).toEqual([{ by: 'n4', event: { kind: 'ring.refused', wish: 'join', reason, steps } }])
   for (const host of [n1, n4]) {
-    const node = known(host.node, host.name)
+    const node = assertDefined(host.node, host.name)
     const { nodes } = node.status(world.now)
     expect(nodes.find(({ name }) => name === 'n4')?.state).toBe('left')
-    const found = diagnose(node.view(world.now), ringOf(host), 0)
+    const found = diagnose(node.view(world.now), getRingView(host), 0)
     expect(found).toContainEqual(
       expect.objectContaining({
         code: 'node.banned',
@@ -40,25 +48,25 @@ test('a restarted decommissioned node reports that it left the ring and how to r
       }),
     )
   }
-  expect(recordOf(n1).members).toHaveLength(3)
+  expect(getRingRecord(n1).members).toHaveLength(3)
 })
 
 test('a leaving node emits ring.decommissioned even if it learns of its removal together with a later change', () => {
-  const { world, hosts } = founded(7, { seed: 4 })
+  const { world, hosts } = bootstrapCluster(7, { seed: 4 })
   world.run(5000)
-  const seats = recordOf(nth(hosts, 0)).locks?.voters ?? []
-  const leaver = known(
+  const seats = getRingRecord(nth(hosts, 0)).locks?.voters ?? []
+  const leaver = assertDefined(
     hosts.find(({ hostId }) => !seats.includes(hostId)),
     'a node without a seat',
   )
   const others = hosts.filter((host) => host !== leaver)
-  intend(world, nth(others, 0), { kind: 'leave', hostId: leaver.hostId, force: false })
+  submitChange(world, nth(others, 0), { kind: 'leave', hostId: leaver.hostId, force: false })
   // The partition is too short for the node to be marked down.
-  part(world, [leaver])
-  settle(world, others, ({ members }) => members.length === 6)
-  intend(world, nth(others, 0), { kind: 'configure', name: 'app.colour', value: 'red' })
-  settle(world, others, ({ config }) => config.length === 1)
-  heal(world)
+  partitionHosts(world, [leaver])
+  waitForRingRecord(world, others, ({ members }) => members.length === 6)
+  submitChange(world, nth(others, 0), { kind: 'configure', name: 'app.colour', value: 'red' })
+  waitForRingRecord(world, others, ({ config }) => config.length === 1)
+  healPartition(world)
   world.run(60_000)
-  expect(tales(world, 'ring.decommissioned').map(({ by }) => by)).toEqual([leaver.name])
+  expect(findEvents(world, 'ring.decommissioned').map(({ by }) => by)).toEqual([leaver.name])
 })

@@ -6,51 +6,51 @@ import { drawDelay, drawNormal, type Delay } from '../../simulations/delay.js'
 
 const DRAWS = 40_000
 
-function drawn(delay: Delay, seed: number): number[] {
+function sampleDelays(delay: Delay, seed: number): number[] {
   const random = Random.from(seed).fork('delay')
   return Array.from({ length: DRAWS }, () => drawDelay(delay, random))
 }
 
-function meanOf(values: readonly number[]): number {
+function computeMean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length
 }
 
-function deviationOf(values: readonly number[]): number {
-  const mean = meanOf(values)
-  return Math.sqrt(meanOf(values.map((value) => (value - mean) * (value - mean))))
+function computeDeviation(values: readonly number[]): number {
+  const mean = computeMean(values)
+  return Math.sqrt(computeMean(values.map((value) => (value - mean) * (value - mean))))
 }
 
 /** Allows five standard errors of the mean, so a correct distribution practically never fails. */
-function near(values: readonly number[], mean: number, deviation: number): void {
+function expectMoments(values: readonly number[], mean: number, deviation: number): void {
   const error = deviation / Math.sqrt(DRAWS)
-  expect(Math.abs(meanOf(values) - mean)).toBeLessThanOrEqual(5 * error + 1e-9)
-  expect(deviationOf(values)).toBeGreaterThanOrEqual(deviation * 0.96)
-  expect(deviationOf(values)).toBeLessThanOrEqual(deviation * 1.04)
+  expect(Math.abs(computeMean(values) - mean)).toBeLessThanOrEqual(5 * error + 1e-9)
+  expect(computeDeviation(values)).toBeGreaterThanOrEqual(deviation * 0.96)
+  expect(computeDeviation(values)).toBeLessThanOrEqual(deviation * 1.04)
 }
 
 describe.each([1, 2, 3])('delay distributions (seed %i)', (seed) => {
   test('a constant delay always has the same value', () => {
-    expect(new Set(drawn({ kind: 'constant', of: 7.5 }, seed))).toEqual(new Set([7.5]))
+    expect(new Set(sampleDelays({ kind: 'constant', of: 7.5 }, seed))).toEqual(new Set([7.5]))
   })
 
   test('a uniform delay stays within its bounds', () => {
-    const values = drawn({ kind: 'uniform', from: 2, to: 14 }, seed)
-    near(values, 8, 12 / Math.sqrt(12))
+    const values = sampleDelays({ kind: 'uniform', from: 2, to: 14 }, seed)
+    expectMoments(values, 8, 12 / Math.sqrt(12))
     expect(Math.min(...values)).toBeGreaterThanOrEqual(2)
     expect(Math.max(...values)).toBeLessThan(14)
   })
 
   test('an exponential delay has the configured mean and deviation above its minimum', () => {
-    const values = drawn({ kind: 'exponential', from: 3, mean: 5 }, seed)
-    near(values, 8, 5)
+    const values = sampleDelays({ kind: 'exponential', from: 3, mean: 5 }, seed)
+    expectMoments(values, 8, 5)
     expect(Math.min(...values)).toBeGreaterThanOrEqual(3)
   })
 
   test('a log-normal delay has the expected moments and median', () => {
-    const values = drawn({ kind: 'lognormal', median: 20, sigma: 0.4 }, seed)
+    const values = sampleDelays({ kind: 'lognormal', median: 20, sigma: 0.4 }, seed)
     const variance = 0.4 * 0.4
     const mean = 20 * exp(variance / 2)
-    near(values, mean, mean * Math.sqrt(exp(variance) - 1))
+    expectMoments(values, mean, mean * Math.sqrt(exp(variance) - 1))
     const below = values.filter((value) => value < 20).length / DRAWS
     expect(below).toBeGreaterThan(0.485)
     expect(below).toBeLessThan(0.515)
@@ -59,7 +59,7 @@ describe.each([1, 2, 3])('delay distributions (seed %i)', (seed) => {
   test('a standard normal sample has the expected tails', () => {
     const random = Random.from(seed).fork('normal')
     const values = Array.from({ length: DRAWS }, () => drawNormal(random))
-    near(values, 0, 1)
+    expectMoments(values, 0, 1)
     const beyond = (limit: number): number =>
       values.filter((value) => Math.abs(value) > limit).length / DRAWS
     expect(beyond(1)).toBeGreaterThan(0.305)

@@ -5,13 +5,13 @@
 import { deflateSync } from 'node:zlib'
 import { describe, expect, test } from '@jest/globals'
 import { Recording } from '../../src/agent/recording/recording.js'
-import { HASH_BYTES, headBytes } from '../../src/agent/recording/segment.js'
-import { release } from '../../src/agent/system/release.js'
-import { known } from '../../src/base/assert.js'
+import { HASH_BYTES, encodeSegmentHeader } from '../../src/agent/recording/segment.js'
+import { getVersion } from '../../src/agent/system/release.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { ENDING } from '../../src/cluster/locks/times.js'
+import { WORK_STOP_MS } from '../../src/cluster/locks/timing.js'
 import { Node } from '../../src/cluster/node.js'
-import { snapshotOf } from '../../src/cluster/node-snapshot.js'
+import { serializeNode } from '../../src/cluster/node-snapshot.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { Replayer } from '../../simulations/replay/replayer.js'
@@ -19,19 +19,19 @@ import { reportOf } from '../../simulations/replay/report.js'
 import { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
 import {
-  epochOf,
-  founded,
-  intend,
-  joiner,
-  membersIn,
-  recordOf,
-  ringOf,
-  settle,
-} from './ring-story.js'
-import { nth, tales } from './story.js'
+  getRingEpoch,
+  bootstrapCluster,
+  submitChange,
+  startJoiningHost,
+  listRingMembers,
+  getRingRecord,
+  getRingView,
+  waitForRingRecord,
+} from './ring-helpers.js'
+import { nth, findEvents } from './cluster-helpers.js'
 
 /** Nodes are ephemeral unless the host name starts with `d`. */
-const make = (
+const createNode = (
   options: ConstructorParameters<typeof Node>[0],
   now: Millis,
   { name }: VirtualHost,
@@ -44,7 +44,7 @@ const hasRing = ({ node }: VirtualHost): boolean =>
  * Matches a record whose members are exactly these hosts, with no lock voter reconfiguration
  * pending.
  */
-function isWhole(hosts: readonly VirtualHost[]): (record: RingRecord) => boolean {
+function hasExactMembers(hosts: readonly VirtualHost[]): (record: RingRecord) => boolean {
   return ({ members, locks }) =>
     members.length === hosts.length &&
     members.every((member) => hosts.some(({ hostId }) => hostId === member.hostId)) &&
@@ -57,11 +57,20 @@ function isWhole(hosts: readonly VirtualHost[]): (record: RingRecord) => boolean
  */
 function replayedHostId(node: Node, hostId: string, now: Millis): string {
   const hash = new Uint8Array(HASH_BYTES)
-  const head = { release: release(), hostId, name: 'n3', number: 2, steps: 0, wall: 0, now, hash }
+  const head = {
+    release: getVersion(),
+    hostId,
+    name: 'n3',
+    number: 2,
+    steps: 0,
+    wall: 0,
+    now,
+    hash,
+  }
   const recording = Recording.open(
-    headBytes(head, deflateSync(snapshotOf(node))),
+    encodeSegmentHeader(head, deflateSync(serializeNode(node))),
     'n3.rec',
-    release(),
+    getVersion(),
   )
   const replayer = new Replayer(recording)
   return reportOf('n3.rec', recording, replayer, replayer.run({ kind: 'end' })).hostId
@@ -71,11 +80,11 @@ function replayedHostId(node: Node, hostId: string, now: Millis): string {
  * Leaves the ring and then gossip, as an agent does on shutdown.
  * @returns the time until the node was decommissioned
  */
-function part(world: World, host: VirtualHost): Millis | undefined {
+function leaveGracefully(world: World, host: VirtualHost): Millis | undefined {
   const since = world.now
-  intend(world, host, { kind: 'leave', hostId: host.hostId, force: true })
+  submitChange(world, host, { kind: 'leave', hostId: host.hostId, force: true })
   const isOut = (): boolean =>
-    tales(world, 'ring.decommissioned', since).some(({ by }) => by === host.name)
+    findEvents(world, 'ring.decommissioned', since).some(({ by }) => by === host.name)
   const took = world.until(isOut, 10_000, 1)
   world.tell(host, { kind: 'leave' })
   world.until(() => host.node === undefined, 1000)
@@ -84,23 +93,23 @@ function part(world: World, host: VirtualHost): Millis | undefined {
 
 describe.each(seeds(1, 3))('three ephemeral members (seed %i)', (seed) => {
   test('each leave the ring within a second on shutdown, down to the last member', () => {
-    const { world, hosts } = founded(3, { seed, make })
+    const { world, hosts } = bootstrapCluster(3, { seed, make: createNode })
     world.run(12_000)
     const [last, ...others] = hosts
-    for (const host of others) expect(part(world, host)).toBeLessThan(1000)
-    expect(membersIn(recordOf(nth(hosts, 0)))).toEqual([last?.name])
+    for (const host of others) expect(leaveGracefully(world, host)).toBeLessThan(1000)
+    expect(listRingMembers(getRingRecord(nth(hosts, 0)))).toEqual([last?.name])
   })
 
   test('are removed after being killed, and a new instance joins', () => {
-    const { world, hosts } = founded(3, { seed, make })
+    const { world, hosts } = bootstrapCluster(3, { seed, make: createNode })
     world.crash(nth(hosts, 2))
-    const living = [nth(hosts, 0), nth(hosts, 1), joiner(world, 'n4')]
-    settle(world, living, isWhole(living), 30_000)
+    const living = [nth(hosts, 0), nth(hosts, 1), startJoiningHost(world, 'n4')]
+    waitForRingRecord(world, living, hasExactMembers(living), 30_000)
   })
 })
 
 test("a new instance at a killed member's address can acquire locks before that member is removed", () => {
-  const { world, hosts } = founded(3, { seed: 3, make })
+  const { world, hosts } = bootstrapCluster(3, { seed: 3, make: createNode })
   const [dead, by] = [nth(hosts, 0), nth(hosts, 1)]
   world.run(12_000)
   world.crash(dead)
@@ -111,12 +120,12 @@ test("a new instance at a killed member's address can acquire locks before that 
   world.start(next, [by.address])
   world.run(1000)
   world.tell(next, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'free', note: '' }] })
-  expect(world.until(() => tales(world, 'lock.granted').length > 0, 1000)).toBeDefined()
-  expect(membersIn(recordOf(by))).toEqual(['n1', 'n2', 'n3'])
+  expect(world.until(() => findEvents(world, 'lock.granted').length > 0, 1000)).toBeDefined()
+  expect(listRingMembers(getRingRecord(by))).toEqual(['n1', 'n2', 'n3'])
 })
 
 test('a ring survives the replacement of all its members, killed 10 s apart', () => {
-  const { world, hosts } = founded(3, { seed: 4, make })
+  const { world, hosts } = bootstrapCluster(3, { seed: 4, make: createNode })
   const first = nth(hosts, 0).node?.ringView().clusterId
   world.run(12_000)
   let living = [...hosts]
@@ -129,12 +138,12 @@ test('a ring survives the replacement of all its members, killed 10 s apart', ()
     living = [...others, next]
     world.run(10_000)
   }
-  settle(world, living, isWhole(living))
+  waitForRingRecord(world, living, hasExactMembers(living))
   expect(nth(living, 0).node?.ringView().clusterId).toBe(first)
 })
 
 test('a member removed during a pause loses its lock and rejoins with a new host ID', () => {
-  const { world, hosts } = founded(3, { seed: 7, make })
+  const { world, hosts } = bootstrapCluster(3, { seed: 7, make: createNode })
   const paused = nth(hosts, 2)
   const former = paused.hostId
   world.run(12_000)
@@ -146,13 +155,16 @@ test('a member removed during a pause loses its lock and rejoins with a new host
   world.run(1000)
   world.stall(paused, 60_000)
   world.run(65_000)
-  const told = tales(world, 'lock.granted').map(({ event }) => event.claim)
-  expect([told, tales(world, 'lock.lost').map(({ event }) => event.claim)]).toEqual([[1, 2], [1]])
-  expect(tales(world, 'self.reborn').map(({ by }) => by)).toEqual(['n3'])
-  const record = recordOf(nth(hosts, 0))
-  expect(membersIn(record)).toEqual(['n1', 'n2', 'n3'])
+  const told = findEvents(world, 'lock.granted').map(({ event }) => event.claim)
+  expect([told, findEvents(world, 'lock.lost').map(({ event }) => event.claim)]).toEqual([
+    [1, 2],
+    [1],
+  ])
+  expect(findEvents(world, 'self.reborn').map(({ by }) => by)).toEqual(['n3'])
+  const record = getRingRecord(nth(hosts, 0))
+  expect(listRingMembers(record)).toEqual(['n1', 'n2', 'n3'])
   expect(record.members.map(({ hostId }) => hostId)).not.toContain(former)
-  const node = known(paused.node, 'it runs')
+  const node = assertDefined(paused.node, 'it runs')
   expect(replayedHostId(node, former, world.now)).toBe(node.self)
 })
 
@@ -162,7 +174,7 @@ test.each([
 ])(
   'a lock holder that %s and is then removed knows whether time remains to stop its work',
   (_, stall, hasTime) => {
-    const { world, hosts } = founded(3, { seed: 1, make })
+    const { world, hosts } = bootstrapCluster(3, { seed: 1, make: createNode })
     const holder = nth(hosts, 0)
     world.run(12_000)
     world.tell(holder, { kind: 'lock.acquire', claims: [{ claim: 1, name: 'held', note: '' }] })
@@ -172,17 +184,17 @@ test.each([
     world.onTold = (told) => {
       onTold(told)
       if (told.event.kind !== 'lock.lost') return
-      const until = known(holder.node, 'it runs').locksHeldUntil
+      const until = assertDefined(holder.node, 'it runs').locksHeldUntil
       lost.push({
         why: told.event.why,
-        hasTime: until + ENDING > holder.clock.at(world.now * 1000),
+        hasTime: until + WORK_STOP_MS > holder.clock.at(world.now * 1000),
       })
     }
     if (stall > 0) world.stall(holder, stall)
     else world.tell(nth(hosts, 1), { kind: 'ban', hostId: holder.hostId, as: 'removed' })
     world.run(stall + 5000)
     expect(lost).toMatchObject([{ hasTime }])
-    expect(tales(world, 'self.reborn').map(({ by }) => by)).toEqual(['n1'])
+    expect(findEvents(world, 'self.reborn').map(({ by }) => by)).toEqual(['n1'])
   },
 )
 
@@ -190,12 +202,12 @@ describe.each(seeds(1, 3))(
   'a majority of ephemeral members is killed at once (seed %i)',
   (seed) => {
     /** @param next starts the nodes that are already running when the second member dies */
-    const foundAnew = (
+    const expectRebootstrap = (
       next: (world: World) => VirtualHost[],
       rest: Millis,
       ...late: string[]
     ): void => {
-      const { world, hosts } = founded(3, { seed, make })
+      const { world, hosts } = bootstrapCluster(3, { seed, make: createNode })
       const first = nth(hosts, 0)
       const former = first.node?.ringView().clusterId
       world.run(12_000)
@@ -203,108 +215,113 @@ describe.each(seeds(1, 3))(
       const early = next(world)
       world.crash(nth(hosts, 1))
       world.run(rest)
-      expect(recordOf(first).epoch).toBe(1)
-      const living = [first, ...early, ...late.map((name) => joiner(world, name))]
+      expect(getRingRecord(first).epoch).toBe(1)
+      const living = [first, ...early, ...late.map((name) => startJoiningHost(world, name))]
       const isFounded = (): boolean =>
         living.every(({ node }) => ![undefined, '', former].includes(node?.ringView().clusterId))
       expect(world.until(isFounded, 20_000)).toBeDefined()
       const names = living.map(({ name }) => name).join()
-      settle(world, living, (record) => membersIn(record).join() === names)
+      waitForRingRecord(world, living, (record) => listRingMembers(record).join() === names)
     }
 
     test('new nodes bootstrap a new ring with the survivor', () => {
-      foundAnew(() => [], 20_000, 'n4', 'n5')
+      expectRebootstrap(() => [], 20_000, 'n4', 'n5')
     })
 
     test('a node that was joining the old ring takes part in the new one', () => {
       const joining = (world: World): VirtualHost[] => {
-        const next = joiner(world, 'n4')
-        expect(world.until(() => epochOf(next) === 1, 10_000, 1)).toBeDefined()
+        const next = startJoiningHost(world, 'n4')
+        expect(world.until(() => getRingEpoch(next) === 1, 10_000, 1)).toBeDefined()
         return [next]
       }
-      foundAnew(joining, 0, 'n5')
+      expectRebootstrap(joining, 0, 'n5')
     })
   },
 )
 
 test('new nodes bootstrap a new ring even long after a majority left', () => {
-  const { world, hosts } = founded(3, { seed: 2, make, settings: { tombstoneFloor: 10_000 } })
+  const { world, hosts } = bootstrapCluster(3, {
+    seed: 2,
+    make: createNode,
+    settings: { tombstoneFloor: 10_000 },
+  })
   const first = nth(hosts, 0)
   const former = first.node?.ringView().clusterId
   world.run(12_000)
   for (const host of hosts.slice(1)) world.tell(host, { kind: 'leave' })
   world.run(60_000)
   expect(first.node?.table.size).toBe(1)
-  const living = [first, joiner(world, 'n4'), joiner(world, 'n5')]
-  const isFounded = (record: RingRecord): boolean => membersIn(record).join() === 'n1,n4,n5'
-  settle(world, living, isFounded, 40_000)
+  const living = [first, startJoiningHost(world, 'n4'), startJoiningHost(world, 'n5')]
+  const isFounded = (record: RingRecord): boolean => listRingMembers(record).join() === 'n1,n4,n5'
+  waitForRingRecord(world, living, isFounded, 40_000)
   expect(first.node?.ringView().clusterId).not.toBe(former)
 })
 
 test.each(['killed', 'told to end'])(
   'if a node is %s during bootstrap, a new instance takes its place',
   (how) => {
-    const world = new World({ seed: 1, expect: 3, make })
+    const world = new World({ seed: 1, expect: 3, make: createNode })
     const hosts = world.boot(3)
-    const hasPledged = (host: VirtualHost): boolean => ringOf(host).pledged !== ''
+    const hasPledged = (host: VirtualHost): boolean => getRingView(host).pledged !== ''
     expect(world.until(() => hosts.every(hasPledged), 9000, 1)).toBeDefined()
     expect(hosts.some(hasRing)).toBe(false)
     if (how === 'killed') world.crash(nth(hosts, 0))
     else world.tell(nth(hosts, 0), { kind: 'leave' })
-    const living = [...hosts.slice(1), joiner(world, 'n4')]
+    const living = [...hosts.slice(1), startJoiningHost(world, 'n4')]
     expect(world.until(() => living.every(hasRing), 30_000)).toBeDefined()
-    const isComplete = (record: RingRecord): boolean => membersIn(record).join() === 'n2,n3,n4'
-    settle(world, living, isComplete, 30_000)
+    const isComplete = (record: RingRecord): boolean =>
+      listRingMembers(record).join() === 'n2,n3,n4'
+    waitForRingRecord(world, living, isComplete, 30_000)
   },
 )
 
 test('a node waiting to join a ring without quorum joins the ring that replaces it', () => {
-  const { world, hosts } = founded(3, { seed: 6, make })
+  const { world, hosts } = bootstrapCluster(3, { seed: 6, make: createNode })
   world.run(12_000)
   for (const host of hosts.slice(1)) world.crash(host)
   world.run(20_000)
-  const early = joiner(world, 'n4')
+  const early = startJoiningHost(world, 'n4')
   world.run(5000)
-  const others = ['n5', 'n6', 'n7'].map((name) => joiner(world, name))
-  const isWholeAgain = (record: RingRecord): boolean =>
-    membersIn(record).join() === 'n1,n4,n5,n6,n7'
-  settle(world, [nth(hosts, 0), early, ...others], isWholeAgain, 40_000)
+  const others = ['n5', 'n6', 'n7'].map((name) => startJoiningHost(world, name))
+  const hasAllMembers = (record: RingRecord): boolean =>
+    listRingMembers(record).join() === 'n1,n4,n5,n6,n7'
+  waitForRingRecord(world, [nth(hosts, 0), early, ...others], hasAllMembers, 40_000)
 })
 
 test('fencing tokens exceed those of earlier rings if any bootstrap node is ephemeral', () => {
-  const only: typeof make = (options, now, host) =>
+  const createMixedNode: typeof createNode = (options, now, host) =>
     new Node({ ...options, ephemeral: host.name === 'n3', lockTtl: 5000 }, now)
-  const { world, hosts } = founded(3, { seed: 6, make: only })
+  const { world, hosts } = bootstrapCluster(3, { seed: 6, make: createMixedNode })
   const claims = [{ claim: 1, name: 'job', note: '' }]
   world.tell(nth(hosts, 0), { kind: 'lock.acquire', claims })
-  expect(world.until(() => tales(world, 'lock.granted').length > 0, 20_000)).toBeDefined()
-  expect(tales(world, 'lock.granted')[0]?.event.token).toBeGreaterThan(1e12)
+  expect(world.until(() => findEvents(world, 'lock.granted').length > 0, 20_000)).toBeDefined()
+  expect(findEvents(world, 'lock.granted')[0]?.event.token).toBeGreaterThan(1e12)
 })
 
 describe('an ephemeral member alongside two members with disks', () => {
-  const only: typeof make = (options, now, host) =>
+  const createMixedNode: typeof createNode = (options, now, host) =>
     new Node({ ...options, ephemeral: host.name === 'n3', lockTtl: 5000 }, now)
 
   test('is removed after a crash even if both others have restarted since', () => {
-    const { world, hosts } = founded(3, { seed: 8, make: only })
+    const { world, hosts } = bootstrapCluster(3, { seed: 8, make: createMixedNode })
     const [one, two, dead] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
     world.run(2000)
     world.crash(dead)
     world.run(2000)
     for (const host of [one, two]) world.crash(host)
     for (const host of [one, two]) world.start(host, world.seedsOf(host))
-    settle(world, [one, two], isWhole([one, two]), 30_000)
+    waitForRingRecord(world, [one, two], hasExactMembers([one, two]), 30_000)
   })
 
   test.each(seeds(1, 8))('counts as one voter despite a crash loop (seed %i)', (seed) => {
-    const { world, hosts } = founded(3, { seed, make: only })
+    const { world, hosts } = bootstrapCluster(3, { seed, make: createMixedNode })
     const [one, two, looping] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
     const again = (): void => {
       world.loseDisk(looping)
       world.start(looping, world.seedsOf(looping))
     }
     world.crash(looping)
-    settle(world, [one, two], isWhole([one, two]), 30_000)
+    waitForRingRecord(world, [one, two], hasExactMembers([one, two]), 30_000)
     // Each instance lives long enough to request a join, but not to complete it.
     for (let times = 0; times < 5; times++) {
       again()
@@ -313,44 +330,44 @@ describe('an ephemeral member alongside two members with disks', () => {
     }
     world.run(10_000)
     again()
-    settle(world, hosts, isWhole(hosts), 45_000)
+    waitForRingRecord(world, hosts, hasExactMembers(hosts), 45_000)
   })
 })
 
 test('instances waiting on a ring without quorum bootstrap a new one once its persistent member is wiped', () => {
-  const first: typeof make = (options, now, host) =>
+  const first: typeof createNode = (options, now, host) =>
     new Node({ ...options, ephemeral: host.name !== 'n1', lockTtl: 5000 }, now)
   // With this seed, the new host ID of n1 is not among the first three, so the waiting instances
   // must initiate the bootstrap.
-  const { world, hosts } = founded(3, { seed: 4, make: first })
+  const { world, hosts } = bootstrapCluster(3, { seed: 4, make: first })
   const kept = nth(hosts, 0)
   for (const host of hosts.slice(1)) world.crash(host)
-  const copies = ['n4', 'n5', 'n6', 'n7'].map((name) => joiner(world, name))
+  const instances = ['n4', 'n5', 'n6', 'n7'].map((name) => startJoiningHost(world, name))
   world.run(30_000)
-  expect(recordOf(kept).epoch).toBe(1)
+  expect(getRingRecord(kept).epoch).toBe(1)
   world.crash(kept)
   world.loseDisk(kept)
   world.start(
     kept,
-    copies.map(({ address }) => address),
+    instances.map(({ address }) => address),
   )
-  settle(world, [kept, ...copies], isWhole([kept, ...copies]), 60_000)
+  waitForRingRecord(world, [kept, ...instances], hasExactMembers([kept, ...instances]), 60_000)
 })
 
 test('an instance that restarts with an empty disk replaces its former self', () => {
-  const { world, hosts } = founded(3, { seed: 5 })
+  const { world, hosts } = bootstrapCluster(3, { seed: 5 })
   const lost = nth(hosts, 2)
   const former = lost.hostId
   world.crash(lost)
   world.run(1000)
   world.loseDisk(lost)
   world.start(lost, world.seedsOf(lost))
-  settle(world, hosts, isWhole(hosts), 30_000)
-  expect(recordOf(lost).banned).toMatchObject([{ hostId: former, as: 'replaced' }])
+  waitForRingRecord(world, hosts, hasExactMembers(hosts), 30_000)
+  expect(getRingRecord(lost).banned).toMatchObject([{ hostId: former, as: 'replaced' }])
 })
 
 test('a waiter that has outlasted many redeploys gets the lock within 2 s of its release', () => {
-  const { world, hosts } = founded(3, { seed: 1, make })
+  const { world, hosts } = bootstrapCluster(3, { seed: 1, make: createNode })
   const [holder, waiter] = [nth(hosts, 0), nth(hosts, 1)]
   const claims = [{ claim: 1, name: 'job', note: '' }]
   world.run(12_000)
@@ -360,74 +377,79 @@ test('a waiter that has outlasted many redeploys gets the lock within 2 s of its
   }
   let third = nth(hosts, 2)
   for (const name of ['n4', 'n5', 'n6', 'n7']) {
-    part(world, third)
-    third = joiner(world, name)
-    settle(world, [holder, waiter, third], isWhole([holder, waiter, third]))
+    leaveGracefully(world, third)
+    third = startJoiningHost(world, name)
+    waitForRingRecord(world, [holder, waiter, third], hasExactMembers([holder, waiter, third]))
     world.run(10_000)
   }
   // New lock voters do not respond until their state transfer has finished.
   world.tell(holder, { kind: 'lock.release', claims: [1] })
   world.stall(waiter, 100)
   const since = world.now
-  part(world, holder)
-  world.until(() => tales(world, 'lock.granted', since).length > 0, 30_000)
+  leaveGracefully(world, holder)
+  world.until(() => findEvents(world, 'lock.granted', since).length > 0, 30_000)
   expect(world.now - since).toBeLessThan(2000)
 })
 
 test('two survivors of five do not bootstrap with one new node, since the others may be partitioned', () => {
-  const world = new World({ seed: 1, expect: 3, make })
+  const world = new World({ seed: 1, expect: 3, make: createNode })
   const hosts = world.boot(5)
   expect(world.until(() => hosts.every(hasRing), 30_000)).toBeDefined()
-  settle(world, hosts, isWhole(hosts), 30_000)
+  waitForRingRecord(world, hosts, hasExactMembers(hosts), 30_000)
   const first = nth(hosts, 0)
   const former = first.node?.ringView().clusterId
   for (const host of hosts.slice(2)) world.crash(host)
-  const early = joiner(world, 'n6')
+  const early = startJoiningHost(world, 'n6')
   world.run(25_000)
   expect(first.node?.ringView().clusterId).toBe(former)
-  const living = [...hosts.slice(0, 2), early, joiner(world, 'n7')]
-  const isAnother = (record: RingRecord): boolean => membersIn(record).join() === 'n1,n2,n6,n7'
-  settle(world, living, isAnother, 40_000)
+  const living = [...hosts.slice(0, 2), early, startJoiningHost(world, 'n7')]
+  const isAnother = (record: RingRecord): boolean =>
+    listRingMembers(record).join() === 'n1,n2,n6,n7'
+  waitForRingRecord(world, living, isAnother, 40_000)
 })
 
 test('a replacement node that is itself removed rejoins as an ordinary member', () => {
-  const { world, hosts } = founded(3, {
+  const { world, hosts } = bootstrapCluster(3, {
     seed: 7,
     make: (options, now, { name }) =>
       new Node({ ...options, ...(name === 'n4' && { ephemeral: true, replaces: 'n3' }) }, now),
   })
   world.crash(nth(hosts, 2))
   world.run(15_000)
-  const heir = joiner(world, 'n4')
+  const replacement = startJoiningHost(world, 'n4')
   const first = nth(hosts, 0)
-  const names = (): string => membersIn(recordOf(first)).join()
+  const names = (): string => listRingMembers(getRingRecord(first)).join()
   expect(world.until(() => names() === 'n1,n2,n4', 30_000)).toBeDefined()
-  world.stall(heir, 30_000)
+  world.stall(replacement, 30_000)
   world.run(29_000)
   expect(names()).toBe('n1,n2')
   expect(world.until(() => names() === 'n1,n2,n4', 30_000)).toBeDefined()
 })
 
 test('the ring drops its state about peers that gossip has forgotten', () => {
-  const { world, hosts } = founded(3, { seed: 7, make, settings: { tombstoneFloor: 1000 } })
+  const { world, hosts } = bootstrapCluster(3, {
+    seed: 7,
+    make: createNode,
+    settings: { tombstoneFloor: 1000 },
+  })
   for (let i = 4; i < 14; i++) {
-    const next = joiner(world, `n${i}`)
-    settle(world, [...hosts, next], isWhole([...hosts, next]))
-    part(world, next)
+    const next = startJoiningHost(world, `n${i}`)
+    waitForRingRecord(world, [...hosts, next], hasExactMembers([...hosts, next]))
+    leaveGracefully(world, next)
     world.run(2000)
   }
-  expect(ringOf(nth(hosts, 0)).peers.length).toBeLessThanOrEqual(8)
+  expect(getRingView(nth(hosts, 0)).peers.length).toBeLessThanOrEqual(8)
 })
 
 test('a node that restarts under a new identity contacts its former peers even if its seed list is full', () => {
-  const { world, hosts } = founded(3, { seed: 7, make })
+  const { world, hosts } = bootstrapCluster(3, { seed: 7, make: createNode })
   const paused = nth(hosts, 2)
   // Simulates a seed list that filled up with members from earlier restarts.
   const addresses = Array.from({ length: 64 }, (_, i) => `10.9.0.${i}:7946`)
   world.tell(paused, { kind: 'seeds', addresses })
   world.run(12_000)
   world.stall(paused, 20_000)
-  world.until(() => tales(world, 'self.reborn').length > 0, 40_000)
+  world.until(() => findEvents(world, 'self.reborn').length > 0, 40_000)
   const asked = paused.node?.seeds().map(({ address }) => address)
   expect(asked).toEqual(expect.arrayContaining([addresses[0], nth(hosts, 0).address]))
 })

@@ -1,30 +1,39 @@
 /** Tests the simulator's fault injection: each fault has the specified effect and duration. */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { inflict, plan, type Fault, type FaultStep } from '../../simulations/fault.js'
-import { formed, nth, seen, seenBy, tales, viewOf, whole, type Formed } from './story.js'
+import {
+  formCluster,
+  nth,
+  getObservedState,
+  listObservedStates,
+  findEvents,
+  getGossipView,
+  hasGossipConverged,
+  type FormedCluster,
+} from './cluster-helpers.js'
 
-function struck(seed: number, fault: Fault, span: number, count = 6): Formed {
-  const cluster = formed(count, { seed })
+function runWithFault(seed: number, fault: Fault, span: number, count = 6): FormedCluster {
+  const cluster = formCluster(count, { seed })
   inflict(cluster.world, fault)
   cluster.world.run(span)
   return cluster
 }
 
 test('a crash fault stops a host, and a start fault starts only stopped hosts (seed 1)', () => {
-  const { world, hosts } = struck(1, { kind: 'crash', nodes: ['n2'] }, 8000)
-  expect(new Set(seenBy(world, world.live, nth(hosts, 1)))).toEqual(new Set(['down']))
+  const { world, hosts } = runWithFault(1, { kind: 'crash', nodes: ['n2'] }, 8000)
+  expect(new Set(listObservedStates(world, world.live, nth(hosts, 1)))).toEqual(new Set(['down']))
   inflict(world, { kind: 'start', nodes: ['n2', 'n3'] })
   expect(nth(hosts, 1).life).toBe(2)
   expect(nth(hosts, 2).life).toBe(1)
-  expect(world.until(() => whole(world), 8000)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 8000)).toBeDefined()
 })
 
 test.each([
   { kind: 'crash', told: ['ended', 'refused'] },
   { kind: 'outage', told: ['lost'] },
 ] as const)('after a $kind connections are $told (seed 6)', ({ kind, told }) => {
-  const { world, hosts } = formed(3, { seed: 6 })
+  const { world, hosts } = formCluster(3, { seed: 6 })
   const { address } = nth(hosts, 1)
   const endings: string[] = []
   const { node } = nth(hosts, 0)
@@ -36,30 +45,30 @@ test.each([
   }
   inflict(world, { kind, nodes: ['n2'] })
   world.run(8000)
-  expect(seen(world, nth(hosts, 0), nth(hosts, 1))).toBe('down')
+  expect(getObservedState(world, nth(hosts, 0), nth(hosts, 1))).toBe('down')
   expect([...new Set(endings)].sort()).toEqual(told)
 })
 
 describe('a restart fault', () => {
   test('with its disk is a new generation of the same node (seed 2)', () => {
-    const { world, hosts } = struck(2, { kind: 'restart', nodes: ['n2'], disk: 'kept' }, 5000)
-    expect(viewOf(world, nth(hosts, 0)).members).toHaveLength(6)
-    expect(whole(world)).toBe(true)
+    const { world, hosts } = runWithFault(2, { kind: 'restart', nodes: ['n2'], disk: 'kept' }, 5000)
+    expect(getGossipView(world, nth(hosts, 0)).members).toHaveLength(6)
+    expect(hasGossipConverged(world)).toBe(true)
   })
 
   test('without its disk gives the node a new host ID (seed 3)', () => {
-    const cluster = formed(6, { seed: 3 })
+    const cluster = formCluster(6, { seed: 3 })
     const { hostId } = nth(cluster.hosts, 1)
     inflict(cluster.world, { kind: 'restart', nodes: ['n2'], disk: 'lost' })
     cluster.world.run(8000)
     expect(nth(cluster.hosts, 1).hostId).not.toBe(hostId)
-    const known = viewOf(cluster.world, nth(cluster.hosts, 0)).members
+    const known = getGossipView(cluster.world, nth(cluster.hosts, 0)).members
     expect(known.find((member) => member.hostId === hostId)?.liveness).toBe('down')
     expect(known).toHaveLength(7)
   })
 
   test('with an old disk loses the writes made since (seed 4)', () => {
-    const { world, hosts } = formed(6, { seed: 4 })
+    const { world, hosts } = formCluster(6, { seed: 4 })
     const host = nth(hosts, 1)
     inflict(world, { kind: 'restart', nodes: ['n2'], disk: 'kept' })
     world.run(5000)
@@ -68,11 +77,11 @@ describe('a restart fault', () => {
     inflict(world, { kind: 'restart', nodes: ['n2'], disk: 'old' })
     expect(host.disk.has('later')).toBe(false)
     expect(host.disk.size).toBe(kept)
-    expect(world.until(() => whole(world), 8000)).toBeDefined()
+    expect(world.until(() => hasGossipConverged(world), 8000)).toBeDefined()
   })
 
   test('with a previously lost disk restores the former host ID (seed 16)', () => {
-    const { world, hosts } = formed(6, { seed: 16 })
+    const { world, hosts } = formCluster(6, { seed: 16 })
     const host = nth(hosts, 1)
     const { hostId, disk } = host
     inflict(world, { kind: 'restart', nodes: ['n2'], disk: 'lost' })
@@ -81,35 +90,37 @@ describe('a restart fault', () => {
     expect(host.hostId).toBe(hostId)
     expect(host.disk).toBe(disk)
     world.run(8000)
-    expect(seen(world, nth(hosts, 0), host)).toBe('up')
+    expect(getObservedState(world, nth(hosts, 0), host)).toBe('up')
   })
 })
 
 test('a readdress fault moves a node, and peers learn the new address (seed 5)', () => {
-  const { world, hosts } = struck(5, { kind: 'readdress', nodes: ['n3'] }, 6000)
+  const { world, hosts } = runWithFault(5, { kind: 'readdress', nodes: ['n3'] }, 6000)
   const host = nth(hosts, 2)
   expect(host.address).toBe('10.16.0.2:7946')
-  const known = viewOf(world, nth(hosts, 0)).members.find(({ name }) => name === 'n3')
+  const known = getGossipView(world, nth(hosts, 0)).members.find(({ name }) => name === 'n3')
   expect(known?.address).toBe(host.address)
 })
 
 test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
-  const { world, hosts } = formed(6, { seed: 6 })
+  const { world, hosts } = formCluster(6, { seed: 6 })
   inflict(world, { kind: 'publish', node: 'n1', key: 'role', value: 'é' })
   inflict(world, { kind: 'leave', nodes: ['n2'] })
   inflict(world, { kind: 'ban', node: 'n3', as: 'removed', by: 'n1' })
   world.run(5000)
   const [teller, left, banned, other] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2), nth(hosts, 5)]
-  expect(seen(world, other, left)).toBe('left')
-  expect(seen(world, other, banned)).toBe('removed')
-  const facts = viewOf(world, other).members.find(({ hostId }) => hostId === teller.hostId)?.facts
+  expect(getObservedState(world, other, left)).toBe('left')
+  expect(getObservedState(world, other, banned)).toBe('removed')
+  const facts = getGossipView(world, other).members.find(
+    ({ hostId }) => hostId === teller.hostId,
+  )?.facts
   expect(facts?.find(({ key }) => key === 'role')?.value).toEqual(new Uint8Array([0xc3, 0xa9]))
 })
 
 test('a blink fault pauses a node repeatedly (seed 7)', () => {
   const fault: Fault = { kind: 'blink', nodes: ['n2'], stop: 1900, run: 100, span: 8000 }
-  const { world } = struck(7, fault, 9000)
-  const stalls = tales(world, 'node.stalled')
+  const { world } = runWithFault(7, fault, 9000)
+  const stalls = findEvents(world, 'node.stalled')
   expect(stalls.length).toBeGreaterThan(2)
   expect(new Set(stalls.map(({ by }) => by))).toEqual(new Set(['n2']))
 })
@@ -118,13 +129,13 @@ describe('network faults', () => {
   test('cut drops traffic in one direction for the given span (seed 8)', () => {
     const all = ['n1', 'n2', 'n4', 'n5', 'n6']
     const fault: Fault = { kind: 'cut', from: ['n3'], to: all, span: 12_000 }
-    const { world, hosts } = struck(8, fault, 12_000)
-    expect(new Set(seenBy(world, hosts, nth(hosts, 2)))).toEqual(new Set(['down']))
-    expect(world.until(() => whole(world), 8000)).toBeDefined()
+    const { world, hosts } = runWithFault(8, fault, 12_000)
+    expect(new Set(listObservedStates(world, hosts, nth(hosts, 2)))).toEqual(new Set(['down']))
+    expect(world.until(() => hasGossipConverged(world), 8000)).toBeDefined()
   })
 
   test('flipflop alternates between a cut and a working link (seed 9)', () => {
-    const { world, hosts } = formed(6, { seed: 9 })
+    const { world, hosts } = formCluster(6, { seed: 9 })
     const since = world.now
     let sent = 0
     let arrived = 0
@@ -150,11 +161,11 @@ describe('network faults', () => {
   })
 
   test('lag delays traffic in one direction only (seed 11)', () => {
-    const { world } = formed(2, { seed: 11 })
-    const took = (from: string, to: string): number => {
+    const { world } = formCluster(2, { seed: 11 })
+    const measureLatency = (from: string, to: string): number => {
       const sent = world.now
       let heard = NaN
-      const node = known(world.host(to).node, to)
+      const node = assertDefined(world.host(to).node, to)
       node.receive = () => {
         heard = world.now - sent
         return []
@@ -166,37 +177,37 @@ describe('network faults', () => {
       return heard
     }
     inflict(world, { kind: 'lag', from: ['n1'], to: ['n2'], by: 500, span: 1000 })
-    expect(took('n1', 'n2')).toBeGreaterThan(500)
-    expect(took('n2', 'n1')).toBeLessThan(100)
+    expect(measureLatency('n1', 'n2')).toBeGreaterThan(500)
+    expect(measureLatency('n2', 'n1')).toBeLessThan(100)
   })
 
   test('echo duplicates a fraction of the frames sent to a host (seed 12)', () => {
-    const { world } = formed(2, { seed: 12 })
+    const { world } = formCluster(2, { seed: 12 })
     const [one, other] = [world.host('n1'), world.host('n2')]
-    const came: number[] = []
-    known(other.node, 'n2').receive = (_, bytes, via) => {
-      if (via === 'stream') came.push(bytes[0] ?? 0)
+    const received: number[] = []
+    assertDefined(other.node, 'n2').receive = (_, bytes, via) => {
+      if (via === 'stream') received.push(bytes[0] ?? 0)
       return []
     }
     inflict(world, { kind: 'echo', nodes: ['n2'], share: 0.5, late: 200, span: 1000 })
     for (let value = 0; value < 40; value++)
       world.drive(one, () => [{ kind: 'stream', to: other.address, bytes: Uint8Array.of(value) }])
     world.run(1000)
-    expect(new Set(came).size).toBe(40)
-    expect(came.length).toBeGreaterThan(50)
-    expect(came.length).toBeLessThan(70)
+    expect(new Set(received).size).toBe(40)
+    expect(received.length).toBeGreaterThan(50)
+    expect(received.length).toBeLessThan(70)
   })
 
   test('partition keeps all unlisted nodes on one side (seed 10)', () => {
     const fault: Fault = { kind: 'partition', sides: [['n1', 'n2']], span: 20_000 }
-    const { world, hosts } = struck(10, fault, 20_000)
-    expect(whole(world, hosts.slice(0, 2))).toBe(true)
-    expect(whole(world, hosts.slice(2))).toBe(true)
-    expect(world.until(() => whole(world), 8000)).toBeDefined()
+    const { world, hosts } = runWithFault(10, fault, 20_000)
+    expect(hasGossipConverged(world, hosts.slice(0, 2))).toBe(true)
+    expect(hasGossipConverged(world, hosts.slice(2))).toBe(true)
+    expect(world.until(() => hasGossipConverged(world), 8000)).toBeDefined()
   })
 
   test("lossy drops a fraction of one host's outgoing traffic (seed 11)", () => {
-    const { world, hosts } = formed(6, { seed: 11 })
+    const { world, hosts } = formCluster(6, { seed: 11 })
     inflict(world, { kind: 'lossy', nodes: ['n2'], way: 'out', share: 0.8, span: 5000 })
     const { barriers } = world.network
     const micros = world.now * 1000
@@ -207,7 +218,7 @@ describe('network faults', () => {
   })
 
   test('link temporarily overrides the delay between two datacenters', () => {
-    const { world } = formed(3, { seed: 12 })
+    const { world } = formCluster(3, { seed: 12 })
     const { links } = world.network
     const link = { delay: { kind: 'constant', of: 50 } } as const
     inflict(world, { kind: 'link', between: ['dc1', 'dc2'], link, span: 1000 })
@@ -218,7 +229,7 @@ describe('network faults', () => {
   })
 
   test('link temporarily adds loss from one node to another, in one direction', () => {
-    const { world, hosts } = formed(3, { seed: 14 })
+    const { world, hosts } = formCluster(3, { seed: 14 })
     const { links } = world.network
     const [one, two, three] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
     const losses = (): number[] =>
@@ -232,16 +243,16 @@ describe('network faults', () => {
 })
 
 test('a disk fault fails writes for the given span (seed 13)', () => {
-  const { world } = formed(4, { seed: 13 })
+  const { world } = formCluster(4, { seed: 13 })
   inflict(world, { kind: 'disk', nodes: ['n2'], storing: 'fails', span: 2000 })
   inflict(world, { kind: 'rejoin', nodes: ['n2'] })
   world.run(3000)
-  expect(tales(world, 'store.failed').map(({ by }) => by)).toContain('n2')
+  expect(findEvents(world, 'store.failed').map(({ by }) => by)).toContain('n2')
   expect(world.host('n2').storing).toBe('works')
 })
 
 test('a slow disk keeps writes in order, and a crash loses pending writes (seed 15)', () => {
-  const { world } = formed(2, { seed: 15 })
+  const { world } = formCluster(2, { seed: 15 })
   const host = world.host('n2')
   inflict(world, { kind: 'writes', nodes: ['n2'], most: 500, span: 1000 })
   const written: string[] = []
@@ -265,7 +276,7 @@ test('a slow disk keeps writes in order, and a crash loses pending writes (seed 
 })
 
 test('a fault script applies its steps at their scheduled times (seed 14)', () => {
-  const { world, hosts } = formed(4, { seed: 14 })
+  const { world, hosts } = formCluster(4, { seed: 14 })
   const from = world.now
   const steps: readonly FaultStep[] = [
     { at: from + 1000, fault: { kind: 'crash', nodes: ['n2'] } },
@@ -273,10 +284,11 @@ test('a fault script applies its steps at their scheduled times (seed 14)', () =
     { at: from + 2000, fault: { kind: 'crash', nodes: ['n3'] } },
   ]
   plan(world, steps)
-  const lives = (): string => hosts.map(({ node }) => (node === undefined ? '-' : '+')).join('')
+  const formatLiveness = (): string =>
+    hosts.map(({ node }) => (node === undefined ? '-' : '+')).join('')
   const seenAt = [500, 1000, 1000].map((span) => {
     world.run(span)
-    return lives()
+    return formatLiveness()
   })
   expect(seenAt).toEqual(['++++', '+-++', '++-+'])
 })

@@ -6,7 +6,12 @@ import { describe, expect, test } from '@jest/globals'
 import { scramble } from '../../src/base/random.js'
 import { World, type WorldOptions } from '../../simulations/world.js'
 import { Node } from '../../src/cluster/node.js'
-import { digests, tales, viewOf, whole } from './story.js'
+import {
+  listDistinctDigests,
+  findEvents,
+  getGossipView,
+  hasGossipConverged,
+} from './cluster-helpers.js'
 
 const sizes = [1, 2, 3, 4, 5, 12]
 const seeds = [1, 2, 3]
@@ -15,25 +20,25 @@ describe.each(seeds)('with seed %i', (seed) => {
   test.each(sizes)('%i agents form a cluster within three seconds', (count) => {
     const world = new World({ seed })
     const hosts = world.boot(count)
-    expect(world.until(() => whole(world), 3000)).toBeDefined()
+    expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
     world.run(10_000)
-    expect(whole(world)).toBe(true)
-    expect(digests(world)).toHaveLength(1)
-    expect(viewOf(world, hosts[0] ?? world.add('none')).members).toHaveLength(count)
-    expect(tales(world, 'member.suspect')).toEqual([])
-    expect(tales(world, 'member.down')).toEqual([])
+    expect(hasGossipConverged(world)).toBe(true)
+    expect(listDistinctDigests(world)).toHaveLength(1)
+    expect(getGossipView(world, hosts[0] ?? world.add('none')).members).toHaveLength(count)
+    expect(findEvents(world, 'member.suspect')).toEqual([])
+    expect(findEvents(world, 'member.down')).toEqual([])
   })
 })
 
 test('fifty agents form a cluster with at most two view changes per node on average (seed 4)', () => {
   const world = new World({ seed: 4 })
   world.boot(50)
-  expect(world.until(() => whole(world), 3000, 250)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 3000, 250)).toBeDefined()
   world.run(6000)
-  const views = tales(world, 'view.changed')
+  const views = findEvents(world, 'view.changed')
   expect(new Set(views.map(({ event }) => event.size)).size).toBeLessThanOrEqual(2)
   expect(views.length).toBeLessThanOrEqual(2 * 50)
-  expect(tales(world, 'member.suspect')).toEqual([])
+  expect(findEvents(world, 'member.suspect')).toEqual([])
 })
 
 test.each([11, 12, 13])(
@@ -41,7 +46,7 @@ test.each([11, 12, 13])(
   (seed) => {
     const world = new World({ seed, link: { loss: 0.1 } })
     world.boot(30)
-    expect(world.until(() => whole(world), 2000, 250)).toBeDefined()
+    expect(world.until(() => hasGossipConverged(world), 2000, 250)).toBeDefined()
   },
 )
 
@@ -56,7 +61,7 @@ test('agents that start one after the other find each other too (seed 5)', () =>
   })
   world.run(21_000)
   expect(world.live).toHaveLength(8)
-  expect(world.until(() => whole(world), 2000)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 2000)).toBeDefined()
 })
 
 test('every node emits view.changed for a single join within two seconds (seed 6)', () => {
@@ -67,42 +72,43 @@ test('every node emits view.changed for a single join within two seconds (seed 6
   const since = world.now
   world.start(late, [hosts[5]?.address ?? ''])
   world.run(2000)
-  const told = tales(world, 'view.changed', since).filter(({ by }) => by !== 'late')
+  const told = findEvents(world, 'view.changed', since).filter(({ by }) => by !== 'late')
   expect(told.map(({ event }) => event.joined)).toEqual(hosts.map(() => [late.hostId]))
 })
 
 /** Runs a scenario and hashes all its messages and events. */
-function traceOf(seed: number): { hash: number; messages: number } {
+function hashTrace(seed: number): { hash: number; messages: number } {
   const world = new World({ seed, link: { loss: 0.1, repeated: 0.05, late: 0.05 } })
   let hash = 0
   let messages = 0
   world.network.onSent = ({ at, from, to, bytes, via }) => {
     messages++
-    hash = textHash(hash, `${at} ${from.address} ${to} ${via}`)
+    hash = hashString(hash, `${at} ${from.address} ${to} ${via}`)
     hash = bytes.reduce((sum, byte) => (Math.imul(sum, 31) + byte) | 0, hash)
   }
   const hosts = world.boot(6)
   world.after(5000, () => hosts.slice(4).forEach((host) => world.crash(host)))
   world.run(15_000)
-  for (const { at, by, event } of world.told) hash = textHash(hash, `${at} ${by} ${say(event)}`)
+  for (const { at, by, event } of world.told)
+    hash = hashString(hash, `${at} ${by} ${serializeEvent(event)}`)
   return { hash, messages }
 }
 
-function say(event: object): string {
+function serializeEvent(event: object): string {
   return JSON.stringify(event)
 }
 
-function textHash(start: number, text: string): number {
+function hashString(start: number, text: string): number {
   let hash = start
   for (let i = 0; i < text.length; i++) hash = (Math.imul(hash, 31) + text.charCodeAt(i)) | 0
   return scramble(hash, text.length)
 }
 
 test('messages and events are determined by the seed (seeds 7 and 8)', () => {
-  const first = traceOf(7)
+  const first = hashTrace(7)
   expect(first.messages).toBeGreaterThan(200)
-  expect(traceOf(7)).toEqual(first)
-  expect(traceOf(8)).not.toEqual(first)
+  expect(hashTrace(7)).toEqual(first)
+  expect(hashTrace(8)).not.toEqual(first)
 })
 
 test("a node with a small datagram limit still accepts its peers' larger datagrams (seed 8)", () => {
@@ -120,5 +126,5 @@ test("a node with a small datagram limit still accepts its peers' larger datagra
     for (const key of ['a', 'b', 'c', 'd']) world.tell(host, { kind: 'publish', key, value })
   world.run(5000)
   world.start(world.add('small'), [hosts[1]?.address ?? ''])
-  expect(world.until(() => whole(world), 3000)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
 })

@@ -3,58 +3,67 @@
  * fits.
  */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { messageBytes } from '../../src/cluster/changes/message.js'
-import { NOTHING_RESTORED, ringKeys, voteBytes } from '../../src/cluster/durable-ring.js'
-import { clusterIdOf, type RingRecord } from '../../src/cluster/record/record.js'
+import { encodeRingMessage } from '../../src/cluster/changes/message.js'
+import { NOTHING_RESTORED, ringKeys, encodeAcceptorState } from '../../src/cluster/durable-ring.js'
+import { getClusterId, type RingRecord } from '../../src/cluster/record/record.js'
 import {
   decodeRecord,
   encodeRecord,
-  isUnreadable,
+  exceedsDecoderLimits,
   type EncodedRecord,
-} from '../../src/cluster/record/record-bytes.js'
+} from '../../src/cluster/record/record-codec.js'
 import {
-  epochOf,
-  founded,
-  intend,
-  joiner,
-  membersIn,
-  recordOf,
-  settle,
-  type Founded,
-} from './ring-story.js'
-import { nth, tales } from './story.js'
+  getRingEpoch,
+  bootstrapCluster,
+  submitChange,
+  startJoiningHost,
+  listRingMembers,
+  getRingRecord,
+  waitForRingRecord,
+  type BootstrappedCluster,
+} from './ring-helpers.js'
+import { nth, findEvents } from './cluster-helpers.js'
 
 /** The largest number of settings that the record decoder accepts. */
-const MOST = 4096
+const MAX_SETTINGS = 4096
 
-function settings(count: number): RingRecord['config'] {
+function createSettings(count: number): RingRecord['config'] {
   return Array.from({ length: count }, (_, i) => {
     return { name: `app.${String(i).padStart(5, '0')}`, value: '1' }
   })
 }
 
-function following({ record, digest }: EncodedRecord, more: Partial<RingRecord>): EncodedRecord {
+function createNextRecord(
+  { record, digest }: EncodedRecord,
+  more: Partial<RingRecord>,
+): EncodedRecord {
   const chained = {
     epoch: record.epoch + 1,
     parent: digest,
-    clusterId: clusterIdOf(record, digest),
+    clusterId: getClusterId(record, digest),
   }
-  return known(encodeRecord({ ...record, ...chained, ...more }), 'a record that fits')
+  return assertDefined(encodeRecord({ ...record, ...chained, ...more }), 'a record that fits')
 }
 
 /**
  * Bootstraps three nodes, then restarts them with a further record, containing `config`, written to
  * their disks.
  */
-function full(config: RingRecord['config'], write?: (held: EncodedRecord) => Uint8Array): Founded {
-  const { world, hosts } = founded(3, { seed: 1 })
+function restartWithConfig(
+  config: RingRecord['config'],
+  write?: (current: EncodedRecord) => Uint8Array,
+): BootstrappedCluster {
+  const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   world.run(5000)
   for (const host of hosts) world.crash(host)
   for (const host of hosts) {
-    const held = known(decodeRecord(known(host.disk.get(ringKeys.record), 'a record')), 'read')
-    const next = following(held, { config })
+    const current = assertDefined(
+      decodeRecord(assertDefined(host.disk.get(ringKeys.record), 'a record')),
+      'read',
+    )
+    const next = createNextRecord(current, { config })
     host.disk.set(ringKeys.record, next.bytes)
     if (write !== undefined) host.disk.set(ringKeys.vote, write(next))
   }
@@ -63,27 +72,27 @@ function full(config: RingRecord['config'], write?: (held: EncodedRecord) => Uin
 }
 
 test('at the settings limit, a further setting is rejected with advice, and other changes still work', () => {
-  const { world, hosts } = full(settings(MOST - 1))
+  const { world, hosts } = restartWithConfig(createSettings(MAX_SETTINGS - 1))
   const [first, second] = [nth(hosts, 0), nth(hosts, 1)]
   world.run(5000)
-  intend(world, first, { kind: 'configure', name: 'app.last', value: '1' })
-  settle(world, hosts, ({ config }) => config.length === MOST)
-  intend(world, first, { kind: 'configure', name: 'app.more', value: '1' })
-  const [refused] = tales(world, 'command.refused')
+  submitChange(world, first, { kind: 'configure', name: 'app.last', value: '1' })
+  waitForRingRecord(world, hosts, ({ config }) => config.length === MAX_SETTINGS)
+  submitChange(world, first, { kind: 'configure', name: 'app.more', value: '1' })
+  const [refused] = findEvents(world, 'command.refused')
   expect(refused?.event).toMatchObject({
     reason: expect.stringMatching(/more settings$/),
     steps: [{ do: 'mend' }],
   })
-  intend(world, second, { kind: 'configure', name: 'app.last', value: '' })
-  settle(world, hosts, ({ config }) => config.length === MOST - 1)
+  submitChange(world, second, { kind: 'configure', name: 'app.last', value: '' })
+  waitForRingRecord(world, hosts, ({ config }) => config.length === MAX_SETTINGS - 1)
 })
 
 /**
  * Encodes a record with one setting too many. Released versions could decide such a record; the
  * current encoder cannot produce it.
  */
-function tooLong(held: EncodedRecord): Uint8Array {
-  const { bytes } = following(held, { why: ['app.! is set to 1'] })
+function encodeOversizedRecord(current: EncodedRecord): Uint8Array {
+  const { bytes } = createNextRecord(current, { why: ['app.! is set to 1'] })
   const [count, more] = [Uint8Array.of(0x80, 0x20), Uint8Array.of(0x81, 0x20)]
   const at = Buffer.from(bytes).indexOf(
     Buffer.concat([count, Uint8Array.of(9), encodeUtf8('app.00000')]),
@@ -98,54 +107,62 @@ function tooLong(held: EncodedRecord): Uint8Array {
 }
 
 describe('a ring blocked by an accepted value that no node can decode', () => {
-  const accept = (held: EncodedRecord): Uint8Array => {
-    const ballot = { round: 7, by: nth(held.record.members, 0).hostId }
-    const accepted = { ballot, value: tooLong(held) }
-    const epoch = held.record.epoch + 1
-    return voteBytes({ ...NOTHING_RESTORED.vote, epoch, ballots: 99, promised: ballot, accepted })
+  const encodeAcceptedVote = (current: EncodedRecord): Uint8Array => {
+    const ballot = { round: 7, by: nth(current.record.members, 0).hostId }
+    const accepted = { ballot, value: encodeOversizedRecord(current) }
+    const epoch = current.record.epoch + 1
+    return encodeAcceptorState({
+      ...NOTHING_RESTORED.vote,
+      epoch,
+      ballots: 99,
+      promised: ballot,
+      accepted,
+    })
   }
 
   test('recovers with the current version, although all voters accepted the value', () => {
-    const { world, hosts } = full(settings(MOST), accept)
+    const { world, hosts } = restartWithConfig(createSettings(MAX_SETTINGS), encodeAcceptedVote)
     const first = nth(hosts, 0)
-    const value = known(first.disk.get(ringKeys.vote), 'a vote')
-    expect(value.length).toBeGreaterThan(MOST * 10)
+    const value = assertDefined(first.disk.get(ringKeys.vote), 'a vote')
+    expect(value.length).toBeGreaterThan(MAX_SETTINGS * 10)
     world.run(5000)
     const since = world.now
-    const before = epochOf(first)
-    intend(world, first, { kind: 'configure', name: 'autoReplace', value: 'true' })
+    const before = getRingEpoch(first)
+    submitChange(world, first, { kind: 'configure', name: 'autoReplace', value: 'true' })
     world.run(1000)
-    expect(tales(world, 'command.refused')).toHaveLength(1)
-    intend(world, first, { kind: 'configure', name: 'app.00000', value: '2' })
-    settle(world, hosts, ({ config }) => config[0]?.value === '2')
-    expect(recordOf(first).epoch).toBe(before + 1)
-    expect(tales(world, 'ring.proposed', since).length).toBeLessThan(5)
-    expect(tales(world, 'ring.unreadable').length).toBeGreaterThan(0)
+    expect(findEvents(world, 'command.refused')).toHaveLength(1)
+    submitChange(world, first, { kind: 'configure', name: 'app.00000', value: '2' })
+    waitForRingRecord(world, hosts, ({ config }) => config[0]?.value === '2')
+    expect(getRingRecord(first).epoch).toBe(before + 1)
+    expect(findEvents(world, 'ring.proposed', since).length).toBeLessThan(5)
+    expect(findEvents(world, 'ring.unreadable').length).toBeGreaterThan(0)
   })
 
   test('discards a value only if no version could decode it', () => {
-    const { hosts } = founded(1, { seed: 2 })
-    const held = known(nth(hosts, 0).node?.record, 'a record')
-    const longest = following(held, { config: settings(MOST) })
-    expect(isUnreadable(tooLong(longest))).toBe(true)
-    expect(decodeRecord(tooLong(longest))).toBeUndefined()
-    expect(isUnreadable(longest.bytes)).toBe(false)
-    expect(isUnreadable(longest.bytes.subarray(1))).toBe(false)
+    const { hosts } = bootstrapCluster(1, { seed: 2 })
+    const current = assertDefined(nth(hosts, 0).node?.record, 'a record')
+    const longest = createNextRecord(current, { config: createSettings(MAX_SETTINGS) })
+    expect(exceedsDecoderLimits(encodeOversizedRecord(longest))).toBe(true)
+    expect(decodeRecord(encodeOversizedRecord(longest))).toBeUndefined()
+    expect(exceedsDecoderLimits(longest.bytes)).toBe(false)
+    expect(exceedsDecoderLimits(longest.bytes.subarray(1))).toBe(false)
     // A newer version may use another format that some nodes can read and act on.
-    expect(isUnreadable(Uint8Array.of(9, ...tooLong(longest).subarray(1)))).toBe(false)
+    expect(
+      exceedsDecoderLimits(Uint8Array.of(9, ...encodeOversizedRecord(longest).subarray(1))),
+    ).toBe(false)
   })
 })
 
 test("a node emits ring.unreadable once if it cannot decode a peer's record", () => {
-  const { world, hosts } = founded(2, { seed: 4 })
+  const { world, hosts } = bootstrapCluster(2, { seed: 4 })
   const [n1, n2] = [nth(hosts, 0), nth(hosts, 1)]
   const clusterId = n2.node?.record?.digest ?? ''
   const head = { sender: n2.hostId, clusterId, epoch: 7, digest: clusterId, ballots: 1 }
   const body = { kind: 'records', records: [Uint8Array.of(9)] } as const
-  const bytes = known(messageBytes({ head, body }), 'a message that fits')
+  const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message that fits')
   for (let times = 0; times < 3; times++) world.inject(n1.address, n2.address, bytes, 'stream')
   world.run(1000)
-  const told = tales(world, 'ring.unreadable').map(({ by, event }) => [by, event.epoch])
+  const told = findEvents(world, 'ring.unreadable').map(({ by, event }) => [by, event.epoch])
   expect(told).toEqual([['n1', 7]])
 })
 
@@ -154,24 +171,27 @@ describe('a removed node that is no longer listed in the record', () => {
     ['one record', 1],
     ['many records', 5],
   ])('does not rejoin, and reports why, after missing %s', (_, missed) => {
-    const { world, hosts } = founded(4, { seed: 3 })
+    const { world, hosts } = bootstrapCluster(4, { seed: 3 })
     world.run(5000)
     const removed = nth(hosts, 3)
     const others = hosts.slice(0, 3)
     for (const host of hosts) world.crash(host)
     for (const host of others) {
-      let held = known(decodeRecord(known(host.disk.get(ringKeys.record), 'a record')), 'read')
-      const members = held.record.members.filter(({ hostId }) => hostId !== removed.hostId)
-      for (let i = 0; i < missed; i++) held = following(held, { members })
-      host.disk.set(ringKeys.record, held.bytes)
+      let current = assertDefined(
+        decodeRecord(assertDefined(host.disk.get(ringKeys.record), 'a record')),
+        'read',
+      )
+      const members = current.record.members.filter(({ hostId }) => hostId !== removed.hostId)
+      for (let i = 0; i < missed; i++) current = createNextRecord(current, { members })
+      host.disk.set(ringKeys.record, current.bytes)
     }
     for (const host of hosts) world.start(host, world.seedsOf(host))
     world.run(60_000)
     for (const host of [removed]) world.crash(host)
     world.start(removed, world.seedsOf(removed))
     world.run(60_000)
-    expect(membersIn(recordOf(nth(hosts, 0)))).toEqual(others.map(({ name }) => name))
-    const [told] = tales(world, 'ring.refused')
+    expect(listRingMembers(getRingRecord(nth(hosts, 0)))).toEqual(others.map(({ name }) => name))
+    const [told] = findEvents(world, 'ring.refused')
     expect(told).toMatchObject({
       by: removed.name,
       event: { steps: [{ do: 'join' }] },
@@ -180,12 +200,12 @@ describe('a removed node that is no longer listed in the record', () => {
 })
 
 test('a joined node does not mistake a delayed pre-join record for its removal', () => {
-  const { world, hosts } = founded(3, { seed: 4 })
+  const { world, hosts } = bootstrapCluster(3, { seed: 4 })
   const first = nth(hosts, 0)
-  const before = known(first.node?.record, 'a record')
-  const fresh = joiner(world, 'n4')
-  settle(world, [...hosts, fresh], ({ members }) => members.length === 4)
-  const { record, digest } = known(first.node?.record, 'a record')
+  const before = assertDefined(first.node?.record, 'a record')
+  const fresh = startJoiningHost(world, 'n4')
+  waitForRingRecord(world, [...hosts, fresh], ({ members }) => members.length === 4)
+  const { record, digest } = assertDefined(first.node?.record, 'a record')
   const head = {
     sender: first.hostId,
     clusterId: before.digest,
@@ -194,9 +214,9 @@ test('a joined node does not mistake a delayed pre-join record for its removal',
     ballots: 1,
   }
   const body = { kind: 'records', records: [before.bytes] } as const
-  const bytes = known(messageBytes({ head, body }), 'a message that fits')
+  const bytes = assertDefined(encodeRingMessage({ head, body }), 'a message that fits')
   world.inject(fresh.address, first.address, bytes, 'stream')
   world.run(1000)
-  expect(tales(world, 'ring.refused')).toEqual([])
+  expect(findEvents(world, 'ring.refused')).toEqual([])
   expect(fresh.node?.trusted).toBe(true)
 })

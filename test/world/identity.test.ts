@@ -1,25 +1,33 @@
 /** Tests conflicts between nodes that use the same name, address or host ID. */
 import { describe, expect, test } from '@jest/globals'
 import { seeds } from '../soak.js'
-import { formed, memberOf, nth, seenBy, tales, viewOf, whole } from './story.js'
+import {
+  formCluster,
+  findMemberView,
+  nth,
+  listObservedStates,
+  findEvents,
+  getGossipView,
+  hasGossipConverged,
+} from './cluster-helpers.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 
 test('two nodes with the same name both stay members, and every node reports the conflict once (seed 1)', () => {
-  const { world, hosts } = formed(4, { seed: 1 })
+  const { world, hosts } = formCluster(4, { seed: 1 })
   const twin = world.add('n2')
   world.start(twin, [nth(hosts, 0).address])
   world.run(10_000)
-  expect(whole(world)).toBe(true)
-  const conflicts = tales(world, 'name.conflict')
+  expect(hasGossipConverged(world)).toBe(true)
+  const conflicts = findEvents(world, 'name.conflict')
   expect(conflicts).toHaveLength(5)
   const ids = [nth(hosts, 1).hostId, twin.hostId].sort()
   for (const { event } of conflicts) expect(event.hostIds).toEqual(ids)
-  expect(tales(world, 'address.conflict')).toEqual([])
+  expect(findEvents(world, 'address.conflict')).toEqual([])
 })
 
 test('a name conflict is reported again if it recurs (seed 2)', () => {
-  const { world, hosts } = formed(3, { seed: 2 })
+  const { world, hosts } = formCluster(3, { seed: 2 })
   const twin = world.add('n2')
   world.start(twin, [nth(hosts, 0).address])
   world.run(8000)
@@ -27,11 +35,11 @@ test('a name conflict is reported again if it recurs (seed 2)', () => {
   world.run(8000)
   world.start(twin)
   world.run(8000)
-  expect(tales(world, 'name.conflict').filter(({ by }) => by === 'n1')).toHaveLength(2)
+  expect(findEvents(world, 'name.conflict').filter(({ by }) => by === 'n1')).toHaveLength(2)
 })
 
 describe.each(seeds(3, 4))("a node that advertises another node's address (seed %i)", (seed) => {
-  const { world, hosts } = formed(5, { seed })
+  const { world, hosts } = formCluster(5, { seed })
   const owner = nth(hosts, 1)
   const wrong = world.add('wrong')
   wrong.advertised = owner.address
@@ -40,7 +48,7 @@ describe.each(seeds(3, 4))("a node that advertises another node's address (seed 
   world.run(30_000)
 
   test('causes an address conflict event with both host IDs', () => {
-    const conflicts = tales(world, 'address.conflict', since)
+    const conflicts = findEvents(world, 'address.conflict', since)
     expect(conflicts.length).toBeGreaterThan(0)
     for (const { event } of conflicts) {
       expect(event.address).toBe(owner.address)
@@ -49,16 +57,16 @@ describe.each(seeds(3, 4))("a node that advertises another node's address (seed 
   })
 
   test('does not harm the owner of the address', () => {
-    const downs = tales(world, 'member.down', since).filter(({ by }) => by !== wrong.name)
+    const downs = findEvents(world, 'member.down', since).filter(({ by }) => by !== wrong.name)
     expect(downs.map(({ event }) => event.member.name).filter((name) => name !== 'wrong')).toEqual(
       [],
     )
-    expect(seenBy(world, hosts, owner)).toEqual(['up', 'up', 'up', 'up'])
+    expect(listObservedStates(world, hosts, owner)).toEqual(['up', 'up', 'up', 'up'])
   })
 })
 
 /** Adds a host with a copy of another host's data directory. */
-function copied(world: World, from: VirtualHost): VirtualHost {
+function cloneHost(world: World, from: VirtualHost): VirtualHost {
   const copy = world.add('copy')
   copy.hostId = from.hostId
   copy.disk = new Map(from.disk)
@@ -66,57 +74,57 @@ function copied(world: World, from: VirtualHost): VirtualHost {
 }
 
 describe.each(seeds(5, 6))('a data directory copied to another host (seed %i)', (seed) => {
-  const { world, hosts } = formed(5, { seed })
+  const { world, hosts } = formCluster(5, { seed })
   const original = nth(hosts, 3)
-  const copy = copied(world, original)
+  const copy = cloneHost(world, original)
   world.start(copy)
   world.run(10_000)
 
   test("stops the older instance, which reports the clone's address", () => {
-    const conflicts = tales(world, 'identity.conflict')
+    const conflicts = findEvents(world, 'identity.conflict')
     expect(conflicts.map(({ by }) => by)).toEqual([original.name])
     expect(conflicts[0]?.event.address).toBe(copy.address)
     expect(original.node).toBeUndefined()
   })
 
   test('leaves one member with that host id', () => {
-    expect(whole(world)).toBe(true)
-    expect(viewOf(world, nth(hosts, 0)).members).toHaveLength(5)
-    expect(memberOf(world, nth(hosts, 0), copy.hostId)?.address).toBe(copy.address)
+    expect(hasGossipConverged(world)).toBe(true)
+    expect(getGossipView(world, nth(hosts, 0)).members).toHaveLength(5)
+    expect(findMemberView(world, nth(hosts, 0), copy.hostId)?.address).toBe(copy.address)
   })
 })
 
 test('a clone with the same generation is detected by its address (seed 7)', () => {
-  const { world, hosts } = formed(4, { seed: 7 })
+  const { world, hosts } = formCluster(4, { seed: 7 })
   const original = nth(hosts, 2)
   world.crash(original)
   world.run(8000)
-  const copy = copied(world, original)
+  const copy = cloneHost(world, original)
   world.start(original)
   world.start(copy)
   world.run(15_000)
-  const conflicts = tales(world, 'identity.conflict').map(({ by }) => by)
+  const conflicts = findEvents(world, 'identity.conflict').map(({ by }) => by)
   expect(conflicts.length).toBeGreaterThanOrEqual(1)
   expect(world.live.length).toBeLessThanOrEqual(4)
 })
 
 test('a clone that starts later with the same generation, due to a slow clock, is detected (seed 7)', () => {
-  const { world, hosts } = formed(4, { seed: 7 })
+  const { world, hosts } = formCluster(4, { seed: 7 })
   const original = nth(hosts, 2)
   world.crash(original)
   world.run(8000)
-  const copy = copied(world, original)
+  const copy = cloneHost(world, original)
   world.start(original)
   world.run(10_000)
   copy.clockOff = -10_000
   world.start(copy, [nth(hosts, 0).address])
   world.run(10_000)
-  expect(tales(world, 'identity.conflict')).toHaveLength(1)
-  expect(whole(world)).toBe(true)
+  expect(findEvents(world, 'identity.conflict')).toHaveLength(1)
+  expect(hasGossipConverged(world)).toBe(true)
 })
 
 test('a node restored from a backup with a slow clock does not conflict with its own past (seed 8)', () => {
-  const { world, hosts } = formed(4, { seed: 8 })
+  const { world, hosts } = formCluster(4, { seed: 8 })
   const host = nth(hosts, 2)
   const backup = new Map(host.disk)
   world.crash(host)
@@ -129,6 +137,6 @@ test('a node restored from a backup with a slow clock does not conflict with its
   host.clockOff = -3_600_000
   world.start(host)
   world.run(10_000)
-  expect(tales(world, 'identity.conflict')).toEqual([])
-  expect(whole(world)).toBe(true)
+  expect(findEvents(world, 'identity.conflict')).toEqual([])
+  expect(hasGossipConverged(world)).toBe(true)
 })

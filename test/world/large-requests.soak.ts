@@ -3,29 +3,29 @@
  * fit one frame.
  */
 import { expect, test } from '@jest/globals'
-import { OWN_MAX } from '../../src/cluster/intent.js'
+import { MAX_REQUESTS_PER_NODE } from '../../src/cluster/change-request.js'
 import { SETTING_VALUE_BYTES } from '../../src/cluster/record/fields.js'
-import { founded, intend, ringOf } from './ring-story.js'
-import { nth, tales } from './story.js'
+import { bootstrapCluster, submitChange, getRingView } from './ring-helpers.js'
+import { nth, findEvents } from './cluster-helpers.js'
 
 test('a ring decides on more requests than fit into one proposal', () => {
-  const { world, hosts } = founded(32, { seed: 1 })
+  const { world, hosts } = bootstrapCluster(32, { seed: 1 })
   const value = 'x'.repeat(16_000)
   // Simulates a startup script that runs on every host.
   for (const host of hosts)
     for (const name of ['app.rules', 'app.schema'])
-      intend(world, host, { kind: 'configure', name, value })
+      submitChange(world, host, { kind: 'configure', name, value })
   const first = nth(hosts, 0)
-  const isOver = (): boolean => world.now > 5000 && ringOf(first).intents.length === 0
+  const isOver = (): boolean => world.now > 5000 && getRingView(first).intents.length === 0
   expect(world.until(isOver, 20_000, 100)).toBeDefined()
-  expect(ringOf(first).current?.record.config.map(({ name }) => name)).toEqual(['app.rules', 'app.schema']) // prettier-ignore
+  expect(getRingView(first).current?.record.config.map(({ name }) => name)).toEqual(['app.rules', 'app.schema']) // prettier-ignore
 })
 
 test('updating pending requests with larger values is rejected once they exceed their storage limit', () => {
-  const { world, hosts } = founded(1, { seed: 1 })
+  const { world, hosts } = bootstrapCluster(1, { seed: 1 })
   for (const value of ['x', 'y'.repeat(SETTING_VALUE_BYTES)])
-    for (let i = 0; i < OWN_MAX; i++)
-      intend(world, nth(hosts, 0), { kind: 'configure', name: `app.n${i}`, value })
-  const refused = tales(world, 'command.refused').map(({ event }) => event.reason)
+    for (let i = 0; i < MAX_REQUESTS_PER_NODE; i++)
+      submitChange(world, nth(hosts, 0), { kind: 'configure', name: `app.n${i}`, value })
+  const refused = findEvents(world, 'command.refused').map(({ event }) => event.reason)
   expect(new Set(refused)).toEqual(new Set(['this agent has too many pending change requests']))
 })

@@ -5,8 +5,8 @@
 import { expect, test } from '@jest/globals'
 import { ringed } from '../../simulations/ringed.js'
 import { sample } from '../soak.js'
-import { nth } from './story.js'
-import { recordOf, settle, recordedReasons } from './ring-story.js'
+import { nth } from './cluster-helpers.js'
+import { getRingRecord, waitForRingRecord, listRecordedReasons } from './ring-helpers.js'
 
 const nodes = sample(100, 52)
 
@@ -14,9 +14,9 @@ test('a join into a large ring completes within 8 s, in three records', () => {
   const world = ringed({ nodes })
   world.run(5000)
   world.start(world.add('late', { rack: 'rack1' }), world.seedsOf(nth(world.hosts, nodes - 1)))
-  const took = settle(world, world.hosts, ({ members }) => members.length === nodes + 1)
+  const took = waitForRingRecord(world, world.hosts, ({ members }) => members.length === nodes + 1)
   expect(took).toBeLessThan(8000)
-  expect(recordedReasons(world)).toMatchObject([
+  expect(listRecordedReasons(world)).toMatchObject([
     { code: 'join.started', node: 'late', tokens: 16 },
     { code: 'move.reading-new', nodes: ['late'] },
     { code: 'move.completed', nodes: ['late'] },
@@ -26,13 +26,18 @@ test('a join into a large ring completes within 8 s, in three records', () => {
 test('a dead committee member is replaced even if no other change is pending', () => {
   const world = ringed({ nodes })
   world.run(5000)
-  const { committee } = recordOf(nth(world.hosts, 0))
-  const seated = nth(committee, 0)
-  const [dead] = world.hosts.filter(({ hostId }) => hostId === seated)
+  const { committee } = getRingRecord(nth(world.hosts, 0))
+  const committeeMember = nth(committee, 0)
+  const [dead] = world.hosts.filter(({ hostId }) => hostId === committeeMember)
   if (dead !== undefined) world.crash(dead)
-  settle(world, world.live, (record) => !record.committee.includes(seated), 40_000)
-  expect(recordedReasons(world)).toEqual([{ code: 'ring-voters.replaced', count: 1 }])
-  expect(recordOf(nth(world.live, 0)).moves).toEqual([])
+  waitForRingRecord(
+    world,
+    world.live,
+    (record) => !record.committee.includes(committeeMember),
+    40_000,
+  )
+  expect(listRecordedReasons(world)).toEqual([{ code: 'ring-voters.replaced', count: 1 }])
+  expect(getRingRecord(nth(world.live, 0)).moves).toEqual([])
 })
 
 test('with autoReplace, nodes of one rack that crash together are removed in one change', () => {
@@ -46,10 +51,16 @@ test('with autoReplace, nodes of one rack that crash together are removed in one
   const ofOneRack = world.hosts.filter(({ rack }) => rack === 'rack0').slice(0, 10)
   for (const host of ofOneRack) world.crash(host)
   world.run(290_000)
-  const prepared = () => recordedReasons(world).filter((reason) => reason.code === 'remove.started')
-  expect(prepared()).toEqual([])
-  settle(world, world.live, ({ members }) => members.length === few - ofOneRack.length, 60_000)
-  expect(prepared()).toHaveLength(1)
-  const removed = recordOf(nth(world.live, 0)).banned.map(({ name }) => name)
+  const listRemovals = () =>
+    listRecordedReasons(world).filter((reason) => reason.code === 'remove.started')
+  expect(listRemovals()).toEqual([])
+  waitForRingRecord(
+    world,
+    world.live,
+    ({ members }) => members.length === few - ofOneRack.length,
+    60_000,
+  )
+  expect(listRemovals()).toHaveLength(1)
+  const removed = getRingRecord(nth(world.live, 0)).banned.map(({ name }) => name)
   expect(removed.sort()).toEqual(ofOneRack.map(({ name }) => name).sort())
 })

@@ -3,10 +3,20 @@
  * and do not resurrect the node.
  */
 import { describe, expect, test } from '@jest/globals'
-import { tagOf } from '../../src/gossip/identity.js'
+import { computeInstanceId } from '../../src/gossip/identity.js'
 import { seeds } from '../soak.js'
-import { letter } from './letters.js'
-import { formed, memberOf, namesOf, nth, seen, seenBy, tales, viewOf, whole } from './story.js'
+import { encodeCraftedMessage } from './crafted-messages.js'
+import {
+  formCluster,
+  findMemberView,
+  listHostNames,
+  nth,
+  getObservedState,
+  listObservedStates,
+  findEvents,
+  getGossipView,
+  hasGossipConverged,
+} from './cluster-helpers.js'
 
 describe.each([
   [2, 1],
@@ -14,189 +24,190 @@ describe.each([
   [5, 3],
   [30, 4],
 ])('one of %i leaves (seed %i)', (count, seed) => {
-  const { world, hosts } = formed(count, { seed })
+  const { world, hosts } = formCluster(count, { seed })
   const leaver = nth(hosts, count - 1)
   const since = world.now
   world.tell(leaver, { kind: 'leave' })
   world.run(10)
-  const early = tales(world, 'member.left', since)
+  const early = findEvents(world, 'member.left', since)
   world.run(12_000)
 
   test('every peer is notified directly within 10 ms', () => {
-    expect(early.map(({ by }) => by).sort()).toEqual(namesOf(world.live))
+    expect(early.map(({ by }) => by).sort()).toEqual(listHostNames(world.live))
   })
 
   test('the node emits self.left and stops', () => {
-    expect(tales(world, 'self.left', since).map(({ event }) => event.drained)).toEqual([false])
+    expect(findEvents(world, 'self.left', since).map(({ event }) => event.drained)).toEqual([false])
     expect(leaver.node).toBeUndefined()
   })
 
   test('peers mark the node left, without suspecting it or marking it down', () => {
-    expect(tales(world, 'member.suspect', since)).toEqual([])
-    expect(tales(world, 'member.down', since)).toEqual([])
-    expect(tales(world, 'cut.detected', since)).toEqual([])
-    expect(new Set(seenBy(world, world.live, leaver))).toEqual(new Set(['left']))
+    expect(findEvents(world, 'member.suspect', since)).toEqual([])
+    expect(findEvents(world, 'member.down', since)).toEqual([])
+    expect(findEvents(world, 'cut.detected', since)).toEqual([])
+    expect(new Set(listObservedStates(world, world.live, leaver))).toEqual(new Set(['left']))
   })
 })
 
 test('all peers learn of a leave although three in ten packets are lost (seed 5)', () => {
-  const { world, hosts } = formed(12, { seed: 5 })
+  const { world, hosts } = formCluster(12, { seed: 5 })
   const { link } = world.network.links
   world.network.links.link = { ...link, loss: 0.3 }
   const leaver = nth(hosts, 6)
   world.tell(leaver, { kind: 'leave' })
   world.run(10_000)
-  expect(new Set(seenBy(world, world.live, leaver))).toEqual(new Set(['left']))
-  expect(tales(world, 'member.down')).toEqual([])
+  expect(new Set(listObservedStates(world, world.live, leaver))).toEqual(new Set(['left']))
+  expect(findEvents(world, 'member.down')).toEqual([])
 })
 
 test('the only peer learns of a leave even if the first leave message is lost (seed 12)', () => {
-  const { world, hosts } = formed(2, { seed: 12 })
-  const [witness, leaver] = [nth(hosts, 0), nth(hosts, 1)]
+  const { world, hosts } = formCluster(2, { seed: 12 })
+  const [observer, leaver] = [nth(hosts, 0), nth(hosts, 1)]
   world.network.passes = () => false
   world.tell(leaver, { kind: 'leave' })
   world.run(50)
   world.network.passes = () => true
   world.run(10_000)
-  expect(seen(world, witness, leaver)).toBe('left')
+  expect(getObservedState(world, observer, leaver)).toBe('left')
 })
 
 describe.each(seeds(6, 7))(
   'a node that missed a leave restarts with its stale view (seed %i)',
   (seed) => {
-    const { world, hosts } = formed(6, { seed })
-    const [leaver, ignorant] = [nth(hosts, 1), nth(hosts, 4)]
-    world.crash(ignorant)
+    const { world, hosts } = formCluster(6, { seed })
+    const [leaver, staleNode] = [nth(hosts, 1), nth(hosts, 4)]
+    world.crash(staleNode)
     world.run(8000)
     world.tell(leaver, { kind: 'leave' })
     world.run(8000)
     const since = world.now
-    world.start(ignorant)
+    world.start(staleNode)
     world.run(15_000)
 
     test('the stale view does not resurrect the departed node', () => {
-      const ups = tales(world, 'member.up', since).map(({ event }) => event.member.name)
+      const ups = findEvents(world, 'member.up', since).map(({ event }) => event.member.name)
       expect(ups).not.toContain(leaver.name)
-      expect(seenBy(world, world.live, leaver)).toEqual(world.live.map(() => 'left'))
+      expect(listObservedStates(world, world.live, leaver)).toEqual(world.live.map(() => 'left'))
     })
 
     test('the node rejoins from its persisted view and learns of the leave', () => {
-      expect(seen(world, ignorant, leaver)).toBe('left')
-      expect(whole(world)).toBe(true)
+      expect(getObservedState(world, staleNode, leaver)).toBe('left')
+      expect(hasGossipConverged(world)).toBe(true)
     })
   },
 )
 
 test('a node that left can restart with a new generation (seed 8)', () => {
-  const { world, hosts } = formed(5, { seed: 8 })
+  const { world, hosts } = formCluster(5, { seed: 8 })
   const leaver = nth(hosts, 2)
-  const before = memberOf(world, leaver, leaver.hostId)?.generation ?? 0
+  const before = findMemberView(world, leaver, leaver.hostId)?.generation ?? 0
   world.tell(leaver, { kind: 'leave' })
   world.run(5000)
   world.start(leaver)
-  expect(world.until(() => whole(world), 3000)).toBeDefined()
-  expect(memberOf(world, nth(hosts, 0), leaver.hostId)?.generation).toBeGreaterThan(before)
+  expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
+  expect(findMemberView(world, nth(hosts, 0), leaver.hostId)?.generation).toBeGreaterThan(before)
 })
 
 test('a node that left can rejoin in the same process without suspecting its peers (seed 9)', () => {
-  const { world, hosts } = formed(5, { seed: 9 })
+  const { world, hosts } = formCluster(5, { seed: 9 })
   const leaver = nth(hosts, 2)
   leaver.quits = false
   world.tell(leaver, { kind: 'leave' })
   world.run(60_000)
-  expect(seenBy(world, hosts, leaver)).toEqual(['left', 'left', 'left', 'left'])
+  expect(listObservedStates(world, hosts, leaver)).toEqual(['left', 'left', 'left', 'left'])
   const since = world.now
   world.tell(leaver, { kind: 'rejoin' })
-  expect(world.until(() => whole(world), 3000)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
   world.run(8000)
-  expect(tales(world, 'member.suspect', since)).toEqual([])
-  expect(tales(world, 'self.reborn', since).map(({ by }) => by)).toEqual([leaver.name])
-  expect(whole(world)).toBe(true)
+  expect(findEvents(world, 'member.suspect', since)).toEqual([])
+  expect(findEvents(world, 'self.reborn', since).map(({ by }) => by)).toEqual([leaver.name])
+  expect(hasGossipConverged(world)).toBe(true)
 })
 
 describe.each(seeds(10, 11))('a node that drains (seed %i)', (seed) => {
-  const { world, hosts } = formed(8, { seed })
+  const { world, hosts } = formCluster(8, { seed })
   const drained = nth(hosts, 5)
   const since = world.now
   world.tell(drained, { kind: 'drain' })
   world.run(1000)
-  const early = tales(world, 'member.down', since)
+  const early = findEvents(world, 'member.down', since)
   world.run(10_000)
 
   test('is marked down, not left, by all peers within a second', () => {
-    expect(early.map(({ by }) => by).sort()).toEqual(namesOf(world.live))
-    expect(new Set(seenBy(world, world.live, drained))).toEqual(new Set(['down']))
-    expect(tales(world, 'self.left', since).map(({ event }) => event.drained)).toEqual([true])
+    expect(early.map(({ by }) => by).sort()).toEqual(listHostNames(world.live))
+    expect(new Set(listObservedStates(world, world.live, drained))).toEqual(new Set(['down']))
+    expect(findEvents(world, 'self.left', since).map(({ event }) => event.drained)).toEqual([true])
   })
 
   test('comes back when it is started again', () => {
     world.start(drained)
-    expect(world.until(() => whole(world), 3000)).toBeDefined()
+    expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
     world.run(8000)
-    expect(whole(world)).toBe(true)
+    expect(hasGossipConverged(world)).toBe(true)
   })
 })
 
 test('the remaining node has a correct view after its only peer leaves (seed 12)', () => {
-  const { world, hosts } = formed(2, { seed: 12 })
+  const { world, hosts } = formCluster(2, { seed: 12 })
   world.tell(nth(hosts, 0), { kind: 'leave' })
   world.run(10_000)
-  expect(whole(world, [nth(hosts, 1)])).toBe(true)
+  expect(hasGossipConverged(world, [nth(hosts, 1)])).toBe(true)
 })
 
 describe.each(seeds(13, 14))(
   'a live node that is falsely rumored to have left (seed %i)',
   (seed) => {
-    const { world, hosts } = formed(5, { seed })
+    const { world, hosts } = formCluster(5, { seed })
     const [liar, host] = [nth(hosts, 0), nth(hosts, 3)]
-    const tag = (of: string): number => tagOf(of, memberOf(world, liar, of)?.generation ?? 0)
+    const tag = (of: string): number =>
+      computeInstanceId(of, findMemberView(world, liar, of)?.generation ?? 0)
     const about = tag(host.hostId)
-    const before = memberOf(world, liar, host.hostId)?.generation ?? 0
+    const before = findMemberView(world, liar, host.hostId)?.generation ?? 0
     const left = { kind: 'claim', about, state: 'left', incarnation: 0, accusers: [] } as const
     const sender = tag(liar.hostId)
     for (const other of hosts.slice(1, 3)) {
-      world.inject(other.address, liar.address, letter({ sender, rumors: [left] }))
+      world.inject(other.address, liar.address, encodeCraftedMessage({ sender, rumors: [left] }))
     }
     world.run(10_000)
 
     test('starts a new generation, which all peers accept', () => {
-      expect(tales(world, 'self.reborn').map(({ by }) => by)).toEqual([host.name])
-      expect(memberOf(world, liar, host.hostId)?.generation).toBeGreaterThan(before)
-      expect(whole(world)).toBe(true)
+      expect(findEvents(world, 'self.reborn').map(({ by }) => by)).toEqual([host.name])
+      expect(findMemberView(world, liar, host.hostId)?.generation).toBeGreaterThan(before)
+      expect(hasGossipConverged(world)).toBe(true)
     })
 
     test('persists that generation, so a restart uses a higher one', () => {
-      const now = memberOf(world, host, host.hostId)?.generation ?? 0
+      const now = findMemberView(world, host, host.hostId)?.generation ?? 0
       world.crash(host)
       world.start(host)
-      expect(world.until(() => whole(world), 3000)).toBeDefined()
-      expect(memberOf(world, liar, host.hostId)?.generation).toBeGreaterThan(now)
+      expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
+      expect(findMemberView(world, liar, host.hostId)?.generation).toBeGreaterThan(now)
     })
   },
 )
 
 test('after a generation change, a node monitors exactly the members that list it as an observer (seed 1)', () => {
-  const { world, hosts } = formed(12, { seed: 1 })
+  const { world, hosts } = formCluster(12, { seed: 1 })
   const reborn = nth(hosts, 4)
   world.tell(reborn, { kind: 'rejoin' })
   world.run(3000)
-  const { members } = viewOf(world, reborn)
+  const { members } = getGossipView(world, reborn)
   const observed = members.filter(({ phi }) => phi !== null)
-  const counting = members.filter(({ observers }) => observers.includes(reborn.hostId))
-  expect(observed.map(({ name }) => name)).toEqual(counting.map(({ name }) => name))
+  const expectedSubjects = members.filter(({ observers }) => observers.includes(reborn.hostId))
+  expect(observed.map(({ name }) => name)).toEqual(expectedSubjects.map(({ name }) => name))
 })
 
 test('the evidence log shows that a drained member announced its own shutdown (seed 1)', () => {
-  const { world, hosts } = formed(2, { seed: 1 })
+  const { world, hosts } = formCluster(2, { seed: 1 })
   const [stays, stops] = [nth(hosts, 0), nth(hosts, 1)]
-  const why = (): string | undefined => stays.node?.evidence(stops.hostId).at(-1)?.detail
+  const lastEvidence = (): string | undefined => stays.node?.evidence(stops.hostId).at(-1)?.detail
   world.tell(stops, { kind: 'drain' })
   world.run(1000)
-  expect(why()).toBe('it announced its shutdown')
+  expect(lastEvidence()).toBe('it announced its shutdown')
 })
 
 test('after a long outage, a member that had left is not retried as a seed (seed 1)', () => {
-  const { world, hosts } = formed(2, { seed: 1 })
+  const { world, hosts } = formCluster(2, { seed: 1 })
   const stays = nth(hosts, 0)
   world.tell(nth(hosts, 1), { kind: 'leave' })
   world.run(1000)
@@ -204,5 +215,5 @@ test('after a long outage, a member that had left is not retried as a seed (seed
   world.setClock(stays, 4 * 86_400_000)
   world.start(stays)
   world.run(10_000)
-  expect([viewOf(world, stays).seeds, tales(world, 'seed.silent')]).toEqual([[], []])
+  expect([getGossipView(world, stays).seeds, findEvents(world, 'seed.silent')]).toEqual([[], []])
 })

@@ -1,14 +1,17 @@
 /** Pins the protocol parameters that depend on cluster size, for clusters of 2 to 12 nodes. */
 import { describe, expect, test } from '@jest/globals'
 import { Writer } from '../../src/base/bytes.js'
-import { decode } from '../../src/gossip/wire/codec.js'
-import { ordersFor } from '../../src/gossip/probes/edges.js'
-import { NEWS, Rumors } from '../../src/gossip/dissemination/rumors.js'
-import { settingsFor } from '../../src/gossip/settings.js'
-import { confirmationsWanted, suspicionTime } from '../../src/gossip/detector/failure-detector.js'
-import { formed, viewOf } from './story.js'
+import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
+import { countHashRings } from '../../src/gossip/probes/monitored-peers.js'
+import { RUMOR_CONTENT, RumorQueue } from '../../src/gossip/dissemination/rumors.js'
+import { createGossipSettings } from '../../src/gossip/settings.js'
+import {
+  expectedConfirmations,
+  suspicionTimeout,
+} from '../../src/gossip/detector/failure-detector.js'
+import { formCluster, getGossipView } from './cluster-helpers.js'
 
-const settings = settingsFor('lan')
+const settings = createGossipSettings('lan')
 
 /**
  * Suspicion timeouts in milliseconds: `shortest` with all confirmations, `confirmed` with one,
@@ -32,22 +35,22 @@ test.each(table)(
   'timeouts, confirmations and retransmits have the expected values for $n nodes',
   ({ n, ...expected }) => {
     expect({
-      shortest: Math.round(suspicionTime(settings, n, 4)),
-      confirmed: Math.round(suspicionTime(settings, n, 2)),
-      longest: Math.round(suspicionTime(settings, n, 1)),
-      confirmations: confirmationsWanted(settings, n),
-      sends: sendsOf(n),
-      orders: ordersFor(settings, n),
+      shortest: Math.round(suspicionTimeout(settings, n, 4)),
+      confirmed: Math.round(suspicionTimeout(settings, n, 2)),
+      longest: Math.round(suspicionTimeout(settings, n, 1)),
+      confirmations: expectedConfirmations(settings, n),
+      sends: countRetransmits(n),
+      orders: countHashRings(settings, n),
     }).toEqual(expected)
   },
 )
 
 /** Returns how often a node sends one rumor. */
-function sendsOf(present: number): number {
-  const rumors = new Rumors(settings.retransmits)
-  rumors.spread(1, NEWS.state)
+function countRetransmits(present: number): number {
+  const rumors = new RumorQueue(settings.retransmits)
+  rumors.spread(1, RUMOR_CONTENT.state)
   let sends = 0
-  while (rumors.pending) {
+  while (rumors.hasPending) {
     sends += rumors.fill(new Writer(100), present, () => undefined)
     expect(sends).toBeLessThan(100)
   }
@@ -55,21 +58,21 @@ function sendsOf(present: number): number {
 }
 
 /** Long enough for stable averages: about 500 pings per host. */
-const SPAN = 300_000
+const DURATION_MS = 300_000
 
 describe.each([2, 3, 4, 5, 8, 12])('an idle cluster of %i (seed is N)', (n) => {
-  const { world, hosts } = formed(n, { seed: n })
+  const { world, hosts } = formCluster(n, { seed: n })
   let pings = 0
   let others = 0
   world.network.onSent = ({ bytes }) => {
-    const message = decode(bytes, 1400)
+    const message = decodeGossipMessage(bytes, 1400)
     if ('kind' in message) throw new Error('junk was sent')
     if (message.body.kind === 'ping') pings++
     else if (message.body.kind !== 'ack') others++
   }
-  world.run(SPAN)
+  world.run(DURATION_MS)
   const edges = hosts.map(
-    (host) => viewOf(world, host).members.filter(({ phi }) => phi !== null).length,
+    (host) => getGossipView(world, host).members.filter(({ phi }) => phi !== null).length,
   )
 
   test('each node monitors one to three peers, and all of them in a cluster of up to four', () => {
@@ -81,8 +84,8 @@ describe.each([2, 3, 4, 5, 8, 12])('an idle cluster of %i (seed is N)', (n) => {
     const mean = edges.reduce((sum, count) => sum + count, 0) / n
     // A monitored peer that is also the round's probe target is pinged only once.
     const expected = 1 + mean / 3 - mean / 3 / (n - 1)
-    expect((pings / n) * (1000 / SPAN)).toBeGreaterThan(0.95 * expected)
-    expect((pings / n) * (1000 / SPAN)).toBeLessThan(1.05 * expected)
+    expect((pings / n) * (1000 / DURATION_MS)).toBeGreaterThan(0.95 * expected)
+    expect((pings / n) * (1000 / DURATION_MS)).toBeLessThan(1.05 * expected)
     expect(others).toBe(0)
   })
 })

@@ -6,7 +6,15 @@ import { describe, expect, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
-import { calledDown, formed, nth, seenBy, tales, viewOf, whole } from './story.js'
+import {
+  listMarkedDown,
+  formCluster,
+  nth,
+  listObservedStates,
+  findEvents,
+  getGossipView,
+  hasGossipConverged,
+} from './cluster-helpers.js'
 
 /** Partitions the given hosts from all others. */
 function split(world: World, side: readonly VirtualHost[]): void {
@@ -24,34 +32,34 @@ describe.each([
   [12, 4, 4],
   [20, 10, 5],
 ])('%i agents of which %i are cut off for a minute (seed %i)', (count, apart, seed) => {
-  const { world, hosts } = formed(count, { seed })
+  const { world, hosts } = formCluster(count, { seed })
   const side = hosts.slice(0, apart)
   const rest = hosts.slice(apart)
   split(world, side)
   world.run(60_000)
-  const eachWhole = whole(world, side) && whole(world, rest)
+  const bothSidesConverged = hasGossipConverged(world, side) && hasGossipConverged(world, rest)
   const healed = world.now
   heal(world)
-  const took = world.until(() => whole(world), 5000, 100)
+  const took = world.until(() => hasGossipConverged(world), 5000, 100)
   world.run(10_000)
 
   test('each side sees its own members up and the others down', () => {
-    expect(eachWhole).toBe(true)
+    expect(bothSidesConverged).toBe(true)
   })
 
   test('views converge within five seconds after the partition heals', () => {
     expect(took).toBeDefined()
-    expect(whole(world)).toBe(true)
+    expect(hasGossipConverged(world)).toBe(true)
   })
 
   test('no node is marked down afterwards or needs a new generation', () => {
-    expect(calledDown(world, healed + 5000)).toEqual([])
-    expect(tales(world, 'self.reborn')).toEqual([])
+    expect(listMarkedDown(world, healed + 5000)).toEqual([])
+    expect(findEvents(world, 'self.reborn')).toEqual([])
   })
 })
 
 describe.each(seeds(6, 7))('a member that left or crashed during a partition (seed %i)', (seed) => {
-  const { world, hosts } = formed(9, { seed })
+  const { world, hosts } = formCluster(9, { seed })
   const side = hosts.slice(0, 4)
   const [leaver, victim] = [nth(hosts, 0), nth(hosts, 1)]
   split(world, side)
@@ -61,38 +69,38 @@ describe.each(seeds(6, 7))('a member that left or crashed during a partition (se
   world.run(20_000)
   heal(world)
   const healed = world.now
-  const took = world.until(() => whole(world), 5000, 100)
+  const took = world.until(() => hasGossipConverged(world), 5000, 100)
   world.run(20_000)
 
   test('is not resurrected by the other side', () => {
     expect(took).toBeDefined()
-    const ups = tales(world, 'member.up', healed).map(({ event }) => event.member.name)
+    const ups = findEvents(world, 'member.up', healed).map(({ event }) => event.member.name)
     expect(ups.filter((name) => [leaver.name, victim.name].includes(name))).toEqual([])
   })
 
   test('ends up left or down on every node', () => {
-    expect(new Set(seenBy(world, world.live, leaver))).toEqual(new Set(['left']))
-    expect(new Set(seenBy(world, world.live, victim))).toEqual(new Set(['down']))
-    expect(viewOf(world, nth(world.live, 0)).members).toHaveLength(9)
+    expect(new Set(listObservedStates(world, world.live, leaver))).toEqual(new Set(['left']))
+    expect(new Set(listObservedStates(world, world.live, victim))).toEqual(new Set(['down']))
+    expect(getGossipView(world, nth(world.live, 0)).members).toHaveLength(9)
   })
 })
 
 test('a three-way partition heals (seed 8)', () => {
-  const { world, hosts } = formed(12, { seed: 8 })
+  const { world, hosts } = formCluster(12, { seed: 8 })
   const part = (host: VirtualHost): number => hosts.indexOf(host) % 3
   world.network.passes = (from, to) => part(from) === part(to)
   world.run(40_000)
   heal(world)
-  expect(world.until(() => whole(world), 5000, 100)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 5000, 100)).toBeDefined()
 })
 
 test('views converge each time a partition recurs and heals at ten-second intervals (seed 9)', () => {
-  const { world, hosts } = formed(8, { seed: 9 })
+  const { world, hosts } = formCluster(8, { seed: 9 })
   for (let cycle = 0; cycle < 4; cycle++) {
     split(world, hosts.slice(0, 4))
     world.run(10_000)
     heal(world)
     world.run(10_000)
-    expect(whole(world)).toBe(true)
+    expect(hasGossipConverged(world)).toBe(true)
   }
 })

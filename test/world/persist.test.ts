@@ -3,69 +3,78 @@
  * failures.
  */
 import { describe, expect, test } from '@jest/globals'
-import { keys } from '../../src/gossip/table/durable.js'
+import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.js'
 import { World } from '../../simulations/world.js'
-import { formed, memberOf, nth, tales, viewOf, whole } from './story.js'
+import {
+  formCluster,
+  findMemberView,
+  nth,
+  findEvents,
+  getGossipView,
+  hasGossipConverged,
+} from './cluster-helpers.js'
 
 test('nothing is sent before the generation is stored (seeds 1 to 5)', () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     const world = new World({ seed })
     const early: string[] = []
     world.network.onSent = ({ from }) => {
-      if (!from.disk.has(keys.generation)) early.push(from.name)
+      if (!from.disk.has(GOSSIP_STORAGE_KEYS.generation)) early.push(from.name)
     }
     world.boot(4)
     world.run(3000)
     expect(early).toEqual([])
-    expect(whole(world)).toBe(true)
+    expect(hasGossipConverged(world)).toBe(true)
   }
 })
 
 test('a node whose disk hangs at startup sends nothing (seed 6)', () => {
-  const { world, hosts } = formed(3, { seed: 6 })
+  const { world, hosts } = formCluster(3, { seed: 6 })
   const stuck = world.add('stuck')
   stuck.storing = 'hangs'
   world.start(stuck, [nth(hosts, 0).address])
   world.run(10_000)
   expect(stuck.packetsSent).toBe(0)
-  expect(viewOf(world, stuck).started).toBe(false)
-  expect(whole(world, hosts)).toBe(true)
+  expect(getGossipView(world, stuck).started).toBe(false)
+  expect(hasGossipConverged(world, hosts)).toBe(true)
 })
 
 test('a node that cannot persist its generation sends nothing and emits store.failed (seed 7)', () => {
-  const { world, hosts } = formed(3, { seed: 7 })
+  const { world, hosts } = formCluster(3, { seed: 7 })
   const full = world.add('full')
   full.storing = 'fails'
   world.start(full, [nth(hosts, 0).address])
   world.run(10_000)
   expect(full.packetsSent).toBe(0)
-  expect(tales(world, 'store.failed').map(({ event }) => event.key)).toContain(keys.generation)
+  expect(findEvents(world, 'store.failed').map(({ event }) => event.key)).toContain(
+    GOSSIP_STORAGE_KEYS.generation,
+  )
   full.storing = 'works'
   world.run(5000)
   expect(full.packetsSent).toBe(0)
-  expect(whole(world, hosts)).toBe(true)
+  expect(hasGossipConverged(world, hosts)).toBe(true)
 })
 
 test('a disk failure after startup is reported and does not stop the node (seed 8)', () => {
-  const { world, hosts } = formed(3, { seed: 8 })
+  const { world, hosts } = formCluster(3, { seed: 8 })
   const host = nth(hosts, 0)
   host.storing = 'fails'
   world.start(world.add('late'), [nth(hosts, 1).address])
   world.run(5000)
-  expect(tales(world, 'store.failed').map(({ by }) => by)).toEqual([host.name])
-  expect(whole(world)).toBe(true)
+  expect(findEvents(world, 'store.failed').map(({ by }) => by)).toEqual([host.name])
+  expect(hasGossipConverged(world)).toBe(true)
 })
 
 test('failed member writes are retried after the disk recovers (seed 14)', () => {
-  const { world, hosts } = formed(3, { seed: 14 })
+  const { world, hosts } = formCluster(3, { seed: 14 })
   const [host, late] = [nth(hosts, 0), world.add('late')]
   host.storing = 'fails'
   world.start(late, [nth(hosts, 1).address])
   world.run(5000)
-  expect(host.disk.has(keys.member(late.hostId))).toBe(false)
+  expect(host.disk.has(GOSSIP_STORAGE_KEYS.member(late.hostId))).toBe(false)
   host.storing = 'works'
   world.run(10_000)
-  expect(host.disk.has(keys.member(late.hostId))).toBe(true)
+  expect(host.disk.has(GOSSIP_STORAGE_KEYS.member(late.hostId))).toBe(true)
 })
 
 describe.each([
@@ -73,42 +82,42 @@ describe.each([
   [-3_600_000, 10],
   [-1_700_000_000_000, 11],
 ])('a clock set back by %i ms over a restart (seed %i)', (clockOff, seed) => {
-  const { world, hosts } = formed(4, { seed })
+  const { world, hosts } = formCluster(4, { seed })
   const host = nth(hosts, 2)
-  const before = memberOf(world, host, host.hostId)?.generation ?? 0
+  const before = findMemberView(world, host, host.hostId)?.generation ?? 0
   world.crash(host)
   host.clockOff = clockOff
   world.start(host)
-  const took = world.until(() => whole(world), 3000)
+  const took = world.until(() => hasGossipConverged(world), 3000)
 
   test('still yields a higher generation, and the node rejoins', () => {
     expect(took).toBeDefined()
-    expect(memberOf(world, nth(hosts, 0), host.hostId)?.generation).toBe(before + 1)
+    expect(findMemberView(world, nth(hosts, 0), host.hostId)?.generation).toBe(before + 1)
   })
 })
 
 test('a node whose clock is a month ahead can join, but one ten years ahead is rejected (seed 12)', () => {
-  const { world, hosts } = formed(3, { seed: 12 })
+  const { world, hosts } = formCluster(3, { seed: 12 })
   const month = world.add('month')
   month.clockOff = 30 * 86_400_000
   world.start(month, [nth(hosts, 0).address])
-  expect(world.until(() => whole(world), 3000)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
   const decade = world.add('decade')
   decade.clockOff = 3650 * 86_400_000
   world.start(decade, [nth(hosts, 0).address])
   world.run(5000)
-  expect(memberOf(world, nth(hosts, 0), decade.hostId)).toBeUndefined()
-  expect(viewOf(world, nth(hosts, 0)).counters['junk.generation']).toBeGreaterThan(0)
+  expect(findMemberView(world, nth(hosts, 0), decade.hostId)).toBeUndefined()
+  expect(getGossipView(world, nth(hosts, 0)).counters['junk.generation']).toBeGreaterThan(0)
 })
 
 test('repeated crashes during the startup writes cause no identity conflict (seed 13)', () => {
-  const { world, hosts } = formed(4, { seed: 13 })
+  const { world, hosts } = formCluster(4, { seed: 13 })
   const host = nth(hosts, 3)
   for (let round = 0; round < 10; round++) {
     world.crash(host)
     world.start(host)
     world.run(0.1 * round)
   }
-  expect(world.until(() => whole(world), 3000)).toBeDefined()
-  expect(tales(world, 'identity.conflict')).toEqual([])
+  expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
+  expect(findEvents(world, 'identity.conflict')).toEqual([])
 })

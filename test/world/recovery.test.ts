@@ -3,21 +3,28 @@
  * other nodes are banned.
  */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { seeds } from '../soak.js'
-import { nth } from './story.js'
-import { epochOf, founded, keyspace, membersIn, recordOf, settle } from './ring-story.js'
+import { nth } from './cluster-helpers.js'
+import {
+  getRingEpoch,
+  bootstrapCluster,
+  createShopKeyspace,
+  listRingMembers,
+  getRingRecord,
+  waitForRingRecord,
+} from './ring-helpers.js'
 
 test.each(seeds(1, 2))(
   'two recovered survivors of five continue as the ring, and the other three cannot rejoin (seed %i)',
   (seed) => {
-    const { world, hosts } = founded(5, { seed })
-    keyspace(world, hosts)
+    const { world, hosts } = bootstrapCluster(5, { seed })
+    createShopKeyspace(world, hosts)
     world.run(3000)
     const survivors = hosts.slice(0, 2)
-    const before = known(nth(hosts, 0).node?.record, 'a record')
+    const before = assertDefined(nth(hosts, 0).node?.record, 'a record')
     for (const host of hosts) world.crash(host)
     const made = recoverRing(
       before,
@@ -28,17 +35,17 @@ test.each(seeds(1, 2))(
       host.disk.set(ringKeys.record, made.sealed.bytes)
       world.start(host, world.seedsOf(host))
     }
-    settle(world, survivors, (record) => membersIn(record).join() === 'n1,n2')
+    waitForRingRecord(world, survivors, (record) => listRingMembers(record).join() === 'n1,n2')
     expect(
-      recordOf(nth(hosts, 0))
+      getRingRecord(nth(hosts, 0))
         .banned.map(({ name }) => name)
         .sort(),
     ).toEqual(['n3', 'n4', 'n5'])
-    const after = epochOf(nth(hosts, 0))
+    const after = getRingEpoch(nth(hosts, 0))
     const others = hosts.slice(2)
     for (const host of others) world.start(host, world.seedsOf(host))
     world.run(30_000)
-    expect(survivors.map(epochOf)).toEqual([after, after])
+    expect(survivors.map(getRingEpoch)).toEqual([after, after])
     expect(others.flatMap(({ node }) => node?.record?.record.epoch ?? [])).not.toContain(after)
   },
 )

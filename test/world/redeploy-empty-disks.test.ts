@@ -3,10 +3,15 @@
  * soon as the previous one claims to be back, so any premature claim costs the ring its quorum.
  */
 import { expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
+import { assertDefined } from '../../src/base/assert.js'
 import type { Node } from '../../src/cluster/node.js'
 import { sample } from '../soak.js'
-import { founded, membersIn, recordOf, settle } from './ring-story.js'
+import {
+  bootstrapCluster,
+  listRingMembers,
+  getRingRecord,
+  waitForRingRecord,
+} from './ring-helpers.js'
 
 const POLL_INTERVAL_MS = 0.25
 
@@ -21,7 +26,7 @@ const allAreUpAndNormal: Gate = (node, now) => {
 const isReady: Gate = (node, now) => node.view(now).members.length > 1 && !node.isTakingOver
 
 function redeploy(seed: number, isBack: Gate): { resets: number | undefined; members: string[] } {
-  const { world, hosts } = founded(3, { seed })
+  const { world, hosts } = bootstrapCluster(3, { seed })
   world.run(5000)
   for (const host of hosts) {
     world.tell(host, { kind: 'drain' })
@@ -32,12 +37,15 @@ function redeploy(seed: number, isBack: Gate): { resets: number | undefined; mem
     const node = world.start(host, world.seedsOf(host))
     const isDone = (): boolean => isBack(node, world.now)
     // Poll frequently at first, when the node knows least and a premature claim is most likely.
-    known(world.until(isDone, 50, POLL_INTERVAL_MS) ?? world.until(isDone, 60_000, 5), 'its return')
+    assertDefined(
+      world.until(isDone, 50, POLL_INTERVAL_MS) ?? world.until(isDone, 60_000, 5),
+      'its return',
+    )
   }
-  settle(world, hosts, ({ locks }) => locks?.before.length === 0, 60_000)
-  const record = recordOf(known(hosts[0], 'a host'))
+  waitForRingRecord(world, hosts, ({ locks }) => locks?.before.length === 0, 60_000)
+  const record = getRingRecord(assertDefined(hosts[0], 'a host'))
   expect(record.banned.map(({ as }) => as)).toEqual(['replaced', 'replaced', 'replaced'])
-  return { resets: record.locks?.resets, members: membersIn(record) }
+  return { resets: record.locks?.resets, members: listRingMembers(record) }
 }
 
 const seeds = Array.from({ length: sample(50, 2) }, (_, index) => index + 1)

@@ -15,8 +15,8 @@ const STEPS = 12
  * Long enough for dead members to be removed, and for a new ring to wait out the previous ring's
  * leases.
  */
-const CALM = 60_000
-const HELD = 300
+const RECOVERY_TIMEOUT_MS = 60_000
+const MAX_HOLD_MS = 300
 
 interface Holder {
   readonly host: VirtualHost
@@ -24,15 +24,15 @@ interface Holder {
   readonly claim: number
 }
 
-class Redeploys {
+class RedeployScenario {
   readonly world: World
   readonly problems: string[] = []
   private readonly random: Random
-  private readonly copies: readonly VirtualHost[]
+  private readonly instances: readonly VirtualHost[]
   private readonly durable: ReadonlySet<VirtualHost>
   private readonly holders = new Set<Holder>()
-  private claims = 0
-  private token = 0
+  private lastRequestId = 0
+  private lastFencingToken = 0
   grants = 0
 
   constructor(seed: number) {
@@ -45,38 +45,40 @@ class Redeploys {
     })
     const { world, random } = this
     const count = random.pick([3, 3, 4, 5])
-    this.copies = Array.from({ length: count }, (_, index) => world.add(`n${index + 1}`))
+    this.instances = Array.from({ length: count }, (_, index) => world.add(`n${index + 1}`))
     // Instances with disks are a minority, so a quorum never depends on them.
-    this.durable = new Set(random.int(3) === 0 ? this.copies.slice(0, 1) : [])
+    this.durable = new Set(random.int(3) === 0 ? this.instances.slice(0, 1) : [])
     world.onTold = ({ by, event }) => {
       const host = world.host(by)
-      if (event.kind === 'lock.granted') this.granted(host, event.claim, event.token)
-      if (event.kind === 'lock.lost' || event.kind === 'lock.released') this.ended(event.claim)
+      if (event.kind === 'lock.granted') this.onGranted(host, event.claim, event.token)
+      if (event.kind === 'lock.lost' || event.kind === 'lock.released')
+        this.onLockEnded(event.claim)
     }
-    world.onStep = () => this.look()
+    world.onStep = () => this.checkMutualExclusion()
   }
 
-  private granted(host: VirtualHost, claim: number, token: number): void {
+  private onGranted(host: VirtualHost, claim: number, token: number): void {
     const { world } = this
     this.grants++
-    if (token <= this.token) this.problems.push(`${world.now}: token ${token} after ${this.token}`)
-    this.token = token
+    if (token <= this.lastFencingToken)
+      this.problems.push(`${world.now}: token ${token} after ${this.lastFencingToken}`)
+    this.lastFencingToken = token
     const holder = { host, node: host.node, claim }
     this.holders.add(holder)
-    world.after(this.random.between(0, HELD), () => {
+    world.after(this.random.between(0, MAX_HOLD_MS), () => {
       if (host.node !== holder.node || host.node === undefined) return
-      this.ended(claim)
+      this.onLockEnded(claim)
       world.tell(host, { kind: 'lock.release', claims: [claim] })
-      this.want(host)
+      this.requestLock(host)
     })
   }
 
-  private ended(claim: number): void {
+  private onLockEnded(claim: number): void {
     for (const holder of this.holders) if (holder.claim === claim) this.holders.delete(holder)
   }
 
   /** Paused holders are ignored, because they cannot act on the lock. */
-  private look(): void {
+  private checkMutualExclusion(): void {
     for (const holder of this.holders)
       if (holder.host.node !== holder.node) this.holders.delete(holder)
     if (this.holders.size < 2) return
@@ -88,21 +90,21 @@ class Redeploys {
       this.problems.push(`${this.world.now}: ${awake.map(({ host }) => host.name).join(' and ')}`)
   }
 
-  private want(host: VirtualHost): void {
-    const claims = [{ claim: ++this.claims, name: 'job', note: '' }]
+  private requestLock(host: VirtualHost): void {
+    const claims = [{ claim: ++this.lastRequestId, name: 'job', note: '' }]
     this.world.tell(host, { kind: 'lock.acquire', claims })
   }
 
   private start(host: VirtualHost): void {
     if (host.node !== undefined) return
     if (host.life > 0 && !this.durable.has(host)) this.world.loseDisk(host)
-    const seeds = this.copies.filter((copy) => copy !== host).map(({ address }) => address)
+    const seeds = this.instances.filter((copy) => copy !== host).map(({ address }) => address)
     this.world.start(host, seeds)
-    this.want(host)
+    this.requestLock(host)
   }
 
   /** Shuts an instance down gracefully, as the agent does, and restarts it later. */
-  private redeploy(host: VirtualHost, away: number): void {
+  private redeploy(host: VirtualHost, downtimeMs: number): void {
     const { world } = this
     const { node } = host
     if (node === undefined) return
@@ -117,21 +119,21 @@ class Redeploys {
       else world.tell(host, { kind: 'leave' })
     }
     end(3000)
-    world.after(4000 + away, () => this.start(host))
+    world.after(4000 + downtimeMs, () => this.start(host))
   }
 
-  private kill(host: VirtualHost, away: number): void {
+  private kill(host: VirtualHost, downtimeMs: number): void {
     this.world.crash(host)
-    this.world.after(away, () => this.start(host))
+    this.world.after(downtimeMs, () => this.start(host))
   }
 
   /** Returns whether all instances share one ring that has no other members. */
-  private isWhole(): boolean {
-    const { copies } = this
-    const { digest, record } = copies[0]?.node?.record ?? {}
+  private isConverged(): boolean {
+    const { instances } = this
+    const { digest, record } = instances[0]?.node?.record ?? {}
     return (
-      record?.members.length === copies.length &&
-      copies.every(
+      record?.members.length === instances.length &&
+      instances.every(
         ({ node }) =>
           node?.record?.digest === digest &&
           record.members.some(({ hostId }) => hostId === node?.self),
@@ -140,47 +142,49 @@ class Redeploys {
   }
 
   private step(): void {
-    const { world, random, copies } = this
-    const away = random.pick([0, 500, 3000, 15_000])
-    const one = random.pick(copies)
-    const isWhole = this.isWhole()
+    const { world, random, instances } = this
+    const downtimeMs = random.pick([0, 500, 3000, 15_000])
+    const one = random.pick(instances)
+    const isConverged = this.isConverged()
     // Wait for convergence: instances with disks would keep a ring that has lost its quorum.
-    if (this.durable.size > 0 && !isWhole) return
+    if (this.durable.size > 0 && !isConverged) return
     switch (this.durable.size > 0 ? 2 + random.int(6) : random.int(8)) {
       case 0:
-        for (const host of copies) if (!this.durable.has(host)) this.kill(host, away)
+        for (const host of instances) if (!this.durable.has(host)) this.kill(host, downtimeMs)
         return
       case 1:
-        for (const host of copies) this.redeploy(host, away)
+        for (const host of instances) this.redeploy(host, downtimeMs)
         return
       case 2:
       case 3:
-        return this.kill(one, away)
+        return this.kill(one, downtimeMs)
       case 4:
         // Pause one instance at a time. Several could be removed as dead and then continue as a
         // separate ring.
-        if (isWhole) {
+        if (isConverged) {
           world.stall(one, 60_000)
           world.run(62_000)
         }
         return
       default:
-        return this.redeploy(one, away)
+        return this.redeploy(one, downtimeMs)
     }
   }
 
   run(): void {
-    const { world, random, copies } = this
-    for (const host of copies) this.start(host)
+    const { world, random, instances } = this
+    for (const host of instances) this.start(host)
     world.run(random.between(0, 20_000))
     for (let step = 0; step < STEPS && this.problems.length === 0; step++) {
       this.step()
       world.run(random.pick([20, 300, 5000, 25_000]) * random.between(0.5, 1.5))
     }
-    if (world.until(() => this.isWhole(), CALM + 30_000) === undefined)
-      this.problems.push(`no ring: ${copies.map(({ node }) => node?.record?.record.epoch).join()}`)
+    if (world.until(() => this.isConverged(), RECOVERY_TIMEOUT_MS + 30_000) === undefined)
+      this.problems.push(
+        `no ring: ${instances.map(({ node }) => node?.record?.record.epoch).join()}`,
+      )
     const { grants } = this
-    if (world.until(() => this.grants > grants + 5, CALM) === undefined)
+    if (world.until(() => this.grants > grants + 5, RECOVERY_TIMEOUT_MS) === undefined)
       this.problems.push('nobody has the lock')
   }
 }
@@ -188,7 +192,7 @@ class Redeploys {
 test.each(Array.from({ length: sample(12, 1) }, (_, index) => index + 1))(
   'random redeploys preserve mutual exclusion and end in one ring (seed %i)',
   (seed) => {
-    const redeploys = new Redeploys(seed)
+    const redeploys = new RedeployScenario(seed)
     redeploys.run()
     expect(redeploys.problems).toEqual([])
   },

@@ -3,11 +3,17 @@
  * restart.
  */
 import { expect, test } from '@jest/globals'
-import { nth, viewOf } from './story.js'
-import { founded, intend, membersIn, recordOf, settle } from './ring-story.js'
+import { nth, getGossipView } from './cluster-helpers.js'
+import {
+  bootstrapCluster,
+  submitChange,
+  listRingMembers,
+  getRingRecord,
+  waitForRingRecord,
+} from './ring-helpers.js'
 
 test('a member that never returned after a full restart can be removed by host ID', () => {
-  const { world, hosts } = founded(4, { seed: 1 })
+  const { world, hosts } = bootstrapCluster(4, { seed: 1 })
   world.run(3000)
   const lost = nth(hosts, 3)
   const stay = hosts.slice(0, 3)
@@ -16,13 +22,13 @@ test('a member that never returned after a full restart can be removed by host I
   world.run(20_000)
   const gone = (): (string | null | undefined)[] =>
     stay.map((host) => {
-      const { members } = viewOf(world, host)
+      const { members } = getGossipView(world, host)
       return members.find(({ hostId }) => hostId === lost.hostId)?.gone
     })
   expect(gone()).toEqual([undefined, undefined, undefined])
-  intend(world, nth(stay, 0), { kind: 'remove', hostIds: [lost.hostId], loseData: false })
-  settle(world, stay, ({ members }) => members.length === 3)
-  expect(membersIn(recordOf(nth(stay, 0)))).toEqual(['n1', 'n2', 'n3'])
+  submitChange(world, nth(stay, 0), { kind: 'remove', hostIds: [lost.hostId], loseData: false })
+  waitForRingRecord(world, stay, ({ members }) => members.length === 3)
+  expect(listRingMembers(getRingRecord(nth(stay, 0)))).toEqual(['n1', 'n2', 'n3'])
   world.run(5000)
   expect(gone()).toEqual(['removed', 'removed', 'removed'])
 })

@@ -41,12 +41,12 @@ test('the same seed gives the same hash, another seed another', () => {
 })
 
 test('running a scenario in small slices gives the same outcome', () => {
-  const whole = run(scenario, 3)
+  const uninterrupted = run(scenario, 3)
   const sliced = new Run(scenario, 3, {})
   let slices = 1
   while (sliced.step(2000, 7)) slices++
-  expect(sliced.outcome()).toEqual(whole)
-  expect(slices).toBeGreaterThan(whole.counts.steps / 7)
+  expect(sliced.outcome()).toEqual(uninterrupted)
+  expect(slices).toBeGreaterThan(uninterrupted.counts.steps / 7)
 })
 
 test('with the hasty option, a run ends early once the cluster has converged', () => {

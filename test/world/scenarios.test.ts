@@ -10,16 +10,21 @@ import { catalogue } from '../../simulations/scenarios/catalogue.js'
 import type { Scenario } from '../../simulations/scenario.js'
 import { sample } from '../soak.js'
 
-type Given = Readonly<Record<string, number | string>>
+type ScenarioOptions = Readonly<Record<string, number | string>>
 
-function scenarioOf(name: string, given: Given, seed: number): Scenario {
-  const built = catalogue.find((each) => each.name === name)?.build(given, Random.from(seed))
+function buildScenario(name: string, options: ScenarioOptions, seed: number): Scenario {
+  const built = catalogue.find((each) => each.name === name)?.build(options, Random.from(seed))
   if (built?.kind !== 'scenario') throw new Error(`${name}: ${JSON.stringify(built)}`)
   return built.scenario
 }
 
-function measured(name: string, given: Given, seed: number, configuration = 'murmur') {
-  const scenario = scenarioOf(name, given, seed)
+function runMeasured(
+  name: string,
+  options: ScenarioOptions,
+  seed: number,
+  configuration = 'murmur',
+) {
+  const scenario = buildScenario(name, options, seed)
   const chosen = configurations.find((each) => each.name === configuration)
   const settings = { ...scenario.settings, ...chosen?.settings }
   const checked = configuration === 'murmur'
@@ -29,7 +34,7 @@ function measured(name: string, given: Given, seed: number, configuration = 'mur
 }
 
 /** Small enough to run quickly, but large enough for indirect probes. */
-const small: Readonly<Record<string, Given>> = {
+const SMALL_OPTIONS: Readonly<Record<string, ScenarioOptions>> = {
   stall: { nodes: 16, stalled: 3, span: 30_000, stop: 4000 },
   flipflop: { nodes: 16 },
   churn: { nodes: 12, span: 20_000 },
@@ -38,33 +43,33 @@ const small: Readonly<Record<string, Given>> = {
 }
 
 /** Enough for several rounds of gossip. */
-const MANY = sample(40, 24)
+const LARGE_NODE_COUNT = sample(40, 24)
 
 /** Scenarios that are run again, with the same seed and with another, to check determinism. */
-const REPEATED = sample<readonly string[]>(
+const REPEATED_SCENARIOS = sample<readonly string[]>(
   catalogue.map(({ name }) => name),
   ['churn'],
 )
 
 describe.each(catalogue.map(({ name }) => name))('%s', (name) => {
-  const given = small[name] ?? { nodes: sample(15, 9) }
+  const options = SMALL_OPTIONS[name] ?? { nodes: sample(15, 9) }
 
-  const first = measured(name, given, 3)
+  const first = runMeasured(name, options, 3)
 
   test('passes at a small size', () => {
     expect(first.outcome.violations).toEqual([])
     expect(first.outcome.passed).toBe(true)
   })
 
-  if (!REPEATED.includes(name)) return
+  if (!REPEATED_SCENARIOS.includes(name)) return
   test('depends on the seed alone', () => {
-    expect(measured(name, given, 3)).toEqual(first)
-    expect(measured(name, given, 4).outcome.traceHash).not.toBe(first.outcome.traceHash)
+    expect(runMeasured(name, options, 3)).toEqual(first)
+    expect(runMeasured(name, options, 4).outcome.traceHash).not.toBe(first.outcome.traceHash)
   })
 })
 
 test('a join and a metadata update reach all nodes, the update in a median of under 200 ms', () => {
-  const { summary } = measured('convergence', { nodes: MANY }, 5)
+  const { summary } = runMeasured('convergence', { nodes: LARGE_NODE_COUNT }, 5)
   expect(summary['arrivalMissed']).toBe(0)
   expect(summary['factMissed']).toBe(0)
   expect(summary['factMedianMs']).toBeLessThan(200)
@@ -72,16 +77,17 @@ test('a join and a metadata update reach all nodes, the update in a median of un
 
 test('all nodes detect a crash in less than half the time of plain SWIM', () => {
   const [ours, swim] = ['murmur', 'swim'].map(
-    (configuration) => measured('detection', { nodes: MANY }, 6, configuration).summary,
+    (configuration) =>
+      runMeasured('detection', { nodes: LARGE_NODE_COUNT }, 6, configuration).summary,
   )
   expect(ours?.['detectionMissed']).toBe(0)
   expect(ours?.['detectionLastMs']).toBeLessThan(Number(swim?.['detectionLastMs']) / 2)
 })
 
 test('under heavy loss, plain SWIM has false positives and the default protocol has none', () => {
-  const given = { nodes: sample(30, 16), loss: 50 }
-  expect(measured('loss', given, 7, 'swim').summary['falseAlarms']).toBeGreaterThan(50)
-  expect(measured('loss', given, 7).summary['falseAlarms']).toBe(0)
+  const options = { nodes: sample(30, 16), loss: 50 }
+  expect(runMeasured('loss', options, 7, 'swim').summary['falseAlarms']).toBeGreaterThan(50)
+  expect(runMeasured('loss', options, 7).summary['falseAlarms']).toBe(0)
 })
 
 test('invalid scenario options are rejected with their range, and unknown ones with a suggestion', () => {

@@ -5,7 +5,13 @@
 import { describe, expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
-import { formed, nth, tales, viewOf, whole } from './story.js'
+import {
+  formCluster,
+  nth,
+  findEvents,
+  getGossipView,
+  hasGossipConverged,
+} from './cluster-helpers.js'
 
 describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
   const world = new World({ seed })
@@ -18,10 +24,10 @@ describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
   world.start(lone, [late.address])
   world.run(30_000)
   const triesAlone = tries
-  const silent = tales(world, 'seed.silent')
-  const shown = viewOf(world, lone).seeds.map(({ state }) => state)
+  const silent = findEvents(world, 'seed.silent')
+  const shown = getGossipView(world, lone).seeds.map(({ state }) => state)
   world.start(late)
-  const joined = world.until(() => whole(world), 3000)
+  const joined = world.until(() => hasGossipConverged(world), 3000)
   world.run(5000)
   const triesThen = tries
 
@@ -39,8 +45,8 @@ describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
 
   test('is joined as soon as it starts', () => {
     expect(joined).toBeDefined()
-    expect(tales(world, 'seed.joined').map(({ by }) => by)).toEqual(['lone'])
-    expect(viewOf(world, lone).seeds.map(({ state }) => state)).toEqual(['joined'])
+    expect(findEvents(world, 'seed.joined').map(({ by }) => by)).toEqual(['lone'])
+    expect(getGossipView(world, lone).seeds.map(({ state }) => state)).toEqual(['joined'])
   })
 
   test('is no longer retried once joined', () => {
@@ -55,12 +61,12 @@ describe.each(seeds(1, 2))('an unresponsive seed (seed %i)', (seed) => {
 })
 
 test('a node joins through a live seed although another seed is dead (seed 3)', () => {
-  const { world, hosts } = formed(3, { seed: 3 })
+  const { world, hosts } = formCluster(3, { seed: 3 })
   const late = world.add('late')
   world.start(late, ['10.66.0.1:7946', nth(hosts, 2).address, late.address])
-  expect(world.until(() => whole(world), 2000)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 2000)).toBeDefined()
   world.run(3000)
-  expect(viewOf(world, late).seeds.map(({ state }) => state)).toEqual(['trying', 'joined'])
+  expect(getGossipView(world, late).seeds.map(({ state }) => state)).toEqual(['trying', 'joined'])
 })
 
 test('nodes that start together with each other as seeds form one cluster (seed 4)', () => {
@@ -68,27 +74,27 @@ test('nodes that start together with each other as seeds form one cluster (seed 
   const hosts = Array.from({ length: 6 }, (_, index) => world.add(`n${index + 1}`))
   const addresses = hosts.map(({ address }) => address)
   for (const host of hosts) world.start(host, addresses)
-  expect(world.until(() => whole(world), 3000)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 3000)).toBeDefined()
 })
 
 describe.each(seeds(5, 6))('two independently formed groups (seed %i)', (seed) => {
-  const { world, hosts } = formed(3, { seed })
+  const { world, hosts } = formCluster(3, { seed })
   const others = ['m1', 'm2', 'm3', 'm4'].map((name) => world.add(name))
   const first = nth(others, 0)
   for (const other of others) world.start(other, other === first ? [] : [first.address])
   world.run(8000)
-  const apart = whole(world, hosts) && whole(world, others)
+  const apart = hasGossipConverged(world, hosts) && hasGossipConverged(world, others)
 
   test('merge as soon as one gets a seed in the other', () => {
     expect(apart).toBe(true)
     world.tell(nth(hosts, 1), { kind: 'seeds', addresses: [nth(others, 2).address] })
-    expect(world.until(() => whole(world), 5000)).toBeDefined()
-    expect(tales(world, 'member.suspect')).toEqual([])
+    expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
+    expect(findEvents(world, 'member.suspect')).toEqual([])
   })
 })
 
 test('a split in which each side forgot the other heals by seeds (seed 7)', () => {
-  const { world, hosts } = formed(4, { seed: 7, settings: { tombstoneFloor: 10_000 } })
+  const { world, hosts } = formCluster(4, { seed: 7, settings: { tombstoneFloor: 10_000 } })
   const [left, right] = [hosts.slice(0, 2), hosts.slice(2)]
   world.network.passes = (from, to) => left.includes(from) === left.includes(to)
   world.run(8000)
@@ -99,14 +105,14 @@ test('a split in which each side forgot the other heals by seeds (seed 7)', () =
   world.run(8000)
   world.network.passes = () => true
   world.tell(nth(left, 0), { kind: 'seeds', addresses: [nth(right, 1).address] })
-  expect(world.until(() => whole(world), 5000)).toBeDefined()
+  expect(world.until(() => hasGossipConverged(world), 5000)).toBeDefined()
 })
 
 test('a seed whose round trip exceeds ackCap is still joined (seed 1)', () => {
   const world = new World({ seed: 1, link: { delay: { kind: 'constant', of: 300 } } })
   const hosts = world.boot(2)
   world.run(20_000)
-  expect(viewOf(world, nth(hosts, 1)).seeds).toMatchObject([{ state: 'joined' }])
+  expect(getGossipView(world, nth(hosts, 1)).seeds).toMatchObject([{ state: 'joined' }])
 })
 
 test('with a full member table, a responding seed is shown as refused, and members.full is emitted once (seed 1)', () => {
@@ -116,10 +122,10 @@ test('with a full member table, a responding seed is shown as refused, and membe
   world.run(2000)
   world.start(seed)
   world.run(5000)
-  expect(viewOf(world, full).seeds).toEqual([
+  expect(getGossipView(world, full).seeds).toEqual([
     { address: seed.address, state: 'trying', tries: 0, leadsTo: 'refused' },
   ])
-  expect(tales(world, 'members.full').filter(({ by }) => by === 'full')).toMatchObject([
+  expect(findEvents(world, 'members.full').filter(({ by }) => by === 'full')).toMatchObject([
     { event: { member: { name: 'seed' }, membersMax: 1 } },
   ])
 })

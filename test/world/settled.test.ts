@@ -1,15 +1,22 @@
 /** Tests that a cluster preloaded in the converged state behaves like one that formed by gossip. */
 import { expect, test } from '@jest/globals'
 import { World } from '../../simulations/world.js'
-import { calledDown, digests, nth, tales, viewOf, whole } from './story.js'
+import {
+  listMarkedDown,
+  listDistinctDigests,
+  nth,
+  findEvents,
+  getGossipView,
+  hasGossipConverged,
+} from './cluster-helpers.js'
 
 const world = new World({ seed: 1 })
 const hosts = Array.from({ length: 40 }, (_, index) => world.add(`n${index + 1}`))
 world.settle(hosts)
 
 test('a preloaded cluster starts converged, with all tokens known', () => {
-  expect(whole(world)).toBe(true)
-  const tokens = viewOf(world, nth(hosts, 7)).members.flatMap(({ facts }) => facts)
+  expect(hasGossipConverged(world)).toBe(true)
+  const tokens = getGossipView(world, nth(hosts, 7)).members.flatMap(({ facts }) => facts)
   expect(tokens.filter(({ key }) => key === 'tokens')).toHaveLength(40)
 })
 
@@ -18,9 +25,9 @@ test('a preloaded cluster is idle, without suspicions or view changes', () => {
   world.run(20_000)
   const sent = hosts.reduce((sum, host, index) => sum + host.packetsSent - nth(before, index), 0)
   expect(sent / 40 / 20).toBeLessThan(5)
-  expect(tales(world, 'member.suspect')).toEqual([])
-  expect(tales(world, 'view.changed')).toEqual([])
-  expect(digests(world)).toHaveLength(1)
+  expect(findEvents(world, 'member.suspect')).toEqual([])
+  expect(findEvents(world, 'view.changed')).toEqual([])
+  expect(listDistinctDigests(world)).toHaveLength(1)
 })
 
 test('a preloaded cluster detects a crash and admits a new node', () => {
@@ -28,7 +35,7 @@ test('a preloaded cluster detects a crash and admits a new node', () => {
   const late = world.add('late')
   world.start(late, [nth(hosts, 0).address])
   world.run(12_000)
-  expect(calledDown(world)).toEqual(['n21'])
-  expect(tales(world, 'member.down')).toHaveLength(39)
-  expect(whole(world)).toBe(true)
+  expect(listMarkedDown(world)).toEqual(['n21'])
+  expect(findEvents(world, 'member.down')).toHaveLength(39)
+  expect(hasGossipConverged(world)).toBe(true)
 })

@@ -3,58 +3,74 @@
  * planner rejects them; at level 4 the agents withdraw or cancel them.
  */
 import { describe, expect, test } from '@jest/globals'
-import { known } from '../../src/base/assert.js'
-import type { RingChange } from '../../src/cluster/intent.js'
+import { assertDefined } from '../../src/base/assert.js'
+import type { RingChange } from '../../src/cluster/change-request.js'
 import { Node } from '../../src/cluster/node.js'
-import { network } from '../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../../simulations/host.js'
-import { founded, heal, intend, keyspace, membersIn, part, recordOf, ringOf } from './ring-story.js'
-import { nth, tales } from './story.js'
+import {
+  bootstrapCluster,
+  healPartition,
+  submitChange,
+  createShopKeyspace,
+  listRingMembers,
+  partitionHosts,
+  getRingRecord,
+  getRingView,
+} from './ring-helpers.js'
+import { nth, findEvents } from './cluster-helpers.js'
 
 const drop = { kind: 'drop', name: 'shop' } as const
-const create = { kind: 'create', name: 'shop', replication: network({ dc1: 3 }) } as const
+const create = {
+  kind: 'create',
+  name: 'shop',
+  replication: networkTopologyStrategy({ dc1: 3 }),
+} as const
 const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
 
 describe.each([4, 5])('at feature level %i', (features) => {
   /** A ring with a keyspace, whose nodes never finish streaming. */
   function start(nodes: number) {
-    const { world, hosts } = founded(nodes, {
+    const { world, hosts } = bootstrapCluster(nodes, {
       seed: 1,
       keepsData: true,
       make: (options, now) => new Node({ ...options, features }, now),
     })
-    keyspace(world, hosts)
-    const submit = (host: VirtualHost, wish: RingChange): void => {
-      intend(world, host, wish)
+    createShopKeyspace(world, hosts)
+    const submit = (host: VirtualHost, change: RingChange): void => {
+      submitChange(world, host, change)
       world.run(10_000)
     }
-    const countPending = (): number => world.live.flatMap((host) => ringOf(host).own).length
+    const countPending = (): number => world.live.flatMap((host) => getRingView(host).own).length
     return { world, hosts, n1: nth(hosts, 0), n2: nth(hosts, 1), submit, countPending }
   }
 
   test('a delayed drop spares the recreated keyspace, even after all agents restarted', () => {
     const { world, hosts, n1, n2, submit, countPending } = start(3)
-    part(world, [n1])
+    partitionHosts(world, [n1])
     submit(n1, drop)
     submit(n2, drop)
     submit(n2, create)
-    const { keyspaces } = recordOf(n2)
+    const { keyspaces } = getRingRecord(n2)
     expect(keyspaces).toHaveLength(1)
     for (const host of hosts) world.crash(host)
-    heal(world)
+    healPartition(world)
     for (const host of hosts) world.start(host, world.seedsOf(host))
     world.run(30_000)
-    expect([recordOf(n1).keyspaces, countPending()]).toEqual([keyspaces, 0])
+    expect([getRingRecord(n1).keyspaces, countPending()]).toEqual([keyspaces, 0])
   })
 
   test('a delayed value of a setting does not overwrite a later one', () => {
     const { world, n1, n2, submit, countPending } = start(3)
-    part(world, [n1])
+    partitionHosts(world, [n1])
     submit(n1, set('7'))
     submit(n2, set('8'))
-    heal(world)
+    healPartition(world)
     world.run(40_000)
-    expect([recordOf(n1).config, countPending()]).toEqual([[{ name: 'app.schema', value: '8' }], 0])
+    expect([getRingRecord(n1).config, countPending()]).toEqual([
+      [{ name: 'app.schema', value: '8' }],
+      0,
+    ])
   })
 
   test('a removal that was requested twice does not restart after a cancel', () => {
@@ -64,8 +80,8 @@ describe.each([4, 5])('at feature level %i', (features) => {
     world.run(10_000)
     submit(n1, remove)
     submit(n2, remove)
-    submit(n1, { kind: 'cancel', move: nth(recordOf(n1).moves, 0).id })
-    expect([recordOf(n1).moves, countPending()]).toEqual([[], 0])
+    submit(n1, { kind: 'cancel', move: nth(getRingRecord(n1).moves, 0).id })
+    expect([getRingRecord(n1).moves, countPending()]).toEqual([[], 0])
   })
 
   test('voters resubmit a decommission that was rolled back to remove its own agent', () => {
@@ -75,28 +91,28 @@ describe.each([4, 5])('at feature level %i', (features) => {
     world.run(10_000)
     submit(n2, { kind: 'remove', hostIds: [n1.hostId], loseData: false })
     const isDone = (): boolean => {
-      for (const { id } of recordOf(n2).moves)
+      for (const { id } of getRingRecord(n2).moves)
         for (const host of world.live) world.tell(host, { kind: 'copied', move: id })
-      return recordOf(n2).members.length === 4
+      return getRingRecord(n2).members.length === 4
     }
     world.until(isDone, 60_000, 1000)
-    expect(membersIn(recordOf(n2))).toEqual(['n2', 'n3', 'n4', 'n5'])
+    expect(listRingMembers(getRingRecord(n2))).toEqual(['n2', 'n3', 'n4', 'n5'])
   })
 
   test('an agent that is cut off does not claim that a cancel has succeeded', () => {
     const { world, n1, n2, submit } = start(3)
-    intend(world, n1, drop)
-    const { id } = nth(ringOf(n1).own, 0)
-    known(
-      world.until(() => ringOf(n2).intents.length > 0, 5000, 1),
+    submitChange(world, n1, drop)
+    const { id } = nth(getRingView(n1).own, 0)
+    assertDefined(
+      world.until(() => getRingView(n2).intents.length > 0, 5000, 1),
       'that n2 hears of the drop',
     )
-    part(world, [n1])
+    partitionHosts(world, [n1])
     world.run(10_000)
     submit(n1, { kind: 'cancel', move: id })
-    heal(world)
+    healPartition(world)
     world.run(40_000)
-    const codes = tales(world, 'ring.withdrawn').map(({ event }) => event.code)
+    const codes = findEvents(world, 'ring.withdrawn').map(({ event }) => event.code)
     expect(codes).toEqual(['cancel-too-late'])
   })
 })

@@ -5,7 +5,7 @@ import { StoreRing } from '../../simulations/data/store-ring.js'
 import { RowStore } from '../../simulations/data/row-store.js'
 import { Schedule } from '../../simulations/data/schedule.js'
 import { Random } from '../../src/base/random.js'
-import type { CopyTask } from '../../src/cluster/ring-event.js'
+import type { RangeStreamTask } from '../../src/cluster/ring-event.js'
 import { idOf } from '../cluster/fixture.js'
 import { token } from '../ring/arbitrary.js'
 
@@ -18,7 +18,7 @@ test('a slow external store finishes streaming despite repeated interruptions', 
   let breaks = 0
   const acknowledged: number[] = []
   const others = ['n1', 'n2', 'n3', 'n4'].map(idOf)
-  const tasks = Array.from({ length: RANGES }, (_, i): CopyTask => {
+  const tasks = Array.from({ length: RANGES }, (_, i): RangeStreamTask => {
     const range = { left: token(i), right: token(i + 1) }
     const quorums = [{ of: others, needed: others.length }]
     return { keyspace: 'shop@2', range, source: null, others, quorums, share: 0.01 }

@@ -10,7 +10,7 @@ import { World } from '../../simulations/world.js'
  * Runs ten nodes for ten seconds with faults and several delay distributions, and returns the trace
  * hash.
  */
-function troubled(seed: number): string {
+function runWithFaults(seed: number): string {
   const world = new World({
     seed,
     link: { delay: { kind: 'lognormal', median: 1, sigma: 0.5 }, loss: 0.05, repeated: 0.02 },
@@ -31,9 +31,9 @@ function troubled(seed: number): string {
 }
 
 test('the same seed gives the same hash, another seed another', () => {
-  const first = troubled(7)
-  expect(troubled(7)).toBe(first)
-  expect(troubled(8)).not.toBe(first)
+  const first = runWithFaults(7)
+  expect(runWithFaults(7)).toBe(first)
+  expect(runWithFaults(8)).not.toBe(first)
 })
 
 interface Count {

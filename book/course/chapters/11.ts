@@ -5,10 +5,10 @@ import { clusterOf, type Cluster, type MakeCluster } from '../given/cluster.js'
 import { shipped } from '../given/shipped.js'
 import { Heartbeat } from '../solution/heartbeat.js'
 import { Swim } from '../solution/swim.js'
-import { allocateAll } from '../../../src/ring/allocate.js'
-import { imbalanceOf } from '../../../src/ring/ownership.js'
-import { placed } from '../../../src/ring/placement.js'
-import { simple } from '../../../src/ring/replication.js'
+import { allocateTokensForAll } from '../../../src/ring/allocate.js'
+import { getImbalance } from '../../../src/ring/ownership.js'
+import { getPlacement } from '../../../src/ring/placement.js'
+import { simpleStrategy } from '../../../src/ring/replication.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { tokenOf } from '../../../src/ring/token.js'
 
@@ -35,9 +35,9 @@ const hashed = (): Ring =>
 
 const chosen = (): Ring =>
   Ring.of(
-    allocateAll(
+    allocateTokensForAll(
       Ring.of([]),
-      simple(3),
+      simpleStrategy(3),
       nodes.map((joiner) => ({ joiner })),
     ),
   )
@@ -100,7 +100,7 @@ const measures: Readonly<Record<Name, (design: Design) => number>> = {
   back: ({ cluster }) => back(cluster, SEED),
   bytes: ({ cluster }) => bytes(cluster, SEED, 64),
   growth: (design) => measured(design, 'bytes') / bytes(design.cluster, SEED, 8),
-  balance: ({ ring }) => imbalanceOf(placed(ring(), simple(3))),
+  balance: ({ ring }) => getImbalance(getPlacement(ring(), simpleStrategy(3))),
 }
 
 /** Measured once, in one run for all readers: the same numbers get the same answer. */

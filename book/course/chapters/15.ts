@@ -1,12 +1,16 @@
 /** While it moves: the stages of a move as a table, and all quorums that could miss each other. */
-import { known } from '../../../src/base/assert.js'
-import { placesOf } from '../../../src/cluster/plan/places.js'
-import { intentOf, type Newcomer, type RingChange } from '../../../src/cluster/intent.js'
-import { firstRecord } from '../../../src/cluster/plan/first.js'
-import { plan } from '../../../src/cluster/plan/plan.js'
-import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-bytes.js'
-import { labelOf } from '../../../src/cluster/record/record.js'
-import { network } from '../../../src/ring/replication.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { getReplicaPlan } from '../../../src/cluster/plan/replica-plan.js'
+import {
+  createChangeRequest,
+  type JoiningNode,
+  type RingChange,
+} from '../../../src/cluster/change-request.js'
+import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
+import { computePlan } from '../../../src/cluster/plan/plan.js'
+import { encodeRecord, type EncodedRecord } from '../../../src/cluster/record/record-codec.js'
+import { getKeyspaceLabel } from '../../../src/cluster/record/record.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { chapterOf, type Check } from '../chapter.js'
 import type * as solution from '../solution/stages.js'
 import { isWritten as byMajorities } from '../solution/stages.js'
@@ -84,29 +88,36 @@ function shippedTable(): Table {
     rack: 'rack1',
     tokens: 8,
     features: 1,
-  })) as [Newcomer, Newcomer, Newcomer, Newcomer]
+  })) as [JoiningNode, JoiningNode, JoiningNode, JoiningNode]
   const after = (held: EncodedRecord, ...wishes: readonly RingChange[]): EncodedRecord => {
     const { epoch, moves } = held.record
     const hosts = [n1, n2, n3, n4].map(({ hostId }) => hostId)
-    const made = plan(held, {
-      intents: wishes.map((wish) => intentOf(n1.hostId, epoch, 0, wish)),
+    const made = computePlan(held, {
+      intents: wishes.map((wish) => createChangeRequest(n1.hostId, epoch, 0, wish)),
       applied: hosts.map((hostId) => [hostId, epoch]),
       copied: moves.flatMap(({ id }) => hosts.map((hostId) => [id, hostId] as const)),
     })
-    return known(made.kind === 'next' ? encodeRecord(made.record) : undefined, 'a next record')
+    return assertDefined(
+      made.kind === 'next' ? encodeRecord(made.record) : undefined,
+      'a next record',
+    )
   }
-  const replication = network({ dc1: 3 })
-  const before = after(firstRecord([n1, n2, n3], 0), { kind: 'create', name: 'shop', replication })
+  const replication = networkTopologyStrategy({ dc1: 3 })
+  const before = after(createFirstRecord([n1, n2, n3], 0), {
+    kind: 'create',
+    name: 'shop',
+    replication,
+  })
   const records = [before]
   const wish = { kind: 'replace', hostId: n3.hostId, by: n4, loseData: false } as const
   for (let held = after(before, wish); ; held = after(held)) {
     records.push(held)
     if (held.record.moves.length === 0) break
   }
-  const keyspace = labelOf(known(before.record.keyspaces[0], 'a keyspace'))
-  const token = known(before.record.members[0]?.tokens[0], 'a token')
+  const keyspace = getKeyspaceLabel(assertDefined(before.record.keyspaces[0], 'a keyspace'))
+  const token = assertDefined(before.record.members[0]?.tokens[0], 'a token')
   const stages = records.map(({ record }) => {
-    const places = known(placesOf(record, { keyspace, token }), 'the places of a key')
+    const places = assertDefined(getReplicaPlan(record, { keyspace, token }), 'the places of a key')
     const sideOf = ({ members }: typeof places.reads): keyof solution.Replicas =>
       members.some(({ id }) => id === n3.hostId) ? 'old' : 'new'
     const stage = record.moves[0]?.stage

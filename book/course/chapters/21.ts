@@ -4,7 +4,7 @@ import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.js
 import { Mistake } from '../given/cluster.js'
 import { Random } from '../../../src/base/random.js'
 import { Placement } from '../../../src/ring/placement.js'
-import { network } from '../../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { Ring } from '../../../src/ring/ring.js'
 import type { Token } from '../../../src/ring/token.js'
 
@@ -64,7 +64,7 @@ function compared(subject: Subject, seed: number, racks: number, mostCopies: num
   for (let topology = 0; topology < TOPOLOGIES; topology++) {
     const members = membersOf(random, racks)
     const copies = random.int(mostCopies) + 1
-    const theirs = new Placement(shippedRing(members), network({ dc1: copies }))
+    const theirs = new Placement(shippedRing(members), networkTopologyStrategy({ dc1: copies }))
     const ring = ringOf(members)
     const steps = { left: 0 }
     const watched = counting(ring, steps)

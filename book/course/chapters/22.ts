@@ -3,13 +3,13 @@ import type * as solution from '../solution/balance.js'
 import type { Member } from '../solution/ring.js'
 import { chapterOf, type Check, type Subject, type Verdict } from '../chapter.js'
 import { Random } from '../../../src/base/random.js'
-import { allocate } from '../../../src/ring/allocate.js'
-import { imbalanceOf, ownershipOf } from '../../../src/ring/ownership.js'
-import { placed, type Placement } from '../../../src/ring/placement.js'
+import { allocateTokens } from '../../../src/ring/allocate.js'
+import { getImbalance, getOwnership } from '../../../src/ring/ownership.js'
+import { getPlacement, type Placement } from '../../../src/ring/placement.js'
 import { rebalance } from '../../../src/ring/rebalance.js'
-import { simple } from '../../../src/ring/replication.js'
+import { simpleStrategy } from '../../../src/ring/replication.js'
 import { Ring } from '../../../src/ring/ring.js'
-import { movedShare, transfer } from '../../../src/ring/transfer.js'
+import { totalTransferFraction, computeTransfers } from '../../../src/ring/transfer.js'
 import { shippedRing } from './21.js'
 
 const JOINS = 12
@@ -20,14 +20,15 @@ const DRAWS = 10
 const written = ({ file }: Subject): typeof solution => file('balance') as typeof solution
 
 /** The fullest over the mean, of so many copies. */
-const fullest = (ring: Ring, copies = 1): number => imbalanceOf(placed(ring, simple(copies)))
+const fullest = (ring: Ring, copies = 1): number =>
+  getImbalance(getPlacement(ring, simpleStrategy(copies)))
 
 const shown = (ratio: number): string => ratio.toFixed(2)
 
 /** All that nodes have more than before: nobody can copy less. */
 function gained(before: Placement, after: Placement): number {
-  const had = ownershipOf(before).effective
-  const has = ownershipOf(after).effective
+  const had = getOwnership(before).effective
+  const has = getOwnership(after).effective
   return has.reduce((sum, share, i) => sum + Math.max(0, share - (had[i] ?? 0)), 0)
 }
 
@@ -57,7 +58,7 @@ function shippedGrown(): Ring {
   let ring = Ring.of([])
   for (let i = 1; i <= JOINS; i++) {
     const joiner = { id: `n${i}`, dc: 'dc1', rack: 'r1' }
-    ring = ring.with({ ...joiner, tokens: allocate(ring, simple(3), { joiner }) })
+    ring = ring.with({ ...joiner, tokens: allocateTokens(ring, simpleStrategy(3), { joiner }) })
   }
   return (theirs = ring)
 }
@@ -97,13 +98,13 @@ function levelled(subject: Subject, seed: number): Levelled[] | string {
   return Array.from({ length: DRAWS }, () => {
     const left = random.sample(all, JOINS - LEAVES)
     const [before, after] = [left, file.level(left)].map((members) =>
-      placed(shippedRing(members), simple(1)),
+      getPlacement(shippedRing(members), simpleStrategy(1)),
     ) as [Placement, Placement]
-    const plan = rebalance(before.ring, simple(1))
+    const plan = rebalance(before.ring, simpleStrategy(1))
     return {
-      before: imbalanceOf(before),
-      after: imbalanceOf(after),
-      moved: movedShare(transfer(before, after)),
+      before: getImbalance(before),
+      after: getImbalance(after),
+      moved: totalTransferFraction(computeTransfers(before, after)),
       least: gained(before, after),
       theirs: plan.after,
     }

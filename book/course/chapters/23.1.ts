@@ -1,8 +1,8 @@
 /** A ring from wishes: one function, which gives the same next ring on every node. */
 import { Random } from '../../../src/base/random.js'
-import { imbalanceOf } from '../../../src/ring/ownership.js'
-import { placed } from '../../../src/ring/placement.js'
-import { simple } from '../../../src/ring/replication.js'
+import { getImbalance } from '../../../src/ring/ownership.js'
+import { getPlacement } from '../../../src/ring/placement.js'
+import { simpleStrategy } from '../../../src/ring/replication.js'
 import { chapterOf, type Check } from '../chapter.js'
 import { firstRing, namesOf, type Ring, type Wish, type Wishes } from '../given/agreed.js'
 import type * as solution from '../solution/plan.js'
@@ -41,7 +41,7 @@ const levelled: Check = {
     const wishes = new Map<string, Wish>([['n2', { to: 'out', number: 1 }]])
     const next = nextRing(firstRing(['n1', 'n2', 'n3', 'n4']), wishes)
     if (next === undefined) return { ok: false, saw: 'there is no next ring' }
-    const fullest = imbalanceOf(placed(shippedRing(next.members), simple(1)))
+    const fullest = getImbalance(getPlacement(shippedRing(next.members), simpleStrategy(1)))
     return { ok: fullest <= 1.1, saw: fullest.toFixed(2) }
   },
 }

@@ -5,7 +5,7 @@ import { createSocket } from 'node:dgram'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Random } from '../../../src/base/random.js'
-import type { Trial } from '../../../src/rows/contract/case.js'
+import type { ContractFixture } from '../../../src/rows/contract/case.js'
 import type * as solution from '../solution/outside.js'
 import { chapterOf, type Check, type Verdict } from '../chapter.js'
 import { keepsContract } from '../contract.js'
@@ -30,7 +30,7 @@ const remembers: Check<Promise<Verdict>> = {
     inFolder(async (folder) => {
       const { DiskLog } = file('outside') as typeof solution
       let logs = 0
-      const make = async (): Promise<Trial<solution.DiskLog>> => {
+      const make = async (): Promise<ContractFixture<solution.DiskLog>> => {
         const path = join(folder, `n${logs++}`, 'log')
         let log = await Promise.resolve(new DiskLog(path))
         const reopen = async (): Promise<solution.DiskLog> => {

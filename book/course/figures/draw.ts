@@ -1,6 +1,6 @@
 /** The two kinds of figures of Parts II and III: lanes with bands, and curves. */
 import type { Millis } from '../../../src/base/machine.js'
-import { box, element, text } from '../../../src/ring/svg.js'
+import { svgRect, svgElement, svgText } from '../../../src/ring/svg.js'
 import {
   plot,
   sheet,
@@ -51,32 +51,35 @@ export function lanes({ title, states, lanes: all, to, axis, marks = [] }: Lanes
   )
   const keys = used.map((state, i) => {
     const left = 6 + used.slice(0, i).reduce((sum, { length }) => sum + 38 + length * LETTER, 0)
-    return box(left, 6, 14, 12, look(state)) + text(left + 19, 17, state)
+    return svgRect(left, 6, 14, 12, look(state)) + svgText(left + 19, 17, state)
   })
   const bands = all.flatMap(([name, turns], lane) => {
     const y = top + lane * LANE
     const drawn = turns.flatMap(({ at, state, label = '' }, i) => {
       const [from, until] = [x(at), x(turns[i + 1]?.at ?? to)]
       if (state === undefined || until === from) return []
-      const band = box(from, y, Math.max(1, until - from - 1), LANE - 4, look(state))
+      const band = svgRect(from, y, Math.max(1, until - from - 1), LANE - 4, look(state))
       const fits = label !== '' && label.length * LETTER <= until - from
-      return [band, ...(fits ? [text((from + until) / 2, y + 15, label, MIDDLE)] : [])]
+      return [band, ...(fits ? [svgText((from + until) / 2, y + 15, label, MIDDLE)] : [])]
     })
-    return [text(LEFT - 6, y + 15, name, { 'text-anchor': 'end' }), ...drawn]
+    return [svgText(LEFT - 6, y + 15, name, { 'text-anchor': 'end' }), ...drawn]
   })
   const uprights = marks.map(({ x: at, label }) => {
     const line = { x1: x(at), y1: top - 6, x2: x(at), y2: bottom, class: 'axis' }
-    return element('line', { ...line, 'stroke-dasharray': '3 3' }) + text(x(at) - 2, top - 9, label)
+    return (
+      svgElement('line', { ...line, 'stroke-dasharray': '3 3' }) +
+      svgText(x(at) - 2, top - 9, label)
+    )
   })
   const below =
     typeof axis === 'string'
       ? [
           ...axisTo(axis, to)
             .ticks.filter((at) => at <= to)
-            .map((at) => text(x(at), bottom + 14, String(at), MIDDLE)),
-          text(x(to / 2), bottom + 34, axis, MIDDLE),
+            .map((at) => svgText(x(at), bottom + 14, String(at), MIDDLE)),
+          svgText(x(to / 2), bottom + 34, axis, MIDDLE),
         ]
-      : axis.map((name, i) => text(x(i + 0.5), bottom + 14, name, MIDDLE))
+      : axis.map((name, i) => svgText(x(i + 0.5), bottom + 14, name, MIDDLE))
   const height = bottom + (typeof axis === 'string' ? 40 : 20)
   return sheet(title, WIDTH, height, [...keys, ...bands, ...uprights, ...below])
 }

@@ -1,6 +1,6 @@
 /** `--figure`: a plot as a file; SVG for light and dark pages, or PDF for print. */
-import { coloursFor } from '../../../src/ring/theme.js'
-import { escape } from '../../../src/ring/svg.js'
+import { themeVariablesCss } from '../../../src/ring/theme.js'
+import { escapeXml } from '../../../src/ring/svg.js'
 import type { CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { writeReport } from '../options.js'
@@ -26,9 +26,9 @@ export async function writeFigure(
 
 /** Makes a file of a drawing: with colours and a title, and with the command that made it as description. */
 export function svgFile(svg: string, title: string, made: string): string {
-  const style = `<style>${coloursFor('svg')}</style>`
-  const words = `<title>${escape(title)}</title><desc>${escape(made)}</desc>`
-  const heading = `<text y="-12" text-anchor="start" font-size="16" font-weight="600">${escape(title)}</text>`
+  const style = `<style>${themeVariablesCss('svg')}</style>`
+  const words = `<title>${escapeXml(title)}</title><desc>${escapeXml(made)}</desc>`
+  const heading = `<text y="-12" text-anchor="start" font-size="16" font-weight="600">${escapeXml(title)}</text>`
   return `${svg.replace(/^<svg[^>]*>/, (tag) => `${withHeading(tag)}${words}${style}${heading}`)}\n`
 }
 

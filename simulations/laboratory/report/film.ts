@@ -1,5 +1,5 @@
 /** The film of an infection: every node as a dot, which lights up when the node knows the news. */
-import { element, title } from '../../../src/ring/svg.js'
+import { svgElement, svgTooltip } from '../../../src/ring/svg.js'
 import type { SpreadNews, Spread } from '../../measures/spread.js'
 import type { RehearsalPlan } from '../plan.js'
 import type { Arm } from '../rehearsal.js'
@@ -89,15 +89,15 @@ function dotsOf(nodes: RehearsalPlan['scenario']['nodes']): string {
       cy: 32 + (Math.floor(i / columns) + 0.5) * cell,
     }
     const look = { r: cell * 0.36, fill: ink.grid, 'data-node': index }
-    return element('circle', { ...at, ...look }, [title(`${name}, ${dc} ${rack}`)])
+    return svgElement('circle', { ...at, ...look }, [svgTooltip(`${name}, ${dc} ${rack}`)])
   })
-  const clock = element('text', { x: left + 4, y: 18, fill: ink.text, 'font-size': 14 }, [' '])
+  const clock = svgElement('text', { x: left + 4, y: 18, fill: ink.text, 'font-size': 14 }, [' '])
   const frame = { viewBox: `0 0 ${WIDTH} ${height}`, width: WIDTH, height, role: 'img' }
   const look = {
     'aria-label': 'Nodes that have received the update',
     'font-family': 'Inter, system-ui, sans-serif',
   }
-  return element('svg', { xmlns: 'http://www.w3.org/2000/svg', ...frame, ...look }, [
+  return svgElement('svg', { xmlns: 'http://www.w3.org/2000/svg', ...frame, ...look }, [
     clock,
     ...dots,
   ])

@@ -1,6 +1,6 @@
 /** The parts of a report's page, as HTML. */
-import { htmlPage, section } from '../../../src/ring/html.js'
-import { escape } from '../../../src/ring/svg.js'
+import { renderHtmlPage, renderCard } from '../../../src/ring/html.js'
+import { escapeXml } from '../../../src/ring/svg.js'
 import { csvLine } from '../series.js'
 import type { Drawing } from './drawing.js'
 import { pageScript } from './page-script.js'
@@ -35,19 +35,19 @@ export function pageOf(
 `
   const body = `<header class="card headline ${tone}">
 <p class="soft">A simulation by Murmuration</p>
-<h1>${escape(heading)}</h1>
-<p>${escape(asks.charAt(0).toUpperCase() + asks.slice(1))}</p>
+<h1>${escapeXml(heading)}</h1>
+<p>${escapeXml(asks.charAt(0).toUpperCase() + asks.slice(1))}</p>
 </header>
 ${sections.filter((each) => each !== '').join('\n')}
 <script>${pageScript()}</script>`
-  return htmlPage(title, style, body)
+  return renderHtmlPage(title, style, body)
 }
 
 /** A card with a plot, its data and what saves it. @param controls as HTML, above the plot */
 export function drawn({ title, caption, svg, data }: Drawing, controls = ''): string {
-  const words = `<figcaption>${escape(caption)}</figcaption>`
+  const words = `<figcaption>${escapeXml(caption)}</figcaption>`
   const figure = `<figure>${controls}<div class="plot">${svg}</div>${words}${toolsOf(title, data)}</figure>`
-  return section(title, figure)
+  return renderCard(title, figure)
 }
 
 function toolsOf(title: string, data: Drawing['data']): string {
@@ -62,14 +62,14 @@ function toolsOf(title: string, data: Drawing['data']): string {
 /** @param command what repeats the run */
 export function factsList(facts: readonly (readonly [string, string])[], command: string): string {
   const rows = facts.map(
-    ([name, value]) => `<div><dt>${escape(name)}</dt><dd>${escape(value)}</dd></div>`,
+    ([name, value]) => `<div><dt>${escapeXml(name)}</dt><dd>${escapeXml(value)}</dd></div>`,
   )
-  const again = `<p class="soft">Reproduce with: <code>${escape(command)}</code></p>`
+  const again = `<p class="soft">Reproduce with: <code>${escapeXml(command)}</code></p>`
   return `<dl class="facts">${rows.join('')}</dl>${again}`
 }
 
 /** @param head as HTML */
 export function rowOf(head: string, cells: readonly string[]): string {
-  const data = cells.map((cell) => `<td class="number">${escape(cell)}</td>`)
+  const data = cells.map((cell) => `<td class="number">${escapeXml(cell)}</td>`)
   return `<tr><th scope="row">${head}</th>${data.join('')}</tr>`
 }

@@ -1,7 +1,7 @@
 /** A plot of how news spreads in a cluster, beside the epidemic in theory. */
 import * as Plot from '@observablehq/plot'
 import { log10 } from '../../../src/base/math.js'
-import { settingsFor } from '../../../src/gossip/settings.js'
+import { createGossipSettings } from '../../../src/gossip/settings.js'
 import type { Delay } from '../../delay.js'
 import { CALM } from '../../links.js'
 import { epidemic, logistic, type Epidemic, type KnowingShare } from '../../measures/epidemic.js'
@@ -113,7 +113,7 @@ function visible(curve: readonly KnowingShare[]): KnowingShare[] {
 
 function epidemicOf({ nodes, links, settings }: Scenario): Epidemic {
   const { profile, ...changed } = settings
-  const { gossipFanout, gossipPeriod, retransmits } = settingsFor(profile, changed)
+  const { gossipFanout, gossipPeriod, retransmits } = createGossipSettings(profile, changed)
   const delays = links.map(({ link }) => typicalDelay(link.delay ?? CALM.delay))
   const far = delays.reduce((sum, each) => sum + each, 0) / Math.max(1, delays.length)
   return {

@@ -2,11 +2,11 @@
  * What a report does in a browser: it saves plots as SVG and PNG, and plays the film. It is text, because a report is
  * written by the command, which has no bundler.
  */
-import { coloursFor, lightFor } from '../../../src/ring/theme.js'
+import { themeVariablesCss, lightThemeCss } from '../../../src/ring/theme.js'
 import { HEADING } from './figure.js'
 
 export function pageScript(): string {
-  const colours = JSON.stringify({ svg: coloursFor('svg'), png: lightFor('svg') })
+  const colours = JSON.stringify({ svg: themeVariablesCss('svg'), png: lightThemeCss('svg') })
   return `(() => {
 const colours = ${colours}, heading = ${HEADING}, sharp = 3
 ${SAVING}${FILM}})()`

@@ -2,10 +2,10 @@
  * `--report`: one HTML page without other files. It has the question of the scenario, whether the run
  * passed, figures, plots, settings, and the command that makes the same page again.
  */
-import type { Declarations } from '../../../src/base/settings.js'
+import type { SettingDeclarations } from '../../../src/base/settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
-import { section } from '../../../src/ring/html.js'
-import { escape } from '../../../src/ring/svg.js'
+import { renderCard } from '../../../src/ring/html.js'
+import { escapeXml } from '../../../src/ring/svg.js'
 import { comparedIn, figureText, measureWords } from '../../measures/words.js'
 import type { SimulateJson } from '../outcome.js'
 import type { RehearsalPlan } from '../plan.js'
@@ -31,7 +31,7 @@ export function reportPage(
     violationList(outcome),
     ...drawingsOf(plan, arms).map((each) => drawn(each)),
     filmSection(plan, arms),
-    section('Figures', figureTable(arms)),
+    renderCard('Figures', figureTable(arms)),
     comparison(arms),
     settingsSection(plan),
   ])
@@ -59,22 +59,22 @@ function circumstances(
     ['simulated time', `${seconds} s`],
     ['trace hash', traceHash],
   ]
-  return section('This run', factsList(facts, plan.command))
+  return renderCard('This run', factsList(facts, plan.command))
 }
 
 function violationList({ violations }: SimulateJson): string {
   if (violations.length === 0) return ''
   const items = violations.map(
     ({ at, check, host, what }) =>
-      `<li>${(at / 1000).toFixed(3)} s, ${escape(host)}, ${escape(check)}: ${escape(what)}</li>`,
+      `<li>${(at / 1000).toFixed(3)} s, ${escapeXml(host)}, ${escapeXml(check)}: ${escapeXml(what)}</li>`,
   )
-  return section('Violations', `<ul>${items.join('')}</ul>`)
+  return renderCard('Violations', `<ul>${items.join('')}</ul>`)
 }
 
 function figureTable(arms: readonly Arm[]): string {
   const summary = arms[0]?.measured.summary ?? {}
   const rows = Object.entries(measureWords).flatMap(([key, { words, unit }]) =>
-    summary[key] === undefined ? [] : [rowOf(escape(words), [figureText(summary[key], unit)])],
+    summary[key] === undefined ? [] : [rowOf(escapeXml(words), [figureText(summary[key], unit)])],
   )
   return `<table>${rows.join('')}</table>`
 }
@@ -83,27 +83,27 @@ function comparison(arms: readonly Arm[]): string {
   if (arms.length < 2) return ''
   const columns = comparedIn(arms.map(({ measured }) => measured.summary))
   const head = columns
-    .map(([, short]) => `<th scope="col" class="number">${escape(short)}</th>`)
+    .map(([, short]) => `<th scope="col" class="number">${escapeXml(short)}</th>`)
     .join('')
   const rows = arms.map(({ configuration, measured }) => {
     const { name, says } = configuration
     const cells = columns.map(([key]) =>
       figureText(measured.summary[key], measureWords[key]?.unit ?? 'count'),
     )
-    return rowOf(`${escape(name)}<small>${escape(says)}</small>`, cells)
+    return rowOf(`${escapeXml(name)}<small>${escapeXml(says)}</small>`, cells)
   })
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
-  return section('Comparison with other protocols', `<div class="wide">${table}</div>`)
+  return renderCard('Comparison with other protocols', `<div class="wide">${table}</div>`)
 }
 
 function settingsSection({ scenario }: RehearsalPlan): string {
   const { profile, ...changed } = scenario.settings
-  const declarations: Declarations = gossipSettings
+  const declarations: SettingDeclarations = gossipSettings
   const others = Object.entries(changed).map(
     ([key, value]) => `${declarations[key]?.name ?? key} ${String(value)}`,
   )
   const said = others.length === 0 ? 'all other settings have their defaults' : others.join(', ')
   const { steps } = scenario
-  const words = `Profile ${profile}; ${escape(said)}. Steps: ${steps.length}.`
-  return section('Settings', `<p>${words} All are described in docs/settings.md.</p>`)
+  const words = `Profile ${profile}; ${escapeXml(said)}. Steps: ${steps.length}.`
+  return renderCard('Settings', `<p>${words} All are described in docs/settings.md.</p>`)
 }

@@ -4,8 +4,8 @@
  */
 import pdfmake from 'pdfmake'
 import fonts from 'pdfmake/build/vfs_fonts.js'
-import { known } from '../../../src/base/assert.js'
-import { lightFor } from '../../../src/ring/theme.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { lightThemeCss } from '../../../src/ring/theme.js'
 
 /** Points of a pixel. */
 const POINT = 0.75
@@ -14,7 +14,7 @@ const MARGIN = 4
 
 /** @param svg as `svgFile` makes it @param made the command that made it */
 export function pdfOf(svg: string, title: string, made: string): Promise<Uint8Array> {
-  const font = (file: string): Buffer => Buffer.from(known(fonts[file], file), 'base64')
+  const font = (file: string): Buffer => Buffer.from(assertDefined(fonts[file], file), 'base64')
   pdfmake.setFonts({
     Roboto: { normal: font('Roboto-Regular.ttf'), bold: font('Roboto-Medium.ttf') },
   })
@@ -35,8 +35,8 @@ export function pdfOf(svg: string, title: string, made: string): Promise<Uint8Ar
 
 /** Without what only a browser knows: the variables of the theme become its light colours. */
 function forPrint(svg: string): string {
-  const theme = lightFor('svg')
+  const theme = lightThemeCss('svg')
   const colourOf = (_: string, name: string): string =>
-    known(new RegExp(`--${name}:([^;}]+)`).exec(theme)?.[1], `the colour ${name}`)
+    assertDefined(new RegExp(`--${name}:([^;}]+)`).exec(theme)?.[1], `the colour ${name}`)
   return svg.replaceAll(/<style>.*?<\/style>/gs, '').replaceAll(/var\(--([\w-]+)\)/g, colourOf)
 }

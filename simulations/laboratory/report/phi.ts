@@ -1,6 +1,6 @@
 /** A plot of phi over the run, as one node sees another: how improbable the silence between them is. */
 import * as Plot from '@observablehq/plot'
-import { settingsFor } from '../../../src/gossip/settings.js'
+import { createGossipSettings } from '../../../src/gossip/settings.js'
 import { SAMPLE, type Sample } from '../../measures/recorder.js'
 import type { RehearsalPlan } from '../plan.js'
 import type { Arm } from '../rehearsal.js'
@@ -15,7 +15,7 @@ export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing |
   // A line at 0 says nothing: the watching node heard of the crash in another way.
   if (!recorded.phi.some(({ value }) => value >= 1)) return undefined
   const { profile, ...changed } = plan.scenario.settings
-  const { phiThreshold } = settingsFor(profile, changed)
+  const { phiThreshold } = createGossipSettings(profile, changed)
   const points = withGaps(recorded.phi)
   const highest = recorded.phi.reduce((most, { value }) => Math.max(most, value), phiThreshold)
   const svg = draw(

@@ -1,6 +1,6 @@
 /** The plots of a sweep: the distribution of each figure, or how it grows with the one number that varies. */
 import * as Plot from '@observablehq/plot'
-import { findKey, type Declarations } from '../../../src/base/settings.js'
+import { findKey, type SettingDeclarations } from '../../../src/base/settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
 import { measureWords, type Unit } from '../../measures/words.js'
 import { SHIPPED } from '../../configurations.js'
@@ -87,7 +87,7 @@ function growingAxis(groups: readonly RunGroup[]): string | undefined {
 }
 
 function unitOf(name: string, { units }: RehearsalPlan): string {
-  const settings: Declarations = gossipSettings
+  const settings: SettingDeclarations = gossipSettings
   const setting = settings[findKey(settings, name) ?? name]
   return units?.[name] ?? (setting?.kind === 'number' ? setting.unit : '')
 }

@@ -1,6 +1,6 @@
 /** The report of a sweep as a page: the distributions as plots and in tables, and the command that repeats the sweep. */
-import { section } from '../../../src/ring/html.js'
-import { escape } from '../../../src/ring/svg.js'
+import { renderCard } from '../../../src/ring/html.js'
+import { escapeXml } from '../../../src/ring/svg.js'
 import { figureText, measureWords } from '../../measures/words.js'
 import type { RehearsalPlan } from '../plan.js'
 import type { Sweep, SweepOutcome } from '../sweep/plan.js'
@@ -28,13 +28,13 @@ export function sweepPage(
   })
   const facts = [['seeds', seeds.text], ['runs', String(runs)], ...options] as const
   const failed = failures.map(
-    ({ what, repeat }) => `<li>${escape(what)}<br><code>${escape(repeat)}</code></li>`,
+    ({ what, repeat }) => `<li>${escapeXml(what)}<br><code>${escapeXml(repeat)}</code></li>`,
   )
   return pageOf(head, [
-    section('This sweep', factsList(facts, command)),
-    failed.length === 0 ? '' : section('Failed runs', `<ul>${failed.join('')}</ul>`),
+    renderCard('This sweep', factsList(facts, command)),
+    failed.length === 0 ? '' : renderCard('Failed runs', `<ul>${failed.join('')}</ul>`),
     ...sweepDrawings(plan, groups).map((each) => drawn(each)),
-    section('All measurements', groups.map(figuresOf).join('')),
+    renderCard('All measurements', groups.map(figuresOf).join('')),
   ])
 }
 
@@ -51,9 +51,9 @@ function figuresOf(group: RunGroup): string {
     const spread = group.spreads[name]
     if (spread === undefined) return []
     const cells = [spread.median, spread.p95, spread.worst].map((value) => figureText(value, unit))
-    return [rowOf(escape(words), [...meanCells(spread, unit), ...cells])]
+    return [rowOf(escapeXml(words), [...meanCells(spread, unit), ...cells])]
   })
   const table = `<table><tr><th></th>${heads.join('')}</tr>${rows.join('')}</table>`
-  const label = escape(labelOf(group).join(' '))
+  const label = escapeXml(labelOf(group).join(' '))
   return `<details><summary>${label}</summary>${table}</details>`
 }

@@ -1,6 +1,6 @@
 /** The outcome of a swarm as text: its counts, and each failure with the command that repeats it. */
 import type { Violation } from '../../checks/check.js'
-import { tableLines } from '../../../src/cli/layout/table.js'
+import { formatPaddedTable } from '../../../src/cli/layout/table.js'
 import type { Colours } from '../../../src/cli/command-context.js'
 import type { SwarmSurvey } from './survey.js'
 import type { SwarmOptions } from './options.js'
@@ -51,15 +51,17 @@ export function countLines(counts: Readonly<Record<string, number>>): string[] {
   const rows = Array.from({ length: height }, (_, row) =>
     Array.from({ length: COLUMNS }, (__, column) => cells[column * height + row] ?? ['', '']),
   )
-  return tableLines(rows.map((row) => row.flatMap(([name, count]) => [name, String(count)]))).map(
-    (line) => `  ${line}`,
-  )
+  return formatPaddedTable(
+    rows.map((row) => row.flatMap(([name, count]) => [name, String(count)])),
+  ).map((line) => `  ${line}`)
 }
 
 /** How often checkers let something pass. A high number means that a kind of bug may hide. */
 function excuseLines(excused: Readonly<Record<string, number>>): string[] {
   const rows = Object.entries(excused).map(([why, count]) => [String(count), why])
-  return rows.length === 0 ? [] : ['excused:', ...tableLines(rows).map((line) => `  ${line}`), '']
+  return rows.length === 0
+    ? []
+    : ['excused:', ...formatPaddedTable(rows).map((line) => `  ${line}`), '']
 }
 
 function failureLines({ seed, nodes, violation, repeat, file }: FailedSeed, c: Colours): string[] {

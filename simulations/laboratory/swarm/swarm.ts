@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os'
 import type { SeedTrial } from '../../swarm/trial.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
-import { coloursFor, type CommandContext } from '../../../src/cli/command-context.js'
+import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { withProgress } from '../progress.js'
 import { writeReport } from '../options.js'
 import { saidText, shownOf } from '../show.js'
@@ -40,7 +40,7 @@ export async function runSwarm(options: SwarmOptions, context: CommandContext): 
     const idle = found.runs >= TELLING_RUNS[swarmOf(options)] ? found.idle : []
     const passed = complete && failures.length === 0 && idle.length === 0
     const json = { ...found, passed, complete, seed: options.seed, failures }
-    const text = swarmText(options, found, failures, idle, coloursFor(context))
+    const text = swarmText(options, found, failures, idle, createColours(context))
     context.out.write(await messagesOf(pool, found, options))
     context.out.write(options.json ? `${JSON.stringify(json)}\n` : text)
     if (!complete) throw new CommandFailure('interrupted.')
@@ -68,7 +68,7 @@ async function surveyWithProgress(
       runs,
       threads,
       onTrial: (tried, failed) => {
-        progress.at(tried / runs, `${tried} runs, ${failed} failed`)
+        progress.update(tried / runs, `${tried} runs, ${failed} failed`)
         return !stopped()
       },
     }),

@@ -1,9 +1,9 @@
 /** A thread of the swarm: tries seeds, and shrinks the scenarios of those that fail. */
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../../src/agent/system/entropy.js'
-import { hashBy } from '../../../src/cluster/record/digest.js'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
 import { shrinkRingSeed, tryRingSeed } from '../../data/ring-trial.js'
-import { shrinkLockSeed, tryLockSeed } from '../../locks/lock-trial.js'
+import { shrinkLockSeed, runLockSeed } from '../../locks/lock-trial.js'
 import { shrinkSeed, trySeed } from '../../swarm/trial.js'
 import { Transcript } from '../../transcript.js'
 import type { SwarmAnswer, Swarm, SwarmTask } from './task.js'
@@ -11,10 +11,10 @@ import type { SwarmAnswer, Swarm, SwarmTask } from './task.js'
 const swarms = {
   gossip: { attempt: trySeed, shrink: shrinkSeed },
   ring: { attempt: tryRingSeed, shrink: shrinkRingSeed },
-  locks: { attempt: tryLockSeed, shrink: shrinkLockSeed },
+  locks: { attempt: runLockSeed, shrink: shrinkLockSeed },
 } satisfies Record<Swarm, unknown>
 
-hashBy(sha256)
+setSha256Implementation(sha256)
 
 parentPort?.on('message', (task: SwarmTask) => {
   void answerTo(task).then((answer) => parentPort?.postMessage(answer))

@@ -1,6 +1,6 @@
 /** The combinations of values that a sweep runs: each value of an option or a setting with each value of the others. */
-import type { Declarations } from '../../../src/base/settings.js'
-import { wrongUse } from '../../../src/cli/failure.js'
+import type { SettingDeclarations } from '../../../src/base/settings.js'
+import { usageError } from '../../../src/cli/failure.js'
 
 /** One combination of values. */
 export interface Combination {
@@ -28,7 +28,7 @@ const COMBINATIONS_MAX = 10_000
  * @param options the options of the scenario @param given their values @param set what `--set` gives
  */
 export function combinationsOf(
-  options: Declarations,
+  options: SettingDeclarations,
   given: Readonly<Record<string, unknown>>,
   set: readonly string[],
 ): readonly Combination[] {
@@ -44,7 +44,7 @@ export function combinationsOf(
   const several = [...axes, ...settings].filter(({ values }) => values.length > 1)
   const count = several.reduce((product, { values }) => product * values.length, 1)
   if (count > COMBINATIONS_MAX)
-    throw wrongUse(`${count} combinations of values exceed the limit of ${COMBINATIONS_MAX}.`)
+    throw usageError(`${count} combinations of values exceed the limit of ${COMBINATIONS_MAX}.`)
   const fixed = set.filter((_, i) => settings[i]?.values.length === 1)
   let combinations: readonly Combination[] = [{ given, set: fixed, varied: {} }]
   for (const axis of several)

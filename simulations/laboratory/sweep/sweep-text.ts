@@ -2,7 +2,7 @@
 import { figureText, measureWords, type Unit } from '../../measures/words.js'
 import type { Figure } from '../../scenarios/named.js'
 import type { Colours } from '../../../src/cli/command-context.js'
-import { tableLines } from '../../../src/cli/layout/table.js'
+import { formatPaddedTable } from '../../../src/cli/layout/table.js'
 import type { RehearsalPlan } from '../plan.js'
 import type { Sweep, SweepOutcome } from './plan.js'
 import type { RunGroup, Distribution } from './tally.js'
@@ -82,7 +82,7 @@ function measureLines(name: string, groups: readonly RunGroup[], colours: Colour
     ]
   })
   const head = [...labelHeads(groups[0]), ...MEAN_HEADS, 'median', 'p95', 'worst', '']
-  const [first = '', ...rest] = tableLines([head, ...rows])
+  const [first = '', ...rest] = formatPaddedTable([head, ...rows])
   return [words, colours.dim(`  ${first}`), ...rest.map((line) => `  ${line}`)]
 }
 

@@ -5,12 +5,12 @@
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { release } from '../../../src/agent/system/release.js'
+import { getVersion } from '../../../src/agent/system/release.js'
 import { at } from '../../../src/base/assert.js'
 import { measureWords } from '../../measures/words.js'
 import { SHIPPED, type ProtocolVariant } from '../../configurations.js'
 import type { Summary } from '../../measures/summary.js'
-import { coloursFor, type CommandContext } from '../../../src/cli/command-context.js'
+import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
 import { fitSideBySide, largestOf, refuseTooLarge } from '../memory.js'
 import { writeReport, type SimulateOptions } from '../options.js'
@@ -29,7 +29,7 @@ const FAILURES_MAX = 10
 /** A digest of the release, the scenarios, and the files of protocols; not of what those files import. */
 async function basisOf({ combinations, configurations, planOf, seeds }: Sweep): Promise<string> {
   const plans = combinations.map((combination) => planOf(combination, seeds.at(0)))
-  const hash = createHash('sha256').update(JSON.stringify([release(), plans]))
+  const hash = createHash('sha256').update(JSON.stringify([getVersion(), plans]))
   for (const { own } of configurations)
     if (own !== undefined && 'url' in own) hash.update(await readFile(new URL(own.url)))
   return hash.digest('hex')
@@ -131,7 +131,7 @@ async function writeOutcome(
     await writeFigure(figure, sweepDrawings(plan, outcome.groups), command, context)
   }
   if (json) context.out.write(`${JSON.stringify({ command, ...outcome })}\n`)
-  else if (!csv) context.out.write(sweepText(plan, sweep, outcome, coloursFor(context)))
+  else if (!csv) context.out.write(sweepText(plan, sweep, outcome, createColours(context)))
 }
 
 function taskOf(sweep: Sweep, run: number, series: boolean): SweepTask {

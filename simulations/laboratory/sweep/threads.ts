@@ -51,7 +51,7 @@ export async function runInThreads(
         if (answer === undefined) return
         if (typeof answer === 'string') throw new CommandFailure(answer)
         await take(run, answer)
-        progress.at((run + 1) / runs, `${run + 1} of ${runs} runs`)
+        progress.update((run + 1) / runs, `${run + 1} of ${runs} runs`)
       })
       if (open.length >= threads * AHEAD) await open.shift()?.()
     }

@@ -1,13 +1,13 @@
 /** A thread of a sweep: runs scenarios, and answers with their figures. */
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../../src/agent/system/entropy.js'
-import { hashBy } from '../../../src/cluster/record/digest.js'
+import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
 import { ProtocolError } from '../../own/own-node.js'
 import { seriesOf } from '../series.js'
 import { startRun } from '../start-run.js'
 import type { SweepAnswer, SweepTask } from './task.js'
 
-hashBy(sha256)
+setSha256Implementation(sha256)
 
 parentPort?.on('message', (task: SweepTask) => {
   // A mistake in the module of a protocol is for its author, and this thread is not at fault.

@@ -10,7 +10,11 @@
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { ln } from '../../../src/base/math.js'
 import { scramble } from '../../../src/base/random.js'
-import type { Declarations, Problem, Values } from '../../../src/base/settings.js'
+import type {
+  SettingDeclarations,
+  SettingProblem,
+  SettingValues,
+} from '../../../src/base/settings.js'
 import type {
   SimulatedEffect,
   SimulatedMachine,
@@ -64,15 +68,15 @@ const declared = {
       'All observers echo the alerts for a subject that is unstable this long; the paper ' +
       'gives no value.',
   },
-} as const satisfies Declarations
+} as const satisfies SettingDeclarations
 
-type Settings = Values<typeof declared>
+type Settings = SettingValues<typeof declared>
 
 export const rapid = builtIn({
   name: 'rapid',
   says: 'K observers per node, cut detection and consensus on each view (Suresh et al., 2018)',
   settings: declared,
-  conflicts: ({ K, H, L }): Problem[] =>
+  conflicts: ({ K, H, L }): SettingProblem[] =>
     L <= H && H <= K
       ? []
       : [{ setting: 'H', says: `expected L <= H <= K, got ${L}, ${H} and ${K}` }],

@@ -8,42 +8,45 @@ import { timingSafeEqual } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { Millis } from '../../base/machine.js'
 import { command, msg } from '../../base/message.js'
-import type { LogLevel } from '../events/saying.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import type { LogLevel } from '../events/event-types.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import { FileWatch } from '../system/file-watch.js'
-import type { Findings } from '../health/own-findings.js'
-import { textOf } from '../../client/text-file.js'
+import type { FindingReporter } from '../health/local-findings.js'
+import { decodeTextFile } from '../../client/text-file.js'
 import type { Role } from '../../client/route.js'
-import { admits, digestOf, readGrants, type TokenGrant, type Grants } from './grants.js'
-import { errorBody, refuse } from './refusal.js'
-import { HttpAnswer } from './answer.js'
+import { hasRole, hashToken, parseGrants, type TokenGrant, type Grants } from './grants.js'
+import { createErrorBody, errorResponse } from './error-response.js'
+import { HttpResponse } from './http-response.js'
 
 /** Advice for a request with a missing or unknown token. */
-const WAY = msg`Send the header \`Authorization: Bearer TOKEN\`. To create an API token, run
+const TOKEN_ADVICE = msg`Send the header \`Authorization: Bearer TOKEN\`. To create an API token, run
   ${command('access new')}.`
 
 /**
  * If tokens have disappeared from the file, it may be partly written, so it is read again after
  * this delay. A deleted token still stops working within a second.
  */
-const WRITTEN: Millis = 500
+const REREAD_DELAY_MS: Millis = 500
 
 /** How a request was authorized: its token, and the role that its route requires. */
-interface Visit {
+interface Authorization {
   readonly grant: TokenGrant
   readonly role: Role
 }
 
-export type Access = Awaited<ReturnType<typeof openAccess>>
+export type AccessControl = Awaited<ReturnType<typeof openAccessControl>>
 
 /**
  * Loads the tokens file and watches it for changes.
  *
  * @throws {OperatorError} tokens.unreadable, tokens.damaged
  */
-export async function openAccess(path: string, say: (level: LogLevel, text: string) => void) {
-  const first = await grantsIn(path)
+export async function openAccessControl(
+  path: string,
+  log: (level: LogLevel, text: string) => void,
+) {
+  const first = await readTokensFile(path)
   if (first.problems.length > 0)
     throw new OperatorError(
       'tokens.damaged',
@@ -52,55 +55,55 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
         ${command('access new')}.`,
     )
   let { grants } = first
-  let findings: Findings | undefined
+  let findings: FindingReporter | undefined
   /** The last problem logged, so that repeated reloads do not log it again. */
-  let said = ''
+  let lastProblem = ''
   /** Responses in flight, bounded by the API's connection limit. */
-  const visits = new Map<ServerResponse, Visit>()
+  const openResponses = new Map<ServerResponse, Authorization>()
 
   /** Compares against every token, even after a match, to avoid a timing side channel. */
-  const grantOf = (digest: Uint8Array): TokenGrant | undefined => {
+  const findGrant = (digest: Uint8Array): TokenGrant | undefined => {
     const [found] = grants.filter((grant) => timingSafeEqual(grant.digest, digest))
     return found
   }
 
-  const settled = async (): Promise<Grants> => {
-    const found = await grantsIn(path)
-    const isThere = ({ digest }: TokenGrant): boolean =>
+  const readStableGrants = async (): Promise<Grants> => {
+    const found = await readTokensFile(path)
+    const isStillListed = ({ digest }: TokenGrant): boolean =>
       found.grants.some((grant) => timingSafeEqual(grant.digest, digest))
-    if (grants.every(isThere)) return found
-    await new Promise((resolve) => setTimeout(resolve, WRITTEN).unref())
-    return grantsIn(path)
+    if (grants.every(isStillListed)) return found
+    await new Promise((resolve) => setTimeout(resolve, REREAD_DELAY_MS).unref())
+    return readTokensFile(path)
   }
 
-  const complain = (what: string): void => {
-    if (what !== '' && what !== said) say('error', `Tokens file ${path}: ${what}`)
-    said = what
-    if (what === '') findings?.over('tokens.refused')
-    else findings?.tell(createFinding('tokens.refused', { file: path, error: what }))
+  const reportProblem = (what: string): void => {
+    if (what !== '' && what !== lastProblem) log('error', `Tokens file ${path}: ${what}`)
+    lastProblem = what
+    if (what === '') findings?.clear('tokens.refused')
+    else findings?.report(createFinding('tokens.refused', { file: path, error: what }))
   }
 
-  const look = async (): Promise<void> => {
+  const reload = async (): Promise<void> => {
     try {
-      const found = await settled()
+      const found = await readStableGrants()
       grants = found.grants
-      complain(found.problems.map((problem) => `${problem}; this line is ignored`).join('. '))
+      reportProblem(found.problems.map((problem) => `${problem}; this line is ignored`).join('. '))
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error
-      complain(
-        `cannot read the file: ${errorText(error)}. The previously loaded tokens remain valid.`,
+      reportProblem(
+        `cannot read the file: ${errorMessage(error)}. The previously loaded tokens remain valid.`,
       )
     }
-    for (const [response, { grant, role }] of visits) {
-      const now = grantOf(grant.digest)
-      if (now === undefined || !admits(now, role)) response.destroy()
+    for (const [response, { grant, role }] of openResponses) {
+      const current = findGrant(grant.digest)
+      if (current === undefined || !hasRole(current, role)) response.destroy()
     }
   }
-  const watch = new FileWatch([path], () => void look())
+  const watch = new FileWatch([path], () => void reload())
 
   return {
     /** Starts reporting problems with the file as doctor findings too. */
-    begin: (to: Findings): void => void (findings = to),
+    begin: (to: FindingReporter): void => void (findings = to),
 
     /**
      * Authorizes a request.
@@ -110,62 +113,64 @@ export async function openAccess(path: string, say: (level: LogLevel, text: stri
       request: IncomingMessage,
       response: ServerResponse,
       role: Role,
-    ): string | HttpAnswer => {
+    ): string | HttpResponse => {
       const what = `${request.method ?? ''} ${(request.url ?? '').replace(/\?.*/s, '')}`
-      const token = tokenOf(request)
+      const token = getBearerToken(request)
       if (token === undefined)
-        return unknown('token.missing', `${what} requires an API token with the role ${role}.`)
-      const grant = grantOf(digestOf(token))
+        return unauthorized('token.missing', `${what} requires an API token with the role ${role}.`)
+      const grant = findGrant(hashToken(token))
       if (grant === undefined)
-        return unknown(
+        return unauthorized(
           'token.unknown',
           `Unknown API token. ${what} requires a token with the role ${role}.`,
         )
-      if (!admits(grant, role)) {
+      if (!hasRole(grant, role)) {
         const message =
           `${what} requires the role ${role}, but the API token of ` +
           `${grant.name} has only: ${grant.roles.join(', ')}.`
-        return refuse(403, 'token.role', message, `Use an API token with the role ${role}.`)
+        return errorResponse(403, 'token.role', message, `Use an API token with the role ${role}.`)
       }
-      visits.set(response, { grant, role })
-      response.once('close', () => visits.delete(response))
+      openResponses.set(response, { grant, role })
+      response.once('close', () => openResponses.delete(response))
       return grant.name
     },
 
     /** Returns the grant for the request's bearer token, if the token is known. */
     grantShownBy: (request: IncomingMessage): TokenGrant | undefined => {
-      const token = tokenOf(request)
-      return token === undefined ? undefined : grantOf(digestOf(token))
+      const token = getBearerToken(request)
+      return token === undefined ? undefined : findGrant(hashToken(token))
     },
     close: () => watch.close(),
   }
 }
 
-function tokenOf({ headers }: IncomingMessage): string | undefined {
+function getBearerToken({ headers }: IncomingMessage): string | undefined {
   return /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1]
 }
 
-function cure(path: string, error: unknown): string {
+function adviseOnReadError(path: string, error: unknown): string {
   return errorCodes(error).includes('ENOENT')
     ? `Copy the tokens file from another host to ${path}.`
     : "Make the file readable by the agent's user, or copy it from another host."
 }
 
-async function grantsIn(path: string): Promise<Grants> {
+async function readTokensFile(path: string): Promise<Grants> {
   try {
-    return readGrants(textOf(await readFile(path)))
+    return parseGrants(decodeTextFile(await readFile(path)))
   } catch (error) {
     throw new OperatorError(
       'tokens.unreadable',
-      `Cannot read the tokens file ${path}: ${errorText(error)}.`,
-      msg`${cure(path, error)} On the first host of a cluster, create it with
+      `Cannot read the tokens file ${path}: ${errorMessage(error)}.`,
+      msg`${adviseOnReadError(path, error)} On the first host of a cluster, create it with
         ${command('access new')}. A new file does not accept existing tokens.`,
       error,
     )
   }
 }
 
-function unknown(code: string, message: string): HttpAnswer {
+function unauthorized(code: string, message: string): HttpResponse {
   // RFC 6750, section 3.
-  return new HttpAnswer(401, errorBody(code, message, WAY), { 'www-authenticate': 'Bearer' })
+  return new HttpResponse(401, createErrorBody(code, message, TOKEN_ADVICE), {
+    'www-authenticate': 'Bearer',
+  })
 }

@@ -10,12 +10,12 @@ import { createSecureContext } from 'node:tls'
 import type { Millis } from '../../base/machine.js'
 import { msg, setting } from '../../base/message.js'
 import { wallTime } from '../system/clock.js'
-import type { LogLevel } from '../events/saying.js'
-import type { Findings } from '../health/own-findings.js'
-import { errorText } from '../../base/thrown.js'
+import type { LogLevel } from '../events/event-types.js'
+import type { FindingReporter } from '../health/local-findings.js'
+import { errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import { FileWatch } from '../system/file-watch.js'
-import { textOf } from '../../client/text-file.js'
+import { decodeTextFile } from '../../client/text-file.js'
 
 /** The paths of the certificate and of its private key, both as PEM. */
 export interface CertificateFiles {
@@ -23,20 +23,20 @@ export interface CertificateFiles {
   readonly apiKey: string
 }
 
-interface Pair {
+interface PemPair {
   readonly cert: Buffer
   readonly key: Buffer
 }
 
-const DAY: Millis = 86_400_000
+const DAY_MS: Millis = 86_400_000
 /**
  * Expiry warnings are logged daily for the last 14 days. A short-lived certificate is warned about
  * only in the last quarter of its lifetime, since it is normally renewed before then.
  */
-const SOON: Millis = 14 * DAY
-const LAST_PART = 1 / 4
-const UNMATCHED = 'the private key and the certificate have different key types'
-const HANDSHAKE: Millis = 5000
+const EXPIRY_WARNING_MS: Millis = 14 * DAY_MS
+const EXPIRY_WARNING_LIFETIME_FRACTION = 1 / 4
+const KEY_TYPE_MISMATCH = 'the private key and the certificate have different key types'
+const HANDSHAKE_TIMEOUT_MS: Millis = 5000
 
 /** A loaded certificate that creates HTTPS servers and updates them on renewal. */
 export type Certificate = Awaited<ReturnType<typeof openCertificate>>
@@ -48,82 +48,87 @@ export type Certificate = Awaited<ReturnType<typeof openCertificate>>
  */
 export async function openCertificate(
   files: CertificateFiles,
-  say: (level: LogLevel, text: string) => void,
+  log: (level: LogLevel, text: string) => void,
   now = wallTime,
 ) {
-  let pair = await pairIn(files)
+  let pair = await readPemPair(files)
   /** The API's servers: at most two, because `localhost` has two addresses. */
   const servers = new Set<Server>()
-  let findings: Findings | undefined
+  let findings: FindingReporter | undefined
   /** The last problem and expiry warning logged, so that repeated reloads do not log them again. */
-  let [said, ending] = ['', '']
+  let [lastProblem, lastExpiryWarning] = ['', '']
 
-  const endOf = (): number => Date.parse(new X509Certificate(pair.cert).validTo)
+  const getExpiryTime = (): number => Date.parse(new X509Certificate(pair.cert).validTo)
 
-  const warnOfEnd = (): void => {
+  const checkExpiry = (): void => {
     if (findings === undefined) return
-    const end = endOf()
-    const life = end - Date.parse(new X509Certificate(pair.cert).validFrom)
-    const left = end - now()
-    if (left > Math.min(SOON, life * LAST_PART)) {
-      findings.over('certificate.ends')
+    const end = getExpiryTime()
+    const lifetime = end - Date.parse(new X509Certificate(pair.cert).validFrom)
+    const remaining = end - now()
+    if (remaining > Math.min(EXPIRY_WARNING_MS, lifetime * EXPIRY_WARNING_LIFETIME_FRACTION)) {
+      findings.clear('certificate.ends')
       return
     }
     const finding = createFinding('certificate.ends', {
       file: files.apiCert,
       expiresOn: new Date(end).toISOString().slice(0, 10),
-      daysLeft: Math.floor(left / DAY),
+      daysLeft: Math.floor(remaining / DAY_MS),
     })
-    findings.tell(finding)
-    if (finding.what !== ending)
-      say(finding.grave ? 'error' : 'warn', describeFinding(finding).text)
-    ending = finding.what
+    findings.report(finding)
+    if (finding.what !== lastExpiryWarning)
+      log(finding.grave ? 'error' : 'warn', describeFinding(finding).text)
+    lastExpiryWarning = finding.what
   }
 
-  const complain = ({ message, next }: OperatorError): void => {
-    const evidence = { error: message, hasPrevious: isMatching(pair) }
+  const reportProblem = ({ message, next }: OperatorError): void => {
+    const evidence = { error: message, hasPrevious: keyMatchesCertificate(pair) }
     const finding = createFinding('certificate.refused', evidence, [next])
-    if (finding.what !== said) say('error', `${finding.what}.`)
-    said = finding.what
-    findings?.tell(finding)
+    if (finding.what !== lastProblem) log('error', `${finding.what}.`)
+    lastProblem = finding.what
+    findings?.report(finding)
   }
 
-  const look = async (): Promise<void> => {
+  const reload = async (): Promise<void> => {
     try {
-      const next = await pairIn(files)
-      if (!isMatching(next)) throw unusable(files, UNMATCHED)
+      const next = await readPemPair(files)
+      if (!keyMatchesCertificate(next)) throw createCertificateError(files, KEY_TYPE_MISMATCH)
       const isSame = next.cert.equals(pair.cert) && next.key.equals(pair.key)
       pair = next
       if (!isSame) {
         for (const server of servers) server.setSecureContext(pair)
-        say('info', `Reloaded the API's TLS certificate from ${files.apiCert}.`)
+        log('info', `Reloaded the API's TLS certificate from ${files.apiCert}.`)
       }
-      said = ''
-      findings?.over('certificate.refused')
+      lastProblem = ''
+      findings?.clear('certificate.refused')
     } catch (error) {
       if (!(error instanceof OperatorError)) throw error
-      complain(error)
+      reportProblem(error)
     }
-    warnOfEnd()
+    checkExpiry()
   }
-  const watch = new FileWatch([files.apiCert, files.apiKey], () => void look())
+  const watch = new FileWatch([files.apiCert, files.apiKey], () => void reload())
 
   return {
     /** Starts reporting expiry and other problems to the log and the doctor. */
-    begin: (to: Findings): void => {
+    begin: (to: FindingReporter): void => {
       findings = to
       // A mismatch is only reported, not fatal at startup, because released versions start with
       // such a pair.
-      if (!isMatching(pair)) complain(unusable(files, UNMATCHED))
-      warnOfEnd()
+      if (!keyMatchesCertificate(pair))
+        reportProblem(createCertificateError(files, KEY_TYPE_MISMATCH))
+      checkExpiry()
     },
     /** The expiry time, in epoch milliseconds. */
     get end() {
-      return endOf()
+      return getExpiryTime()
     },
     /** Creates an HTTPS server that uses this certificate. */
     serve: (): Server => {
-      const options = { ...pair, minVersion: 'TLSv1.2', handshakeTimeout: HANDSHAKE } as const
+      const options = {
+        ...pair,
+        minVersion: 'TLSv1.2',
+        handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+      } as const
       const server = createServer(options)
       servers.add(server)
       return server
@@ -136,16 +141,16 @@ export async function openCertificate(
  * Reads a PEM file. If it cannot be decoded as text, the raw bytes are returned, because OpenSSL
  * may still find the PEM block.
  */
-async function pemIn(path: string): Promise<Buffer> {
+async function readPemFile(path: string): Promise<Buffer> {
   const bytes = await readFile(path)
   try {
-    return Buffer.from(textOf(bytes))
+    return Buffer.from(decodeTextFile(bytes))
   } catch {
     return bytes
   }
 }
 
-async function pairIn({ apiCert, apiKey }: CertificateFiles): Promise<Pair> {
+async function readPemPair({ apiCert, apiKey }: CertificateFiles): Promise<PemPair> {
   if (apiCert === '' || apiKey === '')
     throw new OperatorError(
       'certificate.refused',
@@ -155,13 +160,13 @@ async function pairIn({ apiCert, apiKey }: CertificateFiles): Promise<Pair> {
       msg`Set both ${setting('apiCert')} and ${setting('apiKey')}.`,
     )
   try {
-    const pair = { cert: await pemIn(apiCert), key: await pemIn(apiKey) }
+    const pair = { cert: await readPemFile(apiCert), key: await readPemFile(apiKey) }
     // Throws in the middle of a renewal, when the key is already replaced but the certificate is
     // not.
     createSecureContext(pair)
     return pair
   } catch (error) {
-    throw unusable({ apiCert, apiKey }, errorText(error), error)
+    throw createCertificateError({ apiCert, apiKey }, errorMessage(error), error)
   }
 }
 
@@ -169,11 +174,11 @@ async function pairIn({ apiCert, apiKey }: CertificateFiles): Promise<Pair> {
  * OpenSSL compares a key only with a certificate of the same type, so it would accept an RSA key
  * with an ECDSA certificate.
  */
-function isMatching({ cert, key }: Pair): boolean {
+function keyMatchesCertificate({ cert, key }: PemPair): boolean {
   return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))
 }
 
-function unusable(
+function createCertificateError(
   { apiCert, apiKey }: CertificateFiles,
   why: string,
   cause?: unknown,

@@ -4,9 +4,9 @@
  * longer retained.
  */
 import type { ServerResponse } from 'node:http'
-import { flat, type Announcement } from '../events/saying.js'
+import { flattenEvent, type Announcement } from '../events/event-types.js'
 import type { Journal } from '../events/journal.js'
-import { Listeners } from './listeners.js'
+import { StreamSet } from './stream-set.js'
 
 export interface EventFilter {
   readonly lastEventId: string | undefined
@@ -14,43 +14,45 @@ export interface EventFilter {
   readonly types: readonly string[]
 }
 
-export class EventStream extends Listeners {
+export class EventStream extends StreamSet {
   private readonly journal: Journal
 
-  constructor(journal: Journal, most: number) {
-    super(undefined, most)
+  constructor(journal: Journal, maxSubscribers: number) {
+    super(undefined, maxSubscribers)
     this.journal = journal
   }
 
   /** Streams events to `response` until either side closes it. */
-  serve(response: ServerResponse, wish: EventFilter): void {
-    const unsubscribe = this.journal.subscribe((said) => {
-      if (wants(wish, said.event)) this.write(response, eventText(said))
+  serve(response: ServerResponse, filter: EventFilter): void {
+    const unsubscribe = this.journal.subscribe((entry) => {
+      if (matchesFilter(filter, entry.event)) this.write(response, formatServerSentEvent(entry))
     })
-    this.begin(response, this.missed(wish), unsubscribe)
+    this.openStream(response, this.formatMissedEvents(filter), unsubscribe)
   }
 
   /**
    * The output starts with the current event ID, so that a client can resume even if it has
    * received no event.
    */
-  private missed(wish: EventFilter): string {
-    const { missed, gap, at } = this.journal.since(wish.lastEventId)
-    const data = { event: 'gap', after: wish.lastEventId ?? null, from: at }
-    const told = missed.filter((said) => wants(wish, said.event)).map(eventText)
+  private formatMissedEvents(filter: EventFilter): string {
+    const { missed, gap, at } = this.journal.getEventsSince(filter.lastEventId)
+    const data = { event: 'gap', after: filter.lastEventId ?? null, from: at }
+    const replayed = missed
+      .filter((entry) => matchesFilter(filter, entry.event))
+      .map(formatServerSentEvent)
     return [
       `id: ${at}\n: events of murmuration\n\n`,
       ...(gap ? [`event: gap\ndata: ${JSON.stringify(data)}\n\n`] : []),
-      ...told,
+      ...replayed,
     ].join('')
   }
 }
 
-function eventText(said: Announcement): string {
-  return `id: ${said.id}\nevent: ${said.event}\ndata: ${JSON.stringify(flat(said))}\n\n`
+function formatServerSentEvent(entry: Announcement): string {
+  return `id: ${entry.id}\nevent: ${entry.event}\ndata: ${JSON.stringify(flattenEvent(entry))}\n\n`
 }
 
-function wants({ types }: EventFilter, event: string): boolean {
+function matchesFilter({ types }: EventFilter, event: string): boolean {
   if (types.length === 0) return true
   return types.some((type) => {
     return type.endsWith('*') ? event.startsWith(type.slice(0, -1)) : type === event

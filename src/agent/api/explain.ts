@@ -1,24 +1,27 @@
 /** `GET /v1/explain/NODE`: the evidence behind a node's liveness status, in order. */
-import { toldStep } from '../../base/advice.js'
+import { toApiStep } from '../../base/advice.js'
 import type { Evidence, MemberView } from '../../gossip/view.js'
 import { wallTime } from '../system/clock.js'
-import { nodeMeant } from './node-called.js'
-import { findingsOf } from './ring-reports.js'
+import { resolveNode } from './resolve-node.js'
+import { collectFindings } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
-import { HttpAnswer } from './answer.js'
+import { HttpResponse } from './http-response.js'
 
 /** Codes of doctor findings that a node is absent or, below, that its peers suspect it. */
-const AWAY = /^node\.(down|outside|banned)$/
-const SUSPECTED = /^(member\.unreached|member\.suspected|node\.stalled)$/
+const ABSENCE_CODES = /^node\.(down|outside|banned)$/
+const SUSPICION_CODES = /^(member\.unreached|member\.suspected|node\.stalled)$/
 
-export function serveExplanation(called: string, sources: ApiSources) {
+export function serveExplanation(reference: string, sources: ApiSources) {
   const { members } = sources.view()
-  const meant = nodeMeant({ members: [...members, ...unmet(members, sources)] }, called)
-  if (meant instanceof HttpAnswer) return meant
-  const { name, hostId } = meant
-  const about = findingsOf(sources).filter(({ node }) => node === name)
-  const found = about
-    .filter(({ code }) => SUSPECTED.test(code))
+  const subject = resolveNode(
+    { members: [...members, ...listUnseenRingMembers(members, sources)] },
+    reference,
+  )
+  if (subject instanceof HttpResponse) return subject
+  const { name, hostId } = subject
+  const nodeFindings = collectFindings(sources).filter(({ node }) => node === name)
+  const suspicions = nodeFindings
+    .filter(({ code }) => SUSPICION_CODES.test(code))
     .map(({ code, what, next }) => {
       const kind = code.slice(code.indexOf('.') + 1)
       return { time: wallTime(), kind, by: '', phi: null, detail: `${what}. ${next}` }
@@ -30,13 +33,17 @@ export function serveExplanation(called: string, sources: ApiSources) {
       const detail = `${id} is ${state}${words && `: ${words}`}`
       return { time: wallTime(), kind: 'service', by: name, phi: null, detail }
     })
-  const away = about.find(({ code }) => AWAY.test(code))
-  const heard = meant.since === null ? [neverHeard()] : sources.evidence(hostId)
-  const steps = (away?.steps ?? []).map(toldStep)
-  return { ...explanationOf(meant, [...heard, ...found, ...services], away?.next), steps }
+  const absence = nodeFindings.find(({ code }) => ABSENCE_CODES.test(code))
+  const gossipEvidence =
+    subject.since === null ? [createNeverSeenEvidence()] : sources.evidence(hostId)
+  const steps = (absence?.steps ?? []).map(toApiStep)
+  return {
+    ...createExplanation(subject, [...gossipEvidence, ...suspicions, ...services], absence?.next),
+    steps,
+  }
 }
 
-type Explained = Pick<MemberView, 'hostId' | 'name' | 'address' | 'gone' | 'liveness'> & {
+type ExplainedNode = Pick<MemberView, 'hostId' | 'name' | 'address' | 'gone' | 'liveness'> & {
   /** Null if this agent has not seen the node since it started. */
   readonly since: number | null
 }
@@ -45,8 +52,11 @@ type Explained = Pick<MemberView, 'hostId' | 'name' | 'address' | 'gone' | 'live
  * Returns the ring members that gossip has not seen since this agent started. `/v1/status` lists
  * them as down.
  */
-function unmet(met: readonly MemberView[], sources: ApiSources): Explained[] {
-  const known = new Set(met.map(({ hostId }) => hostId))
+function listUnseenRingMembers(
+  gossipMembers: readonly MemberView[],
+  sources: ApiSources,
+): ExplainedNode[] {
+  const known = new Set(gossipMembers.map(({ hostId }) => hostId))
   const members = sources.record()?.record.members ?? []
   return members
     .filter(({ hostId }) => !known.has(hostId))
@@ -55,13 +65,13 @@ function unmet(met: readonly MemberView[], sources: ApiSources): Explained[] {
     })
 }
 
-function neverHeard(): Evidence {
+function createNeverSeenEvidence(): Evidence {
   const detail = 'a ring member that this agent has not seen since it started'
   return { time: wallTime(), kind: 'unmet', by: '', phi: null, detail }
 }
 
-export function explanationOf(
-  { name, hostId, gone, liveness, since }: Explained,
+export function createExplanation(
+  { name, hostId, gone, liveness, since }: ExplainedNode,
   evidence: readonly Evidence[],
   next: string | null = null,
 ) {

@@ -1,5 +1,5 @@
 /**
- * The format of the tokens file: one `NAME ROLES SHA-256` per line. A token is 32 random bytes and
+ * The format of the tokens file: one `NAME_PATTERN ROLES SHA-256` per line. A token is 32 random bytes and
  * cannot be recovered from its hash, so the file may be world-readable. Write access to it amounts
  * to full API access.
  */
@@ -21,12 +21,12 @@ export interface Grants {
   readonly problems: readonly string[]
 }
 
-const NAME = /^[\w.@-]{1,64}$/
-const DIGEST = /^[0-9a-f]{64}$/i
+const NAME_PATTERN = /^[\w.@-]{1,64}$/
+const DIGEST_PATTERN = /^[0-9a-f]{64}$/i
 
-export function readGrants(text: string): Grants {
+export function parseGrants(text: string): Grants {
   const lines = text.split('\n').map((line) => line.replace(/#.*/, '').trim())
-  const read = lines.flatMap((line, i) => (line === '' ? [] : [readLine(line, i + 1)]))
+  const read = lines.flatMap((line, i) => (line === '' ? [] : [parseLine(line, i + 1)]))
   return {
     grants: read.filter((each) => typeof each !== 'string'),
     problems: read.filter((each) => typeof each === 'string'),
@@ -34,9 +34,10 @@ export function readGrants(text: string): Grants {
 }
 
 /** Returns an error message if the name or the roles are invalid. */
-export function grantProblem(name: string, roles: string): string | undefined {
-  if (!NAME.test(name)) return 'the name must be 1 to 64 characters: letters, digits, _ . @ or -'
-  if (rolesIn(roles) === undefined)
+export function validateGrant(name: string, roles: string): string | undefined {
+  if (!NAME_PATTERN.test(name))
+    return 'the name must be 1 to 64 characters: letters, digits, _ . @ or -'
+  if (parseRoles(roles) === undefined)
     return `the roles must be a comma-separated list of ${ROLES.join(', ')}`
   return undefined
 }
@@ -48,28 +49,28 @@ export interface NewGrant {
   readonly line: string
 }
 
-/** Generates a token. The caller must validate the arguments with `grantProblem` first. */
-export function newGrant(name: string, roles: string): NewGrant {
+/** Generates a token. The caller must validate the arguments with `validateGrant` first. */
+export function createGrant(name: string, roles: string): NewGrant {
   // The fixed prefix lets secret scanners recognize a leaked token.
   const token = `murmur_${randomBytes(32).toString('base64url')}`
-  return { token, line: `${name} ${roles} ${Buffer.from(digestOf(token)).toString('hex')}` }
+  return { token, line: `${name} ${roles} ${Buffer.from(hashToken(token)).toString('hex')}` }
 }
 
-export function digestOf(token: string): Uint8Array {
+export function hashToken(token: string): Uint8Array {
   return createHash('sha256').update(token).digest()
 }
 
 /** Whether the token has the role. Every token implicitly has `read`. */
-export function admits({ roles }: TokenGrant, role: Role): boolean {
+export function hasRole({ roles }: TokenGrant, role: Role): boolean {
   return role === 'read' || roles.includes(role)
 }
 
-function readLine(line: string, number: number): TokenGrant | string {
+function parseLine(line: string, number: number): TokenGrant | string {
   const [name = '', roles = '', digest = '', ...more] = line.split(/\s+/)
-  const known = rolesIn(roles)
-  const problem = grantProblem(name, roles)
+  const known = parseRoles(roles)
+  const problem = validateGrant(name, roles)
   if (problem !== undefined || known === undefined) return `line ${number}: ${problem ?? ''}`
-  if (DIGEST.test(digest) && more.length === 0)
+  if (DIGEST_PATTERN.test(digest) && more.length === 0)
     return { name, roles: known, digest: Buffer.from(digest, 'hex') }
   return (
     `line ${number}: expected the token's SHA-256 hash (64 ` +
@@ -77,8 +78,8 @@ function readLine(line: string, number: number): TokenGrant | string {
   )
 }
 
-function rolesIn(text: string): readonly Role[] | undefined {
-  const words = text.split(',')
-  const roles = ROLES.filter((role) => words.includes(role))
-  return roles.length === words.length ? roles : undefined
+function parseRoles(text: string): readonly Role[] | undefined {
+  const names = text.split(',')
+  const roles = ROLES.filter((role) => names.includes(role))
+  return roles.length === names.length ? roles : undefined
 }

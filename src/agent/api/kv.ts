@@ -3,98 +3,98 @@
  * Each response includes the row's timestamp. A client that passes the latest timestamp it has seen
  * to its next write is guaranteed a later one.
  */
-import { say } from '../../base/advice.js'
+import { formatStep } from '../../base/advice.js'
 import { isUtf8 } from 'node:buffer'
 import { setImmediate as turn } from 'node:timers/promises'
 import * as v from 'valibot'
-import { grouped } from '../../base/grouped.js'
-import { known } from '../../base/assert.js'
-import { parsedJson } from '../../base/json.js'
-import { LEVELS, type Level } from '../../base/level.js'
+import { groupBy } from '../../base/group-by.js'
+import { assertDefined } from '../../base/assert.js'
+import { tryParseJson } from '../../base/json.js'
+import { CONSISTENCY_LEVELS, type ConsistencyLevel } from '../../base/consistency-level.js'
 import { command, msg, setting } from '../../base/message.js'
-import { shellWord } from '../../base/shell-word.js'
+import { shellQuote } from '../../base/shell-quote.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { Route } from '../../client/routes.js'
-import { BATCH_MAX, wishes } from '../../client/wishes.js'
-import type { Failure, Outcome } from '../../rows/requests/coordinator.js'
-import { isWritten, levelWithFence } from '../../rows/store/guard.js'
-import { following, NO_MOMENT, type Moment } from '../../rows/hybrid-clock.js'
+import { MAX_API_BATCH_ROWS, requestSchemas } from '../../client/request-schemas.js'
+import type { RowOperationFailure, RowOperationOutcome } from '../../rows/requests/coordinator.js'
+import { isWritten, levelWithFence } from '../../rows/store/row-fence.js'
+import { nextHlcTime, MIN_HLC_TIME, type HlcTime } from '../../rows/hybrid-clock.js'
 import { isHostId } from '../../gossip/identity.js'
-import { describeRejection, type Answer } from '../../rows/requests/request.js'
-import { ROW_KEY_BYTES, ROW_VALUE_BYTES, stampIn } from '../../rows/row.js'
-import { compareVersions, readVersion } from '../../rows/version.js'
-import type { Fence, Stamp, Version } from '../../rows/version.js'
-import { LOCK_NAME_BYTES } from '../../cluster/locks/lock.js'
+import { describeRejection, type ReplicaResponse } from '../../rows/requests/request.js'
+import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES, decodeVersionTimestamp } from '../../rows/row.js'
+import { compareVersions, decodeRowVersion } from '../../rows/version.js'
+import type { Fence, RowTimestamp, Version } from '../../rows/version.js'
+import { MAX_LOCK_NAME_BYTES } from '../../cluster/locks/lock.js'
 import { FEATURE_LEVELS } from '../../cluster/record/features.js'
-import { nameIn, type RingRecord } from '../../cluster/record/record.js'
-import { after } from '../system/clock.js'
+import { getNodeName, type RingRecord } from '../../cluster/record/record.js'
+import { startTimer } from '../system/clock.js'
 import { within } from '../system/deferred.js'
-import type { KeyValue, Wrote } from '../../rows/requests/key-value.js'
-import { Room, type Rooms } from '../../base/room.js'
-import { HttpAnswer } from './answer.js'
-import type { Asked, Handlers } from './asked.js'
-import { FACT_BODY, readBody, readText } from './body.js'
-import { errorBody, refuse, ringless, type ErrorBody } from './refusal.js'
+import type { KeyValue, PutResult } from '../../rows/requests/key-value.js'
+import { ByteSemaphore, type RowSemaphores } from '../../base/byte-semaphore.js'
+import { HttpResponse } from './http-response.js'
+import type { RouteRequest, Handlers } from './route-handler.js'
+import { MAX_BODY_BYTES, readBody, readText } from './body.js'
+import { createErrorBody, errorResponse, noRingResponse, type ErrorBody } from './error-response.js'
 import type { ApiSources } from './sources.js'
-import type { Kind, Throughput } from './throughput.js'
-import { strangeField } from './understood.js'
+import type { RowRequestKind, Throughput } from './throughput.js'
+import { rejectUnknownField } from './request-validation.js'
 
 /** The parameters of a read or write request. */
 export interface RowQuery {
   readonly keyspace: string
-  readonly level: Level
+  readonly level: ConsistencyLevel
   readonly patience: number
   /** The latest timestamp that the client has seen. A write gets a later one. */
-  readonly seen: Moment
+  readonly seen: HlcTime
   /** The lock and fencing token that the client holds. */
   readonly fence?: Fence
   /** For a retry, the timestamp of the earlier attempt. */
-  readonly again?: Stamp
+  readonly again?: RowTimestamp
 }
 
-const PATIENCE = 2000
-const PATIENCE_MAX = 30_000
+const DEFAULT_TIMEOUT_MS = 2000
+const MAX_TIMEOUT_MS = 30_000
 
 /** Maximum concurrent row reads per batch. */
-export const READ_AHEAD = 16
+export const READ_AHEAD_ROWS = 16
 /**
  * Approximate limit on the total size of those reads, so that fewer large rows are read at once.
  */
-export const AHEAD_BYTES = 1024 * 1024
+export const READ_AHEAD_BYTES = 1024 * 1024
 /** Memory reserved for a row before it is read and its size is known. Most rows are smaller. */
-const ROW: number = 64 * 1024
+const ESTIMATED_ROW_BYTES: number = 64 * 1024
 /** Chunk size of a streamed response. */
-export const PIECE: number = 64 * 1024
+export const RESPONSE_CHUNK_CHARS: number = 64 * 1024
 
 /** A space is sent if no chunk is ready within this time. Clients time out after twice as long. */
-const QUIET = 5000
+const KEEPALIVE_INTERVAL_MS = 5000
 
 /** Limit on the total size of the rows being read or written for clients. */
-export const ROWS_BYTES = 32 * 1024 * 1024
+export const MAX_IN_FLIGHT_ROW_BYTES = 32 * 1024 * 1024
 /** Limit on the total size of batch results that clients have not consumed yet. */
-export const UNTAKEN_BYTES = 128 * 1024 * 1024
+export const MAX_UNSENT_BATCH_BYTES = 128 * 1024 * 1024
 
-const ROW_TOO_LONG = refuse(
+const ROW_TOO_LONG = errorResponse(
   413,
   'kv.too-long',
-  `The row is too large: the limit is ${ROW_KEY_BYTES} bytes for ` +
-    `a key and ${ROW_VALUE_BYTES} bytes for a value.`,
+  `The row is too large: the limit is ${MAX_ROW_KEY_BYTES} bytes for ` +
+    `a key and ${MAX_ROW_VALUE_BYTES} bytes for a value.`,
   'Use a shorter key, or split the value over several rows.',
 )
-const BATCH_TOO_LONG = refuse(
+const BATCH_TOO_LONG = errorResponse(
   413,
   'kv.too-long',
-  `The batch exceeds the limit of ${FACT_BODY} bytes.`,
+  `The batch exceeds the limit of ${MAX_BODY_BYTES} bytes.`,
   'Split it into smaller batches.',
 )
-const HALF_CHARACTER = refuse(
+const SURROGATE_COLLISION = errorResponse(
   400,
   'request.encoding',
   'The key contains a lone surrogate, and collides with ' +
     'another key of this batch when encoded as UTF-8.',
   'This row was not written. Use well-formed Unicode keys.',
 )
-const BUSY = refuse(
+const BUSY = errorResponse(
   503,
   'kv.busy',
   'This node has too many requests in flight.',
@@ -104,17 +104,20 @@ const BUSY = refuse(
 const utf8 = new TextEncoder()
 
 /** Placeholder for an unknown coordinator in a timestamp. */
-const NO_HOST = '00000000-0000-0000-0000-000000000000'
+const UNKNOWN_HOST_ID = '00000000-0000-0000-0000-000000000000'
 
-type Put = Parameters<KeyValue['put']>[0]
-type OfRow = Extract<Route, `${string} /v1/kv/:keyspace/:key`>
+type PutRequest = Parameters<KeyValue['put']>[0]
+type SingleRowRoute = Extract<Route, `${string} /v1/kv/:keyspace/:key`>
 
-export function rowHandlers(sources: ApiSources, throughput: Throughput) {
+export function createKvHandlers(sources: ApiSources, throughput: Throughput) {
   // Separate budgets, so that clients that stop reading cannot block other requests.
-  const rooms = { work: new Room(ROWS_BYTES, after), untaken: new Room(UNTAKEN_BYTES, after) }
+  const semaphores = {
+    work: new ByteSemaphore(MAX_IN_FLIGHT_ROW_BYTES, startTimer),
+    untaken: new ByteSemaphore(MAX_UNSENT_BATCH_BYTES, startTimer),
+  }
 
   let hasWarned = false
-  const halved = (): void => {
+  const onLoneSurrogate = (): void => {
     if (hasWarned) return
     hasWarned = true
     sources.log.say(
@@ -125,45 +128,58 @@ export function rowHandlers(sources: ApiSources, throughput: Throughput) {
   }
 
   /** @param answer returns undefined if the memory budget is exhausted */
-  const asking = async (
-    { names, query }: Pick<Asked<'POST /v1/kv/:keyspace'>, 'names' | 'query'>,
-    answer: (kv: KeyValue, asked: RowQuery) => Promise<HttpAnswer | undefined>,
-  ): Promise<HttpAnswer> => {
-    if (sources.kv === undefined) return withoutRows()
-    const asked = readRowQuery(names.keyspace, query)
-    return asked instanceof HttpAnswer ? asked : ((await answer(sources.kv, asked)) ?? BUSY)
+  const withRowQuery = async (
+    { names, query }: Pick<RouteRequest<'POST /v1/kv/:keyspace'>, 'names' | 'query'>,
+    answer: (kv: KeyValue, rowQuery: RowQuery) => Promise<HttpResponse | undefined>,
+  ): Promise<HttpResponse> => {
+    if (sources.kv === undefined) return rejectKvDisabled()
+    const rowQuery = parseRowQuery(names.keyspace, query)
+    return rowQuery instanceof HttpResponse
+      ? rowQuery
+      : ((await answer(sources.kv, rowQuery)) ?? BUSY)
   }
 
-  const ofRow = async (given: Asked<OfRow>): Promise<HttpAnswer> => {
+  const handleSingleRow = async (
+    routeRequest: RouteRequest<SingleRowRoute>,
+  ): Promise<HttpResponse> => {
     const from = performance.now()
-    const { names, request, response } = given
+    const { names, request, response } = routeRequest
     const isRead = request.method === 'GET' || request.method === 'HEAD'
     const body = request.method === 'PUT' ? await readBody(request, response, ROW_TOO_LONG) : null
-    const answer = await asking(given, async (kv, asked) => {
-      if (body instanceof HttpAnswer) return body
-      return rooms.work.within(isRead ? ROW : (body?.length ?? 0), () =>
-        isRead ? getRow(kv, asked, names.key) : putRow(kv, asked, names.key, body),
+    const answer = await withRowQuery(routeRequest, async (kv, rowQuery) => {
+      if (body instanceof HttpResponse) return body
+      return semaphores.work.runWithPermit(isRead ? ESTIMATED_ROW_BYTES : (body?.length ?? 0), () =>
+        isRead ? getRow(kv, rowQuery, names.key) : putRow(kv, rowQuery, names.key, body),
       )
     })
-    throughput.answered(isRead ? 'read' : 'write', from)
+    throughput.recordRequest(isRead ? 'read' : 'write', from)
     return answer
   }
   return {
-    'GET /v1/kv/:keyspace/:key': ofRow,
-    'PUT /v1/kv/:keyspace/:key': ofRow,
-    'DELETE /v1/kv/:keyspace/:key': ofRow,
-    'POST /v1/kv/:keyspace': async (given) => {
+    'GET /v1/kv/:keyspace/:key': handleSingleRow,
+    'PUT /v1/kv/:keyspace/:key': handleSingleRow,
+    'DELETE /v1/kv/:keyspace/:key': handleSingleRow,
+    'POST /v1/kv/:keyspace': async (routeRequest) => {
       const from = performance.now()
-      const body = await readText(given.request, given.response, BATCH_TOO_LONG)
-      return asking(given, async (kv, asked) => {
-        if (body instanceof HttpAnswer) return body
-        return serveBatch(kv, asked, body, rooms, (kind) => throughput.answered(kind, from), halved)
+      const body = await readText(routeRequest.request, routeRequest.response, BATCH_TOO_LONG)
+      return withRowQuery(routeRequest, async (kv, rowQuery) => {
+        if (body instanceof HttpResponse) return body
+        return serveBatch(
+          kv,
+          rowQuery,
+          body,
+          semaphores,
+          (kind) => throughput.recordRequest(kind, from),
+          onLoneSurrogate,
+        )
       })
     },
     // Reserve the maximum for one read, because each replica may return a large row.
-    'GET /v1/kv/:keyspace/:key/replicas': (given) =>
-      asking(given, (kv, asked) =>
-        rooms.work.within(AHEAD_BYTES, () => getReplicas(kv, asked, given.names.key)),
+    'GET /v1/kv/:keyspace/:key/replicas': (routeRequest) =>
+      withRowQuery(routeRequest, (kv, rowQuery) =>
+        semaphores.work.runWithPermit(READ_AHEAD_BYTES, () =>
+          getReplicas(kv, rowQuery, routeRequest.names.key),
+        ),
       ),
   } satisfies Partial<Handlers>
 }
@@ -171,55 +187,64 @@ export function rowHandlers(sources: ApiSources, throughput: Throughput) {
 // Single rows.
 
 /** Parses the query parameters, or returns a 400 response. */
-export function readRowQuery(
+export function parseRowQuery(
   keyspace: string,
   query: Readonly<Record<string, string>>,
-): RowQuery | HttpAnswer {
-  const level = LEVELS.find((each) => each === (query['level'] ?? 'QUORUM').toUpperCase())
+): RowQuery | HttpResponse {
+  const level = CONSISTENCY_LEVELS.find(
+    (each) => each === (query['level'] ?? 'QUORUM').toUpperCase(),
+  )
   if (level === undefined) {
-    return malformed(
+    return rejectMalformed(
       `unknown consistency level ${query['level'] ?? ''}`,
-      `Use one of: ${LEVELS.join(', ')}.`,
+      `Use one of: ${CONSISTENCY_LEVELS.join(', ')}.`,
     )
   }
-  const patience = Number(query['timeout'] ?? PATIENCE)
-  if (!(patience >= 1 && patience <= PATIENCE_MAX)) {
-    return malformed(
+  const timeoutMs = Number(query['timeout'] ?? DEFAULT_TIMEOUT_MS)
+  if (!(timeoutMs >= 1 && timeoutMs <= MAX_TIMEOUT_MS)) {
+    return rejectMalformed(
       '`timeout` is not a number in the allowed range',
-      `Use a value from 1 to ${PATIENCE_MAX} milliseconds.`,
+      `Use a value from 1 to ${MAX_TIMEOUT_MS} milliseconds.`,
     )
   }
-  const seen = query['seen'] === undefined ? NO_MOMENT : momentOf(query['seen'])
+  const seen = query['seen'] === undefined ? MIN_HLC_TIME : parseHlcTime(query['seen'])
   if (seen === undefined)
-    return malformed(
+    return rejectMalformed(
       '`seen` is not a valid timestamp',
       'Pass a timestamp from an earlier response unchanged.',
     )
-  const again = query['stamp'] === undefined ? undefined : stampOf(query['stamp'])
-  if (query['stamp'] !== undefined && again === undefined)
-    return malformed(
+  const retryTimestamp = query['stamp'] === undefined ? undefined : parseTimestamp(query['stamp'])
+  if (query['stamp'] !== undefined && retryTimestamp === undefined)
+    return rejectMalformed(
       '`stamp` is not a valid timestamp',
       'Pass a timestamp from an earlier response unchanged.',
     )
-  const asked = { keyspace, patience, seen, ...(again && { again }) }
-  if (query['fence'] === undefined) return { ...asked, level }
-  const fence = readFence(query['fence'])
+  const rowQuery = {
+    keyspace,
+    patience: timeoutMs,
+    seen,
+    ...(retryTimestamp && { again: retryTimestamp }),
+  }
+  if (query['fence'] === undefined) return { ...rowQuery, level }
+  const fence = parseFence(query['fence'])
   if (fence === undefined)
-    return malformed(
+    return rejectMalformed(
       '`fence` is not a valid fencing token',
       'Use the form LOCK:TOKEN, such as nightly:7.',
     )
-  return { ...asked, level: levelWithFence(level), fence }
+  return { ...rowQuery, level: levelWithFence(level), fence }
 }
 
 export async function putRow(
   kv: KeyValue,
-  asked: RowQuery,
+  rowQuery: RowQuery,
   key: string,
   value: Uint8Array | null,
-): Promise<HttpAnswer> {
-  const put = putOf(asked, key, value)
-  return put instanceof HttpAnswer ? put : saidOf(kv, asked, key, await kv.put(put, asked.patience))
+): Promise<HttpResponse> {
+  const put = createPutRequest(rowQuery, key, value)
+  return put instanceof HttpResponse
+    ? put
+    : toWriteResponse(kv, rowQuery, key, await kv.put(put, rowQuery.patience))
 }
 
 /**
@@ -230,50 +255,73 @@ export async function putRow(
  */
 async function putRows(
   kv: KeyValue,
-  asked: RowQuery,
+  rowQuery: RowQuery,
   rows: readonly (readonly [string, Uint8Array | null])[],
-): Promise<readonly HttpAnswer[]> {
-  const clashing = clashesIn(rows.map(([key]) => key))
+): Promise<readonly HttpResponse[]> {
+  const colliding = findSurrogateCollisions(rows.map(([key]) => key))
   const puts = rows.map(
-    ([key, value]) => [key, clashing.has(key) ? HALF_CHARACTER : putOf(asked, key, value)] as const,
+    ([key, value]) =>
+      [
+        key,
+        colliding.has(key) ? SURROGATE_COLLISION : createPutRequest(rowQuery, key, value),
+      ] as const,
   )
-  const last = new Map<string, Put>()
-  for (const [key, put] of puts) if (!(put instanceof HttpAnswer)) last.set(key, put)
-  const all = await kv.putAll([...last.values()], asked.patience)
-  const wrote = new Map([...last.keys()].map((key, i) => [key, all[i]]))
+  const last = new Map<string, PutRequest>()
+  for (const [key, put] of puts) if (!(put instanceof HttpResponse)) last.set(key, put)
+  const all = await kv.putAll([...last.values()], rowQuery.patience)
+  const writeResult = new Map([...last.keys()].map((key, i) => [key, all[i]]))
   return puts.map(([key, put]) =>
-    put instanceof HttpAnswer
+    put instanceof HttpResponse
       ? put
-      : saidOf(kv, asked, key, known(wrote.get(key), 'the result of a write')),
+      : toWriteResponse(
+          kv,
+          rowQuery,
+          key,
+          assertDefined(writeResult.get(key), 'the result of a write'),
+        ),
   )
 }
 
 /** JSON can represent lone surrogates, but UTF-8 encoding turns each into U+FFFD. */
-const hasHalf = (key: string): boolean => /\p{Cs}/u.test(key)
+const hasLoneSurrogate = (key: string): boolean => /\p{Cs}/u.test(key)
 
 /** Returns the keys with lone surrogates whose UTF-8 encoding collides with another of `keys`. */
-function clashesIn(keys: readonly string[]): ReadonlySet<string> {
-  if (!keys.some(hasHalf)) return new Set()
-  const alike = grouped([...new Set(keys)], (key) => key.replace(/\p{Cs}/gu, '\ufffd'))
-  return new Set([...alike.values()].flatMap((all) => (all.length > 1 ? all.filter(hasHalf) : [])))
+function findSurrogateCollisions(keys: readonly string[]): ReadonlySet<string> {
+  if (!keys.some(hasLoneSurrogate)) return new Set()
+  const byEncodedKey = groupBy([...new Set(keys)], (key) => key.replace(/\p{Cs}/gu, '\ufffd'))
+  return new Set(
+    [...byEncodedKey.values()].flatMap((all) =>
+      all.length > 1 ? all.filter(hasLoneSurrogate) : [],
+    ),
+  )
 }
 
 /** Builds the write request for one row, or returns an error response if the row is too large. */
-function putOf(asked: RowQuery, key: string, value: Uint8Array | null): Put | HttpAnswer {
+function createPutRequest(
+  rowQuery: RowQuery,
+  key: string,
+  value: Uint8Array | null,
+): PutRequest | HttpResponse {
   const bytes = utf8.encode(key)
-  if (bytes.length > ROW_KEY_BYTES || (value?.length ?? 0) > ROW_VALUE_BYTES) return ROW_TOO_LONG
-  const { keyspace, level, seen, fence, again } = asked
+  if (bytes.length > MAX_ROW_KEY_BYTES || (value?.length ?? 0) > MAX_ROW_VALUE_BYTES)
+    return ROW_TOO_LONG
+  const { keyspace, level, seen, fence, again: retryTimestamp } = rowQuery
   const put = { keyspace, key: bytes, value, level, seen }
-  return { ...put, ...(fence && { fence }), ...(again && { again }) }
+  return { ...put, ...(fence && { fence }), ...(retryTimestamp && { again: retryTimestamp }) }
 }
 
-function saidOf(kv: KeyValue, asked: RowQuery, key: string, wrote: Wrote): HttpAnswer {
-  if (wrote.kind === 'busy') return BUSY
-  if (wrote.kind === 'too far ahead') {
+function toWriteResponse(
+  kv: KeyValue,
+  rowQuery: RowQuery,
+  key: string,
+  writeResult: PutResult,
+): HttpResponse {
+  if (writeResult.kind === 'busy') return BUSY
+  if (writeResult.kind === 'too far ahead') {
     const message =
-      `The timestamp in ${asked.again ? '`stamp` or `seen`' : '`seen`'} ` +
+      `The timestamp in ${rowQuery.again ? '`stamp` or `seen`' : '`seen`'} ` +
       "is more than an hour ahead of this node's clock."
-    return refuse(
+    return errorResponse(
       409,
       'kv.clock',
       message,
@@ -281,41 +329,49 @@ function saidOf(kv: KeyValue, asked: RowQuery, key: string, wrote: Wrote): HttpA
         'correct, retry the write without that timestamp.',
     )
   }
-  const { outcome, stamp: tried } = wrote
-  if (outcome.kind !== 'written') return failed(outcome, asked, key, kv.record, tried)
-  const missed = outcome.missed.map((hostId) => nameIn(kv.record, hostId))
-  const stamp = known(stampIn(outcome.version), 'the timestamp of a write')
-  const { keyspace, level } = asked
+  const { outcome, stamp: attemptTimestamp } = writeResult
+  if (outcome.kind !== 'written')
+    return toFailureResponse(outcome, rowQuery, key, kv.record, attemptTimestamp)
+  const missed = outcome.missed.map((hostId) => getNodeName(kv.record, hostId))
+  const stamp = assertDefined(decodeVersionTimestamp(outcome.version), 'the timestamp of a write')
+  const { keyspace, level } = rowQuery
   // Give the client the present time to continue from. A timestamp far in the future should affect
   // only this row.
-  const seen = momentText(kv.followed(stamp))
-  return new HttpAnswer(200, { keyspace, key, level, stamp: stampText(stamp), seen, missed })
+  const seen = formatHlcTime(kv.getSessionTimestamp(stamp))
+  return new HttpResponse(200, {
+    keyspace,
+    key,
+    level,
+    stamp: formatTimestamp(stamp),
+    seen,
+    missed,
+  })
 }
 
-export async function getRow(kv: KeyValue, asked: RowQuery, key: string): Promise<HttpAnswer> {
-  const { keyspace, level, patience, fence } = asked
+export async function getRow(kv: KeyValue, rowQuery: RowQuery, key: string): Promise<HttpResponse> {
+  const { keyspace, level, patience: timeoutMs, fence } = rowQuery
   const get = { keyspace, key: utf8.encode(key), level }
-  if (get.key.length > ROW_KEY_BYTES) return ROW_TOO_LONG
-  const read = await kv.get(fence === undefined ? get : { ...get, fence }, patience)
+  if (get.key.length > MAX_ROW_KEY_BYTES) return ROW_TOO_LONG
+  const read = await kv.get(fence === undefined ? get : { ...get, fence }, timeoutMs)
   if (read.kind === 'busy') return BUSY
   const { outcome } = read
-  if (outcome.kind !== 'row') return failed(outcome, asked, key, kv.record)
-  const row = writtenIn(outcome.value)
-  const seen = row === undefined ? null : momentText(kv.followed(row.stamp))
-  return new HttpAnswer(200, { keyspace, key, level, ...versionText(row), seen })
+  if (outcome.kind !== 'row') return toFailureResponse(outcome, rowQuery, key, kv.record)
+  const row = decodeWrittenVersion(outcome.value)
+  const seen = row === undefined ? null : formatHlcTime(kv.getSessionTimestamp(row.stamp))
+  return new HttpResponse(200, { keyspace, key, level, ...toVersionJson(row), seen })
 }
 
 /** Decodes a stored version. Returns undefined for an entry that holds only a fencing token. */
-function writtenIn(stored: Uint8Array | null): Version | undefined {
-  const held = stored === null ? undefined : readVersion(stored)
-  return held && isWritten(held) ? held : undefined
+function decodeWrittenVersion(stored: Uint8Array | null): Version | undefined {
+  const version = stored === null ? undefined : decodeRowVersion(stored)
+  return version && isWritten(version) ? version : undefined
 }
 
-function versionText(version: Version | undefined): object {
+function toVersionJson(version: Version | undefined): object {
   const value = version?.value ?? null
-  const stamp = version === undefined ? null : stampText(version.stamp)
-  const fence = version?.guard?.free === false && { fence: fenceText(version.guard) }
-  return { found: value !== null, ...textOf(value), stamp, ...fence }
+  const stamp = version === undefined ? null : formatTimestamp(version.stamp)
+  const fence = version?.guard?.free === false && { fence: formatFence(version.guard) }
+  return { found: value !== null, ...encodeValueForJson(value), stamp, ...fence }
 }
 
 // Batches.
@@ -323,44 +379,49 @@ function versionText(version: Version | undefined): object {
 /**
  * Reads, writes or deletes a batch of rows. The response has one result per row, in order.
  *
- * @param done called when all rows have been written or read
- * @param halved called if a written key contains a lone surrogate
+ * @param onDone called when all rows have been written or read
+ * @param onLoneSurrogate called if a written key contains a lone surrogate
  */
 export async function serveBatch(
   kv: KeyValue,
-  asked: RowQuery,
+  rowQuery: RowQuery,
   text: string,
-  rooms: Rooms,
-  done: (kind: Kind) => void = () => undefined,
-  halved: () => void = () => undefined,
-): Promise<HttpAnswer> {
-  const body = parsedJson(text)
-  const strange = strangeField(body, ['put', 'get', 'delete', 'encoding'])
-  if (strange !== undefined) return strange
-  const count = lengthOf(body)
-  if (count > BATCH_MAX)
-    return malformed(
-      `the batch has ${count} rows, and the limit is ${BATCH_MAX}`,
+  semaphores: RowSemaphores,
+  onDone: (kind: RowRequestKind) => void = () => undefined,
+  onLoneSurrogate: () => void = () => undefined,
+): Promise<HttpResponse> {
+  const body = tryParseJson(text)
+  const unknownFieldError = rejectUnknownField(body, ['put', 'get', 'delete', 'encoding'])
+  if (unknownFieldError !== undefined) return unknownFieldError
+  const count = countBatchRows(body)
+  if (count > MAX_API_BATCH_ROWS)
+    return rejectMalformed(
+      `the batch has ${count} rows, and the limit is ${MAX_API_BATCH_ROWS}`,
       'Split it into smaller batches.',
     )
-  const read = v.safeParse(wishes.batch, body)
+  const read = v.safeParse(requestSchemas.batch, body)
   if (!read.success)
-    return malformed('the body is not a valid batch', 'See docs/api.md for the format.')
+    return rejectMalformed('the body is not a valid batch', 'See docs/api.md for the format.')
   // Read with backpressure: a small request can select more data than fits in memory.
   if ('get' in read.output)
-    return new HttpAnswer(200, spaced(piecesOf(kv, asked, read.output.get, rooms, done)))
-  const rows = changesIn(read.output)
-  if (rows.some(([key]) => hasHalf(key))) halved()
-  const answers = await rooms.work.within(text.length, () => putRows(kv, asked, rows))
-  done('write')
+    return new HttpResponse(
+      200,
+      withKeepaliveSpaces(streamBatchReads(kv, rowQuery, read.output.get, semaphores, onDone)),
+    )
+  const rows = listBatchWrites(read.output)
+  if (rows.some(([key]) => hasLoneSurrogate(key))) onLoneSurrogate()
+  const answers = await semaphores.work.runWithPermit(text.length, () =>
+    putRows(kv, rowQuery, rows),
+  )
+  onDone('write')
   if (answers === undefined) return BUSY
   const results = answers.map(({ body }) => body)
-  return new HttpAnswer(200, { results, seen: momentText(kv.present) })
+  return new HttpResponse(200, { results, seen: formatHlcTime(kv.present) })
 }
 
 /** Returns the batch's writes as key-value pairs. A deletion has the value null. */
-function changesIn(
-  batch: Exclude<v.InferOutput<typeof wishes.batch>, { get: unknown }>,
+function listBatchWrites(
+  batch: Exclude<v.InferOutput<typeof requestSchemas.batch>, { get: unknown }>,
 ): readonly (readonly [string, Uint8Array | null])[] {
   if ('delete' in batch) return batch.delete.map((key) => [key, null])
   const { put, encoding } = batch
@@ -368,7 +429,7 @@ function changesIn(
 }
 
 /** Counts the rows of a batch that is not yet validated, as the length of its longest list. */
-function lengthOf(batch: unknown): number {
+function countBatchRows(batch: unknown): number {
   const fields = typeof batch === 'object' && batch !== null ? Object.values(batch) : []
   return Math.max(0, ...fields.map((field: unknown) => (Array.isArray(field) ? field.length : 0)))
 }
@@ -376,73 +437,79 @@ function lengthOf(batch: unknown): number {
 /**
  * Passes JSON chunks through, and inserts a space as a keepalive whenever the next chunk is slow.
  */
-export async function* spaced(pieces: AsyncGenerator<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* withKeepaliveSpaces(
+  chunks: AsyncGenerator<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
   try {
-    for (let next = pieces.next(); ;) {
-      const piece = await within(next, QUIET)
-      if (piece?.done === true) return
-      yield piece?.value ?? utf8.encode(' ')
-      if (piece !== undefined) next = pieces.next()
+    for (let next = chunks.next(); ;) {
+      const chunk = await within(next, KEEPALIVE_INTERVAL_MS)
+      if (chunk?.done === true) return
+      yield chunk?.value ?? utf8.encode(' ')
+      if (chunk !== undefined) next = chunks.next()
     }
   } finally {
-    await pieces.return(undefined)
+    await chunks.return(undefined)
   }
 }
 
 /** Reads the keys and yields the JSON response in chunks. */
-async function* piecesOf(
+async function* streamBatchReads(
   kv: KeyValue,
-  asked: RowQuery,
+  rowQuery: RowQuery,
   keys: readonly string[],
-  { work, untaken }: Rooms,
-  done: (kind: Kind) => void,
+  { work, untaken }: RowSemaphores,
+  onDone: (kind: RowRequestKind) => void,
 ): AsyncGenerator<Uint8Array> {
-  let place = 0
+  let index = 0
   /** Estimated size of the next row, from the previous ones. Rows in a batch tend to be similar. */
-  let length = AHEAD_BYTES
-  const said = (answer: unknown): string => `${place++ === 0 ? '' : ','}${JSON.stringify(answer)}`
+  let rowLength = READ_AHEAD_BYTES
+  const formatResult = (answer: unknown): string =>
+    `${index++ === 0 ? '' : ','}${JSON.stringify(answer)}`
 
   /** Reads enough rows to fill a chunk, exceeding it by at most the read-ahead window. */
-  const next = async (): Promise<string> => {
-    const ahead: Promise<HttpAnswer>[] = []
+  const readChunk = async (): Promise<string> => {
+    const pending: Promise<HttpResponse>[] = []
     let text = ''
-    while (place < keys.length && (text.length < PIECE || ahead.length > 0)) {
+    while (index < keys.length && (text.length < RESPONSE_CHUNK_CHARS || pending.length > 0)) {
       // The window starts at one row and then adapts to the row size.
-      const fitting = Math.min(READ_AHEAD, Math.max(1, Math.floor(AHEAD_BYTES / length)))
-      const more = text.length + ahead.length * length < PIECE ? fitting : 0
-      for (const key of keys.slice(place + ahead.length, place + more))
-        ahead.push(getRow(kv, asked, key))
-      const row = said((await ahead.shift())?.body)
-      length = Math.max(row.length, length / 2)
+      const fitting = Math.min(
+        READ_AHEAD_ROWS,
+        Math.max(1, Math.floor(READ_AHEAD_BYTES / rowLength)),
+      )
+      const more = text.length + pending.length * rowLength < RESPONSE_CHUNK_CHARS ? fitting : 0
+      for (const key of keys.slice(index + pending.length, index + more))
+        pending.push(getRow(kv, rowQuery, key))
+      const row = formatResult((await pending.shift())?.body)
+      rowLength = Math.max(row.length, rowLength / 2)
       text += row
     }
     return text
   }
 
   let text = '{"results":['
-  while (place < keys.length) {
-    const isIn = await untaken.enter(AHEAD_BYTES)
+  while (index < keys.length) {
+    const isReserved = await untaken.acquire(READ_AHEAD_BYTES)
     try {
-      const more = isIn ? await work.within(AHEAD_BYTES, next) : undefined
+      const more = isReserved ? await work.runWithPermit(READ_AHEAD_BYTES, readChunk) : undefined
       // If memory is exhausted, the remaining rows are reported as busy. The generator resumes when
       // the client has consumed the chunk or disconnected.
       yield utf8.encode(
         text +
           (more ??
             keys
-              .slice(place)
-              .map(() => said(BUSY.body))
+              .slice(index)
+              .map(() => formatResult(BUSY.body))
               .join('')),
       )
     } finally {
-      if (isIn) untaken.leave(AHEAD_BYTES)
+      if (isReserved) untaken.release(READ_AHEAD_BYTES)
     }
     text = ''
     // Cached rows resolve without an event loop tick, so yield here to avoid starving other work.
     await turn()
   }
-  done('read')
-  yield utf8.encode(`${text}],"seen":"${momentText(kv.present)}"}`)
+  onDone('read')
+  yield utf8.encode(`${text}],"seen":"${formatHlcTime(kv.present)}"}`)
 }
 
 // Replica inspection.
@@ -450,25 +517,25 @@ async function* piecesOf(
 /** Reports the version of a row on each of its replicas. */
 export async function getReplicas(
   kv: KeyValue,
-  { keyspace, patience }: RowQuery,
+  { keyspace, patience: timeoutMs }: RowQuery,
   key: string,
-): Promise<HttpAnswer> {
-  if (utf8Length(key) > ROW_KEY_BYTES) return ROW_TOO_LONG
-  const all = await kv.replicas({ keyspace, key: utf8.encode(key) }, patience)
-  if (all === undefined) return noKeyspace(keyspace, kv.record)
+): Promise<HttpResponse> {
+  if (utf8Length(key) > MAX_ROW_KEY_BYTES) return ROW_TOO_LONG
+  const all = await kv.readFromEachReplica({ keyspace, key: utf8.encode(key) }, timeoutMs)
+  if (all === undefined) return rejectUnknownKeyspace(keyspace, kv.record)
   const versions = all.flatMap(({ answer }) => (answer?.kind === 'row' ? [answer.value] : []))
   const [newest = null] = versions.sort((a, b) => compareVersions(b, a))
   const replicas = all.map(({ hostId, answer }) => {
-    const held = answer?.kind === 'row' ? answer.value : undefined
-    const why = held === undefined ? silenceOf(answer) : null
-    const isNewest = held !== undefined && compareVersions(held, newest) === 0
-    const head = { hostId, name: nameIn(kv.record, hostId), why, newest: isNewest }
-    return { ...head, ...versionText(writtenIn(held ?? null)) }
+    const version = answer?.kind === 'row' ? answer.value : undefined
+    const why = version === undefined ? describeMissingReply(answer) : null
+    const isNewest = version !== undefined && compareVersions(version, newest) === 0
+    const head = { hostId, name: getNodeName(kv.record, hostId), why, newest: isNewest }
+    return { ...head, ...toVersionJson(decodeWrittenVersion(version ?? null)) }
   })
-  return new HttpAnswer(200, { keyspace, key, replicas })
+  return new HttpResponse(200, { keyspace, key, replicas })
 }
 
-function silenceOf(answer: Answer | undefined): string {
+function describeMissingReply(answer: ReplicaResponse | undefined): string {
   if (answer?.kind === 'refused') return describeRejection(answer.why)
   return answer === undefined ? 'no response' : 'its ranges changed during the request'
 }
@@ -476,14 +543,14 @@ function silenceOf(answer: Answer | undefined): string {
 // Fenced rows: `?fence=NAME:TOKEN`.
 
 /** Parses NAME:TOKEN. The name may itself contain colons. Returns undefined for invalid input. */
-function readFence(text: string): Fence | undefined {
+function parseFence(text: string): Fence | undefined {
   const [, lock = '', digits] = /^([^\p{Cc}]+):(\d{1,16})$/u.exec(text) ?? []
   const token = Number(digits)
   const isToken = Number.isSafeInteger(token) && token > 0
-  return isToken && utf8Length(lock) <= LOCK_NAME_BYTES ? { lock, token } : undefined
+  return isToken && utf8Length(lock) <= MAX_LOCK_NAME_BYTES ? { lock, token } : undefined
 }
 
-function fenceText({ lock, token }: Fence): string {
+function formatFence({ lock, token }: Fence): string {
   return `${lock}:${token}`
 }
 
@@ -491,8 +558,8 @@ function fenceText({ lock, token }: Fence): string {
  * Returns the error body if the request failed because the row is fenced or the feature level does
  * not support fencing. Returns undefined for other failures.
  */
-function lockRefusal(
-  { trouble, guard }: Failure,
+function toFencingError(
+  { trouble, guard }: RowOperationFailure,
   key: string,
   fence: Fence | undefined,
 ): ErrorBody | undefined {
@@ -502,19 +569,19 @@ function lockRefusal(
       `${FEATURE_LEVELS.rowFencing}, and the cluster is at a lower ` +
       'level.'
     const next = msg`Nothing was changed. Upgrade every agent, then run ${command('config upgrade')}.`
-    return errorBody('kv.level', message, next)
+    return createErrorBody('kv.level', message, next)
   }
   if (trouble !== 'guarded' || guard === undefined) return undefined
   const { lock, token } = guard
   const message =
     `The row ${JSON.stringify(key)} is fenced by the lock ` +
     `${JSON.stringify(lock)} with fencing token ${token}.`
-  return errorBody('kv.guarded', message, nextFor(lock, fence))
+  return createErrorBody('kv.guarded', message, adviseOnFencedRow(lock, fence))
 }
 
-function nextFor(lock: string, fence: Fence | undefined): string {
+function adviseOnFencedRow(lock: string, fence: Fence | undefined): string {
   if (fence === undefined)
-    return `Acquire that lock and pass its fencing token: --fencing-token ${shellWord(`${lock}:TOKEN`)}.`
+    return `Acquire that lock and pass its fencing token: --fencing-token ${shellQuote(`${lock}:TOKEN`)}.`
   if (fence.lock !== lock)
     return 'Pass a fencing token of that lock. A row can be fenced by only one lock.'
   return (
@@ -525,55 +592,55 @@ function nextFor(lock: string, fence: Fence | undefined): string {
 
 // Error responses and formatting.
 
-export function withoutRows(): HttpAnswer {
+export function rejectKvDisabled(): HttpResponse {
   const message = 'The key-value store is not enabled on this agent.'
-  return refuse(409, 'kv.off', message, msg`Start all agents with ${setting('kv')}.`)
+  return errorResponse(409, 'kv.off', message, msg`Start all agents with ${setting('kv')}.`)
 }
 
-function malformed(what: string, next: string): HttpAnswer {
-  return refuse(400, 'kv.malformed', `Invalid request: ${what}.`, next)
+function rejectMalformed(what: string, next: string): HttpResponse {
+  return errorResponse(400, 'kv.malformed', `Invalid request: ${what}.`, next)
 }
 
 /** Why a request needed more replicas than its consistency level. */
-const ESCALATIONS = {
+const ESCALATION_REASONS = {
   'first-token':
     'The first fencing token of a row must reach a quorum in every datacenter, so that no LOCAL_QUORUM write can miss it.',
   'fenced-row':
     'A lock has guarded this row, so a LOCAL_QUORUM write also needs a quorum of all replicas.',
 } as const
 
-function failed(
-  outcome: Outcome,
+function toFailureResponse(
+  outcome: RowOperationOutcome,
   { keyspace, level, fence }: RowQuery,
   key: string,
   record: RingRecord | undefined,
   /** The timestamp of a failed write that some replicas may have applied. */
-  tried?: Stamp,
-): HttpAnswer {
+  attemptTimestamp?: RowTimestamp,
+): HttpResponse {
   if (outcome.kind !== 'failed') return BUSY
-  const guarded = lockRefusal(outcome, key, fence)
-  if (guarded !== undefined) return new HttpAnswer(409, guarded)
+  const guarded = toFencingError(outcome, key, fence)
+  if (guarded !== undefined) return new HttpResponse(409, guarded)
   const { trouble, short, said } = outcome
-  if (trouble === 'no keyspace') return noKeyspace(keyspace, record)
+  if (trouble === 'no keyspace') return rejectUnknownKeyspace(keyspace, record)
   if (trouble === 'forgotten') {
     const message =
       `${JSON.stringify(key)} at ${level}: this retry is too old to ` +
       'determine whether the original write was applied.'
     const next = 'Read the row. If it still needs this value, write it again without `stamp`.'
-    return refuse(409, 'kv.forgotten', message, next)
+    return errorResponse(409, 'kv.forgotten', message, next)
   }
   const names = (ids: readonly string[]): string =>
     ids
-      .map((hostId) => nameIn(record, hostId))
+      .map((hostId) => getNodeName(record, hostId))
       .sort()
       .join(', ')
   // An unavailable request was never sent, so do not blame replica sets whose members are all up.
-  const lacking = short.filter(
-    (each) => trouble !== 'unavailable' || isTooFew(each) || each.refused.length > 0,
+  const shortfalls = short.filter(
+    (each) => trouble !== 'unavailable' || hasTooFewReplicas(each) || each.refused.length > 0,
   )
-  const lacks = lacking.map((each) => {
+  const shortfallMessages = shortfalls.map((each) => {
     const { needed, got, missing, refused } = each
-    if (isTooFew(each))
+    if (hasTooFewReplicas(each))
       return got + missing.length === 0
         ? `the row has no replicas${level === 'LOCAL_QUORUM' ? ' in this datacenter' : ''}`
         : `${needed} replicas are required, but the row has only ${got + missing.length}`
@@ -581,79 +648,90 @@ function failed(
       ? `${needed} replicas are required, but these are down: ${names(refused)}`
       : `${needed} replicas are required, but ${got} responded (no response from ${names(missing)})`
   })
-  const why = [...lacks, ...said.map((each) => withName(record, each))].join('; ')
-  const escalation = outcome.escalation ? ` ${ESCALATIONS[outcome.escalation]}` : ''
+  const why = [
+    ...shortfallMessages,
+    ...said.map((each) => replaceHostIdWithName(record, each)),
+  ].join('; ')
+  const escalation = outcome.escalation ? ` ${ESCALATION_REASONS[outcome.escalation]}` : ''
   const message = `${JSON.stringify(key)} at ${level}: ${trouble}${why === '' ? '' : `: ${why}`}.${escalation}`
-  const away = short.flatMap(({ refused }) => refused.map((hostId) => nameIn(record, hostId)))
-  const helps = short.some(isTooFew)
+  const downNodes = short.flatMap(({ refused }) =>
+    refused.map((hostId) => getNodeName(record, hostId)),
+  )
+  const advice = short.some(hasTooFewReplicas)
     ? msg`Use a lower consistency level, or raise the replication factor with
       ${command('keyspace alter', keyspace, '--replication', 'DC=N,...')}, listing every
       datacenter that should have replicas.`
-    : msg`${say({ do: 'start', nodes: [...new Set(away)] })} Run ${command('doctor')} for
+    : msg`${formatStep({ do: 'start', nodes: [...new Set(downNodes)] })} Run ${command('doctor')} for
       further steps.`
   const next =
     trouble === 'unavailable'
-      ? msg`Nothing was changed. ${helps}`
-      : msg`${tried ? 'The write may have been applied. ' : ''}Retry, or run
+      ? msg`Nothing was changed. ${advice}`
+      : msg`${attemptTimestamp ? 'The write may have been applied. ' : ''}Retry, or run
         ${command('doctor')}.`
-  const { error } = errorBody(`kv.${trouble}`, message, next)
-  const stamp = tried && { stamp: stampText(tried) }
-  return new HttpAnswer(trouble === 'timeout' ? 504 : 503, { error: { ...error, ...stamp } })
+  const { error } = createErrorBody(`kv.${trouble}`, message, next)
+  const stamp = attemptTimestamp && { stamp: formatTimestamp(attemptTimestamp) }
+  return new HttpResponse(trouble === 'timeout' ? 504 : 503, { error: { ...error, ...stamp } })
 }
 
 /**
  * Whether the row has fewer replicas than the consistency level requires, so that starting nodes
  * would not help.
  */
-function isTooFew({ needed, got, missing }: Failure['short'][number]): boolean {
+function hasTooFewReplicas({
+  needed,
+  got,
+  missing,
+}: RowOperationFailure['short'][number]): boolean {
   return got + missing.length < needed
 }
 
-function noKeyspace(keyspace: string, record: RingRecord | undefined): HttpAnswer {
+function rejectUnknownKeyspace(keyspace: string, record: RingRecord | undefined): HttpResponse {
   if (record === undefined)
-    return ringless(
+    return noRingResponse(
       'it has no keyspaces',
       msg`Run ${command('doctor')} to see what it is
       waiting for.`,
     )
   const message = `Unknown keyspace ${keyspace}.`
   const next = msg`Create it with ${command('keyspace create NAME --replication dc1=3')}.`
-  return refuse(404, 'kv.no-keyspace', message, next)
+  return errorResponse(404, 'kv.no-keyspace', message, next)
 }
 
 /** Turns `HOSTID: reason` into `NAME: reason`. */
-function withName(record: RingRecord | undefined, said: string): string {
-  const cut = said.indexOf(':')
-  return `${nameIn(record, said.slice(0, cut))}${said.slice(cut)}`
+function replaceHostIdWithName(record: RingRecord | undefined, message: string): string {
+  const colon = message.indexOf(':')
+  return `${getNodeName(record, message.slice(0, colon))}${message.slice(colon)}`
 }
 
-function stampText(stamp: Stamp): string {
-  return `${momentText(stamp)}@${stamp.hostId}`
+function formatTimestamp(stamp: RowTimestamp): string {
+  return `${formatHlcTime(stamp)}@${stamp.hostId}`
 }
 
 /**
- * Parses the output of `stampText`. If the host ID is missing, returns the first timestamp after
+ * Parses the output of `formatTimestamp`. If the host ID is missing, returns the first timestamp after
  * the given time.
  */
-function stampOf(text: string): Stamp | undefined {
+function parseTimestamp(text: string): RowTimestamp | undefined {
   const [time = '', hostId] = text.split('@')
-  const moment = momentOf(time)
+  const moment = parseHlcTime(time)
   if (moment === undefined || (hostId !== undefined && !isHostId(hostId))) return undefined
-  return hostId === undefined ? { ...following(moment), hostId: NO_HOST } : { ...moment, hostId }
+  return hostId === undefined
+    ? { ...nextHlcTime(moment), hostId: UNKNOWN_HOST_ID }
+    : { ...moment, hostId }
 }
 
-function momentText({ millis, counter }: Moment): string {
+function formatHlcTime({ millis, counter }: HlcTime): string {
   return `${millis}.${counter}`
 }
 
-function momentOf(text: string): Moment | undefined {
+function parseHlcTime(text: string): HlcTime | undefined {
   const match = /^(\d{1,15})\.(\d{1,5})$/.exec(text)
   const moment = { millis: Number(match?.[1]), counter: Number(match?.[2]) }
   return match === null || moment.millis >= 2 ** 48 || moment.counter > 65_535 ? undefined : moment
 }
 
 /** Encodes a value as text if it is valid UTF-8, otherwise as base64. */
-export function textOf(value: Uint8Array | null): {
+export function encodeValueForJson(value: Uint8Array | null): {
   value: string | null
   encoding: 'utf8' | 'base64'
 } {

@@ -5,52 +5,58 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ServerResponse } from 'node:http'
 import type { Millis } from '../../base/machine.js'
-import type { Fixed, Known } from '../../client/known.js'
-import type { HeldLockAnswer, LockPage } from '../../client/lock-answers.js'
-import type { ListedLock, VoterSight } from '../../cluster/locks/lock-event.js'
+import type { DeepReadonly, KnownFields } from '../../client/response-types.js'
+import type { HeldLockEntry, LockPage } from '../../client/lock-schemas.js'
+import type { ListedLock, VoterLockReport } from '../../cluster/locks/lock-event.js'
 import type { LockValue } from '../../cluster/locks/lock.js'
-import { nameIn, type RingRecord } from '../../cluster/record/record.js'
-import { holderOf, LockError, unansweredOf } from '../locks/lock-error.js'
+import { getNodeName, type RingRecord } from '../../cluster/record/record.js'
+import { describeHolder, LockError, createNoResponseError } from '../locks/lock-error.js'
 import type { AgentLocks } from '../locks/locks.js'
-import { HttpAnswer, SENT } from './answer.js'
-import type { Handlers } from './asked.js'
-import { BEAT_EVERY, Listeners } from './listeners.js'
-import { holderAnswer, lineOf, LINES, nameRefusal, refusalOf } from './lock-clients.js'
-import { refuse } from './refusal.js'
+import { HttpResponse, ALREADY_SENT } from './http-response.js'
+import type { Handlers } from './route-handler.js'
+import { HEARTBEAT_INTERVAL_MS, StreamSet } from './stream-set.js'
+import {
+  toHolderJson,
+  formatJsonLine,
+  NDJSON_FORMAT,
+  rejectInvalidLockName,
+  toLockErrorResponse,
+} from './lock-clients.js'
+import { errorResponse } from './error-response.js'
 import type { ApiSources } from './sources.js'
 
 // ---- Routes ----
 
-export function lockReportHandlers({ locks }: ApiSources) {
+export function createLockReportHandlers({ locks }: ApiSources) {
   const watch = new LockWatch(locks)
   const handlers = {
     'GET /v1/locks': async ({ query, request, response }) => {
       const { prefix = '', holder = '', after = '' } = query
       if (query.watch !== 'true')
-        return lockPage(locks, { prefix, holder }, after).then(answered, refusalOf)
+        return listLockPage(locks, { prefix, holder }, after).then(respondOk, toLockErrorResponse)
       // Send only the headers for HEAD, without opening a stream.
       if (request.method === 'HEAD')
-        return new HttpAnswer(200, null, { 'content-type': LINES.type })
-      if (watch.full) {
-        const message = `The limit of ${LOCK_WATCHERS} lock watchers has been reached.`
-        return refuse(503, 'events.full', message, 'Close a watch, or use another agent.')
+        return new HttpResponse(200, null, { 'content-type': NDJSON_FORMAT.type })
+      if (watch.isFull) {
+        const message = `The limit of ${MAX_LOCK_WATCHERS} lock watchers has been reached.`
+        return errorResponse(503, 'events.full', message, 'Close a watch, or use another agent.')
       }
       watch.serve(response, { prefix, holder })
-      return SENT
+      return ALREADY_SENT
     },
     'GET /v1/locks/:name': async ({ names: { name } }) =>
-      nameRefusal(name) ?? lockStory(locks, name).then(answered, refusalOf),
+      rejectInvalidLockName(name) ?? inspectLock(locks, name).then(respondOk, toLockErrorResponse),
   } satisfies Partial<Handlers>
   return { handlers, close: () => watch.close() }
 }
 
-function answered(body: object): HttpAnswer {
-  return new HttpAnswer(200, body)
+function respondOk(body: object): HttpResponse {
+  return new HttpResponse(200, body)
 }
 
 // ---- Listing ----
 
-type HeldLock = Fixed<Known<HeldLockAnswer>>
+type HeldLock = DeepReadonly<KnownFields<HeldLockEntry>>
 
 interface LockFilter {
   readonly prefix: string
@@ -58,115 +64,126 @@ interface LockFilter {
   readonly holder: string
 }
 
-const LOCK_PAGE = 1000
+const LOCK_PAGE_SIZE = 1000
 
 /**
  * Lists held locks in order of name.
  *
  * @throws {LockError} if too few lock voters respond
  */
-async function lockPage(
+async function listLockPage(
   locks: AgentLocks,
   { prefix, holder }: LockFilter,
   from: string,
-): Promise<Fixed<Known<LockPage>>> {
+): Promise<DeepReadonly<KnownFields<LockPage>>> {
   const rows: HeldLock[] = []
   let after = from
   for (;;) {
     // Always fetch a full page, because the holder filter may match only a few of its locks.
-    const answer = await locks.list(after, prefix, LOCK_PAGE)
+    const answer = await locks.list(after, prefix, LOCK_PAGE_SIZE)
     const record = locks.host.record()
-    if (answer.kind === 'lock.unanswered') throw unansweredOf(answer.why, locks.host)
-    const all = answer.locks.map((lock) => rowOf(lock, record))
+    if (answer.kind === 'lock.unanswered') throw createNoResponseError(answer.why, locks.host)
+    const all = answer.locks.map((lock) => toHeldLock(lock, record))
     const found = all.filter((row) => holder === '' || isHeldBy(row, holder))
-    const fitting = found.slice(0, LOCK_PAGE - rows.length)
+    const fitting = found.slice(0, LOCK_PAGE_SIZE - rows.length)
     rows.push(...fitting)
     if (fitting.length < found.length) return { locks: rows, next: rows.at(-1)?.name ?? null }
-    if (answer.next === null || rows.length >= LOCK_PAGE) return { locks: rows, next: answer.next }
+    if (answer.next === null || rows.length >= LOCK_PAGE_SIZE)
+      return { locks: rows, next: answer.next }
     after = answer.next
   }
 }
 
-function rowOf(lock: ListedLock, record: ReturnType<AgentLocks['host']['record']>): HeldLock {
-  const { hostId, name, since, note } = holderOf(lock.holder, record)
+function toHeldLock(lock: ListedLock, record: ReturnType<AgentLocks['host']['record']>): HeldLock {
+  const { hostId, name, since, note } = describeHolder(lock.holder, record)
   const { token, waiting } = lock
   const holder = { hostId, name }
   return { name: lock.name, token, holder, since: new Date(since).toISOString(), note, waiting }
 }
 
-function isHeldBy({ holder }: HeldLock, called: string): boolean {
-  return holder.name === called || holder.hostId === called.toLowerCase()
+function isHeldBy({ holder }: HeldLock, nameOrHostId: string): boolean {
+  return holder.name === nameOrHostId || holder.hostId === nameOrHostId.toLowerCase()
 }
 
 // ---- Watching ----
 
-export const LOCK_WATCHERS = 16
+export const MAX_LOCK_WATCHERS = 16
 /** A watcher sees only this many locks, the first in order of name. */
-export const WATCHED_LOCKS = 10_000
+export const MAX_WATCHED_LOCKS = 10_000
 /**
  * How often each watcher polls the lock voters. A lock that is held for a shorter time may be
  * missed.
  */
-const PERIOD: Millis = 1000
-/** Send buffer limit per watcher. The first message can list `WATCHED_LOCKS` locks. */
-const UNSENT = 4 * 1024 * 1024
+const POLL_INTERVAL_MS: Millis = 1000
+/** Send buffer limit per watcher. The first message can list `MAX_WATCHED_LOCKS` locks. */
+const MAX_UNSENT_BYTES = 4 * 1024 * 1024
 
 /** The result of one poll. */
-interface Sight {
+interface LockListing {
   readonly rows: ReadonlyMap<string, HeldLock>
   /** The last name covered by a truncated listing, or null if the listing is complete. */
   readonly end: string | null
 }
 
 /** `?watch=true`: streams the held locks and then their changes as JSON lines. */
-class LockWatch extends Listeners {
+class LockWatch extends StreamSet {
   private readonly locks: AgentLocks
 
   constructor(locks: AgentLocks) {
-    super(UNSENT, LOCK_WATCHERS, { ...LINES, every: BEAT_EVERY })
+    super(MAX_UNSENT_BYTES, MAX_LOCK_WATCHERS, { ...NDJSON_FORMAT, every: HEARTBEAT_INTERVAL_MS })
     this.locks = locks
   }
 
   serve(response: ServerResponse, filter: LockFilter): void {
-    const gone = new AbortController()
-    this.begin(response, LINES.beat, () => gone.abort())
-    void this.tell(filter, gone.signal, (said) => this.write(response, lineOf(said)))
+    const disconnected = new AbortController()
+    this.openStream(response, NDJSON_FORMAT.beat, () => disconnected.abort())
+    void this.pollAndSend(filter, disconnected.signal, (message) =>
+      this.write(response, formatJsonLine(message)),
+    )
   }
 
-  private async tell(
+  private async pollAndSend(
     filter: LockFilter,
-    gone: AbortSignal,
-    say: (said: object) => void,
+    disconnected: AbortSignal,
+    send: (message: object) => void,
   ): Promise<void> {
-    let told: ReadonlyMap<string, HeldLock> | undefined // bounded: twice `WATCHED_LOCKS`
-    let trouble = ''
-    while (!gone.aborted) {
-      const now = await this.held(filter)
-      if (now instanceof LockError) {
-        if (now.code !== trouble) say({ event: 'unanswered', why: now.message })
-        trouble = now.code
+    let lastSent: ReadonlyMap<string, HeldLock> | undefined // bounded: twice `MAX_WATCHED_LOCKS`
+    let lastErrorCode = ''
+    while (!disconnected.aborted) {
+      const current = await this.listHeldLocks(filter)
+      if (current instanceof LockError) {
+        if (current.code !== lastErrorCode) send({ event: 'unanswered', why: current.message })
+        lastErrorCode = current.code
       } else {
-        const before = told ?? new Map<string, HeldLock>()
-        const isSeen = (name: string): boolean => now.end === null || name <= now.end
-        const change = changesOf(before, now.rows, isSeen)
-        if (told === undefined || trouble !== '' || change.held.length + change.free.length > 0)
-          say({ event: 'locks', ...change })
-        trouble = ''
+        const before = lastSent ?? new Map<string, HeldLock>()
+        const isListed = (name: string): boolean => current.end === null || name <= current.end
+        const change = diffLocks(before, current.rows, isListed)
+        if (
+          lastSent === undefined ||
+          lastErrorCode !== '' ||
+          change.held.length + change.free.length > 0
+        )
+          send({ event: 'locks', ...change })
+        lastErrorCode = ''
         // A lock beyond the end of a truncated listing may still be held, so keep its last known
         // state.
-        const unseen = [...before].filter(([name]) => !isSeen(name)).slice(0, WATCHED_LOCKS)
-        told = new Map([...now.rows, ...unseen])
+        const unlisted = [...before].filter(([name]) => !isListed(name)).slice(0, MAX_WATCHED_LOCKS)
+        lastSent = new Map([...current.rows, ...unlisted])
       }
-      await sleep(PERIOD, undefined, { signal: gone }).catch(() => undefined)
+      await sleep(POLL_INTERVAL_MS, undefined, { signal: disconnected }).catch(() => undefined)
     }
   }
 
-  private async held(filter: LockFilter): Promise<Sight | LockError> {
+  private async listHeldLocks(filter: LockFilter): Promise<LockListing | LockError> {
     const rows = new Map<string, HeldLock>()
     try {
       let end: string | null = ''
-      while (end !== null && rows.size < WATCHED_LOCKS) {
-        const page: Awaited<ReturnType<typeof lockPage>> = await lockPage(this.locks, filter, end)
+      while (end !== null && rows.size < MAX_WATCHED_LOCKS) {
+        const page: Awaited<ReturnType<typeof listLockPage>> = await listLockPage(
+          this.locks,
+          filter,
+          end,
+        )
         for (const row of page.locks) rows.set(row.name, row)
         end = page.next
       }
@@ -179,16 +196,16 @@ class LockWatch extends Listeners {
 }
 
 /** Returns the new or changed locks, and the names of released locks within the listed range. */
-function changesOf(
+function diffLocks(
   before: ReadonlyMap<string, HeldLock>,
-  now: ReadonlyMap<string, HeldLock>,
-  isSeen: (name: string) => boolean,
+  current: ReadonlyMap<string, HeldLock>,
+  isListed: (name: string) => boolean,
 ): { readonly held: readonly HeldLock[]; readonly free: readonly string[] } {
-  const held = [...now.values()].filter((row) => {
+  const held = [...current.values()].filter((row) => {
     const old = before.get(row.name)
     return old?.token !== row.token || old.waiting !== row.waiting
   })
-  return { held, free: [...before.keys()].filter((name) => !now.has(name) && isSeen(name)) }
+  return { held, free: [...before.keys()].filter((name) => !current.has(name) && isListed(name)) }
 }
 
 // ---- Single lock ----
@@ -198,34 +215,34 @@ function changesOf(
  *
  * @throws {LockError} if there are no lock voters
  */
-async function lockStory(locks: AgentLocks, name: string) {
-  const answer = await locks.look(name)
+async function inspectLock(locks: AgentLocks, name: string) {
+  const answer = await locks.inspect(name)
   const record = locks.host.record()
-  if (answer.kind === 'lock.unanswered') throw unansweredOf(answer.why, locks.host)
+  if (answer.kind === 'lock.unanswered') throw createNoResponseError(answer.why, locks.host)
   const { value, sights, voters } = answer
   const isKnown = sights.length > voters.length / 2
   return {
     name,
     state: isKnown ? (value.holder === null ? 'free' : 'held') : 'unknown',
-    ...valueOf(value, record),
+    ...toLockValueJson(value, record),
     voters: voters.map((voter) => ({
       hostId: voter,
-      name: nameIn(record, voter),
-      ...sightOf(
-        sights.find((sight) => sight.voter === voter),
+      name: getNodeName(record, voter),
+      ...toVoterJson(
+        sights.find((report) => report.voter === voter),
         record,
       ),
     })),
   }
 }
 
-function sightOf(sight: VoterSight | undefined, record: RingRecord | undefined) {
-  if (sight === undefined) return { answers: false }
-  const waiting = sight.waiting.map((hostId) => nameIn(record, hostId))
-  const silence = sight.silence === null ? null : Math.round(sight.silence)
-  return { answers: true, ...valueOf(sight.value, record), silence, waiting }
+function toVoterJson(report: VoterLockReport | undefined, record: RingRecord | undefined) {
+  if (report === undefined) return { answers: false }
+  const waiting = report.waiting.map((hostId) => getNodeName(record, hostId))
+  const silence = report.silence === null ? null : Math.round(report.silence)
+  return { answers: true, ...toLockValueJson(report.value, record), silence, waiting }
 }
 
-function valueOf({ token, holder }: LockValue, record: RingRecord | undefined) {
-  return { token, holder: holder === null ? null : holderAnswer(holderOf(holder, record)) }
+function toLockValueJson({ token, holder }: LockValue, record: RingRecord | undefined) {
+  return { token, holder: holder === null ? null : toHolderJson(describeHolder(holder, record)) }
 }

@@ -2,13 +2,13 @@
  * `GET /metrics` for Prometheus. Each scrape copies the agent's existing counters into a fresh
  * registry, so metrics cost nothing unless they are scraped.
  */
-import { grouped } from '../../base/grouped.js'
-import { shown } from '../../base/shown.js'
+import { groupBy } from '../../base/group-by.js'
+import { escapeText } from '../../base/escape-text.js'
 import { Counter, Gauge, Registry } from 'prom-client'
-import { copiesIn } from '../../cluster/changes/copy-fact.js'
+import { listStreamProgress } from '../../cluster/changes/streaming-metadata.js'
 import { FINDINGS } from '../../cluster/reports/finding.js'
-import { missedIn } from '../../cluster/reports/missed-fact.js'
-import { repairStatus } from '../../cluster/reports/repair-status.js'
+import { collectMissedWrites } from '../../cluster/reports/missed-writes-metadata.js'
+import { createRepairStatus } from '../../cluster/reports/repair-status.js'
 import type { GossipView } from '../../gossip/view.js'
 import { wallTime } from '../system/clock.js'
 import {
@@ -17,16 +17,16 @@ import {
   METRICS,
   type MetricName,
 } from '../system/metric-definitions.js'
-import { findingsOf } from './ring-reports.js'
+import { collectFindings } from './ring-reports.js'
 import type { ApiSources } from './sources.js'
-import { BOUNDS, type Throughput } from './throughput.js'
+import { LATENCY_BUCKETS_MS, type Throughput } from './throughput.js'
 
-export const metricsType = Registry.PROMETHEUS_CONTENT_TYPE
+export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE
 
 /** Renders all metrics in the Prometheus text format. */
-export async function metricsText(sources: ApiSources, throughput?: Throughput): Promise<string> {
-  const text = await scraped(sources).metrics()
-  return text + (throughput === undefined ? '' : latencies(throughput))
+export async function renderMetrics(sources: ApiSources, throughput?: Throughput): Promise<string> {
+  const text = await collectMetrics(sources).metrics()
+  return text + (throughput === undefined ? '' : renderLatencyHistogram(throughput))
 }
 
 /**
@@ -44,7 +44,7 @@ export function registerMetrics(sources: ApiSources, registry: MetricRegistry): 
   let latest: Registry | undefined
   const scrape = (): Registry => {
     if (latest !== undefined) return latest
-    latest = scraped(sources)
+    latest = collectMetrics(sources)
     // Cache for one tick, because a registry reads all of its metrics together.
     setImmediate(() => (latest = undefined))
     for (const { name, help, type } of latest.getMetricsAsArray()) {
@@ -64,12 +64,12 @@ export function registerMetrics(sources: ApiSources, registry: MetricRegistry): 
 }
 
 /** Returns a new registry with the current values. */
-function scraped(sources: ApiSources): Registry {
+function collectMetrics(sources: ApiSources): Registry {
   const registry = new Registry()
   const report = createReporter(registry)
   const view = sources.view()
-  agentFigures(report, sources, view)
-  findingGauge(report, sources, view)
+  reportAgentMetrics(report, sources, view)
+  reportFindings(report, sources, view)
   for (const { name, value } of sources.traffic()) report(name, value)
   for (const [name, value] of Object.entries(view.counters)) {
     const metric = findGossipMetric(name)
@@ -77,37 +77,37 @@ function scraped(sources: ApiSources): Registry {
   }
   report(
     'replica_behind_seconds',
-    missedIn(view, wallTime(), sources.record()?.record).map(({ hostId, away }) => {
+    collectMissedWrites(view, wallTime(), sources.record()?.record).map(({ hostId, away }) => {
       const node = view.members.find((member) => member.hostId === hostId)?.name ?? hostId
       return [{ node, host_id: hostId }, away / 1000]
     }),
   )
-  repairGauges(report, sources, view)
+  reportRepairMetrics(report, sources, view)
   report(
     'copy_left_bytes',
-    copiesIn(view).flatMap(({ name, hostId, bytesLeft }) =>
+    listStreamProgress(view).flatMap(({ name, hostId, bytesLeft }) =>
       bytesLeft === null ? [] : [[{ node: name, host_id: hostId }, bytesLeft]],
     ),
   )
-  lockFigures(report, sources)
+  reportLockMetrics(report, sources)
   report(
     'services',
-    [...grouped(sources.services.known.all, ({ name, state }) => `${name} ${state}`)].map(
+    [...groupBy(sources.services.known.all, ({ name, state }) => `${name} ${state}`)].map(
       ([key, all]) => {
         const [service = '', state = ''] = key.split(' ')
-        return [{ service: shown(service), state }, all.length]
+        return [{ service: escapeText(service), state }, all.length]
       },
     ),
   )
   report(
     'events',
-    [...sources.journal.counts].map(([event, value]) => [{ event: shown(event) }, value]),
+    [...sources.journal.counts].map(([event, value]) => [{ event: escapeText(event) }, value]),
   )
   return registry
 }
 
 /** Reports the locks and shards held by this agent's application and API clients. */
-function lockFigures(report: Report, sources: ApiSources): void {
+function reportLockMetrics(report: MetricReporter, sources: ApiSources): void {
   const { locks } = sources
   report('locks_held', locks.size)
   report('locks_granted', locks.counts.granted)
@@ -119,50 +119,63 @@ function lockFigures(report: Report, sources: ApiSources): void {
   )
   report(
     'parts_taken',
-    shared.map(({ group, taken }) => [{ group }, taken]),
+    shared.map(({ group, acquiredCount }) => [{ group }, acquiredCount]),
   )
 }
 
-const LATENCY = formatMetricName('request_duration_seconds', METRICS.request_duration_seconds)
+const LATENCY_METRIC_NAME = formatMetricName(
+  'request_duration_seconds',
+  METRICS.request_duration_seconds,
+)
 
 /** Rendered manually, because a prom-client histogram cannot be given precomputed bucket counts. */
-function latencies(throughput: Throughput): string {
+function renderLatencyHistogram(throughput: Throughput): string {
   const lines = throughput
-    .totals()
+    .getTotals()
     .flatMap(({ kind, atMost, count, seconds }) => [
       ...atMost.map(
-        (value, i) => `${LATENCY}_bucket{kind="${kind}",le="${(BOUNDS[i] ?? 0) / 1000}"} ${value}`,
+        (value, i) =>
+          `${LATENCY_METRIC_NAME}_bucket{kind="${kind}",le="${(LATENCY_BUCKETS_MS[i] ?? 0) / 1000}"} ${value}`,
       ),
-      `${LATENCY}_bucket{kind="${kind}",le="+Inf"} ${count}`,
-      `${LATENCY}_sum{kind="${kind}"} ${seconds}`,
-      `${LATENCY}_count{kind="${kind}"} ${count}`,
+      `${LATENCY_METRIC_NAME}_bucket{kind="${kind}",le="+Inf"} ${count}`,
+      `${LATENCY_METRIC_NAME}_sum{kind="${kind}"} ${seconds}`,
+      `${LATENCY_METRIC_NAME}_count{kind="${kind}"} ${count}`,
     ])
   const { help } = METRICS.request_duration_seconds
-  return [`\n# HELP ${LATENCY} ${help}`, `# TYPE ${LATENCY} histogram`, ...lines, ''].join('\n')
+  return [
+    `\n# HELP ${LATENCY_METRIC_NAME} ${help}`,
+    `# TYPE ${LATENCY_METRIC_NAME} histogram`,
+    ...lines,
+    '',
+  ].join('\n')
 }
 
 /** Limits cardinality: a partitioned agent would otherwise create a series for every other node. */
-const NAMED = 20
+const MAX_NODE_LABELS_PER_CODE = 20
 
 /** Exposes the doctor's findings for alerting. Unknown codes are labelled `other`. */
-function findingGauge(report: Report, sources: ApiSources, view: GossipView): void {
+function reportFindings(report: MetricReporter, sources: ApiSources, view: GossipView): void {
   const counts = new Map<string, number>()
-  const found = findingsOf(sources, view).map(
-    ({ code: said, grave, node = '', database }): Sample => {
-      const code = Object.hasOwn(FINDINGS, said) ? said : 'other'
+  const found = collectFindings(sources, view).map(
+    ({ code: findingCode, grave, node = '', database }): Sample => {
+      const code = Object.hasOwn(FINDINGS, findingCode) ? findingCode : 'other'
       const before = counts.get(code) ?? 0
       counts.set(code, before + 1)
-      const labels = { code, grave: String(grave), node: before < NAMED ? shown(node) : '' }
-      return [database === undefined ? labels : { ...labels, database: shown(database) }, 1]
+      const labels = {
+        code,
+        grave: String(grave),
+        node: before < MAX_NODE_LABELS_PER_CODE ? escapeText(node) : '',
+      }
+      return [database === undefined ? labels : { ...labels, database: escapeText(database) }, 1]
     },
   )
   report('findings', found)
 }
 
-function repairGauges(report: Report, sources: ApiSources, view: GossipView): void {
+function reportRepairMetrics(report: MetricReporter, sources: ApiSources, view: GossipView): void {
   const record = sources.record()?.record
   if (record === undefined) return
-  const { keyspaces, behind } = repairStatus(view, record)
+  const { keyspaces, behind } = createRepairStatus(view, record)
   report(
     'copies_proved_seconds',
     keyspaces.flatMap(({ keyspace, provedTo }) =>
@@ -179,12 +192,13 @@ function repairGauges(report: Report, sources: ApiSources, view: GossipView): vo
   )
 }
 
-function agentFigures(report: Report, sources: ApiSources, view: GossipView): void {
-  const sorts = { up: 0, suspect: 0, down: 0, gone: 0 }
-  for (const member of view.members) sorts[member.gone === null ? member.liveness : 'gone']++
+function reportAgentMetrics(report: MetricReporter, sources: ApiSources, view: GossipView): void {
+  const countByLiveness = { up: 0, suspect: 0, down: 0, gone: 0 }
+  for (const member of view.members)
+    countByLiveness[member.gone === null ? member.liveness : 'gone']++
   report(
     'members',
-    Object.entries(sorts).map(([liveness, value]) => [{ liveness }, value]),
+    Object.entries(countByLiveness).map(([liveness, value]) => [{ liveness }, value]),
   )
   report('health_score', view.health)
   report('ready', sources.readiness().ready ? 1 : 0)
@@ -193,17 +207,17 @@ function agentFigures(report: Report, sources: ApiSources, view: GossipView): vo
   report('resident_memory_bytes', process.memoryUsage.rss())
   const { user, system } = process.cpuUsage()
   report('cpu_seconds', (user + system) / 1e6)
-  const end = sources.certificateEnd?.()
+  const end = sources.certificateExpiry?.()
   if (end !== undefined) report('api_certificate_end_timestamp_seconds', end / 1000)
-  const about = { cluster: shown(view.cluster), host_id: view.self, release: sources.release }
-  report('info', [[about, 1]])
+  const labels = { cluster: escapeText(view.cluster), host_id: view.self, release: sources.release }
+  report('info', [[labels, 1]])
 }
 
 /** One series of a metric. Samples with the same labels are added up. */
 type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]
-type Report = (name: MetricName, samples: number | readonly Sample[]) => void
+type MetricReporter = (name: MetricName, samples: number | readonly Sample[]) => void
 
-function createReporter(registry: Registry): Report {
+function createReporter(registry: Registry): MetricReporter {
   return (name, samples) => {
     const definition = METRICS[name]
     const metric = new (definition.type === 'counter' ? Counter : Gauge)({

@@ -3,13 +3,13 @@
  * request and not cached.
  */
 import { readFile } from 'node:fs/promises'
-import { refuse } from './refusal.js'
-import { HttpAnswer } from './answer.js'
+import { errorResponse } from './error-response.js'
+import { HttpResponse } from './http-response.js'
 
 /**
  * The location of the pages relative to the CLI bundle, the compiled library and the source tree.
  */
-const PLACES = ['..', '../..', '../../../dist']
+const PAGE_DIRECTORIES = ['..', '../..', '../../../dist']
 
 const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
@@ -20,12 +20,12 @@ const HEADERS = {
   'cache-control': 'no-cache',
 }
 
-export async function servePage(name: 'dashboard' | 'runbook'): Promise<HttpAnswer> {
-  for (const place of PLACES) {
-    const path = new URL(`${place}/${name}.html`, import.meta.url)
+export async function servePage(name: 'dashboard' | 'runbook'): Promise<HttpResponse> {
+  for (const directory of PAGE_DIRECTORIES) {
+    const path = new URL(`${directory}/${name}.html`, import.meta.url)
     const page = await readFile(path).catch(() => undefined)
-    if (page !== undefined) return new HttpAnswer(200, page, HEADERS)
+    if (page !== undefined) return new HttpResponse(200, page, HEADERS)
   }
   const message = 'This build of the agent does not include the web pages.'
-  return refuse(404, 'dashboard.missing', message, 'Run `npm run build`, then reload.')
+  return errorResponse(404, 'dashboard.missing', message, 'Run `npm run build`, then reload.')
 }

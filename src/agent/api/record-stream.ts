@@ -8,25 +8,25 @@
  * receives the records from that point again, with the next `generation`.
  */
 import type { ServerResponse } from 'node:http'
-import { describe } from '../../cluster/plan/stages.js'
-import type { EncodedRecord } from '../../cluster/record/record-bytes.js'
-import { clusterIdOf, type RingRecord } from '../../cluster/record/record.js'
+import { formatMoveLabel } from '../../cluster/plan/stages.js'
+import type { EncodedRecord } from '../../cluster/record/record-codec.js'
+import { getClusterId, type RingRecord } from '../../cluster/record/record.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
 import { describeReplication } from '../../ring/replication.js'
 import type { Journal } from '../events/journal.js'
-import { Listeners } from './listeners.js'
+import { StreamSet } from './stream-set.js'
 import {
   describeReasons,
   readReasons,
-  reasonFields,
-  reasonsJson,
+  toReasonFields,
+  toReasonsJson,
 } from '../../cluster/record/record-reasons.js'
 
 /**
  * The last record that a watcher has received. APIs that also accept a number treat it as the first
  * epoch to send.
  */
-interface WatchPlace {
+interface WatchPosition {
   readonly epoch: number
   /** The number of recoveries before that record. */
   readonly generation: number
@@ -36,12 +36,12 @@ interface WatchPlace {
  * Formats the epoch with one leading zero per recovery. Clients and older agents that parse the ID
  * as a number still get the epoch.
  */
-function idOf({ epoch, generation }: WatchPlace): string {
+function formatEventId({ epoch, generation }: WatchPosition): string {
   return '0'.repeat(generation) + String(epoch)
 }
 
 /** Parses an event ID. Returns undefined if it is invalid. */
-export function placeOf(id: string): WatchPlace | undefined {
+export function parseWatchPosition(id: string): WatchPosition | undefined {
   const epoch = Number(id)
   const [zeros = ''] = /^0*(?=\d)/.exec(id) ?? []
   const isEpoch = Number.isSafeInteger(epoch) && epoch >= -1
@@ -49,14 +49,14 @@ export function placeOf(id: string): WatchPlace | undefined {
 }
 
 /** The ring records that the node has, and whether it is still fetching older ones. */
-type Held = Pick<RingView, 'history' | 'recalls'>
+type RingHistory = Pick<RingView, 'history' | 'recalls'>
 
-export class RecordStream extends Listeners {
+export class RecordStream extends StreamSet {
   private readonly journal: Journal
-  private readonly ring: () => Held
+  private readonly ring: () => RingHistory
 
-  constructor(journal: Journal, ring: () => Held, most?: number) {
-    super(undefined, most)
+  constructor(journal: Journal, ring: () => RingHistory, maxSubscribers?: number) {
+    super(undefined, maxSubscribers)
     this.journal = journal
     this.ring = ring
   }
@@ -67,33 +67,40 @@ export class RecordStream extends Listeners {
    * @param after where to start, or undefined for the current record
    * @returns the oldest available epoch if the requested one has been trimmed, otherwise undefined
    */
-  serve(response: ServerResponse, after: WatchPlace | number | undefined): number | undefined {
-    const held = this.ring()
-    const oldest = held.history[0]?.record.epoch ?? 0
-    let last = after ?? held.history.at(-1)?.record.epoch ?? 0
-    const next = nextAfter(last, held)
-    if (next < oldest && !held.recalls) return oldest
-    const before = held.history.findLast(({ record }) => record.epoch < next)
+  serve(response: ServerResponse, after: WatchPosition | number | undefined): number | undefined {
+    const ringHistory = this.ring()
+    const oldest = ringHistory.history[0]?.record.epoch ?? 0
+    let last = after ?? ringHistory.history.at(-1)?.record.epoch ?? 0
+    const next = getNextEpoch(last, ringHistory)
+    if (next < oldest && !ringHistory.recalls) return oldest
+    const before = ringHistory.history.findLast(({ record }) => record.epoch < next)
     const { generation } = typeof last === 'object' ? last : (before?.record ?? { generation: 0 })
-    const begin = `id: ${idOf({ epoch: next - 1, generation })}\n: records of the ring\n\n`
+    const preamble = `id: ${formatEventId({ epoch: next - 1, generation })}\n: records of the ring\n\n`
     const unsubscribe = this.journal.subscribe(({ event }) => {
-      if (event === 'ring.changed' || event === 'ring.recalled') last = this.goOn(response, last)
+      if (event === 'ring.changed' || event === 'ring.recalled')
+        last = this.sendNewRecords(response, last)
     })
-    const told = recordsAfter(last, held)
-    this.begin(response, begin + told.map(recordText).join(''), unsubscribe)
-    last = told.at(-1)?.record ?? last
+    const records = getRecordsAfter(last, ringHistory)
+    this.openStream(response, preamble + records.map(formatRecordEvent).join(''), unsubscribe)
+    last = records.at(-1)?.record ?? last
     return undefined
   }
 
   /** @returns the watcher's new position */
-  private goOn(response: ServerResponse, last: WatchPlace | number): WatchPlace | number {
-    const held = this.ring()
-    const [next, oldest] = [nextAfter(last, held), held.history[0]?.record.epoch ?? 0]
-    if (next < oldest && !held.recalls)
+  private sendNewRecords(
+    response: ServerResponse,
+    last: WatchPosition | number,
+  ): WatchPosition | number {
+    const ringHistory = this.ring()
+    const [next, oldest] = [
+      getNextEpoch(last, ringHistory),
+      ringHistory.history[0]?.record.epoch ?? 0,
+    ]
+    if (next < oldest && !ringHistory.recalls)
       response.end(`event: trimmed\ndata: ${JSON.stringify({ next, oldest })}\n\n`)
-    const told = recordsAfter(last, held)
-    for (const sealed of told) this.write(response, recordText(sealed))
-    return told.at(-1)?.record ?? last
+    const records = getRecordsAfter(last, ringHistory)
+    for (const encoded of records) this.write(response, formatRecordEvent(encoded))
+    return records.at(-1)?.record ?? last
   }
 }
 
@@ -101,7 +108,7 @@ export class RecordStream extends Listeners {
  * Returns the next epoch to send. It can go backwards if the watcher's last record predates a
  * recovery.
  */
-function nextAfter(last: WatchPlace | number, { history }: Held): number {
+function getNextEpoch(last: WatchPosition | number, { history }: RingHistory): number {
   // Epochs start at 1.
   if (typeof last === 'number') return Math.max(1, last)
   const recovered = history.find(({ record }) => record.generation > last.generation)
@@ -112,9 +119,12 @@ function nextAfter(last: WatchPlace | number, { history }: Held): number {
  * Returns the records to send next. Empty if the history has a gap, or has not yet reached the
  * watcher's generation.
  */
-function recordsAfter(last: WatchPlace | number, held: Held): readonly EncodedRecord[] {
-  const { history, recalls } = held
-  const next = nextAfter(last, held)
+function getRecordsAfter(
+  last: WatchPosition | number,
+  ringHistory: RingHistory,
+): readonly EncodedRecord[] {
+  const { history, recalls } = ringHistory
+  const next = getNextEpoch(last, ringHistory)
   const generation = typeof last === 'number' ? 0 : last.generation
   const [oldest] = history
   if (oldest === undefined || next < oldest.record.epoch) return []
@@ -123,37 +133,37 @@ function recordsAfter(last: WatchPlace | number, held: Held): readonly EncodedRe
   return history.filter(({ record }) => record.epoch >= next && record.generation >= generation)
 }
 
-function recordText(sealed: EncodedRecord): string {
-  return `id: ${idOf(sealed.record)}\nevent: record\ndata: ${JSON.stringify(recordOf(sealed))}\n\n`
+function formatRecordEvent(encoded: EncodedRecord): string {
+  return `id: ${formatEventId(encoded.record)}\nevent: record\ndata: ${JSON.stringify(toRecordJson(encoded))}\n\n`
 }
 
 /**
  * Lists the change requests that this record decides. The record stores the reasons for rejections
  * in the same order.
  */
-function decidedIn(record: RingRecord) {
-  const unused = readReasons(record).filter(({ outcome }) => outcome !== 'done')
+function listDecisions(record: RingRecord) {
+  const rejectionReasons = readReasons(record).filter(({ outcome }) => outcome !== 'done')
   return record.settled
     .filter(({ epoch }) => epoch === record.epoch)
     .map(({ id, outcome }) => {
-      const read = outcome === 'done' ? undefined : unused.shift()
-      return { id, outcome, why: read?.text ?? null, ...reasonFields(read?.reason) }
+      const read = outcome === 'done' ? undefined : rejectionReasons.shift()
+      return { id, outcome, why: read?.text ?? null, ...toReasonFields(read?.reason) }
     })
 }
 
 /** Tokens are only counted. `/v1/ring` lists them. */
-function recordOf({ record, digest }: EncodedRecord) {
+function toRecordJson({ record, digest }: EncodedRecord) {
   const { epoch, parent, generation, features, committee, locks } = record
   return {
     epoch,
     digest,
     parent: parent === '' ? null : parent,
-    clusterId: clusterIdOf(record, digest),
+    clusterId: getClusterId(record, digest),
     generation,
     features,
     why: describeReasons(record),
-    reasons: reasonsJson(record),
-    decided: decidedIn(record),
+    reasons: toReasonsJson(record),
+    decided: listDecisions(record),
     committee,
     locks,
     members: record.members.map(({ tokens, weight, ...rest }) => ({
@@ -164,7 +174,7 @@ function recordOf({ record, digest }: EncodedRecord) {
     banned: record.banned,
     moves: record.moves.map((move) => {
       const { id, kind, stage, since } = move
-      return { id, kind, stage, since, what: describe(record, move) }
+      return { id, kind, stage, since, what: formatMoveLabel(record, move) }
     }),
     keyspaces: record.keyspaces.map(({ name, replication }) => ({
       name,

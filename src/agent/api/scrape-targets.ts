@@ -3,10 +3,10 @@
  * that are down stay listed, so that Prometheus reports them through `up`.
  */
 import { isLoopback, isSameHost, splitAddress } from '../../base/address.js'
-import { known } from '../../base/assert.js'
-import { SCHEME_FACT } from '../../client/address.js'
+import { assertDefined } from '../../base/assert.js'
+import { SCHEME_METADATA_KEY } from '../../client/address.js'
 import type { GossipView } from '../../gossip/view.js'
-import { apiOf } from './api-fact.js'
+import { getMemberApiAddress } from './api-metadata.js'
 
 /** An `http_sd` target group with a single agent. */
 interface ScrapeTarget {
@@ -14,7 +14,7 @@ interface ScrapeTarget {
   readonly labels: Readonly<Record<string, string>>
 }
 
-interface Asker {
+interface ScraperInfo {
   /** The scraper runs on this host, so it can reach agents that listen only on loopback. */
   readonly isNear: boolean
   /**
@@ -24,22 +24,22 @@ interface Asker {
   readonly isSecure: boolean
 }
 
-export function scrapeTargets(
+export function listScrapeTargets(
   { cluster, members }: Pick<GossipView, 'cluster' | 'members'>,
-  { isNear, isSecure }: Asker,
+  { isNear, isSecure }: ScraperInfo,
 ): ScrapeTarget[] {
-  const self = known(
+  const self = assertDefined(
     members.find((member) => member.self),
     'the local member',
   )
   return members
     .filter(({ gone }) => gone === null)
     .flatMap(({ name, address, dc, rack, facts }) => {
-      const api = apiOf({ facts }) ?? ''
+      const api = getMemberApiAddress({ facts }) ?? ''
       const host = splitAddress(api)?.host
-      const isHere = isNear && isSameHost(address, self.address)
-      if (host === undefined || (isLoopback(host) && !isHere)) return []
-      const isHttps = isSecure || facts.some(({ key }) => key === SCHEME_FACT)
+      const isOnScraperHost = isNear && isSameHost(address, self.address)
+      if (host === undefined || (isLoopback(host) && !isOnScraperHost)) return []
+      const isHttps = isSecure || facts.some(({ key }) => key === SCHEME_METADATA_KEY)
       const scheme = isHttps ? { __scheme__: 'https' } : {}
       // The label is `agent`, because `node` is used by metrics that describe another node.
       return [{ targets: [api], labels: { cluster, agent: name, dc, rack, ...scheme } }]

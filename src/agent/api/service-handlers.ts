@@ -1,29 +1,34 @@
 /** The `/v1/services` routes: list, register and deregister services, and report their health. */
 import { joinAddress } from '../../base/address.js'
-import { listed } from '../../base/listed.js'
+import { formatList } from '../../base/format-list.js'
 import { command, msg } from '../../base/message.js'
 import { OperatorError } from '../failure.js'
-import { HttpAnswer } from './answer.js'
-import type { Handlers } from './asked.js'
-import { refuse } from './refusal.js'
+import { HttpResponse } from './http-response.js'
+import type { Handlers } from './route-handler.js'
+import { errorResponse } from './error-response.js'
 import type { ApiSources } from './sources.js'
 
 type ServiceRoute = Extract<keyof Handlers, `${string} /v1/services${string}`>
 
-export function serviceHandlers({ services }: ApiSources): Pick<Handlers, ServiceRoute> {
-  const done = (isThere: boolean, id: string): HttpAnswer => {
-    if (isThere) return new HttpAnswer(204)
+export function createServiceHandlers({ services }: ApiSources): Pick<Handlers, ServiceRoute> {
+  const respondIfFound = (isFound: boolean, id: string): HttpResponse => {
+    if (isFound) return new HttpResponse(204)
     const { known } = services
-    const meant = known.named(id).filter(({ node }) => node === known.self.node)
+    const candidates = known.getInstances(id).filter(({ node }) => node === known.self.node)
     const next =
-      meant.length === 0
+      candidates.length === 0
         ? msg`Find the service's ID and node with ${command('services --json')}, then send the
           request to that node's agent.`
-        : `Did you mean ${listed(
-            meant.map((each) => each.id),
+        : `Did you mean ${formatList(
+            candidates.map((each) => each.id),
             'or',
           )}?`
-    return refuse(404, 'service.unknown', `Service ${id} is not registered with this agent.`, next)
+    return errorResponse(
+      404,
+      'service.unknown',
+      `Service ${id} is not registered with this agent.`,
+      next,
+    )
   }
   return {
     'GET /v1/services': ({ query: { name, tag } }) => {
@@ -43,10 +48,10 @@ export function serviceHandlers({ services }: ApiSources): Pick<Handlers, Servic
     'PUT /v1/services/:id': ({ names: { id }, body }) => {
       try {
         services.own.add(id, body)
-        return new HttpAnswer(204)
+        return new HttpResponse(204)
       } catch (error) {
         if (!(error instanceof OperatorError)) throw error
-        return refuse(
+        return errorResponse(
           error.code === 'services.full' ? 413 : 400,
           error.code,
           error.message,
@@ -54,8 +59,8 @@ export function serviceHandlers({ services }: ApiSources): Pick<Handlers, Servic
         )
       }
     },
-    'DELETE /v1/services/:id': ({ names: { id } }) => done(services.own.remove(id), id),
+    'DELETE /v1/services/:id': ({ names: { id } }) => respondIfFound(services.own.remove(id), id),
     'PUT /v1/services/:id/health': ({ names: { id }, body: { state, words } }) =>
-      done(services.own.say(id, state, words), id),
+      respondIfFound(services.own.reportStatus(id, state, words), id),
   }
 }

@@ -2,14 +2,14 @@
  * The interface through which API routes read and control the agent. All values are read at request
  * time.
  */
-import type { AdvisedRefusal } from '../../base/advice.js'
+import type { AdvisedRejection } from '../../base/advice.js'
 import type { NodeCommand } from '../../cluster/node.js'
 import type { Finding } from '../../cluster/reports/finding.js'
 import type { ServiceSources } from '../services/services.js'
-import type { EncodedRecord } from '../../cluster/record/record-bytes.js'
+import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import type { StoreReplica } from '../../rows/repair/store-replica.js'
 import type { RingView } from '../../cluster/reports/ring-view.js'
-import type { Knock } from '../../cluster/reports/suspected.js'
+import type { ConnectTestResult } from '../../cluster/reports/suspected.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView } from '../../gossip/view.js'
 import type { RepairNow } from '../../rows/repair/repair-now.js'
@@ -65,14 +65,14 @@ export interface ApiSources {
    * Why this agent has not joined the existing ring, for reasons that the node's state does not
    * show.
    */
-  readonly outside?: () => Finding | undefined
+  readonly notInRingFinding?: () => Finding | undefined
   evidence(hostId: HostId): readonly Evidence[]
   /** The result of the last connection attempt to a member's advertised address. */
-  knock(hostId: HostId): Knock | undefined
+  getConnectResult(hostId: HostId): ConnectTestResult | undefined
   readiness(): Readiness
   readonly locks: AgentLocks
   /** The shard groups that this agent's application takes part in. */
-  groups(): readonly Pick<SharedGroup, 'group' | 'own' | 'taken'>[]
+  groups(): readonly Pick<SharedGroup, 'group' | 'own' | 'acquiredCount'>[]
   readonly journal: Journal
   readonly log: Pick<Log, 'say' | 'writes'>
   readonly settings: LiveSettings
@@ -86,9 +86,9 @@ export interface ApiSources {
   /**
    * The epoch up to which obsolete ranges have been deleted, or null if the agent stores no rows.
    */
-  cleaned(): number | null
+  cleanedEpoch(): number | null
   /** Starts repair ahead of schedule. Absent if the agent stores no rows. */
-  readonly hasten?: RepairNow['hasten'] | undefined
+  readonly triggerRepair?: RepairNow['triggerRepair'] | undefined
   /** Reads all rows of the cluster. Absent without --kv. */
   readonly snapshots?: Snapshots | undefined
   /** The cluster's service catalogue and this agent's own services. */
@@ -99,10 +99,10 @@ export interface ApiSources {
    * Submits a command to the node.
    * @returns the reason if it was rejected, otherwise undefined
    */
-  command(command: NodeCommand): AdvisedRefusal | undefined
-  meet(seeds: readonly string[]): void
+  command(command: NodeCommand): AdvisedRejection | undefined
+  addSeeds(seeds: readonly string[]): void
   /** Records an authenticated operator request. */
-  operated(deed: OperatorAction): void
+  auditOperatorAction(action: OperatorAction): void
   /**
    * The primary terms of the databases that Patroni manages, newest first per database.
    *
@@ -113,15 +113,15 @@ export interface ApiSources {
    * Findings about databases that accept no writes, if Patroni uses this agent.
    * @param outage why Patroni's store is unavailable
    */
-  readonly unwritable?: (outage: Finding<string> | undefined) => readonly Finding[]
+  readonly findUnwritableDatabases?: (outage: Finding<string> | undefined) => readonly Finding[]
   /** Reports that a database has a new primary. */
-  succeeded(succession: EventDetails['database.primary']): void
+  reportNewPrimary(details: EventDetails['database.primary']): void
   /** Reports that Patroni's store is nearly full, or clears that finding if given undefined. */
-  filled(finding: Finding | undefined): void
+  reportPatroniStoreFull(finding: Finding | undefined): void
   /** Starts stopping the agent, without waiting for it. */
   stop(how: StopHow): void
   /** The API certificate's expiry in epoch milliseconds, or undefined for plain HTTP. */
-  certificateEnd?(): number | undefined
+  certificateExpiry?(): number | undefined
   /** The path of the agent's keyring, if it has one. */
   readonly keyring?: string | undefined
   /** Whether the keyring is the one in the data directory, which the agent manages itself. */

@@ -1,16 +1,16 @@
 /** Socket, stream and disk counters under their metric names. */
 import type { Counter } from '../system/counter.js'
 import type { ApiSources } from './sources.js'
-import type { Datagrams } from '../net/datagrams.js'
+import type { DatagramTransport } from '../net/datagrams.js'
 import type { Log } from '../events/log.js'
-import type { Store } from '../disk/store.js'
-import type { Streams } from '../net/streams.js'
+import type { StateStore } from '../disk/state-store.js'
+import type { StreamTransport } from '../net/streams.js'
 import type { Throughput } from './throughput.js'
 
-export function trafficOf(
-  datagrams: Datagrams,
-  streams: Streams,
-  store: Store,
+export function collectTrafficCounters(
+  datagrams: DatagramTransport,
+  streams: StreamTransport,
+  store: StateStore,
   log: Log,
 ): readonly Counter[] {
   return [
@@ -18,7 +18,7 @@ export function trafficOf(
     { name: 'datagrams_sent', value: datagrams.sent },
     { name: 'datagram_bytes_received', value: datagrams.receivedBytes },
     { name: 'datagram_bytes_sent', value: datagrams.sentBytes },
-    { name: 'datagrams_unsent', value: datagrams.unsent },
+    { name: 'datagrams_unsent', value: datagrams.sendFailures },
     { name: 'streams_accepted', value: streams.accepted },
     { name: 'streams_opened', value: streams.opened },
     { name: 'stream_frames_received', value: streams.framesIn },
@@ -27,7 +27,7 @@ export function trafficOf(
     { name: 'stream_bytes_sent', value: streams.bytesOut },
     { name: 'stream_junk_oversized', value: streams.oversized },
     { name: 'stream_overflows', value: streams.overflowed },
-    { name: 'streams_silent', value: streams.silent },
+    { name: 'streams_silent', value: streams.anonymousEvictions },
     { name: 'store_batches', value: store.batches },
     { name: 'store_failures', value: store.failures },
     { name: 'log_lines_dropped', value: log.dropped },
@@ -35,10 +35,10 @@ export function trafficOf(
 }
 
 /** `GET /v1/traffic` */
-export function trafficAnswer(sources: ApiSources, throughput: Throughput) {
+export function createTrafficReport(sources: ApiSources, throughput: Throughput) {
   const bytes = { gossip: 0, rows: 0 }
   for (const { name, value } of sources.traffic())
     if (/^(datagram|stream)_bytes_/.test(name)) bytes.gossip += value
     else if (name.startsWith('data_bytes_')) bytes.rows += value
-  return { ...throughput.recent(), bytes }
+  return { ...throughput.getRecent(), bytes }
 }

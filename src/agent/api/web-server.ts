@@ -14,9 +14,9 @@ export type WebServer = Server | SecureServer
 export const { createServer, maxHeaderSize } = process.getBuiltinModule('node:http')
 
 /** How long a closed server keeps serving existing connections. */
-const LAST_ANSWERS: Millis = 100
+const CLOSE_GRACE_MS: Millis = 100
 /** Node's default length of the kernel's accept queue. */
-const WAITING = 511
+const LISTEN_BACKLOG = 511
 
 /** Closes only the listening socket. `server.close()` would also close idle connections. */
 export function closePort<Web extends WebServer>(server: Web): Web {
@@ -26,12 +26,12 @@ export function closePort<Web extends WebServer>(server: Web): Web {
 
 /** Resolves once the port is free. */
 export async function closeServer(server: WebServer): Promise<void> {
-  await emptied(server)
+  await drainAcceptQueue(server)
   closePort(server)
-  setTimeout(() => void end(server), LAST_ANSWERS).unref()
+  setTimeout(() => void closeConnections(server), CLOSE_GRACE_MS).unref()
 }
 
-async function end(server: WebServer): Promise<void> {
+async function closeConnections(server: WebServer): Promise<void> {
   // On a busy machine the timer can fire before pending input is read, so let I/O run first.
   await turn()
   await turn()
@@ -43,14 +43,14 @@ async function end(server: WebServer): Promise<void> {
  * Node accepts one connection per tick. Closing the port would reset those still queued, and their
  * clients could not know whether the request was processed.
  */
-async function emptied(server: WebServer): Promise<void> {
-  let came = true
-  const note = (): void => void (came = true)
-  server.on('connection', note)
+async function drainAcceptQueue(server: WebServer): Promise<void> {
+  let hasAccepted = true
+  const onConnection = (): void => void (hasAccepted = true)
+  server.on('connection', onConnection)
   await turn()
-  for (let left = WAITING; came && left > 0; left--) {
-    came = false
+  for (let left = LISTEN_BACKLOG; hasAccepted && left > 0; left--) {
+    hasAccepted = false
     await turn()
   }
-  server.off('connection', note)
+  server.off('connection', onConnection)
 }

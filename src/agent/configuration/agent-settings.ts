@@ -11,10 +11,10 @@ import type {
   NumberSetting,
   Setting,
 } from '../../base/settings.js'
-import type { agentSettings, ownSettings } from './settings.js'
+import type { agentSettings, coreAgentSettings } from './settings.js'
 
 /** The type of one setting's value. Numbers and flags may be text, because they often come from the environment. */
-type ValueOf<S extends Setting, Text> = S extends NumberSetting
+type SettingValue<S extends Setting, Text> = S extends NumberSetting
   ? number | `${number}` | Text
   : S extends FlagSetting
     ? boolean | 'true' | 'false' | '1' | '0' | Text
@@ -29,25 +29,29 @@ type ValueOf<S extends Setting, Text> = S extends NumberSetting
  * passes strings that are known only at runtime.
  */
 export type AgentSettings<Text extends string = never> = {
-  readonly [Key in keyof TableWithAliases]?: ValueOf<TableWithAliases[Key], Text> | undefined
+  readonly [Key in keyof TableWithAliases]?: SettingValue<TableWithAliases[Key], Text> | undefined
 }
 
 /** The build expands this type in the declaration file, so that each name has a doc comment. */
-type StandardNames = { [Key in keyof Table as DocumentedName<Key, Table[Key]>]: Table[Key] }
+type StandardNames = {
+  [Key in keyof SettingsTable as DocumentedName<Key, SettingsTable[Key]>]: SettingsTable[Key]
+}
 
-type TableWithAliases = Table & StandardNames
+type TableWithAliases = SettingsTable & StandardNames
 
-type Table = typeof agentSettings
+type SettingsTable = typeof agentSettings
 
 /** The names of settings that are not marked as rare. */
-type Usual = {
-  [Name in keyof typeof ownSettings]: (typeof ownSettings)[Name] extends { readonly rare: true }
+type CommonSettingName = {
+  [Name in keyof typeof coreAgentSettings]: (typeof coreAgentSettings)[Name] extends {
+    readonly rare: true
+  }
     ? never
-    : Name | DocumentedName<Name, (typeof ownSettings)[Name]>
-}[keyof typeof ownSettings]
+    : Name | DocumentedName<Name, (typeof coreAgentSettings)[Name]>
+}[keyof typeof coreAgentSettings]
 
 /** The settings that an editor offers for completion. Rare settings are accepted too. */
-export type UsualSettings = Pick<AgentSettings, Usual>
+export type UsualSettings = Pick<AgentSettings, CommonSettingName>
 
 /**
  * `string` for a value known only at runtime, and `never` for a string literal. This makes

@@ -3,14 +3,14 @@
  * settings keep their literal spelling: rack 1.10 is not rack 1.1, although the parser reads both
  * as the same number.
  */
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { agentSettings } from './settings.js'
-import { beginningOf, invisibleIn, textOf } from '../../client/text-file.js'
+import { readFilePrefix, describeInvisibleSpace, decodeTextFile } from '../../client/text-file.js'
 
 export type ReadFile = (path: string) => Promise<string | Uint8Array>
 
 /** Ten times the size of a file with every setting and a thousand seeds. */
-export const CONFIGURATION_BYTES = 256 * 1024
+export const MAX_CONFIGURATION_BYTES = 256 * 1024
 
 type Values = Readonly<Record<string, unknown>>
 
@@ -24,7 +24,7 @@ export interface FileContent {
 }
 
 /** Reads one byte beyond the size limit, to detect an oversized file. */
-export const readConfiguration: ReadFile = (path) => beginningOf(path, CONFIGURATION_BYTES + 1)
+export const readBoundedFile: ReadFile = (path) => readFilePrefix(path, MAX_CONFIGURATION_BYTES + 1)
 
 export async function readConfigurationFile(
   path: string,
@@ -33,67 +33,73 @@ export async function readConfigurationFile(
   if (!/\.(json|ya?ml)$/i.test(path))
     return { problem: `${path}: the file name must end in .yaml, .yml or .json` }
   const read = await readFile(path).catch((error: unknown) => ({
-    problem: unreadable(path, error),
+    problem: describeReadError(path, error),
   }))
   if (typeof read !== 'string' && !(read instanceof Uint8Array)) return read
   let text = ''
   try {
-    text = textOf(typeof read === 'string' ? Buffer.from(read) : read, CONFIGURATION_BYTES)
+    text = decodeTextFile(
+      typeof read === 'string' ? Buffer.from(read) : read,
+      MAX_CONFIGURATION_BYTES,
+    )
     if (text.trim() === '')
       return { values: {}, warning: `The configuration file ${path} is empty.` }
-    return await contentOf(path, text)
+    return await parseContent(path, text)
   } catch (error) {
-    const [says = 'cannot be parsed'] = errorText(error).split('\n')
-    return { problem: `${path}: ${says.replace(/:$/, '')}${invisibleIn(text)}` }
+    const [firstLine = 'cannot be parsed'] = errorMessage(error).split('\n')
+    return { problem: `${path}: ${firstLine.replace(/:$/, '')}${describeInvisibleSpace(text)}` }
   }
 }
 
-async function contentOf(path: string, text: string): Promise<FileContent> {
-  const { documentOf, valueOf } = await import('./yaml-text.js')
+async function parseContent(path: string, text: string): Promise<FileContent> {
+  const { parseYamlDocument, toPlainValue } = await import('./bounded-yaml.js')
   const isJson = /\.json$/i.test(path)
   // JSON is valid YAML except for some uses of tabs. Such files fall back to `JSON.parse`, which
   // does not keep the spelling of numbers.
-  const document = documentOf(text)
+  const document = parseYamlDocument(text)
   if (isJson) JSON.parse(text)
   const [error] = document.errors
-  const doubled = document.errors.find(({ code }) => code === 'DUPLICATE_KEY')
-  if (doubled !== undefined) throw doubled
+  const duplicateKey = document.errors.find(({ code }) => code === 'DUPLICATE_KEY')
+  if (duplicateKey !== undefined) throw duplicateKey
   if (error !== undefined && !isJson) throw error
-  const values: unknown = error === undefined ? valueOf(document) : JSON.parse(text)
+  const values: unknown = error === undefined ? toPlainValue(document) : JSON.parse(text)
   if (values === null || values === undefined)
     return { values: {}, warning: `The configuration file ${path} contains no settings.` }
   if (!isMapping(values))
     return { problem: `${path}: expected a mapping of setting names to values` }
   return error === undefined
-    ? named(withoutSelf(values), valueOf(documentOf(text, { schema: 'failsafe' })))
-    : { values: withoutSelf(values) }
+    ? restoreLiteralText(
+        disallowNestedConfig(values),
+        toPlainValue(parseYamlDocument(text, { schema: 'failsafe' })),
+      )
+    : { values: disallowNestedConfig(values) }
 }
 
 /** Replaces the parsed value of each text setting with its literal spelling in the file. */
-function named(values: Values, written: unknown): FileContent {
-  const texts = isMapping(written) ? written : {}
+function restoreLiteralText(values: Values, literal: unknown): FileContent {
+  const texts = isMapping(literal) ? literal : {}
   const misread: Record<string, string> = {}
   const entries = Object.entries(values).map(([key, value]): [string, unknown] => {
-    if (value === null || !asksForText(key)) return [key, value]
+    if (value === null || !isTextSetting(key)) return [key, value]
     if (typeof value === 'number' && texts[key] !== String(value)) misread[key] = String(value)
     return [key, texts[key]]
   })
   return { values: Object.fromEntries(entries), misread }
 }
 
-function asksForText(key: string): boolean {
+function isTextSetting(key: string): boolean {
   const setting = Object.entries(agentSettings).find(([name]) => name === key)?.[1]
   return setting !== undefined && ['text', 'choice', 'list'].includes(setting.kind)
 }
 
-function unreadable(path: string, error: unknown): string {
+function describeReadError(path: string, error: unknown): string {
   const [code] = errorCodes(error)
-  const why = code === 'ENOENT' ? 'no such file' : errorText(error)
+  const why = code === 'ENOENT' ? 'no such file' : errorMessage(error)
   return `${path}: cannot read the file: ${why}`
 }
 
 /** Renames the key `config` so that it is reported as unknown: files cannot include other files. */
-function withoutSelf(values: Values): Values {
+function disallowNestedConfig(values: Values): Values {
   return Object.fromEntries(
     Object.entries(values).map(([key, value]) =>
       key === 'config' ? ['config (in a file)', value] : [key, value],

@@ -7,22 +7,22 @@ import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { msg, setting } from '../../base/message.js'
-import { nearest } from '../../base/nearest.js'
+import { findClosestName } from '../../base/closest-name.js'
 import { acceptedNames, environmentName, flagName, indexByKey } from '../../base/settings.js'
-import { settle, settleGiven, variableOf } from '../../base/settings.js'
-import type { Problem, Setting, Values } from '../../base/settings.js'
+import { resolveSettings, resolveOverrides, getEnvironmentVariable } from '../../base/settings.js'
+import type { SettingProblem, Setting, SettingValues } from '../../base/settings.js'
 import { ringSettings, type RingSettings } from '../../cluster/ring-settings.js'
-import { gossipSettings, settingsFor, type GossipSettings } from '../../gossip/settings.js'
+import { gossipSettings, createGossipSettings, type GossipSettings } from '../../gossip/settings.js'
 import type { AgentSettings, RuntimeKeys, RuntimeText, UsualSettings } from './agent-settings.js'
 import { readConfigurationFile, type ReadFile } from './configuration-file.js'
-import { TOKEN_VARIABLE } from '../../client/own-token.js'
-import { originsOf, type Origins } from './origins.js'
-import { agentSettings, ownSettings } from './settings.js'
+import { TOKEN_VARIABLE } from '../../client/user-token.js'
+import { assignOrigin, type Origins } from './origins.js'
+import { agentSettings, coreAgentSettings } from './settings.js'
 
 /**
  * The validated settings of an agent. Protocol parameters that are not set come from the profile.
  */
-export interface Configuration extends Values<typeof ownSettings> {
+export interface Configuration extends SettingValues<typeof coreAgentSettings> {
   readonly gossip: GossipSettings
   readonly ring: RingSettings
   /** The source of each value. */
@@ -59,47 +59,54 @@ export interface Sources {
   readonly readFile: ReadFile
 }
 
-type Given = Readonly<Record<string, unknown>>
+type RawSettings = Readonly<Record<string, unknown>>
 
 /** Reads settings as `murmur agent` does: a file, then variables, then flags. */
 export async function loadConfiguration(sources: Sources): Promise<Loaded> {
-  const flags = present(sources.flags)
-  const { env, quoted } = fromEnvironment(sources.env)
-  const asked = 'api' in flags || 'api' in env ? undefined : askedIn(sources.env)
-  const path = homed(flags['config'] ?? env['config'])
+  const flags = omitUndefined(sources.flags)
+  const { env, quoted } = readEnvironment(sources.env)
+  const cliApi = 'api' in flags || 'api' in env ? undefined : readCliApiVariable(sources.env)
+  const path = expandHome(flags['config'] ?? env['config'])
   const file = typeof path === 'string' ? await readConfigurationFile(path, sources.readFile) : {}
-  const likes = misspelt(sources.env)
+  const misspelled = findMisspelledVariables(sources.env)
   const problems = [
     ...(file.problem === undefined ? [] : [file.problem]),
-    ...problemsOf(file.values ?? {}, (key) => `${String(path)}: ${key}`),
-    ...likes.refused,
-    ...problemsOf(env, variableNamed),
-    ...problemsOf(flags, flagName),
+    ...validateSettings(file.values ?? {}, (key) => `${String(path)}: ${key}`),
+    ...misspelled.refused,
+    ...validateSettings(env, getVariableName),
+    ...validateSettings(flags, flagName),
   ]
   if (problems.length > 0) return { kind: 'refused', problems }
-  const given: Record<string, unknown> = {
+  const settings: Record<string, unknown> = {
     ...indexByKey(agentSettings, file.values ?? {}),
     ...indexByKey(agentSettings, env),
     ...indexByKey(agentSettings, flags),
   }
-  if (asked !== undefined) given['api'] = asked
-  const warnings = [...(file.warning === undefined ? [] : [file.warning]), ...likes.warned]
-  for (const key of PATHS) given[key] = homed(given[key], (text) => warnings.push(text))
+  if (cliApi !== undefined) settings['api'] = cliApi
+  const warnings = [...(file.warning === undefined ? [] : [file.warning]), ...misspelled.warned]
+  for (const key of PATH_SETTINGS)
+    settings[key] = expandHome(settings[key], (text) => warnings.push(text))
   const misread = [
     ...Object.entries(file.misread ?? {}).filter(([key]) => !(key in env || key in flags)),
     ...Object.entries(quoted).filter(([key]) => !(key in flags)),
   ]
   const inFile = file.values?.['api']
-  const elsewhere = typeof inFile === 'string' ? inFile : ownSettings.api.default
+  const fallbackApi = typeof inFile === 'string' ? inFile : coreAgentSettings.api.default
   const of = {
-    ...underAllNames(originsOf(file.values ?? {}, { file: String(path) })),
-    ...underAllNames(
-      Object.fromEntries(Object.keys(env).map((name) => [name, { variable: variableNamed(name) }])),
+    ...expandOriginAliases(assignOrigin(file.values ?? {}, { file: String(path) })),
+    ...expandOriginAliases(
+      Object.fromEntries(
+        Object.keys(env).map((name) => [name, { variable: getVariableName(name) }]),
+      ),
     ),
-    ...underAllNames(originsOf(flags, 'flag')),
-    ...(asked && { api: { variable: ASKED } }),
+    ...expandOriginAliases(assignOrigin(flags, 'flag')),
+    ...(cliApi && { api: { variable: CLI_API_VARIABLE } }),
   }
-  const configuration = settled(given, { usual: 'flag', of }, asked ? elsewhere : '')
+  const configuration = buildConfiguration(
+    settings,
+    { usual: 'flag', of },
+    cliApi ? fallbackApi : '',
+  )
   // Only a warning: released versions accept this, and it works between agents on one machine.
   if (/^(0\.0\.0\.0|\[::\]):/.test(configuration.advertise))
     warnings.push(
@@ -118,29 +125,37 @@ export async function loadConfiguration(sources: Sources): Promise<Loaded> {
  * @example
  *   configurationOf({ name: 'worker-1', dataDir: './data', seeds: ['10.0.0.2:7946'], api: 'off' })
  */
-export function configurationOf(given: UsualSettings): Configuration
-export function configurationOf<T extends Given>(given: RuntimeKeys<T>): Configuration
+export function configurationOf(settings: UsualSettings): Configuration
+export function configurationOf<T extends RawSettings>(settings: RuntimeKeys<T>): Configuration
 export function configurationOf<Text extends string>(
-  given: AgentSettings<RuntimeText<Text>>,
+  settings: AgentSettings<RuntimeText<Text>>,
 ): Configuration
-export function configurationOf(given: Given): Configuration {
-  return settled(given, { usual: 'program', of: underAllNames(originsOf(given, 'program')) }, '')
+export function configurationOf(settings: RawSettings): Configuration {
+  return buildConfiguration(
+    settings,
+    { usual: 'program', of: expandOriginAliases(assignOrigin(settings, 'program')) },
+    '',
+  )
 }
 
-function settled(given: Given, origins: Origins, apiElse: string): Configuration {
-  const { values, problems } = settle(agentSettings, present(given))
+function buildConfiguration(
+  settings: RawSettings,
+  origins: Origins,
+  apiElse: string,
+): Configuration {
+  const { values, problems } = resolveSettings(agentSettings, omitUndefined(settings))
   if (problems.length > 0) throw new RangeError(problems.map((problem) => problem.says).join('; '))
-  const chosen = Object.entries(settleGiven(agentSettings, present(given)).values).filter(([key]) =>
-    Object.hasOwn(gossipSettings, key),
-  )
-  const gossip = Object.freeze(settingsFor(values.profile, Object.fromEntries(chosen)))
-  const ofRing = Object.entries(values).filter(([key]) => Object.hasOwn(ringSettings, key))
-  const ring = Object.freeze(settle(ringSettings, Object.fromEntries(ofRing)).values)
+  const chosen = Object.entries(
+    resolveOverrides(agentSettings, omitUndefined(settings)).values,
+  ).filter(([key]) => Object.hasOwn(gossipSettings, key))
+  const gossip = Object.freeze(createGossipSettings(values.profile, Object.fromEntries(chosen)))
+  const ringEntries = Object.entries(values).filter(([key]) => Object.hasOwn(ringSettings, key))
+  const ring = Object.freeze(resolveSettings(ringSettings, Object.fromEntries(ringEntries)).values)
   return Object.freeze({ ...values, gossip, ring, origins, apiElse })
 }
 
 /** Lists each origin under all names of its setting, because a message may use any of them. */
-function underAllNames(origins: Origins['of']): Origins['of'] {
+function expandOriginAliases(origins: Origins['of']): Origins['of'] {
   return Object.fromEntries(
     Object.entries<Setting>(agentSettings).flatMap(([key, setting]) => {
       const names = acceptedNames(key, setting)
@@ -150,17 +165,19 @@ function underAllNames(origins: Origins['of']): Origins['of'] {
   )
 }
 
-function problemsOf(given: Given, place: (key: string) => string): string[] {
-  return settle(agentSettings, given).problems.map((problem) => placed(problem, place))
+function validateSettings(settings: RawSettings, formatSource: (key: string) => string): string[] {
+  return resolveSettings(agentSettings, settings).problems.map((problem) =>
+    formatProblem(problem, formatSource),
+  )
 }
 
 /** `tokens: 0 is not valid, ...` becomes `--tokens: 0 is not valid, ...`. */
-function placed(problem: Problem, place: (key: string) => string): string {
-  return `${place(problem.setting)}: ${problem.says.slice(problem.setting.length + 2)}`
+function formatProblem(problem: SettingProblem, formatSource: (key: string) => string): string {
+  return `${formatSource(problem.setting)}: ${problem.says.slice(problem.setting.length + 2)}`
 }
 
-interface FromEnvironment {
-  readonly env: Given
+interface EnvironmentSettings {
+  readonly env: RawSettings
   /**
    * The values that were quoted, with their quotes. Older versions treated the quotes as part of
    * the value.
@@ -169,15 +186,15 @@ interface FromEnvironment {
 }
 
 /** Matches a quoted value. A shell strips the quotes, but `docker --env-file` does not. */
-const QUOTED = /^(["'])(.*)\1$/
+const QUOTED_PATTERN = /^(["'])(.*)\1$/
 
 /** Empty variables are treated as unset. */
-function fromEnvironment(variables: Sources['env']): FromEnvironment {
+function readEnvironment(variables: Sources['env']): EnvironmentSettings {
   const env: Record<string, string> = {}
   const quoted: Record<string, string> = {}
-  for (const [key, variable] of VARIABLES) {
+  for (const [key, variable] of VARIABLE_BY_SETTING) {
     const value = variables[variable] ?? ''
-    const inner = QUOTED.exec(value)?.[2]
+    const inner = QUOTED_PATTERN.exec(value)?.[2]
     if (inner !== undefined) quoted[key] = value
     if ((inner ?? value) !== '') env[key] = inner ?? value
   }
@@ -185,26 +202,28 @@ function fromEnvironment(variables: Sources['env']): FromEnvironment {
 }
 
 /** The variable that selects the agent for CLI commands. */
-const ASKED = 'MURMUR_API'
+const CLI_API_VARIABLE = 'MURMUR_API'
 
 /** Returns MURMUR_API if it is a valid listen address. See `apiElse`. */
-function askedIn(variables: Sources['env']): string | undefined {
-  const value = (variables[ASKED] ?? '').replace(QUOTED, '$2')
-  return value === '' || ownSettings.api.problem(value) !== undefined ? undefined : value
+function readCliApiVariable(variables: Sources['env']): string | undefined {
+  const value = (variables[CLI_API_VARIABLE] ?? '').replace(QUOTED_PATTERN, '$2')
+  return value === '' || coreAgentSettings.api.problem(value) !== undefined ? undefined : value
 }
 
 /** The variable for each accepted name of a setting. */
-const VARIABLES = new Map(
+const VARIABLE_BY_SETTING = new Map(
   Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
-    acceptedNames(key, setting).map((name) => [name, variableOf(name, setting)] as const),
+    acceptedNames(key, setting).map(
+      (name) => [name, getEnvironmentVariable(name, setting)] as const,
+    ),
   ),
 )
 
-function variableNamed(key: string): string {
-  return VARIABLES.get(key) ?? environmentName(key)
+function getVariableName(key: string): string {
+  return VARIABLE_BY_SETTING.get(key) ?? environmentName(key)
 }
 
-const PATHS = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
+const PATH_SETTINGS = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
   setting.kind === 'text' && setting.path === true ? [key] : [],
 )
 
@@ -212,13 +231,13 @@ const PATHS = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
  * Expands a leading `~`, which shells do not do after `=` or in files. If a path literally named
  * `~` exists, as older versions could create, it is used unchanged.
  */
-function homed(path: unknown, warn: (text: string) => void = () => undefined): unknown {
+function expandHome(path: unknown, warn: (text: string) => void = () => undefined): unknown {
   if (typeof path !== 'string' || !/^~(\/|$)/.test(path)) return path
-  const meant = join(homedir(), path.slice(1))
-  if (!existsSync(path)) return meant
+  const expanded = join(homedir(), path.slice(1))
+  if (!existsSync(path)) return expanded
   warn(
     `Using the existing directory literally named ${path}; the tilde was ` +
-      `not expanded. To use ${meant}, move the directory there.`,
+      `not expanded. To use ${expanded}, move the directory there.`,
   )
   return path
 }
@@ -227,43 +246,45 @@ function homed(path: unknown, warn: (text: string) => void = () => undefined): u
  * Matches the variables that Kubernetes and Docker set for a service whose name begins with
  * `murmur`: MURMUR_PORT, MURMUR_API_SERVICE_HOST, MURMUR_DATA_PORT_7946_TCP_ADDR.
  */
-const OF_SERVICES =
+const SERVICE_LINK_PATTERN =
   /_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/
 
 /**
  * Variables that are not agent settings: the fencing token that `murmur lock` passes to its command
  * (which may be an agent), and the CLI's API token and address.
  */
-const OF_COMMANDS: readonly string[] = ['MURMUR_TOKEN', TOKEN_VARIABLE, ASKED]
+const CLI_VARIABLES: readonly string[] = ['MURMUR_TOKEN', TOKEN_VARIABLE, CLI_API_VARIABLE]
 
 /**
  * Variables that older versions do not know. Those versions start despite near misses of these
  * names, so a near miss is only a warning.
  */
-const LATER: readonly string[] = [
+const WARN_ONLY_VARIABLES: readonly string[] = [
   ...['service', 'dns', 'dnsZone', 'ephemeral', 'keepLocks', 'skipSuspects'],
   ...['logFile', 'logSize', 'logAge', 'logKeep'],
   ...Object.values<Setting>(agentSettings).flatMap(({ name }) => name ?? []),
-].map(variableNamed)
+].map(getVariableName)
 
 /** Reports variables whose name is close to a setting's. Other unknown variables are ignored. */
-function misspelt(env: Sources['env']): Readonly<Record<'refused' | 'warned', string[]>> {
-  const names = [...VARIABLES.values()]
+function findMisspelledVariables(
+  env: Sources['env'],
+): Readonly<Record<'refused' | 'warned', string[]>> {
+  const names = [...VARIABLE_BY_SETTING.values()]
   const [refused, warned]: [string[], string[]] = [[], []]
   for (const name of Object.keys(env)) {
     if (!name.startsWith('MURMUR_') || names.includes(name)) continue
-    if (OF_COMMANDS.includes(name) || OF_SERVICES.test(name)) continue
-    const near = nearest(
+    if (CLI_VARIABLES.includes(name) || SERVICE_LINK_PATTERN.test(name)) continue
+    const near = findClosestName(
       name.slice(7),
       names.map((known) => known.slice(7)),
     )
     if (near === undefined) continue
-    const said = LATER.includes(`MURMUR_${near}`) ? warned : refused
-    said.push(`${name}: unknown variable, did you mean MURMUR_${near}?`)
+    const messages = WARN_ONLY_VARIABLES.includes(`MURMUR_${near}`) ? warned : refused
+    messages.push(`${name}: unknown variable, did you mean MURMUR_${near}?`)
   }
   return { refused, warned }
 }
 
-function present(given: Given): Given {
-  return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
+function omitUndefined(settings: RawSettings): RawSettings {
+  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined))
 }

@@ -5,56 +5,62 @@
 import {
   documentedName,
   findKey,
-  settle,
-  validRange,
-  type Declarations,
-  type Values,
+  resolveSettings,
+  describeValidRange,
+  type SettingDeclarations,
+  type SettingValues,
 } from '../../base/settings.js'
-import { ownSettings } from './settings.js'
+import { coreAgentSettings } from './settings.js'
 
 export const liveSettings = {
-  logLevel: ownSettings.logLevel,
-  copyRate: ownSettings.copyRate,
-} as const satisfies Declarations
+  logLevel: coreAgentSettings.logLevel,
+  copyRate: coreAgentSettings.copyRate,
+} as const satisfies SettingDeclarations
 
-type Live = Values<typeof liveSettings>
+type LiveValues = SettingValues<typeof liveSettings>
 
 /**
  * For each setting, the function that applies it, or undefined if this agent lacks the affected
  * component.
  */
-export type Followers = {
-  readonly [Name in keyof Live]: ((value: Live[Name]) => void) | undefined
+export type SettingAppliers = {
+  readonly [Name in keyof LiveValues]: ((value: LiveValues[Name]) => void) | undefined
 }
 
 export class LiveSettings {
-  private readonly started: Live
-  private readonly followers: Followers
-  private now: Live
+  private readonly initial: LiveValues
+  private readonly appliers: SettingAppliers
+  private current: LiveValues
 
   /** Takes the values from startup, which are also the ones restored by a reset. */
-  constructor({ logLevel, copyRate }: Live, followers: Followers) {
-    this.started = { logLevel, copyRate }
-    this.followers = followers
-    this.now = this.started
+  constructor({ logLevel, copyRate }: LiveValues, appliers: SettingAppliers) {
+    this.initial = { logLevel, copyRate }
+    this.appliers = appliers
+    this.current = this.initial
   }
 
   /** The settings that this agent can change, as `murmur config get` shows them. */
   list() {
     return (['logLevel', 'copyRate'] as const)
-      .filter((name) => this.followers[name] !== undefined)
+      .filter((name) => this.appliers[name] !== undefined)
       .map((name) => {
         const setting = liveSettings[name]
-        const [value, usual] = [this.now[name], this.started[name]]
-        return { name, value, default: usual, values: validRange(setting), why: setting.why }
+        const [value, initialValue] = [this.current[name], this.initial[name]]
+        return {
+          name,
+          value,
+          default: initialValue,
+          values: describeValidRange(setting),
+          why: setting.why,
+        }
       })
   }
 
   /**
-   * @param given the new value, or undefined to restore the value from startup
+   * @param newValue the new value, or undefined to restore the value from startup
    * @returns the reason if the value is rejected, otherwise undefined
    */
-  set(name: string, given: string | undefined): string | undefined {
+  set(name: string, newValue: string | undefined): string | undefined {
     const keys = this.list().map((each) => each.name)
     const key = keys.find((each) => each === findKey(liveSettings, name))
     if (key === undefined) {
@@ -62,13 +68,13 @@ export class LiveSettings {
       const hint = names.length > 0 ? `; only ${names.join(' and ')} can` : ''
       return `this agent cannot change ${name} while it runs${hint}`
     }
-    const asked = { ...this.now, [key]: undefined, [name]: given ?? this.started[key] }
-    const { values, problems } = settle(liveSettings, asked)
+    const requested = { ...this.current, [key]: undefined, [name]: newValue ?? this.initial[key] }
+    const { values, problems } = resolveSettings(liveSettings, requested)
     const [problem] = problems
     if (problem !== undefined) return problem.says
-    this.now = values
-    this.followers.logLevel?.(values.logLevel)
-    this.followers.copyRate?.(values.copyRate)
+    this.current = values
+    this.appliers.logLevel?.(values.logLevel)
+    this.appliers.copyRate?.(values.copyRate)
     return undefined
   }
 }

@@ -9,7 +9,7 @@ import {
   type MessageStyle,
   type MessageText,
 } from '../../base/message.js'
-import { shellWord } from '../../base/shell-word.js'
+import { shellQuote } from '../../base/shell-quote.js'
 import { OperatorError } from '../failure.js'
 
 /** A flag of `murmur agent`, an application's option, an environment variable or a file. */
@@ -23,17 +23,20 @@ export interface Origins {
   readonly of: Readonly<Record<string, Origin>>
 }
 
-export function originsOf(given: Readonly<Record<string, unknown>>, origin: Origin): Origins['of'] {
-  const keys = Object.keys(given).filter((key) => given[key] !== undefined)
+export function assignOrigin(
+  settings: Readonly<Record<string, unknown>>,
+  origin: Origin,
+): Origins['of'] {
+  const keys = Object.keys(settings).filter((key) => settings[key] !== undefined)
   return Object.fromEntries(keys.map((key) => [key, origin]))
 }
 
-export function isGiven({ of }: Origins, setting: string): boolean {
+export function isExplicitlySet({ of }: Origins, setting: string): boolean {
   return Object.hasOwn(of, setting)
 }
 
 /** Spells each setting the way the user gave it, or would give it. */
-export function styleOf({ usual, of }: Origins): MessageStyle {
+export function createMessageStyle({ usual, of }: Origins): MessageStyle {
   return {
     formatSetting: ({ setting, value }) => {
       const origin = of[setting] ?? usual
@@ -52,42 +55,42 @@ export function styleOf({ usual, of }: Origins): MessageStyle {
 function formatOptions(args: readonly string[]): string {
   const options = args.flatMap((arg, index) => {
     if (!arg.startsWith('--')) return []
-    const [key, value = '--'] = [keyOf(arg.slice(2)), args[index + 1]]
-    return value.startsWith('--') ? key : `${key}: ${shellWord(value)}`
+    const [key, value = '--'] = [flagToKey(arg.slice(2)), args[index + 1]]
+    return value.startsWith('--') ? key : `${key}: ${shellQuote(value)}`
   })
   return `\`${options.join(', ')}\``
 }
 
 /** Renders a message with each setting spelled the way the user gave it. */
-export function inWordsOf(origins: Origins, text: MessageText): string {
-  return renderMessage(text, styleOf(origins))
+export function renderForOrigins(origins: Origins, text: MessageText): string {
+  return renderMessage(text, createMessageStyle(origins))
 }
 
-function keyOf(flag: string): string {
+function flagToKey(flag: string): string {
   return flag.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
 }
 
 function formatAsGiven(origin: Exclude<Origin, 'flag'>, key: string, value?: string): string {
   if (typeof origin === 'object' && 'variable' in origin)
-    return value === undefined ? origin.variable : `${origin.variable}=${shellWord(value)}`
+    return value === undefined ? origin.variable : `${origin.variable}=${shellQuote(value)}`
   const entry = value === undefined ? key : `${key}: ${quoteForYaml(value)}`
   return origin === 'program' ? `\`${entry}\`` : `\`${entry}\` in ${origin.file}`
 }
 
 /** Quotes a value that YAML could misread, such as `[::]:7946`, where the bracket starts a list. */
 function quoteForYaml(value: string): string {
-  return shellWord(value) === value ? value : JSON.stringify(value)
+  return shellQuote(value) === value ? value : JSON.stringify(value)
 }
 
 /**
  * Re-renders an `OperatorError` with each setting spelled the way the user gave it. Other errors
  * are returned unchanged.
  */
-export function errorInWordsOf(origins: Origins, error: unknown): unknown {
+export function renderErrorForOrigins(origins: Origins, error: unknown): unknown {
   if (!(error instanceof OperatorError)) return error
   const { code, cause } = error
-  const message = inWordsOf(origins, error.unrendered.message)
-  const next = inWordsOf(origins, error.unrendered.next)
+  const message = renderForOrigins(origins, error.unrendered.message)
+  const next = renderForOrigins(origins, error.unrendered.next)
   if (message === error.message && next === error.next) return error
   const steps = error.steps.map((step) =>
     step.do === 'mend' ? renderManualStep(origins, step) : step,
@@ -97,5 +100,5 @@ export function errorInWordsOf(origins: Origins, error: unknown): unknown {
 
 function renderManualStep(origins: Origins, step: ReturnType<typeof manualStep>): typeof step {
   const { parts = [step.how], ...rest } = step
-  return { ...rest, ...manualStep(inWordsOf(origins, new StructuredMessage(parts))) }
+  return { ...rest, ...manualStep(renderForOrigins(origins, new StructuredMessage(parts))) }
 }

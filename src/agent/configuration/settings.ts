@@ -4,22 +4,22 @@
  */
 import { command } from '../../base/message.js'
 import { splitAddress } from '../../base/address.js'
-import type { Declarations, Setting } from '../../base/settings.js'
+import type { SettingDeclarations, Setting } from '../../base/settings.js'
 import { utf8Length } from '../../base/utf8.js'
 import { ringSettings } from '../../cluster/ring-settings.js'
-import { NAME_MAX, USUAL_CLUSTER, USUAL_PLACE } from '../../gossip/identity.js'
+import { MAX_NAME_BYTES, DEFAULT_CLUSTER_NAME, DEFAULT_LOCATION } from '../../gossip/identity.js'
 import { gossipSettings } from '../../gossip/settings.js'
-import { readService } from './service-text.js'
-import { isCode, readJoinCode } from '../keys/join-code.js'
+import { parseServiceSetting } from './service-setting.js'
+import { isJoinToken, decodeJoinToken } from '../keys/join-token.js'
 
 /** The agent's settings, excluding gossip and ring protocol parameters. */
-export const ownSettings = {
+export const coreAgentSettings = {
   name: {
     kind: 'text',
     single: true,
     shape: 'NAME',
     default: '',
-    problem: (value) => (value === '' ? undefined : nameProblem(value)),
+    problem: (value) => (value === '' ? undefined : validateName(value)),
     why:
       'Display name of this node; the hostname by default. Agents identify a node by its host ' +
       'ID.',
@@ -29,7 +29,7 @@ export const ownSettings = {
     single: true,
     shape: 'HOST:PORT',
     default: '127.0.0.1:7946',
-    problem: addressProblem,
+    problem: validateAddress,
     why:
       'Address for traffic between agents (UDP and TCP on the same port). Port 0 picks a free ' +
       'port.',
@@ -39,7 +39,7 @@ export const ownSettings = {
     single: true,
     shape: 'HOST:PORT',
     default: '',
-    problem: (value) => (value === '' ? undefined : addressProblem(value)),
+    problem: (value) => (value === '' ? undefined : validateAddress(value)),
     why:
       'Address at which other agents reach this one, if it differs from the bind address, as ' +
       'behind NAT or in some containers.',
@@ -53,7 +53,7 @@ export const ownSettings = {
     between: /\n|,(?=\s*(?:(?:\d[\d-]*)?[a-z][\w-]*:(?:[^\s,]+:)?\d+(?:[\s,]|$)|$))/i,
     default: [],
     problem: (value) => {
-      const read = readService(value)
+      const read = parseServiceSetting(value)
       return typeof read === 'string' ? read : undefined
     },
     why:
@@ -65,7 +65,7 @@ export const ownSettings = {
     single: true,
     shape: 'HOST:PORT',
     default: [],
-    problem: seedProblem,
+    problem: validateSeed,
     why:
       'Agents to contact at startup. A DNS name expands to all its addresses and is resolved ' +
       'every 30 s; srv:_NAME._udp.DOMAIN looks up SRV records.',
@@ -73,15 +73,15 @@ export const ownSettings = {
   cluster: {
     kind: 'text',
     shape: 'NAME',
-    default: USUAL_CLUSTER,
-    problem: nameProblem,
+    default: DEFAULT_CLUSTER_NAME,
+    problem: validateName,
     why: 'Cluster name. Agents with different cluster names never merge.',
   },
   dc: {
     kind: 'text',
     shape: 'NAME',
-    default: USUAL_PLACE.dc,
-    problem: nameProblem,
+    default: DEFAULT_LOCATION.dc,
+    problem: validateName,
     why:
       'Datacenter of this node. A ring member cannot change its datacenter, rack or number of ' +
       'tokens.',
@@ -89,8 +89,8 @@ export const ownSettings = {
   rack: {
     kind: 'text',
     shape: 'NAME',
-    default: USUAL_PLACE.rack,
-    problem: nameProblem,
+    default: DEFAULT_LOCATION.rack,
+    problem: validateName,
     why:
       'Rack of this node: a group of nodes that can fail together. Replicas are spread across ' +
       'racks.',
@@ -130,7 +130,7 @@ export const ownSettings = {
     single: true,
     shape: 'TOKEN|FILE',
     default: '',
-    problem: codeProblem,
+    problem: validateJoinToken,
     why:
       `Joins a cluster with the secret from ${command('cluster join-token').text}, or a file that ` +
       `contains it. Unlike ${command('join').text} and --seeds, it takes no addresses. The token grants ` +
@@ -141,7 +141,7 @@ export const ownSettings = {
     single: true,
     shape: 'NODE',
     default: '',
-    problem: (value) => (value === '' ? undefined : nameProblem(value)),
+    problem: (value) => (value === '' ? undefined : validateName(value)),
     why: 'Name or host ID of a dead node whose tokens this new node takes over.',
   },
   dataDir: {
@@ -165,7 +165,7 @@ export const ownSettings = {
     single: true,
     shape: 'HOST:PORT',
     default: '127.0.0.1:7980',
-    problem: apiProblem,
+    problem: validateApiAddress,
     // MURMUR_API selects the agent for CLI commands. The agent uses it only as a fallback.
     variable: 'MURMUR_AGENT_API',
     why:
@@ -230,7 +230,7 @@ export const ownSettings = {
     single: true,
     shape: 'HOST:PORT',
     default: '',
-    problem: (value) => (value === '' ? undefined : addressProblem(value)),
+    problem: (value) => (value === '' ? undefined : validateAddress(value)),
     why:
       'Address for the Consul-compatible API, as used by Patroni; disabled by default. Other ' +
       'hosts are served only with --tokens-file or --api-open.',
@@ -240,7 +240,7 @@ export const ownSettings = {
     single: true,
     shape: 'HOST:PORT',
     default: '',
-    problem: (value) => (value === '' ? undefined : addressProblem(value)),
+    problem: (value) => (value === '' ? undefined : validateAddress(value)),
     why:
       'Address for the DNS server (UDP and TCP); disabled by default. web.murmur.internal ' +
       'resolves to the healthy instances of the service web.',
@@ -342,7 +342,7 @@ export const ownSettings = {
     path: true,
     shape: 'ENGINE',
     default: '',
-    problem: (value) => socketPathProblem(socketIn(value) ?? ''),
+    problem: (value) => validateSocketPath(parseEngineSocketPath(value) ?? ''),
     why:
       'Storage engine for --kv: a module whose default export opens it, or unix:PATH for ' +
       'another process. LevelDB by default. Agents may use different engines.',
@@ -476,28 +476,28 @@ export const ownSettings = {
     rare: true,
     why: 'Number of rotated log files to keep.',
   },
-} as const satisfies Declarations
+} as const satisfies SettingDeclarations
 
 /** All settings, including the protocol parameters, which `--help` omits. */
 export const agentSettings = {
-  ...ownSettings,
-  ...rare(gossipSettings),
-  ...rare(ringSettings),
+  ...coreAgentSettings,
+  ...markAsRare(gossipSettings),
+  ...markAsRare(ringSettings),
 }
 
 /** Returns the name after `srv:`, or undefined for any other kind of seed. */
-export function srvName(seed: string): string | undefined {
+export function parseSrvSeed(seed: string): string | undefined {
   return /^srv:((?:_[A-Za-z0-9-]+\.){2}[A-Za-z0-9._-]+)$/.exec(seed)?.[1]
 }
 
 /** Where the API listens. */
-export type ApiPlace =
+export type ApiListenAddress =
   | { readonly host: string; readonly port: number }
   /** A Unix socket. */
   | { readonly path: string }
 
 /** Parses HOST:PORT, optionally as a URL, or `unix:PATH`. Returns undefined for anything else. */
-export function apiPlace(text: string): ApiPlace | undefined {
+export function parseApiAddress(text: string): ApiListenAddress | undefined {
   // Without a slash, `unix` is a host name, as in `unix:7980`.
   const path = /^unix:(.*\/.*)$/.exec(text)?.[1]
   if (path !== undefined) return { path }
@@ -505,72 +505,73 @@ export function apiPlace(text: string): ApiPlace | undefined {
 }
 
 /** Returns the path in `unix:PATH`, or undefined for other storage engines. */
-export function socketIn(engine: string): string | undefined {
+export function parseEngineSocketPath(engine: string): string | undefined {
   return /^unix:(.+)$/.exec(engine)?.[1]
 }
 
 /**
  * The portable limit: `sun_path` has 104 bytes on BSD and macOS, including the terminating zero.
  */
-const SOCKET_PATH_BYTES = 103
+const MAX_SOCKET_PATH_BYTES = 103
 
-function socketPathProblem(path: string): string | undefined {
-  return utf8Length(path) > SOCKET_PATH_BYTES
-    ? `the socket path is too long; the limit is ${SOCKET_PATH_BYTES} bytes`
+function validateSocketPath(path: string): string | undefined {
+  return utf8Length(path) > MAX_SOCKET_PATH_BYTES
+    ? `the socket path is too long; the limit is ${MAX_SOCKET_PATH_BYTES} bytes`
     : undefined
 }
 
-function nameProblem(value: string): string | undefined {
+function validateName(value: string): string | undefined {
   const size = utf8Length(value)
-  if (size < 1 || size > NAME_MAX) return `is ${size} bytes long; expected 1 to ${NAME_MAX} bytes`
+  if (size < 1 || size > MAX_NAME_BYTES)
+    return `is ${size} bytes long; expected 1 to ${MAX_NAME_BYTES} bytes`
   if (/[\p{Cc}\p{Zl}\p{Zp}]/u.test(value)) return 'must not contain control characters'
   return value.trim() === value ? undefined : 'must not begin or end with a space'
 }
 
-function addressProblem(value: string): string | undefined {
+function validateAddress(value: string): string | undefined {
   if (splitAddress(value) !== undefined) return undefined
-  const given = JSON.stringify(value)
-  return `${given} is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)`
+  const quoted = JSON.stringify(value)
+  return `${quoted} is not valid; expected HOST:PORT with a port from 0 to 65535 (IPv6: [::1]:7946)`
 }
 
-function apiProblem(value: string): string | undefined {
-  const place = value === 'off' ? undefined : apiPlace(value)
+function validateApiAddress(value: string): string | undefined {
+  const place = value === 'off' ? undefined : parseApiAddress(value)
   if (value.startsWith('unix:') && place === undefined)
     return `${JSON.stringify(value)} is not valid; expected a path with a slash, such as unix:./murmur.sock`
-  if (place === undefined) return value === 'off' ? undefined : addressProblem(value)
-  return 'path' in place ? socketPathProblem(place.path) : undefined
+  if (place === undefined) return value === 'off' ? undefined : validateAddress(value)
+  return 'path' in place ? validateSocketPath(place.path) : undefined
 }
 
 /** The message never echoes the value, which may be an almost complete secret. */
-function codeProblem(value: string): string | undefined {
-  return value === '' || !isCode(value) || readJoinCode(value) !== undefined
+function validateJoinToken(value: string): string | undefined {
+  return value === '' || !isJoinToken(value) || decodeJoinToken(value) !== undefined
     ? undefined
     : `the join token is incomplete or mistyped; copy it again from ${command('cluster join-token').text}`
 }
 
-function seedProblem(value: string): string | undefined {
+function validateSeed(value: string): string | undefined {
   if (value.startsWith('srv:')) {
-    return srvName(value) === undefined
+    return parseSrvSeed(value) === undefined
       ? `${JSON.stringify(value)} is not valid; expected srv:_NAME._udp.DOMAIN`
       : undefined
   }
   if (splitAddress(value)?.port === 0)
     return `${JSON.stringify(value)} has port 0; expected 1 to 65535`
-  return addressProblem(value)
+  return validateAddress(value)
 }
 
 /** Returns a copy of the table with every setting marked rare, which hides it from `--help`. */
-function rare<D extends Declarations>(table: D): D {
+function markAsRare<D extends SettingDeclarations>(table: D): D {
   const copies = Object.entries(table).map(([key, setting]): [string, Setting] => [
     key,
     { ...setting, rare: true },
   ])
   const marked = Object.fromEntries<Setting>(copies)
-  if (!isLike(table, marked)) throw new TypeError('a marked table differs from its own')
+  if (!hasSameKinds(table, marked)) throw new TypeError('a marked table differs from its own')
   return marked
 }
 
-function isLike<D extends Declarations>(
+function hasSameKinds<D extends SettingDeclarations>(
   table: D,
   marked: Readonly<Record<string, Setting>>,
 ): marked is D {

@@ -1,8 +1,8 @@
 /** Helpers for parsing Consul API requests and building their responses and errors. */
-import { parsedJson } from '../../base/json.js'
+import { tryParseJson } from '../../base/json.js'
 import type { Millis } from '../../base/machine.js'
-import { HttpAnswer } from '../api/answer.js'
-import { decoded } from '../api/understood.js'
+import { HttpResponse } from '../api/http-response.js'
+import { decodePathSegment } from '../api/request-validation.js'
 
 /** A request to Consul's API. */
 export interface ConsulCall {
@@ -16,28 +16,28 @@ export interface ConsulCall {
 }
 
 /** A rejected request. Consul clients display the message. */
-export class ConsulRefusal extends Error {
+export class ConsulError extends Error {
   /** Limited to the codes that Patroni interprets correctly. See `listener.ts`. */
   readonly status: 400 | 404 | 500 | 501
 
-  constructor(status: ConsulRefusal['status'], message: string) {
+  constructor(status: ConsulError['status'], message: string) {
     super(message)
     this.status = status
   }
 }
 
-export function restOf(path: string, start: string): string {
-  const rest = decoded(path.slice(start.length))
+export function decodePathSuffix(path: string, prefix: string): string {
+  const rest = decodePathSegment(path.slice(prefix.length))
   if (rest !== undefined) return rest
-  throw new ConsulRefusal(400, `Invalid percent-encoding in the path ${path}`)
+  throw new ConsulError(400, `Invalid percent-encoding in the path ${path}`)
 }
 
-export function json(value: unknown): HttpAnswer {
-  return new HttpAnswer(200, JSON.stringify(value))
+export function jsonResponse(value: unknown): HttpResponse {
+  return new HttpResponse(200, JSON.stringify(value))
 }
 
 /** The response headers of an endpoint that supports blocking queries. */
-export function indexed(index: number): Readonly<Record<string, string>> {
+export function blockingQueryHeaders(index: number): Readonly<Record<string, string>> {
   return {
     'x-consul-index': String(index),
     'x-consul-knownleader': 'true',
@@ -45,64 +45,64 @@ export function indexed(index: number): Readonly<Record<string, string>> {
   }
 }
 
-export function plain(status: number, message: string): HttpAnswer {
-  return new HttpAnswer(status, message, { 'content-type': 'text/plain; charset=utf-8' })
+export function textResponse(status: number, message: string): HttpResponse {
+  return new HttpResponse(status, message, { 'content-type': 'text/plain; charset=utf-8' })
 }
 
-export function unsupported(what: string): ConsulRefusal {
+export function unsupportedError(what: string): ConsulError {
   const message =
     `Not supported: ${what}. This agent implements only the parts of Consul's API ` +
     'needed for Patroni and service discovery. Nothing was changed.'
-  return new ConsulRefusal(501, message)
+  return new ConsulError(501, message)
 }
 
 /** Accepted on every request. `dc` does not affect the key store, which all datacenters share. */
-const COMMON = ['token', 'dc']
+const COMMON_PARAMETERS = ['token', 'dc']
 
 /** Rejects unknown parameters, because ignoring one would change the meaning of the request. */
 export function checkQuery({ method, path, query }: ConsulCall, known: readonly string[]): void {
   for (const name of query.keys())
-    if (![...COMMON, ...known].includes(name))
-      throw unsupported(`${method} ${path} with the parameter ${name}`)
+    if (![...COMMON_PARAMETERS, ...known].includes(name))
+      throw unsupportedError(`${method} ${path} with the parameter ${name}`)
 }
 
-export function numberIn(query: URLSearchParams, name: string): number | undefined {
+export function parseNumberParameter(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name)
   if (text === null) return undefined
   if (!/^\d{1,15}$/.test(text))
-    throw new ConsulRefusal(400, `Invalid ${name}=${text}: expected a non-negative integer`)
+    throw new ConsulError(400, `Invalid ${name}=${text}: expected a non-negative integer`)
   return Number(text)
 }
 
 /** Parses a boolean in the spellings that Go accepts. */
-export function flagIn(query: URLSearchParams, name: string): boolean {
+export function parseFlagParameter(query: URLSearchParams, name: string): boolean {
   const text = query.get(name) ?? ''
   if (/^(1|t|true|0|f|false)$/i.test(text)) return /^[1t]/i.test(text)
-  throw new ConsulRefusal(400, `Invalid ${name}: expected ${name}=true or ${name}=false`)
+  throw new ConsulError(400, `Invalid ${name}: expected ${name}=true or ${name}=false`)
 }
 
 /**
  * Returns the fields of an object or JSON body with lowercase names and without nulls, because
  * Consul ignores case and null values.
  */
-export function lowered(given: unknown): Readonly<Record<string, unknown>> {
-  const read = given instanceof Uint8Array ? parsedJson(Buffer.from(given).toString()) : given
+export function normalizeFields(input: unknown): Readonly<Record<string, unknown>> {
+  const read = input instanceof Uint8Array ? tryParseJson(Buffer.from(input).toString()) : input
   const fields = Object.entries(typeof read === 'object' && read !== null ? read : {})
-  const meant = fields.filter(([, value]) => value !== null)
-  return Object.fromEntries(meant.map(([name, value]) => [name.toLowerCase(), value]))
+  const nonNull = fields.filter(([, value]) => value !== null)
+  return Object.fromEntries(nonNull.map(([name, value]) => [name.toLowerCase(), value]))
 }
 
-const UNITS: Readonly<Record<string, Millis>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
+const MS_PER_UNIT: Readonly<Record<string, Millis>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
 
 /** Converts a Go duration, such as 9.8s or 1m30s, to milliseconds. */
-export function spanOf(text: string): Millis {
+export function parseGoDuration(text: string): Millis {
   if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text))
-    throw new ConsulRefusal(
+    throw new ConsulError(
       400,
       `Invalid duration ${JSON.stringify(text)}: expected a value such as 10s`,
     )
   return [...text.matchAll(/([\d.]+)([a-z]+)/g)].reduce(
-    (sum, [, number, unit = '']) => sum + Number(number) * (UNITS[unit] ?? 0),
+    (sum, [, number, unit = '']) => sum + Number(number) * (MS_PER_UNIT[unit] ?? 0),
     0,
   )
 }

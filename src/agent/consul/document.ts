@@ -4,9 +4,9 @@
  * change that a blocking query may wait for.
  */
 import * as v from 'valibot'
-import { parsedJson } from '../../base/json.js'
+import { tryParseJson } from '../../base/json.js'
 
-const entry = v.object({
+const entrySchema = v.object({
   /** In base64, as Consul sends it; null for an empty value. */
   value: v.nullable(v.string()),
   flags: v.number(),
@@ -17,9 +17,9 @@ const entry = v.object({
   /** The id of the session that holds the key; '' for none. */
   session: v.string(),
 })
-export type ConsulEntry = v.InferOutput<typeof entry>
+export type ConsulEntry = v.InferOutput<typeof entrySchema>
 
-const session = v.object({
+const sessionSchema = v.object({
   name: v.string(),
   /** In milliseconds. */
   ttl: v.number(),
@@ -28,9 +28,9 @@ const session = v.object({
   /** The number of renewals. An agent that sees the same number for twice the ttl may end the session. */
   renewals: v.number(),
 })
-export type Session = v.InferOutput<typeof session>
+export type ConsulSession = v.InferOutput<typeof sessionSchema>
 
-const term = v.object({
+const termSchema = v.object({
   /**
    * The Patroni namespace, or '' for `/`. Terms written by older versions have none, and match any
    * database with the same scope.
@@ -50,42 +50,47 @@ const term = v.object({
   heard: v.nullable(v.number()),
 })
 /** A period in which one member was the primary of a database. */
-export type Term = v.InferOutput<typeof term>
+export type Term = v.InferOutput<typeof termSchema>
 
 /**
  * The stored JSON form. Keys and sessions are lists of pairs, because an object would lose a key
  * named `__proto__`.
  */
-const shape = v.object({
+const documentSchema = v.object({
   index: v.number(),
-  keys: v.array(v.tuple([v.string(), entry])),
-  sessions: v.array(v.tuple([v.string(), session])),
-  terms: v.array(term),
+  keys: v.array(v.tuple([v.string(), entrySchema])),
+  sessions: v.array(v.tuple([v.string(), sessionSchema])),
+  terms: v.array(termSchema),
 })
 
-export interface Document {
+export interface ConsulDocument {
   readonly index: number
   /**
    * Like the sessions, bounded by the size limit of the value register that stores the document.
    */
   readonly keys: ReadonlyMap<string, ConsulEntry>
-  readonly sessions: ReadonlyMap<string, Session>
+  readonly sessions: ReadonlyMap<string, ConsulSession>
   /** Newest first for each database. Bounded by `terms.ts`. */
   readonly terms: readonly Term[]
 }
 
-export const EMPTY: Document = { index: 0, keys: new Map(), sessions: new Map(), terms: [] }
+export const EMPTY_DOCUMENT: ConsulDocument = {
+  index: 0,
+  keys: new Map(),
+  sessions: new Map(),
+  terms: [],
+}
 
 /** Returns undefined if the text is malformed. */
-export function documentIn(text: string): Document | undefined {
-  if (text === '') return EMPTY
-  const read = v.safeParse(shape, parsedJson(text))
+export function parseDocument(text: string): ConsulDocument | undefined {
+  if (text === '') return EMPTY_DOCUMENT
+  const read = v.safeParse(documentSchema, tryParseJson(text))
   if (!read.success) return undefined
   const { keys, sessions } = read.output
   return { ...read.output, keys: new Map(keys), sessions: new Map(sessions) }
 }
 
-export function textOf(document: Document): string {
+export function serializeDocument(document: ConsulDocument): string {
   const { keys, sessions } = document
   return JSON.stringify({ ...document, keys: [...keys], sessions: [...sessions] })
 }
@@ -94,19 +99,22 @@ export function textOf(document: Document): string {
  * The document after an operation, and the operation's result. If nothing changed, the document is
  * the same object.
  */
-export type Changed<T> = readonly [next: Document, answer: T]
+export type UpdateResult<T> = readonly [next: ConsulDocument, answer: T]
 
 export function createSession(
-  document: Document,
+  document: ConsulDocument,
   id: string,
-  begun: Omit<Session, 'renewals'>,
-): Changed<string> {
-  const sessions = new Map(document.sessions).set(id, { ...begun, renewals: 0 })
+  settings: Omit<ConsulSession, 'renewals'>,
+): UpdateResult<string> {
+  const sessions = new Map(document.sessions).set(id, { ...settings, renewals: 0 })
   return [{ ...document, index: document.index + 1, sessions }, id]
 }
 
 /** Leaves the index as it is, because no query waits for a renewal. */
-export function renewSession(document: Document, id: string): Changed<Session | undefined> {
+export function renewSession(
+  document: ConsulDocument,
+  id: string,
+): UpdateResult<ConsulSession | undefined> {
   const found = document.sessions.get(id)
   if (found === undefined) return [document, undefined]
   const renewed = { ...found, renewals: found.renewals + 1 }
@@ -117,17 +125,21 @@ export function renewSession(document: Document, id: string): Changed<Session | 
  * Ends a session unless it has been renewed meanwhile.
  * @param renewals the renewal count that the caller last saw
  */
-export function endSession(document: Document, id: string, renewals: number): Changed<boolean> {
+export function endSession(
+  document: ConsulDocument,
+  id: string,
+  renewals: number,
+): UpdateResult<boolean> {
   const found = document.sessions.get(id)
   if (found?.renewals !== renewals) return [document, false]
   const index = document.index + 1
   const sessions = new Map(document.sessions)
   sessions.delete(id)
   const keys = new Map(document.keys)
-  for (const [key, held] of document.keys) {
-    if (held.session !== id) continue
+  for (const [key, stored] of document.keys) {
+    if (stored.session !== id) continue
     if (found.behavior === 'delete') keys.delete(key)
-    else keys.set(key, { ...held, session: '', modified: index })
+    else keys.set(key, { ...stored, session: '', modified: index })
   }
   return [{ ...document, index, sessions, keys }, true]
 }
@@ -149,10 +161,10 @@ interface ConsulPut {
  * exist.
  */
 export function putKey(
-  document: Document,
+  document: ConsulDocument,
   key: string,
   put: ConsulPut,
-): Changed<boolean | undefined> {
+): UpdateResult<boolean | undefined> {
   const { value, flags = 0, cas, acquire = '' } = put
   const old = document.keys.get(key)
   if (cas !== undefined && (old?.modified ?? 0) !== cas) return [document, false]
@@ -160,9 +172,9 @@ export function putKey(
     if (!document.sessions.has(acquire)) return [document, undefined]
     if (old !== undefined && old.session !== '' && old.session !== acquire) return [document, false]
   }
-  const isTaken = acquire !== '' && old?.session !== acquire
+  const isNewlyAcquired = acquire !== '' && old?.session !== acquire
   // As in Consul, rewriting the same value is a no-op that does not wake blocking queries.
-  if (old !== undefined && !isTaken && old.value === value && old.flags === flags)
+  if (old !== undefined && !isNewlyAcquired && old.value === value && old.flags === flags)
     return [document, true]
   const index = document.index + 1
   const next = {
@@ -170,7 +182,7 @@ export function putKey(
     flags,
     created: old?.created ?? index,
     modified: index,
-    locks: (old?.locks ?? 0) + (isTaken ? 1 : 0),
+    locks: (old?.locks ?? 0) + (isNewlyAcquired ? 1 : 0),
     session: acquire === '' ? (old?.session ?? '') : acquire,
   }
   return [{ ...document, index, keys: new Map(document.keys).set(key, next) }, true]
@@ -178,25 +190,25 @@ export function putKey(
 
 /** With `recurse`, deletes all keys that have `key` as a prefix. */
 export function deleteKey(
-  document: Document,
+  document: ConsulDocument,
   key: string,
   { cas, recurse }: Pick<ConsulPut, 'cas'> & { readonly recurse: boolean },
-): Changed<boolean> {
+): UpdateResult<boolean> {
   // As in Consul, deleting a missing key succeeds for any index.
   if (cas !== undefined && (document.keys.get(key)?.modified ?? cas) !== cas)
     return [document, false]
-  const gone = keysAt(document, key, recurse).map(([name]) => name)
-  if (gone.length === 0) return [document, true]
+  const deleted = selectKeys(document, key, recurse).map(([name]) => name)
+  if (deleted.length === 0) return [document, true]
   const keys = new Map(document.keys)
-  for (const name of gone) keys.delete(name)
+  for (const name of deleted) keys.delete(name)
   return [{ ...document, index: document.index + 1, keys }, true]
 }
 
 /**
  * Returns the entry of a key or, with `recurse`, the entries of all keys with that prefix, sorted.
  */
-export function keysAt(
-  { keys }: Document,
+export function selectKeys(
+  { keys }: ConsulDocument,
   key: string,
   recurse: boolean,
 ): readonly (readonly [string, ConsulEntry])[] {
@@ -206,7 +218,7 @@ export function keysAt(
 }
 
 /** The index that a reader of a key gets. A blocking query ends when it grows. */
-export function indexAt(document: Document, key: string, recurse: boolean): number {
+export function getQueryIndex(document: ConsulDocument, key: string, recurse: boolean): number {
   const found = recurse ? undefined : document.keys.get(key)
   return Math.max(1, found?.modified ?? document.index)
 }

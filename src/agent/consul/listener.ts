@@ -11,30 +11,30 @@ import { hostname } from 'node:os'
 import { isLoopback, joinAddress } from '../../base/address.js'
 import type { Address } from '../../base/machine.js'
 import type { Role } from '../../client/route.js'
-import { HttpAnswer, send } from '../api/answer.js'
-import type { Access } from '../api/access.js'
-import { admits } from '../api/grants.js'
+import { HttpResponse, sendResponse } from '../api/http-response.js'
+import type { AccessControl } from '../api/access.js'
+import { hasRole } from '../api/grants.js'
 import { readBody } from '../api/body.js'
-import { suspicious } from '../api/guard.js'
-import { Reception } from '../api/reception.js'
+import { checkHostAndOrigin } from '../api/origin-check.js'
+import { ConnectionGate } from '../api/connection-gate.js'
 import { closePort, closeServer, createServer } from '../api/web-server.js'
 import { machineClock, wallTime } from '../system/clock.js'
-import type { EncodedRecord } from '../../cluster/record/record-bytes.js'
+import type { EncodedRecord } from '../../cluster/record/record-codec.js'
 import type { Finding } from '../../cluster/reports/finding.js'
 import type { EventDetails } from '../events/events.js'
 import type { Journal } from '../events/journal.js'
 import type { Log } from '../events/log.js'
-import { entropy } from '../system/entropy.js'
-import { errorText } from '../../base/thrown.js'
+import { createSystemRandom } from '../system/entropy.js'
+import { errorMessage } from '../../base/error-details.js'
 import type { AgentLocks } from '../locks/locks.js'
 import type { ServiceSources } from '../services/services.js'
 import { isBoundTo, type ListeningAddress } from '../net/listening-address.js'
-import { listenOn, numericHost } from '../net/sockets.js'
-import { answerTo } from './calls.js'
-import { tellsOfService } from './catalogue-calls.js'
-import { Registry } from './registry.js'
-import { fullFinding } from './room.js'
-import { unwritable } from './unwritable.js'
+import { listenTcp, resolveHost } from '../net/sockets.js'
+import { handleConsulCall } from './kv-session-handlers.js'
+import { isServiceUpdate } from './catalogue-handlers.js'
+import { ConsulStore } from './consul-store.js'
+import { checkStoreCapacity } from './capacity.js'
+import { findUnwritableDatabases } from './unwritable.js'
 
 export interface ConsulListener {
   readonly address: Address
@@ -43,7 +43,7 @@ export interface ConsulListener {
    * Findings about databases that accept no writes. Empty before the first request.
    * @param outage why the store is unavailable
    */
-  unwritable(outage: Finding<string> | undefined): Finding[]
+  findUnwritableDatabases(outage: Finding<string> | undefined): Finding[]
   /** Resolves when the port is free. */
   close(): Promise<void>
 }
@@ -52,14 +52,14 @@ export interface ConsulListener {
 export interface ConsulSources {
   readonly locks: Pick<AgentLocks, 'read' | 'write'>
   readonly log: Pick<Log, 'say'>
-  readonly journal: Pick<Journal, 'speaker'>
+  readonly journal: Pick<Journal, 'localNode'>
   readonly services: ServiceSources
   /** Called when a database has a new primary. */
-  succeeded(succession: EventDetails['database.primary']): void
+  reportNewPrimary(succession: EventDetails['database.primary']): void
   /**
    * Called after each change: with a finding if the store is nearly full, otherwise with undefined.
    */
-  filled(finding: Finding | undefined): void
+  reportPatroniStoreFull(finding: Finding | undefined): void
   /** The current ring record. */
   record(): EncodedRecord | undefined
 }
@@ -68,9 +68,9 @@ const SETTING = 'consul'
 /**
  * Matches the request with which Patroni reads all keys of its database. Captures the key prefix.
  */
-const DATABASE = /^\/v1\/kv\/([\w./-]+\/)\?(?:.*&)?recurse/
+const DATABASE_READ_PATTERN = /^\/v1\/kv\/([\w./-]+\/)\?(?:.*&)?recurse/
 /** Limit on the databases that are remembered from such requests. */
-const ASKED_MAX = 64
+const MAX_REQUESTED_FOLDERS = 64
 
 /**
  * @param sources resolves when the agent has started; requests wait for it
@@ -80,80 +80,95 @@ const ASKED_MAX = 64
 export async function openConsul(
   place: { readonly host: string; readonly port: number },
   sources: Promise<ConsulSources>,
-  access: Access | undefined,
+  access: AccessControl | undefined,
 ): Promise<ConsulListener> {
-  const host = await numericHost(place.host, SETTING)
-  const doors = {
+  const host = await resolveHost(place.host, SETTING)
+  const permittedHosts = {
     boundToLoopback: isLoopback(host),
     names: [place.host, hostname()],
     anyName: true,
   }
-  let registry: Registry | undefined
-  const asked = new Set<string>()
+  let registry: ConsulStore | undefined
+  const requestedFolders = new Set<string>()
   let hasWarned = false
 
-  const answer = async (
+  const handleRequest = async (
     request: IncomingMessage,
     response: ServerResponse,
-  ): Promise<HttpAnswer> => {
+  ): Promise<HttpResponse> => {
     const { url: target = '', headers } = request
-    const method = methodOf(request)
-    const why = suspicious({ method, host: headers.host, origin: headers.origin }, doors)
-    if (why !== undefined) return new HttpAnswer(403, why)
+    const method = getEffectiveMethod(request)
+    const why = checkHostAndOrigin(
+      { method, host: headers.host, origin: headers.origin },
+      permittedHosts,
+    )
+    if (why !== undefined) return new HttpResponse(403, why)
     const url = new URL(target, 'http://agent')
-    showToken(request, url)
+    copyTokenToAuthorization(request, url)
     const grant = access?.grantShownBy(request)
-    const mayTell = access === undefined || (grant !== undefined && admits(grant, 'operate'))
-    const refused = access?.admit(request, response, roleFor(method, url.pathname, mayTell))
-    if (refused instanceof HttpAnswer)
-      return new HttpAnswer(403, `Permission denied: ${textIn(refused)}`)
+    const mayRegister = access === undefined || (grant !== undefined && hasRole(grant, 'operate'))
+    const authorization = access?.admit(
+      request,
+      response,
+      getRequiredRole(method, url.pathname, mayRegister),
+    )
+    if (authorization instanceof HttpResponse)
+      return new HttpResponse(403, `Permission denied: ${getBodyText(authorization)}`)
     const body = await readBody(request, response)
-    if (body instanceof HttpAnswer) return new HttpAnswer(400, textIn(body))
+    if (body instanceof HttpResponse) return new HttpResponse(400, getBodyText(body))
     const agent = await sources
-    registry ??= registryOver(agent, address, access !== undefined)
-    const [, folder] = DATABASE.exec(target) ?? []
-    if (folder !== undefined && asked.size < ASKED_MAX) asked.add(folder)
-    if (!mayTell && !hasWarned && tellsOfService(method, url.pathname)) {
+    registry ??= createRegistry(agent, address, access !== undefined)
+    const [, folder] = DATABASE_READ_PATTERN.exec(target) ?? []
+    if (folder !== undefined && requestedFolders.size < MAX_REQUESTED_FOLDERS)
+      requestedFolders.add(folder)
+    if (!mayRegister && !hasWarned && isServiceUpdate(method, url.pathname)) {
       hasWarned = true
       agent.log.say(
         'warn',
         `Ignoring service registrations from ${grant?.name}: its API token lacks the role operate.`,
       )
     }
-    const gone = new AbortController()
+    const disconnected = new AbortController()
     response.once('close', () => {
-      if (!response.writableFinished) gone.abort()
+      if (!response.writableFinished) disconnected.abort()
     })
-    return answerTo(
-      { method, path: url.pathname, query: url.searchParams, body, signal: gone.signal },
+    return handleConsulCall(
+      { method, path: url.pathname, query: url.searchParams, body, signal: disconnected.signal },
       registry,
-      { known: agent.services.known, own: mayTell ? agent.services.own : undefined },
+      { known: agent.services.known, own: mayRegister ? agent.services.own : undefined },
       () => agent.record()?.record,
     )
   }
 
   const listener: RequestListener = (request, response) =>
-    void answer(request, response)
-      .catch((error: unknown) => new HttpAnswer(500, errorText(error)))
-      .then((said) => send(said, request, response))
+    void handleRequest(request, response)
+      .catch((error: unknown) => new HttpResponse(500, errorMessage(error)))
+      .then((result) => sendResponse(result, request, response))
   const server = createServer()
-  const reception = new Reception(server, listener, { isTerse: true })
-  const port = await listenOn(server, host, place.port, SETTING)
+  const gate = new ConnectionGate(server, listener, { isTerse: true })
+  const port = await listenTcp(server, host, place.port, SETTING)
   const address = joinAddress(host, port)
-  const post = {
+  const listeningAddress = {
     address: `HTTP ${address} (Consul API)`,
-    stands: () => isBoundTo(port, server),
-    open: () => listenOn(closePort(server), host, port, SETTING),
+    isListening: () => isBoundTo(port, server),
+    reopen: () => listenTcp(closePort(server), host, port, SETTING),
   }
   return {
     address,
-    posts: [post],
-    unwritable: (outage) =>
+    posts: [listeningAddress],
+    findUnwritableDatabases: (outage) =>
       registry === undefined
         ? []
-        : unwritable({ document: registry.latest, silence: registry.silence, asked }, outage),
+        : findUnwritableDatabases(
+            {
+              document: registry.latest,
+              silence: registry.msSinceLastResponse,
+              asked: requestedFolders,
+            },
+            outage,
+          ),
     close: async () => {
-      reception.close()
+      gate.close()
       registry?.close()
       await closeServer(server)
     },
@@ -164,38 +179,43 @@ export async function openConsul(
  * With Debian's python3-consul, Patroni deregisters services by GET, so that is treated as PUT.
  * Other GET requests must not change state, because any web page can trigger them.
  */
-function methodOf({ method = '', url = '', headers }: IncomingMessage): string {
+function getEffectiveMethod({ method = '', url = '', headers }: IncomingMessage): string {
   const isPatroni = headers['user-agent']?.startsWith('Patroni/') === true
   return isPatroni && url.startsWith('/v1/agent/service/deregister/') ? 'PUT' : method
 }
 
-/** @param mayTell whether the client has the role `operate` */
-function roleFor(method: string, path: string, mayTell: boolean): Role {
+/** @param mayRegister whether the client has the role `operate` */
+function getRequiredRole(method: string, path: string, mayRegister: boolean): Role {
   // Reading the catalogue needs only `read`. Patroni's keys need `rows`.
   if (method === 'GET' && !path.startsWith('/v1/kv/')) return 'read'
   // Patroni treats any rejection as an outage, so its registrations are admitted with `rows` and
   // then ignored.
-  const isExcused = !mayTell && /^\/v1\/agent\/service\/(de)?register/.test(path)
-  return tellsOfService(method, path) && !isExcused ? 'operate' : 'rows'
+  const isIgnoredRegistration = !mayRegister && /^\/v1\/agent\/service\/(de)?register/.test(path)
+  return isServiceUpdate(method, path) && !isIgnoredRegistration ? 'operate' : 'rows'
 }
 
 /**
  * Called on the first request, so that an agent without a Patroni never has to follow the store.
  */
-function registryOver(agent: ConsulSources, address: Address, asksForTokens: boolean): Registry {
+function createRegistry(
+  agent: ConsulSources,
+  address: Address,
+  requiresToken: boolean,
+): ConsulStore {
   const { locks, log, journal } = agent
-  const chance = entropy()
-  return new Registry({
+  const generator = createSystemRandom()
+  return new ConsulStore({
     locks,
     clock: machineClock,
     wall: wallTime,
-    self: journal.speaker.hostId,
-    random: () => chance.between(0, 1),
-    onEnded: (name) =>
+    self: journal.localNode.hostId,
+    random: () => generator.between(0, 1),
+    onExpired: (name) =>
       log.say('warn', `The Consul session of ${name} expired: it was not renewed within its TTL.`),
-    onChange: (document, size) => agent.filled(fullFinding(document, size, address, asksForTokens)),
+    onChange: (document, size) =>
+      agent.reportPatroniStoreFull(checkStoreCapacity(document, size, address, requiresToken)),
     onPrimary: ({ namespace = '', database, primary, since }, before) =>
-      agent.succeeded({
+      agent.reportNewPrimary({
         namespace,
         database,
         primary,
@@ -210,11 +230,11 @@ function registryOver(agent: ConsulSources, address: Address, asksForTokens: boo
  * Consul clients send the token in `X-Consul-Token` or `?token=`, but access control reads
  * `Authorization`.
  */
-function showToken({ headers }: IncomingMessage, { searchParams }: URL): void {
+function copyTokenToAuthorization({ headers }: IncomingMessage, { searchParams }: URL): void {
   const token = headers['x-consul-token'] ?? searchParams.get('token')
   if (token !== null && token !== '') headers.authorization ??= `Bearer ${String(token)}`
 }
 
-function textIn({ body }: HttpAnswer): string {
+function getBodyText({ body }: HttpResponse): string {
   return typeof body === 'string' ? body : JSON.stringify(body)
 }

@@ -8,15 +8,15 @@
  */
 import type { Millis } from '../../base/machine.js'
 import type { ServiceClock } from '../../base/timers.js'
-import { DRIFT } from '../../cluster/locks/times.js'
-import type { Document } from './document.js'
+import { MAX_CLOCK_DRIFT } from '../../cluster/locks/timing.js'
+import type { ConsulDocument } from './document.js'
 
 /** All agents try to expire the same session, so a random delay reduces conflicts. */
-const APART: Millis = 100
+const EXPIRY_JITTER_MS: Millis = 100
 /** Delay before another attempt to expire a session, if too few voters responded. */
-const AGAIN: Millis = 3000
+const EXPIRY_RETRY_MS: Millis = 3000
 
-export interface SeenSession {
+export interface ObservedSession {
   readonly renewals: number
   /** When this renewal count was first seen, in epoch milliseconds. */
   readonly heard: number
@@ -31,17 +31,17 @@ export interface SessionWatchOptions {
   /** Epoch milliseconds. */
   readonly wall: () => number
   /** Called with the name of a session that this agent has expired. */
-  readonly onEnded: (name: string) => void
+  readonly onExpired: (name: string) => void
 }
 
 /** @param end ends a session unless it was renewed meanwhile, and returns whether it did */
 export function watchSessions(
-  { clock, random, wall, onEnded }: SessionWatchOptions,
-  end: (id: string, seen: SeenSession) => Promise<boolean>,
+  { clock, random, wall, onExpired }: SessionWatchOptions,
+  end: (id: string, seen: ObservedSession) => Promise<boolean>,
 ) {
-  let sessions: Document['sessions'] = new Map()
+  let sessions: ConsulDocument['sessions'] = new Map()
   /** By session ID. Bounded by the sessions in the document. */
-  const seen = new Map<string, SeenSession>()
+  const seen = new Map<string, ObservedSession>()
   let disarm = (): void => undefined
   let isClosed = false
 
@@ -49,28 +49,29 @@ export function watchSessions(
     disarm()
     const due = Math.min(...[...seen.values()].map(({ dueAt }) => dueAt))
     if (due === Infinity || isClosed) return
-    disarm = clock.after(Math.max(1, due - clock.now()), () => void endDue())
+    disarm = clock.after(Math.max(1, due - clock.now()), () => void expireDueSessions())
   }
 
-  const endDue = async (): Promise<void> => {
+  const expireDueSessions = async (): Promise<void> => {
     const now = clock.now()
     for (const [id, session] of seen) {
       if (session.dueAt > now) continue
-      seen.set(id, { ...session, dueAt: now + AGAIN })
+      seen.set(id, { ...session, dueAt: now + EXPIRY_RETRY_MS })
       const name = sessions.get(id)?.name ?? id
-      if (await end(id, session).catch(() => false)) onEnded(name)
+      if (await end(id, session).catch(() => false)) onExpired(name)
     }
     arm()
   }
 
   return {
     /** Updates the timers from the sessions in the latest document. */
-    see: (latest: Document['sessions']): void => {
+    see: (latest: ConsulDocument['sessions']): void => {
       sessions = latest
       for (const id of seen.keys()) if (!sessions.has(id)) seen.delete(id)
       for (const [id, session] of sessions) {
         if (seen.get(id)?.renewals === session.renewals) continue
-        const dueAt = clock.now() + 2 * session.ttl * (1 + DRIFT) + random() * APART
+        const dueAt =
+          clock.now() + 2 * session.ttl * (1 + MAX_CLOCK_DRIFT) + random() * EXPIRY_JITTER_MS
         seen.set(id, { renewals: session.renewals, heard: wall(), dueAt })
       }
       arm()

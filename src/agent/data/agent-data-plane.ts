@@ -9,7 +9,7 @@ import type { Counter } from '../system/counter.js'
 import type { RepairNow } from '../../rows/repair/repair-now.js'
 import type { KeyValue } from '../../rows/requests/key-value.js'
 import type { Snapshots } from '../../rows/copying/snapshots.js'
-import type { OwnFindings } from '../health/own-findings.js'
+import type { LocalFindings } from '../health/local-findings.js'
 
 export interface AgentDataPlane {
   /** Reads and writes rows for clients. Absent with an external store. */
@@ -36,7 +36,7 @@ export interface AgentDataPlane {
    * Attaches the data plane to a node and starts its background work.
    * @param command sends a command to that node
    */
-  connect(command: (command: NodeCommand) => void, findings: OwnFindings): void
+  connect(command: (command: NodeCommand) => void, findings: LocalFindings): void
   hear(event: NodeEvent): void
   /**
    * Registers a service that handles all RPC methods whose names start with `prefix` and a slash.

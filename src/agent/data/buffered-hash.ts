@@ -5,19 +5,19 @@
 import { createHash } from 'node:crypto'
 import type { Hash } from '../../rows/digester.js'
 
-const PIECE = 64 * 1024
+const BUFFER_BYTES = 64 * 1024
 
 export class BufferedHash implements Hash {
   private readonly hash = createHash('sha256')
-  private readonly pieces = Buffer.allocUnsafe(PIECE)
-  private fill = 0
+  private readonly buffer = Buffer.allocUnsafe(BUFFER_BYTES)
+  private bufferedBytes = 0
 
   update(bytes: Uint8Array): void {
-    if (this.fill + bytes.length > PIECE) this.flush()
-    if (bytes.length > PIECE) this.hash.update(bytes)
+    if (this.bufferedBytes + bytes.length > BUFFER_BYTES) this.flush()
+    if (bytes.length > BUFFER_BYTES) this.hash.update(bytes)
     else {
-      this.pieces.set(bytes, this.fill)
-      this.fill += bytes.length
+      this.buffer.set(bytes, this.bufferedBytes)
+      this.bufferedBytes += bytes.length
     }
   }
 
@@ -27,7 +27,7 @@ export class BufferedHash implements Hash {
   }
 
   private flush(): void {
-    this.hash.update(this.pieces.subarray(0, this.fill))
-    this.fill = 0
+    this.hash.update(this.buffer.subarray(0, this.bufferedBytes))
+    this.bufferedBytes = 0
   }
 }

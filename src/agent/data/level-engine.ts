@@ -2,51 +2,51 @@
  * Implements `Engine` on LevelDB. Writes are synced to disk, and each scan reads from one snapshot.
  */
 import {
-  batchesOf,
-  SCAN_BYTES,
+  splitIntoScanBatches,
+  MAX_SCAN_BATCH_BYTES,
   type Change,
   type Engine,
   type Entry,
   type Span,
 } from '../../rows/storage.js'
-import { isFreeing } from '../../rows/freeing.js'
-import { after } from '../system/clock.js'
+import { isSpaceFreeing } from '../../rows/space-freeing-writes.js'
+import { startTimer } from '../system/clock.js'
 import { deferred } from '../system/deferred.js'
 import {
-  bytesOf,
-  storageError,
+  countChangeBytes,
+  toStorageError,
   writeBatch,
   type LevelDatabase,
   type LevelFile,
 } from '../disk/level-file.js'
-import { damagedRow } from './summed-storage.js'
+import { createCorruptRowError } from './checksummed-storage.js'
 
 /** Half a scan batch, so that an iterator's results rarely need to be split. */
-const AHEAD = SCAN_BYTES / 2
+const READ_AHEAD_BYTES = MAX_SCAN_BATCH_BYTES / 2
 /** Limits read-ahead when entries are small and their per-entry memory overhead dominates. */
-export const ENTRIES = 4096
+export const MAX_READ_AHEAD_ENTRIES = 4096
 
 /**
  * One worker thread reads this many keys sequentially. The number is small so that several threads
  * read from the disk in parallel.
  */
-const TOGETHER = 16
+const KEYS_PER_MULTI_GET = 16
 
 type Value = Uint8Array | undefined
 
 /** A read deferred until the end of the current event-loop tick. */
-interface Wanted {
+interface PendingRead {
   readonly key: Uint8Array
   readonly resolve: (value: Value | Promise<Value>) => void
 }
 
 export class LevelEngine implements Engine {
   private readonly file: LevelFile
-  private wanted: Wanted[] = [] // bounded by the waiting callers
+  private pendingReads: PendingRead[] = [] // bounded by the waiting callers
   /** One promise per open scan, resolved when the scan ends; bounded by the open scans. */
   private readonly scans = new Set<Promise<undefined>>()
   /** Compactions run one at a time, because each occupies one of the few threads in Node's pool. */
-  private compacted: Promise<void> = Promise.resolve()
+  private lastCompaction: Promise<void> = Promise.resolve()
 
   constructor(file: LevelFile) {
     this.file = file
@@ -58,7 +58,8 @@ export class LevelEngine implements Engine {
    */
   get(key: Uint8Array): Promise<Value> {
     return new Promise((resolve) => {
-      if (this.wanted.push({ key, resolve }) === 1) after(0, () => this.readWanted())
+      if (this.pendingReads.push({ key, resolve }) === 1)
+        startTimer(0, () => this.flushPendingReads())
     })
   }
 
@@ -66,50 +67,52 @@ export class LevelEngine implements Engine {
     return this.file.read((level) => level.getMany([...keys]))
   }
 
-  private readWanted(): void {
-    const { wanted } = this
-    this.wanted = []
-    for (let from = 0; from < wanted.length; from += TOGETHER)
-      void this.readTogether(wanted.slice(from, from + TOGETHER))
+  private flushPendingReads(): void {
+    const { pendingReads } = this
+    this.pendingReads = []
+    for (let from = 0; from < pendingReads.length; from += KEYS_PER_MULTI_GET)
+      void this.readBatch(pendingReads.slice(from, from + KEYS_PER_MULTI_GET))
   }
 
-  private async readTogether(some: readonly Wanted[]): Promise<void> {
-    const keys = some.map(({ key }) => key)
+  private async readBatch(reads: readonly PendingRead[]): Promise<void> {
+    const keys = reads.map(({ key }) => key)
     const values = await this.getEach(keys).catch(() => undefined)
     // A single corrupt row fails the whole batch. Retry the keys individually so that only that
     // read fails.
-    some.forEach(({ key, resolve }, i) => resolve(values ? values[i] : this.readAlone(key)))
+    reads.forEach(({ key, resolve }, i) => resolve(values ? values[i] : this.readSingle(key)))
   }
 
-  private readAlone(key: Uint8Array): Promise<Value> {
+  private readSingle(key: Uint8Array): Promise<Value> {
     return this.file.read((level) =>
       level.get(key).catch((error: unknown) => {
-        const known = storageError(this.file.directory, error)
+        const storageFailure = toStorageError(this.file.directory, error)
         // LevelDB cannot read the block that would contain the key.
-        throw known.trouble === 'damaged' ? damagedRow(key, known) : known
+        throw storageFailure.trouble === 'damaged'
+          ? createCorruptRowError(key, storageFailure)
+          : storageFailure
       }),
     )
   }
 
   write(changes: readonly Change[]): Promise<void> {
     return this.file.write(
-      bytesOf(changes),
+      countChangeBytes(changes),
       (level) => writeBatch(level, changes),
-      isFreeing(changes),
+      isSpaceFreeing(changes),
     )
   }
 
   async *scan({ from, to }: Span): AsyncIterable<readonly Entry[]> {
     const iterator = await this.file.read((level) =>
-      Promise.resolve(iteratorOver(level, { from, to })),
+      Promise.resolve(createScanIterator(level, { from, to })),
     )
     const end = deferred<undefined>()
     this.scans.add(end.promise)
     try {
       for (;;) {
-        const read = await this.file.read(() => iterator.nextv(ENTRIES))
+        const read = await this.file.read(() => iterator.nextv(MAX_READ_AHEAD_ENTRIES))
         if (read.length === 0) return
-        yield* batchesOf(read.map(([key, value]) => ({ key, value })))
+        yield* splitIntoScanBatches(read.map(([key, value]) => ({ key, value })))
       }
     } finally {
       await iterator.close().finally(() => {
@@ -125,15 +128,15 @@ export class LevelEngine implements Engine {
    * without waiting, because streaming can take hours.
    */
   async compact(from: Uint8Array, to: Uint8Array): Promise<void> {
-    this.compacted = Promise.all([this.compacted, ...this.scans])
+    this.lastCompaction = Promise.all([this.lastCompaction, ...this.scans])
       .then(() => this.file.read((level) => level.compactRange(from, to)))
       // The store has been closed or cannot be opened. Writes report that error.
       .catch(() => undefined)
-    if (this.scans.size === 0) await this.compacted
+    if (this.scans.size === 0) await this.lastCompaction
   }
 
   drop(span: Span): Promise<void> {
-    return this.file.write(0, (level) => level.clear(rangeOf(span)), true)
+    return this.file.write(0, (level) => level.clear(toLevelRange(span)), true)
   }
 
   close(): Promise<void> {
@@ -145,10 +148,14 @@ export class LevelEngine implements Engine {
  * Creates an iterator that does not fill the block cache. A scan reads each row only once, and
  * would evict rows that clients use.
  */
-export function iteratorOver(level: LevelDatabase, span: Span) {
-  return level.iterator({ ...rangeOf(span), highWaterMarkBytes: AHEAD, fillCache: false })
+export function createScanIterator(level: LevelDatabase, span: Span) {
+  return level.iterator({
+    ...toLevelRange(span),
+    highWaterMarkBytes: READ_AHEAD_BYTES,
+    fillCache: false,
+  })
 }
 
-function rangeOf({ from, to }: Span): { readonly gte: Uint8Array; readonly lt?: Uint8Array } {
+function toLevelRange({ from, to }: Span): { readonly gte: Uint8Array; readonly lt?: Uint8Array } {
   return to === null ? { gte: from } : { gte: from, lt: to }
 }

@@ -3,34 +3,34 @@ import { existsSync } from 'node:fs'
 import { readdir, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { SCAN_BYTES, successor } from '../../rows/storage.js'
-import { KEEP_OUT } from '../disk/log-check.js'
-import { PRIVATE_FILE } from '../disk/private-files.js'
-import { replaceFile, syncFolder } from '../disk/whole-file.js'
+import { MAX_SCAN_BATCH_BYTES, successorKey } from '../../rows/storage.js'
+import { DOWNGRADE_BLOCKER_FILE } from '../disk/log-check.js'
+import { PRIVATE_FILE_MODE } from '../disk/private-files.js'
+import { replaceFile, syncDirectory } from '../disk/atomic-file.js'
 import {
   LevelFile,
-  storageError,
+  toStorageError,
   writeBatch,
   type LevelDatabase,
   type LevelOptions,
 } from '../disk/level-file.js'
-import { ENTRIES, iteratorOver, LevelEngine } from './level-engine.js'
-import { hasSum, SummedStorage, withSum } from './summed-storage.js'
+import { MAX_READ_AHEAD_ENTRIES, createScanIterator, LevelEngine } from './level-engine.js'
+import { hasChecksum, ChecksummedStorage, withChecksum } from './checksummed-storage.js'
 
 /** A marker file that exists once every value has a checksum. */
-const ALL_SUMMED = 'all-summed'
+const CHECKSUMS_COMPLETE_FILE = 'all-summed'
 /** Pause between batches of the checksum migration, which leaves disk bandwidth for clients. */
-const PAUSE = 5
+const MIGRATION_PAUSE_MS = 5
 
 /** A `Storage` backed by a LevelDB directory. */
-export class LevelStorage extends SummedStorage {
+export class LevelStorage extends ChecksummedStorage {
   readonly takesAnyRow = true
   private readonly file: LevelFile
   private readonly level: LevelEngine
 
-  private constructor(file: LevelFile, hasOlder: boolean) {
+  private constructor(file: LevelFile, hasLegacyValues: boolean) {
     const level = new LevelEngine(file)
-    super(level, hasOlder)
+    super(level, hasLegacyValues)
     this.file = file
     this.level = level
   }
@@ -44,15 +44,15 @@ export class LevelStorage extends SummedStorage {
     try {
       // Builds without checksum support must be locked out before the first checksummed value is
       // written.
-      if (!existsSync(join(directory, KEEP_OUT))) {
+      if (!existsSync(join(directory, DOWNGRADE_BLOCKER_FILE))) {
         const isNew = await file.read(isEmpty)
-        await keepOut(directory)
-        if (isNew) await noteAllSummed(directory)
+        await writeDowngradeBlocker(directory)
+        if (isNew) await markChecksumsComplete(directory)
       }
-      return new LevelStorage(file, !existsSync(join(directory, ALL_SUMMED)))
+      return new LevelStorage(file, !existsSync(join(directory, CHECKSUMS_COMPLETE_FILE)))
     } catch (error) {
       await file.close()
-      throw storageError(directory, error)
+      throw toStorageError(directory, error)
     }
   }
 
@@ -68,27 +68,27 @@ export class LevelStorage extends SummedStorage {
     while (from !== undefined) {
       const start: Uint8Array = from
       from = undefined
-      let given = 0
+      let migrated = 0
       // Runs as an exclusive write, so the value read here cannot overwrite a newer one.
-      await this.file.write(SCAN_BYTES, async (level) => {
-        const iterator = iteratorOver(level, { from: start, to: null })
+      await this.file.write(MAX_SCAN_BATCH_BYTES, async (level) => {
+        const iterator = createScanIterator(level, { from: start, to: null })
         try {
-          const read = await iterator.nextv(ENTRIES)
-          const older = read.filter(([, stored]) => !hasSum(stored))
-          const puts = older.map(([key, value]) => withSum({ key, value }))
+          const read = await iterator.nextv(MAX_READ_AHEAD_ENTRIES)
+          const legacyEntries = read.filter(([, stored]) => !hasChecksum(stored))
+          const puts = legacyEntries.map(([key, value]) => withChecksum({ key, value }))
           if (puts.length > 0) await writeBatch(level, puts)
-          given = puts.length
+          migrated = puts.length
           const last = read[read.length - 1]
-          if (last !== undefined) from = successor(last[0])
+          if (last !== undefined) from = successorKey(last[0])
         } finally {
           await iterator.close()
         }
       })
-      count += given
+      count += migrated
       if (signal?.aborted === true) return count
-      if (given > 0) await sleep(PAUSE)
+      if (migrated > 0) await sleep(MIGRATION_PAUSE_MS)
     }
-    await noteAllSummed(this.file.directory)
+    await markChecksumsComplete(this.file.directory)
     this.hasOlder = false
     return count
   }
@@ -126,17 +126,17 @@ export class LevelStorage extends SummedStorage {
  * Those builds read it as a LevelDB log, and fail because its first record has a bad checksum. A
  * human-readable explanation follows the record.
  */
-export async function keepOut(directory: string): Promise<void> {
+export async function writeDowngradeBlocker(directory: string): Promise<void> {
   const record = Buffer.from([255, 255, 255, 255, 1, 0, 1, 0])
-  const word = Buffer.from(
+  const explanation = Buffer.from(
     '\nThe rows beside this file carry checksums: an older murmur cannot read them.\n',
   )
-  await replaceFile(join(directory, KEEP_OUT), Buffer.concat([record, word]))
-  await syncFolder(directory)
+  await replaceFile(join(directory, DOWNGRADE_BLOCKER_FILE), Buffer.concat([record, explanation]))
+  await syncDirectory(directory)
 }
 
-async function noteAllSummed(directory: string): Promise<void> {
-  await writeFile(join(directory, ALL_SUMMED), '', { mode: PRIVATE_FILE })
+async function markChecksumsComplete(directory: string): Promise<void> {
+  await writeFile(join(directory, CHECKSUMS_COMPLETE_FILE), '', { mode: PRIVATE_FILE_MODE })
 }
 
 async function isEmpty(level: LevelDatabase): Promise<boolean> {

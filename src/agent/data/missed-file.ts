@@ -4,13 +4,13 @@
  */
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { after, wallTime } from '../system/clock.js'
-import { readShape, replaceFile } from '../disk/whole-file.js'
+import { startTimer, wallTime } from '../system/clock.js'
+import { readJsonFile, replaceFile } from '../disk/atomic-file.js'
 import { MissedLog } from '../../rows/requests/missed-log.js'
 
-const NAME = 'missed.json'
+const FILE_NAME = 'missed.json'
 
-const Shape = v.object({
+const MissedFileSchema = v.object({
   stopped: v.optional(v.boolean(), false),
   missed: v.array(
     v.object({
@@ -30,12 +30,12 @@ const Shape = v.object({
  * rows.
  */
 export async function openMissedLog(directory: string): Promise<MissedLog> {
-  const path = join(directory, NAME)
-  const log = new MissedLog((await readShape(path, Shape)) ?? { missed: [] }, {
+  const path = join(directory, FILE_NAME)
+  const log = new MissedLog((await readJsonFile(path, MissedFileSchema)) ?? { missed: [] }, {
     write: (stored) => replaceFile(path, `${JSON.stringify(stored)}\n`),
-    after,
+    after: startTimer,
     wall: wallTime,
   })
-  await log.written()
+  await log.waitForWrite()
   return log
 }

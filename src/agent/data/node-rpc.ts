@@ -5,19 +5,24 @@
 import type { Address } from '../../base/machine.js'
 import { RpcError } from '../../base/rpc.js'
 import type { Node } from '../../cluster/node.js'
-import { clusterIdOf } from '../../cluster/record/record.js'
-import type { Wires } from '../net/wires.js'
+import { getClusterId } from '../../cluster/record/record.js'
+import type { AgentTransport } from '../net/transport.js'
 import { TcpRpc } from './tcp-rpc.js'
 
 /**
  * Creates a transport that identifies itself as this node and dials through the same stream layer
  * as gossip.
  */
-export function rpcOf(node: Node, { streams }: Wires, cluster: string, address: Address): TcpRpc {
+export function createNodeRpc(
+  node: Node,
+  { streams }: AgentTransport,
+  cluster: string,
+  address: Address,
+): TcpRpc {
   return new TcpRpc({
     introduce: () => {
-      const held = node.record
-      const clusterId = held === undefined ? '' : clusterIdOf(held.record, held.digest)
+      const ring = node.record
+      const clusterId = ring === undefined ? '' : getClusterId(ring.record, ring.digest)
       return { cluster, clusterId, address }
     },
     dial: (to) => {

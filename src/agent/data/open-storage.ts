@@ -1,17 +1,17 @@
 /** Opens an agent's row store, on LevelDB or on a custom engine. */
-import { advise, type AdvisedStep } from '../../base/advice.js'
+import { createAdvice, type AdvisedStep } from '../../base/advice.js'
 import { command, msg, setting, type MessageText } from '../../base/message.js'
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Engine, StorageError } from '../../rows/storage.js'
-import { DiskReserve } from '../disk/free-room.js'
-import { storageError } from '../disk/level-file.js'
-import { PRIVATE_DIRECTORY } from '../disk/private-files.js'
-import { errorText } from '../../base/thrown.js'
+import { DiskReserve } from '../disk/free-space.js'
+import { toStorageError } from '../disk/level-file.js'
+import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
+import { errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
-import { checkEngine, engineMark, sentinelOf } from './engine-mark.js'
-import { EngineStorage } from './watched-engine.js'
+import { verifyEngineId, readEngineIdFile, createEngineSentinel } from './engine-id.js'
+import { EngineStorage } from './supervised-engine.js'
 import { LevelStorage } from './level-storage.js'
 
 /**
@@ -20,7 +20,7 @@ import { LevelStorage } from './level-storage.js'
  */
 export type OpenEngine = (directory: string) => Engine | Promise<Engine>
 
-export type KeptStorage = LevelStorage | EngineStorage
+export type AgentStorage = LevelStorage | EngineStorage
 
 export interface NamedEngine {
   /** The value of `--storage`, used in messages. */
@@ -43,7 +43,7 @@ export interface StorageOptions {
   /** Called with the file name if a LevelDB log is corrupt and rows were lost. */
   readonly onLoss?: (log: string) => Promise<void>
   /** The steps by which an operator rebuilds the rows from other replicas. */
-  readonly anew: readonly AdvisedStep[]
+  readonly rebuildSteps: readonly AdvisedStep[]
 }
 
 /**
@@ -54,75 +54,86 @@ export interface StorageOptions {
 export async function openStorage(
   options: StorageOptions,
   engine?: NamedEngine,
-): Promise<KeptStorage> {
-  const { directory, anew } = options
-  const mark = await engineMark(directory)
+): Promise<AgentStorage> {
+  const { directory, rebuildSteps } = options
+  const idFile = await readEngineIdFile(directory)
   if (engine === undefined) {
-    if (mark !== undefined)
-      throw elsewhere(
+    if (idFile !== undefined)
+      throw createWrongEngineError(
         options,
-        `the storage engine ${mark.name}`,
+        `the storage engine ${idFile.name}`,
         msg`with ${setting('storage')} set to that engine`,
       )
     return LevelStorage.open(directory, options)
   }
   if (existsSync(join(directory, 'CURRENT')))
-    throw elsewhere(options, 'LevelDB', msg`without ${setting('storage')}`)
-  const storage = await openEngine(options, engine)
+    throw createWrongEngineError(options, 'LevelDB', msg`without ${setting('storage')}`)
+  const storage = await openEngineStorage(options, engine)
   try {
-    const id = await checkEngine(directory, storage, engine.name, anew)
-    storage.guard(sentinelOf(id, engine.name))
+    const id = await verifyEngineId(directory, storage, engine.name, rebuildSteps)
+    storage.requireSentinel(createEngineSentinel(id, engine.name))
     return storage
   } catch (error) {
     await storage.close()
-    throw error instanceof OperatorError ? error : storageError(directory, error)
+    throw error instanceof OperatorError ? error : toStorageError(directory, error)
   }
 }
 
-async function openEngine(
+async function openEngineStorage(
   { directory, reserve, heard, onCut, onBack }: StorageOptions,
   { name, open }: NamedEngine,
 ): Promise<EngineStorage> {
-  const own = join(directory, 'engine')
-  await mkdir(own, { recursive: true, mode: PRIVATE_DIRECTORY }).catch((error: unknown) => {
-    throw storageError(directory, error)
-  })
-  const care = { name, heard, room: new DiskReserve(directory, reserve), onCut, onBack }
-  return new EngineStorage(await openedEngine({ name, open }, own), care)
+  const engineDirectory = join(directory, 'engine')
+  await mkdir(engineDirectory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE }).catch(
+    (error: unknown) => {
+      throw toStorageError(directory, error)
+    },
+  )
+  const engineOptions = {
+    name,
+    onWriteResult: heard,
+    diskReserve: new DiskReserve(directory, reserve),
+    onCut,
+    onBack,
+  }
+  return new EngineStorage(
+    await openValidatedEngine({ name, open }, engineDirectory),
+    engineOptions,
+  )
 }
 
 /**
  * Opens an engine and checks that it has all required methods.
  * @throws {OperatorError} rows.failed
  */
-export async function openedEngine(
+export async function openValidatedEngine(
   { name, open }: NamedEngine,
   directory: string,
 ): Promise<Engine> {
   try {
-    return checked(await open(directory))
+    return validateEngine(await open(directory))
   } catch (error) {
     throw new OperatorError(
       'rows.failed',
-      `Cannot open the storage engine ${name} (${errorText(error)}).`,
+      `Cannot open the storage engine ${name} (${errorMessage(error)}).`,
       msg`Check that it is running, and read its log. ${command('contract')} tests an engine without an agent.`,
       error,
     )
   }
 }
 
-const CALLS = ['get', 'write', 'scan', 'drop', 'close'] as const
+const REQUIRED_METHODS = ['get', 'write', 'scan', 'drop', 'close'] as const
 
 /** Engine modules may be plain JavaScript, so their methods are checked at run time. */
-function checked(engine: Engine): Engine {
-  const calls = new Map<string, unknown>(CALLS.map((call) => [call, engine[call]]))
-  const missing = CALLS.filter((call) => typeof calls.get(call) !== 'function')
+function validateEngine(engine: Engine): Engine {
+  const calls = new Map<string, unknown>(REQUIRED_METHODS.map((call) => [call, engine[call]]))
+  const missing = REQUIRED_METHODS.filter((call) => typeof calls.get(call) !== 'function')
   if (missing.length > 0) throw new TypeError(`missing methods: ${missing.join(', ')}`)
   return engine
 }
 
-function elsewhere(
-  { directory, anew: [first, ...others] }: StorageOptions,
+function createWrongEngineError(
+  { directory, rebuildSteps: [first, ...others] }: StorageOptions,
   name: string,
   how: MessageText,
 ): OperatorError {
@@ -130,6 +141,6 @@ function elsewhere(
   return new OperatorError(
     'rows.other-engine',
     `The rows of ${directory} are stored in ${name}.`,
-    advise(msg`Start the agent ${how}`, ...(first ? [{ ...first, why }, ...others] : [])),
+    createAdvice(msg`Start the agent ${how}`, ...(first ? [{ ...first, why }, ...others] : [])),
   )
 }

@@ -4,7 +4,7 @@
  * only with `--kv`.
  */
 import { createFinding } from '../../cluster/reports/finding.js'
-import { errorText } from '../../base/thrown.js'
+import { errorMessage } from '../../base/error-details.js'
 import { type Advice, type AdvisedStep } from '../../base/advice.js'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -14,28 +14,37 @@ import { Hints } from '../../rows/repair/hints.js'
 import type { Address } from '../../base/machine.js'
 import type { Node, NodeCommand } from '../../cluster/node.js'
 import type { HostId } from '../../gossip/identity.js'
-import { formerOf, renewedHere, startAnew } from '../configuration/come-back.js'
+import {
+  getPreviousMembership,
+  adviseStopAndFreshStart,
+  adviseFreshStart,
+} from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'
-import type { Wires } from '../net/wires.js'
-import { engineFrom } from './engine-from.js'
-import { rpcOf } from './node-rpc.js'
+import type { AgentTransport } from '../net/transport.js'
+import { loadEngine } from './load-engine.js'
+import { createNodeRpc } from './node-rpc.js'
 import type { Counter } from '../system/counter.js'
 import type { AgentDataPlane } from './agent-data-plane.js'
 import { machineClock, monotonic, wallTime } from '../system/clock.js'
 import { OperatorError } from '../failure.js'
 import type { Log } from '../events/log.js'
-import type { OwnFindings } from '../health/own-findings.js'
-import { earlierIn, ifLost, noteEarlier, rowsIn } from '../disk/rows-directory.js'
+import type { LocalFindings } from '../health/local-findings.js'
+import {
+  readStaleDiskMarker,
+  withRowsLostCondition,
+  writeStaleDiskMarker,
+  getRowsDirectory,
+} from '../disk/rows-directory.js'
 import { BufferedHash } from './buffered-hash.js'
-import { openCopyLog } from './copy-log.js'
-import { NodeSight } from '../../rows/node-sight.js'
-import { LoadReport, reportCopies, reportRepair } from './fact-reports.js'
-import { LostRows } from './lost-rows.js'
+import { openStreamingLog } from './streaming-log.js'
+import { NodeSight } from '../../rows/cluster-view.js'
+import { LoadReporter, startStreamingReports, startRepairReports } from './metadata-reports.js'
+import { LostRowsTracker } from './lost-rows.js'
 import { openMissedLog } from './missed-file.js'
 import { openStorage, type OpenEngine } from './open-storage.js'
-import { HINTS_WAIT, RowServices } from '../../rows/row-services.js'
-import { RowsHealth } from './rows-health.js'
-import type { Traffic } from './rpc-wire.js'
+import { HINT_FLUSH_DELAY_MS, RowServices } from '../../rows/row-services.js'
+import { StorageHealth } from './storage-health.js'
+import type { Traffic } from './rpc-socket.js'
 
 const MIB = 1024 * 1024
 
@@ -45,10 +54,10 @@ const MIB = 1024 * 1024
  * @throws {OperatorError} rows.locked, rows.damaged, rows.full, rows.failed, rows.missing,
  *   rows.other-engine
  */
-export async function openData(
+export async function openEmbeddedDataPlane(
   configuration: Configuration,
   node: Node,
-  wires: Wires,
+  wires: AgentTransport,
   address: Address,
   hostId: HostId,
   log: Log,
@@ -56,30 +65,42 @@ export async function openData(
 ): Promise<AgentDataPlane> {
   const { cluster, dc, dataDir, copyRate, copyLinkRate, copyParallel } = configuration
   const say: Log['say'] = (level, text, steps) => log.say(level, text, steps)
-  const renewed = (): AdvisedStep[] => renewedHere(configuration, node.record?.record, hostId)
-  const health = new RowsHealth(say, renewed)
-  const anew = startAnew(configuration, formerOf(node.record?.record, hostId))
-  const sight = new NodeSight(node, hostId, dc)
-  const time = (): number => sight.time(monotonic())
-  const lost = new LostRows(dataDir, say)
-  const onDisk = await openRows(configuration, storage, health, lost, anew, time, say)
+  const diskReplacementSteps = (): AdvisedStep[] =>
+    adviseStopAndFreshStart(configuration, node.record?.record, hostId)
+  const health = new StorageHealth(say, diskReplacementSteps)
+  const rebuildSteps = adviseFreshStart(
+    configuration,
+    getPreviousMembership(node.record?.record, hostId),
+  )
+  const clusterView = new NodeSight(node, hostId, dc)
+  const time = (): number => clusterView.time(monotonic())
+  const lost = new LostRowsTracker(dataDir, say)
+  const onDisk = await openPersistentState(
+    configuration,
+    storage,
+    health,
+    lost,
+    rebuildSteps,
+    time,
+    say,
+  )
   const { stored, wal, misses, hints, earlier } = onDisk
-  const rpc = rpcOf(node, wires, cluster, address)
-  wires.streams.share((socket, first) => rpc.claim(socket, first))
+  const rpc = createNodeRpc(node, wires, cluster, address)
+  wires.streams.setInterceptor((socket, first) => rpc.claim(socket, first))
   let command: (command: NodeCommand) => void = () => undefined
-  let findings: OwnFindings | undefined
-  let load: LoadReport | undefined
+  let findings: LocalFindings | undefined
+  let load: LoadReporter | undefined
   /** Functions that stop the periodic reports; bounded: one for streaming and one for repair. */
-  let reports: readonly (() => void)[] = []
+  let stopReports: readonly (() => void)[] = []
 
-  const tellEarlier = (): Advice => {
-    const finding = createFinding('rows.old-disk', {}, renewed())
-    findings?.tell(finding)
+  const reportStaleDisk = (): Advice => {
+    const finding = createFinding('rows.old-disk', {}, diskReplacementSteps())
+    findings?.report(finding)
     return finding
   }
   const services = new RowServices({
     ...onDisk,
-    sight,
+    sight: clusterView,
     rpc,
     say,
     settings: { rate: copyRate * MIB, linkRate: copyLinkRate * MIB, parallel: copyParallel },
@@ -87,73 +108,73 @@ export async function openData(
     versions: new VersionedStore(stored, () => machineClock.sleep(0)),
     time: machineClock,
     hash: () => new BufferedHash(),
-    life: wallTime(),
-    size: () => load?.told ?? 0,
-    command: (given) => command(given),
-    tell: (finding) => findings?.tell(finding),
+    sessionId: wallTime(),
+    size: () => load?.publishedBytes ?? 0,
+    command: (nodeCommand) => command(nodeCommand),
+    tell: (finding) => findings?.report(finding),
     onEarlier: (found) => {
-      const { next, steps } = tellEarlier()
+      const { next, steps } = reportStaleDisk()
       say(
         'error',
         `The disk of this node is stale: it is missing writes that it had acknowledged. ${next}`,
         steps,
       )
-      void noteEarlier(dataDir, found).catch((error: unknown) =>
+      void writeStaleDiskMarker(dataDir, found).catch((error: unknown) =>
         say(
           'warn',
-          `Cannot record that the disk is stale, so a restart will forget it: ${errorText(error)}`,
+          `Cannot record that the disk is stale, so a restart will forget it: ${errorMessage(error)}`,
         ),
       )
     },
   })
-  const { keyValue, snapshots, repairNow, cleaner, mover, repairer } = services
+  const { keyValue, snapshots, repairNow, cleaner, streamer, repairer } = services
   // Adds checksums to legacy rows in the background. If the disk is full or corrupt, the next start
   // resumes the migration.
-  const ending = new AbortController()
-  const summing = stored.addChecksums(ending.signal).catch(() => undefined)
+  const shutdown = new AbortController()
+  const checksumMigration = stored.addChecksums(shutdown.signal).catch(() => undefined)
 
   return {
     keyValue,
     snapshots,
     repairNow,
-    changePace: (rate) => services.changePace(rate),
+    changePace: (rate) => services.setStreamingRate(rate),
     get cleaned() {
-      return cleaner.cleaned
+      return cleaner.cleanedEpoch
     },
     get counters() {
-      return totalsOf(services, health, rpc.traffic)
+      return collectCounters(services, health, rpc.traffic)
     },
     serve: (prefix, service) => services.serve(prefix, service),
-    hear: (event) => services.hear(event),
-    connect: (given, own) => {
-      command = given
-      findings = own
-      if (earlier !== undefined) tellEarlier()
-      lost.begin(own, () => services.regain())
-      health.begin(own, () => stored.probe())
-      misses.connect(given)
-      keyValue.mender.tell = (finding) => own.tell(finding)
-      load = new LoadReport(() => stored.size(), given)
-      const onWait = (move: string, why: string): void =>
-        say('warn', `Streaming for range movement ${move} is waiting for ${why}`)
-      reports = [
-        reportCopies(() => mover.progress(), given, onWait),
-        reportRepair(() => ({ proofs: repairer.proofs, hints: hints.all }), given),
+    hear: (event) => services.handleEvent(event),
+    connect: (nodeCommand, ownFindings) => {
+      command = nodeCommand
+      findings = ownFindings
+      if (earlier !== undefined) reportStaleDisk()
+      lost.start(ownFindings, () => services.recoverLostRows())
+      health.start(ownFindings, () => stored.probe())
+      misses.connect(nodeCommand)
+      keyValue.mender.reportFinding = (finding) => ownFindings.report(finding)
+      load = new LoadReporter(() => stored.size(), nodeCommand)
+      const onWait = (move: string, reason: string): void =>
+        say('warn', `Streaming for range movement ${move} is waiting for ${reason}`)
+      stopReports = [
+        startStreamingReports(() => streamer.progress(), nodeCommand, onWait),
+        startRepairReports(() => ({ proofs: repairer.proofs, hints: hints.all }), nodeCommand),
       ]
-      repairer.begin()
+      repairer.start()
     },
     close: async () => {
-      for (const end of reports) end()
-      load?.end()
-      health.end()
-      ending.abort()
+      for (const end of stopReports) end()
+      load?.stop()
+      health.stop()
+      shutdown.abort()
       await services.close()
-      await summing
+      await checksumMigration
       try {
         await stored.close()
       } finally {
         await wal.close()
-        await misses.close(hints.isStored)
+        await misses.close(hints.isFlushed)
       }
     },
   }
@@ -164,61 +185,66 @@ export async function openData(
  * that was opened.
  * @param time returns the cluster time
  */
-async function openRows(
+async function openPersistentState(
   { dataDir, dataReserve, storage: name }: Configuration,
   open: OpenEngine | undefined,
-  { hear, cut }: RowsHealth,
-  { found: onLoss, back: onBack }: LostRows,
-  anew: readonly AdvisedStep[],
+  { onWriteResult, onTruncatedRange }: StorageHealth,
+  { onLogCorrupt: onLoss, onEngineRestored: onBack }: LostRowsTracker,
+  rebuildSteps: readonly AdvisedStep[],
   time: () => number,
   say: Log['say'],
 ) {
   const reserve = dataReserve * MIB
   const opened: { close(): Promise<void> }[] = []
   try {
-    const given = open && { name: name || '(supplied by the application)', open }
-    const engine = given ?? (name === '' ? undefined : await engineFrom(name))
-    const told = { heard: hear, onCut: cut, onLoss, onBack }
-    const kept = { directory: rowsIn(dataDir), reserve, anew, ...told }
-    const stored = await openStorage(kept, engine)
+    const suppliedEngine = open && { name: name || '(supplied by the application)', open }
+    const engine = suppliedEngine ?? (name === '' ? undefined : await loadEngine(name))
+    const callbacks = { heard: onWriteResult, onCut: onTruncatedRange, onLoss, onBack }
+    const storageOptions = {
+      directory: getRowsDirectory(dataDir),
+      reserve,
+      rebuildSteps,
+      ...callbacks,
+    }
+    const stored = await openStorage(storageOptions, engine)
     opened.push(stored)
     const warn = (text: string): void => say('warn', text)
-    const log = await openCopyLog(join(dataDir, 'copies'), reserve, warn)
+    const log = await openStreamingLog(join(dataDir, 'copies'), reserve, warn)
     opened.push(log.wal)
-    const hints = await Hints.open(stored, { pause: () => sleep(HINTS_WAIT), time })
+    const hints = await Hints.open(stored, { pause: () => sleep(HINT_FLUSH_DELAY_MS), time })
     const misses = await openMissedLog(dataDir)
-    return { stored, ...log, hints, misses, earlier: await earlierIn(dataDir) }
+    return { stored, ...log, hints, misses, earlier: await readStaleDiskMarker(dataDir) }
   } catch (error) {
     for (const each of opened) await each.close()
     if (!(error instanceof StorageError)) throw error
     const { trouble, message, next } = error
-    const steps = trouble === 'damaged' ? ifLost(anew) : next
+    const steps = trouble === 'damaged' ? withRowsLostCondition(rebuildSteps) : next
     throw new OperatorError(`rows.${trouble}`, message, steps, error)
   }
 }
 
-function totalsOf(
-  { keyValue, cleaner, repairer, answers, player }: RowServices,
-  health: RowsHealth,
+function collectCounters(
+  { keyValue, cleaner, repairer, repairReplica, hintReplayer }: RowServices,
+  health: StorageHealth,
   { bytesIn, bytesOut, junk }: Traffic,
 ): readonly Counter[] {
   const { dropped, handed } = cleaner.counts
   const { damaged, mended } = keyValue.mender.counts
   const { rounds, given } = repairer.counts
-  const { forgotten } = answers
+  const { purgedTombstones } = repairReplica
   return [
     { name: 'data_bytes_received', value: bytesIn },
     { name: 'data_bytes_sent', value: bytesOut },
     { name: 'data_junk', value: junk },
-    { name: 'rows_refusals', value: health.refusals },
+    { name: 'rows_refusals', value: health.writeFailures },
     { name: 'rows_damaged', value: damaged },
     { name: 'rows_mended', value: mended },
     { name: 'rows_dropped', value: dropped },
     { name: 'rows_handed', value: handed },
     { name: 'repair_rounds', value: rounds },
-    { name: 'marks_forgotten', value: forgotten },
+    { name: 'marks_forgotten', value: purgedTombstones },
     { name: 'repair_rows', value: given },
-    { name: 'rows_given', value: player.given },
+    { name: 'rows_given', value: hintReplayer.deliveredRows },
     { name: 'writes_missed', value: keyValue.missed },
   ]
 }

@@ -3,16 +3,16 @@
  * streams by call ID. When the connection closes, all open calls fail.
  */
 import type { Socket } from 'node:net'
-import { OpenCalls, type OpenCall } from '../../base/open-calls.js'
-import { RpcError, type Piece, CREDIT_BYTES } from '../../base/rpc.js'
+import { PendingCalls, type PendingCall } from '../../base/pending-calls.js'
+import { RpcError, type StreamChunk, STREAM_WINDOW_BYTES } from '../../base/rpc.js'
 import { machineClock, monotonic } from '../system/clock.js'
-import { refusalIn } from '../../rows/refusal.js'
-import { NO_ROOM, type Frame } from './rpc-frame.js'
-import { introductionBytes, MAGIC, type Introduction } from './rpc-hello.js'
-import { Wire, type Traffic, type WireEnding } from './rpc-wire.js'
+import { decodeRpcRejection } from '../../rows/rpc-rejection.js'
+import { DENY_CONNECTION_LIMIT, type Frame } from './rpc-frame.js'
+import { encodeRpcHandshake, MAGIC, type RpcHandshake } from './rpc-handshake.js'
+import { RpcSocket, type Traffic, type RpcCloseReason } from './rpc-socket.js'
 
 /** An in-flight request or stream. */
-interface FramedCall extends OpenCall {
+interface FramedCall extends PendingCall {
   /**
    * Handles a frame with this call's ID.
    * @returns whether the call is finished
@@ -20,7 +20,7 @@ interface FramedCall extends OpenCall {
   frame(frame: Frame): boolean
 }
 
-interface Listener {
+interface ConnectionListener {
   /**
    * Called if a request timed out and no bytes arrived in the meantime, so the connection may be
    * dead.
@@ -30,26 +30,31 @@ interface Listener {
 }
 
 export class ClientConnection {
-  private readonly wire: Wire
-  private readonly listener: Listener
-  private readonly calls: OpenCalls<FramedCall>
-  private last = 0
+  private readonly wire: RpcSocket
+  private readonly listener: ConnectionListener
+  private readonly calls: PendingCalls<FramedCall>
+  private lastCallId = 0
   private welcomed = false
-  private denied: RpcError | undefined
+  private closeReason: RpcError | undefined
 
-  constructor(socket: Socket, own: Introduction, traffic: Traffic, listener: Listener) {
+  constructor(
+    socket: Socket,
+    handshake: RpcHandshake,
+    traffic: Traffic,
+    listener: ConnectionListener,
+  ) {
     this.listener = listener
-    this.calls = new OpenCalls(machineClock, {
-      received: () => this.wire.received,
-      silent: () => listener.silent(),
-      idle: () => this.wire.drop(),
+    this.calls = new PendingCalls(machineClock, {
+      receivedCount: () => this.wire.received,
+      onUnresponsive: () => listener.silent(),
+      onDrained: () => this.wire.drop(),
     })
-    this.wire = new Wire(socket, traffic, new Uint8Array(), {
-      frame: (frame) => this.hear(frame),
-      ended: (why) => this.end(why),
+    this.wire = new RpcSocket(socket, traffic, new Uint8Array(), {
+      frame: (frame) => this.handleFrame(frame),
+      ended: (reason) => this.handleClose(reason),
     })
-    this.wire.raw(MAGIC)
-    this.wire.send('hello', 0, undefined, introductionBytes(own))
+    this.wire.writeRaw(MAGIC)
+    this.wire.send('hello', 0, undefined, encodeRpcHandshake(handshake))
   }
 
   /** Whether no calls are in flight. */
@@ -59,16 +64,16 @@ export class ClientConnection {
 
   ask(method: string, body: Uint8Array, timeout: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      const call = this.nextCall()
-      this.begin(call, {
-        until: monotonic() + timeout,
+      const call = this.nextCallId()
+      this.startCall(call, {
+        deadline: monotonic() + timeout,
         frame: ({ kind, head, body: answer }) => {
           if (kind === 'answer') resolve(answer)
-          else reject(refusalIn(head, answer))
+          else reject(decodeRpcRejection(head, answer))
           return true
         },
         fail: reject,
-        late: () =>
+        onTimeout: () =>
           reject(new RpcError('timeout', `no response to ${method} within ${timeout} ms`)),
       })
       this.wire.send('ask', call, Buffer.from(method), body)
@@ -84,96 +89,96 @@ export class ClientConnection {
     body: Uint8Array,
     from: Uint8Array,
     timeout: number,
-  ): AsyncGenerator<Piece, void, undefined> {
-    const call = this.nextCall()
+  ): AsyncGenerator<StreamChunk, void, undefined> {
+    const call = this.nextCallId()
     const stream = new IncomingStream((credit) =>
-      this.wire.send('credit', call, creditBytes(credit)),
+      this.wire.send('credit', call, encodeCredit(credit)),
     )
-    this.begin(call, stream)
-    this.wire.send('open', call, openingBytes(method, from), body)
-    yield* stream.pieces(timeout)
+    this.startCall(call, stream)
+    this.wire.send('open', call, encodeStreamOpen(method, from), body)
+    yield* stream.readChunks(timeout)
   }
 
   /** Closes the connection once all in-flight calls have finished. */
-  retire(): void {
+  closeWhenIdle(): void {
     this.calls.retire()
   }
 
-  close(why: RpcError): void {
-    this.denied ??= why
+  close(reason: RpcError): void {
+    this.closeReason ??= reason
     this.wire.drop()
-    this.calls.failAll(why)
+    this.calls.failAll(reason)
   }
 
   /**
    * Call IDs have 32 bits and wrap around, which takes only days on a busy connection. ID 0 is
    * reserved for the connection itself.
    */
-  private nextCall(): number {
-    return (this.last = (this.last % 0xffff_ffff) + 1)
+  private nextCallId(): number {
+    return (this.lastCallId = (this.lastCallId % 0xffff_ffff) + 1)
   }
 
-  private begin(number: number, call: FramedCall): void {
+  private startCall(number: number, call: FramedCall): void {
     if (this.wire.ended)
-      call.fail(this.denied ?? new RpcError('broken', 'the connection is closed'))
-    else this.calls.begin(number, call)
+      call.fail(this.closeReason ?? new RpcError('broken', 'the connection is closed'))
+    else this.calls.add(number, call)
   }
 
-  private hear(frame: Frame): void {
+  private handleFrame(frame: Frame): void {
     switch (frame.kind) {
       case 'welcome':
         this.welcomed = true
         return
       case 'deny':
-        this.close(denial(frame))
+        this.close(decodeDenial(frame))
         return
       default:
         if (this.calls.get(frame.call)?.frame(frame) === true) this.calls.finish(frame.call)
     }
   }
 
-  private end(why: WireEnding): void {
-    this.calls.failAll(this.denied ?? endingError(why, this.welcomed))
+  private handleClose(reason: RpcCloseReason): void {
+    this.calls.failAll(this.closeReason ?? createCloseError(reason, this.welcomed))
     this.listener.ended()
   }
 }
 
-function denial({ head, body }: Frame): RpcError {
-  return new RpcError(NO_ROOM.equals(head) ? 'refused' : 'foreign', textOf(body))
+function decodeDenial({ head, body }: Frame): RpcError {
+  return new RpcError(DENY_CONNECTION_LIMIT.equals(head) ? 'refused' : 'foreign', decodeUtf8(body))
 }
 
 /** An agent without --kv treats the handshake as malformed input and closes the connection. */
-const UNWELCOME =
+const HANDSHAKE_CLOSED_MESSAGE =
   'the peer closed the connection during the handshake: it has stopped, or runs without the key-value store'
 
-function endingError(why: WireEnding, welcomed: boolean): RpcError {
-  if (why === 'refused') return new RpcError('unreachable', 'connection refused')
-  if (why === 'lost' && !welcomed) return new RpcError('unreachable', UNWELCOME)
+function createCloseError(reason: RpcCloseReason, welcomed: boolean): RpcError {
+  if (reason === 'refused') return new RpcError('unreachable', 'connection refused')
+  if (reason === 'lost' && !welcomed) return new RpcError('unreachable', HANDSHAKE_CLOSED_MESSAGE)
   return new RpcError(
     'broken',
-    why === 'lost' ? 'connection lost' : `received an invalid frame (${why})`,
+    reason === 'lost' ? 'connection lost' : `received an invalid frame (${reason})`,
   )
 }
 
-function openingBytes(method: string, from: Uint8Array): Uint8Array {
+function encodeStreamOpen(method: string, from: Uint8Array): Uint8Array {
   const name = Buffer.from(method)
   return Buffer.concat([Uint8Array.of(name.length >>> 8, name.length), name, from])
 }
 
-function creditBytes(credit: number): Uint8Array {
+function encodeCredit(credit: number): Uint8Array {
   const bytes = Buffer.allocUnsafe(4)
   bytes.writeUInt32BE(credit, 0)
   return bytes
 }
 
-function textOf(bytes: Uint8Array): string {
+function decodeUtf8(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString()
 }
 
 /** Credit is granted in batches of this size, to avoid a credit frame for every chunk. */
-const PORTION = CREDIT_BYTES / 8
+const CREDIT_GRANT_BYTES = STREAM_WINDOW_BYTES / 8
 
-interface Ending {
+interface StreamEnd {
   readonly error: RpcError | undefined
 }
 
@@ -182,15 +187,15 @@ interface Ending {
  * buffered here, and reading them grants the sender new credit.
  */
 class IncomingStream {
-  private readonly credit: (bytes: number) => void
-  /** Bounded by `CREDIT_BYTES` plus one chunk. */
-  private readonly waiting: Piece[] = []
-  private owed = 0
-  private ending: Ending | undefined
+  private readonly sendCredit: (bytes: number) => void
+  /** Bounded by `STREAM_WINDOW_BYTES` plus one chunk. */
+  private readonly unreadChunks: StreamChunk[] = []
+  private ungrantedBytes = 0
+  private ending: StreamEnd | undefined
   private wake: () => void = () => undefined
 
   constructor(credit: (bytes: number) => void) {
-    this.credit = credit
+    this.sendCredit = credit
   }
 
   /**
@@ -198,9 +203,9 @@ class IncomingStream {
    * @returns whether the stream is finished
    */
   frame({ kind, head, body }: Frame): boolean {
-    if (kind === 'piece') this.waiting.push({ position: head, bytes: body })
+    if (kind === 'piece') this.unreadChunks.push({ position: head, bytes: body })
     else if (kind === 'end') this.ending = { error: undefined }
-    else this.ending = { error: refusalIn(head, body) }
+    else this.ending = { error: decodeRpcRejection(head, body) }
     this.wake()
     return this.ending !== undefined
   }
@@ -214,26 +219,26 @@ class IncomingStream {
    * Yields chunks as they arrive.
    * @param timeout the longest wait for a chunk, in milliseconds
    */
-  async *pieces(timeout: number): AsyncGenerator<Piece, void, undefined> {
+  async *readChunks(timeout: number): AsyncGenerator<StreamChunk, void, undefined> {
     for (;;) {
-      const piece = this.waiting.shift()
-      if (piece !== undefined) {
-        this.owe(piece.bytes.length)
-        yield piece
-      } else if (this.ending === undefined) await this.news(timeout)
+      const chunk = this.unreadChunks.shift()
+      if (chunk !== undefined) {
+        this.returnCredit(chunk.bytes.length)
+        yield chunk
+      } else if (this.ending === undefined) await this.waitForFrame(timeout)
       else if (this.ending.error === undefined) return
       else throw this.ending.error
     }
   }
 
-  private owe(bytes: number): void {
-    this.owed += bytes
-    if (this.owed < PORTION || this.ending !== undefined) return
-    this.credit(this.owed)
-    this.owed = 0
+  private returnCredit(bytes: number): void {
+    this.ungrantedBytes += bytes
+    if (this.ungrantedBytes < CREDIT_GRANT_BYTES || this.ending !== undefined) return
+    this.sendCredit(this.ungrantedBytes)
+    this.ungrantedBytes = 0
   }
 
-  private news(timeout: number): Promise<void> {
+  private waitForFrame(timeout: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
         () => reject(new RpcError('timeout', `no stream chunk within ${timeout} ms`)),

@@ -6,22 +6,28 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { successor, type Change, type Engine, type Entry, type Span } from '../../rows/storage.js'
-import { errorText } from '../../base/thrown.js'
+import {
+  successorKey,
+  type Change,
+  type Engine,
+  type Entry,
+  type Span,
+} from '../../rows/storage.js'
+import { errorMessage } from '../../base/error-details.js'
 import { FrameReader } from '../net/frames.js'
 
 /** How long to wait for an engine that is started together with the agent. */
-const START = 10_000
+const STARTUP_TIMEOUT_MS = 10_000
 /** The maximum message size, excluding the four-byte length prefix. */
-export const MESSAGE_BYTES = 32 * 1024 * 1024
+export const MAX_ENGINE_MESSAGE_BYTES = 32 * 1024 * 1024
 /**
  * Twice the documented limit, because some engines return a hundred rows at a time regardless of
  * their size.
  */
-const ANSWER_BYTES = 2 * MESSAGE_BYTES
-const AGAIN = 200
+const MAX_RESPONSE_BYTES = 2 * MAX_ENGINE_MESSAGE_BYTES
+const RETRY_DELAY_MS = 200
 
-interface Waiting {
+interface PendingCall {
   readonly resolve: (answer: readonly FrameField[]) => void
   readonly reject: (error: Error) => void
 }
@@ -36,29 +42,29 @@ export class SocketEngine implements Engine {
 
   /**
    * Connects to the engine, retrying until it is listening.
-   * @param patience how long to retry, in milliseconds
+   * @param timeoutMs how long to retry, in milliseconds
    * @throws the error of the last attempt
    */
-  static async open(path: string, patience = START): Promise<SocketEngine> {
+  static async open(path: string, timeoutMs = STARTUP_TIMEOUT_MS): Promise<SocketEngine> {
     const engine = new SocketEngine(path)
-    for (let left = patience; ; left -= AGAIN) {
+    for (let left = timeoutMs; ; left -= RETRY_DELAY_MS) {
       try {
-        await engine.connected()
+        await engine.getConnection()
         return engine
       } catch (error) {
         if (left <= 0) throw error
-        await sleep(AGAIN)
+        await sleep(RETRY_DELAY_MS)
       }
     }
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | null> {
-    const [value = null] = await this.ask('get', [key])
+    const [value = null] = await this.call('get', [key])
     return value
   }
 
   async write(changes: readonly Change[]): Promise<void> {
-    await this.ask(
+    await this.call(
       'write',
       changes.flatMap(({ key, value }) => [key, value]),
     )
@@ -69,16 +75,16 @@ export class SocketEngine implements Engine {
    */
   async *scan({ from, to }: Span): AsyncIterable<readonly Entry[]> {
     for (let next = from; ;) {
-      const entries = entriesOf(await this.ask('scan', [next, to]))
+      const entries = decodeEntries(await this.call('scan', [next, to]))
       const last = entries.at(-1)
       if (last === undefined) return
       yield entries
-      next = successor(last.key)
+      next = successorKey(last.key)
     }
   }
 
   async drop({ from, to }: Span): Promise<void> {
-    await this.ask('drop', [from, to])
+    await this.call('drop', [from, to])
   }
 
   async close(): Promise<void> {
@@ -86,16 +92,16 @@ export class SocketEngine implements Engine {
     connection?.close()
   }
 
-  private async ask(call: string, fields: readonly FrameField[]): Promise<readonly FrameField[]> {
-    const message = messageBytes([Buffer.from(call), ...fields])
-    const connection = await this.connected()
-    const [status, ...results] = await connection.ask(message)
-    const said = textOf(status)
-    if (said === 'ok') return results
-    throw Object.assign(new Error(textOf(results[0]) || said), { trouble: said })
+  private async call(call: string, fields: readonly FrameField[]): Promise<readonly FrameField[]> {
+    const message = encodeEngineMessage([Buffer.from(call), ...fields])
+    const connection = await this.getConnection()
+    const [status, ...results] = await connection.request(message)
+    const statusText = decodeText(status)
+    if (statusText === 'ok') return results
+    throw Object.assign(new Error(decodeText(results[0]) || statusText), { trouble: statusText })
   }
 
-  private connected(): Promise<Connection> {
+  private getConnection(): Promise<Connection> {
     this.connection ??= Connection.open(this.path, () => (this.connection = undefined))
     return this.connection
   }
@@ -103,38 +109,38 @@ export class SocketEngine implements Engine {
 
 class Connection {
   private readonly socket: Socket
-  private readonly frames = new FrameReader(ANSWER_BYTES)
+  private readonly frames = new FrameReader(MAX_RESPONSE_BYTES)
   /** Calls awaiting a response, oldest first; bounded by the callers. */
-  private readonly waiting: Waiting[] = []
+  private readonly pendingCalls: PendingCall[] = []
 
   private constructor(socket: Socket) {
     this.socket = socket
-    socket.on('data', (piece: Buffer) => this.take(piece))
+    socket.on('data', (chunk: Buffer) => this.receive(chunk))
   }
 
-  /** @param over called when the connection closes or cannot be established */
-  static async open(path: string, over: () => void): Promise<Connection> {
+  /** @param onClose called when the connection closes or cannot be established */
+  static async open(path: string, onClose: () => void): Promise<Connection> {
     const socket = connect({ path })
     try {
       await once(socket, 'connect')
     } catch (error) {
-      over()
+      onClose()
       throw error
     }
     const connection = new Connection(socket)
-    let why = 'it closed the connection'
-    socket.on('error', (error) => (why = errorText(error)))
+    let reason = 'it closed the connection'
+    socket.on('error', (error) => (reason = errorMessage(error)))
     socket.on('close', () => {
-      over()
-      for (const { reject } of connection.waiting.splice(0)) reject(new Error(why))
+      onClose()
+      for (const { reject } of connection.pendingCalls.splice(0)) reject(new Error(reason))
     })
     return connection
   }
 
-  ask(message: Buffer): Promise<readonly FrameField[]> {
+  request(message: Buffer): Promise<readonly FrameField[]> {
     return new Promise((resolve, reject) => {
       if (this.socket.destroyed) return reject(new Error('the connection is closed'))
-      this.waiting.push({ resolve, reject })
+      this.pendingCalls.push({ resolve, reject })
       this.socket.write(message)
     })
   }
@@ -146,15 +152,16 @@ class Connection {
     this.socket.destroy()
   }
 
-  private take(piece: Buffer): void {
-    const frames = this.frames.push(piece)
-    if (frames === 'oversized') return this.refuse(`its response exceeds ${ANSWER_BYTES} bytes`)
+  private receive(chunk: Buffer): void {
+    const frames = this.frames.push(chunk)
+    if (frames === 'oversized')
+      return this.abort(`its response exceeds ${MAX_RESPONSE_BYTES} bytes`)
     for (const frame of frames) {
-      const fields = fieldsIn(frame)
-      const first = this.waiting.shift()
+      const fields = decodeEngineMessage(frame)
+      const first = this.pendingCalls.shift()
       if (fields === undefined || first === undefined) {
-        if (first !== undefined) this.waiting.unshift(first)
-        return this.refuse(
+        if (first !== undefined) this.pendingCalls.unshift(first)
+        return this.abort(
           first ? 'its response is malformed' : 'it sent a response without a request',
         )
       }
@@ -162,12 +169,12 @@ class Connection {
     }
   }
 
-  private refuse(why: string): void {
-    this.socket.destroy(new Error(why))
+  private abort(reason: string): void {
+    this.socket.destroy(new Error(reason))
   }
 }
 
-function entriesOf(fields: readonly FrameField[]): Entry[] {
+function decodeEntries(fields: readonly FrameField[]): Entry[] {
   return Array.from({ length: Math.ceil(fields.length / 2) }, (_, i) => {
     const [key, value] = [fields[2 * i], fields[2 * i + 1]]
     if (key && value) return { key, value }
@@ -175,11 +182,11 @@ function entriesOf(fields: readonly FrameField[]): Entry[] {
   })
 }
 
-function textOf(field: FrameField | undefined): string {
+function decodeText(field: FrameField | undefined): string {
   return field ? Buffer.from(field).toString() : ''
 }
 
-const SIZE = 4
+const LENGTH_PREFIX_BYTES = 4
 
 // A message is a list of fields, each either bytes or null. The format is simple to implement in
 // any language; docs/engines.md has an example.
@@ -187,9 +194,9 @@ const SIZE = 4
 export type FrameField = Uint8Array | null
 
 /** Encodes a message with its length prefix. */
-export function messageBytes(fields: readonly FrameField[]): Buffer {
-  const size = fields.reduce((sum, field) => sum + SIZE + (field?.length ?? 0), 0)
-  const bytes = Buffer.allocUnsafe(SIZE + size)
+export function encodeEngineMessage(fields: readonly FrameField[]): Buffer {
+  const size = fields.reduce((sum, field) => sum + LENGTH_PREFIX_BYTES + (field?.length ?? 0), 0)
+  const bytes = Buffer.allocUnsafe(LENGTH_PREFIX_BYTES + size)
   let at = bytes.writeUInt32BE(size, 0)
   for (const field of fields) {
     at = bytes.writeInt32BE(field?.length ?? -1, at)
@@ -201,13 +208,13 @@ export function messageBytes(fields: readonly FrameField[]): Buffer {
 }
 
 /** Decodes a message whose length prefix has been removed. Returns undefined if it is malformed. */
-export function fieldsIn(message: Uint8Array): readonly FrameField[] | undefined {
+export function decodeEngineMessage(message: Uint8Array): readonly FrameField[] | undefined {
   const bytes = Buffer.from(message.buffer, message.byteOffset, message.length)
   const fields: FrameField[] = []
   for (let at = 0; at < bytes.length;) {
-    if (at + SIZE > bytes.length) return undefined
+    if (at + LENGTH_PREFIX_BYTES > bytes.length) return undefined
     const length = bytes.readInt32BE(at)
-    at += SIZE
+    at += LENGTH_PREFIX_BYTES
     if (length < -1 || length > bytes.length - at) return undefined
     fields.push(length === -1 ? null : bytes.subarray(at, at + length))
     at += Math.max(0, length)

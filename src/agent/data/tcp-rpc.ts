@@ -7,27 +7,27 @@
 import type { Socket } from 'node:net'
 import type { Address, Millis } from '../../base/machine.js'
 import { RpcError } from '../../base/rpc.js'
-import type { CallOptions, Piece, Rpc, Service } from '../../base/rpc.js'
+import type { CallOptions, StreamChunk, Rpc, Service } from '../../base/rpc.js'
 import { machineClock } from '../system/clock.js'
-import { Seats } from '../net/seats.js'
-import { STALE } from '../net/shield.js'
-import { resumed } from '../../base/resumed.js'
+import { ConnectionLimiter } from '../net/connection-limiter.js'
+import { STALE_SOCKET_EVENT } from '../net/transport-cipher.js'
+import { openResumableStream } from '../../base/resumable-stream.js'
 import { ServerConnection } from './rpc-server.js'
 import { ClientConnection } from './rpc-client.js'
-import type { Introduction } from './rpc-hello.js'
-import { MAGIC } from './rpc-hello.js'
-import type { Traffic } from './rpc-wire.js'
+import type { RpcHandshake } from './rpc-handshake.js'
+import { MAGIC } from './rpc-handshake.js'
+import type { Traffic } from './rpc-socket.js'
 
 /**
  * Enough for two lanes to each node of a 1,000-node cluster. At the limit, opening a connection
  * closes an idle one.
  */
-const PEERS = 2048
+const MAX_REQUEST_CONNECTIONS = 2048
 /**
  * A 1,000-node cluster needs two per node, plus some for streaming. At the limit, a new connection
  * evicts one that has not completed its handshake, or is rejected.
  */
-export const ANSWERED = 4096
+export const MAX_INBOUND_RPC_CONNECTIONS = 4096
 
 /** Connection settings and limits of a `TcpRpc`. */
 export interface RpcOptions {
@@ -35,10 +35,10 @@ export interface RpcOptions {
    * Returns this node's identity. Called for each connection, because the node may have joined a
    * ring since the last one.
    */
-  readonly introduce: () => Introduction
+  readonly introduce: () => RpcHandshake
   /** Starts connecting to a peer. */
   readonly dial: (to: Address) => Socket
-  /** The maximum number of inbound connections. Defaults to `ANSWERED`. */
+  /** The maximum number of inbound connections. Defaults to `MAX_INBOUND_RPC_CONNECTIONS`. */
   readonly most?: number
 }
 
@@ -47,19 +47,21 @@ export class TcpRpc implements Rpc {
   readonly traffic: Traffic = { bytesIn: 0, bytesOut: 0, junk: 0 }
   private readonly options: RpcOptions
   private service: Service | undefined
-  /** Outbound request connections by peer and lane, oldest first; at most `PEERS`. */
-  private readonly forQuestions = new Map<string, ClientConnection>()
-  /** All outbound connections; bounded by `PEERS` plus the open streams. */
+  /** Outbound request connections by peer and lane, oldest first; at most `MAX_REQUEST_CONNECTIONS`. */
+  private readonly requestConnections = new Map<string, ClientConnection>()
+  /** All outbound connections; bounded by `MAX_REQUEST_CONNECTIONS` plus the open streams. */
   private readonly clients = new Set<ClientConnection>()
   /**
    * Inbound connections. Each counts as idle, and so can be evicted, until its handshake completes.
    */
-  private readonly servers: Seats<ServerConnection>
+  private readonly servers: ConnectionLimiter<ServerConnection>
   private closed = false
 
   constructor(options: RpcOptions) {
     this.options = options
-    this.servers = new Seats(options.most ?? ANSWERED, (server) => server.drop())
+    this.servers = new ConnectionLimiter(options.most ?? MAX_INBOUND_RPC_CONNECTIONS, (server) =>
+      server.drop(),
+    )
   }
 
   serve(service: Service): void {
@@ -89,11 +91,11 @@ export class TcpRpc implements Rpc {
       introduce: this.options.introduce,
       service: () => this.service,
       traffic: this.traffic,
-      introduced: () => this.servers.turn(server, 'busy'),
-      ended: () => this.servers.leave(server),
+      onHandshake: () => this.servers.setState(server, 'busy'),
+      ended: () => this.servers.remove(server),
     })
-    if (!this.servers.take(server)) server.turnAway(this.crowded)
-    else if (first !== undefined) server.take(first)
+    if (!this.servers.admit(server)) server.rejectOverLimit(this.connectionLimitMessage)
+    else if (first !== undefined) server.receive(first)
   }
 
   async ask(
@@ -102,7 +104,7 @@ export class TcpRpc implements Rpc {
     body: Uint8Array,
     { timeout, lane = '' }: CallOptions,
   ): Promise<Uint8Array> {
-    return await this.clientTo(to, lane).ask(method, body, timeout)
+    return await this.getRequestConnection(to, lane).ask(method, body, timeout)
   }
 
   open(
@@ -110,40 +112,44 @@ export class TcpRpc implements Rpc {
     method: string,
     body: Uint8Array,
     { timeout }: CallOptions,
-  ): AsyncGenerator<Piece, void, undefined> {
-    return resumed((from) => this.pieces(to, method, body, from, timeout), timeout, machineClock)
+  ): AsyncGenerator<StreamChunk, void, undefined> {
+    return openResumableStream(
+      (from) => this.openStreamConnection(to, method, body, from, timeout),
+      timeout,
+      machineClock,
+    )
   }
 
   close(): Promise<void> {
     this.closed = true
-    for (const client of this.clients) client.close(closed())
-    this.servers.endAll()
+    for (const client of this.clients) client.close(createClosedError())
+    this.servers.closeAll()
     return Promise.resolve()
   }
 
   /** Reads a stream over a dedicated connection. */
-  private async *pieces(
-    ...[to, ...question]: readonly [Address, string, Uint8Array, Uint8Array, Millis]
-  ): AsyncGenerator<Piece, void, undefined> {
+  private async *openStreamConnection(
+    ...[to, ...request]: readonly [Address, string, Uint8Array, Uint8Array, Millis]
+  ): AsyncGenerator<StreamChunk, void, undefined> {
     const client = this.dial(to)
     try {
-      yield* client.open(...question)
+      yield* client.open(...request)
     } finally {
-      client.close(closed())
+      client.close(createClosedError())
     }
   }
 
-  private get crowded(): string {
-    return `this node has reached its limit of ${this.servers.taken} incoming connections`
+  private get connectionLimitMessage(): string {
+    return `this node has reached its limit of ${this.servers.size} incoming connections`
   }
 
-  private clientTo(to: Address, lane: string): ClientConnection {
+  private getRequestConnection(to: Address, lane: string): ClientConnection {
     const key = `${to} ${lane}`
-    const held = this.forQuestions.get(key)
-    if (held !== undefined) return held
-    this.makeRoom()
+    const existing = this.requestConnections.get(key)
+    if (existing !== undefined) return existing
+    this.evictIdleIfFull()
     const client = this.dial(to, key)
-    this.forQuestions.set(key, client)
+    this.requestConnections.set(key, client)
     return client
   }
 
@@ -152,24 +158,24 @@ export class TcpRpc implements Rpc {
    * @param key the connection's key in the request pool; empty for a stream
    */
   private dial(to: Address, key = ''): ClientConnection {
-    if (this.closed) throw closed()
+    if (this.closed) throw createClosedError()
     const { dial, introduce } = this.options
     const socket = dial(to)
     // New requests get a new connection. In-flight requests finish on the old one, each under its
     // own deadline.
     const replace = (): void => {
-      if (this.forget(key, client)) client.retire()
+      if (this.removeFromPool(key, client)) client.closeWhenIdle()
     }
     const client = new ClientConnection(socket, introduce(), this.traffic, {
       silent: replace,
       ended: () => {
         this.clients.delete(client)
-        this.forget(key, client)
+        this.removeFromPool(key, client)
       },
     })
     this.clients.add(client)
     // Emitted when the connection's encryption keys are outdated.
-    socket.once(STALE, replace)
+    socket.once(STALE_SOCKET_EVENT, replace)
     return client
   }
 
@@ -177,21 +183,21 @@ export class TcpRpc implements Rpc {
    * Stops new requests from using a connection.
    * @returns whether it was in the request pool
    */
-  private forget(key: string, client: ClientConnection): boolean {
-    return this.forQuestions.get(key) === client && this.forQuestions.delete(key)
+  private removeFromPool(key: string, client: ClientConnection): boolean {
+    return this.requestConnections.get(key) === client && this.requestConnections.delete(key)
   }
 
-  private makeRoom(): void {
-    if (this.forQuestions.size < PEERS) return
-    for (const [key, client] of this.forQuestions) {
+  private evictIdleIfFull(): void {
+    if (this.requestConnections.size < MAX_REQUEST_CONNECTIONS) return
+    for (const [key, client] of this.requestConnections) {
       if (!client.idle) continue
-      this.forQuestions.delete(key)
-      client.close(closed())
+      this.requestConnections.delete(key)
+      client.close(createClosedError())
       return
     }
   }
 }
 
-function closed(): RpcError {
+function createClosedError(): RpcError {
   return new RpcError('closed', 'the RPC endpoint is closed')
 }

@@ -11,7 +11,7 @@
 import { constants, open, readFile, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { PRIVATE_FILE } from './private-files.js'
+import { PRIVATE_FILE_MODE } from './private-files.js'
 
 /** In the directory of the database, so that it is copied and deleted together with it. */
 export const COMMIT_COUNTER_FILE = 'COMMITTED'
@@ -57,7 +57,7 @@ export class CommitCounter {
     bytes.set(this.origin, NUMBER_BYTES)
     bytes.writeUInt32BE(crc32(bytes.subarray(0, BODY_BYTES)), BODY_BYTES)
     try {
-      this.file ??= await open(this.path, constants.O_WRONLY | constants.O_CREAT, PRIVATE_FILE)
+      this.file ??= await open(this.path, constants.O_WRONLY | constants.O_CREAT, PRIVATE_FILE_MODE)
       await this.file.write(bytes, 0, FILE_BYTES, 0)
     } catch {
       // The next batch tries again.

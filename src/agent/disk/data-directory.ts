@@ -8,80 +8,89 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
 import { command, msg, setting, type MessageText } from '../../base/message.js'
-import { say } from '../../base/advice.js'
-import { StorageError, type StorageTrouble } from '../../rows/storage.js'
+import { formatStep } from '../../base/advice.js'
+import { StorageError, type StorageErrorCode } from '../../rows/storage.js'
 import { NOTHING_RESTORED, restoreRing, type RestoredRing } from '../../cluster/durable-ring.js'
 import { describeFinding } from '../../cluster/reports/finding.js'
-import { FEATURES } from '../../cluster/record/features.js'
-import { keys, numberBytes, restore, type Restored } from '../../gossip/table/durable.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
-import { ownKeyring, startAnew } from '../configuration/come-back.js'
+import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
+import {
+  GOSSIP_STORAGE_KEYS,
+  encodeStoredNumber,
+  restoreGossipState,
+  type RestoredGossipState,
+} from '../../gossip/table/persisted-state.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
+import { getManagedKeyringPath, adviseFreshStart } from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'
-import { nameOf } from '../configuration/ring-place.js'
+import { getNodeName } from '../configuration/ring-placement.js'
 import { OperatorError } from '../failure.js'
 import { describeDiskError, diagnoseDiskFault, DISK_FAULTS } from './disk-fault.js'
-import { damagedLog, lacksCurrent } from './log-check.js'
+import { findCorruptLog, isCurrentFileMissing } from './log-check.js'
 import { COMMIT_COUNTER_FILE } from './commit-counter.js'
 import {
   checkLogTail,
-  isLossNoted,
-  muteAfterLoss,
-  noteLoss,
+  hasStateLossMarker,
+  stopVotingAfterLoss,
+  writeStateLossMarker,
   STATE_LOG_ZEROED,
   STATE_LOST,
 } from './lost-state.js'
-import { closeToOthers, PRIVATE_DIRECTORY, PRIVATE_FILE } from './private-files.js'
+import {
+  restrictDataDirPermissions,
+  PRIVATE_DIRECTORY_MODE,
+  PRIVATE_FILE_MODE,
+} from './private-files.js'
 import { StateDatabase } from './state-database.js'
-import { earlierIn } from './rows-directory.js'
+import { readStaleDiskMarker } from './rows-directory.js'
 import { repairLog } from './state-repair.js'
-import type { Database } from './store.js'
-import { readWitness, WITNESS_FORMAT, type Witness } from './witness.js'
+import type { Database } from './state-store.js'
+import { readNodeManifest, NODE_MANIFEST_FORMAT, type NodeManifest } from './node-manifest.js'
 
-export interface Opened {
+export interface OpenedDataDirectory {
   readonly database: Database
   /** Whether this call created the directory. If so, a failed start removes it again. */
-  readonly isMade: boolean
+  readonly wasCreated: boolean
   /** null if the directory is new. */
-  readonly restored: Restored | null
+  readonly restored: RestoredGossipState | null
   readonly restoredRing: RestoredRing
   /** The node manifest written by the previous start. */
-  readonly witness: Witness | undefined
+  readonly manifest: NodeManifest | undefined
   /**
    * Whether its acceptor state or its rows were found to be stale, as after a restore from a
    * backup.
    */
-  readonly isEarlier: boolean
+  readonly isStale: boolean
   /** Whether the state database has lost acknowledged writes. */
-  readonly hasLost: boolean
+  readonly hasLostWrites: boolean
   /** Whether the state log ended in zeros, which alone is no proof of a loss. */
   readonly hasZeroedTail: boolean
 }
 
 /** Returns empty state for an ephemeral agent, whose writes succeed without being stored. */
-export function openNothing(): Opened {
+export function openEphemeralState(): OpenedDataDirectory {
   const written = (): Promise<void> => Promise.resolve()
   return {
     database: { write: written, close: written },
-    isMade: false,
+    wasCreated: false,
     restored: null,
     restoredRing: NOTHING_RESTORED,
-    witness: undefined,
-    isEarlier: false,
-    hasLost: false,
+    manifest: undefined,
+    isStale: false,
+    hasLostWrites: false,
     hasZeroedTail: false,
   }
 }
 
 /** Used by callers that open a directory without the agent's settings. */
-const UNTOLD = { name: '', seeds: [], join: '', new: false }
+const DEFAULT_AGENT_SETTINGS = { name: '', seeds: [], join: '', new: false }
 
 /** The directory's contents differ from what an agent wrote. */
-class Damage extends Error {}
+class CorruptionError extends Error {}
 
 /**
  * Locks, verifies and loads a data directory, creating it if necessary.
  * @param warn called for problems that were repaired or tolerated
- * @param given the agent's settings, used for the recovery advice if the directory is corrupt
+ * @param agentSettings the agent's settings, used for the recovery advice if the directory is corrupt
  * @throws {OperatorError} codes data.locked, data.unwritable, data.damaged, data.foreign,
  *   data.newer
  */
@@ -89,48 +98,52 @@ export async function openDataDirectory(
   directory: string,
   cluster: string,
   warn: (text: MessageText) => void = () => undefined,
-  given?: Parameters<typeof startAnew>[0] & Pick<Configuration, 'name'>,
-): Promise<Opened> {
-  const state = join(directory, 'state')
-  const holder = join(directory, 'agent.pid')
-  const isMade = await makeDirectory(directory, state)
-  const witness = await readWitness(directory)
-  checkOwner(witness, directory, cluster)
-  await closeToOthers(directory, warn)
+  agentSettings?: Parameters<typeof adviseFreshStart>[0] & Pick<Configuration, 'name'>,
+): Promise<OpenedDataDirectory> {
+  const stateDirectory = join(directory, 'state')
+  const pidFile = join(directory, 'agent.pid')
+  const isMade = await makeDirectory(directory, stateDirectory)
+  const manifest = await readNodeManifest(directory)
+  checkOwner(manifest, directory, cluster)
+  await restrictDataDirPermissions(directory, warn)
   try {
-    await checkFiles(directory, state, warn)
-    const hasZeroedTail = await checkLogTail(directory, state)
-    const onLoss = (log: string): Promise<void> => noteLoss(directory, log)
-    const { database, stored, isRolledBack } = await StateDatabase.open(state, { onLoss })
+    await checkFiles(directory, stateDirectory, warn)
+    const hasZeroedTail = await checkLogTail(directory, stateDirectory)
+    const onLoss = (log: string): Promise<void> => writeStateLossMarker(directory, log)
+    const { database, stored, isRolledBack } = await StateDatabase.open(stateDirectory, { onLoss })
     try {
-      const hasLost = isRolledBack || isLossNoted(directory)
-      const found = restoredFrom(stored, directory, cluster)
-      const restored = hasLost ? recoverGeneration(found, witness) : found
-      checkMemory(witness, restored)
+      const hasLost = isRolledBack || hasStateLossMarker(directory)
+      const found = restoreNodeState(stored, directory, cluster)
+      const restored = hasLost ? recoverGeneration(found, manifest) : found
+      checkStateAgainstManifest(manifest, restored)
       const read = restoreRing(stored)
-      if (read.kind === 'damaged') throw new Damage(`the entry ${read.key} is malformed`)
-      checkFeatures(read.ring, directory)
-      if (isRolledBack) await noteLoss(directory, COMMIT_COUNTER_FILE)
+      if (read.kind === 'damaged') throw new CorruptionError(`the entry ${read.key} is malformed`)
+      checkFeatureLevel(read.ring, directory)
+      if (isRolledBack) await writeStateLossMarker(directory, COMMIT_COUNTER_FILE)
       if (restored !== null && restored !== found)
-        await database.write([{ key: keys.generation, bytes: numberBytes(restored.generation) }])
+        await database.write([
+          { key: GOSSIP_STORAGE_KEYS.generation, bytes: encodeStoredNumber(restored.generation) },
+        ])
       const ring = hasLost
-        ? await muteAfterLoss(directory, database, read.ring, restored?.hostId, witness)
+        ? await stopVotingAfterLoss(directory, database, read.ring, restored?.hostId, manifest)
         : read.ring
       const voting =
         hasLost && ring.muted ? ' This node no longer votes on the ring or on locks.' : ''
       const finding = hasLost ? STATE_LOST : STATE_LOG_ZEROED
       if (hasLost || hasZeroedTail)
         warn(msg`Data directory ${directory}: ${describeFinding(finding)}${voting}`)
-      await writeFile(holder, `${process.pid}\n`, { mode: PRIVATE_FILE })
+      await writeFile(pidFile, `${process.pid}\n`, { mode: PRIVATE_FILE_MODE })
       return {
-        database: heldBy(database, holder),
-        isMade,
+        database: withPidFileCleanup(database, pidFile),
+        wasCreated: isMade,
         restored,
         restoredRing: ring,
-        witness,
-        isEarlier:
-          ring.muted || ring.locks.status.muted || (await earlierIn(directory)) !== undefined,
-        hasLost,
+        manifest,
+        isStale:
+          ring.muted ||
+          ring.locks.status.muted ||
+          (await readStaleDiskMarker(directory)) !== undefined,
+        hasLostWrites: hasLost,
         hasZeroedTail,
       }
     } catch (error) {
@@ -138,19 +151,26 @@ export async function openDataDirectory(
       throw error
     }
   } catch (error) {
-    if (error instanceof Damage || isTrouble(error, 'damaged')) {
-      const keyring = witness?.ownKeys === true ? ownKeyring(directory) : ''
-      const told = given ?? { ...UNTOLD, dataDir: directory, keyring }
-      const former = { as: nameOf(told), ...(witness?.others && { others: witness.others }) }
-      const what = `is corrupt: ${errorText(error)}. No entry in it was modified.`
-      const anew = startAnew(told, former)
-      throw new OperatorError('data.damaged', `The data directory ${directory} ${what}`, anew)
+    if (error instanceof CorruptionError || hasStorageErrorCode(error, 'damaged')) {
+      const keyring = manifest?.ownKeys === true ? getManagedKeyringPath(directory) : ''
+      const settings = agentSettings ?? { ...DEFAULT_AGENT_SETTINGS, dataDir: directory, keyring }
+      const former = {
+        replaces: getNodeName(settings),
+        ...(manifest?.others && { peerAddresses: manifest.others }),
+      }
+      const what = `is corrupt: ${errorMessage(error)}. No entry in it was modified.`
+      const rebuildSteps = adviseFreshStart(settings, former)
+      throw new OperatorError(
+        'data.damaged',
+        `The data directory ${directory} ${what}`,
+        rebuildSteps,
+      )
     }
-    throw await known(error, directory, holder)
+    throw await toOperatorError(error, directory, pidFile)
   }
 }
 
-function isTrouble(error: unknown, trouble: StorageTrouble): boolean {
+function hasStorageErrorCode(error: unknown, trouble: StorageErrorCode): boolean {
   return error instanceof StorageError && error.trouble === trouble
 }
 
@@ -158,12 +178,12 @@ function isTrouble(error: unknown, trouble: StorageTrouble): boolean {
  * Creates the state directory.
  * @returns whether the data directory had to be created too
  */
-async function makeDirectory(directory: string, state: string): Promise<boolean> {
+async function makeDirectory(directory: string, stateDirectory: string): Promise<boolean> {
   try {
-    const first = await mkdir(state, { recursive: true, mode: PRIVATE_DIRECTORY })
-    return first !== undefined && resolve(first) !== resolve(state)
+    const first = await mkdir(stateDirectory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
+    return first !== undefined && resolve(first) !== resolve(stateDirectory)
   } catch (error) {
-    throw unwritable(directory, error)
+    throw createUnwritableError(directory, error)
   }
 }
 
@@ -173,13 +193,15 @@ async function makeDirectory(directory: string, state: string): Promise<boolean>
  */
 async function checkFiles(
   directory: string,
-  state: string,
+  stateDirectory: string,
   warn: (text: string) => void,
 ): Promise<void> {
-  if (await lacksCurrent(state)) throw new Damage('state/CURRENT is missing')
-  const log = await damagedLog(state, true)
+  if (await isCurrentFileMissing(stateDirectory))
+    throw new CorruptionError('state/CURRENT is missing')
+  const log = await findCorruptLog(stateDirectory, true)
   if (log === undefined) return
-  if (!(await repairLog(state, log))) throw new Damage(`state/${log} contains a corrupt record`)
+  if (!(await repairLog(stateDirectory, log)))
+    throw new CorruptionError(`state/${log} contains a corrupt record`)
   warn(
     `state/${log} in the data directory ${directory} contained a partial record from a ` +
       'failed write. The record was removed. ' +
@@ -188,21 +210,23 @@ async function checkFiles(
 }
 
 /** Checks the manifest's format and cluster before the database is touched. */
-function checkOwner(witness: Witness | undefined, directory: string, cluster: string): void {
-  if (witness === undefined) return
-  if (witness.format > WITNESS_FORMAT) throw newer(directory, `format version ${witness.format}`)
-  if (witness.cluster !== cluster) throw foreign(directory, witness.cluster, cluster)
+function checkOwner(manifest: NodeManifest | undefined, directory: string, cluster: string): void {
+  if (manifest === undefined) return
+  if (manifest.format > NODE_MANIFEST_FORMAT)
+    throw createNewerVersionError(directory, `format version ${manifest.format}`)
+  if (manifest.cluster !== cluster)
+    throw createWrongClusterError(directory, manifest.cluster, cluster)
 }
 
 /**
  * After a detected loss, takes the last generation from the manifest, so that the node can start.
  */
 function recoverGeneration(
-  restored: Restored | null,
-  witness: Witness | undefined,
-): Restored | null {
-  if (restored === null || witness?.hostId !== restored.hostId) return restored
-  const { generation } = witness
+  restored: RestoredGossipState | null,
+  manifest: NodeManifest | undefined,
+): RestoredGossipState | null {
+  if (restored === null || manifest?.hostId !== restored.hostId) return restored
+  const { generation } = manifest
   return generation > restored.generation ? { ...restored, generation } : restored
 }
 
@@ -210,57 +234,65 @@ function recoverGeneration(
  * Detects a database that is behind the manifest. A log truncated to nothing makes the directory
  * look new, or older than it was.
  */
-function checkMemory(witness: Witness | undefined, restored: Restored | null): void {
-  if (witness === undefined) return
+function checkStateAgainstManifest(
+  manifest: NodeManifest | undefined,
+  restored: RestoredGossipState | null,
+): void {
+  if (manifest === undefined) return
   const highest = Math.max(restored?.generation ?? 0, restored?.outrun ?? 0)
-  const same = restored?.hostId === witness.hostId && highest >= witness.generation
+  const same = restored?.hostId === manifest.hostId && highest >= manifest.generation
   if (!same)
-    throw new Damage(
-      `the state database is older than witness.json (generation ${witness.generation}), or belongs to another node`,
+    throw new CorruptionError(
+      `the state database is older than witness.json (generation ${manifest.generation}), or belongs to another node`,
     )
 }
 
 /** Rejects a ring whose feature level this version does not support. */
-function checkFeatures({ record }: RestoredRing, directory: string): void {
+function checkFeatureLevel({ record }: RestoredRing, directory: string): void {
   const used = record?.record.features ?? 0
-  if (used > FEATURES) throw newer(directory, `its ring is at feature level ${used}`)
+  if (used > MAX_FEATURE_LEVEL)
+    throw createNewerVersionError(directory, `its ring is at feature level ${used}`)
 }
 
-function restoredFrom(
+function restoreNodeState(
   found: ReadonlyMap<string, Uint8Array>,
   directory: string,
   cluster: string,
-): Restored | null {
-  const answer = restore(found, cluster)
-  switch (answer.kind) {
+): RestoredGossipState | null {
+  const result = restoreGossipState(found, cluster)
+  switch (result.kind) {
     case 'fresh':
       return null
     case 'restored':
-      return answer.restored
+      return result.restored
     case 'foreign':
-      throw foreign(directory, answer.cluster, cluster)
+      throw createWrongClusterError(directory, result.cluster, cluster)
     case 'newer':
-      throw newer(directory, `format version ${answer.format}`)
+      throw createNewerVersionError(directory, `format version ${result.format}`)
     case 'damaged':
-      throw new Damage(`the entry ${answer.key} is malformed`)
+      throw new CorruptionError(`the entry ${result.key} is malformed`)
   }
 }
 
 /** Wraps the database so that closing it also removes the PID file. */
-function heldBy(database: Database, holder: string): Database {
+function withPidFileCleanup(database: Database, pidFile: string): Database {
   return {
     write: (entries) => database.write(entries),
     close: async () => {
-      await rm(holder, { force: true })
+      await rm(pidFile, { force: true })
       await database.close()
     },
   }
 }
 
-async function known(error: unknown, directory: string, holder: string): Promise<OperatorError> {
+async function toOperatorError(
+  error: unknown,
+  directory: string,
+  pidFile: string,
+): Promise<OperatorError> {
   if (error instanceof OperatorError) return error
-  if (!isTrouble(error, 'locked')) return unwritable(directory, error)
-  const pid = (await readFile(holder, 'utf8').catch(() => '')).trim()
+  if (!hasStorageErrorCode(error, 'locked')) return createUnwritableError(directory, error)
+  const pid = (await readFile(pidFile, 'utf8').catch(() => '')).trim()
   const who = pid === '' ? 'another process' : `process ${pid}`
   return new OperatorError(
     'data.locked',
@@ -270,27 +302,31 @@ async function known(error: unknown, directory: string, holder: string): Promise
   )
 }
 
-function foreign(directory: string, theirs: string, cluster: string): OperatorError {
+function createWrongClusterError(
+  directory: string,
+  storedCluster: string,
+  cluster: string,
+): OperatorError {
   return new OperatorError(
     'data.foreign',
-    `The data directory ${directory} belongs to cluster ${theirs}, not ${cluster}.`,
-    msg`Start the agent with ${setting('cluster', theirs)}. To run a node of ${cluster} on this host, give it its own ${setting('dataDir')}.`,
+    `The data directory ${directory} belongs to cluster ${storedCluster}, not ${cluster}.`,
+    msg`Start the agent with ${setting('cluster', storedCluster)}. To run a node of ${cluster} on this host, give it its own ${setting('dataDir')}.`,
   )
 }
 
-function newer(directory: string, why: string): OperatorError {
+function createNewerVersionError(directory: string, reason: string): OperatorError {
   return new OperatorError(
     'data.newer',
-    `The data directory ${directory} was written by a newer version of murmur (${why}).`,
+    `The data directory ${directory} was written by a newer version of murmur (${reason}).`,
     'Run that version or a later one.',
   )
 }
 
-function unwritable(directory: string, error: unknown): OperatorError {
+function createUnwritableError(directory: string, error: unknown): OperatorError {
   return new OperatorError(
     'data.unwritable',
     `The data directory ${directory} cannot be used (${describeDiskError(error, directory)}).`,
-    cureFor(error, directory),
+    describeDataDirRemedy(error, directory),
     error,
   )
 }
@@ -299,19 +335,19 @@ function unwritable(directory: string, error: unknown): OperatorError {
  * Describes how to make the directory usable. It never suggests another directory, which would make
  * the agent a different node.
  */
-export function cureFor(error: unknown, directory: string): string {
+export function describeDataDirRemedy(error: unknown, directory: string): string {
   const fault = diagnoseDiskFault(error, directory)
   if (fault !== undefined) return `${DISK_FAULTS[fault].remedy}, then start the agent again.`
   if (
     errorCodes(error).some((code) => code === 'EACCES' || code === 'EPERM') &&
     existsSync(directory)
   )
-    return `${say({ do: 'run', argv: ['sudo', 'chown', '-R', userHere(), directory] })} Then start the agent again.`
+    return `${formatStep({ do: 'run', argv: ['sudo', 'chown', '-R', getCurrentUser(), directory] })} Then start the agent again.`
   return "Make sure that it is a directory that the agent's user can write to, then start the agent again."
 }
 
 /** Returns the process's user name, or its UID if it has no name, as in some containers. */
-function userHere(): string {
+function getCurrentUser(): string {
   try {
     return userInfo().username
   } catch {

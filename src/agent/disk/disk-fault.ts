@@ -5,7 +5,7 @@
  */
 import { accessSync, constants, existsSync, statfsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 
 export type DiskFault = 'no-inodes' | 'no-space' | 'read-only' | 'open-file-limit'
 
@@ -46,11 +46,11 @@ const MIN_FREE_INODES = 4
 /** XFS and ZFS derive their free inodes from free space, so a full disk shows none of either. */
 const MIN_FREE_BYTES = 1024 * 1024
 
-export function isFull(error: unknown): boolean {
+export function isDiskFullError(error: unknown): boolean {
   return matchesError(NO_SPACE, error)
 }
 
-export function isOutOfFiles(error: unknown): boolean {
+export function isOpenFileLimitError(error: unknown): boolean {
   return matchesError(OPEN_FILE_LIMIT, error)
 }
 
@@ -60,20 +60,20 @@ export function diagnoseDiskFault(
   directory: string,
   inspect = inspectFileSystem,
 ): DiskFault | undefined {
-  if (isOutOfFiles(error)) return 'open-file-limit'
+  if (isOpenFileLimitError(error)) return 'open-file-limit'
   if (matchesError(READ_ONLY, error)) return 'read-only'
   // Only these errors justify blocking calls: the disk has just responded with one of them.
-  if (!isFull(error) && !matchesError(NOT_FOUND, error)) return undefined
+  if (!isDiskFullError(error) && !matchesError(NOT_FOUND, error)) return undefined
   const { isReadOnly = false, freeInodes = Infinity, freeBytes = 0 } = inspect(directory) ?? {}
   if (isReadOnly) return 'read-only'
   if (freeInodes < MIN_FREE_INODES && freeBytes >= MIN_FREE_BYTES) return 'no-inodes'
-  return isFull(error) ? 'no-space' : undefined
+  return isDiskFullError(error) ? 'no-space' : undefined
 }
 
 /** The text of an error, preceded by its real cause if that is known. */
 export function describeDiskError(error: unknown, directory: string): string {
   const fault = diagnoseDiskFault(error, directory)
-  const text = errorText(error)
+  const text = errorMessage(error)
   return fault === undefined ? text : `${DISK_FAULTS[fault].cause}: ${text}`
 }
 
@@ -106,5 +106,5 @@ function isMountedReadOnly(path: string): boolean {
 }
 
 function matchesError(pattern: RegExp, error: unknown): boolean {
-  return pattern.test([...errorCodes(error), errorText(error)].join(' '))
+  return pattern.test([...errorCodes(error), errorMessage(error)].join(' '))
 }

@@ -11,13 +11,18 @@
 import { mkdir, open } from 'node:fs/promises'
 import type { ClassicLevel } from 'classic-level'
 import { StorageError, type Change } from '../../rows/storage.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
-import { diagnoseDiskFault, DISK_FAULTS, isOutOfFiles, type DiskFault } from './disk-fault.js'
-import { DiskReserve } from './free-room.js'
-import { damagedLog, lacksCurrent, zeroedLog } from './log-check.js'
-import { PRIVATE_DIRECTORY } from './private-files.js'
-import { PATIENCE } from './store.js'
+import {
+  diagnoseDiskFault,
+  DISK_FAULTS,
+  isOpenFileLimitError,
+  type DiskFault,
+} from './disk-fault.js'
+import { DiskReserve } from './free-space.js'
+import { findCorruptLog, isCurrentFileMissing, findLogWithZeroedHole } from './log-check.js'
+import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
+import { DISK_STALL_TIMEOUT_MS } from './state-store.js'
 
 export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>
 
@@ -33,9 +38,9 @@ export interface LevelOptions {
    * Called with the error if a read or write fails or the disk hangs, and with undefined after a
    * successful write or probe.
    */
-  readonly heard?: (trouble: StorageError | undefined) => void
+  readonly heard?: (failure: StorageError | undefined) => void
   /**
-   * Milliseconds after which a pending write is reported as a hung disk. Defaults to `PATIENCE`.
+   * Milliseconds after which a pending write is reported as a hung disk. Defaults to `DISK_STALL_TIMEOUT_MS`.
    */
   readonly patience?: number
   /**
@@ -48,23 +53,23 @@ export interface LevelOptions {
 }
 
 /** LevelDB needs spare space, because compaction writes new files before it deletes old ones. */
-const RESERVE = 64 * 1024 * 1024
+const DEFAULT_RESERVE_BYTES = 64 * 1024 * 1024
 
 /** Options passed through to LevelDB. */
-export interface Tuning {
+export interface LevelTuning {
   readonly writeBufferSize: number
   readonly cacheSize: number
   readonly blockSize: number
   readonly maxFileSize?: number
 }
 
-const TUNING: Tuning = {
+const DEFAULT_TUNING: LevelTuning = {
   writeBufferSize: 4 * 1024 * 1024,
   cacheSize: 4 * 1024 * 1024,
   blockSize: 16 * 1024,
 }
 
-export function bytesOf(changes: readonly Change[]): number {
+export function countChangeBytes(changes: readonly Change[]): number {
   return changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
 
@@ -85,33 +90,37 @@ export function writeBatch(level: LevelDatabase, changes: readonly Change[]): Pr
  * Performs a write.
  * @param doubtful whether the previous write failed, in which case it may still have been applied
  */
-type Work = (level: LevelDatabase, doubtful: boolean) => Promise<void>
+type WriteOperation = (level: LevelDatabase, lastWriteFailed: boolean) => Promise<void>
 
 export class LevelFile {
   readonly directory: string
   private readonly options: LevelOptions
-  private readonly room: DiskReserve
-  private readonly tuning: Tuning
+  private readonly diskReserve: DiskReserve
+  private readonly tuning: LevelTuning
   private current: Promise<LevelDatabase>
   /** Tail of the write queue. The next write waits for it. */
-  private last: Promise<void> = Promise.resolve()
+  private lastWrite: Promise<void> = Promise.resolve()
   /** Whether the database must be reopened before the next write, because a write failed. */
-  private broken = false
+  private needsReopen = false
   /** Stays set across a reopen, until a write succeeds. */
-  private doubtful = false
+  private lastWriteFailed = false
   /** Whether reopening the database failed. The next read or write retries. */
-  private lost = false
+  private reopenFailed = false
   private closed = false
 
   private constructor(
     directory: string,
     options: LevelOptions,
-    tuning: Tuning,
+    tuning: LevelTuning,
     level: LevelDatabase,
   ) {
     this.directory = directory
     this.options = options
-    this.room = new DiskReserve(directory, options.reserve ?? RESERVE, options.free)
+    this.diskReserve = new DiskReserve(
+      directory,
+      options.reserve ?? DEFAULT_RESERVE_BYTES,
+      options.free,
+    )
     this.tuning = tuning
     this.current = Promise.resolve(level)
   }
@@ -123,7 +132,7 @@ export class LevelFile {
   static async open(
     directory: string,
     options: LevelOptions = {},
-    tuning = TUNING,
+    tuning = DEFAULT_TUNING,
   ): Promise<LevelFile> {
     const { writeBuffer = tuning.writeBufferSize } = options
     const tuned = { ...tuning, writeBufferSize: writeBuffer }
@@ -131,15 +140,15 @@ export class LevelFile {
   }
 
   async read<T>(work: (level: LevelDatabase) => Promise<T>): Promise<T> {
-    this.check()
-    if (this.lost) this.openAnew()
+    this.assertOpen()
+    if (this.reopenFailed) this.reopen()
     const level = await this.current
     try {
       return await work(level)
     } catch (error) {
-      const trouble = this.known(error)
-      if (isOutOfFiles(error)) this.options.heard?.(trouble)
-      throw trouble
+      const failure = this.translateError(error)
+      if (isOpenFileLimitError(error)) this.options.heard?.(failure)
+      throw failure
     }
   }
 
@@ -148,15 +157,17 @@ export class LevelFile {
    * @param bytes the approximate size of the write
    * @param isFreeing whether the write frees space, in which case it may use the disk reserve
    */
-  write(bytes: number, work: Work, isFreeing = false): Promise<void> {
-    return this.inTurn(async () => this.writeNow(await this.ready(bytes, isFreeing), work))
+  write(bytes: number, work: WriteOperation, isFreeing = false): Promise<void> {
+    return this.runExclusive(async () =>
+      this.writeNow(await this.prepareForWrite(bytes, isFreeing), work),
+    )
   }
 
   /** Checks whether a write would succeed now, and reports that through `heard`. */
   async probe(): Promise<void> {
-    this.room.doubt()
-    await this.inTurn(async () => {
-      await this.ready(0)
+    this.diskReserve.forceNextCheck()
+    await this.runExclusive(async () => {
+      await this.prepareForWrite(0)
       await (await open(this.directory, 'r')).close()
     }).catch(() => undefined)
   }
@@ -164,91 +175,93 @@ export class LevelFile {
   async close(): Promise<void> {
     if (this.closed) return
     this.closed = true
-    await this.last
+    await this.lastWrite
     const level = await this.current.catch(() => undefined)
     await level?.close()
   }
 
   /** Runs writes one at a time, and reports each outcome through `heard`. */
-  private async inTurn(work: () => Promise<void>): Promise<void> {
-    this.check()
-    const { heard, patience = PATIENCE } = this.options
-    const done = this.last.then(work)
-    this.last = done.catch(() => undefined)
-    const timer = heard && setTimeout(() => heard(hanging(this.directory, patience)), patience)
+  private async runExclusive(work: () => Promise<void>): Promise<void> {
+    this.assertOpen()
+    const { heard: onWriteResult, patience: timeoutMs = DISK_STALL_TIMEOUT_MS } = this.options
+    const done = this.lastWrite.then(work)
+    this.lastWrite = done.catch(() => undefined)
+    const timer =
+      onWriteResult &&
+      setTimeout(() => onWriteResult(createDiskTimeoutError(this.directory, timeoutMs)), timeoutMs)
     timer?.unref()
     try {
       await done
-      if (!this.room.isShort) heard?.(undefined)
+      if (!this.diskReserve.isLow) onWriteResult?.(undefined)
     } catch (error) {
-      const trouble = this.known(error)
-      if (trouble.trouble !== 'closed') heard?.(trouble)
-      throw trouble
+      const failure = this.translateError(error)
+      if (failure.trouble !== 'closed') onWriteResult?.(failure)
+      throw failure
     } finally {
       clearTimeout(timer)
     }
   }
 
   /** Checks the free space and returns the database, reopening it first if necessary. */
-  private async ready(bytes: number, isFreeing = false): Promise<LevelDatabase> {
-    const why = await this.room.lacks(bytes, isFreeing)
-    if (why !== undefined) throw createFaultError(this.directory, 'no-space', why)
-    if (this.broken || this.lost) this.openAnew()
+  private async prepareForWrite(bytes: number, isFreeing = false): Promise<LevelDatabase> {
+    const reason = await this.diskReserve.checkSpace(bytes, isFreeing)
+    if (reason !== undefined) throw createFaultError(this.directory, 'no-space', reason)
+    if (this.needsReopen || this.reopenFailed) this.reopen()
     return this.current
   }
 
-  private async writeNow(level: LevelDatabase, work: Work): Promise<void> {
+  private async writeNow(level: LevelDatabase, work: WriteOperation): Promise<void> {
     try {
-      await work(level, this.doubtful)
-      this.doubtful = false
+      await work(level, this.lastWriteFailed)
+      this.lastWriteFailed = false
     } catch (error) {
-      this.broken = true
-      this.doubtful = true
+      this.needsReopen = true
+      this.lastWriteFailed = true
       // The failed write may be in LevelDB's log, and would become visible only after a reopen.
       // Reopen now, so that reads do not miss data that appears with the next write. Reopening
       // needs free space; without it, reads continue and the reopen is left to a later write.
-      this.room.doubt()
-      const lacking = await this.room.lacks(0).catch(() => undefined)
-      if (lacking === undefined) this.openAnew()
+      this.diskReserve.forceNextCheck()
+      const shortage = await this.diskReserve.checkSpace(0).catch(() => undefined)
+      if (shortage === undefined) this.reopen()
       throw error
     }
   }
 
   /** Reopens the database. Open scans fail. */
-  private openAnew(): void {
-    this.broken = false
-    this.lost = false
-    const former = this.current
-    this.current = former
+  private reopen(): void {
+    this.needsReopen = false
+    this.reopenFailed = false
+    const previous = this.current
+    this.current = previous
       .then(
         (level) => level.close(),
         () => undefined,
       )
       .then(() => openLevel(this.directory, this.tuning, this.options))
-    this.current.catch(() => (this.lost = true))
+    this.current.catch(() => (this.reopenFailed = true))
   }
 
-  private check(): void {
-    if (this.closed) throw this.known(undefined)
+  private assertOpen(): void {
+    if (this.closed) throw this.translateError(undefined)
   }
 
-  private known(error: unknown): StorageError {
+  private translateError(error: unknown): StorageError {
     const { closed, directory } = this
-    if (!closed) return storageError(directory, error)
+    if (!closed) return toStorageError(directory, error)
     return new StorageError('closed', `The store ${directory} is closed.`, 'Reopen it.')
   }
 }
 
 async function openLevel(
   directory: string,
-  tuning: Tuning,
+  tuning: LevelTuning,
   { onLoss, allowsZeroedTail = false }: LevelOptions,
 ): Promise<LevelDatabase> {
   const ClassicLevel = await loadLevel()
   try {
-    await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
+    await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
     await checkFiles(directory, allowsZeroedTail)
-    const zeroed = onLoss && (await zeroedLog(directory))
+    const zeroed = onLoss && (await findLogWithZeroedHole(directory))
     if (zeroed !== undefined) await onLoss?.(zeroed)
     const level: LevelDatabase = new ClassicLevel(directory, {
       keyEncoding: 'view',
@@ -259,7 +272,7 @@ async function openLevel(
     await level.open()
     return level
   } catch (error) {
-    throw storageError(directory, error)
+    throw toStorageError(directory, error)
   }
 }
 
@@ -271,10 +284,10 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
   try {
     return (await import('classic-level')).ClassicLevel
   } catch (error) {
-    const [why] = errorText(error).split('\n')
+    const [reason] = errorMessage(error).split('\n')
     throw new OperatorError(
       'data.unwritable',
-      `Cannot store data, because the package classic-level failed to load (${why}).`,
+      `Cannot store data, because the package classic-level failed to load (${reason}).`,
       'Reinstall murmur and its dependencies on this host.',
       error,
     )
@@ -286,14 +299,16 @@ async function loadLevel(): Promise<typeof ClassicLevel> {
  * @throws {StorageError} damaged
  */
 async function checkFiles(directory: string, allowsZeroedTail: boolean): Promise<void> {
-  if (await lacksCurrent(directory)) throw damaged(directory, 'CURRENT is missing')
-  const log = await damagedLog(directory, allowsZeroedTail)
-  if (log !== undefined) throw damaged(directory, `${log} contains a corrupt record`)
+  if (await isCurrentFileMissing(directory))
+    throw createCorruptStoreError(directory, 'CURRENT is missing')
+  const log = await findCorruptLog(directory, allowsZeroedTail)
+  if (log !== undefined)
+    throw createCorruptStoreError(directory, `${log} contains a corrupt record`)
 }
 
-export function storageError(directory: string, error: unknown): StorageError {
+export function toStorageError(directory: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error
-  const text = errorText(error)
+  const text = errorMessage(error)
   const codes = errorCodes(error)
   if (codes.includes('LEVEL_LOCKED')) {
     const what = `The store ${directory} is in use by another process.`
@@ -302,7 +317,7 @@ export function storageError(directory: string, error: unknown): StorageError {
   const fault = diagnoseDiskFault(error, directory)
   if (fault !== undefined) return createFaultError(directory, fault, text, error)
   if (codes.includes('LEVEL_CORRUPTION') || /corrupt|no such file|ldb: invalid/i.test(text))
-    return damaged(directory, text, error)
+    return createCorruptStoreError(directory, text, error)
   return new StorageError(
     'failed',
     `Cannot use the store ${directory} (${text}).`,
@@ -311,10 +326,10 @@ export function storageError(directory: string, error: unknown): StorageError {
   )
 }
 
-function hanging(directory: string, patience: number): StorageError {
+function createDiskTimeoutError(directory: string, timeoutMs: number): StorageError {
   return new StorageError(
     'failed',
-    `The disk of the store ${directory} has not responded for ${patience / 1000} s.`,
+    `The disk of the store ${directory} has not responded for ${timeoutMs / 1000} s.`,
     'Check that disk. The agent recovers as soon as it responds.',
   )
 }
@@ -334,7 +349,11 @@ function createFaultError(
   )
 }
 
-export function damaged(directory: string, what: string, error?: unknown): StorageError {
+export function createCorruptStoreError(
+  directory: string,
+  what: string,
+  error?: unknown,
+): StorageError {
   return new StorageError(
     'damaged',
     `The store ${directory} is corrupt: ${what}. It was not modified.`,

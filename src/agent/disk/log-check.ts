@@ -11,25 +11,25 @@ import { join } from 'node:path'
  * A file that poses as a corrupt log, placed in stores whose values have checksums. It stops builds
  * without checksum support from opening the store and treating the checksums as part of the values.
  */
-export const KEEP_OUT = 'written-by-a-later-murmur.log'
+export const DOWNGRADE_BLOCKER_FILE = 'written-by-a-later-murmur.log'
 
 /** The sizes of a block, and of the header (checksum, length and type) before each record. */
-export const BLOCK = 32768
-export const HEADER = 7
+export const LOG_BLOCK_BYTES = 32768
+export const LOG_HEADER_BYTES = 7
 
 /**
  * LevelDB's record types: a complete record, or a fragment of a record that spans several blocks.
  */
-export const FULL = 1
-export const FIRST = 2
-export const MIDDLE = 3
-export const LAST = 4
+export const FRAGMENT_FULL = 1
+export const FRAGMENT_FIRST = 2
+export const FRAGMENT_MIDDLE = 3
+export const FRAGMENT_LAST = 4
 
 /**
  * Whether a directory has LevelDB files but no `CURRENT`, which points to their manifest. LevelDB
  * would create an empty database there.
  */
-export async function lacksCurrent(directory: string): Promise<boolean> {
+export async function isCurrentFileMissing(directory: string): Promise<boolean> {
   const names = await readdir(directory)
   return !names.includes('CURRENT') && names.some((name) => /\.(log|ldb|sst)$/.test(name))
 }
@@ -39,13 +39,13 @@ export async function lacksCurrent(directory: string): Promise<boolean> {
  *
  * @param allowsZeroedTail whether a last record that ends in zeros counts as cut short
  */
-export function damagedLog(
+export function findCorruptLog(
   directory: string,
   allowsZeroedTail = false,
 ): Promise<string | undefined> {
-  return firstLog(
+  return findFirstLog(
     directory,
-    (log) => !isWholeLog(log) && !(allowsZeroedTail && findZeroedTail(log)),
+    (log) => !isIntactLog(log) && !(allowsZeroedTail && findZeroedTail(log)),
   )
 }
 
@@ -65,7 +65,7 @@ export async function findLogWithZeroedTail(
   directory: string,
 ): Promise<{ readonly log: string; readonly tail: ZeroedTail } | undefined> {
   let tail: ZeroedTail | undefined
-  const log = await firstLog(directory, (bytes) => (tail = findZeroedTail(bytes)) !== undefined)
+  const log = await findFirstLog(directory, (bytes) => (tail = findZeroedTail(bytes)) !== undefined)
   return log === undefined || tail === undefined ? undefined : { log, tail }
 }
 
@@ -76,24 +76,28 @@ export function findZeroedTail(log: Buffer): ZeroedTail | undefined {
   const zerosStart = log.findLastIndex((byte) => byte !== 0) + 1
   if (zerosStart <= intactEnd) return 'between-records'
   // A few bytes of a header, which may end in a zero by chance, are an ordinary torn write.
-  if (intactEnd + HEADER > log.length) return undefined
-  if (zerosStart < intactEnd + HEADER) return 'in-last-record'
+  if (intactEnd + LOG_HEADER_BYTES > log.length) return undefined
+  if (zerosStart < intactEnd + LOG_HEADER_BYTES) return 'in-last-record'
 
-  const recordEnd = intactEnd + HEADER + log.readUInt16LE(intactEnd + 4)
+  const recordEnd = intactEnd + LOG_HEADER_BYTES + log.readUInt16LE(intactEnd + 4)
   // Otherwise the record is corrupt in another way, or was merely cut off.
   if (zerosStart >= recordEnd || recordEnd > log.length) return undefined
   const type = log.readUInt8(intactEnd + 6)
-  const endsBatch = type === FULL || type === LAST
+  const endsBatch = type === FRAGMENT_FULL || type === FRAGMENT_LAST
   return endsBatch && recordEnd < log.length ? 'beyond-record' : 'in-last-record'
 }
 
 /** Returns the offset of the first record that is not intact, or the length of the log. */
 function findIntactEnd(log: Buffer): number {
   let offset = 0
-  for (let piece = pieceAt(log, 0); piece !== undefined; piece = pieceAt(log, offset)) {
-    offset += HEADER + piece.payload.length
-    const left = BLOCK - (offset % BLOCK)
-    if (left < HEADER) offset += left
+  for (
+    let fragment = readLogFragment(log, 0);
+    fragment !== undefined;
+    fragment = readLogFragment(log, offset)
+  ) {
+    offset += LOG_HEADER_BYTES + fragment.payload.length
+    const left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
+    if (left < LOG_HEADER_BYTES) offset += left
   }
   return offset
 }
@@ -102,33 +106,35 @@ function findIntactEnd(log: Buffer): number {
  * Returns the name of the first log in the directory that has records overwritten by zeros, if
  * there is one.
  */
-export function zeroedLog(directory: string): Promise<string | undefined> {
-  return firstLog(directory, hasHole)
+export function findLogWithZeroedHole(directory: string): Promise<string | undefined> {
+  return findFirstLog(directory, hasZeroedHole)
 }
 
-async function firstLog(
+async function findFirstLog(
   directory: string,
-  isMeant: (log: Buffer) => boolean,
+  predicate: (log: Buffer) => boolean,
 ): Promise<string | undefined> {
   const names = await readdir(directory).catch(() => [])
-  for (const name of names.filter((one) => one.endsWith('.log') && one !== KEEP_OUT).sort()) {
+  for (const name of names
+    .filter((one) => one.endsWith('.log') && one !== DOWNGRADE_BLOCKER_FILE)
+    .sort()) {
     // The log may have just been compacted away by the agent that holds the directory.
     const log = await readFile(join(directory, name)).catch(() => undefined)
-    if (log !== undefined && isMeant(log)) return name
+    if (log !== undefined && predicate(log)) return name
   }
   return undefined
 }
 
 /** Whether every record is intact. The last record may be truncated. */
-export function isWholeLog(log: Buffer): boolean {
+export function isIntactLog(log: Buffer): boolean {
   let offset = 0
   while (offset < log.length) {
-    const left = BLOCK - (offset % BLOCK)
-    if (left < HEADER) {
+    const left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
+    if (left < LOG_HEADER_BYTES) {
       offset += left
       continue
     }
-    if (offset + HEADER > log.length) return true
+    if (offset + LOG_HEADER_BYTES > log.length) return true
     const size = log.readUInt16LE(offset + 4)
     const type = log.readUInt8(offset + 6)
     if (type === 0 && size === 0) {
@@ -136,11 +142,11 @@ export function isWholeLog(log: Buffer): boolean {
       offset += left
       continue
     }
-    if (HEADER + size > left) return false
-    if (offset + HEADER + size > log.length) return !endsEarlier(log, offset)
-    const record = log.subarray(offset + 6, offset + HEADER + size)
-    if (checksumOf(record) !== log.readUInt32LE(offset)) return false
-    offset += HEADER + size
+    if (LOG_HEADER_BYTES + size > left) return false
+    if (offset + LOG_HEADER_BYTES + size > log.length) return !hasCorruptLength(log, offset)
+    const record = log.subarray(offset + 6, offset + LOG_HEADER_BYTES + size)
+    if (computeLogChecksum(record) !== log.readUInt32LE(offset)) return false
+    offset += LOG_HEADER_BYTES + size
   }
   return true
 }
@@ -150,10 +156,14 @@ export function isWholeLog(log: Buffer): boolean {
  * and skips the rest of their block. Without a later record, the zeros may just be a write
  * interrupted by a power loss.
  */
-function hasHole(log: Buffer): boolean {
-  for (let offset = firstZeros(log); offset < log.length; offset++) {
+function hasZeroedHole(log: Buffer): boolean {
+  for (let offset = findFirstZeroHeader(log); offset < log.length; offset++) {
     const type = log[offset + 6]
-    if ((type === FULL || type === FIRST) && pieceAt(log, offset) !== undefined) return true
+    if (
+      (type === FRAGMENT_FULL || type === FRAGMENT_FIRST) &&
+      readLogFragment(log, offset) !== undefined
+    )
+      return true
   }
   return false
 }
@@ -162,18 +172,18 @@ function hasHole(log: Buffer): boolean {
  * Returns the offset of the first header whose length and type are zero, or the length of the log
  * if there is none.
  */
-function firstZeros(log: Buffer): number {
-  for (let offset = 0; offset + HEADER <= log.length;) {
+function findFirstZeroHeader(log: Buffer): number {
+  for (let offset = 0; offset + LOG_HEADER_BYTES <= log.length;) {
     const size = log.readUInt16LE(offset + 4)
     if (size === 0 && log.readUInt8(offset + 6) === 0) return offset
-    offset += HEADER + size
-    const left = BLOCK - (offset % BLOCK)
-    if (left < HEADER) offset += left
+    offset += LOG_HEADER_BYTES + size
+    const left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
+    if (left < LOG_HEADER_BYTES) offset += left
   }
   return log.length
 }
 
-export interface LogPiece {
+export interface LogFragment {
   readonly type: number
   readonly payload: Buffer
 }
@@ -182,13 +192,19 @@ export interface LogPiece {
  * Returns the fragment at an offset, if its checksum is valid. Callers try every offset, because
  * after a failed write blocks are no longer aligned to the block size.
  */
-export function pieceAt(log: Buffer, offset: number): LogPiece | undefined {
-  if (offset + HEADER > log.length) return undefined
+export function readLogFragment(log: Buffer, offset: number): LogFragment | undefined {
+  if (offset + LOG_HEADER_BYTES > log.length) return undefined
   const type = log.readUInt8(offset + 6)
-  const end = offset + HEADER + log.readUInt16LE(offset + 4)
-  if (type < FULL || type > LAST || end > log.length || end > offset + BLOCK) return undefined
-  const isWhole = checksumOf(log.subarray(offset + 6, end)) === log.readUInt32LE(offset)
-  return isWhole ? { type, payload: log.subarray(offset + HEADER, end) } : undefined
+  const end = offset + LOG_HEADER_BYTES + log.readUInt16LE(offset + 4)
+  if (
+    type < FRAGMENT_FULL ||
+    type > FRAGMENT_LAST ||
+    end > log.length ||
+    end > offset + LOG_BLOCK_BYTES
+  )
+    return undefined
+  const isIntact = computeLogChecksum(log.subarray(offset + 6, end)) === log.readUInt32LE(offset)
+  return isIntact ? { type, payload: log.subarray(offset + LOG_HEADER_BYTES, end) } : undefined
 }
 
 /**
@@ -196,12 +212,12 @@ export function pieceAt(log: Buffer, offset: number): LogPiece | undefined {
  * shorter length. If so, the length field is corrupt, and LevelDB would mistake this record and all
  * later ones for a tail truncated by a crash.
  */
-export function endsEarlier(log: Buffer, offset: number): boolean {
+export function hasCorruptLength(log: Buffer, offset: number): boolean {
   const stored = log.readUInt32LE(offset)
   let crc = 0
   for (let at = offset + 6; at < log.length; at++) {
     crc = crc32c(log.subarray(at, at + 1), crc)
-    if (rotated(crc) === stored) return true
+    if (maskCrc(crc) === stored) return true
   }
   return false
 }
@@ -209,7 +225,7 @@ export function endsEarlier(log: Buffer, offset: number): boolean {
 /** The Castagnoli polynomial, bit-reversed. Node provides only zlib's CRC-32. */
 const POLYNOMIAL = 0x82f63b78
 
-const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
+const CRC32C_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte
   for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? POLYNOMIAL : 0)
   return crc
@@ -221,7 +237,7 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
  */
 export function crc32c(bytes: Uint8Array, before = 0): number {
   let crc = ~before
-  for (const byte of bytes) crc = (TABLE[(crc ^ byte) & 255] ?? 0) ^ (crc >>> 8)
+  for (const byte of bytes) crc = (CRC32C_TABLE[(crc ^ byte) & 255] ?? 0) ^ (crc >>> 8)
   return ~crc >>> 0
 }
 
@@ -229,10 +245,10 @@ export function crc32c(bytes: Uint8Array, before = 0): number {
  * Computes a record's checksum as LevelDB stores it: masked, because a CRC over data that contains
  * a CRC is weak.
  */
-export function checksumOf(record: Uint8Array): number {
-  return rotated(crc32c(record))
+export function computeLogChecksum(record: Uint8Array): number {
+  return maskCrc(crc32c(record))
 }
 
-function rotated(crc: number): number {
+function maskCrc(crc: number): number {
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0
 }

@@ -11,16 +11,16 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { encodeUtf8 } from '../../base/utf8.js'
 import { ringKeys, type RestoredRing } from '../../cluster/durable-ring.js'
-import { statusWrite } from '../../cluster/locks/voter.js'
+import { createStatusWrite } from '../../cluster/locks/acceptor.js'
 import { createFinding } from '../../cluster/reports/finding.js'
 import type { HostId } from '../../gossip/identity.js'
 import { readCommitCount } from './commit-counter.js'
 import { findLogWithZeroedTail } from './log-check.js'
-import type { Database, StateEntry } from './store.js'
-import { replaceFile, syncFolder } from './whole-file.js'
-import type { Witness } from './witness.js'
+import type { Database, StateEntry } from './state-store.js'
+import { replaceFile, syncDirectory } from './atomic-file.js'
+import type { NodeManifest } from './node-manifest.js'
 
-const NAME = 'state-was-lost'
+const MARKER_FILE = 'state-was-lost'
 
 export const STATE_LOST = createFinding('state.lost', { isCertain: true })
 
@@ -39,7 +39,7 @@ export async function checkLogTail(directory: string, state: string): Promise<bo
   const isLoss =
     found.tail === 'beyond-record' ||
     (found.tail === 'in-last-record' && (await readCommitCount(state)) === undefined)
-  if (isLoss) await noteLoss(directory, found.log)
+  if (isLoss) await writeStateLossMarker(directory, found.log)
   return true
 }
 
@@ -47,13 +47,13 @@ export async function checkLogTail(directory: string, state: string): Promise<bo
  * Durably records that state was lost.
  * @param log the name of the corrupt file
  */
-export async function noteLoss(directory: string, log: string): Promise<void> {
-  await replaceFile(join(directory, NAME), `${log}\n`)
-  await syncFolder(directory)
+export async function writeStateLossMarker(directory: string, log: string): Promise<void> {
+  await replaceFile(join(directory, MARKER_FILE), `${log}\n`)
+  await syncDirectory(directory)
 }
 
-export function isLossNoted(directory: string): boolean {
-  return existsSync(join(directory, NAME))
+export function hasStateLossMarker(directory: string): boolean {
+  return existsSync(join(directory, MARKER_FILE))
 }
 
 /**
@@ -62,32 +62,32 @@ export function isLossNoted(directory: string): boolean {
  * record may have. The sole member of a ring continues to vote: it has made no promises to other
  * nodes, and no node could replace it.
  *
- * @param witness lists other members even if the state database has lost them
+ * @param manifest lists other members even if the state database has lost them
  * @returns the ring state as now stored
  */
-export async function muteAfterLoss(
+export async function stopVotingAfterLoss(
   directory: string,
   database: Database,
   ring: RestoredRing,
   hostId: HostId | undefined,
-  witness: Witness | undefined,
+  manifest: NodeManifest | undefined,
 ): Promise<RestoredRing> {
   const { members = [] } = ring.record?.record ?? {}
-  const hasOthers = members.some((each) => each.hostId !== hostId) || !!witness?.others?.length
-  const left = hasOthers ? muted(ring) : ring
-  if (hasOthers) await database.write(entriesOf(left))
-  await rm(join(directory, NAME))
-  return left
+  const hasOthers = members.some((each) => each.hostId !== hostId) || !!manifest?.others?.length
+  const updated = hasOthers ? markNonVoting(ring) : ring
+  if (hasOthers) await database.write(encodeNonVotingState(updated))
+  await rm(join(directory, MARKER_FILE))
+  return updated
 }
 
-function muted(ring: RestoredRing): RestoredRing {
+function markNonVoting(ring: RestoredRing): RestoredRing {
   const since = ring.record?.record.locks?.since ?? 0
   const status = { ...ring.locks.status, since, votes: true, muted: true }
   return { ...ring, muted: true, locks: { ...ring.locks, status } }
 }
 
-function entriesOf({ locks }: RestoredRing): StateEntry[] {
-  const [key, bytes] = statusWrite(locks.status)
-  const muting = { key: ringKeys.muted, bytes: encodeUtf8(STATE_LOST.what) }
-  return [muting, { key, bytes }]
+function encodeNonVotingState({ locks }: RestoredRing): StateEntry[] {
+  const [key, bytes] = createStatusWrite(locks.status)
+  const ringEntry = { key: ringKeys.muted, bytes: encodeUtf8(STATE_LOST.what) }
+  return [ringEntry, { key, bytes }]
 }

@@ -4,13 +4,13 @@
  */
 import { chmod, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 
-export const PRIVATE_DIRECTORY = 0o700
-export const PRIVATE_FILE = 0o600
+export const PRIVATE_DIRECTORY_MODE = 0o700
+export const PRIVATE_FILE_MODE = 0o600
 
 /** The entries that an agent creates in its data directory. Anything else is left alone. */
-const OWN = [
+const AGENT_ENTRIES = [
   ...['state', 'rows', 'copies', 'witness.json', 'missed.json', 'services.json', 'agent.pid'],
   ...['left', 'rows-are-earlier', 'rows-were-lost', 'state-was-lost'],
 ]
@@ -18,24 +18,24 @@ const OWN = [
 const KEYRING = 'keyring'
 
 /** The sticky and set-group-ID bits, which mark a directory as shared between users, like /tmp. */
-const FOR_SEVERAL = 0o3000
-const GROUP_WRITES = 0o020
-const ALL_WRITE = 0o002
+const MULTI_USER_MODE_BITS = 0o3000
+const GROUP_WRITE_BIT = 0o020
+const WORLD_WRITE_BIT = 0o002
 
 /**
  * Makes the agent's files private, and the directory too unless it is shared.
  * @param warn called if a mode cannot be set; the agent still starts
  */
-export async function closeToOthers(
+export async function restrictDataDirPermissions(
   directory: string,
   warn: (text: string) => void,
 ): Promise<void> {
   try {
-    if (!(await isShared(directory))) await chmodWhereOpen(directory)
-    for (const name of OWN) await closeAll(join(directory, name))
+    if (!(await isShared(directory))) await setPrivateMode(directory)
+    for (const name of AGENT_ENTRIES) await restrictWithChildren(join(directory, name))
   } catch (error) {
     warn(
-      `Other users may be able to read ${directory}: cannot restrict its permissions (${errorText(error)}).`,
+      `Other users may be able to read ${directory}: cannot restrict its permissions (${errorMessage(error)}).`,
     )
   }
 }
@@ -46,29 +46,34 @@ export async function closeToOthers(
  */
 async function isShared(directory: string): Promise<boolean> {
   const { mode } = await stat(directory)
-  if ((mode & FOR_SEVERAL) !== 0 || (mode & (GROUP_WRITES | ALL_WRITE)) === GROUP_WRITES)
+  if (
+    (mode & MULTI_USER_MODE_BITS) !== 0 ||
+    (mode & (GROUP_WRITE_BIT | WORLD_WRITE_BIT)) === GROUP_WRITE_BIT
+  )
     return true
-  return (await readdir(directory)).some((name) => name !== KEYRING && !OWN.includes(name))
+  return (await readdir(directory)).some(
+    (name) => name !== KEYRING && !AGENT_ENTRIES.includes(name),
+  )
 }
 
 /**
  * Makes a file private, or a directory and its direct children. Does nothing if the path does not
  * exist.
  */
-async function closeAll(path: string): Promise<void> {
-  const isDirectory = await chmodWhereOpen(path)
+async function restrictWithChildren(path: string): Promise<void> {
+  const isDirectory = await setPrivateMode(path)
   if (!isDirectory) return
-  for (const name of await readdir(path)) await chmodWhereOpen(join(path, name))
+  for (const name of await readdir(path)) await setPrivateMode(join(path, name))
 }
 
 /**
  * Sets owner-only permissions on a path, if it exists.
  * @returns whether it is a directory
  */
-export async function chmodWhereOpen(path: string): Promise<boolean> {
+export async function setPrivateMode(path: string): Promise<boolean> {
   try {
     const found = await stat(path)
-    const mode = found.isDirectory() ? PRIVATE_DIRECTORY : PRIVATE_FILE
+    const mode = found.isDirectory() ? PRIVATE_DIRECTORY_MODE : PRIVATE_FILE_MODE
     if ((found.mode & 0o777) !== mode) await chmod(path, mode)
     return found.isDirectory()
   } catch (error) {

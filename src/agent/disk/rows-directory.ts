@@ -2,15 +2,15 @@
  * Locates the rows in a data directory and checks that they are still there. A node that has lost
  * its rows, or was started without `--kv`, must not serve their ranges.
  */
-import { advise, type AdvisedStep } from '../../base/advice.js'
+import { createAdvice, type AdvisedStep } from '../../base/advice.js'
 import { msg, setting } from '../../base/message.js'
 import { existsSync, readdirSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { OperatorError } from '../failure.js'
-import { replaceFile } from './whole-file.js'
+import { replaceFile } from './atomic-file.js'
 
-export function rowsIn(directory: string): string {
+export function getRowsDirectory(directory: string): string {
   return join(directory, 'rows')
 }
 
@@ -18,22 +18,24 @@ export function rowsIn(directory: string): string {
  * The file that holds the ID shared with a custom engine, and its name until the engine is known to
  * have stored that ID.
  */
-export const ENGINE_MARK = 'engine.json'
-export const ENGINE_BEGUN = 'engine.begun.json'
+export const ENGINE_ID_FILE = 'engine.json'
+export const PENDING_ENGINE_ID_FILE = 'engine.begun.json'
 
 /**
  * Whether a custom engine may hold this data directory's ID, so that any other directory would
  * reject that engine.
  */
-export function isMarked(directory: string): boolean {
-  return [ENGINE_BEGUN, ENGINE_MARK].some((name) => existsSync(join(rowsIn(directory), name)))
+export function hasEngineIdFile(directory: string): boolean {
+  return [PENDING_ENGINE_ID_FILE, ENGINE_ID_FILE].some((name) =>
+    existsSync(join(getRowsDirectory(directory), name)),
+  )
 }
 
-const EARLIER = 'rows-are-earlier'
+const STALE_MARKER_FILE = 'rows-are-earlier'
 
-/** Returns the value saved by `noteEarlier`, or undefined if this disk is not marked as stale. */
-export async function earlierIn(directory: string): Promise<number | undefined> {
-  const text = await readFile(join(directory, EARLIER), 'utf8').catch(() => '')
+/** Returns the value saved by `writeStaleDiskMarker`, or undefined if this disk is not marked as stale. */
+export async function readStaleDiskMarker(directory: string): Promise<number | undefined> {
+  const text = await readFile(join(directory, STALE_MARKER_FILE), 'utf8').catch(() => '')
   return /^\d+\n$/.test(text) ? Number(text) : undefined
 }
 
@@ -41,45 +43,48 @@ export async function earlierIn(directory: string): Promise<number | undefined> 
  * Records in the data directory that its rows are stale (restored from an older state), so that a
  * restart does not forget it.
  */
-export function noteEarlier(directory: string, earlier: number): Promise<void> {
-  return replaceFile(join(directory, EARLIER), `${earlier}\n`)
+export function writeStaleDiskMarker(directory: string, earlier: number): Promise<void> {
+  return replaceFile(join(directory, STALE_MARKER_FILE), `${earlier}\n`)
 }
 
-interface Expected {
+interface RowsExpectation {
   /** Whether this agent runs the key-value store. */
   readonly kv: boolean
   /** Whether the last agent to use this directory stored rows. */
-  readonly keptRows: boolean
+  readonly hadRows: boolean
   /** The steps for giving this node a new disk; bounded: a few steps. */
-  readonly anew: readonly AdvisedStep[]
+  readonly rebuildSteps: readonly AdvisedStep[]
 }
 
 /**
  * Checks that the presence of rows matches the configuration and the previous run.
  * @throws {OperatorError} data.forgotten, rows.missing
  */
-export function checkRows(directory: string, { kv, keptRows, anew }: Expected): void {
-  const rows = rowsIn(directory)
-  if (!kv && !isEmpty(rows)) throw forgotten(directory)
-  if (kv && keptRows && isEmpty(rows)) throw missing(rows, anew)
+export function checkRowsDirectory(
+  directory: string,
+  { kv, hadRows, rebuildSteps }: RowsExpectation,
+): void {
+  const rows = getRowsDirectory(directory)
+  if (!kv && !isEmpty(rows)) throw createKvDisabledError(directory)
+  if (kv && hadRows && isEmpty(rows)) throw createRowsMissingError(rows, rebuildSteps)
 }
 
 /**
  * Matches the files of a store, whether LevelDB or a custom engine. A new disk may contain other
  * entries, such as `lost+found`.
  */
-const OF_STORE = /^(CURRENT|engine.*\.json|.*\.(log|ldb|sst))$/
+const STORE_FILE_PATTERN = /^(CURRENT|engine.*\.json|.*\.(log|ldb|sst))$/
 
 function isEmpty(directory: string): boolean {
   try {
-    return !readdirSync(directory).some((name) => OF_STORE.test(name))
+    return !readdirSync(directory).some((name) => STORE_FILE_PATTERN.test(name))
   } catch {
     // An unreadable directory may hold rows. Opening the store then reports the real problem.
     return !existsSync(directory)
   }
 }
 
-function forgotten(directory: string): OperatorError {
+function createKvDisabledError(directory: string): OperatorError {
   return new OperatorError(
     'data.forgotten',
     msg`The data directory ${directory} contains rows, but the agent was started without ${setting('kv')}.`,
@@ -91,16 +96,22 @@ function forgotten(directory: string): OperatorError {
  * Qualifies the steps for rebuilding a node from other replicas with the condition under which they
  * are safe.
  */
-export function ifLost([first, ...others]: readonly AdvisedStep[]): readonly AdvisedStep[] {
+export function withRowsLostCondition([
+  first,
+  ...others
+]: readonly AdvisedStep[]): readonly AdvisedStep[] {
   const why = 'if its rows cannot be restored and all other nodes are up'
   return first === undefined ? [] : [{ ...first, why }, ...others]
 }
 
 /** The node must not start, because quorums would count its empty responses. */
-function missing(rows: string, anew: readonly AdvisedStep[]): OperatorError {
+function createRowsMissingError(rows: string, rebuildSteps: readonly AdvisedStep[]): OperatorError {
   return new OperatorError(
     'rows.missing',
     `This node stored rows in ${rows}, but that directory is now missing or empty.`,
-    advise('Check that their disk is mounted, or restore the directory.', ...ifLost(anew)).steps,
+    createAdvice(
+      'Check that their disk is mounted, or restore the directory.',
+      ...withRowsLostCondition(rebuildSteps),
+    ).steps,
   )
 }

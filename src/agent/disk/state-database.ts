@@ -5,14 +5,14 @@
  */
 import { crc32 } from 'node:zlib'
 import { CommitCounter, readCommitCount } from './commit-counter.js'
-import { damaged, LevelFile, writeBatch, type LevelDatabase } from './level-file.js'
-import type { LevelOptions, Tuning } from './level-file.js'
-import type { Database, StateEntry } from './store.js'
+import { createCorruptStoreError, LevelFile, writeBatch, type LevelDatabase } from './level-file.js'
+import type { LevelOptions, LevelTuning } from './level-file.js'
+import type { Database, StateEntry } from './state-store.js'
 import { compareBytes } from '../../base/byte-order.js'
 import { Reader, Writer } from '../../base/bytes.js'
 
 /** Small buffers suffice, because the whole state is a few kilobytes. */
-const TUNING: Tuning = {
+const TUNING: LevelTuning = {
   writeBufferSize: 128 * 1024,
   cacheSize: 64 * 1024,
   blockSize: 4096,
@@ -30,14 +30,14 @@ export interface OpenedState {
 export class StateDatabase implements Database {
   private readonly file: LevelFile
   private readonly counter: CommitCounter
-  private checksum: Checksum
+  private checksum: StateChecksum
   /** The number of the last batch that was attempted. */
   private batchNumber: number
 
   private constructor(
     file: LevelFile,
     counter: CommitCounter,
-    checksum: Checksum,
+    checksum: StateChecksum,
     batchNumber: number,
   ) {
     this.file = file
@@ -52,24 +52,25 @@ export class StateDatabase implements Database {
    */
   static async open(
     directory: string,
-    told: Pick<LevelOptions, 'onLoss'> = {},
+    options: Pick<LevelOptions, 'onLoss'> = {},
   ): Promise<OpenedState> {
     // No disk reserve: state writes are small, and are attempted however little space is free.
     const file = await LevelFile.open(
       directory,
-      { ...told, reserve: 0, allowsZeroedTail: true },
+      { ...options, reserve: 0, allowsZeroedTail: true },
       TUNING,
     )
     try {
       const { stored, batchNumber } = await file.read((level) => readState(level, directory))
-      const checksum = Checksum.over(stored)
+      const checksum = StateChecksum.fromEntries(stored)
       const committed = await readCommitCount(directory)
       const isRolledBack =
         committed !== undefined &&
         (batchNumber === undefined
-          ? compareBytes(committed.origin, checksum.bytes()) === 0
+          ? compareBytes(committed.origin, checksum.encode()) === 0
           : committed.batchNumber > batchNumber)
-      const origin = (batchNumber === undefined ? undefined : committed?.origin) ?? checksum.bytes()
+      const origin =
+        (batchNumber === undefined ? undefined : committed?.origin) ?? checksum.encode()
       const lastNumber = Math.max(batchNumber ?? 0, committed?.batchNumber ?? 0)
       const counter = new CommitCounter(directory, origin)
       return {
@@ -85,12 +86,16 @@ export class StateDatabase implements Database {
 
   write(entries: readonly StateEntry[]): Promise<void> {
     const { file } = this
-    return file.write(0, async (level, doubtful) => {
+    return file.write(0, async (level, lastWriteFailed) => {
       // The failed write may have been applied, so recompute the checksum from what is stored.
-      if (doubtful) this.checksum = Checksum.over((await readState(level, file.directory)).stored)
+      if (lastWriteFailed)
+        this.checksum = StateChecksum.fromEntries((await readState(level, file.directory)).stored)
       for (const { key, bytes } of entries) this.checksum.set(key, bytes)
-      const sum = { key: SUM_KEY, bytes: encodeSummary(this.checksum, ++this.batchNumber) }
-      const changes = [...entries, sum]
+      const summary = {
+        key: STATE_CHECKSUM_KEY,
+        bytes: encodeSummary(this.checksum, ++this.batchNumber),
+      }
+      const changes = [...entries, summary]
       await writeBatch(
         level,
         changes.map(({ key, bytes }) => ({ key: Buffer.from(key), value: bytes })),
@@ -122,22 +127,26 @@ async function readState(level: LevelDatabase, directory: string): Promise<Store
   // Bounded by what this agent wrote: one entry per remembered member, plus a few.
   const found = new Map<string, Uint8Array>()
   for await (const [key, bytes] of level.iterator()) found.set(Buffer.from(key).toString(), bytes)
-  const sum = found.get(SUM_KEY)
-  found.delete(SUM_KEY)
-  if (found.size === 0 && sum === undefined) return { stored: found, batchNumber: undefined }
-  if (sum === undefined || !Checksum.over(found).matches(sum))
-    throw damaged(directory, SUM_DIFFERS, new Error(SUM_DIFFERS))
-  return { stored: found, batchNumber: decodeBatchNumber(sum) }
+  const summary = found.get(STATE_CHECKSUM_KEY)
+  found.delete(STATE_CHECKSUM_KEY)
+  if (found.size === 0 && summary === undefined) return { stored: found, batchNumber: undefined }
+  if (summary === undefined || !StateChecksum.fromEntries(found).matches(summary))
+    throw createCorruptStoreError(
+      directory,
+      CHECKSUM_MISMATCH_MESSAGE,
+      new Error(CHECKSUM_MISMATCH_MESSAGE),
+    )
+  return { stored: found, batchNumber: decodeBatchNumber(summary) }
 }
 
 const CHECKSUM_BYTES = 8
 /** Ends a summary, so that an intact batch never ends in a zero byte. */
 const SUMMARY_END = 0xff
 
-/** Encodes the value of `SUM_KEY`. Older versions read the checksum and ignore the rest. */
-function encodeSummary(checksum: Checksum, batchNumber: number): Uint8Array {
+/** Encodes the value of `STATE_CHECKSUM_KEY`. Older versions read the checksum and ignore the rest. */
+function encodeSummary(checksum: StateChecksum, batchNumber: number): Uint8Array {
   const out = new Writer(CHECKSUM_BYTES + 7)
-  out.raw(checksum.bytes())
+  out.raw(checksum.encode())
   out.u48(batchNumber)
   out.u8(SUMMARY_END)
   return out.take()
@@ -149,45 +158,45 @@ function decodeBatchNumber(summary: Uint8Array): number | undefined {
   return from.failed ? undefined : batchNumber
 }
 
-const SUM_DIFFERS = 'its entries do not match the stored checksum'
+const CHECKSUM_MISMATCH_MESSAGE = 'its entries do not match the stored checksum'
 
 /** The key of the checksum, which is stored alongside the entries that it covers. */
-export const SUM_KEY = '~sum'
+export const STATE_CHECKSUM_KEY = '~sum'
 
 /**
  * An incrementally updated checksum over all keys and values. It detects accidents, not tampering.
  */
-export class Checksum {
+export class StateChecksum {
   private sum = 0
   /** Bounded like the entries: one per remembered member, plus a few. */
-  private readonly parts = new Map<string, number>()
+  private readonly entryCrcs = new Map<string, number>()
 
-  static over(entries: ReadonlyMap<string, Uint8Array>): Checksum {
-    const checksum = new Checksum()
+  static fromEntries(entries: ReadonlyMap<string, Uint8Array>): StateChecksum {
+    const checksum = new StateChecksum()
     for (const [key, bytes] of entries) checksum.set(key, bytes)
     return checksum
   }
 
   /** Adds or replaces an entry in the checksum, or removes it if `bytes` is null. */
   set(key: string, bytes: Uint8Array | null): void {
-    const former = this.parts.get(key) ?? 0
+    const previousCrc = this.entryCrcs.get(key) ?? 0
     // Uses a single call, because Node's `crc32` ignores the initial value for some empty arrays.
-    const part = bytes === null ? undefined : crc32(Buffer.concat([Buffer.from(key), bytes]))
-    this.sum = (this.sum - former + (part ?? 0)) >>> 0
-    if (part === undefined) this.parts.delete(key)
-    else this.parts.set(key, part)
+    const crc = bytes === null ? undefined : crc32(Buffer.concat([Buffer.from(key), bytes]))
+    this.sum = (this.sum - previousCrc + (crc ?? 0)) >>> 0
+    if (crc === undefined) this.entryCrcs.delete(key)
+    else this.entryCrcs.set(key, crc)
   }
 
   /** Encodes the number of entries and the sum of their CRCs. */
-  bytes(): Uint8Array {
+  encode(): Uint8Array {
     const out = new Writer(8)
-    out.u32(this.parts.size)
+    out.u32(this.entryCrcs.size)
     out.u32(this.sum)
     return out.take()
   }
 
   matches(bytes: Uint8Array): boolean {
     const from = new Reader(bytes)
-    return from.u32() === this.parts.size && from.u32() === this.sum && !from.failed
+    return from.u32() === this.entryCrcs.size && from.u32() === this.sum && !from.failed
   }
 }

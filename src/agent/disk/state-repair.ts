@@ -7,26 +7,26 @@
 import { copyFile, link, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { StorageError } from '../../rows/storage.js'
-import { PRIVATE_DIRECTORY } from './private-files.js'
+import { PRIVATE_DIRECTORY_MODE } from './private-files.js'
 import { StateDatabase } from './state-database.js'
-import { writeSynced } from './whole-file.js'
+import { writeSynced } from './atomic-file.js'
 import {
-  BLOCK,
-  checksumOf,
-  endsEarlier,
-  FIRST,
-  FULL,
-  HEADER,
-  LAST,
-  MIDDLE,
-  pieceAt,
-  type LogPiece,
+  LOG_BLOCK_BYTES,
+  computeLogChecksum,
+  hasCorruptLength,
+  FRAGMENT_FIRST,
+  FRAGMENT_FULL,
+  LOG_HEADER_BYTES,
+  FRAGMENT_LAST,
+  FRAGMENT_MIDDLE,
+  readLogFragment,
+  type LogFragment,
 } from './log-check.js'
 
 /**
  * LevelDB's lock file. The trial copy hard-links it, so opening the copy also locks the original.
  */
-const LOCK = 'LOCK'
+const LOCK_FILE = 'LOCK'
 
 /**
  * Tries to remove a torn record from a log.
@@ -36,20 +36,20 @@ const LOCK = 'LOCK'
  */
 export async function repairLog(state: string, log: string): Promise<boolean> {
   const torn = await readFile(join(state, log))
-  const whole = withoutTorn(torn)
-  if (whole === undefined) return false
+  const repaired = removeTornRecord(torn)
+  if (repaired === undefined) return false
   const trial = `${state}.trial`
   await rm(trial, { recursive: true, force: true })
   try {
-    await copyOf(state, trial, log)
-    await writeSynced(join(trial, log), whole)
-    await writeSynced(join(trial, FRESH), whole)
+    await copyStateFiles(state, trial, log)
+    await writeSynced(join(trial, log), repaired)
+    await writeSynced(join(trial, REPAIRED_LOG_FILE), repaired)
     // While the copy is open it holds the original's lock, so no other process can use the state.
     const { database } = await StateDatabase.open(trial)
-    const isSame = torn.equals(await readFile(join(state, log)))
-    if (isSame) await rename(join(trial, FRESH), join(state, log))
+    const isUnchanged = torn.equals(await readFile(join(state, log)))
+    if (isUnchanged) await rename(join(trial, REPAIRED_LOG_FILE), join(state, log))
     await database.close()
-    return isSame
+    return isUnchanged
   } catch (error) {
     if (error instanceof StorageError && error.trouble === 'damaged') return false
     throw error
@@ -62,19 +62,19 @@ export async function repairLog(state: string, log: string): Promise<boolean> {
  * The name of the repaired log in the trial copy, until it is moved into place. LevelDB ignores
  * files with unknown names.
  */
-const FRESH = 'whole'
+const REPAIRED_LOG_FILE = 'whole'
 
-async function copyOf(state: string, trial: string, log: string): Promise<void> {
-  await mkdir(trial, { mode: PRIVATE_DIRECTORY })
+async function copyStateFiles(state: string, trial: string, log: string): Promise<void> {
+  await mkdir(trial, { mode: PRIVATE_DIRECTORY_MODE })
   const names = await readdir(state)
-  for (const name of names.filter((other) => other !== log && other !== LOCK))
+  for (const name of names.filter((other) => other !== log && other !== LOCK_FILE))
     await copyFile(join(state, name), join(trial, name))
-  if (names.includes(LOCK)) await link(join(state, LOCK), join(trial, LOCK))
+  if (names.includes(LOCK_FILE)) await link(join(state, LOCK_FILE), join(trial, LOCK_FILE))
 }
 
-interface Piece extends LogPiece {
+interface ScannedFragment extends LogFragment {
   /** Whether this fragment directly follows the previous one, apart from block padding. */
-  readonly follows: boolean
+  readonly isContiguous: boolean
 }
 
 /**
@@ -82,52 +82,52 @@ interface Piece extends LogPiece {
  * intact records after it too. Returns undefined if the end of the log is corrupt in a way that a
  * failed write cannot explain.
  */
-export function withoutTorn(log: Buffer): Buffer | undefined {
-  const pieces: Piece[] = []
+export function removeTornRecord(log: Buffer): Buffer | undefined {
+  const fragments: ScannedFragment[] = []
   let end = 0
   for (let offset = 0; offset < log.length;) {
-    const piece = pieceAt(log, offset)
-    if (piece === undefined) {
+    const fragment = readLogFragment(log, offset)
+    if (fragment === undefined) {
       offset++
       continue
     }
-    pieces.push({ ...piece, follows: isPadding(log, end, offset) })
-    offset += HEADER + piece.payload.length
+    fragments.push({ ...fragment, isContiguous: isPadding(log, end, offset) })
+    offset += LOG_HEADER_BYTES + fragment.payload.length
     end = offset
   }
-  return isCutShort(log, end) ? framed(recordsOf(pieces)) : undefined
+  return isUnacknowledgedTail(log, end) ? encodeLog(assembleRecords(fragments)) : undefined
 }
 
 /** The end of a block is padded with zeros if it is too short for a header. */
 function isPadding(log: Buffer, from: number, to: number): boolean {
-  return to - from < HEADER && log.subarray(from, to).every((byte) => byte === 0)
+  return to - from < LOG_HEADER_BYTES && log.subarray(from, to).every((byte) => byte === 0)
 }
 
 /**
  * Whether the rest of the log is empty, all zeros, or a truncated fragment. A crash or failed write
  * leaves such a tail, and a record in it was never acknowledged.
  */
-function isCutShort(log: Buffer, from: number): boolean {
+function isUnacknowledgedTail(log: Buffer, from: number): boolean {
   const left = log.length - from
   const isUnwritten = log.subarray(from).every((byte) => byte === 0)
-  if (isUnwritten || left < HEADER) return true
-  return HEADER + log.readUInt16LE(from + 4) > left && !endsEarlier(log, from)
+  if (isUnwritten || left < LOG_HEADER_BYTES) return true
+  return LOG_HEADER_BYTES + log.readUInt16LE(from + 4) > left && !hasCorruptLength(log, from)
 }
 
 /** Reassembles records from their fragments, omitting incomplete records. */
-function recordsOf(pieces: readonly Piece[]): Buffer[] {
+function assembleRecords(fragments: readonly ScannedFragment[]): Buffer[] {
   const records: Buffer[] = []
   /**
    * The fragments of the current record; undefined between records, or if a fragment is missing.
    */
-  let parts: Buffer[] | undefined
-  for (const { type, payload, follows } of pieces) {
-    if (type === FULL || type === FIRST) parts = []
-    else if (!follows) parts = undefined
-    parts?.push(payload)
-    if (type !== FULL && type !== LAST) continue
-    if (parts !== undefined) records.push(Buffer.concat(parts))
-    parts = undefined
+  let payloads: Buffer[] | undefined
+  for (const { type, payload, isContiguous } of fragments) {
+    if (type === FRAGMENT_FULL || type === FRAGMENT_FIRST) payloads = []
+    else if (!isContiguous) payloads = undefined
+    payloads?.push(payload)
+    if (type !== FRAGMENT_FULL && type !== FRAGMENT_LAST) continue
+    if (payloads !== undefined) records.push(Buffer.concat(payloads))
+    payloads = undefined
   }
   return records
 }
@@ -136,7 +136,7 @@ function recordsOf(pieces: readonly Piece[]): Buffer[] {
  * Encodes records in LevelDB's log format, splitting those that cross a block boundary into
  * fragments.
  */
-function framed(records: readonly Buffer[]): Buffer {
+function encodeLog(records: readonly Buffer[]): Buffer {
   const out: Buffer[] = []
   let offset = 0
   const add = (bytes: Buffer): void => {
@@ -147,30 +147,30 @@ function framed(records: readonly Buffer[]): Buffer {
     let rest = record
     let isFirst = true
     do {
-      let left = BLOCK - (offset % BLOCK)
-      if (left < HEADER) {
+      let left = LOG_BLOCK_BYTES - (offset % LOG_BLOCK_BYTES)
+      if (left < LOG_HEADER_BYTES) {
         add(Buffer.alloc(left))
-        left = BLOCK
+        left = LOG_BLOCK_BYTES
       }
-      const payload = rest.subarray(0, left - HEADER)
+      const payload = rest.subarray(0, left - LOG_HEADER_BYTES)
       rest = rest.subarray(payload.length)
-      add(pieceBytes(typeOf(isFirst, rest.length === 0), payload))
+      add(encodeFragment(getFragmentType(isFirst, rest.length === 0), payload))
       isFirst = false
     } while (rest.length > 0)
   }
   return Buffer.concat(out)
 }
 
-function typeOf(isFirst: boolean, isLast: boolean): number {
-  if (isFirst) return isLast ? FULL : FIRST
-  return isLast ? LAST : MIDDLE
+function getFragmentType(isFirst: boolean, isLast: boolean): number {
+  if (isFirst) return isLast ? FRAGMENT_FULL : FRAGMENT_FIRST
+  return isLast ? FRAGMENT_LAST : FRAGMENT_MIDDLE
 }
 
-function pieceBytes(type: number, payload: Buffer): Buffer {
-  const bytes = Buffer.alloc(HEADER + payload.length)
+function encodeFragment(type: number, payload: Buffer): Buffer {
+  const bytes = Buffer.alloc(LOG_HEADER_BYTES + payload.length)
   bytes.writeUInt16LE(payload.length, 4)
   bytes.writeUInt8(type, 6)
-  payload.copy(bytes, HEADER)
-  bytes.writeUInt32LE(checksumOf(bytes.subarray(6)), 0)
+  payload.copy(bytes, LOG_HEADER_BYTES)
+  bytes.writeUInt32LE(computeLogChecksum(bytes.subarray(6)), 0)
   return bytes
 }

@@ -9,37 +9,37 @@ const OPTIONS = { authTagLength: TAG_BYTES }
  * Encrypts and authenticates.
  *
  * @param nonce 12 bytes, which must never be reused with the same key
- * @param head authenticated but not encrypted
+ * @param header authenticated but not encrypted
  * @returns the header, the ciphertext and the tag
  */
-export function seal(
+export function aeadSeal(
   key: Uint8Array,
   nonce: Uint8Array,
-  head: Uint8Array,
+  header: Uint8Array,
   content: Uint8Array,
 ): Buffer {
   const cipher = createCipheriv(CIPHER, key, nonce, OPTIONS)
-  cipher.setAAD(head, { plaintextLength: content.length })
+  cipher.setAAD(header, { plaintextLength: content.length })
   const encrypted = cipher.update(content)
   cipher.final()
-  return Buffer.concat([head, encrypted, cipher.getAuthTag()])
+  return Buffer.concat([header, encrypted, cipher.getAuthTag()])
 }
 
 /**
- * Decrypts the output of `seal`.
+ * Decrypts the output of `aeadSeal`.
  * @returns the plaintext, or undefined if authentication fails
  */
-export function open(
+export function aeadOpen(
   key: Uint8Array,
   nonce: Uint8Array,
-  headLength: number,
+  headerLength: number,
   sealed: Uint8Array,
 ): Buffer | undefined {
   const end = sealed.length - TAG_BYTES
   const cipher = createDecipheriv(CIPHER, key, nonce, OPTIONS)
-  cipher.setAAD(sealed.subarray(0, headLength), { plaintextLength: end - headLength })
+  cipher.setAAD(sealed.subarray(0, headerLength), { plaintextLength: end - headerLength })
   cipher.setAuthTag(sealed.subarray(end))
-  const content = cipher.update(sealed.subarray(headLength, end))
+  const content = cipher.update(sealed.subarray(headerLength, end))
   try {
     cipher.final()
   } catch {

@@ -13,45 +13,45 @@ import {
 } from '../../cluster/reports/finding.js'
 import type { KeyMismatch } from '../../cluster/reports/findings/security-findings.js'
 import {
-  areDeaf,
-  ENCRYPTION_FACT,
-  encryptionFactText,
-  encryptionIn,
-  type EncryptionSaid,
-} from '../../cluster/reports/encryption-fact.js'
+  areKeyringsIncompatible,
+  ENCRYPTION_METADATA_KEY,
+  formatEncryptionState,
+  findEncryptionState,
+  type EncryptionState,
+} from '../../cluster/reports/encryption-metadata.js'
 import type { Counter } from '../system/counter.js'
 import { monotonic } from '../system/clock.js'
 import type { Configuration } from '../configuration/configuration.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import type { Announcement } from '../events/saying.js'
-import { errorText } from '../../base/thrown.js'
+import type { Announcement } from '../events/event-types.js'
+import { errorMessage } from '../../base/error-details.js'
 import type { OperatorError } from '../failure.js'
 import type { Log } from '../events/log.js'
-import { isPeer } from '../health/readiness.js'
-import { KeyedShield } from './keyed-shield.js'
-import { KeyExchange } from './key-exchange.js'
+import { isLivePeer } from '../health/readiness.js'
+import { KeyringCipher } from './keyring-cipher.js'
+import { KeyRotation } from './key-rotation.js'
 import { KeyringWatch, openKeyring, writeKeyring } from './keyring-file.js'
-import { keyLabel, type Keyring, type Mode } from '../keys/keyring.js'
+import { formatKeyLabel, type Keyring, type Mode } from '../keys/keyring.js'
 import {
-  REASONS,
-  REFUSAL_METRICS,
-  REFUSALS,
-  Refusals,
-  type RefusedTraffic,
-  type Refused,
-} from './refusals.js'
+  TRAFFIC_REJECTION_REASONS,
+  REJECTION_METRICS,
+  REJECTION_DESCRIPTIONS,
+  TrafficRejections,
+  type TrafficRejectionReason,
+  type PeerRejections,
+} from './traffic-rejections.js'
 
-type Given = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
+type EncryptionSettings = Pick<Configuration, 'keyring' | 'encryption' | 'cluster'> & {
   /** Whether the agent manages the keyring itself, and so may rewrite it. */
   readonly isOwn?: boolean
 }
 
 /** What encryption needs from the running agent. */
-export interface Surroundings {
+export interface EncryptionDeps {
   readonly findings: {
-    tell(finding: Finding): void
-    over(code: FindingCode): void
+    report(finding: Finding): void
+    clear(code: FindingCode): void
   }
   /** Publishes a metadata entry of this node. */
   publish(key: string, value: Uint8Array | null): void
@@ -59,115 +59,123 @@ export interface Surroundings {
   /** The ring's members, or undefined if this node knows no ring. */
   ring(): readonly HostId[] | undefined
   /** Subscribes to all events for the lifetime of the agent. */
-  subscribe(then: (said: Announcement) => void): void
+  subscribe(then: (status: Announcement) => void): void
   /**
    * Whether the address belongs to a member or seed. Bad traffic from other addresses produces no
    * finding.
    */
   isPeer(address: Address): boolean
-  unknownKey(address: Address, key: number): void
+  reportUnknownKey(address: Address, key: number): void
 }
 
 /** The kinds of rejected traffic which show that a peer has other keys. */
-const MISFITS: Partial<Record<RefusedTraffic, KeyMismatch['problem']>> = {
+const MISMATCH_BY_REJECTION: Partial<Record<TrafficRejectionReason, KeyMismatch['problem']>> = {
   unknownKey: 'unknown-key',
   foreign: 'different-key',
   'tunnel.denied': 'lacks-key',
   plain: 'unencrypted',
 }
-const PATIENCE: Millis = 5000
+const HANDSHAKE_TIMEOUT_MS: Millis = 5000
 /** Delay before retrying seeds that reject this node's key. */
-const AGAIN: Millis = 2000
+const SEED_RETRY_DELAY_MS: Millis = 2000
 /**
  * Older rejections produce no finding: reports come once a minute, and the keys may have been fixed
  * since.
  */
-const RECENT: Millis = 30_000
+const MAX_REJECTION_AGE_MS: Millis = 30_000
 /** Limit on the addresses in one finding. */
-const TOLD = 3
+const MAX_REPORTED_PEERS = 3
 /**
  * Published while a new keyring is pending because it shares no key with the current one. The value
  * is the label of its first key.
  */
-const NEXT_FACT = 'encryption.next'
+const NEXT_KEY_METADATA_KEY = 'encryption.next'
 
 /**
  * The ciphers of all agents in this process. They share one signal listener, because Node warns
  * about more than ten.
  */
-const shields = new Set<KeyedShield>()
+const activeCiphers = new Set<KeyringCipher>()
 
 /**
  * A process that is restored from a memory snapshot receives SIGCONT. New sessions then prevent
  * nonce reuse.
  */
-function renewAll(): void {
-  for (const shield of shields) shield.renew()
+function renewAllSessions(): void {
+  for (const shield of activeCiphers) shield.renewSession()
 }
 
 export class Encryption {
-  readonly shield: KeyedShield
-  private readonly given: Given
-  private readonly say: Log['say']
-  private readonly refusals = new Refusals((refused) => this.tell(refused))
+  readonly shield: KeyringCipher
+  private readonly settings: EncryptionSettings
+  private readonly log: Log['say']
+  private readonly rejections = new TrafficRejections((rejections) =>
+    this.reportRejections(rejections),
+  )
   private readonly watch: KeyringWatch
   private keyring: Keyring
   /**
    * A keyring from the file that is not applied yet, because it would cut this agent off from its
    * peers.
    */
-  private held: Keyring | undefined
-  private around: Surroundings | undefined
+  private pendingKeyring: Keyring | undefined
+  private deps: EncryptionDeps | undefined
   /**
    * Rejections during startup, kept because peers may take long to retry. Bounded by one report.
    */
-  private early: readonly Refused[] = []
+  private startupRejections: readonly PeerRejections[] = []
   /** Key mismatches by peer address, from the last report. Bounded by its size. */
-  private readonly misfits = new Map<Address, KeyMismatch>()
-  private exchange: KeyExchange | undefined
-  private isAsking = false
+  private readonly mismatches = new Map<Address, KeyMismatch>()
+  private exchange: KeyRotation | undefined
+  private isProbingSeed = false
   private closed = false
 
-  private constructor(given: Given, keyring: Keyring, say: Log['say']) {
-    this.given = given
+  private constructor(settings: EncryptionSettings, keyring: Keyring, log: Log['say']) {
+    this.settings = settings
     this.keyring = keyring
-    this.say = say
-    this.shield = new KeyedShield(given.cluster, keyring, this.modeOf(keyring), this.refusals)
-    this.watch = new KeyringWatch(given.keyring, {
-      read: (read) => this.read(read),
-      failed: (error) => this.keep(error),
+    this.log = log
+    this.shield = new KeyringCipher(
+      settings.cluster,
+      keyring,
+      this.getEffectiveMode(keyring),
+      this.rejections,
+    )
+    this.watch = new KeyringWatch(settings.keyring, {
+      onRead: (read) => this.handleKeyringRead(read),
+      onError: (error) => this.handleKeyringError(error),
     })
-    if (shields.size === 0) process.on('SIGCONT', renewAll)
-    shields.add(this.shield)
+    if (activeCiphers.size === 0) process.on('SIGCONT', renewAllSessions)
+    activeCiphers.add(this.shield)
   }
 
   /** @throws {OperatorError} keyring.missing, keyring.open, keyring.unreadable or keyring.damaged */
-  static async open(given: Given, say: Log['say']): Promise<Encryption> {
-    return new Encryption(given, await openKeyring(given.keyring), say)
+  static async open(settings: EncryptionSettings, log: Log['say']): Promise<Encryption> {
+    return new Encryption(settings, await openKeyring(settings.keyring), log)
   }
 
-  begin(around: Surroundings): void {
-    this.around = around
-    this.publish()
-    if (this.early.length > 0) this.find(this.early, around)
-    around.subscribe(({ event, hostId }) => {
-      if (event === 'member.up') this.fits(hostId, around)
-      if (this.held !== undefined && event.startsWith('member.')) this.hold(this.held)
+  start(deps: EncryptionDeps): void {
+    this.deps = deps
+    this.publishStatus()
+    if (this.startupRejections.length > 0) this.updateMismatches(this.startupRejections, deps)
+    deps.subscribe(({ event, hostId }) => {
+      if (event === 'member.up') this.clearMismatch(hostId, deps)
+      if (this.pendingKeyring !== undefined && event.startsWith('member.'))
+        this.deferKeyring(this.pendingKeyring)
     })
-    if (this.given.isOwn !== true) return
-    const exchange = (this.exchange = new KeyExchange({
-      ...around,
+    if (this.settings.isOwn !== true) return
+    const exchange = (this.exchange = new KeyRotation({
+      ...deps,
       keyring: () => this.keyring,
-      write: (keys) => this.write(keys),
+      write: (keys) => this.storeKeys(keys),
     }))
-    around.subscribe(({ event }) => {
-      if (event.startsWith('member.') || event === 'ring.changed') exchange.lookSoon()
+    deps.subscribe(({ event }) => {
+      if (event.startsWith('member.') || event === 'ring.changed') exchange.scheduleStep()
     })
   }
 
   /** Reads the keyring file now, without waiting for the file watcher. */
-  look(): Promise<void> {
-    return this.watch.look()
+  reloadKeyring(): Promise<void> {
+    return this.watch.reload()
   }
 
   /**
@@ -176,18 +184,18 @@ export class Encryption {
    *
    * @returns whether the key was rejected at first
    */
-  async waitForWelcome(seeds: readonly Address[]): Promise<boolean> {
-    for (let wasRefused = false; ; wasRefused = true) {
-      const known = await this.knownTo(seeds)
-      if (this.closed || known.includes(true) || !known.includes(false)) return wasRefused
-      await sleep(AGAIN, undefined, { ref: false })
+  async waitUntilKeyAccepted(seeds: readonly Address[]): Promise<boolean> {
+    for (let wasRejected = false; ; wasRejected = true) {
+      const known = await this.probeSeeds(seeds)
+      if (this.closed || known.includes(true) || !known.includes(false)) return wasRejected
+      await sleep(SEED_RETRY_DELAY_MS, undefined, { ref: false })
     }
   }
 
   /** Returns for each seed whether it has this node's key, or undefined if it does not respond. */
-  knownTo(seeds: readonly Address[]): Promise<(boolean | undefined)[]> {
+  probeSeeds(seeds: readonly Address[]): Promise<(boolean | undefined)[]> {
     const places = seeds.flatMap((seed) => splitAddress(seed) ?? [])
-    return Promise.all(places.map((to) => this.shield.isKnownTo(to, PATIENCE)))
+    return Promise.all(places.map((to) => this.shield.probeKey(to, HANDSHAKE_TIMEOUT_MS)))
   }
 
   /**
@@ -195,49 +203,49 @@ export class Encryption {
    * that ends, which keeps the finding active. Concurrent calls for other seeds assume the same
    * cause.
    */
-  async isRefusedBy(seed: Address): Promise<boolean> {
-    if (this.isAsking) return true
-    this.isAsking = true
-    const wasRefused = await this.waitForWelcome([seed])
-    this.isAsking = false
-    return wasRefused
+  async waitIfRejectedBy(seed: Address): Promise<boolean> {
+    if (this.isProbingSeed) return true
+    this.isProbingSeed = true
+    const wasRejected = await this.waitUntilKeyAccepted([seed])
+    this.isProbingSeed = false
+    return wasRejected
   }
 
   get counters(): readonly Counter[] {
-    return REASONS.map((why) => ({
-      name: REFUSAL_METRICS[why],
-      value: this.refusals.count(why),
+    return TRAFFIC_REJECTION_REASONS.map((why) => ({
+      name: REJECTION_METRICS[why],
+      value: this.rejections.count(why),
     }))
   }
 
   close(): void {
     this.closed = true
-    shields.delete(this.shield)
-    if (shields.size === 0) process.off('SIGCONT', renewAll)
+    activeCiphers.delete(this.shield)
+    if (activeCiphers.size === 0) process.off('SIGCONT', renewAllSessions)
     this.watch.close()
     this.exchange?.close()
-    this.refusals.close()
+    this.rejections.close()
   }
 
-  private modeOf({ mode }: Keyring): Mode {
-    const { encryption } = this.given
+  private getEffectiveMode({ mode }: Keyring): Mode {
+    const { encryption } = this.settings
     return encryption === 'auto' ? (mode ?? 'require') : encryption
   }
 
-  private saidOf(keyring: Keyring): EncryptionSaid {
-    return { mode: this.modeOf(keyring), keys: keyring.keys.map(keyLabel) }
+  private describeKeyring(keyring: Keyring): EncryptionState {
+    return { mode: this.getEffectiveMode(keyring), keys: keyring.keys.map(formatKeyLabel) }
   }
 
   /**
    * Successive keyrings of a rotation share a key. One that shares none may belong to another
    * cluster or be a mistake.
    */
-  private read(keyring: Keyring): void {
+  private handleKeyringRead(keyring: Keyring): void {
     const isShared = keyring.keys.some(({ bytes }) =>
       this.keyring.keys.some((key) => key.bytes.equals(bytes)),
     )
-    if (isShared) this.use(keyring)
-    else this.hold(keyring)
+    if (isShared) this.applyKeyring(keyring)
+    else this.deferKeyring(keyring)
   }
 
   /**
@@ -245,62 +253,64 @@ export class Encryption {
    * every host, all switch together: the first agent to see that every peer has the new key pending
    * switches, and the others follow when they receive its traffic.
    */
-  private hold(keyring: Keyring): void {
-    const next = keyLabel(keyring.keys[0])
-    const said = this.saidOf(keyring)
+  private deferKeyring(keyring: Keyring): void {
+    const next = formatKeyLabel(keyring.keys[0])
+    const status = this.describeKeyring(keyring)
     const isReady = ({ facts }: MemberView): boolean =>
-      !areDeaf(said, encryptionIn(facts)) ||
-      facts.some(({ key, value }) => key === NEXT_FACT && Buffer.from(value).toString() === next)
-    const { members = [] } = this.around?.view() ?? {}
-    if (members.filter(isPeer).every(isReady)) return this.use(keyring)
-    if (this.held === undefined || keyLabel(this.held.keys[0]) !== next)
-      this.around?.publish(NEXT_FACT, Buffer.from(next))
-    this.held = keyring
-    this.shield.await(keyring.keys[0], () => this.use(keyring))
-    const error = `${this.given.keyring} contains no key that the other nodes have`
-    this.around?.findings.tell(createFinding('keyring.refused', { error }))
+      !areKeyringsIncompatible(status, findEncryptionState(facts)) ||
+      facts.some(
+        ({ key, value }) => key === NEXT_KEY_METADATA_KEY && Buffer.from(value).toString() === next,
+      )
+    const { members = [] } = this.deps?.view() ?? {}
+    if (members.filter(isLivePeer).every(isReady)) return this.applyKeyring(keyring)
+    if (this.pendingKeyring === undefined || formatKeyLabel(this.pendingKeyring.keys[0]) !== next)
+      this.deps?.publish(NEXT_KEY_METADATA_KEY, Buffer.from(next))
+    this.pendingKeyring = keyring
+    this.shield.onFirstUseOfKey(keyring.keys[0], () => this.applyKeyring(keyring))
+    const error = `${this.settings.keyring} contains no key that the other nodes have`
+    this.deps?.findings.report(createFinding('keyring.refused', { error }))
   }
 
-  private use(keyring: Keyring): void {
-    this.around?.findings.over('keyring.refused')
-    const wasHeld = this.held !== undefined
-    this.held = undefined
-    if (wasHeld) this.around?.publish(NEXT_FACT, null)
-    const before = this.said
+  private applyKeyring(keyring: Keyring): void {
+    this.deps?.findings.clear('keyring.refused')
+    const wasPending = this.pendingKeyring !== undefined
+    this.pendingKeyring = undefined
+    if (wasPending) this.deps?.publish(NEXT_KEY_METADATA_KEY, null)
+    const before = this.statusText
     this.keyring = keyring
-    this.shield.use(keyring, this.modeOf(keyring))
-    this.exchange?.lookSoon()
-    if (this.said === before) return
-    this.say('info', `Reloaded the keyring: encryption ${this.said}.`)
+    this.shield.setKeyring(keyring, this.getEffectiveMode(keyring))
+    this.exchange?.scheduleStep()
+    if (this.statusText === before) return
+    this.log('info', `Reloaded the keyring: encryption ${this.statusText}.`)
     // Mismatches with the previous keys no longer apply.
-    this.misfits.clear()
-    this.judge()
-    this.publish()
+    this.mismatches.clear()
+    this.updateMismatchFinding()
+    this.publishStatus()
   }
 
   /** Reports a keyring that cannot be read; the former keys stay in use. */
-  private keep({ code, message, next: mend }: OperatorError): void {
-    const steps = code === 'keyring.missing' ? undefined : [mend]
+  private handleKeyringError({ code, message, next: advice }: OperatorError): void {
+    const steps = code === 'keyring.missing' ? undefined : [advice]
     const finding = createFinding('keyring.refused', { error: message }, steps)
-    this.say('error', describeFinding(finding).text)
-    this.around?.findings.tell(finding)
+    this.log('error', describeFinding(finding).text)
+    this.deps?.findings.report(finding)
   }
 
-  private get said(): string {
-    return encryptionFactText(this.saidOf(this.keyring))
+  private get statusText(): string {
+    return formatEncryptionState(this.describeKeyring(this.keyring))
   }
 
-  private publish(): void {
-    this.around?.publish(ENCRYPTION_FACT, Buffer.from(this.said))
+  private publishStatus(): void {
+    this.deps?.publish(ENCRYPTION_METADATA_KEY, Buffer.from(this.statusText))
   }
 
   /** Persists a step of the key exchange. A failed step is retried at the next membership event. */
-  private async write(keys: Keyring['keys']): Promise<void> {
+  private async storeKeys(keys: Keyring['keys']): Promise<void> {
     try {
-      await writeKeyring(this.given.keyring, { keys, mode: this.keyring.mode })
-      await this.look()
+      await writeKeyring(this.settings.keyring, { keys, mode: this.keyring.mode })
+      await this.reloadKeyring()
     } catch (error) {
-      this.say('error', errorText(error))
+      this.log('error', errorMessage(error))
     }
   }
 
@@ -308,52 +318,56 @@ export class Encryption {
    * Logs rejected traffic and updates the key mismatch finding, which clears at most 90 s after the
    * last rejection.
    */
-  private tell(refused: readonly Refused[]): void {
-    for (const { from, why, times } of refused) {
+  private reportRejections(rejections: readonly PeerRejections[]): void {
+    for (const { from, why, count } of rejections) {
       // Harmless: an agent that took over a dead member's address probes that address and receives
       // its own messages.
       const level = why === 'reflected' ? 'debug' : 'warn'
-      this.say(
+      this.log(
         level,
-        `Rejected ${times} ${times === 1 ? 'message' : 'messages'} ` +
-          `from ${from}. Latest reason: ${REFUSALS[why]}.`,
+        `Rejected ${count} ${count === 1 ? 'message' : 'messages'} ` +
+          `from ${from}. Latest reason: ${REJECTION_DESCRIPTIONS[why]}.`,
       )
     }
-    if (this.around === undefined) this.early = refused
-    else this.find(refused, this.around)
+    if (this.deps === undefined) this.startupRejections = rejections
+    else this.updateMismatches(rejections, this.deps)
   }
 
-  private find(refused: readonly Refused[], around: Surroundings): void {
-    const since = monotonic() - RECENT
-    this.misfits.clear()
-    for (const { from, why, key, at } of refused) {
-      const problem = MISFITS[why]
-      if (problem === undefined || at < since || !around.isPeer(from)) continue
+  private updateMismatches(rejections: readonly PeerRejections[], deps: EncryptionDeps): void {
+    const since = monotonic() - MAX_REJECTION_AGE_MS
+    this.mismatches.clear()
+    for (const { from, why, key, at } of rejections) {
+      const problem = MISMATCH_BY_REJECTION[why]
+      if (problem === undefined || at < since || !deps.isPeer(from)) continue
       // A rolling change of the encryption mode among members has its own finding.
-      if (why === 'plain' && around.ring()?.length !== 1) continue
-      if (key !== undefined) around.unknownKey(from, key)
-      this.misfits.set(from, { address: from, problem, ...(key !== undefined && { keyId: key }) })
+      if (why === 'plain' && deps.ring()?.length !== 1) continue
+      if (key !== undefined) deps.reportUnknownKey(from, key)
+      this.mismatches.set(from, {
+        address: from,
+        problem,
+        ...(key !== undefined && { keyId: key }),
+      })
     }
-    this.judge()
+    this.updateMismatchFinding()
   }
 
   /** A member that is up again must have compatible keys. */
-  private fits(hostId: HostId, around: Surroundings): void {
-    if (this.misfits.size === 0) return
-    const member = around.view().members.find((each) => each.hostId === hostId)
-    if (member !== undefined && this.misfits.delete(member.address)) this.judge()
+  private clearMismatch(hostId: HostId, deps: EncryptionDeps): void {
+    if (this.mismatches.size === 0) return
+    const member = deps.view().members.find((each) => each.hostId === hostId)
+    if (member !== undefined && this.mismatches.delete(member.address)) this.updateMismatchFinding()
   }
 
-  private judge(): void {
-    const findings = this.around?.findings
-    if (this.misfits.size > 0) {
-      const peers = [...this.misfits.values()].slice(0, TOLD)
-      findings?.tell(createFinding('key.unknown', { peers }))
+  private updateMismatchFinding(): void {
+    const findings = this.deps?.findings
+    if (this.mismatches.size > 0) {
+      const peers = [...this.mismatches.values()].slice(0, MAX_REPORTED_PEERS)
+      findings?.report(createFinding('key.unknown', { peers }))
       return
     }
-    findings?.over('key.unknown')
+    findings?.clear('key.unknown')
     // Reset the report timer, so that a remaining mismatch is reported within a second instead of a
     // minute.
-    this.refusals.renew()
+    this.rejections.resetReport()
   }
 }

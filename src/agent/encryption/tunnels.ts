@@ -14,7 +14,7 @@ import type { HostAndPort } from '../net/endpoints.js'
 import type { ClusterKey } from './session.js'
 
 /** The first byte of a TLS connection. A gossip frame begins with 0, and data RPC with `M`. */
-const HANDSHAKE = 0x16
+const TLS_HANDSHAKE_BYTE = 0x16
 
 /**
  * Session resumption would let a peer in after its key was removed. In TLS 1.3, SSL_OP_NO_TICKET
@@ -30,18 +30,18 @@ const secureContext = createSecureContext({
   ca: [],
 })
 
-export type Keys = () => readonly ClusterKey[]
+export type KeyProvider = () => readonly ClusterKey[]
 
-export function isHandshake(first: Uint8Array): boolean {
-  return first[0] === HANDSHAKE
+export function isTlsHandshake(first: Uint8Array): boolean {
+  return first[0] === TLS_HANDSHAKE_BYTE
 }
 
 /** Starts connecting. Writes are buffered until both sides have proved that they have the key. */
-export function tunnelTo(to: HostAndPort, { id, tunnel }: ClusterKey): TLSSocket {
+export function connectTunnel(to: HostAndPort, { id, tlsPsk }: ClusterKey): TLSSocket {
   const socket = connect({
     ...to,
     secureContext,
-    pskCallback: () => ({ psk: tunnel, identity: String(id) }),
+    pskCallback: () => ({ psk: tlsPsk, identity: String(id) }),
     // Called only if the peer presented a certificate, which is never accepted.
     checkServerIdentity: () =>
       new Error('the peer presented a certificate instead of a pre-shared key'),
@@ -55,38 +55,38 @@ export function tunnelTo(to: HostAndPort, { id, tunnel }: ClusterKey): TLSSocket
  */
 export type TunnelFault = 'unknownKey' | 'foreign'
 
-export interface TunnelArrival {
+export interface HandshakeCallbacks {
   /** The peer is not authenticated yet. The socket yields no data until it is. */
-  begun(inner: TLSSocket): void
+  onStarted(inner: TLSSocket): void
   /** The peer has proved that it has the key. */
-  proved(inner: TLSSocket, key: ClusterKey): void
+  onAuthenticated(inner: TLSSocket, key: ClusterKey): void
   /** @param key the key ID that the peer sent, if any */
-  failed(why: TunnelFault, key: number | undefined): void
+  onFailed(why: TunnelFault, key: number | undefined): void
 }
 
 /**
  * The server side of TLS connections. Handshakes are throttled, because each takes over a
  * millisecond.
  */
-export class Tunnels {
-  private readonly keys: Keys
-  private readonly turns = new HandshakeTurns()
+export class TunnelAcceptor {
+  private readonly keys: KeyProvider
+  private readonly throttle = new HandshakeThrottle()
 
-  constructor(keys: Keys) {
+  constructor(keys: KeyProvider) {
     this.keys = keys
   }
 
   /** @param first the bytes already read from the socket */
-  answer(socket: Socket, first: Buffer, arrival: TunnelArrival): void {
+  accept(socket: Socket, first: Buffer, callbacks: HandshakeCallbacks): void {
     socket.pause()
     socket.unshift(first)
-    this.turns.take(() => {
-      if (!socket.destroyed) this.begin(socket, arrival)
+    this.throttle.enqueue(() => {
+      if (!socket.destroyed) this.startHandshake(socket, callbacks)
     })
   }
 
-  private begin(socket: Socket, arrival: TunnelArrival): void {
-    let named: ClusterKey | undefined
+  private startHandshake(socket: Socket, callbacks: HandshakeCallbacks): void {
+    let requestedKey: ClusterKey | undefined
     let id: number | undefined
     // Node supports `pskCallback` on a server-side socket, but its types declare it only for
     // servers.
@@ -94,52 +94,52 @@ export class Tunnels {
       isServer: true,
       secureContext,
       pskCallback: (_, identity) => {
-        id = idIn(identity)
-        named = this.keys().find((key) => key.id === id)
-        return named?.tunnel ?? null
+        id = parseKeyId(identity)
+        requestedKey = this.keys().find((key) => key.id === id)
+        return requestedKey?.tlsPsk ?? null
       },
     }
     const inner = new TLSSocket(socket, options)
     let isSecure = false
     inner.once('secure', () => {
       isSecure = true
-      if (named !== undefined) arrival.proved(inner, named)
+      if (requestedKey !== undefined) callbacks.onAuthenticated(inner, requestedKey)
     })
     inner.on('error', () => {
-      if (!isSecure) arrival.failed(named === undefined ? 'unknownKey' : 'foreign', id)
+      if (!isSecure) callbacks.onFailed(requestedKey === undefined ? 'unknownKey' : 'foreign', id)
     })
-    arrival.begun(inner)
+    callbacks.onStarted(inner)
   }
 }
 
-function idIn(identity: string): number | undefined {
+function parseKeyId(identity: string): number | undefined {
   return /^\d{1,3}$/.test(identity) ? Number(identity) : undefined
 }
 
 /** Limits the delay of datagram processing to a few milliseconds. */
-const AT_ONCE = 4
+const HANDSHAKES_PER_TICK = 4
 
 /**
  * Runs a few handshakes per event loop tick, so that datagrams and timers are not starved when a
  * thousand peers reconnect at once.
  */
-export class HandshakeTurns {
+export class HandshakeThrottle {
   /** Bounded by the agent's connection limit. */
   private readonly waiting: (() => void)[] = []
-  private isDue = false
+  private isScheduled = false
 
-  take(work: () => void): void {
+  enqueue(work: () => void): void {
     this.waiting.push(work)
-    this.plan()
+    this.scheduleBatch()
   }
 
-  private plan(): void {
-    if (this.isDue || this.waiting.length === 0) return
-    this.isDue = true
+  private scheduleBatch(): void {
+    if (this.isScheduled || this.waiting.length === 0) return
+    this.isScheduled = true
     setImmediate(() => {
-      for (const work of this.waiting.splice(0, AT_ONCE)) work()
-      this.isDue = false
-      this.plan()
+      for (const work of this.waiting.splice(0, HANDSHAKES_PER_TICK)) work()
+      this.isScheduled = false
+      this.scheduleBatch()
     })
   }
 }

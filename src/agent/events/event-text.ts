@@ -1,32 +1,32 @@
 /** Formats an event as a line of text: its name, its subject, then its details. */
-import { PHI_PROVED } from '../../gossip/probes/phi.js'
-import type { Announcement, Detail } from './saying.js'
+import { PHI_CRASH_PROOF } from '../../gossip/probes/phi.js'
+import type { Announcement, Detail } from './event-types.js'
 
 /**
- * @param own the emitting agent's host ID. Names alone are ambiguous, because a replacement can
+ * @param localHostId the emitting agent's host ID. Names alone are ambiguous, because a replacement can
  *   share the name of the node that it replaces.
  */
-export function eventText(said: Announcement, own: string = said.hostId): string {
-  const isOwn = said.node === said.agent && said.hostId === own
-  const about = isOwn ? '' : ` ${said.node} (${said.hostId.slice(0, 8)})`
-  const details = Object.entries(said.details)
+export function formatEvent(entry: Announcement, localHostId: string = entry.hostId): string {
+  const isAboutSelf = entry.node === entry.agent && entry.hostId === localHostId
+  const subject = isAboutSelf ? '' : ` ${entry.node} (${entry.hostId.slice(0, 8)})`
+  const details = Object.entries(entry.details)
     // `reason` already contains the steps as text.
     .filter(([key]) => key !== 'steps')
-    .map(([key, value]) => ` ${key}=${words(value)}`)
-  return `${said.event}${about}${details.join('')}`
+    .map(([key, value]) => ` ${key}=${formatDetail(value)}`)
+  return `${entry.event}${subject}${details.join('')}`
 }
 
-function words(value: Detail): string {
+function formatDetail(value: Detail): string {
   if (value === null) return '-'
-  if (typeof value !== 'object') return spaced(String(value))
-  if (isList(value)) return value.length === 0 ? '-' : value.map(words).join(',')
+  if (typeof value !== 'object') return quoteIfNeeded(String(value))
+  if (isList(value)) return value.length === 0 ? '-' : value.map(formatDetail).join(',')
   const { name, phi } = value
-  const named = typeof name === 'string' ? spaced(name) : JSON.stringify(value)
+  const named = typeof name === 'string' ? quoteIfNeeded(name) : JSON.stringify(value)
   if (typeof phi !== 'number') return named
-  return `${named}(${phi === PHI_PROVED ? 'connection refused' : `phi ${phi.toFixed(1)}`})`
+  return `${named}(${phi === PHI_CRASH_PROOF ? 'connection refused' : `phi ${phi.toFixed(1)}`})`
 }
 
-function spaced(text: string): string {
+function quoteIfNeeded(text: string): string {
   return /[\s,=]/.test(text) ? JSON.stringify(text) : text
 }
 

@@ -2,82 +2,93 @@
  * The definition of every agent event: its log level, and the details that it carries to logs,
  * streams and applications. docs/api.md explains what each event means.
  */
-import { sayRefused, toldStep, type AdvisedRefusal } from '../../base/advice.js'
+import { formatRejection, toApiStep, type AdvisedRejection } from '../../base/advice.js'
 import type { LockEvent } from '../../cluster/locks/lock-event.js'
 import type { NodeEvent } from '../../cluster/node.js'
-import type { Spare } from '../../cluster/ring-event.js'
+import type { ObsoleteRange } from '../../cluster/ring-event.js'
 import type { Accuser } from '../../gossip/event.js'
 import type { Identity } from '../../gossip/identity.js'
 import { formatRange } from '../../ring/range.js'
-import type { Announcement, Detail, LogLevel, Saying } from './saying.js'
+import type { Announcement, Detail, LogLevel, EventPayload } from './event-types.js'
 
 /**
  * The node events that the agent emits as they are. Of the lock events, it emits only its own
  * `lock.lost`.
  */
-type Told = Exclude<NodeEvent, LockEvent>
+type ForwardedNodeEvent = Exclude<NodeEvent, LockEvent>
 
 /** An event's log level, and how to extract its details. */
-interface Line<Said> {
+interface EventDefinition<Source> {
   readonly level: LogLevel
-  details(said: Said): Readonly<Record<string, Detail>>
+  details(source: Source): Readonly<Record<string, Detail>>
 }
 
 /**
  * Defines an event that originates in the agent, not in the node. Its details pass through
  * unchanged.
  */
-function own<Details>(level: LogLevel) {
-  return { level, details: (said: Details): Details => said }
+function agentEvent<Details>(level: LogLevel) {
+  return { level, details: (source: Details): Details => source }
 }
 
 /** Identifies a service instance. `serviceId` is unique per agent. */
-type ServicePlace = Readonly<Record<'service' | 'serviceId' | 'address', string>>
+type ServiceDetails = Readonly<Record<'service' | 'serviceId' | 'address', string>>
 
-const of = ({ address, generation }: Identity) => ({ address, generation })
+const memberDetails = ({ address, generation }: Identity) => ({ address, generation })
 
 /**
  * Describes a node that suspects another. `hostId` is null if this agent does not know that node.
  */
-const accuser = ({ name, hostId, phi }: Accuser) => ({ name, hostId, phi })
+const suspecterDetails = ({ name, hostId, phi }: Accuser) => ({ name, hostId, phi })
 
 /** `reason` repeats the steps as text, for consumers that ignore `steps`. */
-const refused = (
-  said: AdvisedRefusal,
+const rejectionDetails = (
+  source: AdvisedRejection,
 ): { readonly reason: string; readonly steps?: readonly Detail[] } => {
-  const steps = said.steps?.map((step): Detail => ({ ...toldStep(step) }))
-  return { reason: sayRefused(said), ...(steps && { steps }) }
+  const steps = source.steps?.map((step): Detail => ({ ...toApiStep(step) }))
+  return { reason: formatRejection(source), ...(steps && { steps }) }
 }
 
-const rangeText = ({ keyspace, range }: Pick<Spare, 'keyspace' | 'range'>): string =>
-  `${keyspace} ${formatRange(range)}`
+const formatKeyspaceRange = ({
+  keyspace,
+  range,
+}: Pick<ObsoleteRange, 'keyspace' | 'range'>): string => `${keyspace} ${formatRange(range)}`
 
 /** All events, by name. */
-export const events = {
+export const EVENT_DEFINITIONS = {
   'member.up': {
     level: 'info',
-    details: ({ member, incarnation }) => ({ ...of(member), incarnation }),
+    details: ({ member, incarnation }) => ({ ...memberDetails(member), incarnation }),
   },
   'member.refuted': {
     level: 'info',
-    details: ({ member, incarnation }) => ({ ...of(member), incarnation }),
+    details: ({ member, incarnation }) => ({ ...memberDetails(member), incarnation }),
   },
   'member.suspect': {
     level: 'info',
-    details: ({ member, by }) => ({ ...of(member), by: accuser(by) }),
+    details: ({ member, by }) => ({ ...memberDetails(member), by: suspecterDetails(by) }),
   },
   'member.down': {
     level: 'warn',
-    details: ({ member, by }) => ({ ...of(member), by: by.map(accuser) }),
+    details: ({ member, by }) => ({ ...memberDetails(member), by: by.map(suspecterDetails) }),
   },
-  'member.refused': { level: 'warn', details: ({ member, ahead }) => ({ ...of(member), ahead }) },
+  'member.refused': {
+    level: 'warn',
+    details: ({ member, ahead }) => ({ ...memberDetails(member), ahead }),
+  },
   'members.full': {
     level: 'warn',
-    details: ({ member, membersMax }) => ({ ...of(member), membersMax }),
+    details: ({ member, membersMax }) => ({ ...memberDetails(member), membersMax }),
   },
-  'member.left': { level: 'info', details: ({ member }) => of(member) },
-  'member.removed': { level: 'warn', details: ({ member, as }) => ({ ...of(member), as }) },
-  'member.facts': { level: 'debug', details: ({ member, keys }) => ({ ...of(member), keys }) },
+  'member.left': { level: 'info', details: ({ member }) => memberDetails(member) },
+  'member.removed': {
+    level: 'warn',
+    details: ({ member, as }) => ({ ...memberDetails(member), as }),
+  },
+  'member.facts': {
+    level: 'debug',
+    details: ({ member, keys }) => ({ ...memberDetails(member), keys }),
+  },
   'cut.detected': {
     level: 'warn',
     details: ({ id, members }) => ({
@@ -112,9 +123,12 @@ export const events = {
   'ring.intended': { level: 'info', details: ({ id, wish }) => ({ intent: id, wish }) },
   'ring.withdrawn': {
     level: 'warn',
-    details: (said) => ({ wish: said.wish, code: said.code, ...refused(said) }),
+    details: (source) => ({ wish: source.wish, code: source.code, ...rejectionDetails(source) }),
   },
-  'ring.refused': { level: 'error', details: (said) => ({ wish: said.wish, ...refused(said) }) },
+  'ring.refused': {
+    level: 'error',
+    details: (source) => ({ wish: source.wish, ...rejectionDetails(source) }),
+  },
   'ring.lost': { level: 'debug', details: ({ epoch, reason }) => ({ epoch, reason }) },
   'ring.frozen': {
     level: 'warn',
@@ -125,13 +139,13 @@ export const events = {
   'ring.laggards': { level: 'warn', details: ({ epoch, hostIds }) => ({ epoch, hostIds }) },
   'ring.copy': {
     level: 'info',
-    details: ({ move, epoch, tasks }) => ({ move, epoch, ranges: tasks.map(rangeText) }),
+    details: ({ move, epoch, tasks }) => ({ move, epoch, ranges: tasks.map(formatKeyspaceRange) }),
   },
   'ring.drop': {
     level: 'debug',
     details: ({ epoch, spares, keyspaces }) => ({
       epoch,
-      ranges: spares.map(rangeText),
+      ranges: spares.map(formatKeyspaceRange),
       keyspaces,
     }),
   },
@@ -164,16 +178,16 @@ export const events = {
   },
   'ring.foreign': { level: 'error', details: ({ clusterId, own, by }) => ({ clusterId, own, by }) },
 
-  'agent.ready': own<{
+  'agent.ready': agentEvent<{
     readonly address: string
     readonly api: string
     readonly generation: number
     readonly pid: number
     readonly millis: number
   }>('info'),
-  'agent.stopping': own<{ readonly how: 'leave' | 'drain' | 'now' }>('info'),
-  'agent.stopped': own<{ readonly how: 'leave' | 'drain' | 'now' }>('info'),
-  'operator.acted': own<{
+  'agent.stopping': agentEvent<{ readonly how: 'leave' | 'drain' | 'now' }>('info'),
+  'agent.stopped': agentEvent<{ readonly how: 'leave' | 'drain' | 'now' }>('info'),
+  'operator.acted': agentEvent<{
     readonly by: string
     /** The value of `x-request-id` in the response. */
     readonly requestId: string
@@ -181,10 +195,10 @@ export const events = {
     readonly wish: string
     readonly status: number
   }>('info'),
-  'key.unknown': own<{ readonly address: string; readonly key: number }>('warn'),
-  'address.shut': own<{ readonly address: string }>('warn'),
-  'address.opened': own<{ readonly address: string }>('info'),
-  'log.dropped': own<{ readonly lines: number }>('warn'),
+  'key.unknown': agentEvent<{ readonly address: string; readonly key: number }>('warn'),
+  'address.shut': agentEvent<{ readonly address: string }>('warn'),
+  'address.opened': agentEvent<{ readonly address: string }>('info'),
+  'log.dropped': agentEvent<{ readonly lines: number }>('warn'),
   'gossip.started': { level: 'info', details: ({ self: { generation } }) => ({ generation }) },
   'self.reborn': { level: 'info', details: ({ self: { generation } }) => ({ generation }) },
   'self.left': { level: 'info', details: ({ drained }) => ({ drained }) },
@@ -198,7 +212,7 @@ export const events = {
   },
   'seed.joined': { level: 'info', details: ({ address }) => ({ address }) },
   'seed.silent': { level: 'warn', details: ({ address, tries }) => ({ address, tries }) },
-  'seed.unresolvable': own<{ readonly seed: string; readonly problem: string }>('warn'),
+  'seed.unresolvable': agentEvent<{ readonly seed: string; readonly problem: string }>('warn'),
   'cluster.foreign': {
     level: 'warn',
     details: ({ address, cluster, id, own: mine, ownId }) => ({
@@ -216,9 +230,9 @@ export const events = {
   'store.failed': { level: 'error', details: ({ key }) => ({ key }) },
   'command.refused': {
     level: 'info',
-    details: (said) => ({ command: said.command, ...refused(said) }),
+    details: (source) => ({ command: source.command, ...rejectionDetails(source) }),
   },
-  'database.primary': own<{
+  'database.primary': agentEvent<{
     /** The Patroni namespace, or '' for `/`. */
     readonly namespace: string
     readonly database: string
@@ -230,30 +244,32 @@ export const events = {
     /** If the previous primary's session expired, its last renewal in ISO 8601. */
     readonly silentSince: string | null
   }>('warn'),
-  'service.up': own<ServicePlace>('info'),
-  'service.down': own<
-    ServicePlace & {
+  'service.up': agentEvent<ServiceDetails>('info'),
+  'service.down': agentEvent<
+    ServiceDetails & {
       /** `down` if the service's agent is down, and `gone` if it is no longer registered. */
       readonly state: 'starting' | 'failing' | 'draining' | 'down' | 'gone'
       /** The last output of its health check. */
       readonly words: string
     }
   >('warn'),
-  'lock.lost': own<{
+  'lock.lost': agentEvent<{
     readonly name: string
     readonly token: number
     readonly why: 'silence' | 'anew'
   }>('warn'),
-} as const satisfies Readonly<Record<string, Line<never>>> & {
-  readonly [K in Told['kind']]: Line<Extract<Told, { readonly kind: K }>>
+} as const satisfies Readonly<Record<string, EventDefinition<never>>> & {
+  readonly [K in ForwardedNodeEvent['kind']]: EventDefinition<
+    Extract<ForwardedNodeEvent, { readonly kind: K }>
+  >
 }
 
 /** The name of an event: `member.down`, `view.changed` and so on. */
-export type EventName = keyof typeof events
+export type EventName = keyof typeof EVENT_DEFINITIONS
 
 /** The details of each event, by event name. */
 export type EventDetails = {
-  readonly [K in EventName]: Readonly<ReturnType<(typeof events)[K]['details']>>
+  readonly [K in EventName]: Readonly<ReturnType<(typeof EVENT_DEFINITIONS)[K]['details']>>
 }
 
 /** An event with details typed by its name. Without a type argument, the union of all events. */
@@ -266,17 +282,19 @@ export type AgentEvent<Name extends EventName = EventName> = {
 
 /** Narrows an event by its name. */
 export function isEvent<Name extends EventName>(
-  said: Announcement,
+  source: Announcement,
   name: Name,
-): said is AgentEvent<Name> {
-  return said.event === name
+): source is AgentEvent<Name> {
+  return source.event === name
 }
 
 /** Converts a node event to the payload that the agent emits. */
-export function sayingOf(event: Told): Saying {
-  const lines: Readonly<Record<Told['kind'], Line<Told>>> = events
-  const line = lines[event.kind]
+export function toEventPayload(event: ForwardedNodeEvent): EventPayload {
+  const definitions: Readonly<
+    Record<ForwardedNodeEvent['kind'], EventDefinition<ForwardedNodeEvent>>
+  > = EVENT_DEFINITIONS
+  const definition = definitions[event.kind]
   const about = 'member' in event ? event.member : 'self' in event ? event.self : undefined
-  const said = { level: line.level, event: event.kind, details: line.details(event) }
-  return about === undefined ? said : { ...said, about }
+  const source = { level: definition.level, event: event.kind, details: definition.details(event) }
+  return about === undefined ? source : { ...source, about }
 }

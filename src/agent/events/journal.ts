@@ -4,12 +4,12 @@
  * retained.
  */
 import type { HostId } from '../../gossip/identity.js'
-import type { Announcement, Saying } from './saying.js'
+import type { Announcement, EventPayload } from './event-types.js'
 
 /** The number of events retained for replay. Each takes a few hundred bytes. */
-const KEPT = 4096
+const DEFAULT_CAPACITY = 4096
 
-export type Listener = (said: Announcement) => void
+export type Listener = (entry: Announcement) => void
 
 export interface MissedEvents {
   /** The retained events after the given ID, oldest first. */
@@ -30,9 +30,9 @@ export interface MissedEvents {
  * not interrupt the agent's current step, because an agent that continues after a partial step
  * stops voting.
  */
-export function tell<Said>(listener: (said: Said) => unknown, said: Said): void {
+export function callListenerSafely<Value>(listener: (entry: Value) => unknown, entry: Value): void {
   try {
-    listener(said)
+    listener(entry)
   } catch (error) {
     queueMicrotask(() => {
       throw error
@@ -41,40 +41,40 @@ export function tell<Said>(listener: (said: Said) => unknown, said: Said): void 
 }
 
 export class Journal {
-  announced = 0
+  lastSequence = 0
   /** Event counts by name. Bounded by the number of event names. */
   readonly counts = new Map<string, number>()
   /**
    * The start of this run of the agent in epoch milliseconds, used as the first half of each event
    * ID.
    */
-  private readonly run: number
-  readonly speaker: { readonly name: string; readonly hostId: HostId }
+  private readonly runId: number
+  readonly localNode: { readonly name: string; readonly hostId: HostId }
   private readonly now: () => number
-  private readonly kept: number
+  private readonly capacity: number
   /** A ring buffer, bounded by the capacity. Event n is stored at n modulo the capacity. */
-  private readonly ring: Announcement[] = []
+  private readonly buffer: Announcement[] = []
   /** Bounded by the subscribers, which the event stream limits. */
   private readonly listeners = new Set<Listener>()
   /**
    * The event being delivered, followed by those that its listeners emitted. Bounded by what
    * listeners emit synchronously.
    */
-  private readonly untold: Announcement[] = []
+  private readonly undelivered: Announcement[] = []
 
   /**
    * @param now returns epoch milliseconds. Its first value identifies this run, so that IDs from
    *   different runs never collide.
    */
   constructor(
-    speaker: { readonly name: string; readonly hostId: HostId },
+    localNode: { readonly name: string; readonly hostId: HostId },
     now: () => number,
-    kept = KEPT,
+    capacity = DEFAULT_CAPACITY,
   ) {
-    this.speaker = speaker
+    this.localNode = localNode
     this.now = now
-    this.kept = kept
-    this.run = now()
+    this.capacity = capacity
+    this.runId = now()
   }
 
   /**
@@ -83,29 +83,29 @@ export class Journal {
    *
    * @param write receives the event before the listeners
    */
-  announce(saying: Saying, write?: Listener): Announcement {
-    const number = ++this.announced
-    const about = saying.about ?? this.speaker
-    const said: Announcement = {
-      id: `${this.run}-${number}`,
+  emit(payload: EventPayload, write?: Listener): Announcement {
+    const sequence = ++this.lastSequence
+    const subject = payload.about ?? this.localNode
+    const entry: Announcement = {
+      id: `${this.runId}-${sequence}`,
       time: new Date(this.now()).toISOString(),
-      level: saying.level,
-      event: saying.event,
-      node: about.name,
-      hostId: about.hostId,
-      agent: this.speaker.name,
-      details: saying.details,
+      level: payload.level,
+      event: payload.event,
+      node: subject.name,
+      hostId: subject.hostId,
+      agent: this.localNode.name,
+      details: payload.details,
     }
-    this.ring[number % this.kept] = said
-    this.counts.set(said.event, (this.counts.get(said.event) ?? 0) + 1)
-    write?.(said)
-    this.untold.push(said)
-    if (this.untold.length > 1) return said
-    for (let next = this.untold[0]; next !== undefined; next = this.untold[0]) {
-      for (const listener of this.listeners) tell(listener, next)
-      this.untold.shift()
+    this.buffer[sequence % this.capacity] = entry
+    this.counts.set(entry.event, (this.counts.get(entry.event) ?? 0) + 1)
+    write?.(entry)
+    this.undelivered.push(entry)
+    if (this.undelivered.length > 1) return entry
+    for (let next = this.undelivered[0]; next !== undefined; next = this.undelivered[0]) {
+      for (const listener of this.listeners) callListenerSafely(listener, next)
+      this.undelivered.shift()
     }
-    return said
+    return entry
   }
 
   /** @returns a function that unsubscribes */
@@ -117,19 +117,20 @@ export class Journal {
   }
 
   /** @param id the last event ID seen, or undefined to start from now */
-  since(id: string | undefined): MissedEvents {
-    if (id === undefined) return { missed: [], gap: false, at: `${this.run}-${this.announced}` }
-    const [run, number] = id.split('-').map(Number)
-    const known = run === this.run && number !== undefined && number <= this.announced
-    const oldest = Math.max(1, this.announced - this.kept + 1)
-    const wanted = known ? number + 1 : 1
+  getEventsSince(id: string | undefined): MissedEvents {
+    if (id === undefined)
+      return { missed: [], gap: false, at: `${this.runId}-${this.lastSequence}` }
+    const [run, sequence] = id.split('-').map(Number)
+    const known = run === this.runId && sequence !== undefined && sequence <= this.lastSequence
+    const oldest = Math.max(1, this.lastSequence - this.capacity + 1)
+    const wanted = known ? sequence + 1 : 1
     const first = Math.max(wanted, oldest)
     // Bounded by the capacity.
     const missed: Announcement[] = []
-    for (let next = first; next <= this.announced; next++) {
-      const said = this.ring[next % this.kept]
-      if (said !== undefined) missed.push(said)
+    for (let next = first; next <= this.lastSequence; next++) {
+      const entry = this.buffer[next % this.capacity]
+      if (entry !== undefined) missed.push(entry)
     }
-    return { missed, gap: !known || wanted < oldest, at: `${this.run}-${first - 1}` }
+    return { missed, gap: !known || wanted < oldest, at: `${this.runId}-${first - 1}` }
   }
 }

@@ -8,32 +8,32 @@ import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../base/machine.js'
 
 /** Enough for a few thousand lines. */
-const WAITING_MAX = 1024 * 1024
-/** The retry delay doubles after each attempt that writes nothing, up to `AGAIN_MAX`. */
-const AGAIN: Millis = 10
-const AGAIN_MAX: Millis = 1000
+const MAX_BUFFERED_BYTES = 1024 * 1024
+/** The retry delay doubles after each attempt that writes nothing, up to `MAX_RETRY_MS`. */
+const INITIAL_RETRY_MS: Millis = 10
+const MAX_RETRY_MS: Millis = 1000
 /** How long a stopping agent waits for buffered lines to be written. */
-const FAREWELL: Millis = 1000
+const CLOSE_TIMEOUT_MS: Millis = 1000
 
 /** A non-blocking destination for log lines. */
-export interface Outlet {
+export interface LogOutput {
   /** @returns the number of bytes accepted */
-  give(bytes: Uint8Array): number
+  write(bytes: Uint8Array): number
   close(): void
 }
 
 export class LineSink {
   /** The total number of dropped lines. */
   dropped = 0
-  private readonly outlet: Outlet
+  private readonly output: LogOutput
   private readonly onGap: (lines: number) => void
-  /** Bounded by `WAITING_MAX` bytes. */
-  private waiting: Uint8Array[] = []
-  private waitingBytes = 0
+  /** Bounded by `MAX_BUFFERED_BYTES` bytes. */
+  private buffer: Uint8Array[] = []
+  private bufferedBytes = 0
   /** Lines dropped since the last report. */
-  private gap = 0
+  private unreportedDrops = 0
   private timer: NodeJS.Timeout | undefined
-  private again = AGAIN
+  private retryDelayMs = INITIAL_RETRY_MS
   /** Nothing may be written after closing, because the file descriptor may have been reused. */
   private closed = false
 
@@ -41,69 +41,70 @@ export class LineSink {
    * @param onGap receives the number of dropped lines and should log it. That line is the next one
    *   accepted.
    */
-  constructor(outlet: Outlet, onGap: (lines: number) => void) {
-    this.outlet = outlet
+  constructor(output: LogOutput, onGap: (lines: number) => void) {
+    this.output = output
     this.onGap = onGap
   }
 
   write(line: string): void {
     if (this.closed) return
     const bytes = Buffer.from(line)
-    if (this.gap > 0 || this.waitingBytes + bytes.length > WAITING_MAX) {
+    if (this.unreportedDrops > 0 || this.bufferedBytes + bytes.length > MAX_BUFFERED_BYTES) {
       this.dropped++
-      this.gap++
-      this.timer ??= setTimeout(this.flush, this.again).unref()
+      this.unreportedDrops++
+      this.timer ??= setTimeout(this.flush, this.retryDelayMs).unref()
       return
     }
-    this.waiting.push(bytes)
-    this.waitingBytes += bytes.length
+    this.buffer.push(bytes)
+    this.bufferedBytes += bytes.length
     if (this.timer === undefined) this.flush()
   }
 
   /** Resolves when all lines are written or the timeout has passed. */
   async close(): Promise<void> {
-    for (let waited = 0; waited < FAREWELL; waited += AGAIN) {
+    for (let waited = 0; waited < CLOSE_TIMEOUT_MS; waited += INITIAL_RETRY_MS) {
       // The latest lines, including a report of dropped ones, may need a tick to pass through the
       // logger.
       await turn()
       this.flush()
       await turn()
-      if (this.waiting.length === 0) break
-      await sleep(AGAIN)
+      if (this.buffer.length === 0) break
+      await sleep(INITIAL_RETRY_MS)
     }
     if (this.closed) return
     this.closed = true
-    this.waiting = []
+    this.buffer = []
     clearTimeout(this.timer)
-    this.outlet.close()
+    this.output.close()
   }
 
   private readonly flush = (): void => {
     clearTimeout(this.timer)
     this.timer = undefined
-    const before = this.waitingBytes
-    this.give()
-    this.again = this.waitingBytes < before ? AGAIN : Math.min(AGAIN_MAX, this.again * 2)
-    if (this.waiting.length > 0) this.timer = setTimeout(this.flush, this.again).unref()
-    else this.again = AGAIN
-    if (this.gap === 0 || this.waitingBytes > WAITING_MAX / 2) return
-    const lines = this.gap
-    this.gap = 0
+    const before = this.bufferedBytes
+    this.writeBuffered()
+    this.retryDelayMs =
+      this.bufferedBytes < before ? INITIAL_RETRY_MS : Math.min(MAX_RETRY_MS, this.retryDelayMs * 2)
+    if (this.buffer.length > 0) this.timer = setTimeout(this.flush, this.retryDelayMs).unref()
+    else this.retryDelayMs = INITIAL_RETRY_MS
+    if (this.unreportedDrops === 0 || this.bufferedBytes > MAX_BUFFERED_BYTES / 2) return
+    const lines = this.unreportedDrops
+    this.unreportedDrops = 0
     this.onGap(lines)
   }
 
-  private give(): void {
-    let given = 0
-    for (const bytes of this.waiting) {
-      const taken = this.outlet.give(bytes)
-      this.waitingBytes -= taken
-      if (taken < bytes.length) {
-        this.waiting[given] = bytes.subarray(taken)
+  private writeBuffered(): void {
+    let linesWritten = 0
+    for (const bytes of this.buffer) {
+      const written = this.output.write(bytes)
+      this.bufferedBytes -= written
+      if (written < bytes.length) {
+        this.buffer[linesWritten] = bytes.subarray(written)
         break
       }
-      given++
+      linesWritten++
     }
-    this.waiting.splice(0, given)
+    this.buffer.splice(0, linesWritten)
   }
 }
 
@@ -111,12 +112,12 @@ export class LineSink {
  * Writes directly to the stream's file descriptor if it has one, because the stream would close on
  * its first error.
  */
-export function outletOf(stream: NodeJS.WritableStream): Outlet {
-  if (!('fd' in stream) || typeof stream.fd !== 'number') return throughStream(stream)
-  const given = stream.fd
-  const fd = withoutWaiting(given)
+export function createLogOutput(stream: NodeJS.WritableStream): LogOutput {
+  if (!('fd' in stream) || typeof stream.fd !== 'number') return createStreamOutput(stream)
+  const originalFd = stream.fd
+  const fd = reopenNonBlocking(originalFd)
   return {
-    give: (bytes) => {
+    write: (bytes) => {
       try {
         return writeSync(fd, bytes)
       } catch {
@@ -125,17 +126,17 @@ export function outletOf(stream: NodeJS.WritableStream): Outlet {
       }
     },
     close: () => {
-      if (fd !== given) closeSync(fd)
+      if (fd !== originalFd) closeSync(fd)
     },
   }
 }
 
-function throughStream(stream: NodeJS.WritableStream): Outlet {
+function createStreamOutput(stream: NodeJS.WritableStream): LogOutput {
   let isOpen = true
   stream.on('drain', () => (isOpen = true))
   stream.on('error', () => (isOpen = false))
   return {
-    give: (bytes) => {
+    write: (bytes) => {
       if (!isOpen) return 0
       isOpen = stream.write(bytes)
       return bytes.length
@@ -148,7 +149,7 @@ function throughStream(stream: NodeJS.WritableStream): Outlet {
  * Reopens a pipe or terminal in non-blocking mode, independent of other processes that share the
  * descriptor. A socket cannot be reopened, but Node has already made it non-blocking.
  */
-function withoutWaiting(fd: number): number {
+function reopenNonBlocking(fd: number): number {
   if (fstatSync(fd).isFile()) return fd
   const { O_WRONLY, O_NONBLOCK, O_NOCTTY } = constants
   try {

@@ -15,10 +15,10 @@ import {
   writeSync,
 } from 'node:fs'
 import { msg, setting } from '../../base/message.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import { wallTime } from '../system/clock.js'
-import type { Outlet } from './line-sink.js'
+import type { LogOutput } from './line-sink.js'
 
 /** A log file and its rotation policy. */
 export interface LogFile {
@@ -31,46 +31,53 @@ export interface LogFile {
   readonly keep: number
 }
 
-const DAY = 86_400_000
+const DAY_MS = 86_400_000
 /** The Unix epoch was a Thursday. This offset makes weekly files start on Monday. */
-const MONDAY = 3
+const EPOCH_DAYS_AFTER_MONDAY = 3
 
 const { O_APPEND, O_NOCTTY, O_NONBLOCK, O_WRONLY } = constants
 /** Without O_NONBLOCK, opening or writing a pipe would wait for a reader. */
-const WITHOUT_WAITING = O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY
+const NON_BLOCKING_APPEND = O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY
 
 /** @throws {OperatorError} log.unwritable */
-export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
-  const opened = openFile(given)
-  if (opened === undefined || !fstatSync(opened).isFile()) return pipeOutlet(given, opened)
+export function createFileOutput({ path: configuredPath, size, days, keep }: LogFile): LogOutput {
+  const opened = openFile(configuredPath)
+  if (opened === undefined || !fstatSync(opened).isFile())
+    return createPipeOutput(configuredPath, opened)
   let fd = opened
   // Rotate the target of a symlink, not the link, which may point to another disk or to
   // /dev/stdout.
-  const path = lstatSync(given).isSymbolicLink() ? realpathSync(given) : given
-  const periodOf = (time: number): number => Math.floor((time / DAY + MONDAY) / days)
+  const path = lstatSync(configuredPath).isSymbolicLink()
+    ? realpathSync(configuredPath)
+    : configuredPath
+  const getPeriod = (time: number): number =>
+    Math.floor((time / DAY_MS + EPOCH_DAYS_AFTER_MONDAY) / days)
   /** Limits rotation by age to once per period, because a file system's clock may lag. */
-  let turnedIn: number | undefined
+  let lastRotatedPeriod: number | undefined
 
   /** Rotates the file if that is due, and reopens the path if the file was moved. */
-  const turn = (more: number): void => {
+  const rotateIfDue = (incomingBytes: number): void => {
     const found = statSync(path, { throwIfNoEntry: false })
-    const isLarge = size > 0 && found !== undefined && found.size + more > size
-    const period = periodOf(wallTime())
+    const isLarge = size > 0 && found !== undefined && found.size + incomingBytes > size
+    const period = getPeriod(wallTime())
     const isOld =
-      days > 0 && found !== undefined && period !== turnedIn && periodOf(found.mtimeMs) !== period
-    if (isOld) turnedIn = period
+      days > 0 &&
+      found !== undefined &&
+      period !== lastRotatedPeriod &&
+      getPeriod(found.mtimeMs) !== period
+    if (isOld) lastRotatedPeriod = period
     const isDue = found !== undefined && found.size > 0 && (isLarge || isOld)
-    if (isDue) for (let next = keep; next > 0; next--) putAside(path, next)
+    if (isDue) for (let next = keep; next > 0; next--) shiftRotatedFile(path, next)
     else if (found?.ino === fstatSync(fd).ino) return
-    const former = fd
+    const oldFd = fd
     fd = openSync(path, 'a')
-    closeSync(former)
+    closeSync(oldFd)
   }
 
   return {
-    give: (bytes) => {
+    write: (bytes) => {
       try {
-        turn(bytes.length)
+        rotateIfDue(bytes.length)
         return writeSync(fd, bytes)
       } catch {
         // A full disk or a missing permission. Either may be temporary.
@@ -86,12 +93,12 @@ export function fileOutlet({ path: given, size, days, keep }: LogFile): Outlet {
  *
  * @param opened undefined for a pipe that has no reader yet
  */
-function pipeOutlet(path: string, opened: number | undefined): Outlet {
+function createPipeOutput(path: string, opened: number | undefined): LogOutput {
   let fd = opened
   return {
-    give: (bytes) => {
+    write: (bytes) => {
       try {
-        fd ??= openSync(path, WITHOUT_WAITING)
+        fd ??= openSync(path, NON_BLOCKING_APPEND)
         return writeSync(fd, bytes)
       } catch {
         // No reader, or a full pipe. Either may be temporary.
@@ -105,7 +112,7 @@ function pipeOutlet(path: string, opened: number | undefined): Outlet {
 }
 
 /** Renames FILE.(next - 1) to FILE.next. FILE itself becomes FILE.1. */
-function putAside(path: string, next: number): void {
+function shiftRotatedFile(path: string, next: number): void {
   try {
     renameSync(next === 1 ? path : `${path}.${next - 1}`, `${path}.${next}`)
   } catch {
@@ -117,13 +124,13 @@ function putAside(path: string, next: number): void {
 /** @returns undefined for a pipe that has no reader */
 function openFile(path: string): number | undefined {
   try {
-    return openSync(path, WITHOUT_WAITING | constants.O_CREAT)
+    return openSync(path, NON_BLOCKING_APPEND | constants.O_CREAT)
   } catch (error) {
     const found = errorCodes(error).includes('ENXIO') ? statSync(path) : undefined
     if (found?.isFIFO() === true) return undefined
     throw new OperatorError(
       'log.unwritable',
-      `Cannot write the log file ${path}: ${errorText(error)}.`,
+      `Cannot write the log file ${path}: ${errorMessage(error)}.`,
       found?.isSocket() === true
         ? msg`That path is a socket. Set ${setting('logFile')} to a regular file, or remove it
           to log to standard output and standard error.`

@@ -1,14 +1,14 @@
 /**
  * The agent's log interface, for events and messages. An application may supply a winston or pino
- * logger, which receives the same fields as the log of `murmur agent` (see `own-log.ts`).
+ * logger, which receives the same fields as the log of `murmur agent` (see `agent-log.ts`).
  */
 import type { HostId } from '../../gossip/identity.js'
-import { toldStep, type AdvisedStep } from '../../base/advice.js'
+import { toApiStep, type AdvisedStep } from '../../base/advice.js'
 import { renderMessage, type MessageStyle, type MessageText } from '../../base/message.js'
-import { shown } from '../../base/shown.js'
-import { eventText } from './event-text.js'
-import { tell } from './journal.js'
-import { fieldsOf, type Announcement, type LogLevel } from './saying.js'
+import { escapeText } from '../../base/escape-text.js'
+import { formatEvent } from './event-text.js'
+import { callListenerSafely } from './journal.js'
+import { getEventFields, type Announcement, type LogLevel } from './event-types.js'
 
 /** The destination of an agent's events and messages. */
 export interface Log {
@@ -16,7 +16,7 @@ export interface Log {
   level?: LogLevel
   /** Whether this level is enabled. Cheap to call. */
   writes(level: LogLevel): boolean
-  event(said: Announcement): void
+  event(data: Announcement): void
   /**
    * Logs a message.
    * @param steps the message's advice in structured form
@@ -26,7 +26,7 @@ export interface Log {
    * Returns a log whose messages identify one agent, since several agents may share a log. Optional
    * in a custom log.
    */
-  child?(speaker: Speaker): Log
+  child?(identity: LogIdentity): Log
   /** How `logMessage` spells commands and settings. The agent sets it; omit it in your own log. */
   readonly style?: MessageStyle
   /** How many lines were dropped because their reader was gone or too slow. */
@@ -66,7 +66,7 @@ export function withStyle(log: Log, style: MessageStyle): Log {
 /**
  * The agent that log messages are attributed to. The fields are read when each message is logged.
  */
-export interface Speaker {
+export interface LogIdentity {
   name: string
   /** Null until the node has been created. */
   hostId: HostId | null
@@ -116,29 +116,29 @@ export interface LoggedLine {
 }
 
 /** Creates a log that passes lines of enabled levels to `write`. */
-export function logOver(
-  writes: (level: LogLevel) => boolean,
+export function createLog(
+  isEnabled: (level: LogLevel) => boolean,
   write: (logged: LoggedLine) => void,
-  speaker?: Speaker,
+  identity?: LogIdentity,
 ): Log {
   return {
     ...silentLog,
-    writes,
-    event: (said) => {
-      const { time, level } = said
-      if (!writes(level)) return
-      const message = eventText(said, speaker?.hostId ?? undefined)
-      write({ time, level, message, fields: fieldsOf(said) })
+    writes: isEnabled,
+    event: (data) => {
+      const { time, level } = data
+      if (!isEnabled(level)) return
+      const message = formatEvent(data, identity?.hostId ?? undefined)
+      write({ time, level, message, fields: getEventFields(data) })
     },
     say: (level, message, steps) => {
-      if (!writes(level)) return
-      const advice = steps === undefined ? {} : { steps: steps.map(toldStep) }
+      if (!isEnabled(level)) return
+      const advice = steps === undefined ? {} : { steps: steps.map(toApiStep) }
       const time = new Date().toISOString()
-      const { name, hostId } = speaker ?? {}
-      const who = speaker === undefined ? {} : { node: name, hostId, agent: name }
-      write({ time, level, message, fields: { ...advice, ...who } })
+      const { name, hostId } = identity ?? {}
+      const identityFields = identity === undefined ? {} : { node: name, hostId, agent: name }
+      write({ time, level, message, fields: { ...advice, ...identityFields } })
     },
-    child: (of) => logOver(writes, write, of),
+    child: (childIdentity) => createLog(isEnabled, write, childIdentity),
   }
 }
 
@@ -147,10 +147,10 @@ export function logOver(
  *
  * @throws {TypeError} if the logger is of no supported kind
  */
-export function logOf(given: Log | WinstonLogger | PinoLogger): Log {
-  if (isLog(given)) return given
-  if (isWinston(given)) return logToWinston(given)
-  if (isPino(given)) return logToPino(given)
+export function adaptLogger(logger: Log | WinstonLogger | PinoLogger): Log {
+  if (isLog(logger)) return logger
+  if (isWinston(logger)) return logToWinston(logger)
+  if (isPino(logger)) return logToPino(logger)
   throw new TypeError(
     'The option `log` must be a winston logger, a pino logger, or the result of `openLog`.',
   )
@@ -163,31 +163,34 @@ export function logOf(given: Log | WinstonLogger | PinoLogger): Log {
 function logToWinston(logger: WinstonLogger): Log {
   // With winston's syslog levels, `warn` is called `warning`.
   const isSyslog = logger.levels !== undefined && 'warning' in logger.levels
-  const nameOf = (level: LogLevel): string => (isSyslog && level === 'warn' ? 'warning' : level)
-  return logOver(
-    (level) => logger.isLevelEnabled?.(nameOf(level)) ?? true,
+  const toWinstonLevel = (level: LogLevel): string =>
+    isSyslog && level === 'warn' ? 'warning' : level
+  return createLog(
+    (level) => logger.isLevelEnabled?.(toWinstonLevel(level)) ?? true,
     ({ time, level, message, fields }) =>
-      tell((entry) => logger.log(entry), {
+      callListenerSafely((entry) => logger.log(entry), {
         ...{ time, ...fields },
-        ...{ level: nameOf(level), message: shown(message) },
+        ...{ level: toWinstonLevel(level), message: escapeText(message) },
       }),
   )
 }
 
 /** Pino adds the time and the level itself. */
 function logToPino(logger: PinoLogger): Log {
-  return logOver(
+  return createLog(
     (level) => logger.isLevelEnabled?.(level) ?? true,
-    ({ level, message, fields }) => tell((said) => logger[level](said, shown(message)), fields),
+    ({ level, message, fields }) =>
+      callListenerSafely((data) => logger[level](data, escapeText(message)), fields),
   )
 }
 
-const isLog = (given: unknown): given is Log => has(given, 'event', 'say')
-const isWinston = (given: unknown): given is WinstonLogger => has(given, 'log')
-const isPino = (given: unknown): given is PinoLogger => has(given, 'error', 'warn', 'info', 'debug')
+const isLog = (logger: unknown): logger is Log => hasMethods(logger, 'event', 'say')
+const isWinston = (logger: unknown): logger is WinstonLogger => hasMethods(logger, 'log')
+const isPino = (logger: unknown): logger is PinoLogger =>
+  hasMethods(logger, 'error', 'warn', 'info', 'debug')
 
 /** A runtime check, because JavaScript callers can pass anything. */
-function has(given: unknown, ...methods: readonly string[]): boolean {
-  if (typeof given !== 'object' || given === null) return false
-  return methods.every((name) => typeof Reflect.get(given, name) === 'function')
+function hasMethods(logger: unknown, ...methods: readonly string[]): boolean {
+  if (typeof logger !== 'object' || logger === null) return false
+  return methods.every((name) => typeof Reflect.get(logger, name) === 'function')
 }

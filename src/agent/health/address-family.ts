@@ -6,13 +6,13 @@ import { createFinding } from '../../cluster/reports/finding.js'
 import type { Address } from '../../base/machine.js'
 import type { NodeEvent } from '../../cluster/node.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
-import type { Findings } from './own-findings.js'
+import type { FindingReporter } from './local-findings.js'
 
 interface Dependencies {
   /** The address that this agent advertises. */
   readonly address: Address
   readonly canSendTo: (address: Address) => boolean
-  readonly findings: Findings
+  readonly findings: FindingReporter
 }
 
 export class AddressFamilyCheck {
@@ -42,9 +42,9 @@ export class AddressFamilyCheck {
   private report(): void {
     const { address, findings } = this.deps
     const [member] = this.unreachable.values()
-    if (member === undefined) return findings.over('address.family')
+    if (member === undefined) return findings.clear('address.family')
     const others = this.unreachable.size - 1
     const evidence = { address, member: { name: member.name, address: member.address }, others }
-    findings.tell(createFinding('address.family', evidence))
+    findings.report(createFinding('address.family', evidence))
   }
 }

@@ -1,24 +1,24 @@
 /** Computes whether an agent is ready and, if not, the reasons. */
-import { describeSilentSeed } from '../../cluster/reports/findings/ring-findings.js'
+import { describeUnresponsiveSeed } from '../../cluster/reports/findings/ring-findings.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
 import type { SeedState } from '../net/seeds.js'
 
-export interface Reason {
+export interface NotReadyReason {
   readonly code: string
   readonly message: string
 }
 
 export interface Readiness {
   readonly ready: boolean
-  readonly reasons: readonly Reason[]
+  readonly reasons: readonly NotReadyReason[]
 }
 
-type Named = Pick<SeedState, 'seed' | 'addresses' | 'problem'>
+type SeedResolution = Pick<SeedState, 'seed' | 'addresses' | 'problem'>
 
-export interface Circumstances {
+export interface ReadinessInputs {
   readonly stopping: boolean
   readonly view: GossipView
-  readonly seeds: readonly Named[]
+  readonly seeds: readonly SeedResolution[]
   /** Whether a peer was ever up. An agent that has joined once stays ready, even if it is alone later. */
   readonly joined: boolean
   /** If the ring has banned this node, the reason. A banned node can never own ranges again. */
@@ -29,7 +29,7 @@ export interface Circumstances {
  * The agent works, but does not vote on locks yet. Stopping another voter now could cost the
  * quorum.
  */
-export const QUIET: Readiness = {
+export const NOT_READY_LOCK_GRACE: Readiness = {
   ready: false,
   reasons: [
     {
@@ -44,34 +44,43 @@ export const QUIET: Readiness = {
  * An ephemeral agent has not joined yet, or an agent has not finished taking the place of a member.
  * A redeploy that stops the next node now may cost the ring its quorum.
  */
-export const JOINING: Readiness = {
+export const NOT_READY_JOINING: Readiness = {
   ready: false,
   reasons: [{ code: 'ring.joining', message: 'The node has not taken its place in the ring yet.' }],
 }
 
-export function readiness(now: Circumstances): Readiness {
-  const reasons = reasonsOf(now)
+export function computeReadiness(inputs: ReadinessInputs): Readiness {
+  const reasons = listNotReadyReasons(inputs)
   return { ready: reasons.length === 0, reasons }
 }
 
-export function isPeer(member: MemberView): boolean {
+export function isLivePeer(member: MemberView): boolean {
   return !member.self && member.liveness !== 'down'
 }
 
-function reasonsOf({ stopping, view, seeds, joined, banned }: Circumstances): readonly Reason[] {
+function listNotReadyReasons({
+  stopping,
+  view,
+  seeds,
+  joined,
+  banned,
+}: ReadinessInputs): readonly NotReadyReason[] {
   if (stopping) return [{ code: 'stopping', message: 'The agent is stopping.' }]
   if (!view.started) {
     return [{ code: 'starting', message: 'The agent has not stored its generation yet.' }]
   }
   if (banned !== undefined) return [{ code: 'node.banned', message: banned }]
-  return joined ? [] : seeds.flatMap((seed) => reasonsOfSeed(seed, view))
+  return joined ? [] : seeds.flatMap((seed) => listSeedProblems(seed, view))
 }
 
 /**
  * Explains why a seed has not led to a peer. A seed with neither addresses nor a problem is this
  * agent itself.
  */
-function reasonsOfSeed({ seed, addresses, problem }: Named, view: GossipView): readonly Reason[] {
+function listSeedProblems(
+  { seed, addresses, problem }: SeedResolution,
+  view: GossipView,
+): readonly NotReadyReason[] {
   if (problem !== undefined && addresses.length === 0) {
     return [{ code: 'seed.unresolvable', message: `Seed ${seed}: ${problem}; retrying.` }]
   }
@@ -82,8 +91,8 @@ function reasonsOfSeed({ seed, addresses, problem }: Named, view: GossipView): r
       const message = `Seed ${place} does not belong to the cluster ${view.cluster}.`
       return [{ code: 'seed.foreign', message }]
     }
-    const does = describeSilentSeed(known ?? { address })
+    const description = describeUnresponsiveSeed(known ?? { address })
     const tries = known?.leadsTo === undefined ? ` (${known?.tries ?? 0} tries)` : ''
-    return [{ code: 'seed.silent', message: `Seed ${place} ${does}${tries}.` }]
+    return [{ code: 'seed.silent', message: `Seed ${place} ${description}${tries}.` }]
   })
 }

@@ -5,37 +5,38 @@
 import { createFinding } from '../../cluster/reports/finding.js'
 import { command, msg, setting } from '../../base/message.js'
 import type { NodeEvent } from '../../cluster/node.js'
-import { bannedIn, memberOf, type RingRecord } from '../../cluster/record/record.js'
+import { findBannedNode, findRingMember, type RingRecord } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { Findings } from '../health/own-findings.js'
+import type { FindingReporter } from '../health/local-findings.js'
 
-const REFUSED = msg`Correct its settings and restart it. Without ${setting('replace')} it joins as an
+const REJECTED_ADVICE = msg`Correct its settings and restart it. Without ${setting('replace')} it joins as an
   additional node`
 /** An operator cancelled the join, so nothing is wrong with the settings. */
-const TAKEN_BACK = 'To let it join after all, restart it'
+const CANCELLED_ADVICE = 'To let it join after all, restart it'
 
 export function reportRejection(
   event: NodeEvent,
   hostId: HostId,
   record: () => RingRecord | undefined,
-  findings: Findings,
+  findings: FindingReporter,
 ): void {
   switch (event.kind) {
     case 'ring.changed':
-      if (isMember(record(), hostId)) findings.over('node.outside')
+      if (isMember(record(), hostId)) findings.clear('node.outside')
       break
     case 'ring.refused':
     case 'ring.withdrawn': {
       if (event.wish !== 'join' && event.wish !== 'replace') return
-      const held = record()
+      const current = record()
       // A banned node is reported as `node.banned` instead.
-      if (isMember(held, hostId) || (held && bannedIn(held, hostId) !== undefined)) return
-      const isTakenBack = event.kind === 'ring.withdrawn' && event.wish === 'join'
-      const steps = event.steps ?? [isTakenBack ? TAKEN_BACK : REFUSED]
-      const unwanted = msg`If you do not want the new node, stop its agent and run
+      if (isMember(current, hostId) || (current && findBannedNode(current, hostId) !== undefined))
+        return
+      const isCancelled = event.kind === 'ring.withdrawn' && event.wish === 'join'
+      const steps = event.steps ?? [isCancelled ? CANCELLED_ADVICE : REJECTED_ADVICE]
+      const forgetAdvice = msg`If you do not want the new node, stop its agent and run
         ${command('forget', hostId)}`
       const evidence = { reason: 'rejected', detail: event.reason } as const
-      findings.tell(createFinding('node.outside', evidence, [...steps, unwanted]))
+      findings.report(createFinding('node.outside', evidence, [...steps, forgetAdvice]))
       break
     }
     default:
@@ -43,5 +44,5 @@ export function reportRejection(
 }
 
 function isMember(record: RingRecord | undefined, hostId: HostId): boolean {
-  return record !== undefined && memberOf(record, hostId) !== undefined
+  return record !== undefined && findRingMember(record, hostId) !== undefined
 }

@@ -1,7 +1,7 @@
 /** Leader election: acquires a lock repeatedly, and runs a function while holding it. */
 import type { Millis } from '../../base/machine.js'
 import { anySignal } from '../../client/any-signal.js'
-import { pause } from '../../client/when-aborted.js'
+import { abortableSleep } from '../../client/when-aborted.js'
 import { LockError } from './lock-error.js'
 import type { Lock, LockOptions, AgentLocks } from './locks.js'
 
@@ -18,7 +18,7 @@ export type LeadOptions = Omit<LockOptions, 'wait'>
  * Delay before a process campaigns again after its `run` returned. It lets another process lead,
  * and keeps the loop from spinning if `run` returns immediately.
  */
-const PAUSE: Millis = 1000
+const CAMPAIGN_PAUSE_MS: Millis = 1000
 
 /** @see Agent.lead */
 export async function lead(
@@ -29,10 +29,10 @@ export async function lead(
 ): Promise<void> {
   const { signal } = options
   while (signal?.aborted !== true) {
-    const lock = await elected(locks, name, options)
+    const lock = await campaign(locks, name, options)
     if (lock === 'over') return
     if (lock === 'again') continue
-    if (await doWork(lock, run, signal)) await pause(PAUSE, signal)
+    if (await runTerm(lock, run, signal)) await abortableSleep(CAMPAIGN_PAUSE_MS, signal)
   }
 }
 
@@ -41,18 +41,18 @@ export async function lead(
  * @returns whether `run` returned on its own, rather than because the lock was lost or the caller
  *   aborted
  */
-async function doWork(
+async function runTerm(
   lock: Lock,
   run: LeaderRun,
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
-  const ends = signal === undefined ? lock.signal : anySignal([lock.signal, signal])
+  const termSignal = signal === undefined ? lock.signal : anySignal([lock.signal, signal])
   try {
-    await run({ token: lock.token, signal: ends })
-    return !ends.aborted
+    await run({ token: lock.token, signal: termSignal })
+    return !termSignal.aborted
   } catch (error) {
     // Aborted work may throw, for example the abort reason of its signal.
-    if (!ends.aborted) throw error
+    if (!termSignal.aborted) throw error
     return false
   } finally {
     await lock.release()
@@ -63,7 +63,7 @@ async function doWork(
  * @returns the lock, 'again' if the request should be retried, or 'over' if the caller aborted or
  *   the agent has stopped
  */
-async function elected(
+async function campaign(
   locks: AgentLocks,
   name: string,
   options: LeadOptions,

@@ -6,7 +6,7 @@ import { command, msg, setting, type MessageText } from '../../base/message.js'
 import type { LockEvent } from '../../cluster/locks/lock-event.js'
 import type { Holder } from '../../cluster/locks/lock.js'
 import { hasFeature } from '../../cluster/record/features.js'
-import { nameIn, type RingRecord } from '../../cluster/record/record.js'
+import { getNodeName, type RingRecord } from '../../cluster/record/record.js'
 import type { Finding } from '../../cluster/reports/finding.js'
 import type { HostId } from '../../gossip/identity.js'
 import { AdvisedError, type AdviceByCode } from '../advised-error.js'
@@ -22,7 +22,7 @@ export interface LockHolder {
   readonly note: string
 }
 
-const TROUBLES = {
+const ADVICE_BY_CODE = {
   'lock.held': [true, 'Wait for the lock, or try again later.'],
   'lock.majority': [
     true,
@@ -45,7 +45,7 @@ const TROUBLES = {
 } as const satisfies AdviceByCode<string>
 
 /** Stable error codes that applications can match on. */
-export type LockTrouble = keyof typeof TROUBLES
+export type LockErrorCode = keyof typeof ADVICE_BY_CODE
 
 /**
  * Thrown if a lock is not granted. Also the abort reason of the signal of a lock that is no longer
@@ -59,7 +59,7 @@ export type LockTrouble = keyof typeof TROUBLES
  *     console.log(`${error.holder?.name} is editing it, try again later`)
  *   }
  */
-export class LockError extends AdvisedError<LockTrouble> {
+export class LockError extends AdvisedError<LockErrorCode> {
   override readonly name = 'LockError'
   /**
    * The current holder, if the lock was not granted because it is held and the holder is known.
@@ -68,12 +68,12 @@ export class LockError extends AdvisedError<LockTrouble> {
   readonly holder: LockHolder | null
 
   constructor(
-    code: LockTrouble,
+    code: LockErrorCode,
     message: MessageText,
     holder: LockHolder | null = null,
     next?: MessageText,
   ) {
-    super(code, message, TROUBLES, undefined, next)
+    super(code, message, ADVICE_BY_CODE, undefined, next)
     this.holder = holder
   }
 }
@@ -81,37 +81,44 @@ export class LockError extends AdvisedError<LockTrouble> {
 // ---- Conversion of lock events to errors ----
 
 /** The agent's view of its ring, used to explain why locks are unavailable. */
-export interface RingSight {
+export interface LockRingView {
   /** The node's current ring record. */
   record(): RingRecord | undefined
   /**
    * Explains why this agent has not joined the cluster's ring. Undefined if it has, or if no live
    * agent has a ring.
    */
-  outside(): Pick<Finding, 'what' | 'next'> | undefined
+  explainNotJoined(): Pick<Finding, 'what' | 'next'> | undefined
   /** Explains why live voters grant no locks yet. Undefined if no voter is in a grace period. */
-  resting?(): Pick<Finding, 'what' | 'next'> | undefined
+  explainGracePeriod?(): Pick<Finding, 'what' | 'next'> | undefined
 }
 
-type Of<Kind extends LockEvent['kind']> = Extract<LockEvent, { readonly kind: Kind }>
+type LockEventByKind<Kind extends LockEvent['kind']> = Extract<LockEvent, { readonly kind: Kind }>
 
 /** Creates the error that explains why a lock has not been granted yet. */
-export function obstacleOf(
-  { name, why, value }: Pick<Of<'lock.waiting'>, 'name' | 'why' | 'value'>,
-  ring: RingSight,
+export function createWaitingError(
+  { name, why, value }: Pick<LockEventByKind<'lock.waiting'>, 'name' | 'why' | 'value'>,
+  ring: LockRingView,
 ): LockError {
-  if (why !== 'held') return unansweredOf(why, ring)
-  const holder = value?.holder ? holderOf(value.holder, ring.record()) : null
-  return new LockError('lock.held', `The lock ${name} is held${byWhom(holder)}.`, holder)
+  if (why !== 'held') return createNoResponseError(why, ring)
+  const holder = value?.holder ? describeHolder(value.holder, ring.record()) : null
+  return new LockError(
+    'lock.held',
+    `The lock ${name} is held${formatHolderSuffix(holder)}.`,
+    holder,
+  )
 }
 
 /** Creates the error for a query that the voters did not respond to. */
-export function unansweredOf(why: Of<'lock.unanswered'>['why'], ring: RingSight): LockError {
-  return why === 'ring' ? withoutVoters(ring) : tooFew(ring)
+export function createNoResponseError(
+  why: LockEventByKind<'lock.unanswered'>['why'],
+  ring: LockRingView,
+): LockError {
+  return why === 'ring' ? createNoVotersError(ring) : createNoMajorityError(ring)
 }
 
 /** Creates the error that explains why a lock was lost. */
-export function lossOf({ name, why }: Of<'lock.lost'>): LockError {
+export function createLostLockError({ name, why }: LockEventByKind<'lock.lost'>): LockError {
   const reason =
     why === 'anew'
       ? 'the lock state was reset, or this agent stopped or rejoined as a new node'
@@ -120,21 +127,21 @@ export function lossOf({ name, why }: Of<'lock.lost'>): LockError {
 }
 
 /** Converts a stored holder to its public form, which includes the node name. */
-export function holderOf(
+export function describeHolder(
   { session, since, note }: Holder,
   record: RingRecord | undefined,
 ): LockHolder {
   const hostId = session.host
-  return { hostId, name: nameIn(record, hostId), since, note }
+  return { hostId, name: getNodeName(record, hostId), since, note }
 }
 
-function byWhom(holder: LockHolder | null): string {
+function formatHolderSuffix(holder: LockHolder | null): string {
   if (holder === null) return ''
   return ` by ${holder.name}${holder.note === '' ? '' : ` (${holder.note})`}`
 }
 
-function tooFew(ring: RingSight): LockError {
-  const resting = ring.resting?.()
+function createNoMajorityError(ring: LockRingView): LockError {
+  const resting = ring.explainGracePeriod?.()
   return resting === undefined
     ? new LockError('lock.majority', 'No majority of the lock voters is responding.')
     : new LockError(
@@ -145,10 +152,10 @@ function tooFew(ring: RingSight): LockError {
       )
 }
 
-function withoutVoters(ring: RingSight): LockError {
+function createNoVotersError(ring: LockRingView): LockError {
   const record = ring.record()
   if (record === undefined) {
-    const outside = ring.outside()
+    const outside = ring.explainNotJoined()
     return outside === undefined
       ? new LockError('lock.ring', 'Locks need a ring, and this agent has not joined one.')
       : new LockError(
@@ -158,7 +165,7 @@ function withoutVoters(ring: RingSight): LockError {
           outside.next,
         )
   }
-  if (hasFeature(record.features, 'locks')) return tooFew(ring)
+  if (hasFeature(record.features, 'locks')) return createNoMajorityError(ring)
   const message = `The cluster is at feature level ${record.features}, which does not support locks.`
   return new LockError('lock.level', message)
 }

@@ -1,25 +1,30 @@
 /**
  * The promise and signal API for the locks of one agent, used by the embedding application and by
- * API clients. The node's proposer (`cluster/locks/claims.ts`) decides who holds a lock. Each call
+ * API clients. The node's proposer (`cluster/locks/proposer.ts`) decides who holds a lock. Each call
  * of `lock` corresponds to one request there, until the lock is released or lost.
  */
 import type { Millis } from '../../base/machine.js'
-import { described } from '../../base/described.js'
+import { describeValue } from '../../base/describe-value.js'
 import { utf8Length } from '../../base/utf8.js'
-import type { LockClaim, LockCommand, LockEvent } from '../../cluster/locks/lock-event.js'
-import { LOCK_NOTE_BYTES, nameProblem } from '../../cluster/locks/lock.js'
-import { ENDING } from '../../cluster/locks/times.js'
-import { whenAborted } from '../../client/when-aborted.js'
-import { tell } from '../events/journal.js'
-import { LONGEST_TIMER, monotonic } from '../system/clock.js'
+import type { AcquireRequest, LockCommand, LockEvent } from '../../cluster/locks/lock-event.js'
+import { MAX_LOCK_NOTE_BYTES, findLockNameProblem } from '../../cluster/locks/lock.js'
+import { WORK_STOP_MS } from '../../cluster/locks/timing.js'
+import { onAbort } from '../../client/when-aborted.js'
+import { callListenerSafely } from '../events/journal.js'
+import { MAX_TIMER_MS, monotonic } from '../system/clock.js'
 import { deferred, within, type Deferred } from '../system/deferred.js'
-import { LockError, lossOf, obstacleOf, type RingSight } from './lock-error.js'
+import {
+  LockError,
+  createLostLockError,
+  createWaitingError,
+  type LockRingView,
+} from './lock-error.js'
 
 /**
  * With the longest names and notes, this many requests fill half of the size limit for one step of
  * a recording.
  */
-const CLAIMS_A_COMMAND = 2048
+const MAX_REQUESTS_PER_COMMAND = 2048
 
 /** Options for acquiring a lock. */
 export interface LockOptions {
@@ -77,13 +82,13 @@ export interface Lock extends AsyncDisposable {
 export interface GrantedLock extends Lock {
   /**
    * Milliseconds until another holder may acquire the lock. Unless this process was paused, this is
-   * more than `ENDING` while the lock is held, and `ENDING` at the moment it is lost.
+   * more than `WORK_STOP_MS` while the lock is held, and `WORK_STOP_MS` at the moment it is lost.
    */
-  left(): Millis
+  remainingMs(): Millis
 }
 
 /** What `AgentLocks` needs from the agent. */
-export interface LockHost extends RingSight {
+export interface LockHost extends LockRingView {
   /**
    * Passes a command to the node.
    * @returns the reason if the command was rejected, otherwise undefined
@@ -96,49 +101,49 @@ export interface LockHost extends RingSight {
 }
 
 /** How long a newly started agent may take to join a ring before lock requests fail. */
-const RING_WAIT: Millis = 10_000
+const RING_TIMEOUT_MS: Millis = 10_000
 
 /** Maximum time to wait for the voters to acknowledge a release. */
-const RETURN_WAIT: Millis = 2000
-type EventOf<Kind extends LockEvent['kind']> = Extract<LockEvent, { readonly kind: Kind }>
-type ClaimEvent = Extract<LockEvent, { readonly claim: number }>
+const RELEASE_TIMEOUT_MS: Millis = 2000
+type LockEventByKind<Kind extends LockEvent['kind']> = Extract<LockEvent, { readonly kind: Kind }>
+type RequestEvent = Extract<LockEvent, { readonly claim: number }>
 type QueryEvent = Extract<LockEvent, { readonly query: number }>
 type Query = Extract<LockCommand, { readonly query: number }>
-export type Unanswered = EventOf<'lock.unanswered'>
-export type TextAnswer = EventOf<'lock.text'>
-type Answer<Kind extends LockEvent['kind']> = Promise<EventOf<Kind> | Unanswered>
+export type QueryFailure = LockEventByKind<'lock.unanswered'>
+export type ValueResponse = LockEventByKind<'lock.text'>
+type QueryResponse<Kind extends LockEvent['kind']> = Promise<LockEventByKind<Kind> | QueryFailure>
 
 /** A call of `lock`. */
-interface Caller extends LockClaim {
+interface LockCall extends AcquireRequest {
   readonly options: LockOptions
   /** Resolved when the lock is granted, and rejected on timeout or cancellation. */
   readonly outcome: Deferred<GrantedLock>
   isWaiting: boolean
   /** Set once the lock is granted. */
-  lock: Granted | undefined
+  lock: LockHandle | undefined
 }
 
 /**
  * Why the calls for one lock name are waiting. Shared between them, because the node notifies only
  * the first in the queue.
  */
-interface Obstacle {
+interface WaitState {
   /** Undefined until a voter has responded. */
-  why: LockError | undefined
+  reason: LockError | undefined
   /** Number of waiting calls. */
   count: number
 }
 
 export class AgentLocks {
   readonly host: LockHost
-  private claims = 0
-  private queries = 0
+  private lastRequestId = 0
+  private lastQueryId = 0
   /** Keyed by request ID; bounded by the node's limit on requests. */
-  private readonly callers = new Map<number, Caller>()
+  private readonly calls = new Map<number, LockCall>()
   /** Keyed by lock name; bounded by the calls. */
-  private readonly obstacles = new Map<string, Obstacle>()
+  private readonly waitStates = new Map<string, WaitState>()
   /** Bounded by the calls. */
-  private readonly held = new Set<Granted>()
+  private readonly held = new Set<LockHandle>()
   /**
    * Whether an API client has requested a lock since startup. The work of such clients outlives
    * this process.
@@ -150,21 +155,21 @@ export class AgentLocks {
    * Requests to pass to the node as one batch at the end of this event loop tick, so that a
    * thousand concurrent acquisitions cost the voters about as much as a few. Bounded by the calls.
    */
-  private wanted = new Map<number, LockClaim>()
+  private pendingAcquires = new Map<number, AcquireRequest>()
   /** IDs of the requests released in this tick; bounded by the calls. */
-  private returned: number[] = []
-  private turn: NodeJS.Immediate | undefined
+  private pendingReleases: number[] = []
+  private flushTimer: NodeJS.Immediate | undefined
   /**
    * Callbacks of the queries in flight, keyed by query ID; bounded by the callers, because the node
    * completes or times out every query.
    */
-  private readonly asked = new Map<number, (answer: QueryEvent) => void>()
+  private readonly pendingQueries = new Map<number, (response: QueryEvent) => void>()
   /** Whether the node has stopped emitting events. */
   private isClosed = false
   /** The error with which calls are rejected once shutdown has begun. */
-  private ended: LockError | undefined
+  private shutdownError: LockError | undefined
   /** Resolved when the last lock is released during shutdown. */
-  private readonly idle = deferred<undefined>()
+  private readonly allReleased = deferred<undefined>()
 
   constructor(host: LockHost) {
     this.host = host
@@ -176,11 +181,11 @@ export class AgentLocks {
   }
 
   /** Returns the sorted names of the held locks, up to a limit. */
-  namesHeld(most: number): readonly string[] {
+  listHeldNames(limit: number): readonly string[] {
     return [...this.held]
       .map(({ name }) => name)
       .sort()
-      .slice(0, most)
+      .slice(0, limit)
   }
 
   /**
@@ -188,158 +193,160 @@ export class AgentLocks {
    * @throws {LockError} if the lock is not granted
    */
   async lock(name: string, options: LockOptions = {}): Promise<GrantedLock> {
-    checkName(name)
-    if (this.ended !== undefined) throw this.ended
+    validateLockName(name)
+    if (this.shutdownError !== undefined) throw this.shutdownError
     const { wait, signal, note = '' } = options
     if (wait !== undefined && !(wait >= 0))
       throw new RangeError(`wait must be 0 or more milliseconds, not ${wait}`)
     signal?.throwIfAborted()
-    const claim = { claim: ++this.claims, name, note: fittingNote(note) }
-    const caller = {
+    const claim = { claim: ++this.lastRequestId, name, note: sanitizeNote(note) }
+    const call = {
       ...claim,
       options,
       outcome: deferred<GrantedLock>(),
       isWaiting: true,
       lock: undefined,
     }
-    const obstacle = this.obstacles.get(name) ?? { why: undefined, count: 0 }
-    this.obstacles.set(name, obstacle)
-    obstacle.count++
-    const late = (): void => {
-      const { why = unanswered(name) } = obstacle
-      if (Number.isFinite(wait) || !why.waiting) giveUp(caller, why)
+    const waitState = this.waitStates.get(name) ?? { reason: undefined, count: 0 }
+    this.waitStates.set(name, waitState)
+    waitState.count++
+    const onTimeout = (): void => {
+      const { reason = createTimeoutError(name) } = waitState
+      if (Number.isFinite(wait) || !reason.waiting) rejectCall(call, reason)
     }
-    // With `wait: 0`, wait for the voters' first response, but no longer than `RING_WAIT`.
-    const patience = wait === 0 ? RING_WAIT : (wait ?? RING_WAIT)
-    const timer = setTimeout(late, Math.min(patience, LONGEST_TIMER))
-    const abort = (): void => giveUp(caller, signal?.reason)
-    const forget = signal && whenAborted(signal, abort)
-    this.callers.set(claim.claim, caller)
-    this.wanted.set(claim.claim, claim)
-    this.tellSoon()
+    // With `wait: 0`, wait for the voters' first response, but no longer than `RING_TIMEOUT_MS`.
+    const timeout = wait === 0 ? RING_TIMEOUT_MS : (wait ?? RING_TIMEOUT_MS)
+    const timer = setTimeout(onTimeout, Math.min(timeout, MAX_TIMER_MS))
+    const abort = (): void => rejectCall(call, signal?.reason)
+    const forget = signal && onAbort(signal, abort)
+    this.calls.set(claim.claim, call)
+    this.pendingAcquires.set(claim.claim, claim)
+    this.scheduleFlush()
     try {
-      return await caller.outcome.promise
+      return await call.outcome.promise
     } catch (error) {
-      this.callers.delete(claim.claim)
-      if (!this.wanted.delete(claim.claim)) this.giveBack(claim.claim)
+      this.calls.delete(claim.claim)
+      if (!this.pendingAcquires.delete(claim.claim)) this.queueRelease(claim.claim)
       throw error
     } finally {
       clearTimeout(timer)
       forget?.()
-      if (--obstacle.count === 0) this.obstacles.delete(name)
+      if (--waitState.count === 0) this.waitStates.delete(name)
     }
   }
 
   /** Dispatches a lock event from the node to the call or query that it belongs to. */
-  hear(event: LockEvent): void {
+  handleEvent(event: LockEvent): void {
     if ('claim' in event) {
-      const caller = this.callers.get(event.claim)
-      if (caller !== undefined) this.tell(caller, event)
+      const call = this.calls.get(event.claim)
+      if (call !== undefined) this.handleRequestEvent(call, event)
     } else if ('query' in event) {
-      const answer = this.asked.get(event.query)
-      this.asked.delete(event.query)
-      answer?.(event)
+      const response = this.pendingQueries.get(event.query)
+      this.pendingQueries.delete(event.query)
+      response?.(event)
     }
   }
 
-  private tell(caller: Caller, event: ClaimEvent): void {
-    const { name, options, lock } = caller
+  private handleRequestEvent(call: LockCall, event: RequestEvent): void {
+    const { name, options, lock } = call
     switch (event.kind) {
       case 'lock.waiting': {
-        const why = obstacleOf(event, this.host)
-        const obstacle = this.obstacles.get(name)
-        if (obstacle !== undefined) obstacle.why = why
-        if (options.wait === 0) giveUp(caller, why)
-        else tell((said) => options.onWaiting?.(said), why)
+        const why = createWaitingError(event, this.host)
+        const waitState = this.waitStates.get(name)
+        if (waitState !== undefined) waitState.reason = why
+        if (options.wait === 0) rejectCall(call, why)
+        else callListenerSafely((reason) => options.onWaiting?.(reason), why)
         return
       }
       case 'lock.granted':
         // If the call was just cancelled, the cancellation already releases the lock.
-        if (caller.isWaiting) this.grant(caller, event.token)
+        if (call.isWaiting) this.grant(call, event.token)
         return
       case 'lock.lost':
       case 'lock.released':
-        this.callers.delete(caller.claim)
+        this.calls.delete(call.claim)
         if (lock === undefined) return
         if (event.kind === 'lock.lost') {
           this.counts.lost++
           lock.lostAt ??= this.host.heldUntil()
-          lock.abort(() => lossOf(event))
+          lock.abort(() => createLostLockError(event))
         }
-        this.forget(lock)
-        lock.gone.resolve(undefined)
+        this.removeHeldLock(lock)
+        lock.released.resolve(undefined)
     }
   }
 
-  private grant(caller: Caller, token: number): void {
-    const lock = new Granted(caller.name, token, this.host, () => {
+  private grant(call: LockCall, token: number): void {
+    const lock = new LockHandle(call.name, token, this.host, () => {
       // A lost lock needs no release: the node has already dropped the request.
-      if (this.forget(lock)) this.giveBack(caller.claim)
+      if (this.removeHeldLock(lock)) this.queueRelease(call.claim)
       // A stopped node will never confirm the release.
-      if (this.isClosed) lock.gone.resolve(undefined)
+      if (this.isClosed) lock.released.resolve(undefined)
     })
     this.held.add(lock)
     this.counts.granted++
-    caller.isWaiting = false
-    caller.lock = lock
-    caller.outcome.resolve(lock)
+    call.isWaiting = false
+    call.lock = lock
+    call.outcome.resolve(lock)
   }
 
   /** @returns whether the lock was held */
-  private forget(lock: Granted): boolean {
+  private removeHeldLock(lock: LockHandle): boolean {
     const wasHeld = this.held.delete(lock)
-    if (this.ended !== undefined && this.held.size === 0) this.idle.resolve(undefined)
+    if (this.shutdownError !== undefined && this.held.size === 0)
+      this.allReleased.resolve(undefined)
     return wasHeld
   }
 
-  private giveBack(claim: number): void {
-    this.returned.push(claim)
-    this.tellSoon()
+  private queueRelease(claim: number): void {
+    this.pendingReleases.push(claim)
+    this.scheduleFlush()
   }
 
-  private tellSoon(): void {
-    this.turn ??= setImmediate(() => this.tellNode())
+  private scheduleFlush(): void {
+    this.flushTimer ??= setImmediate(() => this.flush())
   }
 
-  private tellNode(): void {
-    clearImmediate(this.turn)
-    this.turn = undefined
-    const { returned, wanted } = this
-    this.returned = []
-    this.wanted = new Map()
+  private flush(): void {
+    clearImmediate(this.flushTimer)
+    this.flushTimer = undefined
+    const { pendingReleases, pendingAcquires } = this
+    this.pendingReleases = []
+    this.pendingAcquires = new Map()
     // Send releases first, because the same lock may be requested again in this batch.
-    if (returned.length > 0) this.host.command({ kind: 'lock.release', claims: returned })
-    const claims = [...wanted.values()]
-    for (let from = 0; from < claims.length; from += CLAIMS_A_COMMAND)
-      this.acquire(claims.slice(from, from + CLAIMS_A_COMMAND))
+    if (pendingReleases.length > 0)
+      this.host.command({ kind: 'lock.release', claims: pendingReleases })
+    const claims = [...pendingAcquires.values()]
+    for (let from = 0; from < claims.length; from += MAX_REQUESTS_PER_COMMAND)
+      this.acquire(claims.slice(from, from + MAX_REQUESTS_PER_COMMAND))
   }
 
-  private acquire(claims: readonly LockClaim[]): void {
+  private acquire(claims: readonly AcquireRequest[]): void {
     const reason = this.host.command({ kind: 'lock.acquire', claims })
     if (reason === undefined) return
-    const refusal = new LockError('lock.full', `The lock request was rejected: ${reason}.`)
+    const error = new LockError('lock.full', `The lock request was rejected: ${reason}.`)
     for (const { claim } of claims) {
-      const caller = this.callers.get(claim)
-      if (caller !== undefined) giveUp(caller, refusal)
+      const call = this.calls.get(claim)
+      if (call !== undefined) rejectCall(call, error)
     }
   }
 
   // ---- Inspection ----
 
   /** Lists the held locks of the cluster, sorted by name. */
-  list(after: string, prefix: string, most: number): Answer<'lock.listed'> {
-    return this.ask('lock.listed', {
+  list(after: string, prefix: string, limit: number): QueryResponse<'lock.listed'> {
+    return this.sendQuery('lock.listed', {
       kind: 'lock.list',
-      query: ++this.queries,
+      query: ++this.lastQueryId,
       after,
       prefix,
-      most,
+      most: limit,
     })
   }
 
   /** Returns each voter's state of one lock. */
-  look(name: string): Answer<'lock.seen'> {
-    return this.ask('lock.seen', { kind: 'lock.look', query: ++this.queries, name })
+  inspect(name: string): QueryResponse<'lock.seen'> {
+    return this.sendQuery('lock.seen', { kind: 'lock.look', query: ++this.lastQueryId, name })
   }
 
   // ---- Value registers, which the lock voters also store ----
@@ -348,21 +355,38 @@ export class AgentLocks {
    * Reads a value register, either immediately or after its next change.
    * @param seen the token of the version that the caller already has
    */
-  read(name: string, seen: number, waits: boolean): Answer<'lock.text'> {
-    return this.ask('lock.text', { kind: 'lock.read', query: ++this.queries, name, seen, waits })
+  read(name: string, seen: number, waits: boolean): QueryResponse<'lock.text'> {
+    return this.sendQuery('lock.text', {
+      kind: 'lock.read',
+      query: ++this.lastQueryId,
+      name,
+      seen,
+      waits,
+    })
   }
 
   /** Compare-and-set: replaces the value if its current token is `after`. */
-  write(name: string, after: number, text: string): Answer<'lock.text'> {
-    return this.ask('lock.text', { kind: 'lock.write', query: ++this.queries, name, after, text })
+  write(name: string, after: number, text: string): QueryResponse<'lock.text'> {
+    return this.sendQuery('lock.text', {
+      kind: 'lock.write',
+      query: ++this.lastQueryId,
+      name,
+      after,
+      text,
+    })
   }
 
-  private ask<Kind extends QueryEvent['kind']>(kind: Kind, query: Query): Answer<Kind> {
-    const fits = (answer: LockEvent): answer is EventOf<Kind> | Unanswered =>
-      answer.kind === kind || answer.kind === 'lock.unanswered'
+  private sendQuery<Kind extends QueryEvent['kind']>(
+    kind: Kind,
+    query: Query,
+  ): QueryResponse<Kind> {
+    const isExpected = (response: LockEvent): response is LockEventByKind<Kind> | QueryFailure =>
+      response.kind === kind || response.kind === 'lock.unanswered'
     return new Promise((resolve) => {
-      this.asked.set(query.query, (answer) => resolve(fits(answer) ? answer : none(query.query)))
-      if (this.host.command(query) !== undefined) this.hear(none(query.query))
+      this.pendingQueries.set(query.query, (response) =>
+        resolve(isExpected(response) ? response : createQueryFailure(query.query)),
+      )
+      if (this.host.command(query) !== undefined) this.handleEvent(createQueryFailure(query.query))
     })
   }
 
@@ -372,78 +396,78 @@ export class AgentLocks {
    * Aborts the signals of all held locks, waits up to a second for the application to release them,
    * and then releases the rest.
    */
-  async end(): Promise<void> {
-    this.refuse()
-    if (this.held.size > 0) await within(this.idle.promise, ENDING)
+  async shutDown(): Promise<void> {
+    this.abortAll()
+    if (this.held.size > 0) await within(this.allReleased.promise, WORK_STOP_MS)
     // Release each lock explicitly: the voters acknowledge a release, but not the end of a session.
     for (const lock of this.held) void lock.release()
-    this.tellNode()
-    const leaving = [...this.callers.values()].flatMap(({ lock }) => lock?.gone.promise ?? [])
-    await within(Promise.all(leaving), RETURN_WAIT)
-    if (this.claims > 0) this.host.command({ kind: 'lock.end' })
+    this.flush()
+    const leaving = [...this.calls.values()].flatMap(({ lock }) => lock?.released.promise ?? [])
+    await within(Promise.all(leaving), RELEASE_TIMEOUT_MS)
+    if (this.lastRequestId > 0) this.host.command({ kind: 'lock.end' })
   }
 
   /** Called when the node has stopped and will emit no more events. */
   close(): void {
-    this.refuse()
+    this.abortAll()
     this.isClosed = true
-    for (const { lock } of this.callers.values()) lock?.gone.resolve(undefined)
+    for (const { lock } of this.calls.values()) lock?.released.resolve(undefined)
   }
 
   /** Rejects waiting and future calls, aborts held locks and fails pending queries. */
-  private refuse(): void {
-    if (this.ended !== undefined) return
+  private abortAll(): void {
+    if (this.shutdownError !== undefined) return
     const ended = new LockError('lock.closed', 'The agent is shutting down.')
-    this.ended = ended
-    for (const caller of this.callers.values()) if (caller.isWaiting) giveUp(caller, ended)
+    this.shutdownError = ended
+    for (const call of this.calls.values()) if (call.isWaiting) rejectCall(call, ended)
     for (const lock of this.held) lock.abort(() => ended)
-    for (const query of this.asked.keys()) this.hear(none(query))
+    for (const query of this.pendingQueries.keys()) this.handleEvent(createQueryFailure(query))
   }
 }
 
 /** The application's handle to a granted lock. */
-class Granted implements GrantedLock {
+class LockHandle implements GrantedLock {
   readonly name: string
   readonly token: number
   /** Resolved when others can acquire the lock. */
-  readonly gone = deferred<undefined>()
+  readonly released = deferred<undefined>()
   /** When the lease ended, if the lock was lost; -Infinity once it is released. */
   lostAt: Millis | undefined
   private readonly host: LockHost
-  private readonly giveBack: () => void
-  private ending: AbortController | undefined
+  private readonly onRelease: () => void
+  private abortController: AbortController | undefined
   /**
    * Creates the abort reason lazily, only if the application reads the signal: constructing an
    * error costs as much as sending a message.
    */
-  private reason: (() => LockError) | undefined
+  private createAbortReason: (() => LockError) | undefined
   private releasing: Promise<undefined> | undefined
 
   constructor(name: string, token: number, host: LockHost, giveBack: () => void) {
     this.name = name
     this.token = token
     this.host = host
-    this.giveBack = giveBack
+    this.onRelease = giveBack
   }
 
   get signal(): AbortSignal {
-    if (this.ending === undefined) {
-      this.ending = new AbortController()
-      if (this.reason !== undefined) this.ending.abort(this.reason())
+    if (this.abortController === undefined) {
+      this.abortController = new AbortController()
+      if (this.createAbortReason !== undefined) this.abortController.abort(this.createAbortReason())
     }
-    return this.ending.signal
+    return this.abortController.signal
   }
 
-  left(): Millis {
-    return (this.lostAt ?? this.host.heldUntil()) + ENDING - monotonic()
+  remainingMs(): Millis {
+    return (this.lostAt ?? this.host.heldUntil()) + WORK_STOP_MS - monotonic()
   }
 
   async release(): Promise<void> {
     if (this.releasing === undefined) {
       this.abort(() => new LockError('lock.closed', `The lock ${this.name} was released.`))
       this.lostAt = -Infinity
-      this.releasing = within(this.gone.promise, RETURN_WAIT)
-      this.giveBack()
+      this.releasing = within(this.released.promise, RELEASE_TIMEOUT_MS)
+      this.onRelease()
     }
     await this.releasing
   }
@@ -454,49 +478,49 @@ class Granted implements GrantedLock {
 
   /** Signals that the work protected by the lock must stop now. */
   abort(reason: () => LockError): void {
-    this.reason ??= reason
-    this.ending?.abort(this.reason())
+    this.createAbortReason ??= reason
+    this.abortController?.abort(this.createAbortReason())
   }
 }
 
-function giveUp(caller: Caller, reason: unknown): void {
-  caller.isWaiting = false
-  caller.outcome.reject(reason)
+function rejectCall(call: LockCall, reason: unknown): void {
+  call.isWaiting = false
+  call.outcome.reject(reason)
 }
 
-function unanswered(name: string): LockError {
+function createTimeoutError(name: string): LockError {
   return new LockError(
     'lock.majority',
     `The lock voters have not yet responded to the request for ${name}.`,
   )
 }
 
-function none(query: number): Unanswered {
+function createQueryFailure(query: number): QueryFailure {
   return { kind: 'lock.unanswered', query, why: 'majority' }
 }
 
 /**
  * @throws {LockError} `lock.name` if the name is invalid. The message does not include the name.
  */
-export function checkName(name: string): void {
+export function validateLockName(name: string): void {
   if (typeof name !== 'string')
-    throw new TypeError(`A lock name must be a string, not ${described(name)}`)
-  const problem = nameProblem(name)
+    throw new TypeError(`A lock name must be a string, not ${describeValue(name)}`)
+  const problem = findLockNameProblem(name)
   if (problem !== undefined) throw new LockError('lock.name', `Invalid name: ${problem}.`)
 }
 
 /**
  * Control characters, line separators and lone surrogates, which could forge rows in table output.
  */
-const UNFIT = /[\p{Cc}\p{Zl}\p{Zp}\p{Cs}]/gu
+const UNPRINTABLE_CHARACTERS = /[\p{Cc}\p{Zl}\p{Zp}\p{Cs}]/gu
 
 /**
  * Makes a note safe to display and truncates it. Notes are often command lines, which can be long
  * and contain anything.
  */
-function fittingNote(text: string): string {
+function sanitizeNote(text: string): string {
   // Every character takes at least one byte, so cutting first avoids scanning text that cannot fit.
-  let note = text.slice(0, LOCK_NOTE_BYTES).replace(UNFIT, ' ')
-  while (utf8Length(note) > LOCK_NOTE_BYTES) note = note.replace(/.$/u, '')
+  let note = text.slice(0, MAX_LOCK_NOTE_BYTES).replace(UNPRINTABLE_CHARACTERS, ' ')
+  while (utf8Length(note) > MAX_LOCK_NOTE_BYTES) note = note.replace(/.$/u, '')
   return note
 }

@@ -2,7 +2,7 @@
 import { msg, setting } from '../../base/message.js'
 import { AdvisedError, type AdviceByCode } from '../advised-error.js'
 
-const TROUBLES = {
+const ADVICE_BY_CODE = {
   'share.parts': [false, 'Set `parts` to the same number in every instance of the group.'],
   'share.name': [false, 'Use a name of 1 to 64 bytes of printable text.'],
   'share.twice': [false, 'Use the group that the first call returned, or close it first.'],
@@ -18,7 +18,7 @@ const TROUBLES = {
 } as const satisfies AdviceByCode<string>
 
 /** Stable error codes that applications can match on. */
-export type ShareTrouble = keyof typeof TROUBLES
+export type ShareErrorCode = keyof typeof ADVICE_BY_CODE
 
 /**
  * Thrown if a shared group cannot be joined, or a request to a shard owner fails.
@@ -31,10 +31,10 @@ export type ShareTrouble = keyof typeof TROUBLES
  *     throw error
  *   }
  */
-export class ShareError extends AdvisedError<ShareTrouble> {
+export class ShareError extends AdvisedError<ShareErrorCode> {
   override readonly name = 'ShareError'
 
-  constructor(code: ShareTrouble, message: string, cause?: unknown) {
-    super(code, message, TROUBLES, cause)
+  constructor(code: ShareErrorCode, message: string, cause?: unknown) {
+    super(code, message, ADVICE_BY_CODE, cause)
   }
 }

@@ -14,20 +14,25 @@
 import type { Address, Millis } from '../../base/machine.js'
 import { anySignal } from '../../client/any-signal.js'
 import { RpcError } from '../../base/rpc.js'
-import { NOBODY, ownersOfParts, partOf } from '../../cluster/locks/sharing.js'
+import { NO_OWNER, assignShards, computeShard } from '../../cluster/locks/shard-assignment.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Ring } from '../../ring/ring.js'
 import type { ProgramNode } from '../programs/channels.js'
 import { monotonic } from '../system/clock.js'
 import { Condition, deferred, within, type Deferred } from '../system/deferred.js'
-import { described } from '../../base/described.js'
-import { mistaken } from '../../client/mistaken.js'
-import { pause } from '../../client/when-aborted.js'
-import { errorText } from '../../base/thrown.js'
-import { ENDING } from '../../cluster/locks/times.js'
+import { describeValue } from '../../base/describe-value.js'
+import { warnOnce } from '../../client/warn-once.js'
+import { abortableSleep } from '../../client/when-aborted.js'
+import { errorMessage } from '../../base/error-details.js'
+import { WORK_STOP_MS } from '../../cluster/locks/timing.js'
 import { LockError } from './lock-error.js'
 import type { AgentLocks, GrantedLock } from './locks.js'
-import { ASK_MAX, KEY_MAX, type ShareAsk, type ShareReply } from './share-bytes.js'
+import {
+  MAX_SHARE_PAYLOAD_BYTES,
+  MAX_SHARE_KEY_BYTES,
+  type ShareRequest,
+  type ShareReply,
+} from './share-messages.js'
 import { ShareError } from './share-error.js'
 
 /** The shard count and the callbacks with which an application joins a group. */
@@ -38,7 +43,7 @@ export interface ShareOptions {
    * Called when this instance becomes the owner of a shard. Requests are served once it has
    * completed.
    */
-  start?(part: number, tenure: Tenure): unknown
+  start?(part: number, tenure: ShardLease): unknown
   /**
    * Called before a shard is handed over, which happens once it has completed. No request for the
    * shard is still in flight, unless its lock was lost. In that case another instance may start the
@@ -98,9 +103,9 @@ export interface GroupHost {
   readonly locks: Pick<AgentLocks, 'lock'>
   endpoint(hostId: HostId): ProgramNode | undefined
   /** Sends a request to another participant. */
-  send(to: HostId, ask: ShareAsk, timeout: number): Promise<ShareReply>
+  send(to: HostId, ask: ShareRequest, timeout: number): Promise<ShareReply>
   /** Recomputes the shard assignment immediately, instead of at the end of this event loop tick. */
-  look(): void
+  refreshOwners(): void
   warn(text: string): void
 }
 
@@ -108,9 +113,9 @@ export interface GroupHost {
  * Minimum interval between two warnings of a group, because many shards may fail for the same
  * reason.
  */
-const WARNINGS: Millis = 1000
+const WARNING_INTERVAL_MS: Millis = 1000
 /** Consequence of passing a string or a wider typed array instead of a Uint8Array. */
-const OTHERS = 'A remote instance will receive different bytes.'
+const NOT_BYTES_WARNING = 'A remote instance will receive different bytes.'
 
 export class SharedGroup implements Share {
   readonly group: string
@@ -119,20 +124,20 @@ export class SharedGroup implements Share {
   private readonly options: ShareOptions
   private readonly onClose: () => void
   /** Bounded by the shard count. */
-  private readonly all: readonly Part[]
+  private readonly shards: readonly LocalShard[]
   private ring: Ring | undefined
-  /** For each shard, the index of its assigned owner among the members of `ring`, or `NOBODY`. */
+  /** For each shard, the index of its assigned owner among the members of `ring`, or `NO_OWNER`. */
   private owners: Uint16Array
   /**
    * Notified when the assignment is recomputed, so that requests for a dead owner retry without
    * finishing their backoff.
    */
-  private readonly change = new Condition()
+  private readonly ownersChanged = new Condition()
   /** The error with which requests are rejected once the application has left the group. */
-  private closed: ShareError | undefined
-  private warnedAt = -WARNINGS
+  private closedError: ShareError | undefined
+  private warnedAt = -WARNING_INTERVAL_MS
   /** Number of times that a shard was acquired since the application joined the group. */
-  taken = 0
+  acquiredCount = 0
 
   constructor(group: string, options: ShareOptions, host: GroupHost, onClose: () => void) {
     this.group = group
@@ -140,56 +145,62 @@ export class SharedGroup implements Share {
     this.options = options
     this.host = host
     this.onClose = onClose
-    this.owners = new Uint16Array(this.parts).fill(NOBODY)
+    this.owners = new Uint16Array(this.parts).fill(NO_OWNER)
     const work = {
       lock: (part: number, signal: AbortSignal) => host.locks.lock(`${group}/${part}`, { signal }),
-      start: (part: number, tenure: Tenure) => {
-        this.taken++
+      start: (part: number, tenure: ShardLease) => {
+        this.acquiredCount++
         return options.start?.(part, tenure)
       },
       stop: (part: number) => options.stop?.(part),
       warn: (text: string) => this.warn(text),
     }
-    this.all = Array.from({ length: this.parts }, (_, part) => new Part(part, work))
+    this.shards = Array.from({ length: this.parts }, (_, part) => new LocalShard(part, work))
   }
 
   get own(): readonly number[] {
-    return [...this.all.keys()].filter((part) => this.all[part]?.isHere)
+    return [...this.shards.keys()].filter((part) => this.shards[part]?.isOwned)
   }
 
   partOf(key: string): number {
-    return partOf(key, this.parts)
+    return computeShard(key, this.parts)
   }
 
   owner(key: string): ProgramNode | undefined {
-    if (this.ring === undefined) this.host.look()
-    const hostId = this.ownerOf(this.partOf(key))
+    if (this.ring === undefined) this.host.refreshOwners()
+    const hostId = this.findOwner(this.partOf(key))
     return hostId === undefined ? undefined : this.host.endpoint(hostId)
   }
 
   async ask(key: string, bytes: Uint8Array, options: AskOptions = {}): Promise<Uint8Array> {
     if (!(bytes instanceof Uint8Array))
-      mistaken('question', `A request must be a Uint8Array, not ${described(bytes)}. ${OTHERS}`)
-    if (bytes.length > ASK_MAX || Buffer.byteLength(key) > KEY_MAX) {
-      const message = `The request is too large: the limits are ${KEY_MAX} bytes for the key and ${ASK_MAX} for the payload.`
+      warnOnce(
+        'question',
+        `A request must be a Uint8Array, not ${describeValue(bytes)}. ${NOT_BYTES_WARNING}`,
+      )
+    if (bytes.length > MAX_SHARE_PAYLOAD_BYTES || Buffer.byteLength(key) > MAX_SHARE_KEY_BYTES) {
+      const message = `The request is too large: the limits are ${MAX_SHARE_KEY_BYTES} bytes for the key and ${MAX_SHARE_PAYLOAD_BYTES} for the payload.`
       throw new ShareError('share.long', message)
     }
     const part = this.partOf(key)
     const owner = (): HostId | undefined => {
-      if (this.closed !== undefined) throw this.closed
-      return this.ownerOf(part)
+      if (this.closedError !== undefined) throw this.closedError
+      return this.findOwner(part)
     }
     const send = async (to: HostId, patience: number, timeout: number): Promise<ShareReply> => {
       const ask = { group: this.group, key, patience, bytes }
       if (to !== this.host.hostId) return this.host.send(to, ask, timeout)
-      const reply = await within(this.answer(ask, this.host.address), timeout)
+      const reply = await within(this.handleRequest(ask, this.host.address), timeout)
       if (reply === undefined) throw new RpcError('timeout', '`answer` did not return in time')
       return reply
     }
     try {
-      return await forward({ owner, send, pause: (most) => this.change.wait(most) }, options)
+      return await forwardToOwner(
+        { owner, send, pause: (maxMs) => this.ownersChanged.wait(maxMs) },
+        options,
+      )
     } catch (error) {
-      const why = this.all[part]?.failure
+      const why = this.shards[part]?.failure
       if (why === undefined || !(error instanceof ShareError) || error.code !== 'share.late')
         throw error
       throw new ShareError('share.late', `${error.message} ${why}`, error)
@@ -197,11 +208,11 @@ export class SharedGroup implements Share {
   }
 
   /** Handles a request from any participant, including this one. */
-  async answer({ key, bytes, patience }: ShareAsk, from: Address): Promise<ShareReply> {
+  async handleRequest({ key, bytes, patience }: ShareRequest, from: Address): Promise<ShareReply> {
     const number = this.partOf(key)
-    const answer = (): Promise<ShareReply> => this.answered(number, key, bytes, from)
-    const reply = await this.all[number]?.answer(patience, answer)
-    return reply ?? { kind: 'elsewhere', owner: this.ownerOf(number) ?? '' }
+    const answer = (): Promise<ShareReply> => this.callHandler(number, key, bytes, from)
+    const reply = await this.shards[number]?.handleRequest(patience, answer)
+    return reply ?? { kind: 'elsewhere', owner: this.findOwner(number) ?? '' }
   }
 
   /**
@@ -209,20 +220,20 @@ export class SharedGroup implements Share {
    *
    * @param features the ring's feature level
    */
-  look(ring: Ring, features: number, participants: ReadonlySet<HostId>): void {
-    if (this.closed !== undefined) return
+  reassignShards(ring: Ring, features: number, participants: ReadonlySet<HostId>): void {
+    if (this.closedError !== undefined) return
     this.ring = ring
-    this.owners = ownersOfParts(ring, this.parts, features, ({ id }) => participants.has(id))
-    this.change.notify()
-    const own = ring.indexOf(this.host.hostId) ?? NOBODY
+    this.owners = assignShards(ring, this.parts, features, ({ id }) => participants.has(id))
+    this.ownersChanged.notify()
+    const own = ring.indexOf(this.host.hostId) ?? NO_OWNER
     this.owners.forEach((owner, number) => {
-      if (owner === own && own !== NOBODY) this.all[number]?.take()
-      else void this.all[number]?.leave()
+      if (owner === own && own !== NO_OWNER) this.shards[number]?.assign()
+      else void this.shards[number]?.unassign()
     })
   }
 
   async close(): Promise<void> {
-    await this.end(
+    await this.closeWithError(
       new ShareError('share.closed', `This instance has left the group ${this.group}.`),
     )
   }
@@ -235,51 +246,54 @@ export class SharedGroup implements Share {
    * Leaves the group.
    * @param why the error with which requests are rejected from now on
    */
-  async end(why: ShareError): Promise<void> {
-    if (this.closed === undefined) {
-      this.closed = why
+  async closeWithError(why: ShareError): Promise<void> {
+    if (this.closedError === undefined) {
+      this.closedError = why
       // Announce the departure before releasing the locks, so that the next owners are already
       // waiting for them.
       this.onClose()
     }
-    await Promise.all(this.all.map((part) => part.leave()))
+    await Promise.all(this.shards.map((part) => part.unassign()))
   }
 
   /** Calls the application's handler for an owned shard, and converts the result to a reply. */
-  private async answered(
+  private async callHandler(
     part: number,
     key: string,
-    asked: Uint8Array,
+    payload: Uint8Array,
     from: Address,
   ): Promise<ShareReply> {
     try {
       if (this.options.answer === undefined)
         return { kind: 'failed', why: 'it joined the group without an `answer` function' }
-      const bytes = await this.options.answer(part, key, asked, from)
+      const bytes = await this.options.answer(part, key, payload, from)
       if (typeof bytes !== 'string' && !ArrayBuffer.isView(bytes))
         return {
           kind: 'failed',
-          why: `\`answer\` returned ${described(bytes)} instead of a Uint8Array`,
+          why: `\`answer\` returned ${describeValue(bytes)} instead of a Uint8Array`,
         }
       if (!(bytes instanceof Uint8Array))
-        mistaken('answer', `A response must be a Uint8Array, not ${described(bytes)}. ${OTHERS}`)
-      if (bytes.length <= ASK_MAX) return { kind: 'answered', bytes }
+        warnOnce(
+          'answer',
+          `A response must be a Uint8Array, not ${describeValue(bytes)}. ${NOT_BYTES_WARNING}`,
+        )
+      if (bytes.length <= MAX_SHARE_PAYLOAD_BYTES) return { kind: 'answered', bytes }
       return {
         kind: 'failed',
-        why: `the response has ${bytes.length} bytes; the limit is ${ASK_MAX}`,
+        why: `the response has ${bytes.length} bytes; the limit is ${MAX_SHARE_PAYLOAD_BYTES}`,
       }
     } catch (error) {
-      return { kind: 'failed', why: errorText(error) }
+      return { kind: 'failed', why: errorMessage(error) }
     }
   }
 
-  private ownerOf(part: number): HostId | undefined {
-    return this.ring?.members[this.owners[part] ?? NOBODY]?.id
+  private findOwner(part: number): HostId | undefined {
+    return this.ring?.members[this.owners[part] ?? NO_OWNER]?.id
   }
 
   private warn(text: string): void {
     const now = monotonic()
-    if (now - this.warnedAt < WARNINGS) return
+    if (now - this.warnedAt < WARNING_INTERVAL_MS) return
     this.warnedAt = now
     this.host.warn(`Shard group ${this.group}: ${text}`)
   }
@@ -288,7 +302,7 @@ export class SharedGroup implements Share {
 // ---- Shard ownership ----
 
 /** One period during which this instance owns a shard. */
-export interface Tenure {
+export interface ShardLease {
   /** The name of the shard's lock. */
   readonly lock: string
   /**
@@ -304,9 +318,9 @@ export interface Tenure {
 }
 
 /** The operations that a shard needs from its group. */
-interface PartWork {
+interface ShardCallbacks {
   lock(part: number, signal: AbortSignal): Promise<GrantedLock>
-  start(part: number, tenure: Tenure): unknown
+  start(part: number, tenure: ShardLease): unknown
   stop(part: number): unknown
   warn(text: string): void
 }
@@ -315,51 +329,51 @@ interface PartWork {
  * Delay before a failed shard is retried: long enough not to flood the log, and short enough for
  * waiting requests.
  */
-const RETRY: Millis = 1000
+const SHARD_RETRY_DELAY_MS: Millis = 1000
 
 /** The local state of one shard of a group. */
-class Part {
-  private readonly number: number
-  private readonly work: PartWork
+class LocalShard {
+  private readonly index: number
+  private readonly callbacks: ShardCallbacks
   /** Set while the shard is assigned to this instance, and aborted when the assignment ends. */
-  private wish: AbortController | undefined
+  private assignment: AbortController | undefined
   /** Pending while the shard is assigned to this instance or is being released. */
-  private life: Promise<void> | undefined
+  private ownershipLoop: Promise<void> | undefined
   /** The shard's lock, set while requests are being served. */
-  private open: GrantedLock | undefined
+  private servingLock: GrantedLock | undefined
   /** Requests that the application is currently handling; bounded by the requesters. */
-  private readonly answers = new Set<Deferred<ShareReply>>()
+  private readonly inFlight = new Set<Deferred<ShareReply>>()
   /** Notified when the shard starts or stops serving, is unassigned, or completes a request. */
-  private readonly change = new Condition()
+  private readonly stateChanged = new Condition()
   /** Why the application's last `start` failed, as a sentence. */
   failure: string | undefined
 
-  constructor(number: number, work: PartWork) {
-    this.number = number
-    this.work = work
+  constructor(number: number, work: ShardCallbacks) {
+    this.index = number
+    this.callbacks = work
   }
 
   /** Whether this instance owns the shard and serves its requests. */
-  get isHere(): boolean {
-    return this.open !== undefined
+  get isOwned(): boolean {
+    return this.servingLock !== undefined
   }
 
-  private get isWanted(): boolean {
-    return this.wish !== undefined
+  private get isAssigned(): boolean {
+    return this.assignment !== undefined
   }
 
-  /** Starts acquiring the shard, and keeps it until `leave` is called. */
-  take(): void {
-    this.wish ??= new AbortController()
-    this.life ??= this.live()
+  /** Starts acquiring the shard, and keeps it until `unassign` is called. */
+  assign(): void {
+    this.assignment ??= new AbortController()
+    this.ownershipLoop ??= this.runOwnershipLoop()
   }
 
   /** Gives up the shard. Resolves once all local work on it has ended. */
-  async leave(): Promise<void> {
-    this.wish?.abort()
-    this.wish = undefined
-    this.change.notify()
-    await this.life
+  async unassign(): Promise<void> {
+    this.assignment?.abort()
+    this.assignment = undefined
+    this.stateChanged.notify()
+    await this.ownershipLoop
   }
 
   /**
@@ -368,55 +382,63 @@ class Part {
    *
    * @returns undefined if the shard is not owned here within `patience`
    */
-  async answer(patience: Millis, act: () => Promise<ShareReply>): Promise<ShareReply | undefined> {
-    const end = monotonic() + patience
-    for (let left = patience; !this.isHere && this.isWanted && left > 0; left = end - monotonic())
-      await this.change.wait(left)
-    const lock = this.open
+  async handleRequest(
+    maxWaitMs: Millis,
+    act: () => Promise<ShareReply>,
+  ): Promise<ShareReply | undefined> {
+    const end = monotonic() + maxWaitMs
+    for (
+      let left = maxWaitMs;
+      !this.isOwned && this.isAssigned && left > 0;
+      left = end - monotonic()
+    )
+      await this.stateChanged.wait(left)
+    const lock = this.servingLock
     if (lock === undefined || !isHeld(lock)) return undefined
     const answer = deferred<ShareReply>()
-    this.answers.add(answer)
+    this.inFlight.add(answer)
     void act().then((reply) => {
-      answer.resolve(isHeld(lock) ? reply : UNSURE)
-      this.answers.delete(answer)
-      this.change.notify()
+      answer.resolve(isHeld(lock) ? reply : UNKNOWN_OUTCOME_REPLY)
+      this.inFlight.delete(answer)
+      this.stateChanged.notify()
     })
     return answer.promise
   }
 
-  private async live(): Promise<void> {
-    while (this.wish !== undefined) await this.own(this.wish.signal)
-    this.life = undefined
+  private async runOwnershipLoop(): Promise<void> {
+    while (this.assignment !== undefined) await this.runOwnershipTerm(this.assignment.signal)
+    this.ownershipLoop = undefined
   }
 
-  private async own(wish: AbortSignal): Promise<void> {
-    const lock = await this.locked(wish)
+  private async runOwnershipTerm(unassigned: AbortSignal): Promise<void> {
+    const lock = await this.acquireLock(unassigned)
     if (lock === undefined) return
-    const signal = anySignal([wish, lock.signal])
-    const begun = await this.tried('start', () =>
-      this.work.start(this.number, { lock: lock.name, token: lock.token, signal }),
+    const signal = anySignal([unassigned, lock.signal])
+    const started = await this.runCallback('start', () =>
+      this.callbacks.start(this.index, { lock: lock.name, token: lock.token, signal }),
     )
-    if (begun) {
+    if (started) {
       this.failure = undefined
       await this.serve(lock, signal)
-      if (lock.left() > 0) await this.tried('stop', () => this.work.stop(this.number))
-      else this.work.warn(`the lock of shard ${this.number} was lost before \`stop\` could run`)
+      if (lock.remainingMs() > 0)
+        await this.runCallback('stop', () => this.callbacks.stop(this.index))
+      else this.callbacks.warn(`the lock of shard ${this.index} was lost before \`stop\` could run`)
     }
     await lock.release()
     // Requests that are still running belong to the previous term, and must finish before the shard
     // starts again.
-    while (this.answers.size > 0) await this.change.wait()
-    if (!begun) await pause(RETRY, wish)
+    while (this.inFlight.size > 0) await this.stateChanged.wait()
+    if (!started) await abortableSleep(SHARD_RETRY_DELAY_MS, unassigned)
   }
 
-  private async locked(wish: AbortSignal): Promise<GrantedLock | undefined> {
+  private async acquireLock(unassigned: AbortSignal): Promise<GrantedLock | undefined> {
     try {
-      return await this.work.lock(this.number, wish)
+      return await this.callbacks.lock(this.index, unassigned)
     } catch (error) {
-      if (wish.aborted) return undefined
+      if (unassigned.aborted) return undefined
       const next = error instanceof LockError ? ` ${error.next}` : ''
-      this.work.warn(`a shard is waiting for its lock: ${errorText(error)}${next}`)
-      await pause(RETRY, wish)
+      this.callbacks.warn(`a shard is waiting for its lock: ${errorMessage(error)}${next}`)
+      await abortableSleep(SHARD_RETRY_DELAY_MS, unassigned)
       return undefined
     }
   }
@@ -427,43 +449,43 @@ class Part {
    */
   private async serve(lock: GrantedLock, signal: AbortSignal): Promise<void> {
     if (!signal.aborted) {
-      this.open = lock
-      this.change.notify()
+      this.servingLock = lock
+      this.stateChanged.notify()
       await new Promise((resolve) => signal.addEventListener('abort', resolve))
-      this.open = undefined
+      this.servingLock = undefined
     }
-    lock.signal.addEventListener('abort', () => this.change.notify())
-    this.change.notify()
-    while (this.answers.size > 0 && !lock.signal.aborted) await this.change.wait()
-    for (const answer of this.answers) answer.resolve(UNSURE)
+    lock.signal.addEventListener('abort', () => this.stateChanged.notify())
+    this.stateChanged.notify()
+    while (this.inFlight.size > 0 && !lock.signal.aborted) await this.stateChanged.wait()
+    for (const answer of this.inFlight) answer.resolve(UNKNOWN_OUTCOME_REPLY)
   }
 
   /**
    * Runs a callback of the application, and logs a warning if it throws.
    * @returns whether it succeeded
    */
-  private async tried(what: 'start' | 'stop', act: () => unknown): Promise<boolean> {
+  private async runCallback(what: 'start' | 'stop', act: () => unknown): Promise<boolean> {
     try {
       await act()
       return true
     } catch (error) {
-      const why = `\`${what}\` of shard ${this.number} failed: ${errorText(error)}`
+      const why = `\`${what}\` of shard ${this.index} failed: ${errorMessage(error)}`
       if (what === 'start') this.failure = `${why}.`
-      this.work.warn(why)
+      this.callbacks.warn(why)
       return false
     }
   }
 }
 
 /** The reply to a request whose shard was lost before the handler finished. */
-const UNSURE: ShareReply = { kind: 'unsure' }
+const UNKNOWN_OUTCOME_REPLY: ShareReply = { kind: 'unsure' }
 
 /**
  * Whether the lock is held right now. Also detects an expired lease whose signal has not aborted
  * yet.
  */
 function isHeld(lock: GrantedLock): boolean {
-  return !lock.signal.aborted && lock.left() >= ENDING
+  return !lock.signal.aborted && lock.remainingMs() >= WORK_STOP_MS
 }
 
 // ---- Request forwarding ----
@@ -477,62 +499,65 @@ export interface AskOptions {
   readonly wait?: Millis | undefined
   /**
    * Whether the request is safe to execute twice. If so, it is retried when its outcome is unknown,
-   * for example after a broken connection. Otherwise a `ShareError` with code `share.unsure` is
+   * for example after a broken connection. Otherwise a `ShareError` with code `share.createUnknownOutcomeError` is
    * thrown.
    */
   readonly repeatable?: boolean | undefined
 }
 
-const WAIT: Millis = 15_000
+const DEFAULT_REQUEST_TIMEOUT_MS: Millis = 15_000
 /**
  * Maximum time that a node holds a request for a shard that it does not own yet. By then the shard
  * may be assigned elsewhere.
  */
-const HOLD: Millis = 2000
+const MAX_OWNERSHIP_WAIT_MS: Millis = 2000
 /** Range of the exponential backoff between failed attempts. */
-const FIRST_PAUSE: Millis = 20
-const LONGEST_PAUSE: Millis = 500
+const MIN_BACKOFF_MS: Millis = 20
+const MAX_BACKOFF_MS: Millis = 500
 
 /** How to reach the owner of one shard. */
-interface Forwarder {
+interface ShardRoute {
   /** Returns the node that is assigned the shard according to the local view. */
   owner(): HostId | undefined
   /** @throws {RpcError} if no complete response was received */
   send(to: HostId, patience: Millis, timeout: Millis): Promise<ShareReply>
   /** Waits for the given time, or until the assignment may have changed. */
-  pause(most: Millis): Promise<void>
+  pause(maxMs: Millis): Promise<void>
 }
 
 /** Sends a request to the owner of a shard, following redirects and retrying until the timeout. */
-export async function forward(
-  to: Forwarder,
-  { wait = WAIT, repeatable = false }: AskOptions,
+export async function forwardToOwner(
+  to: ShardRoute,
+  { wait = DEFAULT_REQUEST_TIMEOUT_MS, repeatable = false }: AskOptions,
 ): Promise<Uint8Array> {
   const end = monotonic() + wait
   if (Number.isNaN(end)) {
-    mistaken('wait', `wait must be a number of milliseconds, not ${wait}. Using ${WAIT} ms.`)
-    return forward(to, { repeatable })
+    warnOnce(
+      'wait',
+      `wait must be a number of milliseconds, not ${wait}. Using ${DEFAULT_REQUEST_TIMEOUT_MS} ms.`,
+    )
+    return forwardToOwner(to, { repeatable })
   }
   /**
    * The owner that the last node redirected to. Only one redirect is followed, because two nodes
    * may redirect to each other.
    */
-  let named: HostId | undefined
+  let redirectedTo: HostId | undefined
   let last = to.owner()
-  for (let pause = FIRST_PAUSE; ; pause = Math.min(pause * 2, LONGEST_PAUSE)) {
+  for (let pause = MIN_BACKOFF_MS; ; pause = Math.min(pause * 2, MAX_BACKOFF_MS)) {
     const left = end - monotonic()
     if (left <= 0) throw new ShareError('share.late', `No shard owner responded within ${wait} ms.`)
     const owner = to.owner()
     // A new owner may not know of its assignment yet, but soon will, so restart the backoff.
-    if (owner !== last) pause = FIRST_PAUSE
+    if (owner !== last) pause = MIN_BACKOFF_MS
     last = owner
-    const host = named ?? owner
-    const patience = Math.floor(Math.min(HOLD, left / 2))
+    const host = redirectedTo ?? owner
+    const patience = Math.floor(Math.min(MAX_OWNERSHIP_WAIT_MS, left / 2))
     const reply =
-      host === undefined ? undefined : await sent(to.send(host, patience, left), repeatable)
+      host === undefined ? undefined : await awaitReply(to.send(host, patience, left), repeatable)
     if (reply?.kind === 'answered') return reply.bytes
     if (reply?.kind === 'unsure') {
-      if (!repeatable) throw unsure('the owner lost the shard')
+      if (!repeatable) throw createUnknownOutcomeError('the owner lost the shard')
       continue
     }
     if (reply?.kind === 'failed')
@@ -541,8 +566,8 @@ export async function forward(
         `The shard owner could not handle the request: ${reply.why}`,
       )
     const next = reply?.owner === host || reply?.owner === '' ? undefined : reply?.owner
-    named = named === undefined ? next : undefined
-    if (named === undefined) await to.pause(Math.min(pause, left))
+    redirectedTo = redirectedTo === undefined ? next : undefined
+    if (redirectedTo === undefined) await to.pause(Math.min(pause, left))
   }
 }
 
@@ -550,7 +575,7 @@ export async function forward(
  * @returns the reply, or undefined if the request can be retried because it was not executed or is
  *   repeatable
  */
-async function sent(
+async function awaitReply(
   reply: Promise<ShareReply>,
   repeatable: boolean,
 ): Promise<ShareReply | undefined> {
@@ -561,11 +586,11 @@ async function sent(
     if (error.trouble === 'closed') throw new ShareError('share.closed', 'The agent has stopped.')
     const isUnsure = error.trouble === 'broken' || error.trouble === 'timeout'
     if (!isUnsure || repeatable) return undefined
-    throw unsure(error.message, error)
+    throw createUnknownOutcomeError(error.message, error)
   }
 }
 
-function unsure(why: string, cause?: unknown): ShareError {
+function createUnknownOutcomeError(why: string, cause?: unknown): ShareError {
   const message = `The outcome of the request is unknown (${why}). The shard owner may have executed it.`
   return new ShareError('share.unsure', message, cause)
 }

@@ -4,61 +4,67 @@
  * the peer's process at once, so its close is reported.
  */
 import type { Socket } from 'node:net'
-import { HELD, type Address, type Ending, type Hold, type Millis } from '../../base/machine.js'
-import { errorCodes } from '../../base/thrown.js'
-import { FRAME_LIMIT, FrameReader, frameHeader } from './frames.js'
-import { TurnWriter } from './turn-writer.js'
+import {
+  HELD_STREAM_IDLE_TIMEOUT_MS,
+  type Address,
+  type StreamCloseReason,
+  type StreamHoldMode,
+  type Millis,
+} from '../../base/machine.js'
+import { errorCodes } from '../../base/error-details.js'
+import { MAX_FRAME_BYTES, FrameReader, encodeFrameHeader } from './frames.js'
+import { CoalescingWriter } from './coalescing-writer.js'
 
 /** Two frames of the maximum size, such as a proposal followed by the chosen record. */
-const UNSENT = 2 * (FRAME_LIMIT + 4)
+const MAX_UNSENT_BYTES = 2 * (MAX_FRAME_BYTES + 4)
 /** How long a closing connection may keep sending buffered data. */
-const LAST_WORDS: Millis = 1000
+const CLOSE_TIMEOUT_MS: Millis = 1000
 
 export interface ConnectionListener {
-  frame(bytes: Uint8Array): void
-  oversized(): void
+  onFrame(bytes: Uint8Array): void
+  onOversized(): void
   /** The memory allocated for an incomplete frame has changed by this many bytes. */
-  holds(change: number): void
+  onBufferChange(change: number): void
   /** Called once. */
-  ended(why: Ending | 'idle'): void
+  onClosed(why: StreamCloseReason | 'idle'): void
 }
 
 export class Connection {
   readonly peer: Address
   private readonly socket: Socket
-  private readonly writer: TurnWriter
+  private readonly writer: CoalescingWriter
   private readonly listener: ConnectionListener
   /** Does not apply to liveness connections. */
-  private readonly idle: Millis
+  private readonly idleTimeoutMs: Millis
   private readonly reader = new FrameReader()
   /** The reason reported when the socket closes. */
-  private why: Ending | 'idle' = 'lost'
+  private closeReason: StreamCloseReason | 'idle' = 'lost'
   private lastUse: Millis = performance.now()
   /** Memory allocated for an incomplete frame. */
-  private room = 0
+  private bufferedBytes = 0
   /**
    * Set on this node's own liveness connections: whether a reply is outstanding, and whether one
    * was ever received.
    */
-  private held: { isWaiting: boolean; wasAnswered: boolean } | undefined
+  private liveness: { isWaiting: boolean; wasAnswered: boolean } | undefined
 
-  constructor(peer: Address, socket: Socket, idle: Millis, listener: ConnectionListener) {
+  constructor(peer: Address, socket: Socket, idleTimeoutMs: Millis, listener: ConnectionListener) {
     this.peer = peer
     this.socket = socket
-    this.writer = new TurnWriter(socket)
-    this.idle = idle
+    this.writer = new CoalescingWriter(socket)
+    this.idleTimeoutMs = idleTimeoutMs
     this.listener = listener
-    socket.setTimeout(idle, () => this.timeOut())
-    socket.on('data', (piece: Buffer) => this.take(piece))
-    socket.on('end', () => this.ended())
+    socket.setTimeout(idleTimeoutMs, () => this.handleTimeout())
+    socket.on('data', (chunk: Buffer) => this.handleData(chunk))
+    socket.on('end', () => this.handlePeerClose())
     socket.on('error', (error) => {
       const [code] = errorCodes(error)
-      if (code === 'ECONNRESET' && this.held !== undefined) this.ended()
-      else this.why = code === 'ECONNREFUSED' ? 'refused' : 'lost'
+      if (code === 'ECONNRESET' && this.liveness !== undefined) this.handlePeerClose()
+      else this.closeReason = code === 'ECONNREFUSED' ? 'refused' : 'lost'
     })
     socket.on('close', () => {
-      this.setAside(0)
-      listener.ended(this.why)
+      this.updateBufferedBytes(0)
+      listener.onClosed(this.closeReason)
     })
   }
 
@@ -67,63 +73,64 @@ export class Connection {
    * @returns false if the send buffer is full, in which case the connection is destroyed
    */
   send(bytes: Uint8Array): boolean {
-    if (this.writer.unsent + bytes.length + 4 > UNSENT) {
-      this.drop()
+    if (this.writer.unsentBytes + bytes.length + 4 > MAX_UNSENT_BYTES) {
+      this.destroy()
       return false
     }
     this.lastUse = performance.now()
-    this.writer.write(frameHeader(bytes.length))
+    this.writer.write(encodeFrameHeader(bytes.length))
     this.writer.write(bytes)
     return true
   }
 
   /**
    * Makes this a liveness connection. Call it right after sending a frame: the opener expects a
-   * reply within `idle`, after which the connection may stay silent.
+   * reply within `idleTimeoutMs`, after which the connection may stay silent.
    */
-  hold(how: Hold): void {
-    if (how === 'own') this.held = { isWaiting: true, wasAnswered: this.held?.wasAnswered ?? false }
-    this.socket.setTimeout(how === 'own' ? this.idle : HELD)
+  keepOpen(how: StreamHoldMode): void {
+    if (how === 'own')
+      this.liveness = { isWaiting: true, wasAnswered: this.liveness?.wasAnswered ?? false }
+    this.socket.setTimeout(how === 'own' ? this.idleTimeoutMs : HELD_STREAM_IDLE_TIMEOUT_MS)
   }
 
-  take(piece: Buffer): void {
+  handleData(chunk: Buffer): void {
     this.lastUse = performance.now()
-    if (this.held?.isWaiting === true) {
-      this.held = { isWaiting: false, wasAnswered: true }
-      this.socket.setTimeout(HELD)
+    if (this.liveness?.isWaiting === true) {
+      this.liveness = { isWaiting: false, wasAnswered: true }
+      this.socket.setTimeout(HELD_STREAM_IDLE_TIMEOUT_MS)
     }
-    const frames = this.reader.push(piece)
-    this.setAside(this.reader.room)
+    const frames = this.reader.push(chunk)
+    this.updateBufferedBytes(this.reader.allocatedBytes)
     if (frames === 'oversized') {
-      this.listener.oversized()
-      this.drop()
+      this.listener.onOversized()
+      this.destroy()
       return
     }
-    for (const frame of frames) this.listener.frame(frame)
+    for (const frame of frames) this.listener.onFrame(frame)
   }
 
-  /** Closes the connection after sending buffered data, or after `LAST_WORDS`. */
+  /** Closes the connection after sending buffered data, or after `CLOSE_TIMEOUT_MS`. */
   end(): void {
     this.writer.flush()
     this.socket.end()
-    this.socket.setTimeout(LAST_WORDS, () => this.socket.destroy())
+    this.socket.setTimeout(CLOSE_TIMEOUT_MS, () => this.socket.destroy())
   }
 
   /** Destroys the connection, discarding unsent data. */
-  drop(): void {
-    this.why = 'lost'
+  destroy(): void {
+    this.closeReason = 'lost'
     this.socket.destroy()
   }
 
-  private setAside(room: number): void {
-    const change = room - this.room
-    this.room = room
-    if (change !== 0) this.listener.holds(change)
+  private updateBufferedBytes(bytes: number): void {
+    const change = bytes - this.bufferedBytes
+    this.bufferedBytes = bytes
+    if (change !== 0) this.listener.onBufferChange(change)
   }
 
-  private timeOut(): void {
-    const isUnanswered = this.socket.connecting || this.held?.isWaiting === true
-    if (!isUnanswered && this.writer.unsent === 0) this.why = 'idle'
+  private handleTimeout(): void {
+    const isUnanswered = this.socket.connecting || this.liveness?.isWaiting === true
+    if (!isUnanswered && this.writer.unsentBytes === 0) this.closeReason = 'idle'
     this.socket.destroy()
   }
 
@@ -131,10 +138,10 @@ export class Connection {
    * Both sides use the same idle timeout, so a close by the peer after a long silence counts as
    * idle, not as lost.
    */
-  private ended(): void {
-    if (this.held?.wasAnswered === true) this.why = 'ended'
-    if (this.held !== undefined) return
-    const quiet = performance.now() - this.lastUse
-    if (this.writer.unsent === 0 && quiet > this.idle / 2) this.why = 'idle'
+  private handlePeerClose(): void {
+    if (this.liveness?.wasAnswered === true) this.closeReason = 'ended'
+    if (this.liveness !== undefined) return
+    const idleMs = performance.now() - this.lastUse
+    if (this.writer.unsentBytes === 0 && idleMs > this.idleTimeoutMs / 2) this.closeReason = 'idle'
   }
 }

@@ -5,18 +5,18 @@
 import type { RemoteInfo, Socket } from 'node:dgram'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Address, Millis } from '../../base/machine.js'
-import { addressFrom, type EndpointParser, type HostAndPort } from './endpoints.js'
+import { formatPeerAddress, type EndpointParser, type HostAndPort } from './endpoints.js'
 import { isBoundTo } from './listening-address.js'
-import { unshielded, type Shield } from './shield.js'
+import { PLAINTEXT_CIPHER, type TransportCipher } from './transport-cipher.js'
 
-export class Datagrams {
+export class DatagramTransport {
   received = 0
   receivedBytes = 0
   sent = 0
   sentBytes = 0
   /** Datagrams not sent because of an unusable address or a socket error. */
-  unsent = 0
-  shield: Shield = unshielded
+  sendFailures = 0
+  cipher: TransportCipher = PLAINTEXT_CIPHER
   private socket: Socket
   private readonly onDatagram: (from: Address, bytes: Uint8Array) => void
   private readonly endpoints: EndpointParser
@@ -29,64 +29,64 @@ export class Datagrams {
   ) {
     this.endpoints = endpoints
     this.onDatagram = onDatagram
-    this.socket = this.hear(socket)
+    this.socket = this.attachListeners(socket)
   }
 
-  standsAt(port: number): boolean {
+  isListeningAt(port: number): boolean {
     return isBoundTo(port, this.socket)
   }
 
   /** Switches to a new socket after the previous one was closed. */
-  use(socket: Socket): void {
-    this.socket = this.hear(socket)
+  replaceSocket(socket: Socket): void {
+    this.socket = this.attachListeners(socket)
   }
 
-  private hear(socket: Socket): Socket {
+  private attachListeners(socket: Socket): Socket {
     socket.on('message', (bytes: Buffer, from: RemoteInfo) => {
       this.received++
       this.receivedBytes += bytes.length
-      const address = addressFrom(from.address, from.port)
-      const content = this.shield.open(bytes, address)
+      const address = formatPeerAddress(from.address, from.port)
+      const content = this.cipher.open(bytes, address)
       if (content !== undefined) this.onDatagram(address, content)
     })
     // Errors such as an unreachable network affect only one datagram.
     socket.on('error', () => {
-      this.unsent++
+      this.sendFailures++
     })
     return socket
   }
 
   /** Whether the address is numeric and of an IP version that the socket supports. */
-  sendsTo(to: Address): boolean {
-    return this.endpoints.of(to) !== null
+  canSendTo(to: Address): boolean {
+    return this.endpoints.getEndpoint(to) !== null
   }
 
   send(to: Address, bytes: Uint8Array): void {
-    this.sendSealed(to, this.shield.seal(bytes))
+    this.sendEncoded(to, this.cipher.seal(bytes))
   }
 
   /**
    * Sends a datagram.
-   * @returns whether that same datagram arrived at this socket within `after`
+   * @returns whether that same datagram arrived at this socket within `waitMs`
    */
-  async comesBack(to: Address, bytes: Uint8Array, after: Millis): Promise<boolean> {
+  async sendAndAwaitEcho(to: Address, bytes: Uint8Array, waitMs: Millis): Promise<boolean> {
     const { socket } = this
-    const sealed = this.shield.seal(bytes)
-    let isBack = false
+    const sealed = this.cipher.seal(bytes)
+    let isEchoed = false
     const compare = (arrived: Buffer): void => {
-      isBack ||= arrived.equals(sealed)
+      isEchoed ||= arrived.equals(sealed)
     }
     socket.on('message', compare)
-    this.sendSealed(to, sealed)
-    await sleep(after, undefined, { ref: false })
+    this.sendEncoded(to, sealed)
+    await sleep(waitMs, undefined, { ref: false })
     socket.off('message', compare)
-    return isBack
+    return isEchoed
   }
 
-  private sendSealed(to: Address, sealed: Uint8Array): void {
-    const endpoint = this.endpoints.of(to)
+  private sendEncoded(to: Address, sealed: Uint8Array): void {
+    const endpoint = this.endpoints.getEndpoint(to)
     if (endpoint === null || this.closed) {
-      this.unsent++
+      this.sendFailures++
       return
     }
     try {
@@ -95,7 +95,7 @@ export class Datagrams {
       this.sentBytes += sealed.length
     } catch {
       // The operating system closed the socket. The listener watchdog will reopen it.
-      this.unsent++
+      this.sendFailures++
     }
   }
 
@@ -103,12 +103,12 @@ export class Datagrams {
    * Prepares a datagram that another process on this host can send at any later time. Undefined if
    * the address is unusable.
    */
-  apart(
+  prepareDetachedDatagram(
     to: Address,
     bytes: Uint8Array,
   ): (HostAndPort & { readonly bytes: Uint8Array }) | undefined {
-    const endpoint = this.endpoints.of(to)
-    return endpoint === null ? undefined : { ...endpoint, bytes: this.shield.sealAlone(bytes) }
+    const endpoint = this.endpoints.getEndpoint(to)
+    return endpoint === null ? undefined : { ...endpoint, bytes: this.cipher.sealDetached(bytes) }
   }
 
   close(): void {

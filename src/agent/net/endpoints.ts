@@ -14,14 +14,14 @@ export interface HostAndPort {
 }
 
 /** Four times the size of a 1,000-node cluster. */
-const KEPT = 4096
+const MAX_CACHED_ADDRESSES = 4096
 /** The prefix with which an IPv6 socket addresses IPv4 hosts (RFC 4291, 2.5.5.2). */
-const MAPPED = '::ffff:'
+const IPV4_MAPPED_PREFIX = '::ffff:'
 
 export class EndpointParser {
   private readonly version: 4 | 6
-  /** Bounded by `KEPT`, and cleared when full. */
-  private readonly known = new Map<Address, HostAndPort | null>()
+  /** Bounded by `MAX_CACHED_ADDRESSES`, and cleared when full. */
+  private readonly cache = new Map<Address, HostAndPort | null>()
 
   /**
    * @param version the IP version of the sending sockets. IPv6 sockets reach IPv4 through mapped
@@ -32,12 +32,12 @@ export class EndpointParser {
   }
 
   /** Returns null if the address is not numeric, or is unreachable with this IP version. */
-  of(address: Address): HostAndPort | null {
-    const known = this.known.get(address)
-    if (known !== undefined) return known
-    if (this.known.size >= KEPT) this.known.clear()
+  getEndpoint(address: Address): HostAndPort | null {
+    const cached = this.cache.get(address)
+    if (cached !== undefined) return cached
+    if (this.cache.size >= MAX_CACHED_ADDRESSES) this.cache.clear()
     const endpoint = this.parse(address)
-    this.known.set(address, endpoint)
+    this.cache.set(address, endpoint)
     return endpoint
   }
 
@@ -45,7 +45,7 @@ export class EndpointParser {
     const parts = splitAddress(address)
     if (parts === undefined || parts.port === 0 || isIP(parts.host) === 0) return null
     if (this.version === 4) return isIPv4(parts.host) ? parts : null
-    return isIPv4(parts.host) ? { host: MAPPED + parts.host, port: parts.port } : parts
+    return isIPv4(parts.host) ? { host: IPV4_MAPPED_PREFIX + parts.host, port: parts.port } : parts
   }
 }
 
@@ -53,13 +53,13 @@ export class EndpointParser {
  * Avoids Node's `isIP`, whose regular expression takes ten times as long to compile as binding a
  * socket.
  */
-export function versionOf(host: string): 4 | 6 {
+export function getIpVersion(host: string): 4 | 6 {
   return host.includes(':') ? 6 : 4
 }
 
 /** Formats a sender's address for the protocol, converting an IPv4-mapped address to plain IPv4. */
-export function addressFrom(host: string, port: number): Address {
-  const inner = host.startsWith(MAPPED) ? host.slice(MAPPED.length) : ''
+export function formatPeerAddress(host: string, port: number): Address {
+  const inner = host.startsWith(IPV4_MAPPED_PREFIX) ? host.slice(IPV4_MAPPED_PREFIX.length) : ''
   return joinAddress(isIPv4(inner) ? inner : host, port)
 }
 
@@ -67,9 +67,9 @@ export function addressFrom(host: string, port: number): Address {
  * Normalizes an address to the form that the wire codec decodes: `[0:0::1]:7946` becomes
  * `[::1]:7946`.
  */
-export function canonical(host: string, port: number): Address {
-  const address = addressFrom(host, port)
-  if (versionOf(host) === 4) return address
+export function canonicalAddress(host: string, port: number): Address {
+  const address = formatPeerAddress(host, port)
+  if (getIpVersion(host) === 4) return address
   const out = new Writer(32)
   writeAddress(out, address)
   return readAddress(new Reader(out.take())) || address
@@ -79,7 +79,7 @@ export function canonical(host: string, port: number): Address {
 export function lookupNumeric(
   host: string,
   _options: unknown,
-  answer: (error: null, host: string, family: number) => void,
+  callback: (error: null, host: string, family: number) => void,
 ): void {
-  answer(null, host, versionOf(host))
+  callback(null, host, getIpVersion(host))
 }

@@ -7,72 +7,86 @@ import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { Writer } from '../../base/bytes.js'
 import type { Address, Millis } from '../../base/machine.js'
-import { DATAGRAM_MAX } from '../../gossip/dissemination/message-sender.js'
-import { identityOf, NAME_MAX, NOBODY, type Identity } from '../../gossip/identity.js'
+import { MAX_DATAGRAM_BYTES } from '../../gossip/dissemination/message-sender.js'
+import {
+  createIdentity,
+  MAX_NAME_BYTES,
+  NO_INSTANCE,
+  type Identity,
+} from '../../gossip/identity.js'
 import { isPresent } from '../../gossip/precedence.js'
-import { markOf } from '../../gossip/wire/cluster-identity.js'
-import { writeRumor, type MemberIntroduction } from '../../gossip/wire/claim.js'
-import { closeSection, decode, openSection, SECTION, writeHead } from '../../gossip/wire/codec.js'
-import { EndpointParser, lookupNumeric, versionOf } from './endpoints.js'
-import { connected } from './own-address.js'
-import type { Shield } from './shield.js'
-import type { Wires } from './wires.js'
+import { computeClusterFingerprint } from '../../gossip/wire/cluster-identity.js'
+import { writeRumor, type MemberIntroduction } from '../../gossip/wire/member-update.js'
+import {
+  closeSection,
+  decodeGossipMessage,
+  openSection,
+  SECTION,
+  writeHeaderAndBody,
+} from '../../gossip/wire/codec.js'
+import { EndpointParser, lookupNumeric, getIpVersion } from './endpoints.js'
+import { connectUdp } from './advertised-address.js'
+import type { TransportCipher } from './transport-cipher.js'
+import type { AgentTransport } from './transport.js'
 
 /** Together these delay the start of a node that has moved by 0.9 s. */
-const TRIES = 3
-const PATIENCE: Millis = 300
+const PING_ATTEMPTS = 3
+const PING_TIMEOUT_MS: Millis = 300
 /** A placeholder instance ID for a sender that is not a member. */
-const PASSER_BY = 1
+const NON_MEMBER_INSTANCE_ID = 1
 
 /** The reply arrives over TCP if the node's metadata does not fit in a datagram. */
-const FRAME = 1_048_576
+const MAX_REPLY_BYTES = 1_048_576
 /** One reply is enough. */
-const ASKED = 8
+const MAX_QUERIED_PEERS = 8
 /** Older than any real generation, so a peer that knows the node replies with the current one. */
-const NO_GENERATION = 1
+const OLDEST_GENERATION = 1
 /**
  * The claimed time since that generation left. It exceeds `tombstoneFloor`, so no peer retains the
  * update.
  */
-const AGES = 2 ** 31
+const EXPIRED_AGE_SECONDS = 2 ** 31
 
-type Asking = Pick<Identity, 'hostId' | 'name' | 'address'>
+type QueriedNode = Pick<Identity, 'hostId' | 'name' | 'address'>
 
 /**
  * Returns the identity under which peers see the node as up. Undefined if no peer replies, or the
  * first reply says that it is down.
  *
- * @param others the last known addresses of members
+ * @param peers the last known addresses of members
  */
-export function heldBy(
-  others: readonly Address[],
-  node: Asking,
+export function queryPeersForIdentity(
+  peers: readonly Address[],
+  node: QueriedNode,
   cluster: string,
-  wires: Wires,
+  transport: AgentTransport,
 ): Promise<Identity | undefined> {
   const { hostId } = node
-  const asked = others.filter((to) => wires.datagrams.sendsTo(to)).slice(0, ASKED)
-  if (asked.length === 0) return Promise.resolve(undefined)
+  const queried = peers
+    .filter((to) => transport.datagrams.canSendTo(to))
+    .slice(0, MAX_QUERIED_PEERS)
+  if (queried.length === 0) return Promise.resolve(undefined)
   return new Promise((resolve) => {
-    const end = (told?: MemberIntroduction): void => {
+    const end = (update?: MemberIntroduction): void => {
       clearTimeout(timer)
-      resolve(told && isPresent(told.state) ? told.identity : undefined)
+      resolve(update && isPresent(update.state) ? update.identity : undefined)
     }
-    const timer = setTimeout(end, TRIES * PATIENCE)
-    wires.connect({
+    const timer = setTimeout(end, PING_ATTEMPTS * PING_TIMEOUT_MS)
+    transport.setReceiver({
       closed: () => undefined,
       receive: (_, bytes) => {
-        const message = decode(bytes, FRAME)
+        const message = decodeGossipMessage(bytes, MAX_REPLY_BYTES)
         const rumors = 'kind' in message ? [] : message.rumors
-        const told = rumors.find(
+        const update = rumors.find(
           (rumor) => rumor.kind === 'introduction' && rumor.identity.hostId === hostId,
         )
         // Ignore this node's own query, in case it is among the addresses.
-        const isAnswer = told?.kind === 'introduction' && told.identity.generation !== NO_GENERATION
-        if (isAnswer) end(told)
+        const isAnswer =
+          update?.kind === 'introduction' && update.identity.generation !== OLDEST_GENERATION
+        if (isAnswer) end(update)
       },
     })
-    for (const to of asked) wires.datagrams.send(to, outdated(cluster, node))
+    for (const to of queried) transport.datagrams.send(to, encodeOutdatedUpdate(cluster, node))
   })
 }
 
@@ -80,58 +94,69 @@ export function heldBy(
  * Encodes a gossip update about the node with an obsolete generation, which provokes a reply with
  * the current one.
  */
-function outdated(cluster: string, { hostId, name, address }: Asking): Uint8Array {
+function encodeOutdatedUpdate(cluster: string, { hostId, name, address }: QueriedNode): Uint8Array {
   // Use the real name and address, because a peer that has not seen the node since its own start
   // will adopt them.
   const place = { address, name, dc: '', rack: '' }
-  const identity = identityOf({
-    ...{ hostId, generation: NO_GENERATION, tokenCount: 0, tokenDigest: 0 },
+  const identity = createIdentity({
+    ...{ hostId, generation: OLDEST_GENERATION, tokenCount: 0, tokenDigest: 0 },
     ...place,
   })
-  const out = new Writer(DATAGRAM_MAX)
-  const sender = { cluster: markOf(cluster), sender: identity.tag, incarnation: 0, digest: 0 }
-  writeHead(out, { ...sender, whoAreYou: false, settled: false }, { kind: 'gossip' })
-  const mark = openSection(out, SECTION.rumors)
-  writeRumor(out, { kind: 'introduction', identity, state: 'left', incarnation: 0, age: AGES })
-  closeSection(out, mark)
+  const out = new Writer(MAX_DATAGRAM_BYTES)
+  const sender = {
+    cluster: computeClusterFingerprint(cluster),
+    sender: identity.tag,
+    incarnation: 0,
+    digest: 0,
+  }
+  writeHeaderAndBody(out, { ...sender, whoAreYou: false, settled: false }, { kind: 'gossip' })
+  const sectionStart = openSection(out, SECTION.rumors)
+  writeRumor(out, {
+    kind: 'introduction',
+    identity,
+    state: 'left',
+    incarnation: 0,
+    age: EXPIRED_AGE_SECONDS,
+  })
+  closeSection(out, sectionStart)
   return out.take()
 }
 
 /**
  * Pings an address from a temporary socket.
  *
- * @param from the numeric host that this agent is bound to
+ * @param localHost the numeric host that this agent is bound to
  * @param onForeign called if an agent of another cluster replies
  * @returns the identity of the node at that address, if any
  */
-export function whoLivesAt(
+export function identifyNodeAt(
   address: Address,
   cluster: string,
-  from: string,
-  shield: Shield,
+  localHost: string,
+  cipher: TransportCipher,
   onForeign: () => void = () => undefined,
 ): Promise<Identity | undefined> {
-  const version = versionOf(from)
-  const to = new EndpointParser(version).of(address)
+  const version = getIpVersion(localHost)
+  const to = new EndpointParser(version).getEndpoint(address)
   if (to === null) return Promise.resolve(undefined)
   const socket = createSocket({ type: version === 4 ? 'udp4' : 'udp6', lookup: lookupNumeric })
   return new Promise((resolve) => {
     let tries = 0
-    const end = (who?: Identity): void => {
+    const end = (identity?: Identity): void => {
       clearInterval(timer)
       socket.removeAllListeners().close()
-      resolve(who)
+      resolve(identity)
     }
-    const ask = (): void => {
-      if (tries === TRIES) end()
-      else socket.send(shield.seal(ping(cluster, ++tries)))
+    const sendPing = (): void => {
+      if (tries === PING_ATTEMPTS) end()
+      else socket.send(cipher.seal(encodeIdentityPing(cluster, ++tries)))
     }
-    const timer = setInterval(ask, PATIENCE)
+    const timer = setInterval(sendPing, PING_TIMEOUT_MS)
     socket.on('message', (bytes) => {
-      const content = shield.open(bytes, address)
-      const who = content && answering(content)
-      if (who !== undefined) end(who)
-      else if (content && isForeign(content)) {
+      const content = cipher.open(bytes, address)
+      const identity = content && decodeSenderIdentity(content)
+      if (identity !== undefined) end(identity)
+      else if (content && isForeignClusterReply(content)) {
         onForeign()
         end()
       }
@@ -139,16 +164,26 @@ export function whoLivesAt(
     // A connected UDP socket reports ECONNREFUSED immediately if nothing listens.
     socket.on('error', () => end())
     socket.bind(
-      { address: from, exclusive: true },
-      () => void connected(socket, to).then(ask, () => undefined),
+      { address: localHost, exclusive: true },
+      () => void connectUdp(socket, to).then(sendPing, () => undefined),
     )
   })
 }
 
 /** Whether a non-local address is routed to this agent, like its public address behind NAT. */
-export async function leadsBack(address: Address, cluster: string, wires: Wires): Promise<boolean> {
-  for (let tries = 0; tries < TRIES; tries++)
-    if (await wires.datagrams.comesBack(address, ping(cluster, randomInt(2 ** 32)), PATIENCE))
+export async function routesToSelf(
+  address: Address,
+  cluster: string,
+  transport: AgentTransport,
+): Promise<boolean> {
+  for (let tries = 0; tries < PING_ATTEMPTS; tries++)
+    if (
+      await transport.datagrams.sendAndAwaitEcho(
+        address,
+        encodeIdentityPing(cluster, randomInt(2 ** 32)),
+        PING_TIMEOUT_MS,
+      )
+    )
       return true
   return false
 }
@@ -157,28 +192,33 @@ export async function leadsBack(address: Address, cluster: string, wires: Wires)
  * Encodes a ping that requests the responder's identity. It names the cluster, because only then
  * does a foreign cluster reply.
  */
-function ping(cluster: string, seq: number): Uint8Array {
-  const out = new Writer(DATAGRAM_MAX)
-  const sender = { cluster: markOf(cluster), sender: PASSER_BY, incarnation: 0, digest: 0 }
+function encodeIdentityPing(cluster: string, seq: number): Uint8Array {
+  const out = new Writer(MAX_DATAGRAM_BYTES)
+  const sender = {
+    cluster: computeClusterFingerprint(cluster),
+    sender: NON_MEMBER_INSTANCE_ID,
+    incarnation: 0,
+    digest: 0,
+  }
   const head = { ...sender, whoAreYou: true, settled: false }
-  writeHead(out, head, { kind: 'ping', seq, target: NOBODY })
-  const mark = openSection(out, SECTION.cluster)
-  out.text(cluster, NAME_MAX)
-  closeSection(out, mark)
+  writeHeaderAndBody(out, head, { kind: 'ping', seq, target: NO_INSTANCE })
+  const sectionStart = openSection(out, SECTION.cluster)
+  out.text(cluster, MAX_NAME_BYTES)
+  closeSection(out, sectionStart)
   return out.take()
 }
 
-function isForeign(bytes: Uint8Array): boolean {
-  const message = decode(bytes, DATAGRAM_MAX)
+function isForeignClusterReply(bytes: Uint8Array): boolean {
+  const message = decodeGossipMessage(bytes, MAX_DATAGRAM_BYTES)
   return !('kind' in message) && message.body.kind === 'foreign'
 }
 
 /** Returns undefined if the reply does not include its sender's identity. */
-function answering(bytes: Uint8Array): Identity | undefined {
-  const message = decode(bytes, DATAGRAM_MAX)
+function decodeSenderIdentity(bytes: Uint8Array): Identity | undefined {
+  const message = decodeGossipMessage(bytes, MAX_DATAGRAM_BYTES)
   if ('kind' in message) return undefined
-  const own = message.rumors.find(
+  const senderUpdate = message.rumors.find(
     (rumor) => rumor.kind === 'introduction' && rumor.identity.tag === message.sender,
   )
-  return own?.kind === 'introduction' ? own.identity : undefined
+  return senderUpdate?.kind === 'introduction' ? senderUpdate.identity : undefined
 }

@@ -4,9 +4,9 @@ import type { AddressInfo } from 'node:net'
 export interface ListeningAddress {
   /** A label for messages, such as `UDP 10.0.0.1:7946` or `unix:/run/murmur.sock`. */
   readonly address: string
-  stands(): boolean | Promise<boolean>
-  /** Listens again after `stands` returned false. Rejects if that fails. */
-  open(): Promise<unknown>
+  isListening(): boolean | Promise<boolean>
+  /** Listens again after `isListening` returned false. Rejects if that fails. */
+  reopen(): Promise<unknown>
 }
 
 /** Whether the operating system reports the socket as bound to this port. */

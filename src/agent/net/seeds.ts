@@ -5,19 +5,19 @@
 import { lookup, resolveSrv } from 'node:dns/promises'
 import { splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
-import { canonical } from './endpoints.js'
-import { errorText } from '../../base/thrown.js'
-import { srvName } from '../configuration/settings.js'
+import { canonicalAddress } from './endpoints.js'
+import { errorMessage } from '../../base/error-details.js'
+import { parseSrvSeed } from '../configuration/settings.js'
 
-const AGAIN: Millis = 30_000
-/** While a seed fails to resolve, the retry delay doubles from this value up to `AGAIN`. */
-const FIRST_RETRY: Millis = 1000
+const REFRESH_INTERVAL_MS: Millis = 30_000
+/** While a seed fails to resolve, the retry delay doubles from this value up to `REFRESH_INTERVAL_MS`. */
+const INITIAL_RETRY_MS: Millis = 1000
 /** Minimum time between reports about the same unresolvable seed. */
-const SAY_AGAIN: Millis = 60_000
+const PROBLEM_REPORT_INTERVAL_MS: Millis = 60_000
 /** While DNS is slow, the addresses resolved so far are published at this interval. */
-const SLOW: Millis = 1000
+const PARTIAL_RESULT_INTERVAL_MS: Millis = 1000
 /** Matches the number of seeds that the node keeps. */
-const MOST = 64
+const MAX_SEEDS = 64
 
 /** The DNS lookups that an agent needs. */
 export interface Resolver {
@@ -43,7 +43,7 @@ export interface SeedState {
 }
 
 /** Summarizes the seeds that yielded no peer address. */
-export interface Rest {
+export interface SeedSummary {
   /** At least one seed is this agent. */
   readonly self: boolean
   /** At least one seed is not resolved yet. */
@@ -58,39 +58,39 @@ export interface SeedOptions {
    */
   readonly isSelf: (address: Address, isNamed: boolean) => boolean
   /** Whether this agent's sockets can send to the address. IPv4 sockets cannot reach IPv6. */
-  readonly sendsTo: (address: Address) => boolean
+  readonly canSendTo: (address: Address) => boolean
   readonly resolver: Resolver
-  readonly onAddresses: (addresses: readonly Address[], rest: Rest) => void
+  readonly onAddresses: (addresses: readonly Address[], summary: SeedSummary) => void
   readonly onProblem: (seed: string, problem: string) => void
 }
 
 export class SeedLookup {
   private readonly options: SeedOptions
-  /** The configured seeds and those added later. Bounded by `MOST`. */
-  private wanted: readonly string[]
+  /** The configured seeds and those added later. Bounded by `MAX_SEEDS`. */
+  private seeds: readonly string[]
   /** Bounded: one entry per seed. */
   private readonly states = new Map<string, SeedState>()
   /** Bounded: one entry per seed. */
-  private readonly told = new Map<string, Millis>()
+  private readonly lastReportedAt = new Map<string, Millis>()
   private timer: NodeJS.Timeout | undefined
-  private retry = FIRST_RETRY
+  private retryDelayMs = INITIAL_RETRY_MS
   private stopped = false
 
   constructor(options: SeedOptions) {
     this.options = options
-    this.wanted = options.seeds
+    this.seeds = options.seeds
   }
 
   /** Starts resolving periodically. The promise resolves after the first round. */
   async start(): Promise<void> {
-    if (this.wanted.length > 0) await this.resolveAll()
+    if (this.seeds.length > 0) await this.resolveAll()
   }
 
-  /** Adds seeds and resolves all of them now. Beyond `MOST`, the oldest seeds are dropped. */
+  /** Adds seeds and resolves all of them now. Beyond `MAX_SEEDS`, the oldest seeds are dropped. */
   async add(seeds: readonly string[]): Promise<void> {
-    const former = this.wanted.filter((seed) => !seeds.includes(seed))
-    this.wanted = [...former, ...new Set(seeds)].slice(-MOST)
-    for (const seed of this.states.keys()) if (!this.wanted.includes(seed)) this.states.delete(seed)
+    const existing = this.seeds.filter((seed) => !seeds.includes(seed))
+    this.seeds = [...existing, ...new Set(seeds)].slice(-MAX_SEEDS)
+    for (const seed of this.states.keys()) if (!this.seeds.includes(seed)) this.states.delete(seed)
     clearTimeout(this.timer)
     if (!this.stopped) await this.resolveAll()
   }
@@ -101,45 +101,48 @@ export class SeedLookup {
   }
 
   list(): readonly SeedState[] {
-    return [...new Set(this.wanted)].flatMap((seed) => this.states.get(seed) ?? [])
+    return [...new Set(this.seeds)].flatMap((seed) => this.states.get(seed) ?? [])
   }
 
   private async resolveAll(): Promise<void> {
-    const { wanted } = this
-    const meanwhile = setInterval(() => this.handOn(true), SLOW).unref()
-    for (const seed of [...wanted.filter(isNumeric), ...wanted.filter((one) => !isNumeric(one))]) {
+    const { seeds } = this
+    const partialResultTimer = setInterval(
+      () => this.publishAddresses(true),
+      PARTIAL_RESULT_INTERVAL_MS,
+    ).unref()
+    for (const seed of [...seeds.filter(isNumeric), ...seeds.filter((one) => !isNumeric(one))]) {
       const state = await this.resolve(seed)
       if (this.stopped) break
       this.states.set(seed, state)
-      if (state.problem !== undefined) this.tell(seed, state.problem)
+      if (state.problem !== undefined) this.reportProblem(seed, state.problem)
     }
-    clearInterval(meanwhile)
+    clearInterval(partialResultTimer)
     if (this.stopped) return
-    this.handOn(false)
-    this.schedule()
+    this.publishAddresses(false)
+    this.scheduleRefresh()
   }
 
   /**
-   * @param isEarly whether lookups are still running, in which case an empty result is not
+   * @param isPartial whether lookups are still running, in which case an empty result is not
    *   published
    */
-  private handOn(isEarly: boolean): void {
+  private publishAddresses(isPartial: boolean): void {
     const states = this.list()
     const found = new Set(states.flatMap(({ addresses }) => addresses))
-    if (isEarly && (found.size === 0 || this.stopped)) return
+    if (isPartial && (found.size === 0 || this.stopped)) return
     const self = states.some(({ isSelf }) => isSelf)
     const unresolved =
-      this.wanted.some((seed) => !this.states.has(seed)) ||
-      states.some((of) => of.problem !== undefined && of.addresses.length === 0)
-    this.options.onAddresses([...found].slice(-MOST), { self, unresolved })
+      this.seeds.some((seed) => !this.states.has(seed)) ||
+      states.some((state) => state.problem !== undefined && state.addresses.length === 0)
+    this.options.onAddresses([...found].slice(-MAX_SEEDS), { self, unresolved })
   }
 
   private async resolve(seed: string): Promise<SeedState> {
     try {
-      const all = await resolvedSeed(seed, this.options.resolver)
+      const all = await resolveSeed(seed, this.options.resolver)
       // Drop the addresses of an unusable IP version. If none would remain, keep them, so that the
       // doctor reports the problem.
-      const addresses = all.some(this.options.sendsTo) ? all.filter(this.options.sendsTo) : all
+      const addresses = all.some(this.options.canSendTo) ? all.filter(this.options.canSendTo) : all
       const isNamed = !isNumeric(seed) && !seed.startsWith('localhost:')
       const others = addresses.filter((address) => !this.options.isSelf(address, isNamed))
       return {
@@ -150,26 +153,28 @@ export class SeedLookup {
       }
     } catch (error) {
       const { addresses = [], isSelf = false } = this.states.get(seed) ?? {}
-      return { seed, addresses, isSelf, problem: `DNS lookup failed (${errorText(error)})` }
+      return { seed, addresses, isSelf, problem: `DNS lookup failed (${errorMessage(error)})` }
     }
   }
 
   /** Numeric seeds need no refresh. Names are refreshed sooner while any of them fails. */
-  private schedule(): void {
-    if (this.wanted.every((seed) => srvName(seed) === undefined && isNumeric(seed))) return
+  private scheduleRefresh(): void {
+    if (this.seeds.every((seed) => parseSrvSeed(seed) === undefined && isNumeric(seed))) return
     // A concurrent `add` may already have set the timer.
     clearTimeout(this.timer)
     const missing = this.list().some(({ problem }) => problem !== undefined)
-    const wait = missing ? this.retry : AGAIN
-    this.retry = missing ? Math.min(this.retry * 2, AGAIN) : FIRST_RETRY
+    const wait = missing ? this.retryDelayMs : REFRESH_INTERVAL_MS
+    this.retryDelayMs = missing
+      ? Math.min(this.retryDelayMs * 2, REFRESH_INTERVAL_MS)
+      : INITIAL_RETRY_MS
     this.timer = setTimeout(() => void this.resolveAll(), wait).unref()
   }
 
-  private tell(seed: string, problem: string): void {
+  private reportProblem(seed: string, problem: string): void {
     const now = performance.now()
-    const last = this.told.get(seed)
-    if (last !== undefined && now - last < SAY_AGAIN) return
-    this.told.set(seed, now)
+    const last = this.lastReportedAt.get(seed)
+    if (last !== undefined && now - last < PROBLEM_REPORT_INTERVAL_MS) return
+    this.lastReportedAt.set(seed, now)
     this.options.onProblem(seed, problem)
   }
 }
@@ -179,10 +184,10 @@ export class SeedLookup {
  *
  * @throws the DNS error if none of its names resolves
  */
-export async function resolvedSeed(seed: string, resolver: Resolver): Promise<readonly Address[]> {
+export async function resolveSeed(seed: string, resolver: Resolver): Promise<readonly Address[]> {
   const addressesAt = async (host: string, port: number): Promise<readonly Address[]> =>
-    (await resolver.addresses(host)).map((found) => canonical(found, port))
-  const service = srvName(seed)
+    (await resolver.addresses(host)).map((found) => canonicalAddress(found, port))
+  const service = parseSrvSeed(seed)
   if (service === undefined) {
     const parts = splitAddress(seed)
     return parts === undefined ? [] : addressesAt(parts.host, parts.port)

@@ -5,11 +5,11 @@ import { once } from 'node:events'
 import { createServer, type ListenOptions, type Server } from 'node:net'
 import { joinAddress } from '../../base/address.js'
 import { msg, setting } from '../../base/message.js'
-import { lookupNumeric, versionOf } from './endpoints.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { lookupNumeric, getIpVersion } from './endpoints.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 
-export interface Bound {
+export interface BoundSockets {
   readonly udp: Socket
   readonly tcp: Server
   readonly host: string
@@ -18,22 +18,26 @@ export interface Bound {
 }
 
 /** With port 0, the system picks a free TCP port whose UDP counterpart may be taken. */
-const TRIES = 16
+const MAX_RANDOM_PORT_ATTEMPTS = 16
 
 /** @throws {OperatorError} if the address cannot be bound */
-export async function bindSockets(host: string, port: number, settingKey = 'bind'): Promise<Bound> {
-  const numeric = await numericHost(host, settingKey)
-  for (let left = TRIES; ; left--) {
+export async function bindSockets(
+  host: string,
+  port: number,
+  settingKey = 'bind',
+): Promise<BoundSockets> {
+  const numeric = await resolveHost(host, settingKey)
+  for (let left = MAX_RANDOM_PORT_ATTEMPTS; ; left--) {
     const tcp = createServer({ noDelay: true })
-    const chosen = await listenOn(tcp, numeric, port, settingKey, true)
+    const chosen = await listenTcp(tcp, numeric, port, settingKey, true)
     try {
       const udp = await bindUdp(numeric, chosen)
-      return { udp, tcp, host: numeric, port: chosen, version: versionOf(numeric) }
+      return { udp, tcp, host: numeric, port: chosen, version: getIpVersion(numeric) }
     } catch (error) {
       await new Promise((resolve) => tcp.close(resolve))
       // Try another port only if the caller accepts any.
-      const another = port === 0 && left > 1 && errorCodes(error).includes('EADDRINUSE')
-      if (!another) throw bindFailure(error, 'UDP', joinAddress(host, chosen), settingKey)
+      const shouldRetry = port === 0 && left > 1 && errorCodes(error).includes('EADDRINUSE')
+      if (!shouldRetry) throw createBindError(error, 'UDP', joinAddress(host, chosen), settingKey)
     }
   }
 }
@@ -46,24 +50,24 @@ export async function bindSockets(host: string, port: number, settingKey = 'bind
  * @returns the bound port
  * @throws {OperatorError} naming the address and the setting
  */
-export async function listenOn(
+export async function listenTcp(
   server: Server,
   host: string,
   port: number,
   settingKey: string,
   exclusive = port === 0,
 ): Promise<number> {
-  await listening(server, { host, port, exclusive }).catch((error: unknown) => {
-    throw bindFailure(error, 'TCP', joinAddress(host, port), settingKey)
+  await listenAsync(server, { host, port, exclusive }).catch((error: unknown) => {
+    throw createBindError(error, 'TCP', joinAddress(host, port), settingKey)
   })
   const address = server.address()
   return typeof address === 'object' && address !== null ? address.port : 0
 }
 
 /** @throws the system error, such as EADDRINUSE */
-export async function listening(server: Server, place: ListenOptions): Promise<void> {
+export async function listenAsync(server: Server, options: ListenOptions): Promise<void> {
   const done = once(server, 'listening')
-  server.listen(place)
+  server.listen(options)
   await done
 }
 
@@ -73,16 +77,16 @@ export async function listening(server: Server, place: ListenOptions): Promise<v
  * @param version the sockets' IP version. With 4, an IPv4 address is preferred.
  * @throws {OperatorError} if the host cannot be resolved
  */
-export async function numericHost(host: string, settingKey: string, version = 6): Promise<string> {
+export async function resolveHost(host: string, settingKey: string, version = 6): Promise<string> {
   try {
     // `localhost` means 127.0.0.1 to users and defaults, even if the hosts file lists ::1 first.
-    const wantsFour = version === 4 || host.toLowerCase() === 'localhost'
-    const four = wantsFour ? await lookup(host, { family: 4 }).catch(() => undefined) : undefined
-    return (four ?? (await lookup(host))).address
+    const prefersIpv4 = version === 4 || host.toLowerCase() === 'localhost'
+    const ipv4 = prefersIpv4 ? await lookup(host, { family: 4 }).catch(() => undefined) : undefined
+    return (ipv4 ?? (await lookup(host))).address
   } catch (error) {
     throw new OperatorError(
       'host.unknown',
-      msg`${setting(settingKey)}: cannot resolve the host ${host} (${errorText(error)}).`,
+      msg`${setting(settingKey)}: cannot resolve the host ${host} (${errorMessage(error)}).`,
       msg`Set ${setting(settingKey)} to an address of this host.`,
       error,
     )
@@ -90,7 +94,7 @@ export async function numericHost(host: string, settingKey: string, version = 6)
 }
 
 export async function bindUdp(host: string, port: number): Promise<Socket> {
-  const udp = createSocket({ type: `udp${versionOf(host)}`, lookup: lookupNumeric })
+  const udp = createSocket({ type: `udp${getIpVersion(host)}`, lookup: lookupNumeric })
   // Subscribe first: the lookup is synchronous, so `listening` may be emitted before `bind`
   // returns.
   const listening = once(udp, 'listening')
@@ -104,7 +108,7 @@ export async function bindUdp(host: string, port: number): Promise<Socket> {
   }
 }
 
-function bindFailure(
+function createBindError(
   error: unknown,
   kind: string,
   address: string,
@@ -132,7 +136,7 @@ function bindFailure(
   }
   return new OperatorError(
     'address.refused',
-    msg`Cannot listen on ${kind} ${address} (${flag}): ${errorText(error)}.`,
+    msg`Cannot listen on ${kind} ${address} (${flag}): ${errorMessage(error)}.`,
     msg`Choose another address with ${setting(settingKey, 'HOST:PORT')}.`,
     error,
   )

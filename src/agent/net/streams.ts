@@ -4,43 +4,43 @@
  * close is reported. Liveness connections, which detect a peer's exit, are kept in a separate pool.
  */
 import type { Server, Socket } from 'node:net'
-import type { Address, Ending, Hold, Millis } from '../../base/machine.js'
+import type { Address, StreamCloseReason, StreamHoldMode, Millis } from '../../base/machine.js'
 import { Connection } from './connection.js'
-import { addressFrom, type EndpointParser } from './endpoints.js'
-import { unshielded, type Shield } from './shield.js'
+import { formatPeerAddress, type EndpointParser } from './endpoints.js'
+import { PLAINTEXT_CIPHER, type TransportCipher } from './transport-cipher.js'
 
 /**
  * Twice what a 1,000-node cluster needs if every node connects to one. At the limit, a connection
  * that has sent no frame is evicted first, then the least recently used one.
  */
-export const STREAMS = 2048
+export const MAX_CONNECTIONS = 2048
 
 /** Limit on the memory for incomplete frames, across all connections. */
-export const UNFINISHED = 128 * 1024 * 1024
+export const MAX_PARTIAL_FRAME_BYTES = 128 * 1024 * 1024
 
 export interface StreamOptions {
   readonly onFrame: (from: Address, bytes: Uint8Array) => void
-  readonly onClosed: (peer: Address, why: Ending) => void
-  /** Defaults to `IDLE`. */
-  readonly idle?: Millis
-  /** Defaults to `STREAMS`. */
-  readonly most?: number
-  /** Defaults to `UNFINISHED`. */
-  readonly unfinished?: number
+  readonly onClosed: (peer: Address, why: StreamCloseReason) => void
+  /** Defaults to `IDLE_TIMEOUT_MS`. */
+  readonly idleTimeoutMs?: Millis
+  /** Defaults to `MAX_CONNECTIONS`. */
+  readonly maxConnections?: number
+  /** Defaults to `MAX_PARTIAL_FRAME_BYTES`. */
+  readonly maxPartialFrameBytes?: number
 }
 
 /**
  * Longer than a push-pull exchange takes, but short enough that idle connections do not pile up.
  */
-const IDLE: Millis = 5000
+const IDLE_TIMEOUT_MS: Millis = 5000
 
 /**
  * Lets another protocol, such as the data plane's, share the port. Returns true if it has taken
  * over the connection.
  */
-export type ConnectionClaim = (socket: Socket, first: Buffer) => boolean
+export type ConnectionInterceptor = (socket: Socket, first: Buffer) => boolean
 
-export class Streams {
+export class StreamTransport {
   accepted = 0
   opened = 0
   framesIn = 0
@@ -52,25 +52,25 @@ export class Streams {
   /** Connections closed because their send buffer was full. */
   overflowed = 0
   /** Connections evicted before they had sent a frame. */
-  silent = 0
-  shield: Shield = unshielded
+  anonymousEvictions = 0
+  cipher: TransportCipher = PLAINTEXT_CIPHER
   /**
    * By peer, least recently used first. All three pools together are bounded by the connection
    * limit.
    */
   private readonly connections = new Map<Address, Connection>()
   /** By peer. Bounded by the same limit. */
-  private readonly lines = new Map<Address, Connection>()
+  private readonly livenessConnections = new Map<Address, Connection>()
   /**
    * Accepted sockets that have not sent a complete frame yet, oldest first. Bounded by the same
    * limit.
    */
-  private readonly strangers = new Set<Socket>()
-  private unfinished = 0
+  private readonly anonymous = new Set<Socket>()
+  private partialFrameBytes = 0
   private readonly server: Server
   private readonly endpoints: EndpointParser
   private readonly options: StreamOptions
-  private claim: ConnectionClaim | undefined
+  private interceptor: ConnectionInterceptor | undefined
   private closing = false
 
   constructor(server: Server, endpoints: EndpointParser, options: StreamOptions) {
@@ -81,48 +81,48 @@ export class Streams {
     server.on('error', () => undefined)
   }
 
-  private get idle(): Millis {
-    return this.options.idle ?? IDLE
+  private get idleTimeoutMs(): Millis {
+    return this.options.idleTimeoutMs ?? IDLE_TIMEOUT_MS
   }
 
-  get open(): number {
-    return this.connections.size + this.lines.size + this.strangers.size
+  get connectionCount(): number {
+    return this.connections.size + this.livenessConnections.size + this.anonymous.size
   }
 
-  send(to: Address, bytes: Uint8Array, hold?: Hold): void {
+  send(to: Address, bytes: Uint8Array, hold?: StreamHoldMode): void {
     if (this.closing) return
-    const among = hold === 'own' ? this.lines : this.connections
-    const connection = among.get(to) ?? this.connect(to, among)
+    const pool = hold === 'own' ? this.livenessConnections : this.connections
+    const connection = pool.get(to) ?? this.connect(to, pool)
     if (connection === undefined) {
       // Reported asynchronously, because an effect handler must not re-enter the driver.
       setImmediate(() => this.options.onClosed(to, 'lost'))
       return
     }
-    this.touch(connection)
+    this.markRecentlyUsed(connection)
     if (connection.send(bytes)) {
       this.framesOut++
       this.bytesOut += bytes.length + 4
-      if (hold !== undefined) connection.hold(hold)
+      if (hold !== undefined) connection.keepOpen(hold)
     } else this.overflowed++
   }
 
   /** Starts connecting through the cipher. Returns undefined if the address is unusable. */
   dial(to: Address): Socket | undefined {
-    const endpoint = this.endpoints.of(to)
-    return endpoint === null ? undefined : this.shield.connect(endpoint)
+    const endpoint = this.endpoints.getEndpoint(to)
+    return endpoint === null ? undefined : this.cipher.connect(endpoint)
   }
 
-  /** `claim` sees the first bytes of each incoming connection and may take it over. */
-  share(claim: ConnectionClaim): void {
-    this.claim = claim
+  /** `interceptor` sees the first bytes of each incoming connection and may take it over. */
+  setInterceptor(interceptor: ConnectionInterceptor): void {
+    this.interceptor = interceptor
   }
 
   /** Closes all connections, after briefly letting buffered data go out. */
   close(): void {
     this.closing = true
     this.server.close()
-    for (const socket of this.strangers) socket.destroy()
-    for (const open of [this.connections, this.lines])
+    for (const socket of this.anonymous) socket.destroy()
+    for (const open of [this.connections, this.livenessConnections])
       for (const connection of open.values()) connection.end()
   }
 
@@ -133,24 +133,26 @@ export class Streams {
       return
     }
     this.accepted++
-    this.makeRoom()
-    const peer = addressFrom(remoteAddress, remotePort)
-    this.hear(socket, (first) => {
-      this.shield.admit(socket, first, (inner) => {
-        if (inner === socket) return this.judge(peer, socket, first)
-        this.strangers.delete(socket)
-        this.hear(inner, (word) => this.judge(peer, inner, word))
+    this.evictIfFull()
+    const peer = formatPeerAddress(remoteAddress, remotePort)
+    this.awaitFirstBytes(socket, (first) => {
+      this.cipher.admit(socket, first, (inner) => {
+        if (inner === socket) return this.routeConnection(peer, socket, first)
+        this.anonymous.delete(socket)
+        this.awaitFirstBytes(inner, (firstPlaintext) =>
+          this.routeConnection(peer, inner, firstPlaintext),
+        )
       })
     })
   }
 
   /** Closes the socket if no data arrives within the idle timeout. */
-  private hear(socket: Socket, then: (first: Buffer) => void): void {
+  private awaitFirstBytes(socket: Socket, then: (first: Buffer) => void): void {
     const giveUp = (): unknown => socket.destroy()
-    this.strangers.add(socket)
-    socket.on('close', () => this.strangers.delete(socket))
+    this.anonymous.add(socket)
+    socket.on('close', () => this.anonymous.delete(socket))
     socket.on('error', giveUp)
-    socket.setTimeout(this.idle, giveUp)
+    socket.setTimeout(this.idleTimeoutMs, giveUp)
     socket.once('data', (first: Buffer) => {
       socket.setTimeout(0, giveUp)
       then(first)
@@ -158,83 +160,87 @@ export class Streams {
   }
 
   /** Offers a connection to the interceptor, and otherwise uses it for gossip. */
-  private judge(peer: Address, socket: Socket, first: Buffer): void {
-    if (this.claim?.(socket, first) === true) this.strangers.delete(socket)
-    else this.adopt(peer, socket).take(first)
+  private routeConnection(peer: Address, socket: Socket, first: Buffer): void {
+    if (this.interceptor?.(socket, first) === true) this.anonymous.delete(socket)
+    else this.wrapSocket(peer, socket).handleData(first)
   }
 
-  private connect(to: Address, among: Map<Address, Connection>): Connection | undefined {
+  private connect(to: Address, pool: Map<Address, Connection>): Connection | undefined {
     const socket = this.dial(to)
     if (socket === undefined) return undefined
     this.opened++
-    this.makeRoom()
-    const connection = this.adopt(to, socket)
-    among.set(to, connection)
+    this.evictIfFull()
+    const connection = this.wrapSocket(to, socket)
+    pool.set(to, connection)
     return connection
   }
 
-  private adopt(peer: Address, socket: Socket): Connection {
-    const connection = new Connection(peer, socket, this.idle, {
-      frame: (bytes) => {
+  private wrapSocket(peer: Address, socket: Socket): Connection {
+    const connection = new Connection(peer, socket, this.idleTimeoutMs, {
+      onFrame: (bytes) => {
         this.framesIn++
         this.bytesIn += bytes.length + 4
-        if (this.strangers.delete(socket)) this.connections.set(peer, connection)
-        else this.touch(connection)
+        if (this.anonymous.delete(socket)) this.connections.set(peer, connection)
+        else this.markRecentlyUsed(connection)
         this.options.onFrame(peer, bytes)
       },
-      oversized: () => {
+      onOversized: () => {
         this.oversized++
       },
-      holds: (change) => this.hold(change, connection),
-      ended: (why) => this.forget(connection, why),
+      onBufferChange: (change) => this.trackPartialFrameBytes(change, connection),
+      onClosed: (why) => this.handleClosed(connection, why),
     })
     return connection
   }
 
-  private touch(connection: Connection): void {
+  private markRecentlyUsed(connection: Connection): void {
     if (this.connections.get(connection.peer) !== connection) return
     this.connections.delete(connection.peer)
     this.connections.set(connection.peer, connection)
   }
 
-  private makeRoom(): void {
-    if (this.open < (this.options.most ?? STREAMS) || this.endStranger()) return
-    const [quietest] = [...this.connections.values(), ...this.lines.values()]
-    if (quietest === undefined) return
-    this.remove(quietest)
-    quietest.drop()
+  private evictIfFull(): void {
+    if (
+      this.connectionCount < (this.options.maxConnections ?? MAX_CONNECTIONS) ||
+      this.evictAnonymous()
+    )
+      return
+    const [leastRecent] = [...this.connections.values(), ...this.livenessConnections.values()]
+    if (leastRecent === undefined) return
+    this.remove(leastRecent)
+    leastRecent.destroy()
   }
 
   /**
    * Over the memory limit, evicts an anonymous connection or, failing that, the one whose buffer
    * grew.
    */
-  private hold(change: number, by: Connection): void {
-    this.unfinished += change
-    const most = this.options.unfinished ?? UNFINISHED
-    if (change > 0 && this.unfinished > most && !this.endStranger()) by.drop()
+  private trackPartialFrameBytes(change: number, connection: Connection): void {
+    this.partialFrameBytes += change
+    const limit = this.options.maxPartialFrameBytes ?? MAX_PARTIAL_FRAME_BYTES
+    if (change > 0 && this.partialFrameBytes > limit && !this.evictAnonymous()) connection.destroy()
   }
 
   /**
    * Closes the oldest connection that has sent no complete frame.
    * @returns false if there is none
    */
-  private endStranger(): boolean {
-    const [longest] = this.strangers
-    if (longest === undefined) return false
-    this.strangers.delete(longest)
-    this.silent++
-    longest.destroy()
+  private evictAnonymous(): boolean {
+    const [oldest] = this.anonymous
+    if (oldest === undefined) return false
+    this.anonymous.delete(oldest)
+    this.anonymousEvictions++
+    oldest.destroy()
     return true
   }
 
-  private forget(connection: Connection, why: Ending | 'idle'): void {
+  private handleClosed(connection: Connection, why: StreamCloseReason | 'idle'): void {
     this.remove(connection)
     if (why !== 'idle' && !this.closing) this.options.onClosed(connection.peer, why)
   }
 
   private remove(connection: Connection): void {
-    for (const open of [this.connections, this.lines])
+    for (const open of [this.connections, this.livenessConnections])
       if (open.get(connection.peer) === connection) open.delete(connection.peer)
   }
 }

@@ -5,13 +5,13 @@ import { once } from 'node:events'
 import { chmod, lstat, rm, stat } from 'node:fs/promises'
 import { connect, type Server } from 'node:net'
 import { msg, setting } from '../../base/message.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../failure.js'
 import type { ListeningAddress } from './listening-address.js'
-import { listening } from './sockets.js'
+import { listenAsync } from './sockets.js'
 
 /** Only the agent's user and group may connect. */
-const MODE = 0o660
+const SOCKET_FILE_MODE = 0o660
 
 /** @throws {OperatorError} naming the setting, if the socket cannot be created */
 export async function listenAtPath(
@@ -20,14 +20,14 @@ export async function listenAtPath(
   settingKey: string,
 ): Promise<void> {
   try {
-    await listening(server, { path }).catch(async (error: unknown) => {
-      if (!errorCodes(error).includes('EADDRINUSE') || !(await isLeftBehind(path))) throw error
+    await listenAsync(server, { path }).catch(async (error: unknown) => {
+      if (!errorCodes(error).includes('EADDRINUSE') || !(await isStaleSocket(path))) throw error
       await rm(path)
-      await listening(server, { path })
+      await listenAsync(server, { path })
     })
-    await chmod(path, MODE)
+    await chmod(path, SOCKET_FILE_MODE)
   } catch (error) {
-    throw failure(error, path, settingKey)
+    throw createListenError(error, path, settingKey)
   }
 }
 
@@ -35,28 +35,33 @@ export async function listenAtPath(
  * Describes the server for the listener watchdog. It counts as listening while the path still
  * refers to the file that it created.
  */
-export function unixPost(server: Server, path: string, settingKey: string): ListeningAddress {
-  const fileNow = (): Promise<number> =>
+export function createUnixListener(
+  server: Server,
+  path: string,
+  settingKey: string,
+): ListeningAddress {
+  const readInode = (): Promise<number> =>
     stat(path).then(
       ({ ino }) => ino,
       () => 0,
     )
-  let own = fileNow()
+  let createdInode = readInode()
   return {
     address: `unix:${path}`,
-    stands: async () => server.listening && (await own) === (await fileNow()),
-    open: async () => {
+    isListening: async () => server.listening && (await createdInode) === (await readInode()),
+    reopen: async () => {
       // Check first, because closing the server deletes the file at its path, which may belong to
       // another server by now.
-      if ((await fileNow()) !== 0 && !(await isLeftBehind(path))) throw taken(path, settingKey)
+      if ((await readInode()) !== 0 && !(await isStaleSocket(path)))
+        throw createPathTakenError(path, settingKey)
       await listenAtPath(server.close(), path, settingKey)
-      own = fileNow()
+      createdInode = readInode()
     },
   }
 }
 
 /** Whether the path is a socket with no listener. No other file may be deleted. */
-async function isLeftBehind(path: string): Promise<boolean> {
+async function isStaleSocket(path: string): Promise<boolean> {
   if (!(await lstat(path)).isSocket()) return false
   const client = connect({ path })
   try {
@@ -69,18 +74,18 @@ async function isLeftBehind(path: string): Promise<boolean> {
   }
 }
 
-function failure(error: unknown, path: string, settingKey: string): OperatorError {
-  if (errorCodes(error).includes('EADDRINUSE')) return taken(path, settingKey, error)
+function createListenError(error: unknown, path: string, settingKey: string): OperatorError {
+  if (errorCodes(error).includes('EADDRINUSE')) return createPathTakenError(path, settingKey, error)
   return new OperatorError(
     'socket.refused',
-    `Cannot create the Unix socket ${path}: ${errorText(error)}.`,
+    `Cannot create the Unix socket ${path}: ${errorMessage(error)}.`,
     msg`Check that the directory exists and that the agent's user can write to it, or change
       ${setting(settingKey)}.`,
     error,
   )
 }
 
-function taken(path: string, settingKey: string, error?: unknown): OperatorError {
+function createPathTakenError(path: string, settingKey: string, error?: unknown): OperatorError {
   return new OperatorError(
     'socket.taken',
     `Cannot create the Unix socket ${path}: another process ` +

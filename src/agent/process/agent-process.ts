@@ -8,31 +8,32 @@ import { command, msg } from '../../base/message.js'
 import { runAgent } from '../agent.js'
 import type { StopHow } from '../api/sources.js'
 import type { Configuration, Loaded } from '../configuration/configuration.js'
-import { exitCodeOf } from './exit-codes.js'
+import { getExitCode } from './exit-codes.js'
 import { OperatorError } from '../failure.js'
-import { lookAtFiles } from '../system/file-watch.js'
-import { loadProgram, runProgram } from './program.js'
+import { reloadWatchedFiles } from '../system/file-watch.js'
+import { loadApplication, runApplication } from './application.js'
 import { logMessage, type Log } from '../events/log.js'
-import { openLog } from '../events/own-log.js'
-import { speakerOf } from '../disk/witness.js'
-import type { Agent } from '../running.js'
-import { inviting } from '../keys/join-code.js'
-import { tellSystemd } from './systemd.js'
+import { openLog } from '../events/agent-log.js'
+import { readLogIdentity } from '../disk/node-manifest.js'
+import type { Agent } from '../running-agent.js'
+import { formatJoinInstructions } from '../keys/join-token.js'
+import { notifySystemd } from './systemd.js'
 
 /** SIGHUP applies only if standard output is a terminal. */
-const SIGNALS = { SIGTERM: 'drain', SIGHUP: 'drain', SIGINT: 'leave' } as const satisfies Record<
-  string,
-  StopHow
->
+const STOP_MODE_BY_SIGNAL = {
+  SIGTERM: 'drain',
+  SIGHUP: 'drain',
+  SIGINT: 'leave',
+} as const satisfies Record<string, StopHow>
 /**
  * Used if a signal ends the process before the agent has stopped: 128 plus the signal number, as in
  * a shell.
  */
-export const EXIT_CODES = { SIGTERM: 143, SIGHUP: 129, SIGINT: 130 } as const
+export const SIGNAL_EXIT_CODES = { SIGTERM: 143, SIGHUP: 129, SIGINT: 130 } as const
 
-type Signal = keyof typeof SIGNALS
+type Signal = keyof typeof STOP_MODE_BY_SIGNAL
 
-const AGAIN =
+const RELOAD_MESSAGE =
   'SIGHUP: reloading the keyring, the API tokens and the TLS ' +
   'certificate. Other settings need a restart.'
 
@@ -40,62 +41,62 @@ const AGAIN =
  * Raised when a file reaches its size limit (`ulimit -f`). By default it kills the process. With a
  * handler, the write fails instead, as on a full disk.
  */
-const FILE_LIMIT = 'SIGXFSZ'
-const nothing = (): void => undefined
+const FILE_SIZE_SIGNAL = 'SIGXFSZ'
+const ignoreSignal = (): void => undefined
 
 /** The subset of `process` that is used here, so that tests can substitute it. */
-export interface Host {
+export interface ProcessHost {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly stdout: NodeJS.WritableStream
   readonly stderr: NodeJS.WritableStream
-  on(signal: Signal | typeof FILE_LIMIT, then: () => void): unknown
-  off(signal: Signal | typeof FILE_LIMIT, then: () => void): unknown
-  exit(code: number): void
+  on(signal: Signal | typeof FILE_SIZE_SIGNAL, then: () => void): unknown
+  off(signal: Signal | typeof FILE_SIZE_SIGNAL, then: () => void): unknown
+  exit(joinToken: number): void
 }
 
 /** The warnings and legacy values found while loading the settings. */
-type Hints = Partial<Pick<Extract<Loaded, { kind: 'settled' }>, 'warnings' | 'misread'>>
+type LoadDiagnostics = Partial<Pick<Extract<Loaded, { kind: 'settled' }>, 'warnings' | 'misread'>>
 
 /**
  * Runs an agent until it stops, and returns the exit code. Operator errors are logged, not thrown.
  */
-export async function agentProcess(
+export async function runAgentProcess(
   configuration: Configuration,
-  host: Host = process,
-  { warnings = [], misread = {} }: Hints = {},
+  host: ProcessHost = process,
+  { warnings = [], misread = {} }: LoadDiagnostics = {},
 ): Promise<number> {
   const { program } = configuration
-  host.on(FILE_LIMIT, nothing)
-  const { log: whole, failure } = logFor(configuration, host)
-  const speaker = await speakerOf(configuration)
-  const log = whole.child?.(speaker) ?? whole
+  host.on(FILE_SIZE_SIGNAL, ignoreSignal)
+  const { log: rootLog, failure } = openProcessLog(configuration, host)
+  const logIdentity = await readLogIdentity(configuration)
+  const log = rootLog.child?.(logIdentity) ?? rootLog
   const signals = handleSignals(host, log)
   try {
     if (failure !== undefined) throw failure
     for (const warning of warnings) log.say('warn', warning)
-    const inside = program === '' ? undefined : await loadProgram(program)
+    const application = program === '' ? undefined : await loadApplication(program)
     const agent = await runAgent(configuration, { log, misread })
-    speaker.name = agent.name
-    speaker.hostId = agent.hostId
+    logIdentity.name = agent.name
+    logIdentity.hostId = agent.hostId
     signals.govern(agent)
     if ((host.env['NOTIFY_SOCKET'] ?? '') !== '') {
-      void tellSystemd(agent, host.env, (level, text) => log.say(level, text))
+      void notifySystemd(agent, host.env, (level, text) => log.say(level, text))
     }
-    if (configuration.new) void invite(agent, configuration, host, log)
+    if (configuration.new) void printJoinInstructions(agent, configuration, host, log)
     // Bypasses the log, which is already closed if the application fails after the agent has
     // stopped.
-    const sayLate = (text: string): void => void host.stderr.write(`${text}\n`)
-    if (inside !== undefined) await runProgram(inside, agent, sayLate)
+    const reportLateFailure = (text: string): void => void host.stderr.write(`${text}\n`)
+    if (application !== undefined) await runApplication(application, agent, reportLateFailure)
     await agent.ended
     return 0
   } catch (error) {
     if (!(error instanceof OperatorError)) throw error
-    sayFailure(log, error)
-    return exitCodeOf(error.code)
+    logFailure(log, error)
+    return getExitCode(error.code)
   } finally {
     signals.release()
     await log.close()
-    host.off(FILE_LIMIT, nothing)
+    host.off(FILE_SIZE_SIGNAL, ignoreSignal)
   }
 }
 
@@ -103,9 +104,9 @@ export async function agentProcess(
  * Opens the log. If its file is not writable, falls back to the standard streams and returns the
  * failure.
  */
-function logFor(
+function openProcessLog(
   { logFormat: format, logLevel: level, logFile: path, logSize, logAge, logKeep }: Configuration,
-  { stdout: out, stderr: err }: Host,
+  { stdout: out, stderr: err }: ProcessHost,
 ): { readonly log: Log; readonly failure?: OperatorError } {
   const streams = { format, level, out, err }
   if (path === '') return { log: openLog(streams, winston) }
@@ -122,10 +123,10 @@ function logFor(
  * Prints the join token only to a terminal, because it contains the cluster key and logs have other
  * readers.
  */
-async function invite(
+async function printJoinInstructions(
   agent: Agent,
   { logFormat, kv, ownData }: Pick<Configuration, 'logFormat' | 'kv' | 'ownData'>,
-  { stdout }: Host,
+  { stdout }: ProcessHost,
   log: Log,
 ): Promise<void> {
   await agent.ready.catch(() => undefined)
@@ -139,7 +140,7 @@ async function invite(
   }
   const flags = [...(kv ? ['--kv'] : []), ...(ownData ? ['--own-data'] : [])]
   const lines = await agent.joinCode().then(
-    (code) => inviting(code, flags),
+    (joinToken) => formatJoinInstructions(joinToken, flags),
     () => [],
   )
   stdout.write(`\n${lines.join('\n')}\n\n`)
@@ -149,25 +150,25 @@ function isTerminal(stream: NodeJS.WritableStream): boolean {
   return 'isTTY' in stream && stream.isTTY === true
 }
 
-function sayFailure(log: Log, { code, message, next, steps }: OperatorError): void {
-  log.say('error', `${message} ${next} (${code})`, steps)
+function logFailure(log: Log, { code: joinToken, message, next, steps }: OperatorError): void {
+  log.say('error', `${message} ${next} (${joinToken})`, steps)
 }
 
 /**
  * The first signal stops the agent gracefully. A second one, or one during startup, exits
  * immediately, which the data directory always survives.
  */
-function handleSignals(host: Host, log: Log) {
+function handleSignals(host: ProcessHost, log: Log) {
   let agent: Agent | undefined
   let isStopping = false
   const onSignal = (signal: Signal): void => {
     if (signal === 'SIGHUP' && !isTerminal(host.stdout)) {
-      lookAtFiles()
-      log.say('info', AGAIN)
-    } else if (isStopping || agent === undefined) host.exit(EXIT_CODES[signal])
+      reloadWatchedFiles()
+      log.say('info', RELOAD_MESSAGE)
+    } else if (isStopping || agent === undefined) host.exit(SIGNAL_EXIT_CODES[signal])
     else {
       isStopping = true
-      void agent.stop(SIGNALS[signal])
+      void agent.stop(STOP_MODE_BY_SIGNAL[signal])
     }
   }
   const handlers = (['SIGTERM', 'SIGHUP', 'SIGINT'] as const).map(

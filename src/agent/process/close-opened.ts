@@ -1,5 +1,5 @@
 /** Cleans up after a failed start. */
-import { errorText } from '../../base/thrown.js'
+import { errorMessage } from '../../base/error-details.js'
 
 /**
  * Runs the cleanup steps in reverse order. A failing step neither skips the others nor hides the
@@ -7,7 +7,7 @@ import { errorText } from '../../base/thrown.js'
  *
  * @param warn called for each step that fails
  */
-export async function closeOpened(
+export async function undoStartupSteps(
   steps: readonly (() => Promise<void> | void)[],
   warn: (text: string) => void,
 ): Promise<void> {
@@ -15,7 +15,7 @@ export async function closeOpened(
     try {
       await step()
     } catch (error) {
-      warn(`Cleanup after the failed start also failed: ${errorText(error)}`)
+      warn(`Cleanup after the failed start also failed: ${errorMessage(error)}`)
     }
   }
 }

@@ -4,7 +4,7 @@
  * supervisor does not restart the agent (`RestartPreventExitStatus=` in deploy/murmur.service).
  * docs/install.md lists them.
  */
-const CODES: Readonly<Record<string, number>> = {
+const EXIT_CODE_BY_ERROR: Readonly<Record<string, number>> = {
   /** The settings would open the API to other hosts without a token. */
   'api.open': 2,
   'consul.open': 2,
@@ -32,6 +32,6 @@ const CODES: Readonly<Record<string, number>> = {
   'place.changed': 5,
 }
 
-export function exitCodeOf(failure: string): number {
-  return CODES[failure] ?? 1
+export function getExitCode(errorCode: string): number {
+  return EXIT_CODE_BY_ERROR[errorCode] ?? 1
 }

@@ -2,15 +2,15 @@
 import { command, msg } from '../../base/message.js'
 import type { NodeEvent } from '../../cluster/node.js'
 import type { Identity } from '../../gossip/identity.js'
-import { startAnew, type Former } from '../configuration/come-back.js'
+import { adviseFreshStart, type PreviousMembership } from '../configuration/rejoin-advice.js'
 import type { Configuration } from '../configuration/configuration.js'
 import { describeDiskError, describeDiskRemedy } from '../disk/disk-fault.js'
 import { OperatorError } from '../failure.js'
 
-export function fatal(
+export function createFatalError(
   event: Extract<NodeEvent, { kind: 'identity.conflict' | 'self.banned' }>,
   configuration: Configuration,
-  former: Former,
+  previous: PreviousMembership,
 ): OperatorError {
   switch (event.kind) {
     case 'identity.conflict':
@@ -18,42 +18,53 @@ export function fatal(
         'identity.conflict',
         'Another agent has the same host ID as this one, so one data directory ' +
           `is a copy of the other. That agent has been running at ${event.address} ` +
-          `since ${timeOf(event.generation * 1000)}. This agent's directory, ` +
+          `since ${formatTime(event.generation * 1000)}. This agent's directory, ` +
           `${configuration.dataDir}, was in use until now.`,
-        COMPARE,
+        DUPLICATE_IDENTITY_ADVICE,
       )
     case 'self.banned':
       return new OperatorError(
         'self.banned',
         'This node ' + `was ${event.as} ` + 'and cannot rejoin with the same host ID.',
-        startAnew(configuration, former.others && { others: former.others }),
+        adviseFreshStart(
+          configuration,
+          previous.peerAddresses && { peerAddresses: previous.peerAddresses },
+        ),
       )
   }
 }
 
-/** @param seen when the node of this data directory last ran, in epoch milliseconds */
-export function inUse(dataDir: string, seen: number, there: Identity): OperatorError {
+/** @param lastRunAt when the node of this data directory last ran, in epoch milliseconds */
+export function createIdentityInUseError(
+  dataDir: string,
+  lastRunAt: number,
+  other: Identity,
+): OperatorError {
   return new OperatorError(
     'identity.in-use',
     'Another agent has the same host ID as this one, so one data directory ' +
-      `is a copy of the other. That agent has been running at ${there.address} ` +
-      `since ${timeOf(there.generation * 1000)}. This agent's directory, ` +
-      `${dataDir}, was last written at ${timeOf(seen)}.`,
-    COMPARE,
+      `is a copy of the other. That agent has been running at ${other.address} ` +
+      `since ${formatTime(other.generation * 1000)}. This agent's directory, ` +
+      `${dataDir}, was last written at ${formatTime(lastRunAt)}.`,
+    DUPLICATE_IDENTITY_ADVICE,
   )
 }
 
 /** The agent that exits may be the one with the newest rows. */
-const COMPARE = msg`Keep the agent whose directory was written most recently, and disable the other one's
+const DUPLICATE_IDENTITY_ADVICE = msg`Keep the agent whose directory was written most recently, and disable the other one's
     service. Do not delete either directory until ${command('doctor')} reports no problems.`
 
 /** @param time epoch milliseconds, which may come from a peer and be out of range */
-function timeOf(time: number): string {
+function formatTime(time: number): string {
   const date = new Date(time)
   return Number.isNaN(date.getTime()) ? 'an unknown time' : date.toISOString().replace(/\.\d+/, '')
 }
 
-export function storeFailure(dataDir: string, key: string, cause: unknown): OperatorError {
+export function createWriteFailureError(
+  dataDir: string,
+  key: string,
+  cause: unknown,
+): OperatorError {
   return new OperatorError(
     'data.unwritable',
     `Writing ${key} to the data directory ${dataDir} failed (${describeDiskError(cause, dataDir)}).`,

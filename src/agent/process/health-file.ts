@@ -2,42 +2,45 @@
 import { unlinkSync } from 'node:fs'
 import { rename, writeFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorText } from '../../base/thrown.js'
-import type { RunningAgent } from '../running.js'
+import { errorMessage } from '../../base/error-details.js'
+import type { RunningAgent } from '../running-agent.js'
 
 /** Well below the 30 s after which readers consider the agent hung. */
-const EVERY_MS = 2000
+const WRITE_INTERVAL_MS = 2000
 
 /**
  * Rewrites the file until the agent stops, then deletes it.
  * @param warn called when writes start failing
  */
-export async function keepHealthFile(
+export async function maintainHealthFile(
   path: string,
   { sources, ended }: Pick<RunningAgent, 'sources' | 'ended'>,
   warn: (text: string) => void,
 ): Promise<void> {
-  const over = new AbortController()
+  const stopped = new AbortController()
   const end = (): void => {
-    over.abort()
+    stopped.abort()
     // Synchronously, because the process may exit in this tick.
-    remove(path)
+    removeQuietly(path)
   }
   ended.then(end, end)
-  let isKept = true
-  while (!over.signal.aborted) {
+  let lastWriteSucceeded = true
+  while (!stopped.signal.aborted) {
     const { reasons } = sources.readiness()
     const text = reasons.map(({ message }) => `${message}\n`).join('')
-    const failure = await put(path, text === '' ? 'ready\n' : text)
-    if (failure !== undefined && isKept) warn(`Cannot update the health file ${path}: ${failure}.`)
-    isKept = failure === undefined
-    await sleep(EVERY_MS, undefined, { signal: over.signal, ref: false }).catch(() => undefined)
+    const failure = await writeAtomically(path, text === '' ? 'ready\n' : text)
+    if (failure !== undefined && lastWriteSucceeded)
+      warn(`Cannot update the health file ${path}: ${failure}.`)
+    lastWriteSucceeded = failure === undefined
+    await sleep(WRITE_INTERVAL_MS, undefined, { signal: stopped.signal, ref: false }).catch(
+      () => undefined,
+    )
   }
   // Again, because a write in flight may have recreated the file.
-  remove(path)
+  removeQuietly(path)
 }
 
-function remove(path: string): void {
+function removeQuietly(path: string): void {
   try {
     unlinkSync(path)
   } catch {
@@ -46,12 +49,12 @@ function remove(path: string): void {
 }
 
 /** @returns the error message, or undefined on success */
-async function put(path: string, text: string): Promise<string | undefined> {
+async function writeAtomically(path: string, text: string): Promise<string | undefined> {
   try {
     await writeFile(`${path}.new`, text)
     await rename(`${path}.new`, path)
     return undefined
   } catch (error) {
-    return errorText(error)
+    return errorMessage(error)
   }
 }

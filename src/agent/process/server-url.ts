@@ -1,19 +1,22 @@
 /** Advertises the URL of the application's HTTP server to its other instances. */
 import { joinAddress } from '../../base/address.js'
-import { reachedAt } from '../api/api-fact.js'
-import type { Agent } from '../running.js'
-import type { HttpServer } from './last-requests.js'
+import { getReachableAddress } from '../api/api-metadata.js'
+import type { Agent } from '../running-agent.js'
+import type { HttpServer } from './server-shutdown.js'
 
 /** Sets the agent's `url` once the server listens, unless the application has set it. */
-export function tellUrlOf(server: HttpServer, agent: Pick<Agent, 'address' | 'url'>): void {
-  const tell = (): void => {
-    const place = server.address()
-    if (place === null || typeof place === 'string') return
-    const reached = reachedAt(joinAddress(place.address, place.port), agent.address)
+export function publishServerUrl(server: HttpServer, agent: Pick<Agent, 'address' | 'url'>): void {
+  const publish = (): void => {
+    const listenAddress = server.address()
+    if (listenAddress === null || typeof listenAddress === 'string') return
+    const reached = getReachableAddress(
+      joinAddress(listenAddress.address, listenAddress.port),
+      agent.address,
+    )
     // Only TLS servers have this method.
     const scheme = 'setSecureContext' in server ? 'https' : 'http'
     if (reached !== undefined) agent.url ??= `${scheme}://${reached}`
   }
-  if (server.address() === null) server.once('listening', tell)
-  else tell()
+  if (server.address() === null) server.once('listening', publish)
+  else publish()
 }

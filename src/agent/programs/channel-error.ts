@@ -1,7 +1,7 @@
 /** The errors of channels, each with a suggested next step. */
 import { AdvisedError, type AdviceByCode } from '../advised-error.js'
 
-const TROUBLES = {
+const ADVICE_BY_CODE = {
   'channel.absent': [true, 'Send to an instance listed in `others`.'],
   'channel.unsure': [true, 'Resend the message only if it is safe to process twice.'],
   'channel.failed': [false, 'Fix the `answer` handler of the receiving instance.'],
@@ -14,13 +14,13 @@ const TROUBLES = {
 } as const satisfies AdviceByCode<string>
 
 /** The stable codes of `ChannelError`. */
-export type ChannelTrouble = keyof typeof TROUBLES
+export type ChannelErrorCode = keyof typeof ADVICE_BY_CODE
 
 /** Thrown if a channel cannot be opened, or a message was not delivered or handled. */
-export class ChannelError extends AdvisedError<ChannelTrouble> {
+export class ChannelError extends AdvisedError<ChannelErrorCode> {
   override readonly name = 'ChannelError'
 
-  constructor(code: ChannelTrouble, message: string, cause?: unknown) {
-    super(code, message, TROUBLES, cause)
+  constructor(code: ChannelErrorCode, message: string, cause?: unknown) {
+    super(code, message, ADVICE_BY_CODE, cause)
   }
 }

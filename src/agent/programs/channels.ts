@@ -5,35 +5,35 @@
  * Messages from one instance to another share a connection and are delivered in order. Delivery is
  * at most once: a message without a response may have arrived, and is never resent.
  */
-import { described } from '../../base/described.js'
+import { describeValue } from '../../base/describe-value.js'
 import type { Millis } from '../../base/machine.js'
 import {
-  PIECE_BYTES,
+  MAX_RPC_PAYLOAD_BYTES,
   RpcError,
-  ServiceRefusal,
-  UNKNOWN_SERVICE,
-  unknownQuestion,
-  unknownStream,
+  ServiceRejection,
+  UNKNOWN_SERVICE_CODE,
+  unknownMethodError,
+  unknownStreamError,
   type Service,
 } from '../../base/rpc.js'
-import { errorText } from '../../base/thrown.js'
+import { errorMessage } from '../../base/error-details.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { Endpoint } from '../../cluster/reports/endpoints.js'
-import { NAME_MAX, type HostId } from '../../gossip/identity.js'
-import { tell, type Listener } from '../events/journal.js'
+import { MAX_NAME_BYTES, type HostId } from '../../gossip/identity.js'
+import { callListenerSafely, type Listener } from '../events/journal.js'
 import {
-  CHANNELS_MAX,
-  MESSAGE_MAX,
-  partsOf,
-  PROGRAM_FACT,
-  programBytes,
-  readChannelPart,
-  readProgram,
-  URL_MAX,
-  type ChannelPart,
-} from './channel-bytes.js'
+  MAX_CHANNELS,
+  MAX_CHANNEL_MESSAGE_BYTES,
+  encodeMessageChunks,
+  APPLICATION_METADATA_KEY,
+  encodeApplicationMetadata,
+  decodeChannelChunk,
+  decodeApplicationMetadata,
+  MAX_URL_BYTES,
+  type ChannelChunk,
+} from './channel-codec.js'
 import { ChannelError } from './channel-error.js'
-import type { ProgramRpc } from './program-rpc.js'
+import type { ApplicationRpc } from './application-rpc.js'
 
 /** A node, together with the application instance that embeds its agent. */
 export interface ProgramNode extends Endpoint {
@@ -55,9 +55,9 @@ export interface ChannelOptions {
    * Called when another instance opens the channel, and initially for each that already has it
    * open.
    */
-  joined?(copy: ProgramNode): void
+  joined?(instance: ProgramNode): void
   /** Called when another instance closes the channel, leaves or goes down. */
-  left?(copy: ProgramNode): void
+  left?(instance: ProgramNode): void
 }
 
 /** Options for sending a message. */
@@ -99,12 +99,12 @@ export interface ProgramChannel extends Disposable {
   close(): void
 }
 
-export interface ChannelHost {
+export interface ChannelsDeps {
   readonly hostId: HostId
-  readonly rpc: Pick<ProgramRpc, 'ask' | 'serve'>
+  readonly rpc: Pick<ApplicationRpc, 'ask' | 'serve'>
   endpoint(hostId: HostId): ProgramNode | undefined
   /** Returns the value of a metadata key for every live member, including this agent. */
-  said(key: string): ReadonlyMap<HostId, Uint8Array>
+  getMetadata(key: string): ReadonlyMap<HostId, Uint8Array>
   /** @returns the reason if the entry was rejected */
   publish(key: string, value: Uint8Array | null): string | undefined
   subscribe(listener: Listener): () => void
@@ -115,62 +115,62 @@ export interface ChannelHost {
  * The RPC service and its only method. The method name ends in the recipient's host ID, because
  * another instance may have taken over the address.
  */
-const CHANNEL = 'channel'
-const SEND = `${CHANNEL}/send/`
+const SERVICE_PREFIX = 'channel'
+const SEND_METHOD_PREFIX = `${SERVICE_PREFIX}/send/`
 /** The rejection code if the recipient does not have the channel open. */
-const ABSENT = 'channel.absent'
+const ABSENT_CODE = 'channel.absent'
 
-const WAIT: Millis = 15_000
+const DEFAULT_TIMEOUT_MS: Millis = 15_000
 /**
  * Per recipient, so that a paused instance cannot exhaust the memory of all others. A single
  * message may use the whole limit.
  */
-export const UNANSWERED_MAX: number = MESSAGE_MAX
+export const MAX_IN_FLIGHT_BYTES: number = MAX_CHANNEL_MESSAGE_BYTES
 /** Added to each message's size, so that many small messages count too. */
-const OVERHEAD = 1024
+const MESSAGE_OVERHEAD_BYTES = 1024
 
 /**
  * Truncates errors thrown by `answer`. An error too large for a frame would close the connection
  * for all messages.
  */
-const FAILURE_MAX = 65_536
+const MAX_ERROR_CHARS = 65_536
 
-const NOTHING = new Uint8Array()
+const EMPTY_RESPONSE = new Uint8Array()
 
 /** Another instance, as described by its metadata. */
-interface OtherProgram {
+interface PeerInstance {
   readonly node: ProgramNode
   readonly channels: readonly string[]
 }
 
-interface Unfinished {
+interface PartialMessage {
   readonly message: number
-  readonly parts: Uint8Array[]
+  readonly chunks: Uint8Array[]
   length: number
 }
 
 export class Channels implements Service {
-  private readonly host: ChannelHost
-  /** By name. Bounded by `CHANNELS_MAX`. */
+  private readonly deps: ChannelsDeps
+  /** By name. Bounded by `MAX_CHANNELS`. */
   private readonly open = new Map<string, OpenChannel>()
   /** By recipient. Bounded by the cluster's members. */
-  private readonly unanswered = new Map<HostId, number>()
+  private readonly inFlightBytes = new Map<HostId, number>()
   /** By sender. Bounded: one per live member. */
-  private readonly unfinished = new Map<HostId, Unfinished>()
+  private readonly partialMessages = new Map<HostId, PartialMessage>()
   /** A cache, or undefined after a membership change. Bounded by the cluster's members. */
-  private programs: readonly OtherProgram[] | undefined
-  private looking: NodeJS.Immediate | undefined
-  private readonly forget: () => void
-  private messages = 0
+  private peers: readonly PeerInstance[] | undefined
+  private refreshTimer: NodeJS.Immediate | undefined
+  private readonly unsubscribe: () => void
+  private lastMessageId = 0
   private ownUrl = ''
   private closed = false
 
-  constructor(host: ChannelHost) {
-    this.host = host
-    this.forget = host.subscribe(({ event }) => {
-      if (event.startsWith('member.')) this.lookSoon()
+  constructor(deps: ChannelsDeps) {
+    this.deps = deps
+    this.unsubscribe = deps.subscribe(({ event }) => {
+      if (event.startsWith('member.')) this.scheduleRefresh()
     })
-    host.rpc.serve(CHANNEL, this)
+    deps.rpc.serve(SERVICE_PREFIX, this)
   }
 
   get url(): string | undefined {
@@ -178,60 +178,65 @@ export class Channels implements Service {
   }
 
   /** @throws {TypeError} if the value is not an HTTP or HTTPS URL */
-  set url(given: string | undefined) {
-    const isRight = given === undefined || (/^https?:/.test(given) && URL.canParse(given))
-    if (!isRight || utf8Length(given ?? '') > URL_MAX)
-      throw new TypeError(`Invalid URL ${given}: expected one such as http://10.0.0.5:8080.`)
-    this.ownUrl = given ?? ''
-    const refused = this.publish()
-    if (refused !== undefined) this.host.warn(`Cannot publish the application's URL: ${refused}`)
+  set url(url: string | undefined) {
+    const isValid = url === undefined || (/^https?:/.test(url) && URL.canParse(url))
+    if (!isValid || utf8Length(url ?? '') > MAX_URL_BYTES)
+      throw new TypeError(`Invalid URL ${url}: expected one such as http://10.0.0.5:8080.`)
+    this.ownUrl = url ?? ''
+    const rejection = this.publish()
+    if (rejection !== undefined)
+      this.deps.warn(`Cannot publish the application's URL: ${rejection}`)
   }
 
   /** @throws {ChannelError} */
   channel(name: string, options: ChannelOptions = {}): ProgramChannel {
-    if (typeof name !== 'string' || name === '' || utf8Length(name) > NAME_MAX)
+    if (typeof name !== 'string' || name === '' || utf8Length(name) > MAX_NAME_BYTES)
       throw new ChannelError('channel.name', 'Invalid channel name.')
     if (this.open.has(name))
       throw new ChannelError('channel.twice', `The channel ${name} is already open.`)
-    if (this.open.size >= CHANNELS_MAX)
+    if (this.open.size >= MAX_CHANNELS)
       throw new ChannelError(
         'channel.full',
-        `The limit of ${CHANNELS_MAX} open channels has been reached.`,
+        `The limit of ${MAX_CHANNELS} open channels has been reached.`,
       )
     const channel = new OpenChannel(name, options, this)
     this.open.set(name, channel)
-    const refused = this.publish()
-    if (refused !== undefined) {
+    const rejection = this.publish()
+    if (rejection !== undefined) {
       this.open.delete(name)
       throw new ChannelError(
         'channel.full',
-        `Cannot announce the channel ${name} to other nodes: ${refused}.`,
+        `Cannot announce the channel ${name} to other nodes: ${rejection}.`,
       )
     }
-    this.lookSoon()
+    this.scheduleRefresh()
     return channel
   }
 
-  leave(name: string): void {
+  removeChannel(name: string): void {
     if (this.open.delete(name) && !this.closed) this.publish()
   }
 
   /** Closes all channels when the agent stops. */
   close(): void {
     this.closed = true
-    this.forget()
-    clearImmediate(this.looking)
+    this.unsubscribe()
+    clearImmediate(this.refreshTimer)
     for (const channel of this.open.values()) channel.close()
   }
 
   /** Returns the other instances that have the channel open. */
-  others(name: string): readonly ProgramNode[] {
-    this.programs ??= [...this.host.said(PROGRAM_FACT)].flatMap(([hostId, bytes]) => {
-      const node = hostId === this.host.hostId ? undefined : this.host.endpoint(hostId)
-      const said = readProgram(bytes)
-      return node === undefined || said === undefined ? [] : [{ node, channels: said.channels }]
-    })
-    return this.programs.filter(({ channels }) => channels.includes(name)).map(({ node }) => node)
+  listPeers(name: string): readonly ProgramNode[] {
+    this.peers ??= [...this.deps.getMetadata(APPLICATION_METADATA_KEY)].flatMap(
+      ([hostId, bytes]) => {
+        const node = hostId === this.deps.hostId ? undefined : this.deps.endpoint(hostId)
+        const metadata = decodeApplicationMetadata(bytes)
+        return node === undefined || metadata === undefined
+          ? []
+          : [{ node, channels: metadata.channels }]
+      },
+    )
+    return this.peers.filter(({ channels }) => channels.includes(name)).map(({ node }) => node)
   }
 
   /**
@@ -239,96 +244,101 @@ export class Channels implements Service {
    *
    * @throws {ChannelError}
    */
-  pack(channel: string, bytes: Uint8Array): readonly Uint8Array[] {
+  encodeMessage(channel: string, bytes: Uint8Array): readonly Uint8Array[] {
     if (!(bytes instanceof Uint8Array))
-      throw new TypeError(`A message must be a Uint8Array, not ${described(bytes)}.`)
+      throw new TypeError(`A message must be a Uint8Array, not ${describeValue(bytes)}.`)
     const size = bytes.length
-    if (size > MESSAGE_MAX)
+    if (size > MAX_CHANNEL_MESSAGE_BYTES)
       throw new ChannelError(
         'channel.long',
-        `The message has ${size} bytes; the limit is ${MESSAGE_MAX}.`,
+        `The message has ${size} bytes; the limit is ${MAX_CHANNEL_MESSAGE_BYTES}.`,
       )
-    const message = ++this.messages
-    return partsOf({ channel, from: this.host.hostId, message, bytes })
+    const message = ++this.lastMessageId
+    return encodeMessageChunks({ channel, from: this.deps.hostId, message, bytes })
   }
 
   /** @throws {ChannelError} */
-  async send(to: HostId, parts: readonly Uint8Array[], { wait }: SendOptions): Promise<Uint8Array> {
+  async send(
+    to: HostId,
+    chunks: readonly Uint8Array[],
+    { wait }: SendOptions,
+  ): Promise<Uint8Array> {
     if (typeof to !== 'string')
       throw new TypeError(
-        `The recipient must be the \`hostId\` of an instance, not ${described(to)}.`,
+        `The recipient must be the \`hostId\` of an instance, not ${describeValue(to)}.`,
       )
     if (wait !== undefined && !(wait >= 0))
       throw new RangeError(`wait must be a non-negative number of milliseconds, not ${wait}`)
-    const name = this.host.endpoint(to)?.name ?? to
-    const size = parts.reduce((sum, { length }) => sum + length, OVERHEAD)
-    const before = this.unanswered.get(to) ?? 0
-    if (before > 0 && before + size > UNANSWERED_MAX) {
+    const name = this.deps.endpoint(to)?.name ?? to
+    const size = chunks.reduce((sum, { length }) => sum + length, MESSAGE_OVERHEAD_BYTES)
+    const before = this.inFlightBytes.get(to) ?? 0
+    if (before > 0 && before + size > MAX_IN_FLIGHT_BYTES) {
       const message = `${name} has not yet responded to ${before} bytes of earlier messages.`
       throw new ChannelError('channel.busy', message)
     }
-    this.unanswered.set(to, before + size)
+    this.inFlightBytes.set(to, before + size)
     try {
       // All chunks are sent synchronously, so no other message can come between them.
-      const options = { timeout: wait ?? WAIT, lane: CHANNEL }
+      const options = { timeout: wait ?? DEFAULT_TIMEOUT_MS, lane: SERVICE_PREFIX }
       const answers = await Promise.all(
-        parts.map((part) => this.host.rpc.ask(to, SEND + to, part, options)),
+        chunks.map((chunk) => this.deps.rpc.ask(to, SEND_METHOD_PREFIX + to, chunk, options)),
       )
-      return answers.at(-1) ?? NOTHING
+      return answers.at(-1) ?? EMPTY_RESPONSE
     } catch (error) {
-      throw error instanceof RpcError ? troubleOf(name, error) : error
+      throw error instanceof RpcError ? toChannelError(name, error) : error
     } finally {
-      const left = (this.unanswered.get(to) ?? 0) - size
-      if (left > 0) this.unanswered.set(to, left)
-      else this.unanswered.delete(to)
+      const left = (this.inFlightBytes.get(to) ?? 0) - size
+      if (left > 0) this.inFlightBytes.set(to, left)
+      else this.inFlightBytes.delete(to)
     }
   }
 
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
-    const part = method.startsWith(SEND) ? readChannelPart(body) : undefined
-    if (part === undefined) throw unknownQuestion(method)
-    if (method !== SEND + this.host.hostId)
-      throw new ServiceRefusal(ABSENT, 'another instance now has its address')
-    const channel = this.open.get(part.channel)
+    const chunk = method.startsWith(SEND_METHOD_PREFIX) ? decodeChannelChunk(body) : undefined
+    if (chunk === undefined) throw unknownMethodError(method)
+    if (method !== SEND_METHOD_PREFIX + this.deps.hostId)
+      throw new ServiceRejection(ABSENT_CODE, 'another instance now has its address')
+    const channel = this.open.get(chunk.channel)
     if (channel === undefined)
-      throw new ServiceRefusal(ABSENT, `the channel ${part.channel} is not open there`)
-    const bytes = this.whole(part)
-    return bytes === undefined ? NOTHING : channel.answer(bytes, part.from)
+      throw new ServiceRejection(ABSENT_CODE, `the channel ${chunk.channel} is not open there`)
+    const bytes = this.reassemble(chunk)
+    return bytes === undefined ? EMPTY_RESPONSE : channel.handleMessage(bytes, chunk.from)
   }
 
   stream(method: string): never {
-    throw unknownStream(method)
+    throw unknownStreamError(method)
   }
 
   /** Returns the message once its last chunk has arrived, and undefined before that. */
-  private whole({ from, message, at, size, bytes }: ChannelPart): Uint8Array | undefined {
+  private reassemble({ from, message, at, size, bytes }: ChannelChunk): Uint8Array | undefined {
     if (at === 0 && bytes.length === size) return bytes
-    const begun = at === 0 ? { message, parts: [], length: 0 } : this.unfinished.get(from)
-    if (begun?.message !== message || begun.length !== at)
+    const partial = at === 0 ? { message, chunks: [], length: 0 } : this.partialMessages.get(from)
+    if (partial?.message !== message || partial.length !== at)
       throw new Error('an earlier chunk of the message is missing')
-    begun.parts.push(bytes)
-    begun.length += bytes.length
-    this.unfinished.set(from, begun)
-    if (begun.length < size) return undefined
-    this.unfinished.delete(from)
-    return Buffer.concat(begun.parts)
+    partial.chunks.push(bytes)
+    partial.length += bytes.length
+    this.partialMessages.set(from, partial)
+    if (partial.length < size) return undefined
+    this.partialMessages.delete(from)
+    return Buffer.concat(partial.chunks)
   }
 
   private publish(): string | undefined {
     const channels = [...this.open.keys()]
-    const isSilent = channels.length === 0 && this.ownUrl === ''
-    const value = isSilent ? null : programBytes({ url: this.ownUrl, channels })
-    return this.host.publish(PROGRAM_FACT, value)
+    const isEmpty = channels.length === 0 && this.ownUrl === ''
+    const value = isEmpty ? null : encodeApplicationMetadata({ url: this.ownUrl, channels })
+    return this.deps.publish(APPLICATION_METADATA_KEY, value)
   }
 
   /** Coalesces a burst of membership events into one round of callbacks. */
-  private lookSoon(): void {
-    this.programs = undefined
-    this.looking ??= setImmediate(() => {
-      this.looking = undefined
-      for (const from of this.unfinished.keys())
-        if ((this.host.endpoint(from)?.liveness ?? 'down') === 'down') this.unfinished.delete(from)
-      for (const channel of this.open.values()) channel.look()
+  private scheduleRefresh(): void {
+    this.peers = undefined
+    this.refreshTimer ??= setImmediate(() => {
+      this.refreshTimer = undefined
+      for (const from of this.partialMessages.keys())
+        if ((this.deps.endpoint(from)?.liveness ?? 'down') === 'down')
+          this.partialMessages.delete(from)
+      for (const channel of this.open.values()) channel.notifyMembershipChanges()
     })
   }
 }
@@ -337,19 +347,22 @@ export class Channels implements Service {
  * Converts an error thrown by `answer` for the sender: its own message, followed by that of its
  * cause.
  */
-function failureOf(error: unknown): Error {
-  const words = new Set([...(error instanceof Error ? [error.message] : []), errorText(error)])
-  words.delete('')
-  return new Error([...words].join(': ').slice(0, FAILURE_MAX))
+function toHandlerError(error: unknown): Error {
+  const messages = new Set([
+    ...(error instanceof Error ? [error.message] : []),
+    errorMessage(error),
+  ])
+  messages.delete('')
+  return new Error([...messages].join(': ').slice(0, MAX_ERROR_CHARS))
 }
 
-function troubleOf(name: string, error: RpcError): ChannelError {
+function toChannelError(name: string, error: RpcError): ChannelError {
   const { trouble, code, message } = error
   switch (trouble) {
     case 'closed':
       return new ChannelError('channel.closed', 'This agent has stopped.', error)
     case 'refused':
-      return code === ABSENT || code === UNKNOWN_SERVICE
+      return code === ABSENT_CODE || code === UNKNOWN_SERVICE_CODE
         ? new ChannelError(
             'channel.absent',
             `Cannot deliver the message to ${name}: ${message}.`,
@@ -379,31 +392,31 @@ function troubleOf(name: string, error: RpcError): ChannelError {
 class OpenChannel implements ProgramChannel {
   readonly name: string
   private readonly options: ChannelOptions
-  private readonly all: Channels
+  private readonly channels: Channels
   /** The instances already reported through `joined`. Bounded by the cluster's members. */
-  private known = new Map<HostId, ProgramNode>()
+  private notifiedPeers = new Map<HostId, ProgramNode>()
   private closed = false
 
-  constructor(name: string, options: ChannelOptions, all: Channels) {
+  constructor(name: string, options: ChannelOptions, manager: Channels) {
     this.name = name
     this.options = options
-    this.all = all
+    this.channels = manager
   }
 
   get others(): readonly ProgramNode[] {
-    return this.closed ? [] : this.all.others(this.name)
+    return this.closed ? [] : this.channels.listPeers(this.name)
   }
 
   async send(to: HostId, bytes: Uint8Array, options: SendOptions = {}): Promise<Uint8Array> {
-    return this.all.send(to, this.pack(bytes), options)
+    return this.channels.send(to, this.encodeMessage(bytes), options)
   }
 
   async sendAll(bytes: Uint8Array, options: SendOptions = {}): Promise<readonly ChannelReply[]> {
-    const parts = this.pack(bytes)
+    const chunks = this.encodeMessage(bytes)
     return Promise.all(
       this.others.map(async (from): Promise<ChannelReply> => {
         try {
-          return { from, answer: await this.all.send(from.hostId, parts, options) }
+          return { from, answer: await this.channels.send(from.hostId, chunks, options) }
         } catch (error) {
           if (error instanceof ChannelError) return { from, error }
           throw error
@@ -413,45 +426,49 @@ class OpenChannel implements ProgramChannel {
   }
 
   /** Runs the application's handler and validates its response. */
-  async answer(bytes: Uint8Array, from: HostId): Promise<Uint8Array> {
+  async handleMessage(bytes: Uint8Array, from: HostId): Promise<Uint8Array> {
     let answer: unknown
     try {
       answer = await this.options.answer?.(bytes, from)
     } catch (error) {
-      throw failureOf(error)
+      throw toHandlerError(error)
     }
-    if (answer === undefined) return NOTHING
+    if (answer === undefined) return EMPTY_RESPONSE
     if (!(answer instanceof Uint8Array))
-      throw new Error(`\`answer\` must return a Uint8Array, not ${described(answer)}`)
-    if (answer.length > PIECE_BYTES)
-      throw new Error(`the response has ${answer.length} bytes; the limit is ${PIECE_BYTES}`)
+      throw new Error(`\`answer\` must return a Uint8Array, not ${describeValue(answer)}`)
+    if (answer.length > MAX_RPC_PAYLOAD_BYTES)
+      throw new Error(
+        `the response has ${answer.length} bytes; the limit is ${MAX_RPC_PAYLOAD_BYTES}`,
+      )
     return answer
   }
 
   /** Calls `left` and `joined` for the changes since the last call. */
-  look(): void {
-    const now = new Map(this.others.map((copy) => [copy.hostId, copy]))
-    const before = this.known
-    this.known = now
+  notifyMembershipChanges(): void {
+    const now = new Map(this.others.map((instance) => [instance.hostId, instance]))
+    const before = this.notifiedPeers
+    this.notifiedPeers = now
     // A callback may close the channel.
-    for (const [hostId, copy] of before)
-      if (!this.closed && !now.has(hostId)) tell((gone) => this.options.left?.(gone), copy)
-    for (const [hostId, copy] of now)
-      if (!this.closed && !before.has(hostId)) tell((come) => this.options.joined?.(come), copy)
+    for (const [hostId, instance] of before)
+      if (!this.closed && !now.has(hostId))
+        callListenerSafely((departed) => this.options.left?.(departed), instance)
+    for (const [hostId, instance] of now)
+      if (!this.closed && !before.has(hostId))
+        callListenerSafely((arrived) => this.options.joined?.(arrived), instance)
   }
 
   close(): void {
     if (this.closed) return
     this.closed = true
-    this.all.leave(this.name)
+    this.channels.removeChannel(this.name)
   }
 
   [Symbol.dispose](): void {
     this.close()
   }
 
-  private pack(bytes: Uint8Array): readonly Uint8Array[] {
+  private encodeMessage(bytes: Uint8Array): readonly Uint8Array[] {
     if (this.closed) throw new ChannelError('channel.closed', `The channel ${this.name} is closed.`)
-    return this.all.pack(this.name, bytes)
+    return this.channels.encodeMessage(this.name, bytes)
   }
 }

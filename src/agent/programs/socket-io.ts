@@ -12,11 +12,11 @@ import {
   type ClusterMessage,
   type ClusterResponse,
 } from 'socket.io-adapter'
-import { errorText } from '../../base/thrown.js'
-import type { Agent } from '../running.js'
-import { ChannelError, type ChannelTrouble } from './channel-error.js'
+import { errorMessage } from '../../base/error-details.js'
+import type { Agent } from '../running-agent.js'
+import { ChannelError, type ChannelErrorCode } from './channel-error.js'
 import type { ProgramChannel } from './channels.js'
-import { jsonBytes, readJsonBytes } from './json-bytes.js'
+import { encodeBinaryJson, decodeBinaryJson } from './binary-json.js'
 
 /** The required subset of a socket.io namespace. */
 interface Namespace {
@@ -38,25 +38,25 @@ export function createAdapter(
   agent: Pick<Agent, 'channel' | 'hostId'>,
   options: SocketAdapterOptions = {},
 ): (namespace: Namespace) => Adapter {
-  const server = new SocketServer(agent, options.channel ?? 'socket.io')
+  const hub = new AdapterHub(agent, options.channel ?? 'socket.io')
   // socket.io calls it with `new`.
   return function adapterOf(namespace) {
-    return new AgentAdapter(namespace, server, options)
+    return new AgentAdapter(namespace, hub, options)
   }
 }
 
 /** Rate limit for warnings about undelivered messages. */
-const WARNINGS = 60_000
+const WARNING_INTERVAL_MS = 60_000
 
 /** These need no warning: an instance that is gone or unresponsive has lost its sockets too. */
-const USUAL: ReadonlySet<ChannelTrouble> = new Set([
+const EXPECTED_ERROR_CODES: ReadonlySet<ChannelErrorCode> = new Set([
   'channel.absent',
   'channel.unsure',
   'channel.closed',
 ])
 
 /** The channel shared by all namespaces of one socket.io server. */
-class SocketServer {
+class AdapterHub {
   readonly hostId: string
   private readonly agent: Pick<Agent, 'channel'>
   private readonly name: string
@@ -66,10 +66,10 @@ class SocketServer {
    * Each peer server's current host ID, which an ephemeral agent can change. Bounded: one per live
    * instance.
    */
-  private readonly hosts = new Map<string, string>()
+  private readonly hostIdByUid = new Map<string, string>()
   /** Open while at least one namespace exists. */
   private channel: ProgramChannel | undefined
-  private warnedAt = -WARNINGS
+  private warnedAt = -WARNING_INTERVAL_MS
 
   constructor(agent: Pick<Agent, 'channel' | 'hostId'>, name: string) {
     this.agent = agent
@@ -81,19 +81,19 @@ class SocketServer {
     this.adapters.set(adapter.namespace, adapter)
     this.channel ??= this.agent.channel(this.name, {
       answer: (bytes, from) => {
-        const message = readJsonBytes(bytes)
-        if (!isMessage(message)) throw new Error('not a socket.io adapter message')
-        this.hosts.set(message.uid, from)
+        const message = decodeBinaryJson(bytes)
+        if (!isClusterMessage(message)) throw new Error('not a socket.io adapter message')
+        this.hostIdByUid.set(message.uid, from)
         this.adapters.get(message.nsp)?.onMessage(message)
       },
       joined: ({ hostId }) => {
-        for (const each of this.adapters.values()) each.greet(hostId)
+        for (const each of this.adapters.values()) each.sendInitialHeartbeat(hostId)
       },
       left: ({ hostId }) => {
-        for (const [uid, at] of this.hosts) {
+        for (const [uid, at] of this.hostIdByUid) {
           if (at !== hostId) continue
-          this.hosts.delete(uid)
-          for (const each of this.adapters.values()) each.forget(uid)
+          this.hostIdByUid.delete(uid)
+          for (const each of this.adapters.values()) each.handlePeerLeft(uid)
         }
       },
     })
@@ -112,41 +112,46 @@ class SocketServer {
    * delay the others.
    */
   send(message: object, to?: string): void {
-    this.deliver(message, to).catch((error: unknown) => this.tell(error))
+    this.deliver(message, to).catch((error: unknown) => this.warnOfError(error))
   }
 
   private async deliver(message: object, to: string | undefined): Promise<void> {
     if (this.channel === undefined) return
-    const bytes = jsonBytes(message)
-    if (to !== undefined) await this.channel.send(this.hosts.get(to) ?? to, bytes)
-    else for (const { error } of await this.channel.sendAll(bytes)) this.tell(error)
+    const bytes = encodeBinaryJson(message)
+    if (to !== undefined) await this.channel.send(this.hostIdByUid.get(to) ?? to, bytes)
+    else for (const { error } of await this.channel.sendAll(bytes)) this.warnOfError(error)
   }
 
-  private tell(error: unknown): void {
-    if (error === undefined || (error instanceof ChannelError && USUAL.has(error.code))) return
-    if (performance.now() - this.warnedAt < WARNINGS) return
+  private warnOfError(error: unknown): void {
+    if (
+      error === undefined ||
+      (error instanceof ChannelError && EXPECTED_ERROR_CODES.has(error.code))
+    )
+      return
+    if (performance.now() - this.warnedAt < WARNING_INTERVAL_MS) return
     this.warnedAt = performance.now()
-    const why = error instanceof ChannelError ? `${error.message} ${error.next}` : errorText(error)
+    const why =
+      error instanceof ChannelError ? `${error.message} ${error.next}` : errorMessage(error)
     process.emitWarning(`socket.io: ${why}`, { type: 'MurmurationWarning' })
   }
 }
 
 /** A shallow check, because cluster members are trusted. */
-function isMessage(read: unknown): read is ClusterMessage {
-  return typeof read === 'object' && read !== null && 'nsp' in read && 'type' in read
+function isClusterMessage(value: unknown): value is ClusterMessage {
+  return typeof value === 'object' && value !== null && 'nsp' in value && 'type' in value
 }
 
 class AgentAdapter extends ClusterAdapterWithHeartbeat {
   protected override readonly uid: string
   readonly namespace: string
-  private readonly server: SocketServer
+  private readonly hub: AdapterHub
 
-  constructor(namespace: Namespace, server: SocketServer, options: SocketAdapterOptions) {
+  constructor(namespace: Namespace, hub: AdapterHub, options: SocketAdapterOptions) {
     super(namespace, options)
-    this.uid = server.hostId
+    this.uid = hub.hostId
     this.namespace = namespace.name
-    this.server = server
-    server.add(this)
+    this.hub = hub
+    hub.add(this)
     // socket.io up to 4.8.1 does not call `init`, which would discover peers and start the
     // heartbeats.
     this.publish({ type: MessageType.INITIAL_HEARTBEAT })
@@ -154,28 +159,28 @@ class AgentAdapter extends ClusterAdapterWithHeartbeat {
 
   override close(): void {
     super.close()
-    this.server.remove(this)
+    this.hub.remove(this)
   }
 
   /** Asks a new instance whether it has this namespace. */
-  greet(hostId: string): void {
+  sendInitialHeartbeat(hostId: string): void {
     const greeting = { type: MessageType.INITIAL_HEARTBEAT, uid: this.uid, nsp: this.namespace }
-    this.server.send(greeting, hostId)
+    this.hub.send(greeting, hostId)
   }
 
   /** Stops waiting for responses from an instance that is gone. */
-  forget(uid: string): void {
+  handlePeerLeft(uid: string): void {
     this.onMessage({ type: MessageType.ADAPTER_CLOSE, uid, nsp: this.namespace })
   }
 
   protected override doPublish(message: ClusterMessage): Promise<string> {
-    this.server.send(message)
+    this.hub.send(message)
     // No offset, because there is no message log for connection state recovery.
     return Promise.resolve('')
   }
 
   protected override doPublishResponse(to: string, response: ClusterResponse): Promise<void> {
-    this.server.send(response, to)
+    this.hub.send(response, to)
     return Promise.resolve()
   }
 }

@@ -1,9 +1,9 @@
 /** Validates node commands read from a recording, which is untrusted input. */
 import * as v from 'valibot'
 import type { NodeCommand } from '../../cluster/node.js'
-import type { RingChange } from '../../cluster/intent.js'
+import type { RingChange } from '../../cluster/change-request.js'
 
-const newcomer = v.object({
+const joiningNodeSchema = v.object({
   hostId: v.string(),
   name: v.string(),
   address: v.string(),
@@ -13,15 +13,15 @@ const newcomer = v.object({
   features: v.number(),
 })
 
-const factor = v.object({ all: v.number(), transient: v.number() })
+const factorSchema = v.object({ all: v.number(), transient: v.number() })
 
-const replication = v.variant('kind', [
-  v.object({ kind: v.literal('simple'), factor }),
-  v.object({ kind: v.literal('network'), factors: v.map(v.string(), factor) }),
+const replicationSchema = v.variant('kind', [
+  v.object({ kind: v.literal('simple'), factor: factorSchema }),
+  v.object({ kind: v.literal('network'), factors: v.map(v.string(), factorSchema) }),
 ])
 
-const wishSchema = v.variant('kind', [
-  v.object({ kind: v.literal('join'), who: newcomer }),
+const ringChangeSchema = v.variant('kind', [
+  v.object({ kind: v.literal('join'), who: joiningNodeSchema }),
   v.object({ kind: v.literal('leave'), hostId: v.string(), force: v.boolean() }),
   v.object({
     kind: v.literal('remove'),
@@ -31,21 +31,21 @@ const wishSchema = v.variant('kind', [
   v.object({
     kind: v.literal('replace'),
     hostId: v.string(),
-    by: newcomer,
+    by: joiningNodeSchema,
     loseData: v.boolean(),
   }),
   v.object({ kind: v.literal('rebalance'), bar: v.number() }),
   v.object({ kind: v.literal('cancel'), move: v.string() }),
-  v.object({ kind: v.literal('create'), name: v.string(), replication }),
+  v.object({ kind: v.literal('create'), name: v.string(), replication: replicationSchema }),
   v.object({ kind: v.literal('drop'), name: v.string() }),
   v.object({ kind: v.literal('replaceVoters'), hostIds: v.array(v.string()) }),
-  v.object({ kind: v.literal('alter'), name: v.string(), replication }),
+  v.object({ kind: v.literal('alter'), name: v.string(), replication: replicationSchema }),
   v.object({ kind: v.literal('configure'), name: v.string(), value: v.string() }),
   v.object({ kind: v.literal('upgrade'), features: v.number() }),
   v.object({ kind: v.literal('understand'), hostId: v.string(), features: v.number() }),
 ]) satisfies v.GenericSchema<unknown, RingChange>
 
-const schema = v.variant('kind', [
+const nodeCommandSchema = v.variant('kind', [
   v.object({ kind: v.picklist(['start', 'leave', 'drain', 'rejoin', 'found']) }),
   v.object({
     kind: v.literal('seeds'),
@@ -63,7 +63,7 @@ const schema = v.variant('kind', [
     hostId: v.string(),
     as: v.picklist(['removed', 'replaced', 'left']),
   }),
-  v.object({ kind: v.literal('intend'), wish: wishSchema }),
+  v.object({ kind: v.literal('intend'), wish: ringChangeSchema }),
   v.object({ kind: v.literal('withdraw'), id: v.string() }),
   v.object({ kind: v.literal('copied'), move: v.string() }),
   v.object({ kind: v.literal('served'), epoch: v.nullable(v.number()) }),
@@ -99,5 +99,5 @@ const schema = v.variant('kind', [
 ]) satisfies v.GenericSchema<unknown, NodeCommand>
 
 export function isNodeCommand(value: unknown): value is NodeCommand {
-  return v.is(schema, value)
+  return v.is(nodeCommandSchema, value)
 }

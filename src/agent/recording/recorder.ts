@@ -3,29 +3,32 @@
  * step only queues a reference and is encoded later, so recording does not delay replies. Any error
  * stops the recording, never the agent.
  */
-import type { Address, Channel, Effect, Ending, Machine } from '../../base/machine.js'
+import type { Address, Channel, Effect, StreamCloseReason, Machine } from '../../base/machine.js'
 import type { Millis, Ticket } from '../../base/machine.js'
 import { msg, setting } from '../../base/message.js'
-import { errorText } from '../../base/thrown.js'
+import { errorMessage } from '../../base/error-details.js'
 import type { Node, NodeCommand, NodeEvent } from '../../cluster/node.js'
-import { snapshotOf } from '../../cluster/node-snapshot.js'
+import { serializeNode } from '../../cluster/node-snapshot.js'
 import { monotonic, wallTime } from '../system/clock.js'
 import { logMessage, type Log } from '../events/log.js'
-import { release } from '../system/release.js'
-import { isSpecial, RecordingFiles } from './files.js'
+import { getVersion } from '../system/release.js'
+import { isSpecialFile, RecordingFiles } from './files.js'
 import {
-  endBytes,
-  frameBytes,
+  encodeEndFrame,
+  encodeStepFrame,
   HASH_BYTES,
-  hashText,
+  formatTraceHash,
   TraceHash,
-  type SegmentHead,
+  type SegmentHeader,
 } from './segment.js'
-import { failedBy, outcomeOf, TraceWriter, type Failed, type Input } from './trace.js'
+import { toStepFailure, toStepOutcome, TraceWriter, type StepFailure, type Input } from './trace.js'
 
 export interface RecorderOptions {
   readonly node: Node
-  readonly files: Pick<RecordingFiles, 'first' | 'segment' | 'append' | 'close' | 'closeNow'>
+  readonly files: Pick<
+    RecordingFiles,
+    'firstSegmentNumber' | 'startSegment' | 'append' | 'close' | 'closeSync'
+  >
   readonly hostId: string
   readonly name: string
   /** A new segment starts when the current one exceeds this size. */
@@ -37,20 +40,20 @@ export interface RecorderOptions {
 }
 
 /** Delay from the first pending step until encoding starts. */
-const REST = 100
+const ENCODE_DELAY_MS = 100
 /**
  * About a millisecond of work. Each tick also encodes twice the number of steps added since the
  * previous one.
  */
-const BATCH = 32
-const WAITING_MAX = 50_000
+const STEPS_PER_TICK = 32
+const MAX_PENDING_STEPS = 50_000
 
 type Effects = readonly Effect<NodeEvent>[]
 
-interface Waiting {
+interface PendingStep {
   readonly now: Millis
   readonly input: Input<NodeCommand>
-  readonly result: Effects | Failed
+  readonly result: Effects | StepFailure
 }
 
 export class Recorder implements Machine<NodeCommand, NodeEvent> {
@@ -60,43 +63,47 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   private readonly node: Node
   private writer = new TraceWriter<NodeCommand>()
   private hash = new TraceHash(new Uint8Array(HASH_BYTES))
-  private number: number
+  private segmentNumber: number
   private segmentSize = 0
   /** The size at which the current segment ends. */
-  private segmentEnd = 0
-  /** Bounded by `WAITING_MAX`. */
-  private waiting: Waiting[] = []
+  private segmentLimit = 0
+  /** Bounded by `MAX_PENDING_STEPS`. */
+  private pending: PendingStep[] = []
   private timer: NodeJS.Timeout | undefined
   private stopped = false
 
   constructor(options: RecorderOptions) {
     this.options = options
     this.node = options.node
-    this.number = options.files.first
-    this.attempt(() => this.begin(new Uint8Array(HASH_BYTES)))
-    process.once('exit', this.last)
+    this.segmentNumber = options.files.firstSegmentNumber
+    this.runOrStop(() => this.beginSegment(new Uint8Array(HASH_BYTES)))
+    process.once('exit', this.onProcessExit)
   }
 
   receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
     const step = (): Effects => this.node.receive(from, bytes, via, now)
-    return this.keep({ kind: 'receive', from, bytes, via }, now, step)
+    return this.runAndRecord({ kind: 'receive', from, bytes, via }, now, step)
   }
 
   command(command: NodeCommand, now: Millis): Effects {
     const step = (): Effects => this.node.command(command, now)
-    return this.keep({ kind: 'command', command: withOwnBytes(command) }, now, step)
+    return this.runAndRecord({ kind: 'command', command: copyCommandBytes(command) }, now, step)
   }
 
   stored(ticket: Ticket, ok: boolean, now: Millis): Effects {
-    return this.keep({ kind: 'stored', ticket, ok }, now, () => this.node.stored(ticket, ok, now))
+    return this.runAndRecord({ kind: 'stored', ticket, ok }, now, () =>
+      this.node.stored(ticket, ok, now),
+    )
   }
 
-  closed(peer: Address, why: Ending, now: Millis): Effects {
-    return this.keep({ kind: 'closed', peer, why }, now, () => this.node.closed(peer, why, now))
+  closed(peer: Address, why: StreamCloseReason, now: Millis): Effects {
+    return this.runAndRecord({ kind: 'closed', peer, why }, now, () =>
+      this.node.closed(peer, why, now),
+    )
   }
 
   wake(now: Millis): Effects {
-    return this.keep({ kind: 'wake' }, now, () => this.node.wake(now))
+    return this.runAndRecord({ kind: 'wake' }, now, () => this.node.wake(now))
   }
 
   get wakeAt(): Millis {
@@ -105,12 +112,12 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
 
   /** The trace hash as of the last step encoded. */
   get traceHash(): string {
-    return hashText(this.hash.bytes())
+    return formatTraceHash(this.hash.bytes())
   }
 
   /** Writes all pending steps and the end marker. */
   async close(): Promise<void> {
-    process.off('exit', this.last)
+    process.off('exit', this.onProcessExit)
     this.finish()
     await this.options.files.close()
   }
@@ -119,21 +126,21 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   stop(why: string): void {
     if (this.stopped) return
     this.stopped = true
-    this.waiting = []
+    this.pending = []
     clearTimeout(this.timer)
     this.options.onStopped(why)
   }
 
   /** The synchronous equivalent of `close`. */
-  private readonly last = (): void => {
+  private readonly onProcessExit = (): void => {
     this.finish()
-    this.options.files.closeNow()
+    this.options.files.closeSync()
   }
 
   private finish(): void {
-    this.attempt(() => {
-      this.encode(Infinity)
-      this.options.files.append(endBytes(this.hash.bytes()))
+    this.runOrStop(() => {
+      this.encodeSteps(Infinity)
+      this.options.files.append(encodeEndFrame(this.hash.bytes()))
     })
     this.stopped = true
     clearTimeout(this.timer)
@@ -142,57 +149,58 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   /**
    * Stops recording if `work` throws. Snapshots throw for unknown types and for oversized state.
    */
-  private attempt(work: () => void): void {
+  private runOrStop(work: () => void): void {
     try {
       if (!this.stopped) work()
     } catch (error) {
-      this.stop(errorText(error))
+      this.stop(errorMessage(error))
     }
   }
 
-  private keep(input: Input<NodeCommand>, now: Millis, step: () => Effects): Effects {
+  private runAndRecord(input: Input<NodeCommand>, now: Millis, step: () => Effects): Effects {
     if (this.stopped) return step()
     try {
       const result = step()
-      this.remember({ now, input, result })
+      this.enqueueStep({ now, input, result })
       return result
     } catch (error) {
-      this.remember({ now, input, result: failedBy(error) })
+      this.enqueueStep({ now, input, result: toStepFailure(error) })
       throw error
     }
   }
 
-  private remember(step: Waiting): void {
-    this.waiting.push(step)
-    if (this.waiting.length > WAITING_MAX) return this.stop('the process is too busy')
-    this.timer ??= this.later(REST, () => this.work(BATCH))
+  private enqueueStep(step: PendingStep): void {
+    this.pending.push(step)
+    if (this.pending.length > MAX_PENDING_STEPS) return this.stop('the process is too busy')
+    this.timer ??= this.schedule(ENCODE_DELAY_MS, () => this.encodeInBatches(STEPS_PER_TICK))
   }
 
-  private later(pause: Millis, work: () => void): NodeJS.Timeout {
-    return setTimeout(() => this.attempt(work), pause).unref()
+  private schedule(pause: Millis, work: () => void): NodeJS.Timeout {
+    return setTimeout(() => this.runOrStop(work), pause).unref()
   }
 
   /**
    * Each tick shrinks the backlog however busy the agent is, because a segment can end only when no
    * step is pending.
    */
-  private work(most: number): void {
-    this.encode(most)
-    const left = this.waiting.length
-    const goOn = (): void => this.work(BATCH + 2 * (this.waiting.length - left))
-    this.timer = left > 0 ? this.later(0, goOn) : undefined
-    if (this.timer === undefined && this.segmentSize >= this.segmentEnd) this.turn()
+  private encodeInBatches(maxSteps: number): void {
+    this.encodeSteps(maxSteps)
+    const left = this.pending.length
+    const encodeNextBatch = (): void =>
+      this.encodeInBatches(STEPS_PER_TICK + 2 * (this.pending.length - left))
+    this.timer = left > 0 ? this.schedule(0, encodeNextBatch) : undefined
+    if (this.timer === undefined && this.segmentSize >= this.segmentLimit) this.rotateSegment()
   }
 
-  private encode(most: number): void {
-    const batch = this.waiting.splice(0, most)
+  private encodeSteps(maxSteps: number): void {
+    const batch = this.pending.splice(0, maxSteps)
     const frames: Uint8Array[] = []
     for (const { now, input, result } of batch) {
-      const bytes = this.writer.write({ now, input, outcome: outcomeOf(result) })
+      const bytes = this.writer.write({ now, input, outcome: toStepOutcome(result) })
       if (bytes === undefined) throw new RangeError('a step is too large to record')
       this.hash.add(bytes)
       this.steps++
-      frames.push(frameBytes(bytes))
+      frames.push(encodeStepFrame(bytes))
     }
     if (frames.length === 0) return
     const all = Buffer.concat(frames)
@@ -201,44 +209,44 @@ export class Recorder implements Machine<NodeCommand, NodeEvent> {
   }
 
   /** Requires that no step is pending, so that the snapshot matches the last encoded step. */
-  private turn(): void {
+  private rotateSegment(): void {
     const hash = this.hash.bytes()
-    this.options.files.append(endBytes(hash))
-    this.number++
-    this.begin(hash)
+    this.options.files.append(encodeEndFrame(hash))
+    this.segmentNumber++
+    this.beginSegment(hash)
   }
 
-  private begin(hash: Uint8Array): void {
+  private beginSegment(hash: Uint8Array): void {
     const { hostId, name, wall, now, files } = this.options
-    const { number, steps } = this
-    const head: SegmentHead = {
-      release: release(),
+    const { segmentNumber, steps } = this
+    const header: SegmentHeader = {
+      release: getVersion(),
       hostId,
       name,
-      number,
+      number: segmentNumber,
       steps,
       wall: wall(),
       now: now(),
       hash,
     }
-    const snapshot = snapshotOf(this.node)
+    const snapshot = serializeNode(this.node)
     this.writer = new TraceWriter()
     this.hash = new TraceHash(hash)
     this.segmentSize = snapshot.length
     // Leave at least as much space for steps as the snapshot takes. Otherwise a large snapshot
     // would end every segment at its first step.
-    this.segmentEnd = Math.max(this.options.segmentBytes, 2 * snapshot.length)
-    files.segment(head, snapshot)
+    this.segmentLimit = Math.max(this.options.segmentBytes, 2 * snapshot.length)
+    files.startSegment(header, snapshot)
   }
 }
 
 /** The application may reuse the buffer before the step is encoded. */
-function withOwnBytes(command: NodeCommand): NodeCommand {
+function copyCommandBytes(command: NodeCommand): NodeCommand {
   if (command.kind !== 'publish' || !(command.value instanceof Uint8Array)) return command
   return { ...command, value: new Uint8Array(command.value) }
 }
 
-export interface Opening {
+export interface OpenRecorderOptions {
   readonly path: string
   /** The segment size in bytes and, below, the number of segments to keep. */
   readonly size: number
@@ -252,9 +260,9 @@ export interface Opening {
  *
  * @throws {OperatorError} if the recording cannot be written
  */
-export async function openRecorder(opening: Opening): Promise<Recorder | undefined> {
-  const { path, size, keep, self, log } = opening
-  if (await isSpecial(path)) {
+export async function openRecorder(options: OpenRecorderOptions): Promise<Recorder | undefined> {
+  const { path, size, keep, self, log } = options
+  if (await isSpecialFile(path)) {
     const next = msg`Set ${setting('record')} to another file, or remove it.`
     logMessage(log, 'warn', msg`Recording is disabled: ${path} is not a regular file. ${next}`)
     return undefined

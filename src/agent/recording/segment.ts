@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { Reader, Writer } from '../../base/bytes.js'
-import { as, raw, struct, text, varint, type Infer } from '../../base/codec.js'
+import { mapCodec, raw, struct, text, varint, type Infer } from '../../base/codec.js'
 import type { Millis } from '../../base/machine.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 
@@ -14,15 +14,15 @@ import { encodeUtf8 } from '../../base/utf8.js'
 export const MAGIC = encodeUtf8('murmur recording\n')
 
 /** Incremented if older versions could not read the new format. */
-export const FORMAT = 1
+export const FORMAT_VERSION = 1
 
 export const HASH_BYTES = 32
-const HEAD_MAX = 4096
+const MAX_HEADER_BYTES = 4096
 
 /** A snapshot is buffered in memory until it is written, so a larger one stops the recording. */
-export const SNAPSHOT_BYTES = 16 * 1024 * 1024
+export const MAX_SNAPSHOT_BYTES = 16 * 1024 * 1024
 
-const Head = struct({
+const HeaderCodec = struct({
   /** The version that wrote the segment. Replay is deterministic only with the same version. */
   release: text(255),
   hostId: text(255),
@@ -32,43 +32,43 @@ const Head = struct({
   /** Steps recorded before this segment. */
   steps: varint,
   /** The segment's start in epoch milliseconds and, below, on the machine's clock. */
-  wall: as(varint, Math.round, (held) => held),
-  now: as(
+  wall: mapCodec(varint, Math.round, (stored) => stored),
+  now: mapCodec(
     varint,
     (now: Millis) => Math.round(now * 1000),
-    (held) => held / 1000,
+    (stored) => stored / 1000,
   ),
   /** The trace hash of all earlier segments. */
   hash: raw(HASH_BYTES),
 })
-export type SegmentHead = Infer<typeof Head>
+export type SegmentHeader = Infer<typeof HeaderCodec>
 
 /** @param packed the deflated snapshot */
-export function headBytes(head: SegmentHead, packed: Uint8Array): Uint8Array {
-  const out = new Writer(HEAD_MAX)
+export function encodeSegmentHeader(head: SegmentHeader, packed: Uint8Array): Uint8Array {
+  const out = new Writer(MAX_HEADER_BYTES)
   out.raw(MAGIC)
-  out.varint(FORMAT)
-  Head.write(out, head)
+  out.varint(FORMAT_VERSION)
+  HeaderCodec.write(out, head)
   out.varint(packed.length)
   const first = out.take()
-  return sealed(Buffer.concat([first, packed]))
+  return appendChecksum(Buffer.concat([first, packed]))
 }
 
-export function frameBytes(step: Uint8Array): Uint8Array {
+export function encodeStepFrame(step: Uint8Array): Uint8Array {
   const out = new Writer(8)
   out.varint(step.length)
-  return sealed(Buffer.concat([out.take(), step]))
+  return appendChecksum(Buffer.concat([out.take(), step]))
 }
 
-export function endBytes(hash: Uint8Array): Uint8Array {
-  return sealed(Buffer.concat([Uint8Array.of(0), hash]))
+export function encodeEndFrame(hash: Uint8Array): Uint8Array {
+  return appendChecksum(Buffer.concat([Uint8Array.of(0), hash]))
 }
 
 /** Appends a CRC-32. */
-function sealed(bytes: Uint8Array): Uint8Array {
-  const sum = Buffer.alloc(4)
-  sum.writeUInt32BE(crc32(bytes))
-  return Buffer.concat([bytes, sum])
+function appendChecksum(bytes: Uint8Array): Uint8Array {
+  const checksum = Buffer.alloc(4)
+  checksum.writeUInt32BE(crc32(bytes))
+  return Buffer.concat([bytes, checksum])
 }
 
 /** SHA-256 over all steps since the start of the agent, carried from segment to segment. */
@@ -91,11 +91,11 @@ export class TraceHash {
 }
 
 /** Returns the first 16 hexadecimal digits, for display. */
-export function hashText(hash: Uint8Array): string {
+export function formatTraceHash(hash: Uint8Array): string {
   return Buffer.from(hash).toString('hex').slice(0, 16)
 }
 
-export type SegmentPiece =
+export type SegmentFrame =
   | { readonly kind: 'step'; readonly bytes: Uint8Array }
   | { readonly kind: 'end'; readonly hash: Uint8Array }
   /** The file ends here or within a frame, as after a crash. */
@@ -115,42 +115,42 @@ export class SegmentReader {
    * @param offset the position after the magic bytes and format number, which the caller has
    *   checked
    */
-  head(
+  readHeader(
     offset: number,
-  ): { readonly head: SegmentHead; readonly packed: Uint8Array } | 'cut' | 'damaged' {
+  ): { readonly head: SegmentHeader; readonly packed: Uint8Array } | 'cut' | 'damaged' {
     const from = new Reader(this.bytes.subarray(offset))
-    const head = Head.read(from)
+    const head = HeaderCodec.read(from)
     const size = from.varint()
     const start = this.bytes.length - from.left
-    if (from.failed) return this.bytes.length < HEAD_MAX ? 'cut' : 'damaged'
+    if (from.failed) return this.bytes.length < MAX_HEADER_BYTES ? 'cut' : 'damaged'
     if (size + 4 > from.left) return 'cut'
-    if (!this.isSealed(0, start + size)) return 'damaged'
+    if (!this.hasValidChecksum(0, start + size)) return 'damaged'
     this.offset = start + size + 4
     return { head, packed: this.bytes.subarray(start, start + size) }
   }
 
-  next(): SegmentPiece {
+  next(): SegmentFrame {
     const from = new Reader(this.bytes.subarray(this.offset))
     const size = from.varint()
     const start = this.bytes.length - from.left
     const end = start + (size === 0 ? HASH_BYTES : size)
     if (from.failed) return { kind: this.bytes.length - this.offset < 8 ? 'cut' : 'damaged' }
-    if (end + 4 > this.bytes.length) return { kind: this.hasEnd() ? 'damaged' : 'cut' }
+    if (end + 4 > this.bytes.length) return { kind: this.hasEndFrame() ? 'damaged' : 'cut' }
     const content = this.bytes.subarray(start, end)
-    const sealed = this.isSealed(this.offset, end)
+    const isValid = this.hasValidChecksum(this.offset, end)
     this.offset = end + 4
-    if (!sealed) return { kind: this.isEmptyFrom(this.offset - 1) ? 'cut' : 'damaged' }
+    if (!isValid) return { kind: this.isZeroFrom(this.offset - 1) ? 'cut' : 'damaged' }
     if (size > 0) return { kind: 'step', bytes: content }
     return this.offset < this.bytes.length ? { kind: 'damaged' } : { kind: 'end', hash: content }
   }
 
-  private isSealed(from: number, to: number): boolean {
-    const sum = new Reader(this.bytes.subarray(to, to + 4)).u32()
-    return crc32(this.bytes.subarray(from, to)) === sum
+  private hasValidChecksum(from: number, to: number): boolean {
+    const checksum = new Reader(this.bytes.subarray(to, to + 4)).u32()
+    return crc32(this.bytes.subarray(from, to)) === checksum
   }
 
   /** A machine crash can leave zeros in place of unwritten data. */
-  private isEmptyFrom(offset: number): boolean {
+  private isZeroFrom(offset: number): boolean {
     return this.bytes.subarray(offset).every((byte) => byte === 0)
   }
 
@@ -158,9 +158,9 @@ export class SegmentReader {
    * If the file ends with a valid end frame, an overlong frame length means corruption, not
    * truncation.
    */
-  private hasEnd(): boolean {
+  private hasEndFrame(): boolean {
     const end = this.bytes.length - 4
     const start = end - HASH_BYTES - 1
-    return this.bytes[start] === 0 && this.isSealed(start, end)
+    return this.bytes[start] === 0 && this.hasValidChecksum(start, end)
   }
 }

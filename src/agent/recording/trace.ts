@@ -4,10 +4,17 @@
  */
 import { crc32 } from 'node:zlib'
 import { Reader, Writer } from '../../base/bytes.js'
-import type { Address, Channel, Effect, Ending, Millis, Ticket } from '../../base/machine.js'
-import { revive } from '../../base/revival.js'
-import { snapshot } from '../../base/snapshot.js'
-import { errorText } from '../../base/thrown.js'
+import type {
+  Address,
+  Channel,
+  Effect,
+  StreamCloseReason,
+  Millis,
+  Ticket,
+} from '../../base/machine.js'
+import { readSnapshot } from '../../base/snapshot-reader.js'
+import { writeSnapshot } from '../../base/snapshot.js'
+import { errorMessage } from '../../base/error-details.js'
 
 /** One input to the state machine. */
 export type Input<Command> =
@@ -19,11 +26,11 @@ export type Input<Command> =
     }
   | { readonly kind: 'command'; readonly command: Command }
   | { readonly kind: 'stored'; readonly ticket: Ticket; readonly ok: boolean }
-  | { readonly kind: 'closed'; readonly peer: Address; readonly why: Ending }
+  | { readonly kind: 'closed'; readonly peer: Address; readonly why: StreamCloseReason }
   | { readonly kind: 'wake' }
 
 /** Identifies an effect without storing its content. */
-export interface Print {
+export interface EffectFingerprint {
   readonly kind: Effect<unknown>['kind']
   /** An address, a key, or the kind of an event. */
   readonly name: string
@@ -32,8 +39,10 @@ export interface Print {
 }
 
 /** The step threw, which stopped the machine and its agent. */
-export type Failed = Readonly<{ kind: 'failed'; why: string }>
-export type StepOutcome = Readonly<{ kind: 'effects'; prints: readonly Print[] }> | Failed
+export type StepFailure = Readonly<{ kind: 'failed'; why: string }>
+export type StepOutcome =
+  | Readonly<{ kind: 'effects'; prints: readonly EffectFingerprint[] }>
+  | StepFailure
 
 export interface Trace<Command> {
   readonly now: Millis
@@ -42,10 +51,10 @@ export interface Trace<Command> {
 }
 
 /** Enough for a maximum-size TCP frame and its outcome. */
-const STEP_MAX = 2 * 1024 * 1024
-const WORDS_MAX = 4096
+const MAX_STEP_BYTES = 2 * 1024 * 1024
+const MAX_FAILURE_BYTES = 4096
 
-const INPUTS = [
+const INPUT_CODES = [
   'datagram',
   'frame',
   'command',
@@ -56,32 +65,34 @@ const INPUTS = [
   'wake',
   'ended',
 ] as const
-const EFFECTS = ['send', 'stream', 'persist', 'event'] as const
+const EFFECT_CODES = ['send', 'stream', 'persist', 'event'] as const
 /**
  * Set if the time is stored as a double, because it is not a whole number of microseconds after the
  * previous one.
  */
-const ODD_TIME = 0x80
+const ABSOLUTE_TIME_FLAG = 0x80
 
-export function failedBy(thrown: unknown): Failed {
-  return { kind: 'failed', why: errorText(thrown).slice(0, 1000) }
+export function toStepFailure(thrown: unknown): StepFailure {
+  return { kind: 'failed', why: errorMessage(thrown).slice(0, 1000) }
 }
 
-export function outcomeOf(result: readonly Effect<{ kind: string }>[] | Failed): StepOutcome {
-  return 'why' in result ? result : { kind: 'effects', prints: result.map(printOf) }
+export function toStepOutcome(
+  result: readonly Effect<{ kind: string }>[] | StepFailure,
+): StepOutcome {
+  return 'why' in result ? result : { kind: 'effects', prints: result.map(fingerprintEffect) }
 }
 
-export function printOf(effect: Effect<{ readonly kind: string }>): Print {
+export function fingerprintEffect(effect: Effect<{ readonly kind: string }>): EffectFingerprint {
   switch (effect.kind) {
     case 'send':
     case 'stream':
       return { kind: effect.kind, name: effect.to, sum: crc32(effect.bytes) }
     case 'persist': {
       const { ticket, key, bytes } = effect
-      return { kind: 'persist', name: key, sum: crc32(snapshot([ticket, bytes])) }
+      return { kind: 'persist', name: key, sum: crc32(writeSnapshot([ticket, bytes])) }
     }
     case 'event':
-      return { kind: 'event', name: effect.event.kind, sum: crc32(snapshot(effect.event)) }
+      return { kind: 'event', name: effect.event.kind, sum: crc32(writeSnapshot(effect.event)) }
   }
 }
 
@@ -90,29 +101,31 @@ export function printOf(effect: Effect<{ readonly kind: string }>): Print {
  * earlier steps.
  */
 export class TraceWriter<Command> {
-  private readonly out = new Writer(STEP_MAX)
-  private readonly names = new Names()
-  private readonly clock = new Clock()
+  private readonly out = new Writer(MAX_STEP_BYTES)
+  private readonly names = new StringTable()
+  private readonly clock = new DeltaClock()
 
   /** Returns undefined if the step exceeds the size limit. */
   write({ now, input, outcome }: Trace<Command>): Uint8Array | undefined {
     const out = this.out.reset()
-    const delta = this.clock.delta(now)
-    out.u8(INPUTS.indexOf(codeOf(input)) | (delta === undefined ? ODD_TIME : 0))
+    const delta = this.clock.encodeDelta(now)
+    out.u8(
+      INPUT_CODES.indexOf(getInputCode(input)) | (delta === undefined ? ABSOLUTE_TIME_FLAG : 0),
+    )
     if (delta === undefined) writeDouble(out, now)
     else out.varint(delta)
-    this.input(input)
-    this.outcome(outcome)
+    this.writeInput(input)
+    this.writeOutcome(outcome)
     return out.full ? undefined : out.take()
   }
 
-  private input(input: Input<Command>): void {
+  private writeInput(input: Input<Command>): void {
     switch (input.kind) {
       case 'receive':
         this.names.write(this.out, input.from)
         return this.out.blob(input.bytes)
       case 'command':
-        return this.out.blob(snapshot(input.command))
+        return this.out.blob(writeSnapshot(input.command))
       case 'stored':
         return this.out.varint(input.ticket)
       case 'closed':
@@ -122,7 +135,7 @@ export class TraceWriter<Command> {
     }
   }
 
-  private outcome(outcome: StepOutcome): void {
+  private writeOutcome(outcome: StepOutcome): void {
     if (outcome.kind === 'failed') {
       this.out.varint(0)
       this.out.text(outcome.why)
@@ -130,7 +143,7 @@ export class TraceWriter<Command> {
     }
     this.out.varint(outcome.prints.length + 1)
     for (const { kind, name, sum } of outcome.prints) {
-      this.out.u8(EFFECTS.indexOf(kind))
+      this.out.u8(EFFECT_CODES.indexOf(kind))
       this.names.write(this.out, name)
       this.out.u32(sum)
     }
@@ -139,8 +152,8 @@ export class TraceWriter<Command> {
 
 /** Decodes the steps of one segment in order. `read` returns undefined for a malformed step. */
 export class TraceReader<Command> {
-  private readonly names = new Names()
-  private readonly clock = new Clock()
+  private readonly names = new StringTable()
+  private readonly clock = new DeltaClock()
   private readonly isCommand: (value: unknown) => value is Command
 
   constructor(isCommand: (value: unknown) => value is Command) {
@@ -148,39 +161,39 @@ export class TraceReader<Command> {
   }
 
   read(bytes: Uint8Array): Trace<Command> | undefined {
-    const from = new Reader(bytes)
-    const first = from.u8()
-    const odd = (first & ODD_TIME) !== 0
-    const now = odd ? readDouble(from) : this.clock.after(from.varint())
-    const input = this.input(from, INPUTS[first & ~ODD_TIME])
-    const outcome = this.outcome(from)
-    if (from.failed || from.left > 0 || input === undefined) return undefined
+    const reader = new Reader(bytes)
+    const first = reader.u8()
+    const isAbsoluteTime = (first & ABSOLUTE_TIME_FLAG) !== 0
+    const now = isAbsoluteTime ? readDouble(reader) : this.clock.applyDelta(reader.varint())
+    const input = this.readInput(reader, INPUT_CODES[first & ~ABSOLUTE_TIME_FLAG])
+    const outcome = this.readOutcome(reader)
+    if (reader.failed || reader.left > 0 || input === undefined) return undefined
     return { now, input, outcome }
   }
 
-  private input(
-    from: Reader,
-    code: (typeof INPUTS)[number] | undefined,
+  private readInput(
+    reader: Reader,
+    code: (typeof INPUT_CODES)[number] | undefined,
   ): Input<Command> | undefined {
     switch (code) {
       case 'datagram':
       case 'frame': {
-        const sender = this.names.read(from)
+        const sender = this.names.read(reader)
         const via = code === 'frame' ? 'stream' : 'datagram'
-        return { kind: 'receive', from: sender, bytes: from.blob(STEP_MAX), via }
+        return { kind: 'receive', from: sender, bytes: reader.blob(MAX_STEP_BYTES), via }
       }
       case 'command': {
-        const revived = revive(from.blob(STEP_MAX))
+        const revived = readSnapshot(reader.blob(MAX_STEP_BYTES))
         const command = revived.kind === 'revived' ? revived.root : undefined
         return this.isCommand(command) ? { kind: 'command', command } : undefined
       }
       case 'stored':
       case 'failed':
-        return { kind: 'stored', ticket: from.varint(), ok: code === 'stored' }
+        return { kind: 'stored', ticket: reader.varint(), ok: code === 'stored' }
       case 'refused':
       case 'lost':
       case 'ended':
-        return { kind: 'closed', peer: this.names.read(from), why: code }
+        return { kind: 'closed', peer: this.names.read(reader), why: code }
       case 'wake':
         return { kind: 'wake' }
       case undefined:
@@ -188,20 +201,20 @@ export class TraceReader<Command> {
     }
   }
 
-  private outcome(from: Reader): StepOutcome {
-    const count = from.varint()
-    if (count === 0) return { kind: 'failed', why: from.text(WORDS_MAX) }
-    const prints: Print[] = []
-    for (let i = 1; i < count && !from.failed; i++) {
-      const kind = EFFECTS[from.u8()]
-      if (kind === undefined) from.fail()
-      prints.push({ kind: kind ?? 'send', name: this.names.read(from), sum: from.u32() })
+  private readOutcome(reader: Reader): StepOutcome {
+    const count = reader.varint()
+    if (count === 0) return { kind: 'failed', why: reader.text(MAX_FAILURE_BYTES) }
+    const prints: EffectFingerprint[] = []
+    for (let i = 1; i < count && !reader.failed; i++) {
+      const kind = EFFECT_CODES[reader.u8()]
+      if (kind === undefined) reader.fail()
+      prints.push({ kind: kind ?? 'send', name: this.names.read(reader), sum: reader.u32() })
     }
     return { kind: 'effects', prints }
   }
 }
 
-function codeOf(input: Input<unknown>): (typeof INPUTS)[number] {
+function getInputCode(input: Input<unknown>): (typeof INPUT_CODES)[number] {
   switch (input.kind) {
     case 'receive':
       return input.via === 'stream' ? 'frame' : 'datagram'
@@ -216,11 +229,11 @@ function codeOf(input: Input<unknown>): (typeof INPUTS)[number] {
 }
 
 /** Delta-encodes times in whole microseconds, the resolution of the agent's clock. */
-class Clock {
+class DeltaClock {
   private last = 0
 
   /** Returns undefined if the time cannot be expressed as a delta. */
-  delta(now: Millis): number | undefined {
+  encodeDelta(now: Millis): number | undefined {
     const micros = Math.round(now * 1000)
     const delta = micros - this.last
     if (micros / 1000 !== now || delta < 0 || !Number.isSafeInteger(delta)) return undefined
@@ -228,7 +241,7 @@ class Clock {
     return delta
   }
 
-  after(delta: number): Millis {
+  applyDelta(delta: number): Millis {
     this.last += delta
     return this.last / 1000
   }
@@ -241,54 +254,54 @@ function writeDouble(out: Writer, value: number): void {
   out.u32(double.getUint32(4))
 }
 
-function readDouble(from: Reader): number {
+function readDouble(reader: Reader): number {
   const double = new DataView(new ArrayBuffer(8))
-  double.setUint32(0, from.u32())
-  double.setUint32(4, from.u32())
+  double.setUint32(0, reader.u32())
+  double.setUint32(4, reader.u32())
   return double.getFloat64(0)
 }
 
 /** A limit is needed because packets can come from any number of addresses. */
-const NAMES_MAX = 4096
-const WORD_MAX = 1024
+const MAX_INTERNED_STRINGS = 4096
+const MAX_STRING_BYTES = 1024
 
 /** Precedes a string that is written in full. */
-const IN_FULL = 0
+const LITERAL_MARKER = 0
 
 /**
  * Interns repeated strings: each is written in full once, then by index. Writer and reader build
  * the same table, so it is not stored.
  */
-class Names {
-  /** Bounded by `NAMES_MAX`. */
-  private readonly words: string[] = []
-  /** Bounded by `NAMES_MAX`. */
-  private readonly numbers = new Map<string, number>()
+class StringTable {
+  /** Bounded by `MAX_INTERNED_STRINGS`. */
+  private readonly strings: string[] = []
+  /** Bounded by `MAX_INTERNED_STRINGS`. */
+  private readonly indexes = new Map<string, number>()
 
-  write(out: Writer, word: string): void {
-    const number = this.numbers.get(word)
+  write(out: Writer, text: string): void {
+    const number = this.indexes.get(text)
     if (number !== undefined) return out.varint(number + 1)
-    out.varint(IN_FULL)
-    out.text(word)
-    this.remember(word)
+    out.varint(LITERAL_MARKER)
+    out.text(text)
+    this.intern(text)
   }
 
-  read(from: Reader): string {
-    const number = from.varint()
-    if (number !== IN_FULL) return this.words[number - 1] ?? unknown(from)
-    const word = from.text(WORD_MAX)
-    this.remember(word)
-    return word
+  read(reader: Reader): string {
+    const number = reader.varint()
+    if (number !== LITERAL_MARKER) return this.strings[number - 1] ?? failRead(reader)
+    const text = reader.text(MAX_STRING_BYTES)
+    this.intern(text)
+    return text
   }
 
-  private remember(word: string): void {
-    if (this.words.length >= NAMES_MAX) return
-    this.numbers.set(word, this.words.length)
-    this.words.push(word)
+  private intern(text: string): void {
+    if (this.strings.length >= MAX_INTERNED_STRINGS) return
+    this.indexes.set(text, this.strings.length)
+    this.strings.push(text)
   }
 }
 
-function unknown(from: Reader): string {
-  from.fail()
+function failRead(reader: Reader): string {
+  reader.fail()
   return ''
 }

@@ -4,20 +4,20 @@
  * cluster busy.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
-import type { ServiceState } from '../../cluster/reports/service-facts.js'
+import type { ServiceState } from '../../cluster/reports/service-metadata.js'
 
 /**
  * How long a service must stay healthy before it is up, indexed by its recent outages. The first
  * two are free, since they may be restarts.
  */
-const PAUSES: readonly Millis[] = [0, 0, 0, 1000, 2000, 4000, 8000, 15_000, 30_000, 60_000]
+const FLAP_DELAYS_MS: readonly Millis[] = [0, 0, 0, 1000, 2000, 4000, 8000, 15_000, 30_000, 60_000]
 /** One outage is forgotten per this period. */
-const FORGOTTEN: Millis = 60_000
+const FAILURE_DECAY_MS: Millis = 60_000
 
 /** Consecutive failures before a passing check counts as failed. A single one is often spurious. */
-const FAILURES = 2
+const FAILURE_THRESHOLD = 2
 
-export interface ServiceStanding {
+export interface ServiceStatus {
   readonly state: Exclude<ServiceState, 'down'>
   /** Why the service is not up, or '' if it is. */
   readonly words: string
@@ -27,111 +27,115 @@ export interface ServiceStanding {
 export type CheckKind = 'http' | 'command' | 'own'
 
 /** The state of one check since the service's process started. */
-interface Checked {
+interface CheckState {
   readonly passed: boolean
   /** Consecutive failures. */
   readonly failures: number
-  readonly words: string
+  readonly output: string
 }
 
 export class ServiceHealth {
   /** Checks that must pass before the service is up. Bounded: one per kind. */
-  private readonly needed: readonly CheckKind[]
+  private readonly requiredChecks: readonly CheckKind[]
   /** Bounded: one per kind. */
-  private readonly checks = new Map<CheckKind, Checked>()
+  private readonly checks = new Map<CheckKind, CheckState>()
   /** Undefined until the port has been checked. */
   private isOpen: boolean | undefined
-  private portWords = 'not checked yet'
+  private portMessage = 'not checked yet'
   private draining = false
-  private wasWell = false
+  private wasHealthy = false
   private wasUp = false
   /** The earliest time at which the service may be reported as up. */
   private upFrom: Millis = NEVER
-  private ends = 0
-  private endedAt: Millis = 0
+  private recentOutages = 0
+  private lastOutageAt: Millis = 0
 
-  constructor(needed: readonly CheckKind[]) {
-    this.needed = needed
+  constructor(requiredChecks: readonly CheckKind[]) {
+    this.requiredChecks = requiredChecks
   }
 
   /**
    * Records whether the service's port is open.
    * @param words the reason if it is not
    */
-  port(isOpen: boolean, words: string, now: Millis): void {
+  setPortState(isOpen: boolean, words: string, now: Millis): void {
     // A new process is listening, to which the earlier drain does not apply.
     if (isOpen && this.isOpen === false) this.draining = false
     if (!isOpen) this.checks.clear()
     this.isOpen = isOpen
-    this.portWords = words
-    this.weigh(now)
+    this.portMessage = words
+    this.updateFlapDamping(now)
   }
 
   /**
    * Another process has taken over the port without a gap, so the previous check results no longer
    * apply.
    */
-  restarted(now: Millis): void {
+  handleRestart(now: Millis): void {
     this.draining = false
     this.checks.delete('http')
     this.checks.delete('command')
     // Keep a passing self-report, which may already be from the new process.
     if (this.checks.get('own')?.passed === false) this.checks.delete('own')
-    this.weigh(now)
+    this.updateFlapDamping(now)
   }
 
   /** Records a check result. The service's own reports take effect without a threshold. */
-  checked(kind: CheckKind, ok: boolean, words: string, now: Millis): void {
+  recordCheck(kind: CheckKind, ok: boolean, words: string, now: Millis): void {
     const before = this.checks.get(kind)
     const failures = ok ? 0 : (before?.failures ?? 0) + 1
-    const isFailure = !ok && (kind === 'own' || failures >= FAILURES || before?.passed !== true)
-    this.checks.set(kind, { passed: !isFailure, failures, words })
-    this.weigh(now)
+    const isFailure =
+      !ok && (kind === 'own' || failures >= FAILURE_THRESHOLD || before?.passed !== true)
+    this.checks.set(kind, { passed: !isFailure, failures, output: words })
+    this.updateFlapDamping(now)
   }
 
   /** A draining service gets no requests until it is resumed or restarted. */
-  drain(isDraining: boolean): void {
+  setDraining(isDraining: boolean): void {
     this.draining = isDraining
   }
 
   /** Whether the service is draining and its port has not closed since. */
-  get drains(): boolean {
+  get isDraining(): boolean {
     return this.draining && this.isOpen !== false
   }
 
-  standing(now: Millis): ServiceStanding {
+  getStatus(now: Millis): ServiceStatus {
     if (this.draining) return { state: 'draining', words: '' }
-    const { isWell } = this
-    if (isWell && now >= this.upFrom) {
+    const { isHealthy } = this
+    if (isHealthy && now >= this.upFrom) {
       this.wasUp = true
       return { state: 'up', words: '' }
     }
     const state = this.wasUp ? 'failing' : 'starting'
-    if (isWell) return { state, words: 'flapping; waiting until it is stable' }
-    if (!this.isOpen) return { state, words: this.portWords }
+    if (isHealthy) return { state, words: 'flapping; waiting until it is stable' }
+    if (!this.isOpen) return { state, words: this.portMessage }
     const failed = [...this.checks.values()].find(({ passed }) => !passed)
-    return { state, words: failed?.words ?? 'first health check in progress' }
+    return { state, words: failed?.output ?? 'first health check in progress' }
   }
 
   /** Whether the service passes all checks now, even if flap damping still delays its recovery. */
-  get isWell(): boolean {
+  get isHealthy(): boolean {
     return (
       this.isOpen === true &&
-      this.needed.every((kind) => this.checks.has(kind)) &&
+      this.requiredChecks.every((kind) => this.checks.has(kind)) &&
       [...this.checks.values()].every(({ passed }) => passed)
     )
   }
 
-  private weigh(now: Millis): void {
-    const { isWell } = this
-    if (isWell === this.wasWell) return
-    this.wasWell = isWell
-    const ends = Math.max(0, this.ends - Math.floor((now - this.endedAt) / FORGOTTEN))
-    if (isWell) {
-      this.upFrom = now + (PAUSES[ends] ?? 0)
+  private updateFlapDamping(now: Millis): void {
+    const { isHealthy } = this
+    if (isHealthy === this.wasHealthy) return
+    this.wasHealthy = isHealthy
+    const outages = Math.max(
+      0,
+      this.recentOutages - Math.floor((now - this.lastOutageAt) / FAILURE_DECAY_MS),
+    )
+    if (isHealthy) {
+      this.upFrom = now + (FLAP_DELAYS_MS[outages] ?? 0)
     } else {
-      this.ends = Math.min(ends + 1, PAUSES.length - 1)
-      this.endedAt = now
+      this.recentOutages = Math.min(outages + 1, FLAP_DELAYS_MS.length - 1)
+      this.lastOutageAt = now
     }
   }
 }

@@ -9,45 +9,45 @@ import { createFinding } from '../../cluster/reports/finding.js'
 import { splitAddress } from '../../base/address.js'
 import type { Address, Millis } from '../../base/machine.js'
 import { msg, setting as agentSetting } from '../../base/message.js'
-import { errorText } from '../../base/thrown.js'
+import { errorMessage } from '../../base/error-details.js'
 import { utf8Length } from '../../base/utf8.js'
 import {
-  fit,
-  HEARD,
-  SERVICES_FACT,
-  SERVICES_MAX,
-  servicesBytes,
-  TEXT_MAX,
-  UNWELL_FACT,
-  unwellBytes,
-  type UnwellService,
-} from '../../cluster/reports/service-facts.js'
-import { VALUE_MAX } from '../../gossip/wire/claim.js'
-import type { ServiceSetting } from '../configuration/service-text.js'
+  canPublishServices,
+  SERVICE_DRAIN_DELAY_MS,
+  SERVICES_METADATA_KEY,
+  MAX_SERVICES,
+  encodeServices,
+  MAX_SERVICE_TEXT_BYTES,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+  encodeUnhealthyServices,
+  type UnhealthyService,
+} from '../../cluster/reports/service-metadata.js'
+import { MAX_METADATA_VALUE_BYTES } from '../../gossip/wire/member-update.js'
+import type { ServiceSetting } from '../configuration/service-setting.js'
 import { OperatorError } from '../failure.js'
-import type { Findings } from '../health/own-findings.js'
-import { isHere } from '../net/own-address.js'
+import type { FindingReporter } from '../health/local-findings.js'
+import { isLocalAddress } from '../net/advertised-address.js'
 import { monotonic } from '../system/clock.js'
 import type { Catalogue } from './catalogue.js'
-import type { KeptServices } from './kept-services.js'
-import { ListeningPorts, type PortTable } from './listeners.js'
-import { WatchedService, type Word } from './watched-service.js'
+import type { PersistedServices } from './persisted-services.js'
+import { ListeningPorts, type PortTable } from './listening-ports.js'
+import { WatchedService, type ReportedStatus } from './watched-service.js'
 
-const LOOK: Millis = 100
+const PORT_POLL_INTERVAL_MS: Millis = 100
 /**
  * The backoff for health updates that change only a check's output. Some outputs contain the time,
  * and each update is gossiped to all nodes.
  */
-const [WORDS_AGAIN, WORDS_MOST]: readonly [Millis, Millis] = [250, 60_000]
+const [MIN_OUTPUT_UPDATE_MS, MAX_OUTPUT_UPDATE_MS]: readonly [Millis, Millis] = [250, 60_000]
 /**
  * A service that is still starting after this time is reported, for example a database that does
  * not come up after a reboot.
  */
-const START: Millis = 60_000
+const STARTUP_GRACE_MS: Millis = 60_000
 /** An HTTP check's output can be a whole document. */
-const FINDING_WORDS = 100
+const MAX_FINDING_OUTPUT_CHARS = 100
 
-export interface ServicesHost {
+export interface LocalServicesDeps {
   /** The agent's advertised address, whose host is the default for services. */
   address(): Address
   /** The setting `factQuota`. */
@@ -55,133 +55,141 @@ export interface ServicesHost {
   publish(key: string, value: Uint8Array | null): void
   /** Whether any instance of the service is up in the cluster. */
   isUp(name: string): boolean
-  readonly findings: Findings
+  readonly findings: FindingReporter
 }
 
 /** What request handlers need: the cluster's service catalogue, and this agent's own services. */
 export interface ServiceSources {
   readonly known: Pick<
     Catalogue,
-    'all' | 'named' | 'self' | 'hostOf' | 'version' | 'changed' | 'acquainted'
+    'all' | 'getInstances' | 'self' | 'getNodeHost' | 'version' | 'waitForChange' | 'warmedUp'
   >
-  readonly own: Pick<Services, 'add' | 'remove' | 'say'>
+  readonly own: Pick<LocalServices, 'add' | 'remove' | 'reportStatus'>
 }
 
-export class Services {
-  private readonly host: ServicesHost
-  /** By ID. Bounded by `SERVICES_MAX`. */
+export class LocalServices {
+  private readonly deps: LocalServicesDeps
+  /** By ID. Bounded by `MAX_SERVICES`. */
   private readonly watched = new Map<string, WatchedService>()
-  private readonly listeners = new ListeningPorts()
+  private readonly ports = new ListeningPorts()
   /** The port table that was last applied to all services. */
-  private looked: PortTable | undefined
+  private lastPortTable: PortTable | undefined
   private timer: NodeJS.Timeout | undefined
   /** Set when all services are draining. Resolves once peers have had time to learn that. */
-  private heard: Promise<void> | undefined
+  private drained: Promise<void> | undefined
   /** The health last published, as JSON with and without the checks' output. */
-  private told = { whole: '[]', states: '[]' }
+  private published = { whole: '[]', states: '[]' }
   /** The earliest time for an update that changes only output, and the current backoff. */
-  private words = { from: 0, pause: WORDS_AGAIN }
+  private outputBackoff = { from: 0, pause: MIN_OUTPUT_UPDATE_MS }
   /** Undefined for an ephemeral agent. */
-  private kept: KeptServices | undefined
-  /** As last published, including output. Bounded by `SERVICES_MAX`. */
-  private unwell: readonly UnwellService[] = []
+  private persisted: PersistedServices | undefined
+  /** As last published, including output. Bounded by `MAX_SERVICES`. */
+  private unhealthy: readonly UnhealthyService[] = []
   private closed = false
 
-  constructor(host: ServicesHost) {
-    this.host = host
+  constructor(host: LocalServicesDeps) {
+    this.deps = host
   }
 
   /**
    * Restores the API registrations of an earlier run, unless the settings now define the same IDs,
    * and persists later ones.
    */
-  resume(kept: KeptServices, warn: (text: string) => void): void {
-    for (const [id, setting] of kept.read())
+  restore(persisted: PersistedServices, warn: (text: string) => void): void {
+    for (const [id, setting] of persisted.load())
       try {
         // Skip the check for a local host: the address may arrive later, for example through
         // keepalived.
-        if (!this.watched.has(id)) this.watch(id, setting, false)
+        if (!this.watched.has(id)) this.register(id, setting, false)
       } catch (error) {
-        warn(`Cannot restore the registration of service ${id}: ${errorText(error)}`)
+        warn(`Cannot restore the registration of service ${id}: ${errorMessage(error)}`)
       }
-    this.kept = kept
-    this.keep()
+    this.persisted = persisted
+    this.persist()
   }
 
   /**
    * Registers a service, replacing any with the same ID.
    *
-   * @param isOwn whether it comes from the settings or the embedding application. API clients may
+   * @param isTrusted whether it comes from the settings or the embedding application. API clients may
    *   not set up HTTP checks of other hosts.
    * @throws {OperatorError} if the service is not allowed or exceeds the limits
    */
-  add(id: string, setting: ServiceSetting, isOwn = false): void {
+  add(id: string, setting: ServiceSetting, isTrusted = false): void {
     if (this.closed) return
-    const reached = this.hostOf(setting)
-    if ((setting.http ?? setting.https) !== undefined && !isOwn && !isHere(reached))
+    const serviceHost = this.getServiceHost(setting)
+    if ((setting.http ?? setting.https) !== undefined && !isTrusted && !isLocalAddress(serviceHost))
       throw new OperatorError(
         'services.elsewhere',
-        `An HTTP check of another host (${reached}) can only be configured at startup.`,
+        `An HTTP check of another host (${serviceHost}) can only be configured at startup.`,
         msg`Register the service with the agent on its own host, or start this agent with
           ${agentSetting('service')}.`,
       )
-    this.watch(id, setting, isOwn)
+    this.register(id, setting, isTrusted)
   }
 
-  private hostOf({ host = '' }: ServiceSetting): string {
-    return host || (splitAddress(this.host.address())?.host ?? '127.0.0.1')
+  private getServiceHost({ host = '' }: ServiceSetting): string {
+    return host || (splitAddress(this.deps.address())?.host ?? '127.0.0.1')
   }
 
-  private watch(id: string, setting: ServiceSetting, isOwn: boolean): void {
+  private register(id: string, setting: ServiceSetting, isTrusted: boolean): void {
     const before = this.watched.get(id)
     const { name, port, host = '', tags = [], texts = {} } = setting
     const service = { id, name, host, port, tags, texts: Object.entries(texts) }
     const others = [...this.watched.values()].flatMap((each) =>
       each === before ? [] : [each.service],
     )
-    if (utf8Length(id) > TEXT_MAX)
+    if (utf8Length(id) > MAX_SERVICE_TEXT_BYTES)
       throw new OperatorError(
         'services.id',
-        `The ID of service ${name} has ${utf8Length(id)} bytes; the limit is ${TEXT_MAX}.`,
+        `The ID of service ${name} has ${utf8Length(id)} bytes; the limit is ${MAX_SERVICE_TEXT_BYTES}.`,
         'Use a shorter ID.',
       )
-    if (!fit([...others, service], this.room))
+    if (!canPublishServices([...others, service], this.metadataBudget))
       throw new OperatorError(
         'services.full',
         `Cannot register service ${id}: the limit per agent is ` +
-          `${SERVICES_MAX} services and ${this.room / 1024} KiB.`,
+          `${MAX_SERVICES} services and ${this.metadataBudget / 1024} KiB.`,
         'Shorten the tags and metadata of services, or deregister unused ones.',
       )
-    if (before !== undefined && isDeepStrictEqual(watchOf(before.setting), watchOf(setting))) {
+    if (
+      before !== undefined &&
+      isDeepStrictEqual(getMonitoringOptions(before.setting), getMonitoringOptions(setting))
+    ) {
       // Monitoring is unchanged, so keep the health state. A database that only changes its role
       // stays up.
       before.service = service
       before.setting = setting
-      before.isAsked = !isOwn
+      before.isRegisteredByApi = !isTrusted
       // Restart the deregistration timer, because the service's next process may register before it
       // listens.
-      if (setting.forget !== undefined) before.absentSince = undefined
-      return this.tellServices()
+      if (setting.forget !== undefined) before.unhealthySince = undefined
+      return this.publishServices()
     }
-    const reached = this.hostOf(setting)
+    const serviceHost = this.getServiceHost(setting)
     // A drain survives a change of checks, which Patroni makes for each role, and ends with the
     // process.
-    if (before?.drainsAt(reached, port)) this.lookUp(this.listeners.lookAnew(monotonic()))
-    const drains = before?.drainsAt(reached, port) === true
+    if (before?.isDrainingAt(serviceHost, port))
+      this.applyPortTable(this.ports.pollUncached(monotonic()))
+    const drains = before?.isDrainingAt(serviceHost, port) === true
     before?.close()
     // The port table has only IP addresses, not host names.
     const listeners =
-      isHere(reached) && isIP(reached) !== 0 ? this.listeners.look(monotonic()) : undefined
-    const isSeen = listeners !== undefined
-    const watched = new WatchedService(service, setting, reached, isSeen, () => this.tellHealth())
-    watched.isAsked = !isOwn
+      isLocalAddress(serviceHost) && isIP(serviceHost) !== 0
+        ? this.ports.poll(monotonic())
+        : undefined
+    const usesPortTable = listeners !== undefined
+    const watched = new WatchedService(service, setting, serviceHost, usesPortTable, () =>
+      this.publishHealth(),
+    )
+    watched.isRegisteredByApi = !isTrusted
     this.watched.set(id, watched)
-    if (drains) watched.say('draining', '')
-    if (listeners !== undefined) watched.look(listeners)
+    if (drains) watched.reportStatus('draining', '')
+    if (listeners !== undefined) watched.applyPortTable(listeners)
     // Publish the health first, so that peers never see the new service as up too early.
-    this.tellHealth()
-    this.tellServices()
-    this.timer ??= setInterval(() => this.look(), LOOK).unref()
+    this.publishHealth()
+    this.publishServices()
+    this.timer ??= setInterval(() => this.poll(), PORT_POLL_INTERVAL_MS).unref()
   }
 
   /** @returns whether the service existed */
@@ -191,10 +199,10 @@ export class Services {
     if (this.watched.size === 0) {
       clearInterval(this.timer)
       this.timer = undefined
-      this.listeners.close()
+      this.ports.close()
     }
-    this.tellServices()
-    this.tellHealth()
+    this.publishServices()
+    this.publishHealth()
     return wasThere
   }
 
@@ -202,130 +210,148 @@ export class Services {
    * Applies a status from the service or an operator.
    * @returns whether the service exists
    */
-  say(id: string, word: Word, words: string): boolean {
+  reportStatus(id: string, status: ReportedStatus, words: string): boolean {
     const watched = this.watched.get(id)
     if (watched === undefined) return false
     // Refresh the port table first, so that the status applies to the current process. If that
     // process were noticed later, it would count as a restart and clear the status.
-    const isEnd = word === 'draining' || (word === 'failing' && watched.unwell === undefined)
-    if (isEnd && !this.closed) this.lookUp(this.listeners.lookAnew(monotonic()))
-    watched.say(word, words)
+    const isEnd =
+      status === 'draining' || (status === 'failing' && watched.unhealthyStatus === undefined)
+    if (isEnd && !this.closed) this.applyPortTable(this.ports.pollUncached(monotonic()))
+    watched.reportStatus(status, words)
     return true
   }
 
   /** Marks all services as draining. Resolves once peers have had time to learn that. */
   drain(): Promise<void> {
-    if (this.heard !== undefined) return this.heard
-    const isAsked = [...this.watched.values()].some(({ unwell }) => unwell === undefined)
-    this.heard = isAsked ? sleep(HEARD) : Promise.resolve()
-    this.tellHealth()
-    return this.heard
+    if (this.drained !== undefined) return this.drained
+    const isAnyUp = [...this.watched.values()].some(
+      ({ unhealthyStatus }) => unhealthyStatus === undefined,
+    )
+    this.drained = isAnyUp ? sleep(SERVICE_DRAIN_DELAY_MS) : Promise.resolve()
+    this.publishHealth()
+    return this.drained
   }
 
   /** Resolves once the registrations are on disk. */
   async close(): Promise<void> {
     this.closed = true
     clearInterval(this.timer)
-    this.listeners.close()
+    this.ports.close()
     for (const watched of this.watched.values()) watched.close()
     // Retries an earlier failed write.
-    this.keep()
-    await this.kept?.written
+    this.persist()
+    await this.persisted?.lastWrite
   }
 
   /**
    * Half of the metadata quota is for definitions and half for health, so that a failure can always
    * be published.
    */
-  private get room(): number {
-    return Math.min(VALUE_MAX, Math.floor(this.host.quota() / 1024) * 512)
+  private get metadataBudget(): number {
+    return Math.min(MAX_METADATA_VALUE_BYTES, Math.floor(this.deps.quota() / 1024) * 512)
   }
 
-  private lookUp(listeners: PortTable | undefined): void {
-    if (listeners === this.looked) return
-    this.looked = listeners
-    for (const watched of this.watched.values()) if (listeners) watched.look(listeners)
+  private applyPortTable(listeners: PortTable | undefined): void {
+    if (listeners === this.lastPortTable) return
+    this.lastPortTable = listeners
+    for (const watched of this.watched.values()) if (listeners) watched.applyPortTable(listeners)
   }
 
-  private look(): void {
+  private poll(): void {
     const now = monotonic()
-    this.lookUp(this.listeners.look(now))
-    if (this.told.whole === '[]') return
+    this.applyPortTable(this.ports.poll(now))
+    if (this.published.whole === '[]') return
     for (const [id, watched] of this.watched)
-      if (watched.absence(now) > (watched.setting.forget ?? Infinity) * 1000) this.remove(id)
+      if (watched.getUnhealthyDuration(now) > (watched.setting.forget ?? Infinity) * 1000)
+        this.remove(id)
     // A flapping service becomes up by the passage of time alone.
-    this.tellHealth()
-    this.tellDoctor(now)
+    this.publishHealth()
+    this.updateFinding(now)
   }
 
-  private keep(): void {
-    const asked = [...this.watched].filter(([, { isAsked }]) => isAsked)
-    this.kept?.keep(asked.map(([id, { setting }]) => [id, setting]))
-  }
-
-  private tellServices(): void {
-    this.host.publish(
-      SERVICES_FACT,
-      servicesBytes([...this.watched.values()].map(({ service }) => service)),
+  private persist(): void {
+    const registeredByApi = [...this.watched].filter(
+      ([, { isRegisteredByApi }]) => isRegisteredByApi,
     )
-    this.keep()
+    this.persisted?.save(registeredByApi.map(([id, { setting }]) => [id, setting]))
   }
 
-  private tellHealth(): void {
+  private publishServices(): void {
+    this.deps.publish(
+      SERVICES_METADATA_KEY,
+      encodeServices([...this.watched.values()].map(({ service }) => service)),
+    )
+    this.persist()
+  }
+
+  private publishHealth(): void {
     if (this.closed) return
     // While the agent stops, new and restarted services are draining too.
-    const isEnding = this.heard !== undefined
-    const unwell = [...this.watched.values()].flatMap((watched): UnwellService | [] =>
-      isEnding ? { id: watched.service.id, state: 'draining', words: '' } : (watched.unwell ?? []),
+    const isDrainingAll = this.drained !== undefined
+    const unwell = [...this.watched.values()].flatMap((watched): UnhealthyService | [] =>
+      isDrainingAll
+        ? { id: watched.service.id, state: 'draining', words: '' }
+        : (watched.unhealthyStatus ?? []),
     )
     const whole = JSON.stringify(unwell)
-    if (whole === this.told.whole) return
+    if (whole === this.published.whole) return
     const states = JSON.stringify(unwell.map(({ id, state }) => [id, state]))
     const now = monotonic()
-    const isSame = states === this.told.states
-    if (isSame && now < this.words.from) return
-    const pause = isSame ? Math.min(2 * this.words.pause, WORDS_MOST) : WORDS_AGAIN
-    this.words = { from: now + pause, pause }
-    this.told = { whole, states }
-    const most = this.room / unwell.length
-    const brief = unwell.map((each) => ({ ...each, words: each.words.slice(0, most) }))
-    this.host.publish(UNWELL_FACT, unwellBytes(brief))
-    this.unwell = unwell
-    this.tellDoctor(now)
+    const isSame = states === this.published.states
+    if (isSame && now < this.outputBackoff.from) return
+    const pause = isSame
+      ? Math.min(2 * this.outputBackoff.pause, MAX_OUTPUT_UPDATE_MS)
+      : MIN_OUTPUT_UPDATE_MS
+    this.outputBackoff = { from: now + pause, pause }
+    this.published = { whole, states }
+    const maxChars = this.metadataBudget / unwell.length
+    const brief = unwell.map((each) => ({ ...each, words: each.words.slice(0, maxChars) }))
+    this.deps.publish(UNHEALTHY_SERVICES_METADATA_KEY, encodeUnhealthyServices(brief))
+    this.unhealthy = unwell
+    this.updateFinding(now)
   }
 
   /**
    * The finding separately lists services without any healthy instance, since only those are
    * urgent.
    */
-  private tellDoctor(now: Millis): void {
-    const failing = this.unwell.flatMap(({ id, state, words }) => {
+  private updateFinding(now: Millis): void {
+    const failing = this.unhealthy.flatMap(({ id, state, words }) => {
       const watched = this.watched.get(id)
       if (watched === undefined || state === 'draining') return []
-      if (state === 'starting' && watched.absence(now) < START) return []
+      if (state === 'starting' && watched.getUnhealthyDuration(now) < STARTUP_GRACE_MS) return []
       return { id, name: watched.service.name, words }
     })
-    if (failing.length === 0) return this.host.findings.over('service.failing')
-    const lost = [...new Set(failing.map(({ name }) => name))].filter(
-      (name) => !this.host.isUp(name),
+    if (failing.length === 0) return this.deps.findings.clear('service.failing')
+    const unavailableNames = [...new Set(failing.map(({ name }) => name))].filter(
+      (name) => !this.deps.isUp(name),
     )
-    this.host.findings.tell(
+    this.deps.findings.report(
       createFinding('service.failing', {
         instances: failing.map(({ id }) => id),
-        unavailable: lost,
-        output: beginningOf(failing[0]?.words ?? ''),
+        unavailable: unavailableNames,
+        output: truncateOutput(failing[0]?.words ?? ''),
       }),
     )
   }
 }
 
-function beginningOf(words: string): string {
-  if (words.length <= FINDING_WORDS) return words
+function truncateOutput(words: string): string {
+  if (words.length <= MAX_FINDING_OUTPUT_CHARS) return words
   // The cut may have split a surrogate pair.
-  return `${words.slice(0, FINDING_WORDS).replace(/\p{Cs}$/u, '')}…`
+  return `${words.slice(0, MAX_FINDING_OUTPUT_CHARS).replace(/\p{Cs}$/u, '')}…`
 }
 
 /** Returns the settings that determine how a service is monitored. */
-function watchOf({ port, host, http, https, command, heartbeat, every }: ServiceSetting): unknown {
+function getMonitoringOptions({
+  port,
+  host,
+  http,
+  https,
+  command,
+  heartbeat,
+  every,
+}: ServiceSetting): unknown {
   return { port, host, http, https, command, heartbeat, every }
 }

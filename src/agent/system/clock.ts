@@ -3,7 +3,7 @@
  * display.
  */
 import type { Millis } from '../../base/machine.js'
-import type { After, ServiceClock } from '../../base/timers.js'
+import type { ScheduleTimer, ServiceClock } from '../../base/timers.js'
 
 /** Monotonic milliseconds, with microsecond resolution. */
 export function monotonic(): Millis {
@@ -19,18 +19,18 @@ export function wallTime(): number {
  * If the monotonic readings around a wall clock reading differ by more, the process was paused in
  * between.
  */
-const CLOSE: Millis = 0.2
+const MAX_READ_GAP_MS: Millis = 0.2
 
 /**
  * Reads both clocks at nearly the same instant. Retries if the process was paused in between, which
  * would look like a clock offset.
  */
-export function bothClocks(): { readonly wall: number; readonly now: Millis } {
+export function readBothClocks(): { readonly wall: number; readonly now: Millis } {
   let now = monotonic()
   let wall = wallTime()
   for (let tries = 0; tries < 10; tries++) {
     const after = monotonic()
-    if (after - now <= CLOSE) break
+    if (after - now <= MAX_READ_GAP_MS) break
     now = after
     wall = wallTime()
   }
@@ -38,31 +38,31 @@ export function bothClocks(): { readonly wall: number; readonly now: Millis } {
 }
 
 /** Runs a callback after a delay, and returns a function that cancels it. */
-export const after: After = (span, act) => {
-  if (span <= 0) {
-    const turn = setImmediate(act)
-    return () => clearImmediate(turn)
+export const startTimer: ScheduleTimer = (delayMs, callback) => {
+  if (delayMs <= 0) {
+    const immediate = setImmediate(callback)
+    return () => clearImmediate(immediate)
   }
-  const timer = setTimeout(act, Math.min(span, LONGEST_TIMER))
+  const timer = setTimeout(callback, Math.min(delayMs, MAX_TIMER_MS))
   return () => clearTimeout(timer)
 }
 
 /** The real clock and timers, for asynchronous code. */
 export const machineClock: ServiceClock = {
   now: monotonic,
-  after,
-  sleep: (span, stop) =>
+  after: startTimer,
+  sleep: (delayMs, stop) =>
     new Promise<void>((resolve) => {
-      const disarm = after(span, () => {
-        forget?.()
+      const cancel = startTimer(delayMs, () => {
+        unsubscribe?.()
         resolve()
       })
-      const forget = stop?.onEnd(() => {
-        disarm()
+      const unsubscribe = stop?.onStop(() => {
+        cancel()
         resolve()
       })
     }),
 }
 
 /** The maximum delay of a Node timer, about 24 days. A longer one would fire immediately. */
-export const LONGEST_TIMER: Millis = 0x7fffffff
+export const MAX_TIMER_MS: Millis = 0x7fffffff

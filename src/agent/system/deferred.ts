@@ -1,7 +1,7 @@
 /** Externally settled promises, timeouts and a condition variable. */
 import type { Millis } from '../../base/machine.js'
-import { inTime } from '../../base/timers.js'
-import { after } from './clock.js'
+import { withTimeout } from '../../base/timers.js'
+import { startTimer } from './clock.js'
 
 /**
  * A promise with the functions that settle it. Rejecting it without a handler does not crash the
@@ -14,19 +14,19 @@ export interface Deferred<T> {
 }
 
 export function deferred<T>(): Deferred<T> {
-  const ends: { resolve?: (value: T) => void; reject?: (error: unknown) => void } = {}
-  const promise = new Promise<T>((resolve, reject) => Object.assign(ends, { resolve, reject }))
+  const settlers: { resolve?: (value: T) => void; reject?: (error: unknown) => void } = {}
+  const promise = new Promise<T>((resolve, reject) => Object.assign(settlers, { resolve, reject }))
   promise.catch(() => undefined)
   return {
     promise,
-    resolve: (value) => ends.resolve?.(value),
-    reject: (error) => ends.reject?.(error),
+    resolve: (value) => settlers.resolve?.(value),
+    reject: (error) => settlers.reject?.(error),
   }
 }
 
 /** Returns the promise's value, or undefined if it takes longer than `millis`. */
 export function within<T>(promise: Promise<T>, millis: number): Promise<T | undefined> {
-  return inTime(promise, millis, after)
+  return withTimeout(promise, millis, startTimer)
 }
 
 /**
@@ -35,18 +35,18 @@ export function within<T>(promise: Promise<T>, millis: number): Promise<T | unde
  */
 export class Condition {
   /** Bounded by the callers of `wait`. */
-  private readonly waiting = new Set<Deferred<undefined>>()
+  private readonly waiters = new Set<Deferred<undefined>>()
 
   notify(): void {
-    for (const each of this.waiting) each.resolve(undefined)
+    for (const each of this.waiters) each.resolve(undefined)
   }
 
-  /** @param most the timeout. Without it, only `notify` ends the wait. */
-  async wait(most?: Millis): Promise<void> {
-    const { waiting } = this
+  /** @param timeoutMs the timeout. Without it, only `notify` ends the wait. */
+  async wait(timeoutMs?: Millis): Promise<void> {
+    const { waiters } = this
     const woken = deferred<undefined>()
-    waiting.add(woken)
-    await (most === undefined ? woken.promise : within(woken.promise, most))
-    waiting.delete(woken)
+    waiters.add(woken)
+    await (timeoutMs === undefined ? woken.promise : within(woken.promise, timeoutMs))
+    waiters.delete(woken)
   }
 }

@@ -8,63 +8,63 @@ import { basename, dirname, resolve } from 'node:path'
 import type { Millis } from '../../base/machine.js'
 
 /** The fallback for file systems without change notifications, such as NFS. */
-const LOOK: Millis = 30_000
+const POLL_INTERVAL_MS: Millis = 30_000
 /** Editors write a file in several steps. */
-const SETTLE: Millis = 200
-const LINKS_MAX = 8
+const DEBOUNCE_MS: Millis = 200
+const MAX_SYMLINK_DEPTH = 8
 
 /** All watches in this process. Bounded: four per agent. */
-const open = new Set<FileWatch>()
+const activeWatches = new Set<FileWatch>()
 
 /** Triggers a reload of all watched files, as on SIGHUP. */
-export function lookAtFiles(): void {
-  for (const watched of open) watched.lookSoon()
+export function reloadWatchedFiles(): void {
+  for (const watched of activeWatches) watched.scheduleReload()
 }
 
 export class FileWatch {
   /** Bounded: a few files named in the settings. */
   private readonly paths: readonly string[]
-  private readonly look: () => void
+  private readonly onChange: () => void
   private readonly timer: NodeJS.Timeout
   /** Bounded by the files and their links. */
   private watchers: readonly FSWatcher[] = []
-  private soon: NodeJS.Timeout | undefined
+  private debounceTimer: NodeJS.Timeout | undefined
 
-  /** @param look reloads the files. It may be called when nothing has changed. */
-  constructor(paths: readonly string[], look: () => void) {
+  /** @param onChange reloads the files. It may be called when nothing has changed. */
+  constructor(paths: readonly string[], onChange: () => void) {
     this.paths = paths
-    this.look = look
+    this.onChange = onChange
     this.timer = setInterval(() => {
-      this.follow()
-      look()
-    }, LOOK).unref()
-    this.follow()
-    open.add(this)
+      this.rewatch()
+      onChange()
+    }, POLL_INTERVAL_MS).unref()
+    this.rewatch()
+    activeWatches.add(this)
   }
 
   close(): void {
-    open.delete(this)
+    activeWatches.delete(this)
     clearInterval(this.timer)
-    clearTimeout(this.soon)
+    clearTimeout(this.debounceTimer)
     for (const watcher of this.watchers) watcher.close()
   }
 
-  lookSoon(): void {
-    this.soon ??= setTimeout(() => {
-      this.soon = undefined
-      this.follow()
-      this.look()
-    }, SETTLE).unref()
+  scheduleReload(): void {
+    this.debounceTimer ??= setTimeout(() => {
+      this.debounceTimer = undefined
+      this.rewatch()
+      this.onChange()
+    }, DEBOUNCE_MS).unref()
   }
 
   /**
    * Recreates the watchers, because a symlink may have a new target or a directory may have been
    * replaced.
    */
-  private follow(): void {
+  private rewatch(): void {
     for (const watcher of this.watchers) watcher.close()
-    const places = new Set(this.paths.flatMap(placesOf))
-    this.watchers = [...places].flatMap((place) => this.watchFolder(place) ?? [])
+    const targets = new Set(this.paths.flatMap(listWatchedPaths))
+    this.watchers = [...targets].flatMap((target) => this.watchFolder(target) ?? [])
   }
 
   private watchFolder(path: string): FSWatcher | undefined {
@@ -73,7 +73,8 @@ export class FileWatch {
       const names = [basename(path), basename(dirname(path))]
       const watcher = watch(dirname(path), { persistent: false }, (_, changed) => {
         // Kubernetes updates a mounted file by swapping the `..data` link that it points into.
-        if (changed === null || names.includes(changed) || changed.startsWith('..')) this.lookSoon()
+        if (changed === null || names.includes(changed) || changed.startsWith('..'))
+          this.scheduleReload()
       })
       return watcher.on('error', () => watcher.close())
     } catch {
@@ -87,31 +88,31 @@ export class FileWatch {
  * Returns the path, each target along its symlink chain, and any symlinks among their parent
  * directories.
  */
-function placesOf(path: string): string[] {
-  const places = [resolve(path)]
+function listWatchedPaths(path: string): string[] {
+  const targets = [resolve(path)]
   try {
-    for (let at = places[0] ?? ''; places.length <= LINKS_MAX; places.push(at))
+    for (let at = targets[0] ?? ''; targets.length <= MAX_SYMLINK_DEPTH; targets.push(at))
       at = resolve(dirname(at), readlinkSync(at))
   } catch {
     // The chain ends at a path that is missing or is not a symlink.
   }
   try {
     // A parent directory may be a symlink too.
-    places.push(realpathSync(path))
+    targets.push(realpathSync(path))
   } catch {
     // The file is missing.
   }
-  return [...places, ...places.flatMap(linksAbove)]
+  return [...targets, ...targets.flatMap(findSymlinkAncestors)]
 }
 
-function linksAbove(path: string): string[] {
+function findSymlinkAncestors(path: string): string[] {
   const folder = dirname(path)
   if (folder === path) return []
   try {
     readlinkSync(folder)
-    return [folder, ...linksAbove(folder)]
+    return [folder, ...findSymlinkAncestors(folder)]
   } catch {
     // The directory is missing or is not a symlink.
-    return linksAbove(folder)
+    return findSymlinkAncestors(folder)
   }
 }

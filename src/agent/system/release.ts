@@ -1,21 +1,21 @@
 /** The version and commit of this build. The build scripts define the two globals. */
 import { readFileSync } from 'node:fs'
-import { FEATURES } from '../../cluster/record/features.js'
+import { MAX_FEATURE_LEVEL } from '../../cluster/record/features.js'
 import type { BuildInfo } from '../../cluster/reports/build-info.js'
 
 declare const MURMUR_VERSION: string | undefined
 declare const MURMUR_COMMIT: string | null | undefined
 
 /** The CLI bundle has the version built in. The library reads it from package.json. */
-export function release(): string {
+export function getVersion(): string {
   if (typeof MURMUR_VERSION === 'string') return MURMUR_VERSION
   const path = new URL('../../../package.json', import.meta.url)
   const content: unknown = JSON.parse(readFileSync(path, 'utf8'))
-  const named = typeof content === 'object' && content !== null && 'version' in content
-  return named && typeof content.version === 'string' ? content.version : 'unknown'
+  const hasVersion = typeof content === 'object' && content !== null && 'version' in content
+  return hasVersion && typeof content.version === 'string' ? content.version : 'unknown'
 }
 
 export function getLocalBuild(): BuildInfo {
   const commit = typeof MURMUR_COMMIT === 'string' ? MURMUR_COMMIT : null
-  return { version: release(), commit, featureLevel: FEATURES }
+  return { version: getVersion(), commit, featureLevel: MAX_FEATURE_LEVEL }
 }

@@ -3,26 +3,26 @@
  * implemented in `changes.ts`.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import { actionOf, apiOption, jsonOption, type Work } from '../asking.js'
+import { createLazyAction, apiOption, jsonOption, type CommandHandler } from '../query-command.js'
 import type { CommandContext } from '../command-context.js'
 import { addDeprecatedCommands, addRenamedOption } from '../deprecated-names.js'
 import type { SettingOptions } from './agent-settings.js'
 import type * as Changes from './changes.js'
-import type { CodeOptions } from './join-code.js'
+import type { JoinTokenOptions } from './join-token.js'
 import type { RecoverOptions } from './recover.js'
 
-function command<Options extends object>(
+function addQueryCommand<Options extends object>(
   parent: Command,
   name: string,
   description: string,
-  work: Work<typeof Changes, Options>,
+  handler: CommandHandler<typeof Changes, Options>,
 ): Command {
   return parent
     .command(name)
     .description(description)
     .addOption(apiOption())
     .addOption(jsonOption())
-    .action(actionOf(() => import('./changes.js'), work))
+    .action(createLazyAction(() => import('./changes.js'), handler))
 }
 
 const JOIN_NOTES = `
@@ -53,10 +53,10 @@ Examples:
 `
 
 /** Adds a command that changes the ring, with the --dry-run and --wait flags. */
-function change<Options extends object>(
-  ...given: Parameters<typeof command<Changes.ChangeOptions & Options>>
+function addChangeCommand<Options extends object>(
+  ...args: Parameters<typeof addQueryCommand<Changes.ChangeOptions & Options>>
 ): Command {
-  return command<Changes.ChangeOptions & Options>(...given)
+  return addQueryCommand<Changes.ChangeOptions & Options>(...args)
     .option('--dry-run', 'show the effect without changing anything')
     .addOption(
       new Option('--wait', 'wait until the change is complete, showing progress').conflicts(
@@ -66,16 +66,16 @@ function change<Options extends object>(
 }
 
 /** Adds the commands that change the ring, its keyspaces and its settings. */
-export function changeCommands(program: Command, context: CommandContext): void {
+export function addChangeCommands(program: Command, context: CommandContext): void {
   const cluster = program.command('cluster').description('bootstrap, extend or recover the cluster')
-  command<Pick<Changes.ChangeOptions, 'wait'>>(
+  addQueryCommand<Pick<Changes.ChangeOptions, 'wait'>>(
     cluster,
     'bootstrap',
     'create the ring from the agents that are up',
-    (changes, options) => changes.found(options, context),
+    (changes, options) => changes.bootstrapRing(options, context),
   )
     .option('--wait', 'wait until the ring exists')
-    .addHelpText('after', FOUND_NOTES)
+    .addHelpText('after', BOOTSTRAP_NOTES)
   cluster
     .command('join-token')
     .description('print the join token for new hosts')
@@ -89,10 +89,10 @@ export function changeCommands(program: Command, context: CommandContext): void 
     )
     .option('--first <HOST:PORT,...>', 'create a token for a new cluster with these seeds')
     .option('--cluster <NAME>', 'name of the new cluster (with --first)')
-    .addHelpText('after', CODE_NOTES)
-    .action(async (options: CodeOptions) => {
-      const { showCode } = await import('./join-code.js')
-      await showCode(options, context)
+    .addHelpText('after', JOIN_TOKEN_NOTES)
+    .action(async (options: JoinTokenOptions) => {
+      const { printJoinToken } = await import('./join-token.js')
+      await printJoinToken(options, context)
     })
   cluster
     .command('recover')
@@ -108,44 +108,47 @@ export function changeCommands(program: Command, context: CommandContext): void 
       await recover(options, context)
     })
   addDeprecatedCommands(cluster, { bootstrap: 'found', 'join-token': 'code' })
-  command(
+  addQueryCommand(
     program,
     'join',
     'make the agent contact seeds, and join their ring if it has none',
-    (changes, options, seeds) => changes.join(seeds, options, context),
+    (changes, options, seeds) => changes.joinSeeds(seeds, options, context),
   )
     .argument('<seeds...>', 'gossip addresses (HOST:PORT) of other agents')
     .addHelpText('after', JOIN_NOTES)
-  memberCommands(program, context)
-  movementCommands(program, context)
-  keyspaceCommands(program, context)
-  configCommands(program, context)
+  addMemberCommands(program, context)
+  addMovementCommands(program, context)
+  addKeyspaceCommands(program, context)
+  addConfigCommands(program, context)
 }
 
 /** Adds the commands that report changes in progress, the agreed ring metadata, and problems. */
-export function reportCommands(program: Command, context: CommandContext): void {
-  command(program, 'moves', 'list range movements and pending ring changes', (changes, options) =>
-    changes.moves(options, context),
+export function addReportCommands(program: Command, context: CommandContext): void {
+  addQueryCommand(
+    program,
+    'moves',
+    'list range movements and pending ring changes',
+    (changes, options) => changes.printMoves(options, context),
   )
-  command(
+  addQueryCommand(
     program,
     'describecluster',
     'show the ring metadata and whether all nodes agree on it',
-    (changes, options) => changes.describe(options, context),
+    (changes, options) => changes.describeCluster(options, context),
   )
-  command<{ from?: string }>(
+  addQueryCommand<{ from?: string }>(
     program,
     'watch',
     'stream ring changes, one line per epoch',
-    (changes, options) => changes.watch(options, context),
+    (changes, options) => changes.watchRing(options, context),
   )
     .option('--from <EPOCH>', 'first epoch to print (default: the current one)')
     .addHelpText('after', WATCH_NOTES)
-  command<{ exitCode?: true }>(
+  addQueryCommand<{ exitCode?: true }>(
     program,
     'doctor',
     'diagnose cluster problems and suggest fixes',
-    (changes, options) => changes.doctor(options, context),
+    (changes, options) => changes.runDoctor(options, context),
   )
     .option('--exit-code', 'exit with 1 if there is a critical finding')
     .addHelpText('after', DOCTOR_NOTES)
@@ -161,9 +164,9 @@ Examples:
   murmur doctor --json | jq -r '.findings[].code'
 `
 
-/** Adds the commands that remove nodes from the cluster, and `cleanup`. */
-function memberCommands(program: Command, context: CommandContext): void {
-  change<{ force?: true }>(
+/** Adds the commands that remove nodes from the cluster, and `printCleanupStatus`. */
+function addMemberCommands(program: Command, context: CommandContext): void {
+  addChangeCommand<{ force?: true }>(
     program,
     'decommission',
     "stream a live node's data to others, then remove and stop it",
@@ -173,7 +176,7 @@ function memberCommands(program: Command, context: CommandContext): void {
     .argument('[node]', 'name or host ID (default: the contacted agent)')
     .option('--force', 'proceed even if fewer nodes or racks than replicas remain')
     .addHelpText('after', DECOMMISSION_NOTES)
-  change<{ acceptDataLoss?: true }>(
+  addChangeCommand<{ acceptDataLoss?: true }>(
     program,
     'remove',
     'remove dead nodes and re-replicate their data',
@@ -187,7 +190,7 @@ function memberCommands(program: Command, context: CommandContext): void {
     .argument('<nodes...>', 'names or host IDs of the dead nodes')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REMOVE_NOTES)
-  change<{ by: string; acceptDataLoss?: true }>(
+  addChangeCommand<{ by: string; acceptDataLoss?: true }>(
     program,
     'replace',
     'replace a dead node with a new, running one',
@@ -207,24 +210,24 @@ function memberCommands(program: Command, context: CommandContext): void {
     .requiredOption('--by <NODE>', 'name or host ID of a running node that has not joined the ring')
     .option('--accept-data-loss', 'proceed even if a range has lost a quorum of its replicas')
     .addHelpText('after', REPLACE_NOTES)
-  command(
+  addQueryCommand(
     program,
     'forget',
     'remove a dead node that is not a ring member from gossip',
-    (changes, options, [node = '']) => changes.forget(node, options, context),
+    (changes, options, [node = '']) => changes.forgetNode(node, options, context),
   )
     .argument('<node>', 'name, host ID or address')
     .addHelpText('after', FORGET_NOTES)
-  command(
+  addQueryCommand(
     program,
     'cleanup',
     'show the status of the automatic cleanup after range movements',
-    (changes, options) => changes.cleanup(options, context),
+    (changes, options) => changes.printCleanupStatus(options, context),
   ).addHelpText('after', CLEANUP_NOTES)
 }
 
-function movementCommands(program: Command, context: CommandContext): void {
-  const rebalance = change<{ bar?: number }>(
+function addMovementCommands(program: Command, context: CommandContext): void {
+  const rebalance = addChangeCommand<{ bar?: number }>(
     program,
     'rebalance',
     'balance the ring by moving tokens',
@@ -236,9 +239,9 @@ function movementCommands(program: Command, context: CommandContext): void {
     new Option(
       '--max-imbalance <RATIO>',
       "highest ratio of a node's ownership to its rack's mean (default 1.05)",
-    ).argParser(barOf),
+    ).argParser(parseMaxImbalance),
   )
-  change(
+  addChangeCommand(
     program,
     'cancel',
     'roll back a range movement, or cancel a pending change',
@@ -246,20 +249,20 @@ function movementCommands(program: Command, context: CommandContext): void {
   ).argument('<id>', 'ID of the movement or request, as listed by murmur moves')
 }
 
-function barOf(text: string): number {
+function parseMaxImbalance(text: string): number {
   const bar = Number(text)
   if (bar >= 1.001 && bar <= 10) return bar
   throw new InvalidArgumentError('Use a number from 1.001 to 10, such as 1.05.')
 }
 
-function keyspaceCommands(program: Command, context: CommandContext): void {
+function addKeyspaceCommands(program: Command, context: CommandContext): void {
   const keyspace = program.command('keyspace').description('manage keyspaces and their replication')
-  change<{ replication: string }>(
+  addChangeCommand<{ replication: string }>(
     keyspace,
     'create',
     'create a keyspace',
     (changes, options, [keyspace = '']) => {
-      const replication = changes.replicationOf(options.replication)
+      const replication = changes.parseReplicationFlag(options.replication)
       return changes.changeRing({ kind: 'create', keyspace, replication }, options, context)
     },
   )
@@ -268,12 +271,12 @@ function keyspaceCommands(program: Command, context: CommandContext): void {
       '--replication <FACTORS>',
       'replication factor per datacenter (dc1=3,dc2=2), or simple:3',
     )
-  change<{ replication: string }>(
+  addChangeCommand<{ replication: string }>(
     keyspace,
     'alter',
     'change the replication factor, streaming data to new replicas',
     (changes, options, [keyspace = '']) => {
-      const replication = changes.replicationOf(options.replication)
+      const replication = changes.parseReplicationFlag(options.replication)
       return changes.changeRing({ kind: 'alter', keyspace, replication }, options, context)
     },
   )
@@ -282,11 +285,15 @@ function keyspaceCommands(program: Command, context: CommandContext): void {
       '--replication <FACTORS>',
       'replication factor per datacenter (dc1=3,dc2=2), or simple:3',
     )
-  change(keyspace, 'drop', 'drop a keyspace and delete its data', (changes, options, [name = '']) =>
-    changes.changeRing({ kind: 'drop', keyspace: name }, options, context),
+  addChangeCommand(
+    keyspace,
+    'drop',
+    'drop a keyspace and delete its data',
+    (changes, options, [name = '']) =>
+      changes.changeRing({ kind: 'drop', keyspace: name }, options, context),
   ).argument('<name>', 'keyspace name')
-  command(keyspace, 'list', 'list the keyspaces', (changes, options) =>
-    changes.keyspaces(options, context),
+  addQueryCommand(keyspace, 'list', 'list the keyspaces', (changes, options) =>
+    changes.printKeyspaces(options, context),
   )
 }
 
@@ -294,26 +301,26 @@ function keyspaceCommands(program: Command, context: CommandContext): void {
  * Adds `murmur config`, for cluster-wide settings and, with --node, the runtime settings of a
  * single agent.
  */
-function configCommands(program: Command, context: CommandContext): void {
+function addConfigCommands(program: Command, context: CommandContext): void {
   const config = program
     .command('config')
     .description('view and change cluster-wide and runtime settings')
-  command<SettingOptions>(
+  addQueryCommand<SettingOptions>(
     config,
     'get',
     'show one setting, or all',
     async (changes, options, [name]) => {
-      const { checkOfCluster, getOfAgent } = await import('./agent-settings.js')
+      const { rejectAgentSetting, printAgentSettings } = await import('./agent-settings.js')
       if (options.node === undefined) {
-        checkOfCluster(name ?? '')
-        return changes.config(name, options, context)
+        rejectAgentSetting(name ?? '')
+        return changes.printClusterSettings(name, options, context)
       }
-      return getOfAgent(name, options, context)
+      return printAgentSettings(name, options, context)
     },
   )
     .argument('[name]', 'setting name (default: all)')
     .addOption(nodeOption())
-  change<SettingOptions>(
+  addChangeCommand<SettingOptions>(
     config,
     'set',
     'change a setting cluster-wide, or on one agent',
@@ -324,7 +331,7 @@ function configCommands(program: Command, context: CommandContext): void {
     .argument('<value>', "new value; an app. setting takes any text, and '' unsets it")
     .addOption(nodeOption())
     .addHelpText('after', CONFIG_NOTES)
-  change<SettingOptions>(
+  addChangeCommand<SettingOptions>(
     config,
     'reset',
     'reset a setting to its default',
@@ -332,7 +339,7 @@ function configCommands(program: Command, context: CommandContext): void {
   )
     .argument('<name>', 'setting name')
     .addOption(nodeOption())
-  change(
+  addChangeCommand(
     config,
     'upgrade',
     'raise the feature level to the highest that all members support',
@@ -358,9 +365,9 @@ async function configure(
   options: Changes.ChangeOptions & SettingOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { checkOfCluster, setOfAgent } = await import('./agent-settings.js')
-  if (options.node !== undefined) return setOfAgent(name, value, options, context)
-  checkOfCluster(name)
+  const { rejectAgentSetting, setAgentSetting } = await import('./agent-settings.js')
+  if (options.node !== undefined) return setAgentSetting(name, value, options, context)
+  rejectAgentSetting(name)
   return changes.changeRing({ kind: 'configure', name, value: value ?? '' }, options, context)
 }
 
@@ -397,7 +404,7 @@ Example:
   murmur config upgrade --dry-run
 `
 
-const FOUND_NOTES = `
+const BOOTSTRAP_NOTES = `
 Every agent that is up and has no ring becomes a member; later ones join
 automatically. Each first persists its vote, so the two sides of a partition
 cannot bootstrap two rings that share a node. Agents started with --expect N
@@ -407,7 +414,7 @@ Example:
   murmur cluster bootstrap --wait
 `
 
-const CODE_NOTES = `
+const JOIN_TOKEN_NOTES = `
 The join token contains seed addresses, the cluster name and the cluster key, so
 keep it secret. A host needs it only until it has joined, and it is valid until
 the key is rotated. Agents never send their keys: this command reads the keyring

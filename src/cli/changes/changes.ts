@@ -1,29 +1,32 @@
 /**
  * Implements the ring change commands. Each sends a request to one agent and prints the response.
  */
-import { doctorLines } from '../layout/doctor.js'
-import { sentence } from '../../base/sentence.js'
-import { allShown, shown } from '../../base/shown.js'
-import { parsedJson } from '../../base/json.js'
-import { nearest } from '../../base/nearest.js'
-import type { QueryOptions } from '../asking.js'
-import { ask, asked, checked, shortUrl } from '../client/api.js'
-import { CommandFailure, wrongUse } from '../failure.js'
+import { formatDoctorReport } from '../layout/doctor.js'
+import { toSentence } from '../../base/sentence.js'
+import { escapeDeep, escapeText } from '../../base/escape-text.js'
+import { tryParseJson } from '../../base/json.js'
+import { findClosestName } from '../../base/closest-name.js'
+import type { QueryOptions } from '../query-command.js'
+import { callAgent, callAgentWithBody, validateResponse, shortUrl } from '../client/api.js'
+import { CommandFailure, usageError } from '../failure.js'
 import { followUntilStopped } from '../client/follow.js'
-import { renderReceived } from '../client/typed-here.js'
+import { renderReceivedAdvice } from '../client/command-style.js'
 import { getAdviceMessage } from '../../client/received-advice.js'
-import { isOwn } from '../../cluster/cluster-settings.js'
-import { configLines, describeLines, movesLines } from '../layout/changes.js'
-import { outlookLines, watchLine } from '../layout/changes.js'
-import { AskedChanges } from '../../client/asked-changes.js'
-import { accepted, type ConfigAnswer } from '../../client/change-answers.js'
-import { copiesIn, noCopies } from '../../client/copies.js'
-import { itemOf, questionFor } from '../../client/question.js'
-import type { ChangeBody } from '../../client/wishes.js'
-import { settled, type SettledRing } from './ring-wait.js'
+import { isCustomSetting } from '../../cluster/cluster-settings.js'
+import { formatClusterSettings, formatClusterDescription, formatMoves } from '../layout/changes.js'
+import { formatDryRun, formatWatchLine } from '../layout/changes.js'
+import { ChangeTracker } from '../../client/change-tracker.js'
+import { acceptedSchema, type ConfigResponse } from '../../client/change-schemas.js'
+import {
+  parseReplicationFactors,
+  formatReplicationError,
+} from '../../client/replication-factors.js'
+import { getStreamItemSchema, buildHttpRequest } from '../../client/route-types.js'
+import type { ChangeBody } from '../../client/request-schemas.js'
+import { waitForRing, type StableRing } from './ring-wait.js'
 import { printLine, type CommandContext } from '../command-context.js'
-import { targetOf } from '../local/target.js'
-import { printAnswer } from '../queries/print-answer.js'
+import { resolveTargetUrl } from '../local/target.js'
+import { fetchAndPrint } from '../queries/print-response.js'
 import { command, joinMessages, msg, renderMessage, type MessageText } from '../../base/message.js'
 
 export interface ChangeOptions extends QueryOptions {
@@ -34,40 +37,40 @@ export interface ChangeOptions extends QueryOptions {
 }
 
 /** Bootstraps the ring from all agents that are up. */
-export async function found(
+export async function bootstrapRing(
   options: QueryOptions & Pick<ChangeOptions, 'wait'>,
   context: CommandContext,
 ): Promise<void> {
-  const given = { body: { kind: 'found' } } as const
+  const input = { body: { kind: 'found' } } as const
   if (options.wait !== true) {
-    await printAnswer('POST /v1/changes', given, options, context, ({ next }) => [
+    await fetchAndPrint('POST /v1/changes', input, options, context, ({ next }) => [
       renderMessage(
         msg`Bootstrapping the ring with all agents that are up. Check ${command('describecluster')} in a few seconds.`,
         context.out.style,
       ),
-      ...(typeof next === 'string' ? [renderReceived(next, context.out.style)] : []),
+      ...(typeof next === 'string' ? [renderReceivedAdvice(next, context.out.style)] : []),
     ])
     return
   }
-  const url = targetOf(options.api, context)
-  const { next } = allShown(await ask(url, 'POST /v1/changes', given))
+  const url = resolveTargetUrl(options.api, context)
+  const { next } = escapeDeep(await callAgent(url, 'POST /v1/changes', input))
   if (typeof next === 'string') printLine(context.err, getAdviceMessage({ next }))
-  print(doneText(await settled(url, undefined, context), options), context)
+  print(formatCompletion(await waitForRing(url, undefined, context), options), context)
 }
 
 /** Removes a dead node that is not a ring member from gossip on all agents. */
-export async function forget(
+export async function forgetNode(
   node: string,
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  await printAnswer(
+  await fetchAndPrint(
     'POST /v1/changes',
     { body: { kind: 'forget', node } },
     options,
     context,
     () => [
-      `${shown(node)} was removed from gossip on all agents. It reappears if it starts again.`,
+      `${escapeText(node)} was removed from gossip on all agents. It reappears if it starts again.`,
     ],
   )
 }
@@ -78,24 +81,26 @@ export async function changeRing(
   options: ChangeOptions,
   context: CommandContext,
 ): Promise<void> {
-  const url = targetOf(options.api, context)
+  const url = resolveTargetUrl(options.api, context)
   const dry = options.dryRun === true
-  const waits = options.wait === true
-  const changes = waits ? new AskedChanges(await ask(url, 'GET /v1/moves', {})) : undefined
-  const wish = dry ? { ...change, dry } : change
-  const { body, answer } = await asked(url, 'POST /v1/changes', { body: wish })
+  const shouldWait = options.wait === true
+  const changes = shouldWait
+    ? new ChangeTracker(await callAgent(url, 'GET /v1/moves', {}))
+    : undefined
+  const request = dry ? { ...change, dry } : change
+  const { body, answer } = await callAgentWithBody(url, 'POST /v1/changes', { body: request })
   const { next, steps, ids, waitsFor } = dry
     ? {}
-    : allShown(checked(body, accepted, url, '/v1/changes'))
+    : escapeDeep(validateResponse(body, acceptedSchema, url, '/v1/changes'))
   const advice = getAdviceMessage({ next, steps })
   if (changes !== undefined) {
     changes.add(change, ids)
     // Advice for unblocking the change is printed before waiting, since it is useless afterwards.
-    const first = waitsFor !== undefined && next !== undefined
-    if (first) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
-    const done = doneText(await settled(url, changes, context), options)
+    const isBlocked = waitsFor !== undefined && next !== undefined
+    if (isBlocked) printLine(context.err, msg`The change is blocked: ${waitsFor}. ${advice}`)
+    const done = formatCompletion(await waitForRing(url, changes, context), options)
     print(done, context)
-    if (!options.json && !first && next !== undefined) print(advice, context)
+    if (!options.json && !isBlocked && next !== undefined) print(advice, context)
     return
   }
   if (options.json) {
@@ -108,28 +113,31 @@ export async function changeRing(
     print(joinMessages([line, advice], '\n'), context)
     return
   }
-  const seen = allShown(answer)
-  if (seen.verdict === 'refused')
+  const preview = escapeDeep(answer)
+  if (preview.verdict === 'refused')
     throw new CommandFailure(
-      joinMessages([`The change would be rejected: ${sentence(seen.why)}`, getAdviceMessage(seen)]),
+      joinMessages([
+        `The change would be rejected: ${toSentence(preview.why)}`,
+        getAdviceMessage(preview),
+      ]),
     )
-  const rendered = renderMessage(getAdviceMessage(seen), context.out.style)
-  print(outlookLines({ ...seen, next: rendered || null }).join('\n'), context)
+  const rendered = renderMessage(getAdviceMessage(preview), context.out.style)
+  print(formatDryRun({ ...preview, next: rendered || null }).join('\n'), context)
 }
 
 /** Formats the final output of `--wait`. */
-function doneText({ epoch, why }: SettledRing, { json }: QueryOptions): string {
+function formatCompletion({ epoch, why }: StableRing, { json }: QueryOptions): string {
   if (json) return JSON.stringify({ epoch, why }, null, 2)
-  return `Done at epoch ${epoch}: ${shown(why.join('; '))}.`
+  return `Done at epoch ${epoch}: ${escapeText(why.join('; '))}.`
 }
 
 /** Makes the agent contact the given seeds. */
-export async function join(
+export async function joinSeeds(
   seeds: readonly string[],
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  await printAnswer('POST /v1/join', { body: { seeds } }, options, context, (_, url) => [
+  await fetchAndPrint('POST /v1/join', { body: { seeds } }, options, context, (_, url) => [
     renderMessage(
       msg`The agent at ${shortUrl(url)} is contacting ${seeds.join(', ')}. Check the result with ${command('status')}.`,
       context.out.style,
@@ -142,56 +150,64 @@ export async function join(
  *
  * @throws {CommandFailure} while the ring is not stable, because the replicas are then still needed
  */
-export async function cleanup(options: QueryOptions, context: CommandContext): Promise<void> {
-  const url = targetOf(options.api, context)
-  const { moves, epoch, frozen, cleaned } = await ask(url, 'GET /v1/moves', {})
-  const { agreed, unreachable } = await ask(url, 'GET /v1/cluster', {})
+export async function printCleanupStatus(
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const url = resolveTargetUrl(options.api, context)
+  const { moves, epoch, frozen, cleaned } = await callAgent(url, 'GET /v1/moves', {})
+  const { agreed, unreachable } = await callAgent(url, 'GET /v1/cluster', {})
   if (options.json) {
-    const said = { epoch, frozen, moves: moves.length, agreed, unreachable, cleaned }
-    print(JSON.stringify(said), context)
+    const summary = { epoch, frozen, moves: moves.length, agreed, unreachable, cleaned }
+    print(JSON.stringify(summary), context)
     return
   }
   const [move] = moves
-  const waits =
+  const blocker =
     move !== undefined
-      ? `range movement ${move.id} (${shown(move.what)}) is in progress`
+      ? `range movement ${move.id} (${escapeText(move.what)}) is in progress`
       : frozen
         ? 'the ring voters have no quorum'
         : !agreed
           ? 'not all nodes have the current epoch yet'
           : undefined
-  if (waits !== undefined)
-    throw new CommandFailure(msg`Cleanup is postponed because ${waits}. See ${command('moves')}.`)
-  const away = shown(unreachable.join(', '))
-  const kept =
-    away === ''
+  if (blocker !== undefined)
+    throw new CommandFailure(msg`Cleanup is postponed because ${blocker}. See ${command('moves')}.`)
+  const unreachableNames = escapeText(unreachable.join(', '))
+  const retentionNote =
+    unreachableNames === ''
       ? ''
-      : `. Ranges that moved to unreachable nodes (${away}) are kept until those are up`
+      : `. Ranges that moved to unreachable nodes (${unreachableNames}) are kept until those are up`
   const done =
     cleaned === epoch && epoch !== null
       ? `this node holds no data that it does not own at epoch ${epoch}`
       : 'data that a node no longer owns is deleted automatically after cleanupDelay'
-  print(`Nothing to do: ${done}${kept}.`, context)
+  print(`Nothing to do: ${done}${retentionNote}.`, context)
 }
 
 /** @param name the setting to print; all settings if undefined */
-export async function config(
+export async function printClusterSettings(
   name: string | undefined,
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const answer = await ask(targetOf(options.api, context), 'GET /v1/config', {})
+  const answer = await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/config', {})
   const settings = answer.settings.filter((each) => name === undefined || each.name === name)
-  if (settings.length === 0) throw unknownSetting(name ?? '', answer)
+  if (settings.length === 0) throw unknownSettingError(name ?? '', answer)
   const text = options.json
     ? JSON.stringify(name === undefined ? answer : settings[0], null, 2)
-    : configLines(allShown({ ...answer, settings })).join('\n')
+    : formatClusterSettings(escapeDeep({ ...answer, settings })).join('\n')
   context.out.write(`${text}\n`)
 }
 
-export async function keyspaces(options: QueryOptions, context: CommandContext): Promise<void> {
-  const answer = await ask(targetOf(options.api, context), 'GET /v1/cluster', {})
-  const lines = answer.keyspaces.map(({ name, replication }) => shown(`${name}  ${replication}`))
+export async function printKeyspaces(
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  const answer = await callAgent(resolveTargetUrl(options.api, context), 'GET /v1/cluster', {})
+  const lines = answer.keyspaces.map(({ name, replication }) =>
+    escapeText(`${name}  ${replication}`),
+  )
   if (options.json) print(JSON.stringify(answer.keyspaces, null, 2), context)
   else print(lines.length === 0 ? 'No keyspaces.' : lines.join('\n'), context)
 }
@@ -201,31 +217,39 @@ export async function keyspaces(options: QueryOptions, context: CommandContext):
  *
  * @throws {CommandFailure} if the agent skipped epochs
  */
-export async function watch(
+export async function watchRing(
   options: QueryOptions & { readonly from?: string },
   context: CommandContext,
 ): Promise<void> {
-  const url = targetOf(options.api, context)
-  const { path } = questionFor('GET /v1/watch', { from: options.from })
+  const url = resolveTargetUrl(options.api, context)
+  const { path } = buildHttpRequest('GET /v1/watch', { from: options.from })
   for await (const { kind, data } of followUntilStopped(context, { url, path })) {
     if (kind === 'trimmed')
       throw new CommandFailure(
         `The agent at ${shortUrl(url)} fell behind and skipped epochs (${data}). ` +
           'Watch another agent with --api, and use --from to continue after the last epoch shown.',
       )
-    const answer = checked(parsedJson(data), itemOf('GET /v1/watch'), url, path)
-    print(options.json ? data : watchLine(allShown(answer)), context)
+    const answer = validateResponse(
+      tryParseJson(data),
+      getStreamItemSchema('GET /v1/watch'),
+      url,
+      path,
+    )
+    print(options.json ? data : formatWatchLine(escapeDeep(answer)), context)
   }
 }
 
-export async function moves(options: QueryOptions, context: CommandContext): Promise<void> {
-  await printAnswer('GET /v1/moves', {}, options, context, (answer, _, format) =>
-    movesLines(answer, Date.now(), format),
+export async function printMoves(options: QueryOptions, context: CommandContext): Promise<void> {
+  await fetchAndPrint('GET /v1/moves', {}, options, context, (answer, _, format) =>
+    formatMoves(answer, Date.now(), format),
   )
 }
 
-export async function describe(options: QueryOptions, context: CommandContext): Promise<void> {
-  await printAnswer('GET /v1/cluster', {}, options, context, describeLines)
+export async function describeCluster(
+  options: QueryOptions,
+  context: CommandContext,
+): Promise<void> {
+  await fetchAndPrint('GET /v1/cluster', {}, options, context, formatClusterDescription)
 }
 
 /**
@@ -233,11 +257,11 @@ export async function describe(options: QueryOptions, context: CommandContext): 
  *
  * @throws {CommandFailure} without a message, if --exit-code is set and a finding is critical
  */
-export async function doctor(
+export async function runDoctor(
   options: QueryOptions & { readonly exitCode?: true },
   context: CommandContext,
 ): Promise<void> {
-  const { well } = await printAnswer('GET /v1/doctor', {}, options, context, doctorLines)
+  const { well } = await fetchAndPrint('GET /v1/doctor', {}, options, context, formatDoctorReport)
   if (options.exitCode === true && !well) throw new CommandFailure('')
 }
 
@@ -245,24 +269,24 @@ function print(text: MessageText, { out }: CommandContext): void {
   printLine(out, text)
 }
 
-function unknownSetting(name: string, { settings }: ConfigAnswer): CommandFailure {
-  if (isOwn(name))
+function unknownSettingError(name: string, { settings }: ConfigResponse): CommandFailure {
+  if (isCustomSetting(name))
     return new CommandFailure(
       msg`${name} is not set. Set it with ${command('config set', name, 'VALUE')}.`,
     )
   const names = settings.map((each) => each.name)
-  const near = nearest(name, names)
-  const meant =
+  const near = findClosestName(name, names)
+  const suggestion =
     near === undefined ? `Valid settings: ${names.join(', ')}.` : `Did you mean ${near}?`
-  return wrongUse(`Unknown setting ${name}. ${meant}`)
+  return usageError(`Unknown setting ${name}. ${suggestion}`)
 }
 
 /**
  * Parses `--replication` into the form that the API accepts.
  * @param text `dc1=3,dc2=2`, or `simple:3`
  */
-export function replicationOf(text: string): Readonly<Record<string, string>> {
-  const copies = copiesIn(text)
-  if (copies === undefined) throw wrongUse(`--replication: ${noCopies(text)}`)
-  return copies
+export function parseReplicationFlag(text: string): Readonly<Record<string, string>> {
+  const factors = parseReplicationFactors(text)
+  if (factors === undefined) throw usageError(`--replication: ${formatReplicationError(text)}`)
+  return factors
 }

@@ -2,16 +2,16 @@
  * Follows the event stream of one agent. Each event is delivered once and in order, even across
  * reconnects.
  */
-import { apiToken } from '../../agent/api/own-token.js'
-import { Agents } from '../../client/agents.js'
+import { apiToken } from '../../agent/api/user-token.js'
+import { AgentPool } from '../../client/agent-pool.js'
 import type { StreamedEvent } from '../../client/event-parser.js'
-import { follow as followAgents, type FollowOptions } from '../../client/follow.js'
+import { followEventStream as followAgents, type FollowOptions } from '../../client/follow.js'
 import type { CommandContext } from '../command-context.js'
-import { failureOf } from './api.js'
+import { toCommandFailure } from './api.js'
 
-export interface FollowedAgent extends Pick<
+export interface FollowAgentOptions extends Pick<
   FollowOptions,
-  'path' | 'all' | 'once' | 'lost' | 'pause' | 'silence'
+  'path' | 'all' | 'once' | 'onDisconnect' | 'pause' | 'silence'
 > {
   readonly url: string
   readonly stop: AbortSignal
@@ -20,23 +20,23 @@ export interface FollowedAgent extends Pick<
 }
 
 /** Printed when the agent reports a gap in the event stream. */
-export const MISSED =
+export const MISSED_EVENTS_WARNING =
   'murmur: Some events were missed: the agent no longer has them in its buffer.\n'
-const PAUSE_MS = 1000
+const RECONNECT_DELAY_MS = 1000
 
 /** Yields events until Ctrl-C, and prints a warning when the connection is lost. */
 export async function* followUntilStopped(
   context: CommandContext,
-  what: Pick<FollowedAgent, 'url' | 'path' | 'last' | 'all'>,
+  what: Pick<FollowAgentOptions, 'url' | 'path' | 'last' | 'all'>,
 ): AsyncGenerator<StreamedEvent> {
   const stop = new AbortController()
-  const forget = context.onStop(() => stop.abort())
+  const removeStopHandler = context.onStop(() => stop.abort())
   const lost = ({ message }: Error): void =>
     context.err.write(`murmur: ${message} Retrying; press Ctrl-C to stop.\n`)
   try {
-    yield* follow({ ...what, stop: stop.signal, lost })
+    yield* followAgent({ ...what, stop: stop.signal, onDisconnect: lost })
   } finally {
-    forget()
+    removeStopHandler()
   }
 }
 
@@ -44,13 +44,13 @@ export async function* followUntilStopped(
  * @throws {CommandFailure} if the first connection fails, or the agent no longer has the events
  *   after the last ID
  */
-export async function* follow(following: FollowedAgent): AsyncGenerator<StreamedEvent> {
-  const { url, stop, last, pause = PAUSE_MS, ...what } = following
-  const agents = new Agents({ urls: [url], token: () => apiToken() })
-  const own = { shared: true, own: true, signal: stop, after: last, pause } as const
+export async function* followAgent(options: FollowAgentOptions): AsyncGenerator<StreamedEvent> {
+  const { url, stop, last, pause = RECONNECT_DELAY_MS, ...what } = options
+  const agents = new AgentPool({ urls: [url], token: () => apiToken() })
+  const streamOptions = { shared: true, own: true, signal: stop, after: last, pause } as const
   try {
-    yield* followAgents(agents, { ...what, ...own })
+    yield* followAgents(agents, { ...what, ...streamOptions })
   } catch (thrown) {
-    throw failureOf(url, thrown)
+    throw toCommandFailure(url, thrown)
   }
 }

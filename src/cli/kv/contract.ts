@@ -8,14 +8,18 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { engineFrom } from '../../agent/data/engine-from.js'
-import { openedEngine, type NamedEngine } from '../../agent/data/open-storage.js'
-import { WatchedEngine } from '../../agent/data/watched-engine.js'
-import { DiskReserve } from '../../agent/disk/free-room.js'
+import { loadEngine } from '../../agent/data/load-engine.js'
+import { openValidatedEngine, type NamedEngine } from '../../agent/data/open-storage.js'
+import { SupervisedEngine } from '../../agent/data/supervised-engine.js'
+import { DiskReserve } from '../../agent/disk/free-space.js'
 import { msg } from '../../base/message.js'
-import { errorText } from '../../base/thrown.js'
+import { errorMessage } from '../../base/error-details.js'
 import { OperatorError } from '../../agent/failure.js'
-import { expectThat, type Case, type Make } from '../../rows/contract/case.js'
+import {
+  expectThat,
+  type ContractCase,
+  type ContractFixtureFactory,
+} from '../../rows/contract/case.js'
 import {
   batchesForever,
   checkBatches,
@@ -23,8 +27,8 @@ import {
 } from '../../rows/contract/engine-contract.js'
 import { StorageError, ALL_KEYS, type Engine } from '../../rows/storage.js'
 import type { CommandContext } from '../command-context.js'
-import { CommandFailure, FAILED, wrongUse } from '../failure.js'
-import { ownCall } from '../local/process.js'
+import { CommandFailure, EXIT_FAILURE, usageError } from '../failure.js'
+import { getSelfInvocation } from '../local/process.js'
 
 export interface ContractOptions {
   readonly keyBytes: number
@@ -33,7 +37,7 @@ export interface ContractOptions {
   readonly untilKilled?: string
 }
 
-interface Verdict {
+interface RuleResult {
   readonly rule: string
   /** How the engine violated the rule, or null if it passed. */
   readonly problem: string | null
@@ -43,57 +47,57 @@ interface Verdict {
  * The number of acknowledged batches before each kill. The kill aims for the middle of the next
  * batch. On a busy machine it may fall between two batches and then proves nothing.
  */
-const KILLS = [3, 5, 8, 13]
+const BATCHES_BEFORE_KILL = [3, 5, 8, 13]
 
-const WRITTEN = 'written: batch '
+const BATCH_ACK_PREFIX = 'written: batch '
 
-const UNTRIED =
+const POWER_LOSS_NOTE =
   'Not tested: whether rows survive a power loss. Many engines sync only when configured to.\n'
 
 /**
  * Runs the rules and prints the result of each.
  * @throws {CommandFailure} if a rule fails or the engine cannot be tested
  */
-export async function tryEngine(
+export async function testEngine(
   name: string,
   { json = false, keyBytes }: ContractOptions,
   context: CommandContext,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'murmur-contract-')).catch((error: unknown) => {
-    throw wrongUse(
-      `Cannot create a temporary directory (${errorText(error)}). Set TMPDIR to a writable directory.`,
+    throw usageError(
+      `Cannot create a temporary directory (${errorMessage(error)}). Set TMPDIR to a writable directory.`,
     )
   })
   const stop = new AbortController()
-  const forget = context.onStop(() => stop.abort())
+  const removeStopHandler = context.onStop(() => stop.abort())
   try {
-    const engine = await engineFrom(name)
+    const engine = await loadEngine(name)
     await checkEmpty(engine, directory)
-    const verdicts: Verdict[] = []
-    const make = madeIn(engine, directory)
+    const results: RuleResult[] = []
+    const make = createEngineFactory(engine, directory)
     for (const { name: rule, run } of [
       ...engineContract(make, 1, keyBytes),
-      killed(engine, directory),
+      createCrashTest(engine, directory),
     ]) {
-      const verdict = await run().then(
+      const result = await run().then(
         () => ({ rule, problem: null }),
-        (error: unknown) => ({ rule, problem: errorText(error) }),
+        (error: unknown) => ({ rule, problem: errorMessage(error) }),
       )
       // Stop only between rules, because each rule empties the engine when it finishes.
       if (stop.signal.aborted) throw new CommandFailure('Interrupted before all checks had run.')
-      verdicts.push(verdict)
-      if (!json) context.out.write(`${sentence(verdict)}\n`)
+      results.push(result)
+      if (!json) context.out.write(`${formatRuleResult(result)}\n`)
     }
-    context.out.write(json ? `${JSON.stringify(verdicts)}\n` : UNTRIED)
-    const failed = verdicts.filter(({ problem }) => problem !== null).length
+    context.out.write(json ? `${JSON.stringify(results)}\n` : POWER_LOSS_NOTE)
+    const failed = results.filter(({ problem }) => problem !== null).length
     if (failed > 0)
-      throw new CommandFailure(`${failed} of ${verdicts.length} checks failed.`, FAILED)
+      throw new CommandFailure(`${failed} of ${results.length} checks failed.`, EXIT_FAILURE)
   } catch (error) {
     if (error instanceof OperatorError)
-      throw wrongUse(msg`${error.unrendered.message} ${error.unrendered.next}`)
-    throw error instanceof StorageError ? wrongUse(`${error.message} ${error.next}`) : error
+      throw usageError(msg`${error.unrendered.message} ${error.unrendered.next}`)
+    throw error instanceof StorageError ? usageError(`${error.message} ${error.next}`) : error
   } finally {
-    forget()
+    removeStopHandler()
     await rm(directory, { recursive: true, force: true })
   }
 }
@@ -102,17 +106,17 @@ export async function tryEngine(
  * Kills a child process while it writes. An out-of-process engine keeps running, so for such an
  * engine this tests only a broken connection.
  */
-function killed(engine: NamedEngine, directory: string): Case {
+function createCrashTest(engine: NamedEngine, directory: string): ContractCase {
   return {
     name: 'keeps writes atomic, and loses no acknowledged write, when its process is killed',
     run: async () => {
-      const place = join(directory, 'killed')
-      for (const batches of KILLS) {
-        const emptied = await openedAt(engine, place)
+      const engineDir = join(directory, 'killed')
+      for (const batches of BATCHES_BEFORE_KILL) {
+        const emptied = await openWatchedEngine(engine, engineDir)
         await emptied.drop(ALL_KEYS)
         await emptied.close()
-        const acknowledged = await killAfter(batches, engine.name, place)
-        const found = await openedAt(engine, place)
+        const acknowledged = await killAfter(batches, engine.name, engineDir)
+        const found = await openWatchedEngine(engine, engineDir)
         try {
           expectThat(acknowledged >= batches, `${batches} writes to succeed in a child process`)
           await checkBatches(found, acknowledged)
@@ -126,9 +130,9 @@ function killed(engine: NamedEngine, directory: string): Case {
 }
 
 /** @returns the number of the last batch that the child process acknowledged */
-async function killAfter(batches: number, engine: string, place: string): Promise<number> {
-  const { program, args } = ownCall()
-  const child = spawn(program, [...args, 'contract', engine, '--until-killed', place], {
+async function killAfter(batches: number, engine: string, engineDir: string): Promise<number> {
+  const { program, args } = getSelfInvocation()
+  const child = spawn(program, [...args, 'contract', engine, '--until-killed', engineDir], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const exited = once(child, 'exit')
@@ -136,12 +140,12 @@ async function killAfter(batches: number, engine: string, place: string): Promis
   let firstAt = 0
   for await (const line of createInterface({ input: child.stdout })) {
     // An engine may print lines of its own.
-    if (line !== `${WRITTEN}${last + 1}`) continue
+    if (line !== `${BATCH_ACK_PREFIX}${last + 1}`) continue
     last++
     const now = performance.now()
     if (last === 1) firstAt = now
-    const one = (now - firstAt) / (batches - 1)
-    if (last === batches) setTimeout(() => child.kill('SIGKILL'), one / 2)
+    const batchDurationMs = (now - firstAt) / (batches - 1)
+    if (last === batches) setTimeout(() => child.kill('SIGKILL'), batchDurationMs / 2)
   }
   await exited
   return last
@@ -153,27 +157,27 @@ export async function writeUntilKilled(
   directory: string,
   context: CommandContext,
 ): Promise<void> {
-  const engine = await openedAt(await engineFrom(name), directory)
+  const engine = await openWatchedEngine(await loadEngine(name), directory)
   const stop = new AbortController()
-  const forget = context.onStop(() => stop.abort())
+  const removeStopHandler = context.onStop(() => stop.abort())
   for await (const number of batchesForever(engine)) {
     if (stop.signal.aborted) break
-    context.out.write(`\n${WRITTEN}${number}\n`)
+    context.out.write(`\n${BATCH_ACK_PREFIX}${number}\n`)
   }
-  forget()
+  removeStopHandler()
 }
 
-function sentence({ rule, problem }: Verdict): string {
+function formatRuleResult({ rule, problem }: RuleResult): string {
   return problem === null ? `PASS  It ${rule}.` : `FAIL  It ${rule}: ${problem}.`
 }
 
 /** @throws {CommandFailure} if the engine holds rows, which the tests would delete */
 async function checkEmpty(engine: NamedEngine, directory: string): Promise<void> {
-  const opened = await openedAt(engine, join(directory, 'first'))
+  const opened = await openWatchedEngine(engine, join(directory, 'first'))
   try {
     for await (const batch of opened.scan(ALL_KEYS))
       if (batch.length > 0)
-        throw wrongUse(
+        throw usageError(
           `The storage engine ${engine.name} is not empty, and the checks would delete its data. Use an empty one.`,
         )
   } finally {
@@ -185,17 +189,20 @@ async function checkEmpty(engine: NamedEngine, directory: string): Promise<void>
  * Opens the engine in a fresh directory for each rule. It is also emptied before and after each
  * rule, in case it stores its rows elsewhere.
  */
-function madeIn(engine: NamedEngine, directory: string): Make<Engine> {
+function createEngineFactory(
+  engine: NamedEngine,
+  directory: string,
+): ContractFixtureFactory<Engine> {
   let made = 0
   return async () => {
-    const place = join(directory, String(++made))
-    let subject = await openedAt(engine, place)
+    const engineDir = join(directory, String(++made))
+    let subject = await openWatchedEngine(engine, engineDir)
     await subject.drop(ALL_KEYS)
     return {
       subject,
       reopen: async () => {
         await subject.close()
-        return (subject = await openedAt(engine, place))
+        return (subject = await openWatchedEngine(engine, engineDir))
       },
       end: async () => {
         await subject.drop(ALL_KEYS).catch(() => undefined)
@@ -206,8 +213,8 @@ function madeIn(engine: NamedEngine, directory: string): Make<Engine> {
 }
 
 /** Opens the engine as an agent would, with a timeout on each operation. */
-async function openedAt(engine: NamedEngine, directory: string): Promise<Engine> {
+async function openWatchedEngine(engine: NamedEngine, directory: string): Promise<Engine> {
   await mkdir(directory, { recursive: true })
-  const care = { name: engine.name, room: new DiskReserve(directory, 0) }
-  return new WatchedEngine(await openedEngine(engine, directory), care)
+  const watchOptions = { name: engine.name, diskReserve: new DiskReserve(directory, 0) }
+  return new SupervisedEngine(await openValidatedEngine(engine, directory), watchOptions)
 }

@@ -11,41 +11,41 @@ export interface Line {
 }
 
 /** In characters. Exceeds the largest possible row: its key, its value and any quoting. */
-export const LINE_MAX = 4 * 1024 * 1024
+export const MAX_LINE_LENGTH = 4 * 1024 * 1024
 
 /**
  * Yields the lines that each chunk completes.
- * @throws {CommandFailure} if a line exceeds `LINE_MAX`
+ * @throws {CommandFailure} if a line exceeds `MAX_LINE_LENGTH`
  */
-export async function* linesOf(
+export async function* splitLines(
   name: string,
   text: AsyncIterable<string>,
 ): AsyncGenerator<readonly Line[]> {
   let rest = ''
   let number = 0
   let end: string | undefined
-  const lineOf = (line: string): Line => {
+  const toLine = (line: string): Line => {
     return { text: line.endsWith('\r') ? line.slice(0, -1) : line, number: ++number }
   }
-  for await (const piece of text) {
-    rest += piece
-    end ??= endIn(rest)
+  for await (const chunk of text) {
+    rest += chunk
+    end ??= detectLineEnding(rest)
     if (end !== undefined) {
       const lines = rest.split(end)
       rest = lines.pop() ?? ''
-      yield lines.map(lineOf)
+      yield lines.map(toLine)
     }
-    if (rest.length > LINE_MAX)
+    if (rest.length > MAX_LINE_LENGTH)
       throw new CommandFailure(`${name} has a line that exceeds the maximum row size.`)
   }
-  yield [lineOf(rest)]
+  yield [toLine(rest)]
 }
 
 /**
  * Returns the text's line terminator, or undefined until a line has ended. Old Mac programs write a
  * lone CR.
  */
-function endIn(text: string): string | undefined {
+function detectLineEnding(text: string): string | undefined {
   if (text.includes('\n')) return '\n'
   return /\r./.test(text) ? '\r' : undefined
 }

@@ -1,5 +1,5 @@
 /** The options of `murmur kv`. */
-import type { QueryOptions } from '../asking.js'
+import type { QueryOptions } from '../query-command.js'
 
 export interface KvOptions extends QueryOptions {
   readonly level: string

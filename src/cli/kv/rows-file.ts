@@ -5,23 +5,27 @@
  */
 import { Readable } from 'node:stream'
 import { TextDecoder } from 'node:util'
-import { encodingOf, isMixed, textOf as wholeText } from '../../client/text-file.js'
+import {
+  detectEncoding,
+  hasMixedEncodings,
+  decodeTextFile as wholeText,
+} from '../../client/text-file.js'
 import type { CommandContext } from '../command-context.js'
-import { cellsOf, Records } from './cells.js'
-import { formatOf, isBlank, recordsIn, type Format } from './format.js'
-import { linesOf, type Line } from './lines.js'
+import { parseCells, CsvRecordReader } from './csv.js'
+import { detectFormat, isBlank, parseRecords, type FileFormat } from './format.js'
+import { splitLines, type Line } from './lines.js'
 import type { FileOptions } from './options.js'
-import { openSource, type Source } from './source.js'
-import { Survey } from './survey.js'
-import { wrongUse } from '../failure.js'
+import { openSource, type ByteSource } from './source.js'
+import { FileSurvey } from './survey.js'
+import { usageError } from '../failure.js'
 
 export interface FileRow {
   readonly key: string
   readonly value: string
   /** Set if the value is not valid text and is therefore base64-encoded. */
   readonly encoding?: 'base64'
-  /** Parses the same line as version 0.1.0 did. See `earlierRow`. */
-  readonly earlier: () => readonly [key: string, value: string]
+  /** Parses the same line as version 0.1.0 did. See `parseLegacyRow`. */
+  readonly parseAsLegacy: () => readonly [key: string, value: string]
 }
 
 export interface RowsFile {
@@ -35,7 +39,7 @@ export interface RowsFile {
   readonly rows: AsyncIterable<readonly FileRow[]>
 }
 
-const FIRST_TWO = [0, 1] as const
+const FIRST_TWO_COLUMNS = [0, 1] as const
 
 /**
  * Opens an import file. A regular file is scanned completely before its first row is yielded; of a
@@ -43,32 +47,34 @@ const FIRST_TWO = [0, 1] as const
  *
  * @throws {CommandFailure} if the file cannot be read
  */
-export async function openRows(
+export async function openRowsFile(
   file: string,
   options: FileOptions,
   context: CommandContext,
 ): Promise<RowsFile> {
-  const given = await openSource(file, context)
-  const source = options.encoding === undefined ? unmixed(given) : given
-  const encoding = (options.encoding ?? encodingOf(source.head)).toLowerCase()
-  const sample = await sampleOf(source, encoding)
-  const survey = async (how: FileOptions): Promise<readonly [Format, Survey]> => {
-    const format = formatOf(file, sample, how)
-    const found = new Survey(format)
-    const seen = source.again ? recordsOf(source, encoding, format) : [recordsIn(sample, format)]
+  const rawSource = await openSource(file, context)
+  const source = options.encoding === undefined ? normalizeMixedEncoding(rawSource) : rawSource
+  const encoding = (options.encoding ?? detectEncoding(source.head)).toLowerCase()
+  const sample = await readSampleLines(source, encoding)
+  const survey = async (formatOptions: FileOptions): Promise<readonly [FileFormat, FileSurvey]> => {
+    const format = detectFormat(file, sample, formatOptions)
+    const found = new FileSurvey(format)
+    const seen = source.isRereadable
+      ? readRecords(source, encoding, format)
+      : [parseRecords(sample, format)]
     for await (const records of seen) for (const record of records) found.add(record)
     return [format, found]
   }
   const first = await survey(options)
   const isEscaping = options.escapes === undefined && first[1].hasEscapes
   const [format, found] = isEscaping ? await survey({ ...options, escapes: true }) : first
-  const { name, again } = source
-  const columns = format.columns ?? (again && found.isPadded ? FIRST_TWO : undefined)
+  const { name, isRereadable } = source
+  const columns = format.columns ?? (isRereadable && found.isPadded ? FIRST_TWO_COLUMNS : undefined)
   return {
     name,
-    size: again ? found.rows : undefined,
+    size: isRereadable ? found.rows : undefined,
     notices: found.notices(sample, { ...format, columns }, options),
-    rows: rowsIn(source, encoding, { ...format, columns }, file),
+    rows: readRows(source, encoding, { ...format, columns }, file),
   }
 }
 
@@ -77,8 +83,8 @@ export async function openRows(
  * appends to a file. Such files are short and handwritten, so a source longer than its head is left
  * unchanged.
  */
-function unmixed(source: Source): Source {
-  if (source.goesOn || !isMixed(source.head)) return source
+function normalizeMixedEncoding(source: ByteSource): ByteSource {
+  if (source.hasMore || !hasMixedEncodings(source.head)) return source
   try {
     const head = Buffer.from(wholeText(source.head))
     return { ...source, head, bytes: () => Readable.from([head]) }
@@ -89,58 +95,59 @@ function unmixed(source: Source): Source {
 }
 
 /** Returns the complete lines in the head of a source. */
-async function sampleOf(
-  { name, head, goesOn }: Source,
+async function readSampleLines(
+  { name, head, hasMore }: ByteSource,
   encoding: string,
 ): Promise<readonly Line[]> {
   // Decode in streaming mode, like the rows. Otherwise some Node versions treat Windows-1252 as
   // Latin-1, which has no €.
-  const text = decoderFor(encoding, false).decode(head, { stream: true })
+  const text = createDecoder(encoding, false).decode(head, { stream: true })
   const lines: Line[] = []
-  for await (const some of linesOf(name, Readable.from([text]))) lines.push(...some)
-  return goesOn && lines.length > 1 ? lines.slice(0, -1) : lines
+  for await (const group of splitLines(name, Readable.from([text]))) lines.push(...group)
+  return hasMore && lines.length > 1 ? lines.slice(0, -1) : lines
 }
 
 /** Yields all records of a source, chunk by chunk. */
-async function* recordsOf(
-  source: Source,
+async function* readRecords(
+  source: ByteSource,
   encoding: string,
-  { delimiter, hasEscapes }: Format,
+  { delimiter, hasEscapes }: FileFormat,
 ): AsyncGenerator<readonly Line[], void> {
-  const lines = linesOf(source.name, textOf(source, encoding))
+  const lines = splitLines(source.name, decodeSource(source, encoding))
   if (delimiter === undefined) {
     yield* lines
     return
   }
-  const records = new Records({ delimiter, hasEscapes })
-  for await (const some of lines) yield some.flatMap((line) => records.take(line))
-  yield records.end()
+  const records = new CsvRecordReader({ delimiter, hasEscapes })
+  for await (const group of lines) yield group.flatMap((line) => records.pushLine(line))
+  yield records.flush()
 }
 
-async function* rowsIn(
-  source: Source,
+async function* readRows(
+  source: ByteSource,
   encoding: string,
-  format: Format,
+  format: FileFormat,
   file: string,
 ): AsyncGenerator<readonly FileRow[], void> {
-  const marked = hasUtf8Mark(source.head)
-  for await (const records of recordsOf(source, encoding, format)) {
+  const hasBom = hasUtf8Bom(source.head)
+  for await (const records of readRecords(source, encoding, format)) {
     const rows: FileRow[] = []
     for (const record of records) {
-      if (record.number <= format.above || isBlank(record, format)) continue
-      const [key, value] = rowOf(record, format)
-      if (key !== '') rows.push({ key, value, earlier: () => earlierRow(file, record, marked) })
+      if (record.number <= format.skippedLines || isBlank(record, format)) continue
+      const [key, value] = parseRow(record, format)
+      if (key !== '')
+        rows.push({ key, value, parseAsLegacy: () => parseLegacyRow(file, record, hasBom) })
     }
     yield rows
   }
 }
 
-function rowOf(
+function parseRow(
   { text, number }: Line,
-  { delimiter, hasEscapes, columns }: Format,
+  { delimiter, hasEscapes, columns }: FileFormat,
 ): readonly [string, string] {
   if (delimiter === undefined) return [text.trim(), String(number)]
-  const cells = cellsOf(text, { delimiter, hasEscapes })
+  const cells = parseCells(text, { delimiter, hasEscapes })
   if (columns !== undefined) {
     const [key, value] = columns.map((at) => (at === undefined ? '' : (cells[at]?.text ?? '')))
     return [key ?? '', value ?? '']
@@ -154,23 +161,23 @@ function rowOf(
  * How release 0.1.0 read a line, so that `kv verify` recognizes the rows that it imported. It left quotes
  * around values, knew no delimiter but the comma, and read a .tsv as a list of words.
  *
- * @param marked whether the file begins with a byte-order mark, which became part of the first key
+ * @param hasBom whether the file begins with a byte-order mark, which became part of the first key
  */
-function earlierRow(
+function parseLegacyRow(
   path: string,
   { text, number }: Line,
-  marked: boolean,
+  hasBom: boolean,
 ): readonly [key: string, value: string] {
   const [first = ''] = text.split('\n', 1)
   if (!/\.csv$/i.test(path)) return [first.trim(), String(number)]
-  const line = marked && number === 1 ? `\uFEFF${first}` : first
+  const line = hasBom && number === 1 ? `\uFEFF${first}` : first
   const quoted = /^"((?:[^"]|"")*)"(?:,(.*))?$/.exec(line)
   if (quoted !== null) return [(quoted[1] ?? '').replaceAll('""', '"'), quoted[2] ?? '']
   const comma = line.indexOf(',')
   return comma < 0 ? [line, ''] : [line.slice(0, comma), line.slice(comma + 1)]
 }
 
-function hasUtf8Mark([first, second, third]: Uint8Array): boolean {
+function hasUtf8Bom([first, second, third]: Uint8Array): boolean {
   return first === 0xef && second === 0xbb && third === 0xbf
 }
 
@@ -178,12 +185,12 @@ function hasUtf8Mark([first, second, third]: Uint8Array): boolean {
  * @param fatal whether the decoder throws on invalid bytes instead of replacing them
  * @throws {CommandFailure} if the encoding is unknown
  */
-function decoderFor(encoding: string, fatal: boolean): TextDecoder {
+function createDecoder(encoding: string, fatal: boolean): TextDecoder {
   try {
     return new TextDecoder(encoding, { fatal })
   } catch {
     const known = 'utf-8, utf-16le, windows-1252, windows-1251, shift_jis or gbk'
-    throw wrongUse(`--encoding ${encoding} is not supported. Examples: ${known}.`)
+    throw usageError(`--encoding ${encoding} is not supported. Examples: ${known}.`)
   }
 }
 
@@ -191,35 +198,35 @@ function decoderFor(encoding: string, fatal: boolean): TextDecoder {
  * Yields the text of a source.
  * @throws {CommandFailure} naming the first line that cannot be decoded
  */
-async function* textOf(
-  { name, head, bytes }: Source,
+async function* decodeSource(
+  { name, head, bytes }: ByteSource,
   encoding: string,
 ): AsyncGenerator<string, void> {
-  const decoder = decoderFor(encoding, true)
+  const decoder = createDecoder(encoding, true)
   let lines = 1
-  for await (const piece of bytes()) {
-    const text = decoded(decoder, piece)
+  for await (const chunk of bytes()) {
+    const text = tryDecode(decoder, chunk)
     if (text === undefined) {
-      const line = lines + linesIn(soundPart(piece, encoding))
-      throw wrongUse(notText(name, head, line, encoding))
+      const line = lines + countLineBreaks(decodeValidPrefix(chunk, encoding))
+      throw usageError(describeEncodingError(name, head, line, encoding))
     }
     yield text
-    lines += linesIn(text)
+    lines += countLineBreaks(text)
   }
-  const last = decoded(decoder)
-  if (last === undefined) throw wrongUse(notText(name, head, lines, encoding))
+  const last = tryDecode(decoder)
+  if (last === undefined) throw usageError(describeEncodingError(name, head, lines, encoding))
   yield last
 }
 
-function decoded(decoder: TextDecoder, piece?: Uint8Array): string | undefined {
+function tryDecode(decoder: TextDecoder, chunk?: Uint8Array): string | undefined {
   try {
-    return decoder.decode(piece, { stream: piece !== undefined })
+    return decoder.decode(chunk, { stream: chunk !== undefined })
   } catch {
     return undefined
   }
 }
 
-function linesIn(text: string): number {
+function countLineBreaks(text: string): number {
   let lines = 0
   for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) lines++
   return lines
@@ -229,13 +236,18 @@ function linesIn(text: string): number {
  * Returns the text before the first invalid byte of a chunk. The chunk may begin in the middle of a
  * character.
  */
-function soundPart(piece: Uint8Array, encoding: string): string {
-  const first = encoding === 'utf-8' ? piece.findIndex((byte) => byte >> 6 !== 0b10) : 0
-  const text = decoderFor(encoding, false).decode(piece.subarray(Math.min(first, 3)))
+function decodeValidPrefix(chunk: Uint8Array, encoding: string): string {
+  const first = encoding === 'utf-8' ? chunk.findIndex((byte) => byte >> 6 !== 0b10) : 0
+  const text = createDecoder(encoding, false).decode(chunk.subarray(Math.min(first, 3)))
   return text.slice(0, Math.max(0, text.indexOf('\uFFFD')))
 }
 
-function notText(name: string, head: Uint8Array, line: number, encoding: string): string {
+function describeEncodingError(
+  name: string,
+  head: Uint8Array,
+  line: number,
+  encoding: string,
+): string {
   if (head[0] === 0x50 && head[1] === 0x4b)
     return `${name} is a workbook or an archive, not a text file. Save the table as "CSV UTF-8".`
   // Zero bytes occur in text only in UTF-16, which would have been detected by its byte-order mark

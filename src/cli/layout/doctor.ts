@@ -1,15 +1,19 @@
 /** The output of `murmur doctor`: for each problem its impact, causes, steps and runbook link. */
-import { grouped } from '../../base/grouped.js'
-import type { DoctorAnswer } from '../../client/change-answers.js'
+import { groupBy } from '../../base/group-by.js'
+import type { DoctorResponse } from '../../client/change-schemas.js'
 import { summarizeImpact } from '../../cluster/reports/impact.js'
 import { wrapParagraph } from '../terminal/clip.js'
 import { formatSteps, type TextFormat } from './advice.js'
 import { formatTolerance } from './headline.js'
 
-type Finding = DoctorAnswer['findings'][number]
+type Finding = DoctorResponse['findings'][number]
 
 /** @param url the URL of the agent, which serves the runbook */
-export function doctorLines(doctor: DoctorAnswer, url: string, format: TextFormat): string[] {
+export function formatDoctorReport(
+  doctor: DoctorResponse,
+  url: string,
+  format: TextFormat,
+): string[] {
   if (doctor.findings.length === 0) return ['No problems found.']
   return [
     ...formatProblems(doctor.findings, url, format),
@@ -26,7 +30,7 @@ export function formatProblems(
   format: TextFormat,
 ): string[] {
   const criticalFirst = [...findings].sort((a, b) => Number(b.grave) - Number(a.grave))
-  return [...grouped(criticalFirst, ({ next }) => next).values()].flatMap((problem, index) => [
+  return [...groupBy(criticalFirst, ({ next }) => next).values()].flatMap((problem, index) => [
     ...(index === 0 ? [] : ['']),
     ...formatProblem(problem, url, format),
   ])

@@ -1,25 +1,25 @@
 /** Formats an event as one line: time, kind, node and details. */
 import type { Colours } from '../command-context.js'
-import { plain } from '../command-context.js'
-import { eventDetails, type ToldEvent } from './event-words.js'
-import { padded } from '../terminal/clip.js'
-import { clockTime } from './time.js'
+import { NO_COLOURS } from '../command-context.js'
+import { formatEventDetails, type DisplayEvent } from './event-text.js'
+import { padToWidth } from '../terminal/clip.js'
+import { formatClockTime } from './time.js'
 
 /** Column widths in characters, enough for most event kinds and node names. */
 const KIND_WIDTH = 15
 const NODE_WIDTH = 6
 
-export function eventLine(event: ToldEvent, colours: Colours = plain): string {
+export function formatEventLine(event: DisplayEvent, colours: Colours = NO_COLOURS): string {
   const time = Date.parse(event.time)
-  const when = Number.isNaN(time) ? event.time : clockTime(time)
-  const kind = paintFor(event.event, colours)(padded(event.event, KIND_WIDTH))
+  const when = Number.isNaN(time) ? event.time : formatClockTime(time)
+  const kind = getEventColour(event.event, colours)(padToWidth(event.event, KIND_WIDTH))
   // An agent's events about itself omit the node name, except membership events.
-  const ofItself = event.node === event.agent && !event.event.startsWith('member.')
-  const who = padded(ofItself ? '' : (event.node ?? ''), NODE_WIDTH)
-  return `${colours.dim(when)}  ${kind}  ${who}  ${eventDetails(event)}`.trimEnd()
+  const isAboutAgent = event.node === event.agent && !event.event.startsWith('member.')
+  const nodeColumn = padToWidth(isAboutAgent ? '' : (event.node ?? ''), NODE_WIDTH)
+  return `${colours.dim(when)}  ${kind}  ${nodeColumn}  ${formatEventDetails(event)}`.trimEnd()
 }
 
-function paintFor(kind: string, colours: Colours): (text: string) => string {
+function getEventColour(kind: string, colours: Colours): (text: string) => string {
   switch (kind) {
     case 'member.up':
     case 'member.refuted':

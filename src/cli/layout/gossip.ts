@@ -3,26 +3,26 @@
  * generation are shown with version 0, because they arrive with the member's identity rather than
  * as versioned metadata.
  */
-import type { GossipMember, GossipTable } from '../../client/answers.js'
-import { natural } from '../../base/natural.js'
+import type { GossipMember, GossipTable } from '../../client/response-schemas.js'
+import { compareNatural } from '../../base/natural-order.js'
 
-export function gossipInfoLines(table: GossipTable): string[] {
-  return inOrder(table).flatMap((member) => [
+export function formatGossipInfo(table: GossipTable): string[] {
+  return sortByAddress(table).flatMap((member) => [
     `/${member.address}`,
     `  generation:${member.generation}`,
     `  heartbeat:${member.version}`,
-    ...states(member).map((state) => `  ${state}`),
-    `  ${tokensState(member)}`,
+    ...formatApplicationStates(member).map((state) => `  ${state}`),
+    `  ${formatTokensState(member)}`,
   ])
 }
 
-function inOrder(table: GossipTable): GossipMember[] {
-  return [...table.members].sort((a, b) => natural(a.address, b.address))
+function sortByAddress(table: GossipTable): GossipMember[] {
+  return [...table.members].sort((a, b) => compareNatural(a.address, b.address))
 }
 
-function states(member: GossipMember): string[] {
-  const own = [
-    ['STATUS', standing(member)],
+function formatApplicationStates(member: GossipMember): string[] {
+  const identity = [
+    ['STATUS', formatMemberStatus(member)],
     ['DC', member.dc],
     ['RACK', member.rack],
     ['INTERNAL_ADDRESS_AND_PORT', member.address],
@@ -30,43 +30,45 @@ function states(member: GossipMember): string[] {
     ['NAME', member.name],
     ['INCARNATION', String(member.incarnation)],
   ].map(([name, value]) => `${name ?? ''}:0:${value ?? ''}`)
-  const facts = member.facts
-    .filter((fact) => fact.key !== TOKENS)
-    .map((fact) => `${stateName(fact.key)}:${fact.version}:${factText(fact, member)}`)
-  return [...own, ...facts.sort()]
+  const metadata = member.facts
+    .filter((entry) => entry.key !== TOKENS_KEY)
+    .map(
+      (entry) => `${toStateName(entry.key)}:${entry.version}:${formatMetadataValue(entry, member)}`,
+    )
+  return [...identity, ...metadata.sort()]
 }
 
-const TOKENS = 'tokens'
-const RING = 'ring'
+const TOKENS_KEY = 'tokens'
+const RING_KEY = 'ring'
 
 /**
  * Formats a metadata value. The ring entry is decoded; other binary values are shown only by size.
  */
-function factText(
+function formatMetadataValue(
   { key, text, size }: GossipMember['facts'][number],
   member: GossipMember,
 ): string {
-  if (key === RING && member.ring !== null)
+  if (key === RING_KEY && member.ring !== null)
     return `epoch ${member.ring.epoch},${member.ring.digest}`
   return text ?? `<${size} bytes>`
 }
 
-function tokensState(member: GossipMember): string {
-  const fact = member.facts.find(({ key }) => key === TOKENS)
-  return fact === undefined ? 'TOKENS: not present' : `TOKENS:${fact.version}:<hidden>`
+function formatTokensState(member: GossipMember): string {
+  const entry = member.facts.find(({ key }) => key === TOKENS_KEY)
+  return entry === undefined ? 'TOKENS: not present' : `TOKENS:${entry.version}:<hidden>`
 }
 
 /**
  * The status that the node announced, not its liveness: as in Cassandra, a down node is still
  * NORMAL.
  */
-function standing(member: GossipMember): string {
+function formatMemberStatus(member: GossipMember): string {
   if (member.gone === null) return 'NORMAL'
   return member.gone === 'left' ? 'LEFT' : `removed,${member.hostId}`
 }
 
 /** Converts a key such as `apiAddress` to API_ADDRESS. */
-function stateName(key: string): string {
+function toStateName(key: string): string {
   return key
     .replace(/([a-z0-9])([A-Z])/g, '$1_$2')
     .replace(/[^A-Za-z0-9]+/g, '_')
@@ -74,8 +76,8 @@ function stateName(key: string): string {
 }
 
 /** One line for each other node. Phi is `?` for nodes that this agent does not monitor. */
-export function failureDetectorLines(table: GossipTable): string[] {
-  const others = inOrder(table).filter((member) => !member.self && member.gone === null)
+export function formatFailureDetector(table: GossipTable): string[] {
+  const others = sortByAddress(table).filter((member) => !member.self && member.gone === null)
   const line = (endpoint: string, phi: string): string =>
     `${endpoint.padStart(10)},${phi.padStart(16)}`
   return [

@@ -1,8 +1,8 @@
 /** The state of the cluster for `murmur top` and the dashboard: main problem and fault tolerance. */
-import { listed } from '../../base/listed.js'
+import { formatList } from '../../base/format-list.js'
 import { command, msg, renderMessage, type MessageStyle } from '../../base/message.js'
-import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
-import { counted, withVerb } from '../../cluster/reports/findings/definition.js'
+import type { DoctorResponse, MovesResponse } from '../../client/change-schemas.js'
+import { formatCount, withVerb } from '../../cluster/reports/findings/definition.js'
 import { summarizeImpact } from '../../cluster/reports/impact.js'
 import { getStepMessages } from '../../client/received-advice.js'
 
@@ -17,7 +17,7 @@ export interface Headline {
   /** The code of the findings that the headline stands for; '' if there are none. */
   readonly code: string
   readonly grave: boolean
-  readonly findings: DoctorAnswer['findings']
+  readonly findings: DoctorResponse['findings']
 }
 
 /**
@@ -25,9 +25,9 @@ export interface Headline {
  *
  * @param moves the range movements: a node that is being replaced need not be started again
  */
-export function headlineOf(
-  { findings }: DoctorAnswer,
-  { moves }: Pick<MovesAnswer, 'moves'>,
+export function createHeadline(
+  { findings }: DoctorResponse,
+  { moves }: Pick<MovesResponse, 'moves'>,
   style?: MessageStyle,
 ): Headline {
   const down = findings.filter(({ code }) => code === 'node.down')
@@ -60,16 +60,16 @@ export function headlineOf(
 }
 
 /** The name of the node that is replacing the given one. */
-function findReplacement(name: string, moves: MovesAnswer['moves']): string | undefined {
+function findReplacement(name: string, moves: MovesResponse['moves']): string | undefined {
   return moves.find(({ replaces, stage }) => replaces?.includes(name) === true && stage !== 'back')
     ?.by
 }
 
 /** How many more node failures the cluster tolerates; '' without a ring. */
-export function formatTolerance({ mayFail, needed }: DoctorAnswer): string {
+export function formatTolerance({ mayFail, needed }: DoctorResponse): string {
   if (mayFail === null) return ''
   if (mayFail === 0) return 'The cluster cannot tolerate another node failure.'
-  const failures = counted(mayFail, 'more node failure')
+  const failures = formatCount(mayFail, 'more node failure')
   // Services, locks and range movements can depend on a node although data and the ring do not.
   return needed.length === 0
     ? `The cluster can tolerate ${failures}.`
@@ -77,15 +77,19 @@ export function formatTolerance({ mayFail, needed }: DoctorAnswer): string {
 }
 
 /** Like `formatTolerance`, with a hint for a new cluster. @param size the number of nodes */
-export function reserveText(doctor: DoctorAnswer, size: number, style?: MessageStyle): string {
+export function formatToleranceWithHint(
+  doctor: DoctorResponse,
+  size: number,
+  style?: MessageStyle,
+): string {
   if (doctor.mayFail === null || size !== 1) return formatTolerance(doctor)
   const hint = msg`This is the only node. ${command('cluster join-token')} shows how to add more.`
   return renderMessage(hint, style)
 }
 
 /** Which nodes must not be stopped now. @param up the number of running nodes */
-export function neededText(
-  { mayFail, needed, findings }: DoctorAnswer,
+export function formatRestartSafety(
+  { mayFail, needed, findings }: DoctorResponse,
   up: number,
   style?: MessageStyle,
 ): string {
@@ -100,7 +104,7 @@ export function neededText(
   const who =
     needed.length >= up && up > 1
       ? any
-      : listed(
+      : formatList(
           needed.map(({ name }) => name),
           'or',
         )

@@ -3,23 +3,23 @@
  * fields at the end.
  */
 import { formatBuild } from '../../cluster/reports/build-info.js'
-import type { Info } from '../../client/answers.js'
-import { loadText } from './status.js'
+import type { InfoResponse } from '../../client/response-schemas.js'
+import { formatLoad } from './status.js'
 
-const MEBI = 1024 * 1024
+const BYTES_PER_MIB = 1024 * 1024
 
 /** @param tokens the node's tokens, if they are to be listed */
-export function infoLines(info: Info, tokens?: readonly string[]): string[] {
+export function formatInfo(info: InfoResponse, tokens?: readonly string[]): string[] {
   const { up, suspect, down } = info.members
   const rows: readonly (readonly [string, string])[] = [
     ['ID', info.hostId],
     ['Gossip active', String(info.gossipActive)],
     ['Native Transport active', 'false'],
-    ['Load', loadText(info.load)],
+    ['Load', formatLoad(info.load)],
     ['Generation No', String(info.generation)],
     ['Uptime (seconds)', String(Math.floor(info.uptime))],
-    ['Heap Memory (MB)', `${megabytes(info.heapUsed)} / ${megabytes(info.heapTotal)}`],
-    ['Off Heap Memory (MB)', megabytes(Math.max(0, info.rss - info.heapTotal))],
+    ['Heap Memory (MB)', `${formatMegabytes(info.heapUsed)} / ${formatMegabytes(info.heapTotal)}`],
+    ['Off Heap Memory (MB)', formatMegabytes(Math.max(0, info.rss - info.heapTotal))],
     ['Data Center', info.dc],
     ['Rack', info.rack],
     ...tokenRows(info.tokens, tokens),
@@ -46,6 +46,6 @@ function tokenRows(count: number, tokens: readonly string[] | undefined): [strin
   return (tokens ?? [hint]).map((token) => ['Token', token])
 }
 
-function megabytes(bytes: number): string {
-  return (bytes / MEBI).toFixed(2)
+function formatMegabytes(bytes: number): string {
+  return (bytes / BYTES_PER_MIB).toFixed(2)
 }

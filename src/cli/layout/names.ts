@@ -3,26 +3,26 @@
  * browser.
  */
 import { findAwaited } from '../../base/legacy-text.js'
-import { natural } from '../../base/natural.js'
+import { compareNatural } from '../../base/natural-order.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
 
-const NAMES_SHOWN = 6
+const MAX_NAMES_SHOWN = 6
 
 /** Joins the names in natural order. Those beyond the first few are only counted. */
-export function nameList(names: readonly string[]): string {
-  const sorted = [...names].sort(natural)
-  const more = sorted.length - NAMES_SHOWN
+export function formatNameList(names: readonly string[]): string {
+  const sorted = [...names].sort(compareNatural)
+  const more = sorted.length - MAX_NAMES_SHOWN
   return more > 0
-    ? `${sorted.slice(0, NAMES_SHOWN).join(', ')} and ${more} more`
+    ? `${sorted.slice(0, MAX_NAMES_SHOWN).join(', ')} and ${more} more`
     : sorted.join(', ')
 }
 
 /** Groups the awaited nodes by reason, as in `n2, n3 (the same view)`. */
-export function waitsOf(waitingFor: ClusterStatus['waitingFor']): string[] {
+export function formatWaitReasons(waitingFor: ClusterStatus['waitingFor']): string[] {
   const reasons = [...new Set(waitingFor.map((wait) => wait.for))]
   return reasons.map((reason) => {
     // The reason for a blocked ring change is a sentence that already names its nodes.
     const names = waitingFor.filter((wait) => wait.for === reason).map((wait) => wait.name)
-    return findAwaited(reason) ?? `${nameList(names)} (${reason})`
+    return findAwaited(reason) ?? `${formatNameList(names)} (${reason})`
   })
 }

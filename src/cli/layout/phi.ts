@@ -1,16 +1,16 @@
 /** Formats phi, the suspicion level of the failure detector. */
-import { PHI_MAX, PHI_PROVED } from '../../gossip/probes/phi.js'
+import { MAX_PHI, PHI_CRASH_PROOF } from '../../gossip/probes/phi.js'
 
 /**
- * Formats phi for a table. `PHI_MAX` stands for any larger value too, and `PHI_PROVED` is a
+ * Formats phi for a table. `MAX_PHI` stands for any larger value too, and `PHI_CRASH_PROOF` is a
  * sentinel rather than a measurement.
  */
-export function phiText(phi: number | null): string {
-  if (phi === null || phi === PHI_PROVED) return '-'
-  return phi >= PHI_MAX ? `${PHI_MAX}+` : phi.toFixed(1)
+export function formatPhi(phi: number | null): string {
+  if (phi === null || phi === PHI_CRASH_PROOF) return '-'
+  return phi >= MAX_PHI ? `${MAX_PHI}+` : phi.toFixed(1)
 }
 
 /** Why a node was suspected: `phi 8.1`, or `connection refused`. */
 export function describeSuspicion(phi: number): string {
-  return phi === PHI_PROVED ? 'connection refused' : `phi ${phiText(phi)}`
+  return phi === PHI_CRASH_PROOF ? 'connection refused' : `phi ${formatPhi(phi)}`
 }

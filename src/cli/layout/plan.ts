@@ -3,100 +3,106 @@
  * they are noticed.
  */
 import { formatBytes } from '../../base/quantity.js'
-import { ownershipOf } from '../../ring/ownership.js'
-import { summaryOf, type Sizes } from '../../ring/page.js'
-import { whereOf } from '../../ring/picture.js'
+import { getOwnership } from '../../ring/ownership.js'
+import { summarizePlan, type DataSizes } from '../../ring/plan-report.js'
+import { formatMemberLocation } from '../../ring/plan-diagram.js'
 import type { Placement } from '../../ring/placement.js'
-import { compare, type Plan } from '../../ring/plan.js'
+import { comparePlacements, type Plan } from '../../ring/plan.js'
 import { describeReplication } from '../../ring/replication.js'
-import { percent } from '../../ring/svg.js'
-import { warningsOf, type Warning } from '../../ring/warnings.js'
-import type { RangeRow } from './plan-shapes.js'
-import { stripLines } from './strip.js'
-import { trimmedLines } from './table.js'
+import { formatPercent } from '../../ring/svg.js'
+import { findPlacementWarnings, type PlacementWarning } from '../../ring/warnings.js'
+import type { RangeRow } from './plan-json.js'
+import { renderStrip } from './strip.js'
+import { formatTable } from './table.js'
 
 /** Flows and nodes beyond this number are only counted. */
-const MOST_ROWS = 40
+const MAX_TABLE_ROWS = 40
 
-export function replicasText(ranges: readonly RangeRow[]): string {
-  return trimmed([
+export function formatRangeReplicas(ranges: readonly RangeRow[]): string {
+  return formatTableText([
     ['Token', 'Replicas'],
     ...ranges.map(({ token, replicas }) => [token, replicas.join(' ')]),
   ])
 }
 
-export function ownershipText(placement: Placement, columns: number): string {
-  const plan = compare(placement, placement)
-  const { primary } = ownershipOf(placement)
+export function formatOwnership(placement: Placement, columns: number): string {
+  const plan = comparePlacements(placement, placement)
+  const { primary } = getOwnership(placement)
   const { members } = placement.ring
   const share = new Map(members.map(({ id }, i) => [id, primary[i] ?? 0]))
   const rows = plan.nodes.map(({ member, after }) => [
     member.id,
-    whereOf(member),
+    formatMemberLocation(member),
     String(after?.tokens ?? 0),
-    percent(share.get(member.id) ?? 0),
-    percent(after?.effective ?? 0),
+    formatPercent(share.get(member.id) ?? 0),
+    formatPercent(after?.effective ?? 0),
   ])
-  const table = capped(
+  const table = formatCappedTable(
     [['Node', 'Location', 'Tokens', 'Owns', 'Owns (effective)'], ...rows],
     'nodes',
   )
-  const even = `The fullest node owns ${plan.imbalance.after.toFixed(3)} times its rack's mean.`
-  const head = `${describeReplication(placement.replication)}, ${members.length} nodes. ${even}`
-  return [head, '', table, strip(placement, columns), warned(warningsOf(placement))].join('\n')
-}
-
-export function changeText(plan: Plan, title: string, columns: number, sizes?: Sizes): string {
-  const nodes = plan.nodes.map(({ member, before, after, receives, sends }) => [
-    member.id,
-    whereOf(member),
-    String((after ?? before)?.tokens ?? 0),
-    before === undefined ? '-' : percent(before.effective),
-    after === undefined ? '-' : percent(after.effective),
-    receives > 0 ? percent(receives) : '',
-    sends > 0 ? percent(sends) : '',
-  ])
-  const heads = ['Node', 'Location', 'Tokens', 'Owns now', 'Owns after', 'Receives', 'Sends']
+  const balance = `The fullest node owns ${plan.imbalance.after.toFixed(3)} times its rack's mean.`
+  const head = `${describeReplication(placement.replication)}, ${members.length} nodes. ${balance}`
   return [
-    `${title}. ${summaryOf(plan, sizes)}`,
+    head,
     '',
-    capped([heads, ...nodes], 'nodes'),
-    ...flows(plan, sizes),
-    strip(plan.after, columns),
-    warned(plan.warnings),
+    table,
+    formatStrip(placement, columns),
+    formatWarnings(findPlacementWarnings(placement)),
   ].join('\n')
 }
 
-function flows({ flows: all, after }: Plan, sizes?: Sizes): string[] {
+export function formatPlan(plan: Plan, title: string, columns: number, sizes?: DataSizes): string {
+  const nodes = plan.nodes.map(({ member, before, after, receives, sends }) => [
+    member.id,
+    formatMemberLocation(member),
+    String((after ?? before)?.tokens ?? 0),
+    before === undefined ? '-' : formatPercent(before.effective),
+    after === undefined ? '-' : formatPercent(after.effective),
+    receives > 0 ? formatPercent(receives) : '',
+    sends > 0 ? formatPercent(sends) : '',
+  ])
+  const heads = ['Node', 'Location', 'Tokens', 'Owns now', 'Owns after', 'Receives', 'Sends']
+  return [
+    `${title}. ${summarizePlan(plan, sizes)}`,
+    '',
+    formatCappedTable([heads, ...nodes], 'nodes'),
+    ...formatFlows(plan, sizes),
+    formatStrip(plan.after, columns),
+    formatWarnings(plan.warnings),
+  ].join('\n')
+}
+
+function formatFlows({ flows: all, after }: Plan, sizes?: DataSizes): string[] {
   if (all.length === 0) return []
   const rows = all.map(({ from, to, share, ranges }) => [
     from?.id ?? 'no source',
     to.id,
-    percent(share / Math.max(after.width, 1)),
+    formatPercent(share / Math.max(after.width, 1)),
     String(ranges),
     ...(sizes === undefined ? [] : [formatBytes(share * sizes.data)]),
   ])
   const heads = ['From', 'To', 'Share of data', 'Ranges', ...(sizes === undefined ? [] : ['Bytes'])]
-  return [capped([heads, ...rows], 'streams')]
+  return [formatCappedTable([heads, ...rows], 'streams')]
 }
 
-function strip({ ring }: Placement, columns: number): string {
-  const lines = stripLines(ring, columns, new Map())
+function formatStrip({ ring }: Placement, columns: number): string {
+  const lines = renderStrip(ring, columns, new Map())
   return lines.map((line) => `${line}\n`).join('')
 }
 
-function warned(warnings: readonly Warning[]): string {
+function formatWarnings(warnings: readonly PlacementWarning[]): string {
   return warnings.map(({ says }) => `Warning: ${says}.\n`).join('')
 }
 
-function capped(rows: readonly (readonly string[])[], what: string): string {
-  const shown = rows.slice(0, MOST_ROWS + 1)
+function formatCappedTable(rows: readonly (readonly string[])[], itemName: string): string {
+  const shown = rows.slice(0, MAX_TABLE_ROWS + 1)
   const hidden = rows.length - shown.length
-  return trimmed(shown) + (hidden > 0 ? `and ${hidden} more ${what}\n` : '')
+  return formatTableText(shown) + (hidden > 0 ? `and ${hidden} more ${itemName}\n` : '')
 }
 
-function trimmed(rows: readonly (readonly string[])[]): string {
-  return trimmedLines(rows)
+function formatTableText(rows: readonly (readonly string[])[]): string {
+  return formatTable(rows)
     .map((line) => `${line}\n`)
     .join('')
 }

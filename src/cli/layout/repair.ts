@@ -1,24 +1,27 @@
 /** The text output of `murmur repair status`. */
-import type { RepairStatusAnswer } from '../../client/answers.js'
-import { nameList } from './names.js'
-import { trimmedLines } from './table.js'
-import { ago } from './time.js'
+import type { RepairStatusResponse } from '../../client/response-schemas.js'
+import { formatNameList } from './names.js'
+import { formatTable } from './table.js'
+import { formatAge } from './time.js'
 
-export function repairLines({ keyspaces, behind }: RepairStatusAnswer, now: number): string[] {
-  const proofs = keyspaces.map(({ keyspace, provedTo, marks, waitsFor }) => {
-    const when = provedTo === null ? 'never' : ago(Date.parse(provedTo), now)
-    return [keyspace, when, String(marks), nameList(waitsFor)]
+export function formatRepairStatus(
+  { keyspaces, behind }: RepairStatusResponse,
+  now: number,
+): string[] {
+  const keyspaceRows = keyspaces.map(({ keyspace, provedTo, marks, waitsFor }) => {
+    const when = provedTo === null ? 'never' : formatAge(Date.parse(provedTo), now)
+    return [keyspace, when, String(marks), formatNameList(waitsFor)]
   })
   const missing = behind.map(({ name, liveness, rows, more }) => {
     return [name, liveness, `${rows}${more ? '+' : ''}`]
   })
   return [
-    ...(proofs.length === 0
+    ...(keyspaceRows.length === 0
       ? []
-      : trimmedLines([['Keyspace', 'Last repaired', 'Tombstones', 'Waiting for'], ...proofs])),
-    ...(proofs.length === 0 ? [] : ['']),
+      : formatTable([['Keyspace', 'Last repaired', 'Tombstones', 'Waiting for'], ...keyspaceRows])),
+    ...(keyspaceRows.length === 0 ? [] : ['']),
     ...(missing.length === 0
       ? ['No node has missed writes.']
-      : trimmedLines([['Node', 'State', 'Missed rows'], ...missing])),
+      : formatTable([['Node', 'State', 'Missed rows'], ...missing])),
   ]
 }

@@ -1,30 +1,30 @@
 /** Formats each replica's version of a row, for `murmur kv replicas` and the dashboard. */
-import { beginningOf, shown } from '../../base/shown.js'
-import type { ReplicasAnswer } from '../../client/row-answers.js'
-import { trimmedLines } from './table.js'
-import { dayAndTime } from './time.js'
+import { truncateText, escapeText } from '../../base/escape-text.js'
+import type { ReplicasResponse } from '../../client/row-schemas.js'
+import { formatTable } from './table.js'
+import { formatDateTime } from './time.js'
 
-type Version = ReplicasAnswer['replicas'][number]
+type ReplicaVersion = ReplicasResponse['replicas'][number]
 
 /** Longer values are truncated. */
-const LONGEST = 60
+const MAX_VALUE_CHARS = 60
 
-export function replicaLines({ replicas }: ReplicasAnswer): string[] {
+export function formatReplicas({ replicas }: ReplicasResponse): string[] {
   const rows = replicas.map((each) => {
-    const time = writtenAt(each)
+    const time = getWriteTime(each)
     return [
-      shown(each.name),
-      sayVersion(each),
-      time === null ? '' : dayAndTime(time),
-      valueOf(each),
+      escapeText(each.name),
+      describeReplicaVersion(each),
+      time === null ? '' : formatDateTime(time),
+      formatReplicaValue(each),
     ]
   })
-  return trimmedLines([['Replica', 'Version', 'Written', 'Value'], ...rows])
+  return formatTable([['Replica', 'Version', 'Written', 'Value'], ...rows])
 }
 
 /** How the version of a replica compares with those of the others. */
-export function sayVersion({ why, stamp, newest }: Version): string {
-  if (why !== null) return shown(why)
+export function describeReplicaVersion({ why, stamp, newest }: ReplicaVersion): string {
+  if (why !== null) return escapeText(why)
   if (stamp === null) return 'none'
   return newest ? 'newest' : 'outdated'
 }
@@ -33,12 +33,12 @@ export function sayVersion({ why, stamp, newest }: Version): string {
  * Returns the write time in epoch milliseconds, or null if it is unknown or the replica has no
  * version.
  */
-export function writtenAt({ stamp }: Version): number | null {
+export function getWriteTime({ stamp }: ReplicaVersion): number | null {
   return stamp === null ? null : Number.parseInt(stamp)
 }
 
-export function valueOf({ stamp, value }: Version): string {
+export function formatReplicaValue({ stamp, value }: ReplicaVersion): string {
   if (value === null) return stamp === null ? '' : '(deleted)'
-  const text = shown(beginningOf(value, LONGEST))
-  return value.length > LONGEST ? `${text}…` : text
+  const text = escapeText(truncateText(value, MAX_VALUE_CHARS))
+  return value.length > MAX_VALUE_CHARS ? `${text}…` : text
 }

@@ -4,26 +4,26 @@
  */
 import { command, msg, renderMessage } from '../../base/message.js'
 import type { ClusterStatus, NodeState, NodeStatus } from '../../cluster/reports/status.js'
-import { styleFor } from '../client/typed-here.js'
+import { createCommandStyle } from '../client/command-style.js'
 import type { Colours } from '../command-context.js'
-import { plain } from '../command-context.js'
-import { natural } from '../../base/natural.js'
-import { nameList, waitsOf } from './names.js'
-import { tableLines } from './table.js'
+import { NO_COLOURS } from '../command-context.js'
+import { compareNatural } from '../../base/natural-order.js'
+import { formatNameList, formatWaitReasons } from './names.js'
+import { formatPaddedTable } from './table.js'
 
-export interface StatusLook {
+export interface StatusOptions {
   /** Names instead of addresses, like nodetool's -r. */
   readonly names?: boolean
   /** Only the first eight digits of host ids, for narrow terminals. */
   readonly short?: boolean
   /** Headings of the columns to omit. */
-  readonly without?: readonly string[]
+  readonly hiddenColumns?: readonly string[]
   /** Whether there is a column for the datacenter. */
   readonly datacenters?: boolean
   /** Whether ownership refers to one keyspace and includes replicas. */
   readonly effective?: boolean
   /** Selects the nodes to list. The default is all nodes that have not left. */
-  readonly only?: ((node: NodeStatus) => boolean) | undefined
+  readonly filter?: ((node: NodeStatus) => boolean) | undefined
   /** Whether to add a column with each node's tags. */
   readonly tags?: boolean
   /** A column with the version of each agent. */
@@ -33,7 +33,7 @@ export interface StatusLook {
   readonly colours?: Colours
 }
 
-const LETTERS: Record<Exclude<NodeState, 'left'>, string> = {
+const STATE_LETTERS: Record<Exclude<NodeState, 'left'>, string> = {
   normal: 'N',
   leaving: 'L',
   joining: 'J',
@@ -41,22 +41,22 @@ const LETTERS: Record<Exclude<NodeState, 'left'>, string> = {
 }
 
 /** nodetool shows U, D or `?`. A suspected node is shown as `?`. */
-const LIVENESS = { up: 'U', suspect: '?', down: 'D' } as const
+const LIVENESS_LETTERS = { up: 'U', suspect: '?', down: 'D' } as const
 
 const LEGEND = ['Status=Up/Down', '|/ State=Normal/Leaving/Joining/Moving']
 
-export function statusLines(status: ClusterStatus, look: StatusLook = {}): string[] {
-  const table = tableByDatacenter(status, look)
-  const none = table.length === 0 && look.only !== undefined ? ['No node matches.'] : []
-  return [...none, ...table, '', summaryLine(status, look)]
+export function formatStatus(status: ClusterStatus, options: StatusOptions = {}): string[] {
+  const table = formatDatacenterTables(status, options)
+  const none = table.length === 0 && options.filter !== undefined ? ['No node matches.'] : []
+  return [...none, ...table, '', formatStatusSummary(status, options)]
 }
 
 /** One table per datacenter, separated by blank lines, all with the same column widths. */
-function tableByDatacenter(status: ClusterStatus, look: StatusLook): string[] {
-  const nodes = listedNodes(status, look)
-  const datacenters = [...new Set(nodes.map((node) => node.dc))].sort(natural)
+function formatDatacenterTables(status: ClusterStatus, options: StatusOptions): string[] {
+  const nodes = selectNodes(status, options)
+  const datacenters = [...new Set(nodes.map((node) => node.dc))].sort(compareNatural)
   const inOrder = datacenters.map((dc) => nodes.filter((node) => node.dc === dc))
-  const [head = '', ...body] = nodeTable(inOrder.flat(), look)
+  const [head = '', ...body] = formatNodeTable(inOrder.flat(), options)
   let next = 0
   return datacenters.flatMap((dc, i) => {
     const count = inOrder[i]?.length ?? 0
@@ -68,49 +68,54 @@ function tableByDatacenter(status: ClusterStatus, look: StatusLook): string[] {
 }
 
 /** Returns the nodes to list, sorted by address or name. */
-export function listedNodes({ nodes }: ClusterStatus, look: StatusLook): NodeStatus[] {
-  const key = (node: NodeStatus): string => (look.names === true ? node.name : node.address)
+export function selectNodes({ nodes }: ClusterStatus, options: StatusOptions): NodeStatus[] {
+  const key = (node: NodeStatus): string => (options.names === true ? node.name : node.address)
   return nodes
-    .filter(look.only ?? ((node) => node.state !== 'left'))
-    .sort((a, b) => natural(key(a), key(b)) || natural(a.hostId, b.hostId))
+    .filter(options.filter ?? ((node) => node.state !== 'left'))
+    .sort((a, b) => compareNatural(key(a), key(b)) || compareNatural(a.hostId, b.hostId))
 }
 
 /** Returns the heading line and one line per node. */
-export function nodeTable(nodes: readonly NodeStatus[], look: StatusLook): string[] {
+export function formatNodeTable(nodes: readonly NodeStatus[], options: StatusOptions): string[] {
   const hasServices = nodes.some(({ services }) => services !== undefined)
-  const heads = [...headerCells(look), ...(hasServices ? ['Services'] : [])]
-  const kept = heads.map((head) => look.without?.includes(head) !== true)
+  const heads = [...headerCells(options), ...(hasServices ? ['Services'] : [])]
+  const isVisible = heads.map((head) => options.hiddenColumns?.includes(head) !== true)
   const rows = [
     heads,
-    ...nodes.map((node) => [...cells(node, look), ...(hasServices ? [servicesText(node)] : [])]),
+    ...nodes.map((node) => [
+      ...formatNodeCells(node, options),
+      ...(hasServices ? [formatServices(node)] : []),
+    ]),
   ]
-  const [head = '', ...lines] = tableLines(rows.map((row) => row.filter((_, i) => kept[i])))
-  return [head, ...lines.map((row) => painted(row, look.colours ?? plain))]
+  const [head = '', ...lines] = formatPaddedTable(
+    rows.map((row) => row.filter((_, i) => isVisible[i])),
+  )
+  return [head, ...lines.map((row) => colourStateLetters(row, options.colours ?? NO_COLOURS))]
 }
 
-function headerCells(look: StatusLook): string[] {
-  const owns = look.effective === true ? 'Owns (effective)' : 'Owns'
+function headerCells(options: StatusOptions): string[] {
+  const owns = options.effective === true ? 'Owns (effective)' : 'Owns'
   return [
     ...['--', 'Address', 'Load', 'Tokens', owns, 'Host ID'],
-    ...(look.datacenters === true ? ['Datacenter'] : []),
+    ...(options.datacenters === true ? ['Datacenter'] : []),
     'Rack',
-    ...(look.versions === true ? ['Version'] : []),
-    ...(look.tags === true ? ['Tags'] : []),
+    ...(options.versions === true ? ['Version'] : []),
+    ...(options.tags === true ? ['Tags'] : []),
   ]
 }
 
-function cells(node: NodeStatus, look: StatusLook): string[] {
+function formatNodeCells(node: NodeStatus, options: StatusOptions): string[] {
   return [
-    stateLetters(node),
-    look.names === true ? node.name : node.address,
-    loadText(node.load),
+    formatStateLetters(node),
+    options.names === true ? node.name : node.address,
+    formatLoad(node.load),
     String(node.tokens),
     node.owns === null ? '?' : `${(node.owns * 100).toFixed(1)}%`,
-    look.short === true ? node.hostId.slice(0, 8) : node.hostId,
-    ...(look.datacenters === true ? [node.dc] : []),
+    options.short === true ? node.hostId.slice(0, 8) : node.hostId,
+    ...(options.datacenters === true ? [node.dc] : []),
     node.rack,
-    ...(look.versions === true ? [formatVersion(node)] : []),
-    ...(look.tags === true ? [tagsText(node.tags ?? {})] : []),
+    ...(options.versions === true ? [formatVersion(node)] : []),
+    ...(options.tags === true ? [formatTags(node.tags ?? {})] : []),
   ]
 }
 
@@ -121,23 +126,26 @@ function formatVersion({ build }: NodeStatus): string {
 }
 
 /** For example `web db (failing)`. */
-function servicesText({ services = [] }: NodeStatus): string {
+function formatServices({ services = [] }: NodeStatus): string {
   return services.map(({ name, state }) => (state === 'up' ? name : `${name} (${state})`)).join(' ')
 }
 
-export function tagsText(tags: Readonly<Record<string, string>>): string {
+export function formatTags(tags: Readonly<Record<string, string>>): string {
   return Object.entries(tags)
     .map(([key, value]) => `${key}=${value}`)
     .join(' ')
 }
 
 /** `UN`, `DN`, `?N`, `UJ` ... */
-export function stateLetters({ liveness, state }: Pick<NodeStatus, 'liveness' | 'state'>): string {
-  return `${LIVENESS[liveness]}${state === 'left' ? 'L' : LETTERS[state]}`
+export function formatStateLetters({
+  liveness,
+  state,
+}: Pick<NodeStatus, 'liveness' | 'state'>): string {
+  return `${LIVENESS_LETTERS[liveness]}${state === 'left' ? 'L' : STATE_LETTERS[state]}`
 }
 
 /** Bytes as Cassandra writes them: `101.12 KiB`, at most two decimals, `?` where unknown. */
-export function loadText(bytes: number | null): string {
+export function formatLoad(bytes: number | null): string {
   if (bytes === null) return '?'
   const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']
   let value = bytes
@@ -150,7 +158,7 @@ export function loadText(bytes: number | null): string {
 }
 
 /** Colours the two status letters at the start of a table row. */
-export function painted(row: string, colours: Colours): string {
+export function colourStateLetters(row: string, colours: Colours): string {
   const letters = row.slice(0, 2)
   const paint =
     letters === 'UN' ? colours.green : letters.startsWith('D') ? colours.red : colours.yellow
@@ -161,39 +169,39 @@ export function painted(row: string, colours: Colours): string {
  * `Cluster demo: 5 up; settled`. It names every node that is not up, and nodes that have left but
  * still run. If there is a problem, it points to the doctor and does not call the cluster settled.
  */
-export function summaryLine(
+export function formatStatusSummary(
   status: ClusterStatus,
-  { colours = plain, api }: StatusLook = {},
+  { colours = NO_COLOURS, api }: StatusOptions = {},
 ): string {
   const counts = [
-    `${count(status, 'up')} up`,
-    ...named(
+    `${countByLiveness(status, 'up')} up`,
+    ...formatNodeGroup(
       status.nodes.filter((node) => node.liveness === 'suspect'),
       'suspect',
     ),
-    ...named(status.nodes.filter(isDown), 'down'),
-    ...named(
+    ...formatNodeGroup(status.nodes.filter(isDown), 'down'),
+    ...formatNodeGroup(
       status.nodes.filter((node) => node.state === 'left' && node.liveness !== 'down'),
       'left',
     ),
   ]
   const hasProblem = (status.grave ?? 0) > 0 || status.nodes.some(isDown)
-  const seeDoctor = renderMessage(msg`run ${command('doctor')}`, styleFor(api))
+  const seeDoctor = renderMessage(msg`run ${command('doctor')}`, createCommandStyle(api))
   const parts = [
     counts.join(', '),
-    ...(status.settled ? [] : [colours.yellow(waitText(status))]),
+    ...(status.settled ? [] : [colours.yellow(formatWaiting(status))]),
     ...(hasProblem ? [colours.red(seeDoctor)] : []),
     ...(status.settled && !hasProblem ? [colours.green('settled')] : []),
   ]
   return `Cluster ${status.cluster}: ${parts.join('; ')}`
 }
 
-function waitText({ waitingFor }: ClusterStatus): string {
-  const waits = waitsOf(waitingFor)
+function formatWaiting({ waitingFor }: ClusterStatus): string {
+  const waits = formatWaitReasons(waitingFor)
   return waits.length === 0 ? 'not settled yet' : `waiting for ${waits.join(', ')}`
 }
 
-function count(status: ClusterStatus, liveness: NodeStatus['liveness']): number {
+function countByLiveness(status: ClusterStatus, liveness: NodeStatus['liveness']): number {
   return status.nodes.filter((node) => node.liveness === liveness && node.state !== 'left').length
 }
 
@@ -201,7 +209,7 @@ function isDown(node: NodeStatus): boolean {
   return node.liveness === 'down' && node.state !== 'left'
 }
 
-function named(nodes: readonly NodeStatus[], what: string): string[] {
+function formatNodeGroup(nodes: readonly NodeStatus[], label: string): string[] {
   if (nodes.length === 0) return []
-  return [`${nodes.length} ${what} (${nameList(nodes.map((node) => node.name))})`]
+  return [`${nodes.length} ${label} (${formatNameList(nodes.map((node) => node.name))})`]
 }

@@ -2,16 +2,16 @@
  * A table as nodetool 4 writes it: every cell, the last of a line too, is padded to the widest of
  * its column, with two spaces between.
  */
-import { padded, visibleLength } from '../terminal/clip.js'
+import { padToWidth, visibleLength } from '../terminal/clip.js'
 
-export function tableLines(rows: readonly (readonly string[])[]): string[] {
+export function formatPaddedTable(rows: readonly (readonly string[])[]): string[] {
   const widths = columnWidths(rows)
-  return rows.map((row) => widths.map((width, i) => padded(row[i] ?? '', width)).join('  '))
+  return rows.map((row) => widths.map((width, i) => padToWidth(row[i] ?? '', width)).join('  '))
 }
 
-/** Like `tableLines`, but without trailing spaces. */
-export function trimmedLines(rows: readonly (readonly string[])[]): string[] {
-  return tableLines(rows).map((line) => line.trimEnd())
+/** Like `formatPaddedTable`, but without trailing spaces. */
+export function formatTable(rows: readonly (readonly string[])[]): string[] {
+  return formatPaddedTable(rows).map((line) => line.trimEnd())
 }
 
 function columnWidths(rows: readonly (readonly string[])[]): number[] {

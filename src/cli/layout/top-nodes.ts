@@ -1,43 +1,46 @@
 /** The node table of `murmur top`: one line per node in the selected order, as many as fit. */
 import type { ClusterStatus, NodeStatus } from '../../cluster/reports/status.js'
 import type { Colours } from '../command-context.js'
-import { natural } from '../../base/natural.js'
-import { phiText } from './phi.js'
-import { rank } from './fitted-status.js'
-import { loadText, painted, stateLetters } from './status.js'
-import { trimmedLines } from './table.js'
+import { compareNatural } from '../../base/natural-order.js'
+import { formatPhi } from './phi.js'
+import { attentionRank } from './fitted-status.js'
+import { formatLoad, colourStateLetters, formatStateLetters } from './status.js'
+import { formatTable } from './table.js'
 
-type Order = (a: NodeStatus, b: NodeStatus) => number
+type NodeComparator = (a: NodeStatus, b: NodeStatus) => number
 
-const byName: Order = (a, b) => natural(a.name, b.name) || natural(a.hostId, b.hostId)
+const byName: NodeComparator = (a, b) =>
+  compareNatural(a.name, b.name) || compareNatural(a.hostId, b.hostId)
 /** Sorts by descending value, with unknown values last. */
-const falling =
-  (of: (node: NodeStatus) => number | null): Order =>
+const descendingBy =
+  (select: (node: NodeStatus) => number | null): NodeComparator =>
   (a, b) =>
-    (of(b) ?? -1) - (of(a) ?? -1)
+    (select(b) ?? -1) - (select(a) ?? -1)
 
 /** The sort orders, by the key that selects each. */
-export const ORDERS = {
-  s: { name: 'state', compare: (a, b) => rank(a) - rank(b) },
+export const SORT_ORDERS = {
+  s: { name: 'state', compare: (a, b) => attentionRank(a) - attentionRank(b) },
   n: { name: 'name', compare: byName },
-  o: { name: 'owns', compare: falling(({ owns }) => owns) },
-  l: { name: 'load', compare: falling(({ load }) => load) },
-  p: { name: 'phi', compare: falling(({ phi }) => phi) },
-} as const satisfies Readonly<Record<string, { readonly name: string; readonly compare: Order }>>
+  o: { name: 'owns', compare: descendingBy(({ owns }) => owns) },
+  l: { name: 'load', compare: descendingBy(({ load }) => load) },
+  p: { name: 'phi', compare: descendingBy(({ phi }) => phi) },
+} as const satisfies Readonly<
+  Record<string, { readonly name: string; readonly compare: NodeComparator }>
+>
 
-export type OrderKey = keyof typeof ORDERS
+export type SortKey = keyof typeof SORT_ORDERS
 
-export interface NodesLook {
-  readonly order: OrderKey
+export interface NodeTableOptions {
+  readonly order: SortKey
   readonly isReversed: boolean
   /** The number of nodes scrolled past. */
-  readonly skipped: number
+  readonly scrollOffset: number
   /** An extra note for each node, by host ID. */
   readonly notes: ReadonlyMap<string, string>
 }
 
 /** Returns the nodes that have not left the ring. */
-export function present({ nodes }: ClusterStatus): NodeStatus[] {
+export function listPresentNodes({ nodes }: ClusterStatus): NodeStatus[] {
   return nodes.filter(({ state }) => state !== 'left')
 }
 
@@ -45,36 +48,36 @@ export function present({ nodes }: ClusterStatus): NodeStatus[] {
  * Returns at most `rows` lines, including the heading and, if not all nodes fit, a line with the
  * scroll position.
  */
-export function nodeLines(
+export function formatTopNodes(
   status: ClusterStatus,
-  look: NodesLook,
+  options: NodeTableOptions,
   rows: number,
   colours: Colours,
 ): string[] {
-  const { compare } = ORDERS[look.order]
-  const sorted = present(status).sort((a, b) => compare(a, b) || byName(a, b))
-  if (look.isReversed) sorted.reverse()
+  const { compare } = SORT_ORDERS[options.order]
+  const sorted = listPresentNodes(status).sort((a, b) => compare(a, b) || byName(a, b))
+  if (options.isReversed) sorted.reverse()
   const fits = sorted.length < rows
-  const room = fits ? sorted.length : Math.max(rows - 2, 1)
+  const capacity = fits ? sorted.length : Math.max(rows - 2, 1)
   // Nodes may have left since the user scrolled, so clamp the offset.
-  const from = fits ? 0 : Math.min(look.skipped, sorted.length - 1)
-  const shown = sorted.slice(from, from + room)
-  const places = placesOf(sorted)
-  const isSpread = places.size > 0
+  const from = fits ? 0 : Math.min(options.scrollOffset, sorted.length - 1)
+  const shown = sorted.slice(from, from + capacity)
+  const locations = formatLocations(sorted)
+  const showLocation = locations.size > 0
   const cells = shown.map((node) => [
-    stateLetters(node),
+    formatStateLetters(node),
     node.name,
     node.owns === null ? '?' : `${(node.owns * 100).toFixed(1)}%`,
-    loadText(node.load),
-    phiText(node.phi),
-    ...(isSpread ? [places.get(node.hostId) ?? ''] : []),
-    look.notes.get(node.hostId) ?? '',
+    formatLoad(node.load),
+    formatPhi(node.phi),
+    ...(showLocation ? [locations.get(node.hostId) ?? ''] : []),
+    options.notes.get(node.hostId) ?? '',
   ])
-  const head = ['--', 'Node', 'Owns', 'Load', 'Phi', ...(isSpread ? ['Location'] : [])]
-  const [titles = '', ...lines] = trimmedLines([head, ...cells])
+  const head = ['--', 'Node', 'Owns', 'Load', 'Phi', ...(showLocation ? ['Location'] : [])]
+  const [titles = '', ...lines] = formatTable([head, ...cells])
   return [
     colours.dim(titles),
-    ...lines.map((line) => painted(line, colours)),
+    ...lines.map((line) => colourStateLetters(line, colours)),
     ...(fits
       ? []
       : [colours.dim(`${from + 1} to ${from + shown.length} of ${sorted.length} nodes`)]),
@@ -84,9 +87,10 @@ export function nodeLines(
 /**
  * Returns each node's datacenter and rack by host ID, omitting whichever is the same for all nodes.
  */
-function placesOf(nodes: readonly NodeStatus[]): ReadonlyMap<string, string> {
-  const several = (of: (node: NodeStatus) => string): boolean => new Set(nodes.map(of)).size > 1
-  const [dcs, racks] = [several(({ dc }) => dc), several(({ rack }) => rack)]
+function formatLocations(nodes: readonly NodeStatus[]): ReadonlyMap<string, string> {
+  const differs = (select: (node: NodeStatus) => string): boolean =>
+    new Set(nodes.map(select)).size > 1
+  const [dcs, racks] = [differs(({ dc }) => dc), differs(({ rack }) => rack)]
   if (!dcs && !racks) return new Map()
   return new Map(
     nodes.map(({ hostId, dc, rack }) => {

@@ -1,18 +1,31 @@
 /** Lists, starts and stops the agents of a local cluster. Nothing in this file prints. */
 import { existsSync } from 'node:fs'
 import { command, msg } from '../../base/message.js'
-import { hasLeft } from '../../agent/disk/witness.js'
-import { nearest } from '../../base/nearest.js'
-import { CommandFailure, wrongUse } from '../failure.js'
-import { pause } from '../../client/when-aborted.js'
-import { isRunning, ownCall, placesOf, signalAgent, startAgent } from './process.js'
-import { dirArguments, dirFlag } from './own-name.js'
-import { highestBase, DEFAULT_BASE_PORT, freeBase, loopback, portsOf, takenPorts } from './ports.js'
+import { hasLeftMarker } from '../../agent/disk/node-manifest.js'
+import { findClosestName } from '../../base/closest-name.js'
+import { CommandFailure, usageError } from '../failure.js'
+import { abortableSleep } from '../../client/when-aborted.js'
+import { isRunning, getSelfInvocation, getAgentPaths, signalAgent, spawnAgent } from './process.js'
+import { getDirArguments, formatDirFlag } from './invocation.js'
+import {
+  maxBasePort,
+  DEFAULT_BASE_PORT,
+  findFreeBasePort,
+  toLoopbackAddress,
+  getAgentPorts,
+  findTakenPorts,
+} from './ports.js'
 import type { TakenPort } from './ports.js'
-import { forget, newState, readState, remember, writeState } from './state.js'
+import {
+  clearAgentPid,
+  createLocalState,
+  readLocalState,
+  recordAgentPid,
+  writeLocalState,
+} from './state.js'
 import type { LocalAgent, LocalState } from './state.js'
 
-const DEFAULT_COUNT = 5
+const DEFAULT_AGENT_COUNT = 5
 const POLL_MS = 50
 /**
  * The time from SIGTERM to SIGKILL: far longer than an agent needs to drain, even on a busy
@@ -39,37 +52,41 @@ export interface ListedAgent {
 }
 
 /** Returns all agents of the local cluster in `dir`, or none if there is no cluster. */
-export function listed(dir: string): ListedAgent[] {
-  return (readState(dir)?.agents ?? []).map((agent) => {
+export function listLocalAgents(dir: string): ListedAgent[] {
+  return (readLocalState(dir)?.agents ?? []).map((agent) => {
     const running = isRunning(agent, dir)
     const { name, bind, api } = agent
-    const dataDir = placesOf(dir, name).data
+    const dataDir = getAgentPaths(dir, name).data
     return { name, pid: running ? agent.pid : null, running, bind, api, dataDir }
   })
 }
 
-export function runningAgents(dir: string): LocalAgent[] {
-  return (readState(dir)?.agents ?? []).filter((agent) => isRunning(agent, dir))
+export function listRunningAgents(dir: string): LocalAgent[] {
+  return (readLocalState(dir)?.agents ?? []).filter((agent) => isRunning(agent, dir))
 }
 
 /**
  * Returns the --api value that other commands need to reach this local cluster. None is needed for
  * the default directory, unless MURMUR_API is set.
  */
-export function apiOf(dir: string, cwd = process.cwd(), env = process.env): string | undefined {
-  const isFound = dirFlag(dir, cwd) === '' && !env['MURMUR_API']
-  return isFound ? undefined : runningAgents(dir)[0]?.api
+export function findRequiredApi(
+  dir: string,
+  cwd = process.cwd(),
+  env = process.env,
+): string | undefined {
+  const isFound = formatDirFlag(dir, cwd) === '' && !env['MURMUR_API']
+  return isFound ? undefined : listRunningAgents(dir)[0]?.api
 }
 
-/** `apiOf` as arguments of a command. */
-export function apiArguments(dir: string): readonly string[] {
-  const api = apiOf(dir)
+/** `findRequiredApi` as arguments of a command. */
+export function getApiArguments(dir: string): readonly string[] {
+  const api = findRequiredApi(dir)
   return api === undefined ? [] : ['--api', api]
 }
 
-/** `apiOf` as the end of a command line. */
-export function apiFlag(dir: string, cwd = process.cwd()): string {
-  const api = apiOf(dir, cwd)
+/** `findRequiredApi` as the end of a command line. */
+export function formatApiFlag(dir: string, cwd = process.cwd()): string {
+  const api = findRequiredApi(dir, cwd)
   return api === undefined ? '' : ` --api ${api}`
 }
 
@@ -77,23 +94,23 @@ export function apiFlag(dir: string, cwd = process.cwd()): string {
  * Reads the state of a local cluster.
  * @throws {CommandFailure} if there is none
  */
-export function stateOf(dir: string): LocalState {
-  const state = readState(dir)
+export function requireLocalState(dir: string): LocalState {
+  const state = readLocalState(dir)
   if (state !== undefined) return state
   throw new CommandFailure(
     msg`There is no local cluster in ${dir}. Start one with
-      ${command('local up', ...dirArguments(dir))}.`,
+      ${command('local up', ...getDirArguments(dir))}.`,
   )
 }
 
 /** @throws {CommandFailure} if no agent has this name */
-export function agentOf(dir: string, name: string): LocalAgent {
-  const { agents } = stateOf(dir)
+export function requireLocalAgent(dir: string, name: string): LocalAgent {
+  const { agents } = requireLocalState(dir)
   const found = agents.find((agent) => agent.name === name)
   if (found !== undefined) return found
   const names = agents.map((agent) => agent.name)
-  const near = nearest(name, names)
-  throw wrongUse(
+  const near = findClosestName(name, names)
+  throw usageError(
     `There is no agent ${name} in ` +
       `${dir}${near === undefined ? '.' : `, did you mean ${near}?`} The agents are ` +
       `${names.join(', ')}.`,
@@ -108,51 +125,53 @@ export function agentOf(dir: string, name: string): LocalAgent {
  * @returns the agents that were started
  * @throws {CommandFailure} if the cluster is already running, or a port is in use
  */
-export async function startCluster(wanted: LocalClusterOptions): Promise<LocalAgent[]> {
-  const { dir } = wanted
-  const before = readState(dir)
-  refuseRunning(dir)
-  const basePort = wanted.basePort ?? before?.basePort ?? DEFAULT_BASE_PORT
-  const former = before?.agents ?? []
-  const count = wanted.count ?? (former.length > 0 ? former.length : DEFAULT_COUNT)
-  if (basePort > highestBase(count)) {
-    throw wrongUse(
+export async function startCluster(options: LocalClusterOptions): Promise<LocalAgent[]> {
+  const { dir } = options
+  const before = readLocalState(dir)
+  checkNotRunning(dir)
+  const basePort = options.basePort ?? before?.basePort ?? DEFAULT_BASE_PORT
+  const previous = before?.agents ?? []
+  const count = options.count ?? (previous.length > 0 ? previous.length : DEFAULT_AGENT_COUNT)
+  if (basePort > maxBasePort(count)) {
+    throw usageError(
       `--base-port ${basePort} is too high for ${count} agents; the maximum is ` +
-        `${highestBase(count)}.`,
+        `${maxBasePort(count)}.`,
     )
   }
-  await refuseTaken(basePort, count)
+  await checkPortsFree(basePort, count)
   // Check again: another command may have started the cluster meanwhile, and its agents may not
   // have bound their ports yet.
-  refuseRunning(dir)
-  const agents = agentsFor(basePort, count, former)
-  const state = { ...newState(basePort, wanted.flags), agents }
-  writeState(dir, state)
+  checkNotRunning(dir)
+  const agents = planAgents(basePort, count, previous)
+  const state = { ...createLocalState(basePort, options.flags), agents }
+  writeLocalState(dir, state)
   const first = agents.slice(0, count)
-  const members = first.filter(({ name }) => !hasLeft(placesOf(dir, name).data))
+  const members = first.filter(({ name }) => !hasLeftMarker(getAgentPaths(dir, name).data))
   // If all agents have left the ring, start them anyway, so that `murmur doctor` can give advice.
-  return (members.length > 0 ? members : first).map((agent) => startOne(state, agent, dir))
+  return (members.length > 0 ? members : first).map((agent) =>
+    startAndRecordAgent(state, agent, dir),
+  )
 }
 
 /**
  * Builds the agent list for a start. Previous agents keep their individual flags, because a node
  * refuses to start with a --rack other than the one in the ring.
  */
-export function agentsFor(
+export function planAgents(
   basePort: number,
   count: number,
-  former: readonly LocalAgent[],
+  previous: readonly LocalAgent[],
 ): LocalAgent[] {
-  return Array.from({ length: Math.max(count, former.length) }, (_, index) => {
-    const flags = former[index]?.flags
-    return { ...agentAt(basePort, index), ...(flags && { flags }) }
+  return Array.from({ length: Math.max(count, previous.length) }, (_, index) => {
+    const flags = previous[index]?.flags
+    return { ...createAgentEntry(basePort, index), ...(flags && { flags }) }
   })
 }
 
 /** Starts an agent and records its PID in the state file. */
-export function startOne(state: LocalState, agent: LocalAgent, dir: string): LocalAgent {
-  const pid = startAgent(state, agent, dir, ownCall())
-  remember(dir, agent.name, pid)
+export function startAndRecordAgent(state: LocalState, agent: LocalAgent, dir: string): LocalAgent {
+  const pid = spawnAgent(state, agent, dir, getSelfInvocation())
+  recordAgentPid(dir, agent.name, pid)
   return { ...agent, pid }
 }
 
@@ -161,75 +180,80 @@ export function startOne(state: LocalState, agent: LocalAgent, dir: string): Loc
  * @param flags `murmur agent` flags for this agent only
  */
 export async function addAgent(dir: string, flags: readonly string[] = []): Promise<LocalAgent> {
-  const { basePort, agents } = stateOf(dir)
-  const highest = highestBase(agents.length + 1)
+  const { basePort, agents } = requireLocalState(dir)
+  const highest = maxBasePort(agents.length + 1)
   if (basePort > highest)
     throw new CommandFailure(
       'No ports are left for another agent. Restart the cluster with a --base-port of at ' +
         `most ${highest}.`,
     )
-  const [taken] = await takenPorts(basePort, [agents.length])
+  const [taken] = await findTakenPorts(basePort, [agents.length])
   if (taken !== undefined) {
-    throw new CommandFailure(`${takenText(taken)}. Free it and try again.`)
+    throw new CommandFailure(`${describeTakenPort(taken)}. Free it and try again.`)
   }
   // Other commands may have started or added agents meanwhile.
-  const state = stateOf(dir)
-  const agent = { ...agentAt(state.basePort, state.agents.length), flags: [...flags] }
+  const state = requireLocalState(dir)
+  const agent = { ...createAgentEntry(state.basePort, state.agents.length), flags: [...flags] }
   const grown = { ...state, agents: [...state.agents, agent] }
-  writeState(dir, grown)
-  return startOne(grown, agent, dir)
+  writeLocalState(dir, grown)
+  return startAndRecordAgent(grown, agent, dir)
 }
 
 /**
  * Removes a newly added agent that exited before creating its data directory. Its flags are
  * presumably invalid, and would make the next start of the whole cluster fail.
  */
-export function forgetUnborn(dir: string, agent: LocalAgent): void {
-  const state = stateOf(dir)
-  if (isRunning(agent, dir) || existsSync(placesOf(dir, agent.name).data)) return
+export function discardFailedAgent(dir: string, agent: LocalAgent): void {
+  const state = requireLocalState(dir)
+  if (isRunning(agent, dir) || existsSync(getAgentPaths(dir, agent.name).data)) return
   // An agent's name follows from its position in the list, so only the last entry can be removed.
   if (state.agents.at(-1)?.name === agent.name)
-    writeState(dir, { ...state, agents: state.agents.slice(0, -1) })
+    writeLocalState(dir, { ...state, agents: state.agents.slice(0, -1) })
 }
 
 /**
  * Creates the entry of an agent that has not been started.
  * @param index 0 for n1
  */
-function agentAt(basePort: number, index: number): LocalAgent {
-  const ports = portsOf(basePort, index)
+function createAgentEntry(basePort: number, index: number): LocalAgent {
+  const ports = getAgentPorts(basePort, index)
   const name = `n${index + 1}`
-  return { name, pid: null, bind: loopback(ports.gossip), api: loopback(ports.api) }
+  return {
+    name,
+    pid: null,
+    bind: toLoopbackAddress(ports.gossip),
+    api: toLoopbackAddress(ports.api),
+  }
 }
 
-function refuseRunning(dir: string): void {
-  const names = runningAgents(dir).map((agent) => agent.name)
+function checkNotRunning(dir: string): void {
+  const names = listRunningAgents(dir).map((agent) => agent.name)
   if (names.length === 0) return
   throw new CommandFailure(
     msg`A local cluster is already running in ${dir} (${names.join(', ')}). Inspect it
-      with ${command('status', ...apiArguments(dir))}, or stop it with
-      ${command('local down', ...dirArguments(dir))}.`,
+      with ${command('status', ...getApiArguments(dir))}, or stop it with
+      ${command('local down', ...getDirArguments(dir))}.`,
   )
 }
 
-function takenText({ name, port, use }: TakenPort): string {
+function describeTakenPort({ name, port, use }: TakenPort): string {
   return `Port ${port}, which ${name} needs for ${use === 'API' ? 'its API' : use}, is already in use`
 }
 
-async function refuseTaken(basePort: number, count: number): Promise<void> {
-  const taken = await takenPorts(
+async function checkPortsFree(basePort: number, count: number): Promise<void> {
+  const taken = await findTakenPorts(
     basePort,
     Array.from({ length: count }, (_, index) => index),
   )
   const [first] = taken
   if (first === undefined) return
   const more = taken.length > 1 ? ` (and ${taken.length - 1} more)` : ''
-  const base = await freeBase(basePort, count)
+  const base = await findFreeBasePort(basePort, count)
   const advice = base === undefined ? 'choose another --base-port' : `try --base-port ${base}`
-  throw new CommandFailure(`${takenText(first)}${more}: ${advice}.`)
+  throw new CommandFailure(`${describeTakenPort(first)}${more}: ${advice}.`)
 }
 
-interface Stopped {
+interface StopResult {
   readonly drained: readonly string[]
   /** The names of the agents that needed SIGKILL. */
   readonly killed: readonly string[]
@@ -237,34 +261,34 @@ interface Stopped {
 
 /**
  * Sends SIGTERM to the agents, then SIGKILL to any still running after the grace period or once
- * `hurry` aborts.
+ * `force` aborts.
  */
 export async function stopAgents(
   dir: string,
   agents: readonly LocalAgent[],
-  hurry: AbortSignal,
+  force: AbortSignal,
   graceMs = GRACE_MS,
-): Promise<Stopped> {
-  const asked = agents.filter((agent) => signalAgent(agent, dir, 'SIGTERM'))
-  const left = await untilEnded(dir, asked, hurry, graceMs)
+): Promise<StopResult> {
+  const signalled = agents.filter((agent) => signalAgent(agent, dir, 'SIGTERM'))
+  const left = await waitForExit(dir, signalled, force, graceMs)
   const killed = left.filter((agent) => signalAgent(agent, dir, 'SIGKILL'))
-  await untilEnded(dir, killed, new AbortController().signal, graceMs)
-  for (const agent of agents) forget(dir, agent)
-  const drained = asked.filter((agent) => !killed.includes(agent))
+  await waitForExit(dir, killed, new AbortController().signal, graceMs)
+  for (const agent of agents) clearAgentPid(dir, agent)
+  const drained = signalled.filter((agent) => !killed.includes(agent))
   return { drained: drained.map((a) => a.name), killed: killed.map((a) => a.name) }
 }
 
 /** @returns the agents still running when the wait ends */
-async function untilEnded(
+async function waitForExit(
   dir: string,
   agents: readonly LocalAgent[],
-  hurry: AbortSignal,
+  force: AbortSignal,
   graceMs: number,
 ): Promise<LocalAgent[]> {
   const end = performance.now() + graceMs
   let left = agents.filter((agent) => isRunning(agent, dir))
-  while (left.length > 0 && !hurry.aborted && performance.now() < end) {
-    await pause(POLL_MS, hurry)
+  while (left.length > 0 && !force.aborted && performance.now() < end) {
+    await abortableSleep(POLL_MS, force)
     left = left.filter((agent) => isRunning(agent, dir))
   }
   return left
@@ -275,9 +299,9 @@ export async function killAgent(dir: string, agent: LocalAgent): Promise<void> {
   if (!signalAgent(agent, dir, 'SIGKILL')) {
     throw new CommandFailure(
       msg`${agent.name} is not running. Start it with
-      ${command('local restart', agent.name, ...dirArguments(dir))}.`,
+      ${command('local restart', agent.name, ...getDirArguments(dir))}.`,
     )
   }
-  await untilEnded(dir, [agent], new AbortController().signal, GRACE_MS)
-  forget(dir, agent)
+  await waitForExit(dir, [agent], new AbortController().signal, GRACE_MS)
+  clearAgentPid(dir, agent)
 }

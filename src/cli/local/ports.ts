@@ -6,9 +6,9 @@
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 
-const BLOCK = 34
+const AGENTS_PER_BLOCK = 34
 const HOST = '127.0.0.1'
-const HIGHEST = 65535
+const MAX_PORT = 65535
 
 export const DEFAULT_BASE_PORT = 7946
 
@@ -18,16 +18,19 @@ export interface Ports {
 }
 
 /** @param index 0 for n1 */
-export function portsOf(basePort: number, index: number): Ports {
-  const gossip = basePort + Math.floor(index / BLOCK) * 2 * BLOCK + (index % BLOCK)
-  return { gossip, api: gossip + BLOCK }
+export function getAgentPorts(basePort: number, index: number): Ports {
+  const gossip =
+    basePort +
+    Math.floor(index / AGENTS_PER_BLOCK) * 2 * AGENTS_PER_BLOCK +
+    (index % AGENTS_PER_BLOCK)
+  return { gossip, api: gossip + AGENTS_PER_BLOCK }
 }
 
-export const loopback = (port: number): string => `${HOST}:${port}`
+export const toLoopbackAddress = (port: number): string => `${HOST}:${port}`
 
 /** Returns the highest base port that leaves enough ports for `count` agents. */
-export function highestBase(count: number): number {
-  return HIGHEST - portsOf(0, Math.max(0, count - 1)).api
+export function maxBasePort(count: number): number {
+  return MAX_PORT - getAgentPorts(0, Math.max(0, count - 1)).api
 }
 
 export interface TakenPort {
@@ -40,14 +43,14 @@ export interface TakenPort {
  * Returns the ports of the given agents that are already in use.
  * @param indexes 0 for n1
  */
-export async function takenPorts(
+export async function findTakenPorts(
   basePort: number,
   indexes: readonly number[],
-  free: (port: number) => Promise<boolean> = isFree,
+  free: (port: number) => Promise<boolean> = isPortFree,
 ): Promise<TakenPort[]> {
   const taken: TakenPort[] = []
   for (const index of indexes) {
-    const { gossip, api } = portsOf(basePort, index)
+    const { gossip, api } = getAgentPorts(basePort, index)
     const name = `n${index + 1}`
     if (!(await free(gossip))) taken.push({ name, port: gossip, use: 'gossip' })
     if (!(await free(api))) taken.push({ name, port: api, use: 'API' })
@@ -59,29 +62,29 @@ export async function takenPorts(
 const SEARCH_STEPS = 50
 
 /**
- * Searches above `wanted` for a base port with free ports for `count` agents. Returns undefined if
+ * Searches above `preferred` for a base port with free ports for `count` agents. Returns undefined if
  * there is none.
  */
-export async function freeBase(
-  wanted: number,
+export async function findFreeBasePort(
+  preferred: number,
   count: number,
-  free: (port: number) => Promise<boolean> = isFree,
+  free: (port: number) => Promise<boolean> = isPortFree,
 ): Promise<number | undefined> {
   const indexes = Array.from({ length: count }, (_, index) => index)
   for (let step = 1; step <= SEARCH_STEPS; step++) {
-    const base = wanted + step * 100
-    if (base > highestBase(count)) return undefined
-    if ((await takenPorts(base, indexes, free)).length === 0) return base
+    const base = preferred + step * 100
+    if (base > maxBasePort(count)) return undefined
+    if ((await findTakenPorts(base, indexes, free)).length === 0) return base
   }
   return undefined
 }
 
 /** Whether the port can currently be bound on loopback for both UDP and TCP. */
-export async function isFree(port: number): Promise<boolean> {
-  return (await tcpFree(port)) && (await udpFree(port))
+export async function isPortFree(port: number): Promise<boolean> {
+  return (await isTcpPortFree(port)) && (await isUdpPortFree(port))
 }
 
-function tcpFree(port: number): Promise<boolean> {
+function isTcpPortFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer()
     server.once('error', () => resolve(false))
@@ -89,7 +92,7 @@ function tcpFree(port: number): Promise<boolean> {
   })
 }
 
-function udpFree(port: number): Promise<boolean> {
+function isUdpPortFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createSocket('udp4')
     socket.once('error', () => resolve(false))

@@ -7,16 +7,16 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:f
 import { realpathSync, renameSync, statSync, writeSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { agentSettings } from '../../agent/configuration/settings.js'
-import { variableOf, type Setting } from '../../base/settings.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { getEnvironmentVariable, type Setting } from '../../base/settings.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { CommandFailure } from '../failure.js'
 import type { LocalAgent, LocalState } from './state.js'
 
-export const CLUSTER = 'local'
+export const LOCAL_CLUSTER_NAME = 'local'
 /** Two seeds, in case one is stopped. */
-const SEEDS = 2
+const SEEDS_PER_AGENT = 2
 /** A log is rotated once it exceeds this size. */
-const LOG_LIMIT = 4 * 1024 * 1024
+const MAX_LOG_BYTES = 4 * 1024 * 1024
 
 export interface AgentFiles {
   readonly data: string
@@ -27,18 +27,22 @@ export interface AgentFiles {
 }
 
 /** Returns the absolute paths of an agent's data directory and logs. */
-export function placesOf(dir: string, name: string): AgentFiles {
-  const own = resolve(dir, name)
-  return { data: join(own, 'data'), out: join(own, 'log', 'out'), err: join(own, 'log', 'err') }
+export function getAgentPaths(dir: string, name: string): AgentFiles {
+  const agentDir = resolve(dir, name)
+  return {
+    data: join(agentDir, 'data'),
+    out: join(agentDir, 'log', 'out'),
+    err: join(agentDir, 'log', 'err'),
+  }
 }
 
 /** The executable and arguments that start another instance of this CLI. */
-export interface ProgramCall {
+export interface Invocation {
   readonly program: string
   readonly args: readonly string[]
 }
 
-export const ownCall = (): ProgramCall => ({
+export const getSelfInvocation = (): Invocation => ({
   program: process.execPath,
   args: [...process.execArgv, ...process.argv.slice(1, 2)],
 })
@@ -47,24 +51,24 @@ export const ownCall = (): ProgramCall => ({
  * Builds the `murmur` arguments for one agent. Its seeds are two other agents, preferably running
  * ones.
  */
-export function agentArguments(
+export function buildAgentArguments(
   state: LocalState,
   agent: LocalAgent,
   dir: string,
-  commandLineOf: CommandLineOf = commandLine,
+  readArgs: CommandLineReader = readCommandLine,
 ): string[] {
   const others = state.agents.filter((other) => other.name !== agent.name)
-  const running = others.filter((other) => isRunning(other, dir, commandLineOf))
+  const running = others.filter((other) => isRunning(other, dir, readArgs))
   const seeds = [...running, ...others.filter((other) => !running.includes(other))]
-    .slice(0, SEEDS)
+    .slice(0, SEEDS_PER_AGENT)
     .map((other) => other.bind)
   return [
     'agent',
     ...['--name', agent.name],
     ...['--bind', agent.bind],
     ...['--api', agent.api],
-    ...['--data-dir', placesOf(dir, agent.name).data],
-    ...['--cluster', CLUSTER],
+    ...['--data-dir', getAgentPaths(dir, agent.name).data],
+    ...['--cluster', LOCAL_CLUSTER_NAME],
     ...(seeds.length > 0 ? ['--seeds', seeds.join(',')] : []),
     ...state.flags,
     ...(agent.flags ?? []),
@@ -76,15 +80,15 @@ export function agentArguments(
  *
  * @returns the PID, or null if the process could not be spawned
  */
-export function startAgent(
+export function spawnAgent(
   state: LocalState,
   agent: LocalAgent,
   dir: string,
-  call: ProgramCall,
+  call: Invocation,
 ): number | null {
-  const places = placesOf(dir, agent.name)
-  const [out, err] = openLogs(places)
-  const args = [...call.args, ...agentArguments(state, agent, dir)]
+  const paths = getAgentPaths(dir, agent.name)
+  const [out, err] = openLogs(paths)
+  const args = [...call.args, ...buildAgentArguments(state, agent, dir)]
   const child = spawn(call.program, args, {
     detached: true,
     stdio: ['ignore', out, err],
@@ -98,11 +102,13 @@ export function startAgent(
 }
 
 /** Returns the environment without the variables that apply to a single agent only. */
-export function sharedEnvironment(given = process.env): NodeJS.ProcessEnv {
-  const own = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
-    setting.single === true ? [variableOf(key, setting)] : [],
+export function sharedEnvironment(env = process.env): NodeJS.ProcessEnv {
+  const perAgentVariables = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) =>
+    setting.single === true ? [getEnvironmentVariable(key, setting)] : [],
   )
-  return Object.fromEntries(Object.entries(given).filter(([name]) => !own.includes(name)))
+  return Object.fromEntries(
+    Object.entries(env).filter(([name]) => !perAgentVariables.includes(name)),
+  )
 }
 
 /**
@@ -113,42 +119,43 @@ function openLogs({ out, err }: AgentFiles): readonly [out: number, err: number]
   try {
     mkdirSync(join(out, '..'), { recursive: true })
     const logs = [openLog(out), openLog(err)] as const
-    // A blank line separates this run from the previous one; see `lastWords`.
+    // A blank line separates this run from the previous one; see `readStderrTail`.
     if (statSync(err).size > 0) writeSync(logs[1], '\n')
     return logs
   } catch (thrown) {
-    const why = errorText(thrown)
+    const why = errorMessage(thrown)
     throw new CommandFailure(`Cannot write to ${join(out, '..')} (${why}). Check its permissions.`)
   }
 }
 
 /** Opens a log to append to. A long one is renamed to FILE.old first, so the two take 8 MiB at most. */
 function openLog(path: string): number {
-  if (existsSync(path) && statSync(path).size > LOG_LIMIT) renameSync(path, `${path}.old`)
+  if (existsSync(path) && statSync(path).size > MAX_LOG_BYTES) renameSync(path, `${path}.old`)
   return openSync(path, 'a')
 }
 
 /** Returns the command line of a process, or an empty array if the process has exited. */
-export type CommandLineOf = (pid: number) => readonly string[]
+export type CommandLineReader = (pid: number) => readonly string[]
 
 /** Whether the PID recorded for an agent still belongs to that agent. */
 export function isRunning(
   agent: LocalAgent,
   dir: string,
-  commandLineOf: CommandLineOf = commandLine,
+  readArgs: CommandLineReader = readCommandLine,
 ): boolean {
   if (agent.pid === null) return false
-  const line = ` ${commandLineOf(agent.pid).join(' ')} `
-  const [, its] = new RegExp(` agent .*?--data-dir (.*?).${agent.name}.data `, 's').exec(line) ?? []
+  const line = ` ${readArgs(agent.pid).join(' ')} `
+  const [, processDir] =
+    new RegExp(` agent .*?--data-dir (.*?).${agent.name}.data `, 's').exec(line) ?? []
   // A directory may have several paths, as /tmp does on macOS.
   const real = (path: string): string => (existsSync(path) ? realpathSync(path) : resolve(path))
-  return its !== undefined && real(its) === real(dir)
+  return processDir !== undefined && real(processDir) === real(dir)
 }
 
 /** Reads the command line from /proc, or from `ps` on systems without it. */
-export function commandLine(pid: number): readonly string[] {
+export function readCommandLine(pid: number): readonly string[] {
   try {
-    if (existsSync('/proc/self/cmdline')) return wordsInProc(pid).split('\0').slice(0, -1)
+    if (existsSync('/proc/self/cmdline')) return readProcCmdline(pid).split('\0').slice(0, -1)
     const args = ['-ww', '-o', 'command=', '-p', String(pid)]
     return [
       execFileSync('ps', args, { stdio: ['ignore', 'pipe', 'ignore'] })
@@ -165,10 +172,10 @@ export function commandLine(pid: number): readonly string[] {
  * returns, so this retries for up to two seconds. An exited process also has an empty command line,
  * but has no `exe` link.
  */
-function wordsInProc(pid: number): string {
+function readProcCmdline(pid: number): string {
   for (let tries = 0; ; tries++) {
-    const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8')
-    if (words !== '' || tries === 2000 || !existsSync(`/proc/${pid}/exe`)) return words
+    const cmdline = readFileSync(`/proc/${pid}/cmdline`, 'utf8')
+    if (cmdline !== '' || tries === 2000 || !existsSync(`/proc/${pid}/exe`)) return cmdline
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
   }
 }
@@ -185,16 +192,16 @@ export function signalAgent(agent: LocalAgent, dir: string, signal: NodeJS.Signa
   } catch (thrown) {
     if (errorCodes(thrown).includes('ESRCH')) return false
     throw new CommandFailure(
-      `Cannot send a signal to ${agent.name} (${errorText(thrown)}). Run this as the user ` +
+      `Cannot send a signal to ${agent.name} (${errorMessage(thrown)}). Run this as the user ` +
         'who started it.',
     )
   }
 }
 
 /** The last lines of an agent's standard error since its last start. */
-export function lastWords(dir: string, name: string, lines = 3): string {
+export function readStderrTail(dir: string, name: string, lines = 3): string {
   try {
-    const text = readFileSync(placesOf(dir, name).err, 'utf8').slice(-4096)
+    const text = readFileSync(getAgentPaths(dir, name).err, 'utf8').slice(-4096)
     const latest = text.split('\n\n').at(-1) ?? ''
     return latest.trimEnd().split('\n').slice(-lines).join(' ')
   } catch {

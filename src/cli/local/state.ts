@@ -5,16 +5,16 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { parsedJson } from '../../base/json.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
+import { tryParseJson } from '../../base/json.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
 import { CommandFailure } from '../failure.js'
 
-const FORMAT = 1
+const FORMAT_VERSION = 1
 
 export const statePath = (dir: string): string => join(dir, 'cluster.json')
 
-const port = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))
-const local = v.object({
+const portSchema = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))
+const localAgentSchema = v.object({
   name: v.pipe(v.string(), v.regex(/^n[1-9]\d*$/)),
   /** The PID of the agent's latest process. Null before the first start and after a stop. */
   pid: v.nullable(v.pipe(v.number(), v.integer(), v.minValue(2))),
@@ -24,21 +24,21 @@ const local = v.object({
   flags: v.optional(v.array(v.string())),
 })
 const stateSchema = v.object({
-  format: v.literal(FORMAT),
-  basePort: port,
+  format: v.literal(FORMAT_VERSION),
+  basePort: portSchema,
   /** Flags of every agent, such as --profile calm. */
   flags: v.array(v.string()),
-  agents: v.array(local),
+  agents: v.array(localAgentSchema),
 })
 
-export type LocalAgent = v.InferOutput<typeof local>
+export type LocalAgent = v.InferOutput<typeof localAgentSchema>
 export type LocalState = v.InferOutput<typeof stateSchema>
 
 /**
  * Reads the state. Returns undefined if there is no local cluster.
  * @throws {CommandFailure} if the file is unreadable or invalid
  */
-export function readState(dir: string): LocalState | undefined {
+export function readLocalState(dir: string): LocalState | undefined {
   const path = statePath(dir)
   let text: string
   try {
@@ -46,9 +46,11 @@ export function readState(dir: string): LocalState | undefined {
   } catch (thrown) {
     if (errorCodes(thrown).includes('ENOENT') || errorCodes(thrown).includes('ENOTDIR'))
       return undefined
-    throw new CommandFailure(`Cannot read ${path} (${errorText(thrown)}). Check its permissions.`)
+    throw new CommandFailure(
+      `Cannot read ${path} (${errorMessage(thrown)}). Check its permissions.`,
+    )
   }
-  const state = v.safeParse(stateSchema, parsedJson(text))
+  const state = v.safeParse(stateSchema, tryParseJson(text))
   if (state.success) return state.output
   throw new CommandFailure(
     `${path} is not a valid state file for this version. Move ${dir} away, or use another ` +
@@ -57,37 +59,37 @@ export function readState(dir: string): LocalState | undefined {
 }
 
 /** Replaces the state file atomically, so that concurrent commands never read a partial state. */
-export function writeState(dir: string, state: LocalState): void {
+export function writeLocalState(dir: string, state: LocalState): void {
   const path = statePath(dir)
-  const draft = `${path}.${process.pid}`
+  const tempPath = `${path}.${process.pid}`
   try {
     mkdirSync(dir, { recursive: true })
-    writeFileSync(draft, `${JSON.stringify(state, null, 2)}\n`)
-    renameSync(draft, path)
+    writeFileSync(tempPath, `${JSON.stringify(state, null, 2)}\n`)
+    renameSync(tempPath, path)
   } catch (thrown) {
-    if (existsSync(draft)) rmSync(draft)
+    if (existsSync(tempPath)) rmSync(tempPath)
     throw new CommandFailure(
-      `Cannot write ${path} (${errorText(thrown)}). Free some disk space, or use another --dir.`,
+      `Cannot write ${path} (${errorMessage(thrown)}). Free some disk space, or use another --dir.`,
     )
   }
 }
 
 /** Records an agent's PID. Rereads the state first, to preserve changes made by other commands. */
-export function remember(dir: string, name: string, pid: number | null): void {
-  const state = readState(dir)
+export function recordAgentPid(dir: string, name: string, pid: number | null): void {
+  const state = readLocalState(dir)
   if (state === undefined) return
   const agents = state.agents.map((agent) => (agent.name === name ? { ...agent, pid } : agent))
-  writeState(dir, { ...state, agents })
+  writeLocalState(dir, { ...state, agents })
 }
 
 /** Clears an agent's PID, unless another command has restarted the agent since. */
-export function forget(dir: string, { name, pid }: LocalAgent): void {
-  const now = readState(dir)?.agents.find((agent) => agent.name === name)
-  if (now?.pid === pid) remember(dir, name, null)
+export function clearAgentPid(dir: string, { name, pid }: LocalAgent): void {
+  const current = readLocalState(dir)?.agents.find((agent) => agent.name === name)
+  if (current?.pid === pid) recordAgentPid(dir, name, null)
 }
 
-export const newState = (basePort: number, flags: readonly string[]): LocalState => ({
-  format: FORMAT,
+export const createLocalState = (basePort: number, flags: readonly string[]): LocalState => ({
+  format: FORMAT_VERSION,
   basePort,
   flags: [...flags],
   agents: [],

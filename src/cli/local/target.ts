@@ -5,8 +5,8 @@
 import { join } from 'node:path'
 import { command, type MessageText } from '../../base/message.js'
 import { DEFAULT_API } from '../../client/address.js'
-import { apiUrl } from '../client/api.js'
-import { listed, type ListedAgent } from './cluster.js'
+import { parseApiUrl } from '../client/api.js'
+import { listLocalAgents, type ListedAgent } from './cluster.js'
 import { LOCAL_DIR } from './directory.js'
 import type { CommandContext } from '../command-context.js'
 
@@ -14,48 +14,48 @@ import type { CommandContext } from '../command-context.js'
  * Returns the URL of the agent to contact. On a terminal, prints a notice if a local agent was
  * chosen automatically.
  *
- * @param given HOST:PORT, a URL, or the name of an agent of the local cluster
+ * @param apiFlag HOST:PORT, a URL, or the name of an agent of the local cluster
  */
-export function targetOf(given: string | undefined, context: CommandContext): string {
-  const wanted = namedApi(given, context.env)
-  if (wanted !== '') return apiUrl(localApi(wanted, context) ?? wanted)
-  const first = firstRunning(context)
-  if (first === undefined) return apiUrl(DEFAULT_API)
+export function resolveTargetUrl(apiFlag: string | undefined, context: CommandContext): string {
+  const explicit = getExplicitApi(apiFlag, context.env)
+  if (explicit !== '') return parseApiUrl(findLocalApi(explicit, context) ?? explicit)
+  const first = findFirstRunning(context)
+  if (first === undefined) return parseApiUrl(DEFAULT_API)
   if (context.err.terminal) {
     context.err.write(`Using ${first.name} (${first.api}) of the local cluster in ${LOCAL_DIR}.\n`)
   }
-  return apiUrl(first.api)
+  return parseApiUrl(first.api)
 }
 
 /**
  * Returns the value of --api or else MURMUR_API, or '' if neither is set. An empty value counts as
  * unset.
  */
-export function namedApi(given: string | undefined, env: CommandContext['env']): string {
-  return [given, env['MURMUR_API']].find(Boolean) ?? ''
+export function getExplicitApi(apiFlag: string | undefined, env: CommandContext['env']): string {
+  return [apiFlag, env['MURMUR_API']].find(Boolean) ?? ''
 }
 
 /** Returns the URL of a running agent of the local cluster, if there is one. */
-export function runningTarget(context: CommandContext): string | undefined {
-  const first = firstRunning(context)
-  return first === undefined ? undefined : apiUrl(first.api)
+export function findRunningAgentUrl(context: CommandContext): string | undefined {
+  const first = findFirstRunning(context)
+  return first === undefined ? undefined : parseApiUrl(first.api)
 }
 
 /** Returns the command that restarts the stopped local agent at this URL, if there is one. */
-export function restartOf(url: string, { cwd }: CommandContext): MessageText | undefined {
-  const agents = listed(join(cwd, LOCAL_DIR))
-  const here = agents.find(({ api, running }) => !running && apiUrl(api) === url)
+export function findRestartCommand(url: string, { cwd }: CommandContext): MessageText | undefined {
+  const agents = listLocalAgents(join(cwd, LOCAL_DIR))
+  const stopped = agents.find(({ api, running }) => !running && parseApiUrl(api) === url)
   // If no agent is running, the default advice applies: `murmur local up` starts them all.
-  return here && agents.some(({ running }) => running)
-    ? command('local restart', here.name)
+  return stopped && agents.some(({ running }) => running)
+    ? command('local restart', stopped.name)
     : undefined
 }
 
-function firstRunning({ cwd }: CommandContext): ListedAgent | undefined {
-  return listed(join(cwd, LOCAL_DIR)).find((agent) => agent.running)
+function findFirstRunning({ cwd }: CommandContext): ListedAgent | undefined {
+  return listLocalAgents(join(cwd, LOCAL_DIR)).find((agent) => agent.running)
 }
 
-function localApi(name: string, context: CommandContext): string | undefined {
+function findLocalApi(name: string, context: CommandContext): string | undefined {
   if (!/^n\d+$/.test(name)) return undefined
-  return listed(join(context.cwd, LOCAL_DIR)).find((agent) => agent.name === name)?.api
+  return listLocalAgents(join(context.cwd, LOCAL_DIR)).find((agent) => agent.name === name)?.api
 }

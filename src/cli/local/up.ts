@@ -5,27 +5,27 @@
 import { relative } from 'node:path'
 import { splitAddress } from '../../base/address.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
-import { alone } from '../alone.js'
-import { apiUrl } from '../client/api.js'
-import { renderEventAdvice } from '../client/typed-here.js'
-import { keyringIn } from '../key/keyring-work.js'
-import { eventLine } from '../layout/event.js'
-import { pictureLines } from '../layout/picture.js'
-import { statusFor } from '../layout/fitted-status.js'
-import { trimmedLines } from '../layout/table.js'
-import { coloursFor, type Colours, type CommandContext } from '../command-context.js'
+import { withFileLock } from '../file-lock.js'
+import { parseApiUrl } from '../client/api.js'
+import { renderEventAdvice } from '../client/command-style.js'
+import { ensureKeyring } from '../key/keyring-commands.js'
+import { formatEventLine } from '../layout/event.js'
+import { renderLiveView } from '../layout/live-view.js'
+import { formatStatusForOutput } from '../layout/fitted-status.js'
+import { formatTable } from '../layout/table.js'
+import { createColours, type Colours, type CommandContext } from '../command-context.js'
 import { Screen } from '../terminal/screen.js'
-import { watchCluster, type WatchedCluster, type WatchOptions } from '../layout/watching.js'
-import { apiFlag, apiOf, runningAgents, startCluster } from './cluster.js'
-import { dirFlag, ownName } from './own-name.js'
+import { watchCluster, type WatchedCluster, type WatchOptions } from '../layout/cluster-watcher.js'
+import { formatApiFlag, findRequiredApi, listRunningAgents, startCluster } from './cluster.js'
+import { formatDirFlag, getInvocationName } from './invocation.js'
 import { signalAgent } from './process.js'
 import type { UpOptions } from './options.js'
-import { readState, type LocalAgent } from './state.js'
-import { statusFrom, untilFormed, untilSettled } from './wholeness.js'
+import { readLocalState, type LocalAgent } from './state.js'
+import { tryFetchStatus, waitForClusterStart, waitForStableCluster } from './convergence.js'
 import { stopAll } from './stop-all.js'
-import { pause } from '../../client/when-aborted.js'
+import { abortableSleep } from '../../client/when-aborted.js'
 
-const NOTHING_SEEN: WatchedCluster = { status: undefined, from: '', events: [], trouble: undefined }
+const EMPTY_VIEW: WatchedCluster = { status: undefined, from: '', events: [], error: undefined }
 
 export class LocalUp {
   private readonly dir: string
@@ -34,20 +34,20 @@ export class LocalUp {
   /** Aborts at the first Ctrl-C or when the time is over. */
   private readonly stop = new AbortController()
   /** Aborts at the second Ctrl-C. */
-  private readonly hurry = new AbortController()
+  private readonly force = new AbortController()
 
   /**
    * Stops the agents if this process exits early, which happens at the next write once its terminal
    * or output pipe (`| head`) is closed.
    */
-  private readonly abandon = (): void => {
-    for (const agent of runningAgents(this.dir)) signalAgent(agent, this.dir, 'SIGTERM')
+  private readonly stopAgentsOnExit = (): void => {
+    for (const agent of listRunningAgents(this.dir)) signalAgent(agent, this.dir, 'SIGTERM')
   }
 
   constructor(dir: string, context: CommandContext) {
     this.dir = dir
     this.context = context
-    this.colours = coloursFor(context)
+    this.colours = createColours(context)
   }
 
   /** @param flags `murmur agent` flags for every agent */
@@ -55,59 +55,70 @@ export class LocalUp {
     const { nodes: count, basePort, expect } = options
     if (options.detach && options.for !== undefined)
       this.context.err.write(
-        `--for has no effect with --detach. Stop the agents with \`${ownName()} local ` +
+        `--for has no effect with --detach. Stop the agents with \`${getInvocationName()} local ` +
           `down${this.dirFlag()}\`.\n`,
       )
-    const founds = expect === undefined ? [] : ['--expect', String(expect)]
-    const keys = options.secure === true ? ['--keyring', await keyringIn(this.dir)] : []
-    const all = [...founds, ...keys, ...flags]
-    const forget = this.context.onStop(() => this.askedToStop())
+    const expectBootstrap = expect === undefined ? [] : ['--expect', String(expect)]
+    const keys = options.secure === true ? ['--keyring', await ensureKeyring(this.dir)] : []
+    const all = [...expectBootstrap, ...keys, ...flags]
+    const removeStopHandler = this.context.onStop(() => this.handleStopSignal())
     try {
-      const wanted = { dir: this.dir, count, basePort, flags: all }
-      const former = readState(this.dir)?.flags ?? []
-      const agents = await alone(this.dir, () => startCluster(wanted))
-      this.context.err.write(droppedText(former, all))
-      if (options.detach) await this.leaveRunning(agents, expect !== undefined)
-      else await this.stay(agents, options)
+      const clusterOptions = { dir: this.dir, count, basePort, flags: all }
+      const previousFlags = readLocalState(this.dir)?.flags ?? []
+      const agents = await withFileLock(this.dir, () => startCluster(clusterOptions))
+      this.context.err.write(formatDroppedFlags(previousFlags, all))
+      if (options.detach) await this.runDetached(agents, expect !== undefined)
+      else await this.runAttached(agents, options)
     } finally {
-      forget()
+      removeStopHandler()
     }
   }
 
-  private askedToStop(): void {
-    if (this.stop.signal.aborted) this.hurry.abort()
+  private handleStopSignal(): void {
+    if (this.stop.signal.aborted) this.force.abort()
     this.stop.abort()
   }
 
   /** With --detach: waits for the cluster to converge, then prints suggestions. */
-  private async leaveRunning(agents: readonly LocalAgent[], founds: boolean): Promise<void> {
-    this.say(startingText(agents))
-    const status = await untilSettled(this.dir, agents, this.stop.signal, founds, (line) =>
-      this.say(line),
+  private async runDetached(
+    agents: readonly LocalAgent[],
+    expectBootstrap: boolean,
+  ): Promise<void> {
+    this.print(formatStartingMessage(agents))
+    const status = await waitForStableCluster(
+      this.dir,
+      agents,
+      this.stop.signal,
+      expectBootstrap,
+      (line) => this.print(line),
     )
-    if (status === undefined) this.say('Stopped waiting; the agents keep running.')
-    else this.say(this.statusText(status))
-    this.say(
-      ['', ...this.advice(), `Stop it with:  ${ownName()} local down${this.dirFlag()}`].join('\n'),
+    if (status === undefined) this.print('Stopped waiting; the agents keep running.')
+    else this.print(this.renderStatus(status))
+    this.print(
+      [
+        '',
+        ...this.formatSuggestions(),
+        `Stop it with:  ${getInvocationName()} local down${this.dirFlag()}`,
+      ].join('\n'),
     )
   }
 
   /** Without --detach: shows the cluster until it is time to stop, then stops it. */
-  private async stay(agents: readonly LocalAgent[], options: UpOptions): Promise<void> {
+  private async runAttached(agents: readonly LocalAgent[], options: UpOptions): Promise<void> {
     const { signal } = this.stop
     if (options.for !== undefined)
-      void pause(options.for * 1000, signal).then(() => this.stop.abort())
-    process.once('exit', this.abandon)
-    let last: WatchedCluster = NOTHING_SEEN
+      void abortableSleep(options.for * 1000, signal).then(() => this.stop.abort())
+    process.once('exit', this.stopAgentsOnExit)
+    let last: WatchedCluster = EMPTY_VIEW
     try {
       last =
         options.watch && this.context.out.terminal
-          ? await this.showPicture(agents)
+          ? await this.showLiveView(agents)
           : await this.printLines(agents)
     } finally {
       // After a failure the timer of --for would keep this process alive.
       this.stop.abort()
-      await this.end(last)
+      await this.shutDown(last)
     }
   }
 
@@ -115,20 +126,20 @@ export class LocalUp {
    * With --watch: redraws the live view as the cluster changes.
    * @returns the last observed state
    */
-  private async showPicture(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
+  private async showLiveView(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
     const screen = new Screen(this.context)
-    let last = NOTHING_SEEN
+    let last = EMPTY_VIEW
     const show = (seen: WatchedCluster): void => {
       last = seen
       screen.show((columns, rows) =>
-        pictureLines(this.pictureOf(seen, agents), columns, rows, this.colours),
+        renderLiveView(this.buildLiveView(seen, agents), columns, rows, this.colours),
       )
     }
-    show(NOTHING_SEEN)
+    show(EMPTY_VIEW)
     try {
       await Promise.all([
-        this.failEarly(agents),
-        watchCluster({ ...this.watching(show), recent: true }),
+        this.abortIfStartupFails(agents),
+        watchCluster({ ...this.createWatchOptions(show), includeRecent: true }),
       ])
     } finally {
       screen.close()
@@ -136,17 +147,17 @@ export class LocalUp {
     return last
   }
 
-  private pictureOf(
+  private buildLiveView(
     seen: WatchedCluster,
     agents: readonly LocalAgent[],
-  ): Parameters<typeof pictureLines>[0] {
+  ): Parameters<typeof renderLiveView>[0] {
     return {
       title: `Murmuration: ${agents.length} agent processes on this machine`,
       waiting: `Starting ${agents.map((agent) => agent.name).join(', ')} ...`,
       seen,
       names: true,
-      api: apiOf(this.dir, this.context.cwd),
-      foot: [...this.advice(), 'Press Ctrl-C to stop all agents.'],
+      api: findRequiredApi(this.dir, this.context.cwd),
+      footer: [...this.formatSuggestions(), 'Press Ctrl-C to stop all agents.'],
     }
   }
 
@@ -155,15 +166,20 @@ export class LocalUp {
    * @returns the last observed state
    */
   private async printLines(agents: readonly LocalAgent[]): Promise<WatchedCluster> {
-    this.say(startingText(agents))
-    const status = await untilFormed(this.dir, agents, this.stop.signal, (line) => this.say(line))
-    if (status !== undefined) this.say(this.statusText(status))
-    let last = NOTHING_SEEN
+    this.print(formatStartingMessage(agents))
+    const status = await waitForClusterStart(this.dir, agents, this.stop.signal, (line) =>
+      this.print(line),
+    )
+    if (status !== undefined) this.print(this.renderStatus(status))
+    let last = EMPTY_VIEW
     await watchCluster({
-      ...this.watching((seen) => void (last = seen)),
-      heard: (event) =>
-        this.say(
-          eventLine(renderEventAdvice(event, apiOf(this.dir, this.context.cwd)), this.colours),
+      ...this.createWatchOptions((seen) => void (last = seen)),
+      onEvent: (event) =>
+        this.print(
+          formatEventLine(
+            renderEventAdvice(event, findRequiredApi(this.dir, this.context.cwd)),
+            this.colours,
+          ),
         ),
     })
     return last
@@ -173,68 +189,75 @@ export class LocalUp {
    * Stops the live view if an agent exits while the cluster is forming.
    * @throws {CommandFailure} in that case
    */
-  private async failEarly(agents: readonly LocalAgent[]): Promise<void> {
+  private async abortIfStartupFails(agents: readonly LocalAgent[]): Promise<void> {
     try {
-      await untilFormed(this.dir, agents, this.stop.signal, () => undefined)
+      await waitForClusterStart(this.dir, agents, this.stop.signal, () => undefined)
     } catch (thrown) {
       this.stop.abort()
       throw thrown
     }
   }
 
-  private watching(changed: (seen: WatchedCluster) => void): WatchOptions {
+  private createWatchOptions(changed: (seen: WatchedCluster) => void): WatchOptions {
     const choose = (): string | undefined => {
-      const [first] = runningAgents(this.dir)
-      return first === undefined ? undefined : apiUrl(first.api)
+      const [first] = listRunningAgents(this.dir)
+      return first === undefined ? undefined : parseApiUrl(first.api)
     }
-    return { choose, stop: this.stop.signal, changed }
+    return { chooseAgent: choose, stop: this.stop.signal, onChange: changed }
   }
 
   /** Prints the final status and stops all agents. */
-  private async end(last: WatchedCluster): Promise<void> {
-    const [first] = runningAgents(this.dir)
-    const status = (first === undefined ? undefined : await statusFrom(first)) ?? last.status
-    if (status !== undefined) this.say(this.statusText(status))
-    process.off('exit', this.abandon)
-    this.say(
-      await stopAll(this.dir, relative(this.context.cwd, this.dir) || '.', this.hurry.signal),
+  private async shutDown(last: WatchedCluster): Promise<void> {
+    const [first] = listRunningAgents(this.dir)
+    const status = (first === undefined ? undefined : await tryFetchStatus(first)) ?? last.status
+    if (status !== undefined) this.print(this.renderStatus(status))
+    process.off('exit', this.stopAgentsOnExit)
+    this.print(
+      await stopAll(this.dir, relative(this.context.cwd, this.dir) || '.', this.force.signal),
     )
   }
 
-  private statusText(status: ClusterStatus): string {
-    const look = { names: true, api: apiOf(this.dir, this.context.cwd), colours: this.colours }
-    return statusFor(this.context.out, status, look).join('\n')
+  private renderStatus(status: ClusterStatus): string {
+    const statusOptions = {
+      names: true,
+      api: findRequiredApi(this.dir, this.context.cwd),
+      colours: this.colours,
+    }
+    return formatStatusForOutput(this.context.out, status, statusOptions).join('\n')
   }
 
-  private advice(): string[] {
-    const name = ownName()
+  private formatSuggestions(): string[] {
+    const name = getInvocationName()
     const dir = this.dirFlag()
-    const running = runningAgents(this.dir)
-    const one = running.slice(0, 3).at(-1)?.name ?? 'n3'
+    const running = listRunningAgents(this.dir)
+    const exampleNode = running.slice(0, 3).at(-1)?.name ?? 'n3'
     const crash = [
-      [`${name} local kill ${one}${dir}`, 'crash a node; the others detect it in seconds'],
-      [`${name} explain ${one}${this.apiFlag()}`, `show why ${one} is considered up or down`],
-      [`${name} local restart ${one}${dir}`, 'restart it with the same identity'],
+      [`${name} local kill ${exampleNode}${dir}`, 'crash a node; the others detect it in seconds'],
+      [
+        `${name} explain ${exampleNode}${this.apiFlag()}`,
+        `show why ${exampleNode} is considered up or down`,
+      ],
+      [`${name} local restart ${exampleNode}${dir}`, 'restart it with the same identity'],
     ]
     const rows = [
       ...(running.length === 1 ? [[`${name} local add${dir}`, 'add a second agent']] : crash),
       [`${name} status --watch${this.apiFlag()}`, 'show this live view for any cluster'],
     ]
-    const lines = trimmedLines(rows).map((line) => `  ${line}`)
+    const lines = formatTable(rows).map((line) => `  ${line}`)
     const api = running[0]?.api ?? ''
     const page = splitAddress(api) === undefined ? [] : [`Dashboard: http://${api}/`]
     return ['Try in another terminal:', ...lines, ...page]
   }
 
   private dirFlag(): string {
-    return dirFlag(this.dir, this.context.cwd)
+    return formatDirFlag(this.dir, this.context.cwd)
   }
 
   private apiFlag(): string {
-    return apiFlag(this.dir, this.context.cwd)
+    return formatApiFlag(this.dir, this.context.cwd)
   }
 
-  private say(text: string): void {
+  private print(text: string): void {
     this.context.out.write(`${text}\n`)
   }
 }
@@ -243,11 +266,14 @@ export class LocalUp {
  * Warns about flags of the previous start that are missing now. --expect is exempt, as it is not
  * needed after bootstrap.
  */
-export function droppedText(former: readonly string[], given: readonly string[]): string {
+export function formatDroppedFlags(
+  previousFlags: readonly string[],
+  currentFlags: readonly string[],
+): string {
   const names = (flags: readonly string[]): string[] =>
     flags.flatMap((word) => /^--[^=]+/.exec(word) ?? [])
-  const kept = ['--expect', ...names(given)]
-  const dropped = names(former)
+  const kept = ['--expect', ...names(currentFlags)]
+  const dropped = names(previousFlags)
     .filter((name) => !kept.includes(name))
     .map((name) => (name === '--keyring' ? '--secure or --keyring' : name))
   return dropped.length === 0
@@ -256,6 +282,6 @@ export function droppedText(former: readonly string[], given: readonly string[])
         'agent flags after two dashes: `local up -- FLAGS`.\n'
 }
 
-function startingText({ length }: readonly LocalAgent[]): string {
+function formatStartingMessage({ length }: readonly LocalAgent[]): string {
   return `Starting ${length} ${length === 1 ? 'agent' : 'agents'} ...`
 }

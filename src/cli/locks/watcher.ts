@@ -7,9 +7,9 @@
  * Argument: the command's PID, or its negated process group ID.
  */
 import { Socket } from 'node:net'
-import { SILENCE } from '../../cluster/locks/times.js'
-import { endWith, send, statOf } from './ending.js'
-import { INHERITED } from './guard.js'
+import { CLIENT_HEARTBEAT_TIMEOUT_MS } from '../../cluster/locks/timing.js'
+import { terminateProcessTree, trySignal, readProcStat } from './process-tree.js'
+import { LOCK_CONNECTION_FD } from './watchdog.js'
 
 const target = Number(process.argv[2])
 
@@ -17,21 +17,22 @@ const target = Number(process.argv[2])
  * Checks for a zombie too: in a container whose init process reaps no children, an exited process
  * stays in the process table and still accepts signals.
  */
-const hasEnded = (): boolean => statOf(Math.abs(target))[0] === 'Z' || !send(target, 0)
+const hasCommandExited = (): boolean =>
+  readProcStat(Math.abs(target))[0] === 'Z' || !trySignal(target, 0)
 
-const lost = (): void => {
+const handleLockLost = (): void => {
   connection.removeAllListeners('data')
   // Keep the connection open, and so the lock held, until the command has exited.
-  void endWith(target).then(() => process.exit())
+  void terminateProcessTree(target).then(() => process.exit())
 }
-const connection = new Socket({ fd: INHERITED, readable: true, writable: false })
-let silence = setTimeout(lost, SILENCE)
-connection.on('data', (said) => {
-  if (hasEnded()) process.exit()
-  // An agent that is shutting down sends `lost`, then waits for the command to exit.
-  if (said.includes('"event":"lost"')) return lost()
-  clearTimeout(silence)
-  silence = setTimeout(lost, SILENCE)
+const connection = new Socket({ fd: LOCK_CONNECTION_FD, readable: true, writable: false })
+let heartbeatTimer = setTimeout(handleLockLost, CLIENT_HEARTBEAT_TIMEOUT_MS)
+connection.on('data', (chunk) => {
+  if (hasCommandExited()) process.exit()
+  // An agent that is shutting down sends `handleLockLost`, then waits for the command to exit.
+  if (chunk.includes('"event":"lost"')) return handleLockLost()
+  clearTimeout(heartbeatTimer)
+  heartbeatTimer = setTimeout(handleLockLost, CLIENT_HEARTBEAT_TIMEOUT_MS)
 })
-connection.on('end', lost)
-connection.on('error', lost)
+connection.on('end', handleLockLost)
+connection.on('error', handleLockLost)

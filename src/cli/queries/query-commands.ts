@@ -2,36 +2,38 @@
  * Names, flags and help of the commands that query one agent. Most are implemented in `queries.ts`.
  */
 import { Option, type Command } from 'commander'
-import { query } from './query.js'
-import { KEYSPACE, replicationOption, ringCommands } from './ring-commands.js'
-import { serviceCommands } from './service-commands.js'
-import { stateOption, tagOption, type Selection } from './selection.js'
+import { defineQueryCommand } from './query.js'
+import { KEYSPACE_HELP, replicationOption, addRingCommands } from './ring-commands.js'
+import { addServiceCommands } from './service-commands.js'
+import { stateOption, tagOption, type NodeSelection } from './selection.js'
 import type { CommandContext } from '../command-context.js'
-import { wrongUse } from '../failure.js'
-import { seconds } from '../numbers.js'
+import { usageError } from '../failure.js'
+import { secondsParser } from '../numbers.js'
 
-export function queryCommands(program: Command, context: CommandContext): void {
-  statusCommand(program, context)
-  topCommand(program, context)
-  serviceCommands(program, context)
-  tagCommands(program, context)
-  ringCommands(program, context)
-  explainCommand(program, context)
-  plainQueries(program, context)
-  healthCommand(program, context)
-  repairCommands(program, context)
-  eventsCommand(program, context)
-  goodbyeCommands(program, context)
+export function addQueryCommands(program: Command, context: CommandContext): void {
+  defineStatusCommand(program, context)
+  defineTopCommand(program, context)
+  addServiceCommands(program, context)
+  defineTagCommands(program, context)
+  addRingCommands(program, context)
+  defineExplainCommand(program, context)
+  defineInfoCommands(program, context)
+  defineHealthCommand(program, context)
+  defineRepairCommands(program, context)
+  defineEventsCommand(program, context)
+  defineStopCommands(program, context)
 }
 
-function statusCommand(program: Command, context: CommandContext): void {
-  query<Selection & { resolveIp?: true; watch?: true; versions?: true; replication?: string }>(
+function defineStatusCommand(program: Command, context: CommandContext): void {
+  defineQueryCommand<
+    NodeSelection & { resolveIp?: true; watch?: true; versions?: true; replication?: string }
+  >(
     program,
     'status',
     'list the nodes with their state, load and ownership',
-    (queries, options, [keyspace]) => queries.status(keyspace, options, context),
+    (queries, options, [keyspace]) => queries.printStatus(keyspace, options, context),
   )
-    .argument('[keyspace]', KEYSPACE)
+    .argument('[keyspace]', KEYSPACE_HELP)
     .addOption(replicationOption())
     .option('-r, --resolve-ip', 'show node names instead of addresses')
     .option('--versions', 'show the version of each node')
@@ -60,12 +62,12 @@ Examples:
   murmur status --json | jq -r '.nodes[] | select(.liveness != "up") | .name'
 `
 
-function topCommand(program: Command, context: CommandContext): void {
-  query<object>(
+function defineTopCommand(program: Command, context: CommandContext): void {
+  defineQueryCommand<object>(
     program,
     'top',
     'show a live view of problems, nodes, ring changes and locks',
-    (queries, options) => queries.top(options, context),
+    (queries, options) => queries.runTop(options, context),
   ).addHelpText('after', TOP_NOTES)
 }
 
@@ -79,23 +81,28 @@ Examples:
   murmur top --api 10.0.0.2:7980
 `
 
-function repairCommands(program: Command, context: CommandContext): void {
+function defineRepairCommands(program: Command, context: CommandContext): void {
   const repair = program.command('repair').description('inspect or trigger anti-entropy repair')
-  query(
+  defineQueryCommand(
     repair,
     'status',
     'show when each keyspace was last repaired, and which nodes missed writes',
-    (queries, options) => queries.repair(options, context),
+    (queries, options) => queries.printRepairStatus(options, context),
   ).addHelpText('after', REPAIR_NOTES)
-  query(repair, 'now', 'start a repair ahead of schedule', async (_, options, [keyspace]) => {
-    const { repairNow } = await import('./repair-now.js')
-    await repairNow(keyspace, options, context)
-  })
+  defineQueryCommand(
+    repair,
+    'now',
+    'start a repair ahead of schedule',
+    async (_, options, [keyspace]) => {
+      const { repairNow } = await import('./repair-now.js')
+      await repairNow(keyspace, options, context)
+    },
+  )
     .argument('[keyspace]', 'the keyspace to repair (default: all)')
-    .addHelpText('after', HASTEN_NOTES)
+    .addHelpText('after', REPAIR_NOW_NOTES)
 }
 
-const HASTEN_NOTES = `
+const REPAIR_NOW_NOTES = `
 Repair runs continuously, starting with the ranges that were repaired longest ago. This command
 moves a keyspace to the front of that queue, for example before a backup. It is never required.
 
@@ -115,23 +122,28 @@ Examples:
 `
 
 /** Adds `tag set`, `tag list` and `tag delete`. */
-function tagCommands(program: Command, context: CommandContext): void {
+function defineTagCommands(program: Command, context: CommandContext): void {
   const tag = program
     .command('tag')
     .description('manage node tags, such as role=db')
     .addHelpText('after', TAG_NOTES)
-  query<object>(tag, 'set', 'set tags on the agent', async (_, options, pairs) => {
+  defineQueryCommand<object>(tag, 'set', 'set tags on the agent', async (_, options, pairs) => {
     const { setTags } = await import('./tags.js')
     await setTags(pairs, options, context)
   }).argument('<key=value...>', 'the tags to set, such as role=db')
-  query<object>(tag, 'list', 'list the tags of all nodes', async (_, options) => {
+  defineQueryCommand<object>(tag, 'list', 'list the tags of all nodes', async (_, options) => {
     const { listTags } = await import('./tags.js')
     await listTags(options, context)
   })
-  query<object>(tag, 'delete', 'delete tags from the agent', async (_, options, keys) => {
-    const { deleteTags } = await import('./tags.js')
-    await deleteTags(keys, options, context)
-  }).argument('<key...>', 'the keys to delete, such as role')
+  defineQueryCommand<object>(
+    tag,
+    'delete',
+    'delete tags from the agent',
+    async (_, options, keys) => {
+      const { deleteTags } = await import('./tags.js')
+      await deleteTags(keys, options, context)
+    },
+  ).argument('<key...>', 'the keys to delete, such as role')
 }
 
 const TAG_NOTES = `
@@ -144,8 +156,8 @@ Examples:
   murmur tag delete role --api n3
 `
 
-function explainCommand(program: Command, context: CommandContext): void {
-  query<object>(
+function defineExplainCommand(program: Command, context: CommandContext): void {
+  defineQueryCommand<object>(
     program,
     'explain',
     'explain the state of a node, a lock or a Patroni database',
@@ -154,7 +166,7 @@ function explainCommand(program: Command, context: CommandContext): void {
         return queries.explainDatabases(options, context)
       if (name === undefined) return queries.explainNode(node, options, context)
       if (node === 'database') return queries.explainDatabase(name, options, context)
-      if (node !== 'lock') throw wrongUse(EXPLAINED)
+      if (node !== 'lock') throw usageError(EXPLAIN_USAGE_ERROR)
       const { explainLock } = await import('../locks/list.js')
       return explainLock(name, options, context)
     },
@@ -174,25 +186,31 @@ Examples:
     )
 }
 
-const EXPLAINED = 'Too many arguments. Expected NODE, lock NAME, or database NAME.'
+const EXPLAIN_USAGE_ERROR = 'Too many arguments. Expected NODE, lock NAME, or database NAME.'
 
-function plainQueries(program: Command, context: CommandContext): void {
-  query<{ tokens?: true }>(program, 'info', 'show details of one agent', (queries, options) =>
-    queries.info(options, context),
+function defineInfoCommands(program: Command, context: CommandContext): void {
+  defineQueryCommand<{ tokens?: true }>(
+    program,
+    'info',
+    'show details of one agent',
+    (queries, options) => queries.printInfo(options, context),
   )
     .option('-T, --tokens', 'list all its ring tokens')
     .addHelpText('after', '\nExamples:\n  murmur info\n  murmur info -T --api n2\n')
-  query<object>(program, 'gossipinfo', 'show the gossip state of every node', (queries, options) =>
-    queries.gossipinfo(options, context),
+  defineQueryCommand<object>(
+    program,
+    'gossipinfo',
+    'show the gossip state of every node',
+    (queries, options) => queries.printGossipInfo(options, context),
   ).addHelpText(
     'after',
     "\nExamples:\n  murmur gossipinfo\n  murmur gossipinfo --json | jq '.members[].facts'\n",
   )
-  query<object>(
+  defineQueryCommand<object>(
     program,
     'failuredetector',
     'show the suspicion level (phi) of each monitored node',
-    (queries, options) => queries.failuredetector(options, context),
+    (queries, options) => queries.printFailureDetector(options, context),
   ).addHelpText('after', PHI_NOTES)
 }
 
@@ -206,14 +224,14 @@ Examples:
   watch -n 0.5 murmur failuredetector --api n2
 `
 
-function healthCommand(program: Command, context: CommandContext): void {
-  query<{ all?: true }>(
+function defineHealthCommand(program: Command, context: CommandContext): void {
+  defineQueryCommand<{ all?: true }>(
     program,
     'health',
     'check whether agents are ready (exit status 0 or 1)',
     async (_, options) => {
-      const { health } = await import('./health.js')
-      await health(options, context)
+      const { checkHealth } = await import('./health.js')
+      await checkHealth(options, context)
     },
   )
     .option('--all', 'check every agent in the cluster')
@@ -230,12 +248,12 @@ Examples:
   murmur health --all --json | jq -r '.[] | select(.healthy | not) | .name'
 `
 
-function eventsCommand(program: Command, context: CommandContext): void {
-  query<{ since?: string; all?: true }>(
+function defineEventsCommand(program: Command, context: CommandContext): void {
+  defineQueryCommand<{ since?: string; all?: true }>(
     program,
     'events',
     'stream the events of an agent, one per line',
-    (queries, options) => queries.events(options, context),
+    (queries, options) => queries.streamEvents(options, context),
   )
     .option('--all', 'include debug events; --json always includes them')
     .option('--since <ID>', 'start after this event (the id field of --json)')
@@ -251,8 +269,8 @@ Examples:
     )
 }
 
-function goodbyeCommands(program: Command, context: CommandContext): void {
-  query<{ ifSafe?: true; wait?: number }>(
+function defineStopCommands(program: Command, context: CommandContext): void {
+  defineQueryCommand<{ ifSafe?: true; wait?: number }>(
     program,
     'leave',
     'stop an agent and remove it from gossip (it keeps its ranges)',
@@ -261,22 +279,22 @@ function goodbyeCommands(program: Command, context: CommandContext): void {
       await stopNode('leave', node, options, context)
     },
   )
-    .argument('[node]', STOPPED)
-    .option('--if-safe', IF_SAFE)
+    .argument('[node]', NODE_ARGUMENT_HELP)
+    .option('--if-safe', IF_SAFE_HELP)
     .addOption(waitOption('with --if-safe'))
     .addHelpText('after', LEAVE_NOTES)
-  query<{ ifSafe?: true; check?: true; wait?: number }>(
+  defineQueryCommand<{ ifSafe?: true; check?: true; wait?: number }>(
     program,
     'drain',
     'stop an agent gracefully for a restart',
     async (_, options, [node]) => {
-      const { sayWhetherSafe, stopNode } = await import('./stopping.js')
-      if (options.check === true) await sayWhetherSafe(node, options, context)
+      const { printStopSafety, stopNode } = await import('./stopping.js')
+      if (options.check === true) await printStopSafety(node, options, context)
       else await stopNode('drain', node, options, context)
     },
   )
-    .argument('[node]', STOPPED)
-    .option('--if-safe', IF_SAFE)
+    .argument('[node]', NODE_ARGUMENT_HELP)
+    .option('--if-safe', IF_SAFE_HELP)
     .addOption(
       new Option(
         '--check',
@@ -287,21 +305,21 @@ function goodbyeCommands(program: Command, context: CommandContext): void {
     .addHelpText('after', DRAIN_NOTES)
 }
 
-function waitOption(how: string): Option {
-  const says = `${how}: wait up to this long until it is safe to stop`
-  return new Option('--wait <SECONDS>', says).argParser(seconds())
+function waitOption(condition: string): Option {
+  const description = `${condition}: wait up to this long until it is safe to stop`
+  return new Option('--wait <SECONDS>', description).argParser(secondsParser())
 }
 
-const IF_SAFE = 'stop only if it is safe, otherwise exit with status 1'
+const IF_SAFE_HELP = 'stop only if it is safe, otherwise exit with status 1'
 
-const STOPPED = 'a node name, host ID or address (default: the agent at --api)'
+const NODE_ARGUMENT_HELP = 'a node name, host ID or address (default: the agent at --api)'
 
-const OWNERS_STAY = `
+const OWNERSHIP_NOTE = `
 This stops the agent. Neither leave nor drain changes ownership. To take a node out of the ring
 and stream its data to the others, use murmur decommission.
 `
 
-const LEAVE_NOTES = `${OWNERS_STAY}
+const LEAVE_NOTES = `${OWNERSHIP_NOTE}
 The others forget a node that is not in the ring. A ring member is shown as down until it restarts.
 
 Examples:
@@ -309,7 +327,7 @@ Examples:
   murmur leave --api 10.0.0.5:7980
 `
 
-const DRAIN_NOTES = `${OWNERS_STAY}
+const DRAIN_NOTES = `${OWNERSHIP_NOTE}
 A node is safe to stop if, without it, every range has a quorum in each datacenter, the ring and
 the locks have a quorum, every service with several instances has a healthy one, and it takes part
 in no range movement. Without --check or --if-safe the node stops regardless, and the command

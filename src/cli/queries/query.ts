@@ -1,13 +1,13 @@
 /** Adds a command that queries one agent, with the --api and --json flags. */
 import { Option, type Command } from 'commander'
-import { actionOf, jsonOption, type Work } from '../asking.js'
+import { createLazyAction, jsonOption, type CommandHandler } from '../query-command.js'
 import type * as Queries from './queries.js'
 
-export function query<Options extends object>(
+export function defineQueryCommand<Options extends object>(
   program: Command,
   name: string,
   description: string,
-  work: Work<typeof Queries, Options>,
+  handler: CommandHandler<typeof Queries, Options>,
 ): Command {
   return program
     .command(name)
@@ -16,5 +16,5 @@ export function query<Options extends object>(
       new Option('--api <HOST:PORT>', 'the agent to query: an address, a URL or a local node name'),
     )
     .addOption(jsonOption())
-    .action(actionOf(() => import('./queries.js'), work))
+    .action(createLazyAction(() => import('./queries.js'), handler))
 }

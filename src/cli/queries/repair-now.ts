@@ -1,11 +1,11 @@
 /** Implements `murmur repair now`, which starts anti-entropy repair ahead of schedule. */
 import { command, msg } from '../../base/message.js'
-import { allShown } from '../../base/shown.js'
-import { asked } from '../client/api.js'
+import { escapeDeep } from '../../base/escape-text.js'
+import { callAgentWithBody } from '../client/api.js'
 import { printLine, type CommandContext } from '../command-context.js'
-import { nameList } from '../layout/names.js'
-import { targetOf } from '../local/target.js'
-import type { QueryOptions } from '../asking.js'
+import { formatNameList } from '../layout/names.js'
+import { resolveTargetUrl } from '../local/target.js'
+import type { QueryOptions } from '../query-command.js'
 
 /** @param keyspace the keyspace to repair; all keyspaces if undefined */
 export async function repairNow(
@@ -13,12 +13,12 @@ export async function repairNow(
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const url = targetOf(options.api, context)
-  const wish = keyspace === undefined ? {} : { keyspace }
-  const { body, answer } = await asked(url, 'POST /v1/repair', { body: wish })
-  const { told, silent } = allShown(answer)
-  const unheard = silent.length === 0 ? '' : ` No response from ${nameList(silent)}.`
-  const text = msg`Repair requested on ${nameList(told)}.${unheard} ${command('repair status')} shows
+  const url = resolveTargetUrl(options.api, context)
+  const request = keyspace === undefined ? {} : { keyspace }
+  const { body, answer } = await callAgentWithBody(url, 'POST /v1/repair', { body: request })
+  const { told, silent } = escapeDeep(answer)
+  const noResponseNote = silent.length === 0 ? '' : ` No response from ${formatNameList(silent)}.`
+  const text = msg`Repair requested on ${formatNameList(told)}.${noResponseNote} ${command('repair status')} shows
     the progress.`
   printLine(context.out, options.json ? JSON.stringify(body, null, 2) : text)
 }

@@ -1,52 +1,52 @@
 /**
- * Defines `ring`, `endpoints` and `describering`, which show ownership as the contacted agent sees
+ * Defines `printRing`, `printEndpoints` and `printRanges`, which show ownership as the contacted agent sees
  * it.
  */
 import { Option, type Command } from 'commander'
-import { query } from './query.js'
+import { defineQueryCommand } from './query.js'
 import type { CommandContext } from '../command-context.js'
 
-export const KEYSPACE = 'show effective ownership in this keyspace, counting all replicas'
+export const KEYSPACE_HELP = 'show effective ownership in this keyspace, counting all replicas'
 
 /** The flag for the replication factor to assume if the keyspace does not exist. */
 export function replicationOption(): Option {
-  const says = 'replication factor to assume: 3 (per datacenter), dc1=3,dc2=2 or simple:3'
-  return new Option('--replication <FACTOR>', says)
+  const description = 'replication factor to assume: 3 (per datacenter), dc1=3,dc2=2 or simple:3'
+  return new Option('--replication <FACTOR>', description)
 }
 
-const COPIES_NOTES = `
+const REPLICATION_NOTES = `
 For a KEYSPACE that does not exist yet, --replication sets the replication factor to assume: 3 (in
 every datacenter, the default), dc1=3,dc2=2 (NetworkTopologyStrategy) or simple:3 (SimpleStrategy).
 `
 
-export function ringCommands(program: Command, context: CommandContext): void {
-  query<{ resolveIp?: true; draw?: true; replication?: string }>(
+export function addRingCommands(program: Command, context: CommandContext): void {
+  defineQueryCommand<{ resolveIp?: true; draw?: true; replication?: string }>(
     program,
     'ring',
     'list the ring tokens and their owners',
-    (queries, options, [keyspace]) => queries.ring(keyspace, options, context),
+    (queries, options, [keyspace]) => queries.printRing(keyspace, options, context),
   )
-    .argument('[keyspace]', KEYSPACE)
+    .argument('[keyspace]', KEYSPACE_HELP)
     .addOption(replicationOption())
     .option('-r, --resolve-ip', 'show node names instead of addresses')
     .option('-d, --draw', 'draw the token ranges, one row per node')
     .addHelpText('after', RING_NOTES)
-  query<{ hex?: true; replication?: string }>(
+  defineQueryCommand<{ hex?: true; replication?: string }>(
     program,
     'endpoints',
     'list the replicas of a key, primary first',
-    (queries, options, args) => queries.endpoints(args, options, context),
+    (queries, options, args) => queries.printEndpoints(args, options, context),
   )
     .argument('<keyspace>', 'the keyspace of the key')
     .argument('<key>', 'the key, as text or with --hex as bytes')
     .addOption(replicationOption())
     .option('--hex', 'read the key as hexadecimal bytes')
     .addHelpText('after', ENDPOINTS_NOTES)
-  query<{ resolveIp?: true; replication?: string }>(
+  defineQueryCommand<{ resolveIp?: true; replication?: string }>(
     program,
     'describering',
     'list the token ranges of a keyspace and their replicas',
-    (queries, options, [keyspace = '']) => queries.describering(keyspace, options, context),
+    (queries, options, [keyspace = '']) => queries.printRanges(keyspace, options, context),
   )
     .argument('<keyspace>', 'the keyspace to describe')
     .addOption(replicationOption())
@@ -57,7 +57,7 @@ export function ringCommands(program: Command, context: CommandContext): void {
 const RANGES_NOTES = `
 Prints one line per range: its start token (exclusive), its end token (inclusive) and its replicas,
 primary first, including those that are down. The first range wraps around the end of the ring.
-${COPIES_NOTES}
+${REPLICATION_NOTES}
 Examples:
   murmur describering orders
   murmur describering orders -r --replication dc1=3
@@ -68,7 +68,7 @@ const RING_NOTES = `
 The layout matches nodetool ring, with one line per token. In a narrow terminal the columns are
 compacted. Owns is the share of the ring that a node's tokens cover. With KEYSPACE it is the
 effective ownership, which counts all replicas.
-${COPIES_NOTES}
+${REPLICATION_NOTES}
 Examples:
   murmur ring
   murmur ring --draw
@@ -79,7 +79,7 @@ Examples:
 const ENDPOINTS_NOTES = `
 Prints one line per replica: address, status (U up, D down, ? suspected) with state, name,
 datacenter and rack. For addresses only, as from nodetool getendpoints, pipe to cut -d' ' -f1.
-${COPIES_NOTES}
+${REPLICATION_NOTES}
 Examples:
   murmur endpoints orders user:17
   murmur endpoints orders user:17 --replication dc1=3,dc2=2

@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option } from 'commander'
 import type { NodeStatus } from '../../cluster/reports/status.js'
 import { CommandFailure } from '../failure.js'
 
-export interface Selection {
+export interface NodeSelection {
   /** Each entry is KEY=VALUE, or KEY for any value. A node must match all of them. */
   readonly tag?: readonly string[]
   /**
@@ -20,29 +20,29 @@ export function tagOption(): Option {
   return new Option(
     '--tag <KEY=VALUE>',
     'show only nodes with this tag; KEY alone matches any value',
-  ).argParser(appended)
+  ).argParser(appendValue)
 }
 
 export function stateOption(): Option {
   const known = [...LIVENESS, ...STATES]
   return new Option('--state <STATE>', 'show only nodes in this state')
     .choices(known)
-    .argParser((given: string, before: readonly string[] | undefined) => {
-      if (known.includes(given)) return appended(given, before)
+    .argParser((value: string, before: readonly string[] | undefined) => {
+      if (known.includes(value)) return appendValue(value, before)
       throw new InvalidArgumentError(`Allowed choices are ${known.join(', ')}.`)
     })
 }
 
 /** Collects the values of a repeatable option. */
-function appended(given: string, before: readonly string[] | undefined): readonly string[] {
-  return [...(before ?? []), given]
+function appendValue(value: string, before: readonly string[] | undefined): readonly string[] {
+  return [...(before ?? []), value]
 }
 
 /** Returns a predicate for the selected nodes, or undefined if no filter is set. */
-export function chosenBy({
+export function createNodeFilter({
   tag = [],
   state = [],
-}: Selection): ((node: NodeStatus) => boolean) | undefined {
+}: NodeSelection): ((node: NodeStatus) => boolean) | undefined {
   if (tag.length === 0 && state.length === 0) return undefined
   const liveness = state.filter((each) => LIVENESS.includes(each))
   const states = state.filter((each) => STATES.includes(each))
@@ -52,12 +52,12 @@ export function chosenBy({
     tag.every((each) => hasTag(node, each))
 }
 
-function hasTag({ tags }: NodeStatus, asked: string): boolean {
+function hasTag({ tags }: NodeStatus, wanted: string): boolean {
   if (tags === undefined)
     throw new CommandFailure(
       'This agent is too old to support tags. Query another one with --api HOST:PORT.',
     )
-  const [key = ''] = asked.split('=')
+  const [key = ''] = wanted.split('=')
   const value = Object.hasOwn(tags, key) ? tags[key] : undefined
-  return asked.includes('=') ? value === asked.slice(key.length + 1) : value !== undefined
+  return wanted.includes('=') ? value === wanted.slice(key.length + 1) : value !== undefined
 }

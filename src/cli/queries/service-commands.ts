@@ -1,12 +1,12 @@
 /** `murmur services` and `murmur service`: their names, flags and examples. */
 import type { Command } from 'commander'
 import type { CommandContext } from '../command-context.js'
-import { query } from './query.js'
+import { defineQueryCommand } from './query.js'
 
-const ID = 'the instance ID: NAME:PORT, unless another was set at registration'
+const INSTANCE_ID_HELP = 'the instance ID: NAME:PORT, unless another was set at registration'
 
-export function serviceCommands(program: Command, context: CommandContext): void {
-  query<{ tag?: string; watch?: true }>(
+export function addServiceCommands(program: Command, context: CommandContext): void {
+  defineQueryCommand<{ tag?: string; watch?: true }>(
     program,
     'services',
     'list service instances and their health',
@@ -23,25 +23,25 @@ export function serviceCommands(program: Command, context: CommandContext): void
     .command('service')
     .description('register, drain or deregister a service instance')
     .addHelpText('after', SERVICE_NOTES)
-  query<object>(
+  defineQueryCommand<object>(
     service,
     'add',
     'register a service instance with the agent',
-    async (_, options, words) => {
+    async (_, options, args) => {
       const { addService } = await import('./services.js')
-      await addService(words, options, context)
+      await addService(args, options, context)
     },
   ).argument('<service...>', "NAME:PORT, followed by checks and tags as for the agent's --service")
-  const deeds = {
+  const actions = {
     drain: 'stop sending new requests to an instance, and wait for load balancers to notice',
     resume: 'return a drained instance to service',
     remove: 'deregister a service instance',
   } as const
-  for (const deed of ['drain', 'resume', 'remove'] as const)
-    query<object>(service, deed, deeds[deed], async (_, options, [id = '']) => {
-      const { tellService } = await import('./services.js')
-      await tellService(deed, id, options, context)
-    }).argument('<id>', ID)
+  for (const action of ['drain', 'resume', 'remove'] as const)
+    defineQueryCommand<object>(service, action, actions[action], async (_, options, [id = '']) => {
+      const { applyServiceAction } = await import('./services.js')
+      await applyServiceAction(action, id, options, context)
+    }).argument('<id>', INSTANCE_ID_HELP)
 }
 
 const SERVICES_NOTES = `

@@ -4,20 +4,23 @@
  */
 import { command, msg, renderMessage } from '../../base/message.js'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { natural } from '../../base/natural.js'
-import { allShown, shown } from '../../base/shown.js'
-import type { ServiceLine } from '../../client/answers.js'
-import { HEARD } from '../../cluster/reports/service-facts.js'
-import type { QueryOptions } from '../asking.js'
-import { ask, shortUrl } from '../client/api.js'
-import { followUntilStopped, MISSED } from '../client/follow.js'
-import { coloursFor, type Colours, type CommandContext } from '../command-context.js'
-import { wrongUse } from '../failure.js'
-import { eventLine } from '../layout/event.js'
-import { readEvent } from '../layout/event-words.js'
-import { trimmedLines } from '../layout/table.js'
-import { targetOf } from '../local/target.js'
-import { idOf, readService } from '../../agent/configuration/service-text.js'
+import { compareNatural } from '../../base/natural-order.js'
+import { escapeDeep, escapeText } from '../../base/escape-text.js'
+import type { ServiceEntry } from '../../client/response-schemas.js'
+import { SERVICE_DRAIN_DELAY_MS } from '../../cluster/reports/service-metadata.js'
+import type { QueryOptions } from '../query-command.js'
+import { callAgent, shortUrl } from '../client/api.js'
+import { followUntilStopped, MISSED_EVENTS_WARNING } from '../client/follow.js'
+import { createColours, type Colours, type CommandContext } from '../command-context.js'
+import { usageError } from '../failure.js'
+import { formatEventLine } from '../layout/event.js'
+import { parseDisplayEvent } from '../layout/event-text.js'
+import { formatTable } from '../layout/table.js'
+import { resolveTargetUrl } from '../local/target.js'
+import {
+  getDefaultServiceId,
+  parseServiceSetting,
+} from '../../agent/configuration/service-setting.js'
 
 /**
  * Lists the service instances of all agents, optionally filtered by name. With `watch`, then prints
@@ -29,19 +32,20 @@ export async function listServices(
   context: CommandContext,
 ): Promise<void> {
   if (options.watch && options.tag !== undefined)
-    throw wrongUse('--watch cannot be combined with --tag.')
-  const url = targetOf(options.api, context)
-  const isPart = name !== undefined || options.tag !== undefined
-  const hint = isPart
+    throw usageError('--watch cannot be combined with --tag.')
+  const url = resolveTargetUrl(options.api, context)
+  const isFiltered = name !== undefined || options.tag !== undefined
+  const hint = isFiltered
     ? msg`No service matches. ${command('services')} lists all.`
     : msg`No services are registered. Add one with ${command('service add web:8080')}.`
-  const none = renderMessage(hint, context.out.style)
+  const emptyMessage = renderMessage(hint, context.out.style)
   const print = (text: string): void => {
     context.out.write(`${text}\n`)
   }
   const list = async (): Promise<void> => {
-    const { services } = await ask(url, 'GET /v1/services', { name, tag: options.tag })
-    if (options.json !== true) print(serviceLines(services, none, coloursFor(context)).join('\n'))
+    const { services } = await callAgent(url, 'GET /v1/services', { name, tag: options.tag })
+    if (options.json !== true)
+      print(formatServiceTable(services, emptyMessage, createColours(context)).join('\n'))
     else if (options.watch !== true) print(JSON.stringify({ services }, null, 2))
   }
   if (options.watch !== true) return list()
@@ -53,23 +57,30 @@ export async function listServices(
     if (!isListed) await list()
     isListed = true
     if (data === '') continue
-    const event = readEvent(data)
-    if (event === undefined) context.err.write(MISSED)
+    const event = parseDisplayEvent(data)
+    if (event === undefined) context.err.write(MISSED_EVENTS_WARNING)
     else if (name === undefined || String(event['service']).toLowerCase() === name.toLowerCase())
-      print(options.json ? data : eventLine(event, coloursFor(context)))
+      print(options.json ? data : formatEventLine(event, createColours(context)))
   }
 }
 
-/** @param none the message to print instead of an empty table */
-function serviceLines(services: readonly ServiceLine[], none: string, colours: Colours): string[] {
-  if (services.length === 0) return [none]
-  const sorted = [...allShown(services)].sort(
-    (a, b) => natural(a.name, b.name) || natural(a.node, b.node) || natural(a.id, b.id),
+/** @param emptyMessage the message to print instead of an empty table */
+function formatServiceTable(
+  services: readonly ServiceEntry[],
+  emptyMessage: string,
+  colours: Colours,
+): string[] {
+  if (services.length === 0) return [emptyMessage]
+  const sorted = [...escapeDeep(services)].sort(
+    (a, b) =>
+      compareNatural(a.name, b.name) ||
+      compareNatural(a.node, b.node) ||
+      compareNatural(a.id, b.id),
   )
   const rows = sorted.map(({ name, state, address, node, tags, words }) => {
     return [name, state, address, node, tags.join(' '), words]
   })
-  const [head = '', ...lines] = trimmedLines([
+  const [head = '', ...lines] = formatTable([
     ['Service', 'State', 'Address', 'Node', 'Tags', 'Check output'],
     ...rows,
   ])
@@ -81,43 +92,43 @@ function serviceLines(services: readonly ServiceLine[], none: string, colours: C
 
 /** Registers a service instance with the contacted agent. */
 export async function addService(
-  words: readonly string[],
+  args: readonly string[],
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const read = readService(words.join(' '))
-  if (typeof read === 'string') throw wrongUse(`${read}.`)
+  const read = parseServiceSetting(args.join(' '))
+  if (typeof read === 'string') throw usageError(`${read}.`)
   const { command: script, ...body } = read
   if (script !== undefined)
-    throw wrongUse(
+    throw usageError(
       'Script checks can be set only when the agent starts, with --service or in its configuration file.',
     )
-  const url = targetOf(options.api, context)
-  const id = idOf(read)
-  await ask(url, 'PUT /v1/services/:id', { id, body })
+  const url = resolveTargetUrl(options.api, context)
+  const id = getDefaultServiceId(read)
+  await callAgent(url, 'PUT /v1/services/:id', { id, body })
   const text = `Registered ${id} with the agent at ${shortUrl(url)}.`
   context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)
 }
 
 /** Drains, resumes or deregisters a service instance of the contacted agent. */
-export async function tellService(
-  deed: 'drain' | 'resume' | 'remove',
+export async function applyServiceAction(
+  action: 'drain' | 'resume' | 'remove',
   id: string,
   options: QueryOptions,
   context: CommandContext,
 ): Promise<void> {
-  const url = targetOf(options.api, context)
-  if (deed === 'remove') await ask(url, 'DELETE /v1/services/:id', { id })
+  const url = resolveTargetUrl(options.api, context)
+  if (action === 'remove') await callAgent(url, 'DELETE /v1/services/:id', { id })
   else {
-    const body = { state: deed === 'drain' ? 'draining' : 'resumed' } as const
-    await ask(url, 'PUT /v1/services/:id/health', { id, body })
+    const body = { state: action === 'drain' ? 'draining' : 'resumed' } as const
+    await callAgent(url, 'PUT /v1/services/:id/health', { id, body })
   }
-  if (deed === 'drain') await sleep(HEARD)
-  const said = {
+  if (action === 'drain') await sleep(SERVICE_DRAIN_DELAY_MS)
+  const outcomes = {
     drain: 'is drained. It gets no new requests until it is resumed or restarted',
     resume: 'is back in service',
     remove: 'is deregistered',
   }
-  const text = `${shown(id)} ${said[deed]}.`
+  const text = `${escapeText(id)} ${outcomes[action]}.`
   context.out.write(`${options.json ? JSON.stringify({ id }) : text}\n`)
 }

@@ -3,39 +3,49 @@
  * safe.
  */
 import { command, msg } from '../../base/message.js'
-import { allShown } from '../../base/shown.js'
-import type { StoppingAnswer } from '../../client/answers.js'
-import { ask, asked, isUnanswered, shortUrl, SILENT_LOOKS } from '../client/api.js'
-import { pause } from '../../client/when-aborted.js'
+import { escapeDeep } from '../../base/escape-text.js'
+import type { StopSafetyResponse } from '../../client/response-schemas.js'
+import {
+  callAgent,
+  callAgentWithBody,
+  isAgentUnavailable,
+  shortUrl,
+  MAX_FAILED_POLLS,
+} from '../client/api.js'
+import { abortableSleep } from '../../client/when-aborted.js'
 import type { CommandContext } from '../command-context.js'
-import { CommandFailure, wrongUse } from '../failure.js'
-import { targetOf } from '../local/target.js'
-import { urlOfNode } from './url-of-node.js'
-import type { QueryOptions } from '../asking.js'
+import { CommandFailure, usageError } from '../failure.js'
+import { resolveTargetUrl } from '../local/target.js'
+import { resolveNodeUrl } from './url-of-node.js'
+import type { QueryOptions } from '../query-command.js'
 
-const PAUSE_MS = 500
+const POLL_INTERVAL_MS = 500
 
 type StopOptions = QueryOptions & { ifSafe?: true; wait?: number }
 
 /** @param node the node to stop; defaults to the contacted agent */
 export async function stopNode(
-  how: 'leave' | 'drain',
+  mode: 'leave' | 'drain',
   node: string | undefined,
   options: StopOptions,
   context: CommandContext,
 ): Promise<void> {
   const { ifSafe = false, wait = 0, json } = options
   if (options.wait !== undefined && !ifSafe)
-    throw wrongUse('--wait requires --if-safe. Without it the node stops immediately.')
-  const url = await urlOf(node, ifSafe ? [how, '--if-safe'] : [how], options, context)
+    throw usageError('--wait requires --if-safe. Without it the node stops immediately.')
+  const url = await resolveAgentUrl(node, ifSafe ? [mode, '--if-safe'] : [mode], options, context)
   // An old agent would ignore the `safe` parameter and stop anyway. It lacks the route for this
   // check, so the command fails first.
-  if (ifSafe) checkSafe(await stoppingWithin(url, wait, context))
-  const { body, answer } = await asked(url, `POST /v1/${how}`, ifSafe ? { safe: true } : {})
-  const { reasons } = allShown(answer)
-  const says = how === 'leave' ? 'leaving' : 'draining'
+  if (ifSafe) checkSafe(await waitUntilSafe(url, wait, context))
+  const { body, answer } = await callAgentWithBody(
+    url,
+    `POST /v1/${mode}`,
+    ifSafe ? { safe: true } : {},
+  )
+  const { reasons } = escapeDeep(answer)
+  const verb = mode === 'leave' ? 'leaving' : 'draining'
   const text = [
-    `The agent at ${shortUrl(url)} is ${says} and will exit. The other nodes are notified.`,
+    `The agent at ${shortUrl(url)} is ${verb} and will exit. The other nodes are notified.`,
     ...reasons.map(({ what }) => `Warning, until it returns: ${what}.`),
   ]
   context.out.write(`${json ? JSON.stringify(body, null, 2) : text.join('\n')}\n`)
@@ -45,22 +55,22 @@ export async function stopNode(
  * Implements `murmur drain --check`.
  * @throws {CommandFailure} with the reasons if the node is not safe to stop
  */
-export async function sayWhetherSafe(
+export async function printStopSafety(
   node: string | undefined,
   options: StopOptions,
   context: CommandContext,
 ): Promise<void> {
-  const url = await urlOf(node, ['drain', '--check'], options, context)
-  const answer = await stoppingWithin(url, options.wait ?? 0, context)
+  const url = await resolveAgentUrl(node, ['drain', '--check'], options, context)
+  const answer = await waitUntilSafe(url, options.wait ?? 0, context)
   if (options.json) context.out.write(`${JSON.stringify(answer, null, 2)}\n`)
   checkSafe(answer)
   if (options.json) return
-  const shown = allShown(answer)
-  context.out.write(`${shown.node} is safe to stop.\n${endingText(shown.locks)}`)
+  const shown = escapeDeep(answer)
+  context.out.write(`${shown.node} is safe to stop.\n${formatReleasedLocks(shown.locks)}`)
 }
 
 /** Describes the locks that stopping the agent would release, even though stopping is safe. */
-function endingText(locks: StoppingAnswer['locks']): string {
+function formatReleasedLocks(locks: StopSafetyResponse['locks']): string {
   if (locks === undefined || locks.count === 0) return ''
   const more = locks.count - locks.names.length
   const names = locks.names.join(', ') + (more > 0 ? ` and ${more} more` : '')
@@ -68,22 +78,22 @@ function endingText(locks: StoppingAnswer['locks']): string {
 }
 
 /** @param args the command to suggest for the node's host, which must be as cautious as this call */
-async function urlOf(
+async function resolveAgentUrl(
   node: string | undefined,
   args: readonly string[],
   { api, wait }: StopOptions,
   context: CommandContext,
 ): Promise<string> {
-  const target = targetOf(api, context)
+  const target = resolveTargetUrl(api, context)
   if (node === undefined) return target
-  return urlOfNode(target, node, wait === undefined ? args : [...args, '--wait', String(wait)])
+  return resolveNodeUrl(target, node, wait === undefined ? args : [...args, '--wait', String(wait)])
 }
 
 /** @throws {CommandFailure} with the reasons if the node is not safe to stop */
-function checkSafe(answer: StoppingAnswer): void {
+function checkSafe(answer: StopSafetyResponse): void {
   if (answer.safe) return
   throw new CommandFailure(
-    msg`${allShown(answer).node} is not safe to stop: ${reasonsIn(answer)}. Run ${command('doctor')}
+    msg`${escapeDeep(answer).node} is not safe to stop: ${formatReasons(answer)}. Run ${command('doctor')}
       for details.`,
   )
 }
@@ -94,64 +104,69 @@ function checkSafe(answer: StoppingAnswer): void {
  *
  * @throws {CommandFailure} on Ctrl-C, even if the node has become safe to stop
  */
-async function stoppingWithin(
+async function waitUntilSafe(
   url: string,
   seconds: number,
   context: CommandContext,
-): Promise<StoppingAnswer> {
+): Promise<StopSafetyResponse> {
   const stop = new AbortController()
   const wait = { isGivenUp: false }
-  const forget = context.onStop(() => {
+  const removeStopHandler = context.onStop(() => {
     wait.isGivenUp = true
     stop.abort()
   })
   const timer = setTimeout(() => stop.abort(), seconds * 1000)
-  let said = ''
-  let silent = 0
+  let lastReasons = ''
+  let failedPolls = 0
   try {
     for (;;) {
       const isLast = seconds === 0 || stop.signal.aborted
-      const answer = await stopping(url).catch((thrown: unknown) => {
-        if (isLast || said === '' || !isUnanswered(thrown) || ++silent === SILENT_LOOKS)
+      const answer = await fetchStopSafety(url).catch((thrown: unknown) => {
+        if (
+          isLast ||
+          lastReasons === '' ||
+          !isAgentUnavailable(thrown) ||
+          ++failedPolls === MAX_FAILED_POLLS
+        )
           throw thrown
       })
       if (answer === undefined) {
-        await pause(PAUSE_MS, stop.signal)
+        await abortableSleep(POLL_INTERVAL_MS, stop.signal)
         continue
       }
-      silent = 0
+      failedPolls = 0
       // Ctrl-C must not count as consent, since the caller would stop the node next.
       if (answer.safe && wait.isGivenUp)
         throw new CommandFailure('Interrupted. The node was not stopped.')
       if (answer.safe || isLast) return answer
-      const why = reasonsIn(answer)
-      if (why !== said) context.err.write(`Not safe yet: ${why}.\n`)
-      said = why
-      await pause(PAUSE_MS, stop.signal)
+      const why = formatReasons(answer)
+      if (why !== lastReasons) context.err.write(`Not safe yet: ${why}.\n`)
+      lastReasons = why
+      await abortableSleep(POLL_INTERVAL_MS, stop.signal)
     }
   } finally {
     clearTimeout(timer)
-    forget()
+    removeStopHandler()
   }
 }
 
-function reasonsIn(answer: StoppingAnswer): string {
-  return allShown(answer)
+function formatReasons(answer: StopSafetyResponse): string {
+  return escapeDeep(answer)
     .reasons.map(({ what }) => what)
     .join('; ')
 }
 
-async function stopping(url: string): Promise<StoppingAnswer> {
+async function fetchStopSafety(url: string): Promise<StopSafetyResponse> {
   try {
-    return await ask(url, 'GET /v1/drain', {})
+    return await callAgent(url, 'GET /v1/drain', {})
   } catch (thrown) {
     const isOld = thrown instanceof CommandFailure && thrown.code === 'route.unknown'
-    throw isOld ? tooOldToSay(url) : thrown
+    throw isOld ? agentTooOldError(url) : thrown
   }
 }
 
 /** The error for an agent that predates the safety check, as is common during a rolling upgrade. */
-function tooOldToSay(url: string): CommandFailure {
+function agentTooOldError(url: string): CommandFailure {
   return new CommandFailure(
     msg`The agent at ${shortUrl(url)} is too old to check whether it is safe to stop. Make sure that
       ${command('status')} shows every node up and ${command('moves')} shows no movement, then stop

@@ -2,26 +2,26 @@
  * Implements `murmur top`: a live terminal view of the cluster as one agent sees it, with keys to
  * sort and scroll.
  */
-import { allShown } from '../../base/shown.js'
+import { escapeDeep } from '../../base/escape-text.js'
 import type { ClusterStatus } from '../../cluster/reports/status.js'
-import { ask, asked, shortUrl } from '../client/api.js'
-import { coloursFor, type CommandContext } from '../command-context.js'
-import { ORDERS, present, type OrderKey } from '../layout/top-nodes.js'
-import { topLines, type TopAnswers, type TopLook } from '../layout/top.js'
-import { watchCluster } from '../layout/watching.js'
+import { callAgent, callAgentWithBody, shortUrl } from '../client/api.js'
+import { createColours, type CommandContext } from '../command-context.js'
+import { SORT_ORDERS, listPresentNodes, type SortKey } from '../layout/top-nodes.js'
+import { renderTop, type TopDetails, type TopView } from '../layout/top.js'
+import { watchCluster } from '../layout/cluster-watcher.js'
 import { Screen } from '../terminal/screen.js'
-import type { QueryOptions } from '../asking.js'
+import type { QueryOptions } from '../query-command.js'
 
 /**
  * For at most this many nodes that are not up, the view fetches since when. Each costs one request
  * per refresh.
  */
-const MOST_AWAY = 8
-const SECOND = 1000
+const MAX_EXPLAINED_NODES = 8
+const CLOCK_TICK_MS = 1000
 /** q and Ctrl-C, which arrives as an ordinary key in raw mode. */
-const ENDS: ReadonlySet<string> = new Set(['q', '\u0003'])
+const QUIT_KEYS: ReadonlySet<string> = new Set(['q', '\u0003'])
 /** How many nodes the arrow and page keys scroll by. */
-const STEPS: Readonly<Record<string, number>> = {
+const SCROLL_STEPS: Readonly<Record<string, number>> = {
   '\u001b[A': -1,
   '\u001b[B': 1,
   '\u001b[5~': -10,
@@ -40,15 +40,21 @@ export async function showTop(
   const url = choose()
   const { api } = options
   if (options.json) {
-    context.out.write(`${JSON.stringify(await rawFrom(url), null, 2)}\n`)
+    context.out.write(`${JSON.stringify(await fetchRawResponses(url), null, 2)}\n`)
     return
   }
-  const status = allShown(await ask(url, 'GET /v1/status', {}))
-  if (context.out.terminal) return new Top(choose, api, context).run()
-  const seen = { status, from: shortUrl(url), events: [], trouble: undefined }
-  const order = { order: 's', isReversed: false, skipped: 0 } as const
-  const look = { ...order, api, seen, answers: await answersFrom(url, status), now: context.wall() }
-  const lines = topLines(look, Infinity, Infinity, coloursFor(context))
+  const status = escapeDeep(await callAgent(url, 'GET /v1/status', {}))
+  if (context.out.terminal) return new TopScreen(choose, api, context).run()
+  const seen = { status, from: shortUrl(url), events: [], error: undefined }
+  const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
+  const view = {
+    ...order,
+    api,
+    seen,
+    answers: await fetchTopDetails(url, status),
+    now: context.wall(),
+  }
+  const lines = renderTop(view, Infinity, Infinity, createColours(context))
   context.out.write(`${lines.join('\n')}\n`)
 }
 
@@ -56,10 +62,10 @@ export async function showTop(
  * Fetches the raw responses for --json. Locks are omitted, since `murmur locks --json` lists them
  * all.
  */
-async function rawFrom(url: string): Promise<Readonly<Record<string, unknown>>> {
+async function fetchRawResponses(url: string): Promise<Readonly<Record<string, unknown>>> {
   const [status, doctor, moves] = await Promise.all(
     (['GET /v1/status', 'GET /v1/doctor', 'GET /v1/moves'] as const).map(
-      async (route) => (await asked(url, route, {})).body,
+      async (route) => (await callAgentWithBody(url, route, {})).body,
     ),
   )
   return { status, doctor, moves }
@@ -69,91 +75,98 @@ async function rawFrom(url: string): Promise<Readonly<Record<string, unknown>>> 
  * Fetches the data shown besides the status.
  * @throws {CommandFailure} if the agent does not respond
  */
-async function answersFrom(
+async function fetchTopDetails(
   url: string,
   status: ClusterStatus,
   stop?: AbortSignal,
-): Promise<TopAnswers> {
-  const away = present(status).filter(({ liveness }) => liveness !== 'up')
-  const how = { signal: stop }
+): Promise<TopDetails> {
+  const notUp = listPresentNodes(status).filter(({ liveness }) => liveness !== 'up')
+  const callOptions = { signal: stop }
   const [doctor, moves, locks, since] = await Promise.all([
-    ask(url, 'GET /v1/doctor', {}, how),
-    ask(url, 'GET /v1/moves', {}, how),
+    callAgent(url, 'GET /v1/doctor', {}, callOptions),
+    callAgent(url, 'GET /v1/moves', {}, callOptions),
     // This request fails without a ring, in which case there are no locks, or without a quorum of
     // voters, which the doctor reports.
-    ask(url, 'GET /v1/locks', {}, how).then(
+    callAgent(url, 'GET /v1/locks', {}, callOptions).then(
       (page) => page.locks,
       () => [],
     ),
     Promise.all(
-      away.slice(0, MOST_AWAY).map(async ({ hostId }) => {
+      notUp.slice(0, MAX_EXPLAINED_NODES).map(async ({ hostId }) => {
         // The view matters most while nodes are down, so a failed request only omits that node's
         // time.
-        const since = await ask(url, 'GET /v1/explain/:node', { node: hostId }, how).then(
-          (story) => story.since,
+        const since = await callAgent(
+          url,
+          'GET /v1/explain/:node',
+          { node: hostId },
+          callOptions,
+        ).then(
+          (explanation) => explanation.since,
           () => null,
         )
         return [hostId, since] as const
       }),
     ),
   ])
-  return allShown({ doctor, moves, locks, since })
+  return escapeDeep({ doctor, moves, locks, since })
 }
 
-class Top {
-  private readonly choose: () => string
+class TopScreen {
+  private readonly chooseAgent: () => string
   private readonly context: CommandContext
   private readonly stop = new AbortController()
-  private look: TopLook
+  private view: TopView
 
   constructor(choose: () => string, api: string | undefined, context: CommandContext) {
-    this.choose = choose
+    this.chooseAgent = choose
     this.context = context
-    const seen = { status: undefined, from: '', events: [], trouble: undefined }
-    const order = { order: 's', isReversed: false, skipped: 0 } as const
-    this.look = { ...order, api, seen, answers: undefined, now: context.wall() }
+    const seen = { status: undefined, from: '', events: [], error: undefined }
+    const order = { order: 's', isReversed: false, scrollOffset: 0 } as const
+    this.view = { ...order, api, seen, answers: undefined, now: context.wall() }
   }
 
   async run(): Promise<void> {
-    const { choose, context, stop } = this
+    const { chooseAgent, context, stop } = this
     const screen = new Screen(context)
-    const colours = coloursFor(context)
-    const paint = (part: Partial<TopLook>): void => {
-      this.look = { ...this.look, ...part, now: context.wall() }
-      screen.show((columns, rows) => topLines(this.look, columns, rows, colours))
+    const colours = createColours(context)
+    const paint = (changes: Partial<TopView>): void => {
+      this.view = { ...this.view, ...changes, now: context.wall() }
+      screen.show((columns, rows) => renderTop(this.view, columns, rows, colours))
     }
-    const forget = [
+    const unsubscribers = [
       context.onStop(() => stop.abort()),
-      context.onKey((key) => paint(this.pressed(key))),
+      context.onKey((key) => paint(this.handleKey(key))),
     ]
-    const clock = setInterval(() => paint({}), SECOND)
+    const clock = setInterval(() => paint({}), CLOCK_TICK_MS)
     try {
       await watchCluster({
-        choose,
+        chooseAgent,
         stop: stop.signal,
-        changed: (seen) => paint({ seen }),
-        beside: async (url, status) =>
-          paint({ answers: await answersFrom(url, status, stop.signal) }),
+        onChange: (seen) => paint({ seen }),
+        fetchDetails: async (url, status) =>
+          paint({ answers: await fetchTopDetails(url, status, stop.signal) }),
       })
     } finally {
       clearInterval(clock)
-      for (const each of forget) each()
+      for (const each of unsubscribers) each()
       screen.close()
     }
   }
 
   /** Handles a key press, and returns the resulting changes to the view. */
-  private pressed(key: string): Partial<TopLook> {
-    const { order, isReversed, skipped, seen } = this.look
-    const last = (seen.status === undefined ? 1 : present(seen.status).length) - 1
-    const step = STEPS[key]
-    if (step !== undefined) return { skipped: Math.min(Math.max(skipped + step, 0), last) }
-    if (isOrder(key)) return { order: key, isReversed: key === order && !isReversed, skipped: 0 }
-    if (ENDS.has(key)) this.stop.abort()
+  private handleKey(key: string): Partial<TopView> {
+    const { order, isReversed, scrollOffset, seen } = this.view
+    const last = (seen.status === undefined ? 1 : listPresentNodes(seen.status).length) - 1
+    const step = SCROLL_STEPS[key]
+    if (step !== undefined)
+      return { scrollOffset: Math.min(Math.max(scrollOffset + step, 0), last) }
+    if (isSortKey(key))
+      return { order: key, isReversed: key === order && !isReversed, scrollOffset: 0 }
+    if (QUIT_KEYS.has(key)) this.stop.abort()
     return {}
   }
 }
 
-function isOrder(key: string): key is OrderKey {
-  return Object.hasOwn(ORDERS, key)
+function isSortKey(key: string): key is SortKey {
+  return Object.hasOwn(SORT_ORDERS, key)
 }

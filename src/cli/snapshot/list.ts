@@ -2,12 +2,12 @@
  * Implements `murmur snapshot list`. Each snapshot is read to its end, which also detects
  * corruption.
  */
-import { shown } from '../../base/shown.js'
+import { escapeText } from '../../base/escape-text.js'
 import type { CommandContext } from '../command-context.js'
 import { joinMessages } from '../../base/message.js'
 import { CommandFailure } from '../failure.js'
-import { dayAndTime } from '../layout/time.js'
-import { trimmedLines } from '../layout/table.js'
+import { formatDateTime } from '../layout/time.js'
+import { formatTable } from '../layout/table.js'
 import { openSnapshot } from './file.js'
 
 interface ListedSnapshot {
@@ -30,13 +30,15 @@ export async function listSnapshots(
   const failures: CommandFailure[] = []
   for (const file of files) {
     try {
-      listed.push(await look(file, context))
+      listed.push(await summarizeSnapshot(file, context))
     } catch (thrown) {
       if (!(thrown instanceof CommandFailure)) throw thrown
       failures.push(thrown)
     }
   }
-  const text = json ? JSON.stringify(listed, null, 2) : trimmedLines(table(listed)).join('\n')
+  const text = json
+    ? JSON.stringify(listed, null, 2)
+    : formatTable(buildTableRows(listed)).join('\n')
   if (listed.length > 0 || json) context.out.write(`${text}\n`)
   const [first] = failures
   if (first === undefined) return
@@ -49,7 +51,7 @@ export async function listSnapshots(
   )
 }
 
-async function look(file: string, context: CommandContext): Promise<ListedSnapshot> {
+async function summarizeSnapshot(file: string, context: CommandContext): Promise<ListedSnapshot> {
   const { head, rows, short } = await openSnapshot(file, context)
   const counts = new Map(head.keyspaces.map(({ name }) => [name, 0]))
   for await (const { keyspace } of rows) counts.set(keyspace, (counts.get(keyspace) ?? 0) + 1)
@@ -58,9 +60,9 @@ async function look(file: string, context: CommandContext): Promise<ListedSnapsh
   return { file, cluster, at, members, away, short: [...short], keyspaces }
 }
 
-function table(listed: readonly ListedSnapshot[]): string[][] {
+function buildTableRows(listed: readonly ListedSnapshot[]): string[][] {
   const rows = listed.map(({ file, cluster, at, members, away, short, keyspaces }) => [
-    ...[file, cluster, dayAndTime(Date.parse(at)).slice(0, -4)],
+    ...[file, cluster, formatDateTime(Date.parse(at)).slice(0, -4)],
     away.length === 0 ? String(members) : `${members}, without ${away.join(', ')}`,
     keyspaces
       .map(
@@ -69,5 +71,5 @@ function table(listed: readonly ListedSnapshot[]): string[][] {
       )
       .join(', ') || 'none',
   ])
-  return [['File', 'Cluster', 'Saved', 'Nodes', 'Rows'], ...rows].map((row) => row.map(shown))
+  return [['File', 'Cluster', 'Saved', 'Nodes', 'Rows'], ...rows].map((row) => row.map(escapeText))
 }

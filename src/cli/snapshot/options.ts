@@ -1,5 +1,5 @@
 /** The options of `murmur snapshot`. */
-import type { QueryOptions } from '../asking.js'
+import type { QueryOptions } from '../query-command.js'
 
 export interface SaveOptions extends QueryOptions {
   /** Save even if rows may be missing. */

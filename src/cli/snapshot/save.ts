@@ -10,149 +10,153 @@ import { Transform } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import * as v from 'valibot'
-import { syncFolder } from '../../agent/disk/whole-file.js'
-import { errorCodes, errorText } from '../../base/thrown.js'
-import { parsedJson } from '../../base/json.js'
-import { shown } from '../../base/shown.js'
-import { bytesOf } from '../../client/open-text.js'
-import { questionFor } from '../../client/question.js'
-import { ask, reach } from '../client/api.js'
+import { syncDirectory } from '../../agent/disk/atomic-file.js'
+import { errorCodes, errorMessage } from '../../base/error-details.js'
+import { tryParseJson } from '../../base/json.js'
+import { escapeText } from '../../base/escape-text.js'
+import { streamBytes } from '../../client/response-stream.js'
+import { buildHttpRequest } from '../../client/route-types.js'
+import { callAgent, sendAgentRequest } from '../client/api.js'
 import { snapshotLines } from '../../client/snapshot-lines.js'
 import type { CommandContext } from '../command-context.js'
-import { CommandFailure, wrongUse } from '../failure.js'
-import { loadText } from '../layout/status.js'
-import { targetOf } from '../local/target.js'
-import { progressFor } from '../terminal/progress.js'
+import { CommandFailure, usageError } from '../failure.js'
+import { formatLoad } from '../layout/status.js'
+import { resolveTargetUrl } from '../local/target.js'
+import { createProgress } from '../terminal/progress.js'
 import type { SaveOptions } from './options.js'
 
 /** A snapshot has all rows, so only its owner may read it. */
-const PRIVATE = 0o600
+const SNAPSHOT_FILE_MODE = 0o600
 /** Enough to hold the last two lines, one of which may list all keyspaces. */
-const TAIL = 256 * 1024
+const TAIL_BYTES = 256 * 1024
 const LINE_FEED = 0x0a
 /**
  * The agent is considered gone after this long without data. Between chunks it reads rows from
  * other nodes, which may be slow.
  */
-const SILENCE_MS = 60_000
+const IDLE_TIMEOUT_MS = 60_000
 
 /** @throws {CommandFailure} if the snapshot is incomplete, in which case no file is left */
 export async function saveSnapshot(
-  given: string | undefined,
+  fileName: string | undefined,
   options: SaveOptions,
   context: CommandContext,
 ): Promise<void> {
-  const url = targetOf(options.api, context)
-  const file = given ?? (await nameFor(url, context))
+  const url = resolveTargetUrl(options.api, context)
+  const file = fileName ?? (await createDefaultFileName(url, context))
   const target = resolve(context.cwd, file)
-  if (existsSync(target)) throw taken(file)
+  if (existsSync(target)) throw fileExistsError(file)
   const stop = new AbortController()
-  const forget = context.onStop(() => stop.abort())
+  const removeStopHandler = context.onStop(() => stop.abort())
   // A unique temporary name, in case another command is saving to the same target.
-  const part = `${target}.${randomUUID()}.part`
+  const tempPath = `${target}.${randomUUID()}.part`
   try {
-    const rows = await gather(url, part, options, context, stop.signal)
-    const { size } = await stat(part)
-    if (!(await hasNamed(part, target))) throw taken(file)
+    const rows = await downloadSnapshot(url, tempPath, options, context, stop.signal)
+    const { size } = await stat(tempPath)
+    if (!(await tryPublishFile(tempPath, target))) throw fileExistsError(file)
     // Some directories cannot be synced, for example on a network share.
-    await syncFolder(dirname(target)).catch(() => undefined)
-    const none =
+    await syncDirectory(dirname(target)).catch(() => undefined)
+    const emptyNote =
       rows > 0
         ? ''
         : ' A snapshot contains only rows of the key-value store; it is not a PostgreSQL backup.'
-    const text = `${rows} rows saved to ${shown(file)} (${loadText(size)}).${none}`
+    const text = `${rows} rows saved to ${escapeText(file)} (${formatLoad(size)}).${emptyNote}`
     context.out.write(`${options.json ? JSON.stringify({ file, rows, size }, null, 2) : text}\n`)
   } catch (thrown) {
     if (stop.signal.aborted) throw new CommandFailure('Interrupted. Nothing was saved.')
     if (thrown instanceof CommandFailure) throw thrown
-    throw new CommandFailure(`Cannot save ${shown(file)}: ${shown(errorText(thrown))}.`)
+    throw new CommandFailure(
+      `Cannot save ${escapeText(file)}: ${escapeText(errorMessage(thrown))}.`,
+    )
   } finally {
-    forget()
+    removeStopHandler()
     // If the file could not be created, removing it may fail for the same reason.
-    await rm(part, { force: true }).catch(() => undefined)
+    await rm(tempPath, { force: true }).catch(() => undefined)
   }
 }
 
-function taken(file: string): CommandFailure {
-  return wrongUse(`${file} already exists. Choose another file name.`)
+function fileExistsError(file: string): CommandFailure {
+  return usageError(`${file} already exists. Choose another file name.`)
 }
 
 /**
  * Gives a complete snapshot its final name.
  * @returns false if another file has taken that name meanwhile
  */
-async function hasNamed(part: string, target: string): Promise<boolean> {
+async function tryPublishFile(tempPath: string, target: string): Promise<boolean> {
   try {
-    await link(part, target)
+    await link(tempPath, target)
   } catch (error) {
     if (errorCodes(error).includes('EEXIST')) return false
     // Some file systems do not support hard links.
-    await rename(part, target)
+    await rename(tempPath, target)
   }
   return true
 }
 
 /** Returns a name such as `blue-20260301-083212.snapshot`, with the time in UTC. */
-async function nameFor(url: string, context: CommandContext): Promise<string> {
-  const { cluster } = await ask(url, 'GET /v1/cluster', {})
+async function createDefaultFileName(url: string, context: CommandContext): Promise<string> {
+  const { cluster } = await callAgent(url, 'GET /v1/cluster', {})
   const time = new Date(context.wall()).toISOString().slice(0, 19).replace(/[-:]/g, '')
   // A cluster name may contain slashes, but a file name may not.
   return `${cluster.replace(/[/\\]/g, '-')}-${time.replace('T', '-')}.snapshot`
 }
 
 /**
- * Writes the snapshot to `part`.
+ * Writes the snapshot to `tempPath`.
  * @returns the number of rows
  * @throws {CommandFailure} if rows are missing
  */
-async function gather(
+async function downloadSnapshot(
   url: string,
-  part: string,
+  tempPath: string,
   { partial }: SaveOptions,
   context: CommandContext,
   signal: AbortSignal,
 ): Promise<number> {
-  const { path } = questionFor('GET /v1/snapshot', { partial: partial === true, short: true })
-  const response = await reach(url, path, { signal, patience: SILENCE_MS })
-  const progress = await progressFor(context, false)
+  const { path } = buildHttpRequest('GET /v1/snapshot', { partial: partial === true, short: true })
+  const response = await sendAgentRequest(url, path, { signal, patience: IDLE_TIMEOUT_MS })
+  const progress = await createProgress(context, false)
   let lines = 0
   let tail = Buffer.alloc(0)
   const counting = new Transform({
-    transform: (piece: Buffer, _, done) => {
-      for (let at = piece.indexOf(LINE_FEED); at >= 0; at = piece.indexOf(LINE_FEED, at + 1))
+    transform: (chunk: Buffer, _, done) => {
+      for (let at = chunk.indexOf(LINE_FEED); at >= 0; at = chunk.indexOf(LINE_FEED, at + 1))
         lines++
-      tail = Buffer.concat([tail, piece]).subarray(-TAIL)
-      progress.at(undefined, `${lines} rows`)
-      done(null, piece)
+      tail = Buffer.concat([tail, chunk]).subarray(-TAIL_BYTES)
+      progress.update(undefined, `${lines} rows`)
+      done(null, chunk)
     },
   })
   try {
     await pipeline(
-      bytesOf(response, SILENCE_MS),
+      streamBytes(response, IDLE_TIMEOUT_MS),
       counting,
       createGzip(),
       // Flush before the file gets its final name, or a power loss could leave an empty file that
       // looks like a backup.
-      createWriteStream(part, { mode: PRIVATE, flush: true }),
+      createWriteStream(tempPath, { mode: SNAPSHOT_FILE_MODE, flush: true }),
       { signal },
     )
   } finally {
     progress.end()
   }
-  const ending = tail
+  const lastLines = tail
     .toString()
     .trimEnd()
     .split('\n')
     .slice(-2)
-    .map((line) => parsedJson(line))
+    .map((line) => tryParseJson(line))
   const last = v.safeParse(
     snapshotLines.end,
-    ending.findLast((line) => !v.is(snapshotLines.short, line)),
+    lastLines.findLast((line) => !v.is(snapshotLines.short, line)),
   )
   if (!last.success)
     throw new CommandFailure(
       'The agent closed the connection before the snapshot was complete. Try again.',
     )
   if ('rows' in last.output) return last.output.rows
-  throw new CommandFailure(`Some rows could not be read (${shown(last.output.error)}). Try again.`)
+  throw new CommandFailure(
+    `Some rows could not be read (${escapeText(last.output.error)}). Try again.`,
+  )
 }

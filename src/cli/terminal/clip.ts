@@ -3,30 +3,30 @@
  * Asian characters and emoji take two.
  */
 
-const SEQUENCE = /\u001b\[[0-9;]*m/y
+const COLOUR_SEQUENCE = /\u001b\[[0-9;]*m/y
 const RESET = '\u001b[0m'
 
 /**
  * A fast path for text with one column per character. Tables of large rings have millions of
  * characters.
  */
-const SIMPLE = /^[ -~]*$/
-const OVER = /[\p{Mn}\p{Me}]/u
-const WIDE =
+const PRINTABLE_ASCII = /^[ -~]*$/
+const COMBINING_MARK = /[\p{Mn}\p{Me}]/u
+const WIDE_CHARACTER =
   /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]/u
 
 /** Cuts a line to `width` columns. A cut line ends in `…`, with its colours reset. */
 export function clip(line: string, width: number): string {
   if (visibleLength(line) <= width) return line
   let kept = ''
-  let seen = 0
+  let usedColumns = 0
   let coloured = false
-  for (let i = 0; i < line.length && seen < width - 1;) {
+  for (let i = 0; i < line.length && usedColumns < width - 1;) {
     const sequence = sequenceAt(line, i)
     const piece = sequence ?? characterAt(line, i)
-    if (sequence === undefined) seen += columnsOf(piece)
+    if (sequence === undefined) usedColumns += characterWidth(piece)
     else coloured = true
-    if (seen >= width) break
+    if (usedColumns >= width) break
     kept += piece
     i += piece.length
   }
@@ -73,19 +73,19 @@ export function wrapParagraph(text: string, width: number, prefix = ''): string[
 
 /** Returns the width of a line in terminal columns. */
 export function visibleLength(line: string): number {
-  if (SIMPLE.test(line)) return line.length
+  if (PRINTABLE_ASCII.test(line)) return line.length
   let length = 0
   for (let i = 0; i < line.length;) {
     const sequence = sequenceAt(line, i)
     const piece = sequence ?? characterAt(line, i)
     i += piece.length
-    if (sequence === undefined) length += columnsOf(piece)
+    if (sequence === undefined) length += characterWidth(piece)
   }
   return length
 }
 
 /** Pads the text with trailing spaces to at least `width` columns. */
-export function padded(text: string, width: number): string {
+export function padToWidth(text: string, width: number): string {
   return text + ' '.repeat(Math.max(0, width - visibleLength(text)))
 }
 
@@ -93,12 +93,12 @@ function characterAt(line: string, index: number): string {
   return String.fromCodePoint(line.codePointAt(index) ?? 0)
 }
 
-function columnsOf(character: string): number {
-  return OVER.test(character) ? 0 : WIDE.test(character) ? 2 : 1
+function characterWidth(character: string): number {
+  return COMBINING_MARK.test(character) ? 0 : WIDE_CHARACTER.test(character) ? 2 : 1
 }
 
 function sequenceAt(line: string, index: number): string | undefined {
   if (line.charCodeAt(index) !== 27) return undefined
-  SEQUENCE.lastIndex = index
-  return SEQUENCE.exec(line)?.[0]
+  COLOUR_SEQUENCE.lastIndex = index
+  return COLOUR_SEQUENCE.exec(line)?.[0]
 }

@@ -2,21 +2,24 @@
 import type { CommandContext } from '../command-context.js'
 
 export interface Progress {
-  /** @param share the completed fraction of the work, or undefined if the total is unknown */
-  at(share: number | undefined, name: string): void
+  /** @param fraction the completed fraction of the work, or undefined if the total is unknown */
+  update(fraction: number | undefined, name: string): void
   end(): void
 }
 
-const STEPS = 1000
-const WHOLE = '{bar} {percentage} %  {name}  {eta_formatted} left'
-const ENDLESS = '{name} in {duration_formatted}'
-const INVISIBLE: Progress = { at: () => undefined, end: () => undefined }
+const BAR_STEPS = 1000
+const BAR_FORMAT = '{bar} {percentage} %  {name}  {eta_formatted} left'
+const INDETERMINATE_FORMAT = '{name} in {duration_formatted}'
+const NO_PROGRESS: Progress = { update: () => undefined, end: () => undefined }
 
-export async function progressFor({ err }: CommandContext, isEndKnown = true): Promise<Progress> {
-  if (!err.terminal) return INVISIBLE
+export async function createProgress(
+  { err }: CommandContext,
+  isEndKnown = true,
+): Promise<Progress> {
+  if (!err.terminal) return NO_PROGRESS
   const { default: cliProgress } = await import('cli-progress')
   const bar = new cliProgress.SingleBar({
-    format: isEndKnown ? WHOLE : ENDLESS,
+    format: isEndKnown ? BAR_FORMAT : INDETERMINATE_FORMAT,
     barsize: Math.min(40, Math.max(10, err.columns - 50)),
     barCompleteChar: '\u2588',
     barIncompleteChar: '\u2591',
@@ -25,9 +28,9 @@ export async function progressFor({ err }: CommandContext, isEndKnown = true): P
     etaBuffer: 50,
     fps: 8,
   })
-  bar.start(STEPS, 0, { name: '' })
+  bar.start(BAR_STEPS, 0, { name: '' })
   return {
-    at: (share, name) => bar.update(Math.floor((share ?? 0) * STEPS), { name }),
+    update: (fraction, name) => bar.update(Math.floor((fraction ?? 0) * BAR_STEPS), { name }),
     end: () => bar.stop(),
   }
 }

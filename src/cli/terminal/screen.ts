@@ -5,15 +5,15 @@
 import { type Output, type CommandContext } from '../command-context.js'
 import { clip, visibleLength } from './clip.js'
 
-const ENTER = '\u001b[?1049h\u001b[?25l\u001b[2J'
-const LEAVE = '\u001b[?25h\u001b[?1049l'
-const WIPE = '\u001b[2J'
+const ENTER_ALTERNATE_SCREEN = '\u001b[?1049h\u001b[?25l\u001b[2J'
+const LEAVE_ALTERNATE_SCREEN = '\u001b[?25h\u001b[?1049l'
+const CLEAR_SCREEN = '\u001b[2J'
 const CLEAR_REST = '\u001b[K'
 
 export class Screen {
   private readonly out: Output
   /** Functions that remove the listeners added by the constructor; at most two. */
-  private readonly forget: readonly ((() => void) | undefined)[]
+  private readonly unsubscribers: readonly ((() => void) | undefined)[]
   /** Renders the lines for a given terminal size. */
   private draw: (columns: number, rows: number) => readonly string[] = () => []
   /** The lines currently on the terminal; at most one per row. */
@@ -22,11 +22,15 @@ export class Screen {
 
   constructor(context: CommandContext) {
     this.out = context.out
-    this.out.write(ENTER)
-    this.forget = [
-      this.out.onResize(() => this.paintAnew(WIPE)),
+    this.out.write(ENTER_ALTERNATE_SCREEN)
+    this.unsubscribers = [
+      this.out.onResize(() => this.repaintFully(CLEAR_SCREEN)),
       // On Ctrl-Z, restore the normal screen for the shell.
-      context.onHalt?.((isHalted) => (isHalted ? this.out.write(LEAVE) : this.paintAnew(ENTER))),
+      context.onSuspend?.((isHalted) =>
+        isHalted
+          ? this.out.write(LEAVE_ALTERNATE_SCREEN)
+          : this.repaintFully(ENTER_ALTERNATE_SCREEN),
+      ),
     ]
   }
 
@@ -45,7 +49,7 @@ export class Screen {
     const lines = this.draw(columns, rows)
       .slice(0, rows)
       .map((line) => clip(line, columns))
-    const patch = difference(this.shown, lines, columns)
+    const patch = diffScreen(this.shown, lines, columns)
     if (patch !== '') this.out.write(patch)
     this.shown = lines
   }
@@ -53,21 +57,21 @@ export class Screen {
   close(): void {
     if (!this.open) return
     this.open = false
-    for (const each of this.forget) each?.()
-    this.out.write(LEAVE)
+    for (const each of this.unsubscribers) each?.()
+    this.out.write(LEAVE_ALTERNATE_SCREEN)
   }
 
-  /** @param begin an escape sequence that clears the terminal */
-  private paintAnew(begin: string): void {
+  /** @param clearSequence an escape sequence that clears the terminal */
+  private repaintFully(clearSequence: string): void {
     if (!this.open) return
-    this.out.write(begin)
+    this.out.write(clearSequence)
     this.shown = []
     this.repaint()
   }
 }
 
 /** Returns the output that changes a terminal showing `before` to show `after`. */
-export function difference(
+export function diffScreen(
   before: readonly string[],
   after: readonly string[],
   columns: number,

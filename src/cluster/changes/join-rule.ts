@@ -3,46 +3,46 @@
  * `--replace` names, or by replacing the member that it was before it lost its disk.
  */
 import { command, joinMessages, msg, setting } from '../../base/message.js'
-import { manualStep, type AdvisedRefusal } from '../../base/advice.js'
+import { manualStep, type AdvisedRejection } from '../../base/advice.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import {
-  givenUpBy,
-  newcomerIn,
-  newcomerOf,
-  type Intent,
-  type Newcomer,
+  getRemovedHosts,
+  getJoiningNode,
+  createJoiningNode,
+  type ChangeRequest,
+  type JoiningNode,
   type RingChange,
-} from '../intent.js'
-import { turnedAway } from '../plan/membership.js'
-import { heldNamedNow } from '../record/named-now.js'
+} from '../change-request.js'
+import { precheckJoin } from '../plan/membership.js'
+import { withCurrentNames } from '../record/current-names.js'
 import {
-  type Banned,
-  bannedIn,
-  memberOf,
-  nameIn,
+  type BannedNode,
+  findBannedNode,
+  findRingMember,
+  getNodeName,
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
-import { joiningAnew, whyBanned } from '../recovery-advice.js'
-import { keeping } from './copy-fact.js'
-import { joinOf, preview } from './preview.js'
+import { listRejoinAsNewNodeSteps, describeBan } from '../recovery-advice.js'
+import { describeStoreKind } from './streaming-metadata.js'
+import { findJoinMove, previewChange } from './preview.js'
 
-import { requestFor, type RuleParts, type Sight } from './rule-inputs.js'
+import { findOrCreateRequest, type RuleDeps, type RuleContext } from './rule-inputs.js'
 
 /**
  * Delay before a node repeats its join request. The cause of the last failure may be gone by then.
  */
-const JOIN_AGAIN: Millis = 30_000
+const JOIN_RETRY_MS: Millis = 30_000
 /**
  * For how long, and how often, a new node checks whether gossip has discovered the members that it
  * might replace.
  */
-const MEETING: Millis = 3000
-const MEETING_AGAIN: Millis = 1000
-const SECOND: Millis = 1000
+const DISCOVERY_WINDOW_MS: Millis = 3000
+const DISCOVERY_POLL_MS: Millis = 1000
+const REMOVAL_POLL_MS: Millis = 1000
 
-type NameAndAddress = Pick<Newcomer, 'name' | 'address'>
+type NameAndAddress = Pick<JoiningNode, 'name' | 'address'>
 
 interface JoinSettings {
   /** Name or host ID of the dead member to replace, or ''. */
@@ -52,7 +52,7 @@ interface JoinSettings {
 
 export class JoinRule {
   private readonly self: HostId
-  private readonly parts: RuleParts
+  private readonly deps: RuleDeps
   private readonly settings: JoinSettings
   /**
    * Name or host ID of the member to replace. If that member was still joining, this becomes the
@@ -74,83 +74,89 @@ export class JoinRule {
   private joinAt: Millis = 0
   private wasMember = false
   /** The last rejection reported to the operator. */
-  private refusal = ''
+  private lastRejectionReason = ''
   /** When this node started waiting for gossip to discover a member. */
-  private meetingSince: Millis | undefined
+  private discoveryStartedAt: Millis | undefined
   /** The result of the last evaluation. */
-  private wanted: readonly Intent[] = []
+  private desiredRequests: readonly ChangeRequest[] = []
   /** When the rule must be evaluated again, even if nothing changes. */
   wakeAt: Millis = NEVER
 
-  constructor(self: HostId, parts: RuleParts, settings: JoinSettings) {
+  constructor(self: HostId, deps: RuleDeps, settings: JoinSettings) {
     this.self = self
-    this.parts = parts
+    this.deps = deps
     this.settings = settings
     this.replaces = settings.replaces
   }
 
   /** Returns the requests that should be pending now. */
-  evaluate(sight: Sight): readonly Intent[] {
-    const isMember = memberOf(sight.record, this.self) !== undefined
+  evaluate(context: RuleContext): readonly ChangeRequest[] {
+    const isMember = findRingMember(context.record, this.self) !== undefined
     this.wasMember ||= isMember
     this.wakeAt = NEVER
-    this.wanted = isMember ? [] : this.joining(sight)
-    return this.wanted
+    this.desiredRequests = isMember ? [] : this.buildJoinRequests(context)
+    return this.desiredRequests
   }
 
   /** Whether this node, which is not a member, intends to replace a member. */
-  isSeekingPlace(record: RingRecord): boolean {
-    const hasPredecessor = memberOf(record, this.predecessor ?? '') !== undefined
-    return hasPredecessor || this.wanted.some(({ wish }) => wish.kind === 'replace')
+  isSeekingReplacement(record: RingRecord): boolean {
+    const hasPredecessor = findRingMember(record, this.predecessor ?? '') !== undefined
+    return (
+      hasPredecessor || this.desiredRequests.some(({ wish: change }) => change.kind === 'replace')
+    )
   }
 
   /** Builds the requests by which this node enters the ring, according to its startup settings. */
-  private joining(sight: Sight): readonly Intent[] {
-    const { record, votes, now } = sight
-    const { peers, requests } = this.parts
-    const banned = bannedIn(record, this.self)
+  private buildJoinRequests(context: RuleContext): readonly ChangeRequest[] {
+    const { record, canVote, now } = context
+    const { peers, requests } = this.deps
+    const banned = findBannedNode(record, this.self)
     if (banned !== undefined) {
       // A running node that was just decommissioned already gets an event for that.
       if (!this.wasMember || banned.epoch !== record.epoch)
-        this.refuse('join', {
-          reason: whyBanned('This node', banned),
-          steps: joiningAnew(banned.name),
+        this.reportRejection('join', {
+          reason: describeBan('This node', banned),
+          steps: listRejoinAsNewNodeSteps(banned.name),
         })
       return []
     }
     const identity = peers.identity(this.self)
-    if (sight.isOldCopy && identity !== undefined) this.refuseOldCopy(identity.name)
+    if (context.isDiskStale && identity !== undefined) this.reportStaleDisk(identity.name)
     // A node with a failing or stale disk must not join, since it could not serve as a replica.
-    if (!votes || identity === undefined || this.isUpToOthers(sight)) return []
-    this.reconsiderWayIn(identity, sight)
+    if (!canVote || identity === undefined || this.isOverriddenByOperator(context)) return []
+    this.reconsiderJoinMethod(identity, context)
     if (now < this.joinAt) {
       this.wakeAt = this.joinAt
-      return this.wanted.filter((each) => requests.mine.includes(each))
+      return this.desiredRequests.filter((each) => requests.localPending.includes(each))
     }
-    if (this.isEarly(sight)) return []
-    this.joinAt = now + JOIN_AGAIN
-    if (this.replaces !== '') this.follow(sight)
-    const wish = this.wayIn(newcomerOf(identity, this.settings.features), sight)
+    if (this.deferForEphemeralRemoval(context)) return []
+    this.joinAt = now + JOIN_RETRY_MS
+    if (this.replaces !== '') this.takeOverUnfinishedJoin(context)
+    const change = this.chooseJoinChange(
+      createJoiningNode(identity, this.settings.features),
+      context,
+    )
     this.wakeAt = this.joinAt
-    const problem = wish && (this.unlikeMembers(record) ?? this.foreseen(sight, wish))
-    if (wish !== undefined && problem !== undefined) this.refuse(wish.kind, problem)
-    const isAsked = wish !== undefined && problem === undefined
+    const problem =
+      change && (this.checkStoreKind(record) ?? this.predictRejection(context, change))
+    if (change !== undefined && problem !== undefined) this.reportRejection(change.kind, problem)
+    const shouldRequest = change !== undefined && problem === undefined
     return [
-      ...this.endingUnfinished(sight),
-      ...(isAsked
-        ? [requestFor(this.parts.requests, wish, sight, this.self, identity.generation)]
+      ...this.buildTakeoverCancellation(context),
+      ...(shouldRequest
+        ? [findOrCreateRequest(this.deps.requests, change, context, this.self, identity.generation)]
         : []),
     ]
   }
 
   /** Makes this node choose again at once how to join, if gossip has disproved its last choice. */
-  private reconsiderWayIn(who: NameAndAddress, { record, now }: Sight): void {
+  private reconsiderJoinMethod(node: NameAndAddress, { record, now }: RuleContext): void {
     const { takeover } = this
-    if (takeover !== undefined && this.parts.peers.isPresent(takeover.joiner)) {
+    if (takeover !== undefined && this.deps.peers.isPresent(takeover.joiner)) {
       const isCancelled = record.moves.some(
         ({ id, stage }) => id === takeover.move && stage === 'back',
       )
-      if (!isCancelled && memberOf(record, takeover.joiner) !== undefined) {
+      if (!isCancelled && findRingMember(record, takeover.joiner) !== undefined) {
         this.replaces = takeover.replaces
         this.takeover = undefined
         this.joinAt = now
@@ -158,10 +164,11 @@ export class JoinRule {
     }
     // Only an update about an absent member can reveal a predecessor, and the search is slow in a
     // large ring.
-    const { silentRevision } = this.parts.peers
+    const { silentRevision } = this.deps.peers
     if (this.predecessor === undefined && silentRevision === this.searchedAtRevision) return
     this.searchedAtRevision = silentRevision
-    const predecessor = this.replaces === '' ? this.findPredecessor(who, record)?.hostId : undefined
+    const predecessor =
+      this.replaces === '' ? this.findPredecessor(node, record)?.hostId : undefined
     if (predecessor !== this.predecessor) this.joinAt = now
     this.predecessor = predecessor
   }
@@ -171,15 +178,19 @@ export class JoinRule {
    * a dead ephemeral member is requested. One record then makes both changes. If both nodes counted
    * as voters, a crash-looping instance would cost the ring its majority.
    */
-  private isEarly({ record, now }: Sight): boolean {
-    const { peers, requests } = this.parts
+  private deferForEphemeralRemoval({ record, now }: RuleContext): boolean {
+    const { peers, requests } = this.deps
     if (!peers.isEphemeral(this.self)) return false
-    const asked = requests.pending(record, now).flatMap(({ wish }) => givenUpBy(wish))
+    const beingRemoved = requests
+      .refreshPending(record, now)
+      .flatMap(({ wish: change }) => getRemovedHosts(change))
     const hostIds = record.members.map(({ hostId }) => hostId)
     const isEarly =
-      hostIds.some((id) => (peers.lostAt(id) ?? now) > now && !asked.includes(id)) ||
-      (hostIds.some((id) => peers.identity(id) === undefined) && this.isMeeting(now))
-    if (isEarly) this.wakeAt = now + SECOND
+      hostIds.some(
+        (id) => (peers.getEphemeralDeadline(id) ?? now) > now && !beingRemoved.includes(id),
+      ) ||
+      (hostIds.some((id) => peers.identity(id) === undefined) && this.deferForDiscovery(now))
+    if (isEarly) this.wakeAt = now + REMOVAL_POLL_MS
     return isEarly
   }
 
@@ -187,13 +198,14 @@ export class JoinRule {
    * Whether an operator has cancelled this node's join request, or another node has requested the
    * join on its behalf.
    */
-  private isUpToOthers({ record, now }: Sight): boolean {
-    const { requests } = this.parts
-    const bringsIn = ({ wish }: Intent): boolean => newcomerIn(wish)?.hostId === this.self
-    const isOwn = ({ author }: Intent): boolean => author === this.self
+  private isOverriddenByOperator({ record, now }: RuleContext): boolean {
+    const { requests } = this.deps
+    const bringsIn = ({ wish: change }: ChangeRequest): boolean =>
+      getJoiningNode(change)?.hostId === this.self
+    const isOwn = ({ author }: ChangeRequest): boolean => author === this.self
     return (
       requests.cancelled.some((each) => isOwn(each) && bringsIn(each)) ||
-      requests.pending(record, now).some((each) => !isOwn(each) && bringsIn(each))
+      requests.refreshPending(record, now).some((each) => !isOwn(each) && bringsIn(each))
     )
   }
 
@@ -201,61 +213,71 @@ export class JoinRule {
    * Handles a member to be replaced that is itself still joining, and so cannot be replaced yet.
    * This node cancels that join and takes over its goal: to join, or to replace a third node.
    */
-  private follow({ record, now }: Sight): void {
-    const { peers } = this.parts
-    const [old, ...more] = this.calledIn(record.members)
-    const move = old && joinOf(record, old.hostId)
+  private takeOverUnfinishedJoin({ record, now }: RuleContext): void {
+    const { peers } = this.deps
+    const [old, ...more] = this.matchReplaceTarget(record.members)
+    const move = old && findJoinMove(record, old.hostId)
     if (old === undefined) {
       const cancelled = record.banned.filter(({ as }) => as === 'cancelled')
-      if (this.calledIn(cancelled).length > 0) this.replaces = ''
+      if (this.matchReplaceTarget(cancelled).length > 0) this.replaces = ''
     } else if (move !== undefined && more.length === 0 && !peers.isPresent(old.hostId)) {
-      if (peers.identity(old.hostId) === undefined && this.isMeeting(now)) return
+      if (peers.identity(old.hostId) === undefined && this.deferForDiscovery(now)) return
       this.takeover = { move: move.id, joiner: old.hostId, replaces: this.replaces }
       this.replaces = move.by === '' ? '' : (move.nodes[0] ?? '')
     }
   }
 
-  private endingUnfinished(sight: Sight): readonly Intent[] {
-    const move = sight.record.moves.find(({ id }) => id === this.takeover?.move)
+  private buildTakeoverCancellation(context: RuleContext): readonly ChangeRequest[] {
+    const move = context.record.moves.find(({ id }) => id === this.takeover?.move)
     if (move === undefined || move.stage === 'back') return []
-    return [requestFor(this.parts.requests, { kind: 'cancel', move: move.id }, sight, this.self)]
+    return [
+      findOrCreateRequest(
+        this.deps.requests,
+        { kind: 'cancel', move: move.id },
+        context,
+        this.self,
+      ),
+    ]
   }
 
   /**
    * Returns the nodes whose current name or host ID equals `replaces`, or else those that joined
    * under that name.
    */
-  private calledIn<T extends Pick<Banned, 'name' | 'hostId'>>(nodes: readonly T[]): readonly T[] {
-    const { peers } = this.parts
-    const called = nodes.filter(({ name, hostId }) =>
-      [peers.nameNow(hostId) ?? name, hostId].includes(this.replaces),
+  private matchReplaceTarget<T extends Pick<BannedNode, 'name' | 'hostId'>>(
+    nodes: readonly T[],
+  ): readonly T[] {
+    const { peers } = this.deps
+    const matches = nodes.filter(({ name, hostId }) =>
+      [peers.getCurrentName(hostId) ?? name, hostId].includes(this.replaces),
     )
-    return called.length > 0 ? called : nodes.filter(({ name }) => name === this.replaces)
+    return matches.length > 0 ? matches : nodes.filter(({ name }) => name === this.replaces)
   }
 
   /**
    * Chooses between a join and a replacement. Returns undefined if the member to replace is
    * ambiguous, not discovered yet, or cannot be replaced now.
    */
-  private wayIn(who: Newcomer, sight: Sight): RingChange | undefined {
-    const { record } = sight
-    const { peers, requests } = this.parts
-    if (this.replaces === '') return this.ownPlace(who, sight)
-    const called = this.calledIn(record.members)
-    const [old] = called
-    if (old !== undefined && requests.stays(old.hostId)) return undefined
+  private chooseJoinChange(node: JoiningNode, context: RuleContext): RingChange | undefined {
+    const { record } = context
+    const { peers, requests } = this.deps
+    if (this.replaces === '') return this.chooseJoinOrSelfReplacement(node, context)
+    const matches = this.matchReplaceTarget(record.members)
+    const [old] = matches
+    if (old !== undefined && requests.wasFoundUp(old.hostId)) return undefined
     if (old?.state === 'joining') {
-      if (peers.identity(old.hostId) === undefined && this.isMeeting(sight.now)) return undefined
+      if (peers.identity(old.hostId) === undefined && this.deferForDiscovery(context.now))
+        return undefined
       const how = msg`Stop it first, or start this node without ${setting('replace')}`
       const reason = `${old.name} is still joining and is up`
-      this.refuse('replace', { reason, steps: [manualStep(how)] })
+      this.reportRejection('replace', { reason, steps: [manualStep(how)] })
       return undefined
     }
-    if (old !== undefined && called.length === 1)
-      return { kind: 'replace', hostId: old.hostId, by: who, loseData: false }
-    const isMet = called.every(({ hostId }) => peers.identity(hostId) !== undefined)
-    if (!isMet && this.isMeeting(sight.now)) return undefined
-    const dead = called.filter(({ hostId }) => !peers.isPresent(hostId))
+    if (old !== undefined && matches.length === 1)
+      return { kind: 'replace', hostId: old.hostId, by: node, loseData: false }
+    const areAllKnown = matches.every(({ hostId }) => peers.identity(hostId) !== undefined)
+    if (!areAllKnown && this.deferForDiscovery(context.now)) return undefined
+    const dead = matches.filter(({ hostId }) => !peers.isPresent(hostId))
     const ids = joinMessages(
       dead.map(({ hostId }) => setting('replace', hostId)),
       ' or ',
@@ -266,8 +288,8 @@ export class JoinRule {
         : msg`${setting('replace')} and one of the names in ${command('status')}`
     const how = msg`Start it with ${named}, or without ${setting('replace')} to join as an additional
       node`
-    const reason = `${called.length} ring members are named ${this.replaces}`
-    this.refuse('replace', { reason, steps: [manualStep(how)] })
+    const reason = `${matches.length} ring members are named ${this.replaces}`
+    this.reportRejection('replace', { reason, steps: [manualStep(how)] })
     return undefined
   }
 
@@ -279,35 +301,38 @@ export class JoinRule {
    *
    * @returns undefined while gossip has not yet discovered a possible former instance
    */
-  private ownPlace(who: Newcomer, { record, now }: Sight): RingChange | undefined {
-    const { peers } = this.parts
+  private chooseJoinOrSelfReplacement(
+    node: JoiningNode,
+    { record, now }: RuleContext,
+  ): RingChange | undefined {
+    const { peers } = this.deps
     const mayBeFormer = ({ hostId, name, address }: RecordMember): boolean =>
-      peers.identity(hostId) === undefined && (name === who.name || address === who.address)
-    if (record.members.some(mayBeFormer) && this.isMeeting(now)) return undefined
-    const former = this.findPredecessor(who, record)
-    if (former === undefined) return { kind: 'join', who }
+      peers.identity(hostId) === undefined && (name === node.name || address === node.address)
+    if (record.members.some(mayBeFormer) && this.deferForDiscovery(now)) return undefined
+    const former = this.findPredecessor(node, record)
+    if (former === undefined) return { kind: 'join', who: node }
     const { hostId, dc, rack } = former
     const isUnknown = peers.identity(hostId) === undefined
     // Gossip forgets members that left long ago. Assume that such a member was ephemeral only if
     // this node is.
     const isLost = !peers.isEphemeral(isUnknown ? this.self : hostId)
-    const fits = dc === who.dc && rack === who.rack
+    const fits = dc === node.dc && rack === node.rack
     // A plain join would need the former instance too. If its rows might be lost, the operator must
     // decide.
     return isLost && fits
-      ? { kind: 'replace', hostId, by: who, loseData: false }
-      : { kind: 'join', who }
+      ? { kind: 'replace', hostId, by: node, loseData: false }
+      : { kind: 'join', who: node }
   }
 
   /**
    * Finds the absent member that last ran with this name and address. The record has the values
    * from the time of the join, which are used only if gossip has no newer ones.
    */
-  private findPredecessor(who: NameAndAddress, record: RingRecord): RecordMember | undefined {
-    const { peers } = this.parts
-    return peers.awayFrom(record, this.self).find((member) => {
+  private findPredecessor(node: NameAndAddress, record: RingRecord): RecordMember | undefined {
+    const { peers } = this.deps
+    return peers.listAbsentMembers(record, this.self).find((member) => {
       const { name, address } = peers.identity(member.hostId) ?? member
-      return name === who.name && address === who.address && member.state === 'normal'
+      return name === node.name && address === node.address && member.state === 'normal'
     })
   }
 
@@ -315,10 +340,10 @@ export class JoinRule {
    * Returns true, and schedules a retry, during the discovery window after startup, in which an
    * unknown member must not be taken for dead.
    */
-  private isMeeting(now: Millis): boolean {
-    this.meetingSince ??= now
-    if (now >= this.meetingSince + MEETING) return false
-    this.joinAt = now + MEETING_AGAIN
+  private deferForDiscovery(now: Millis): boolean {
+    this.discoveryStartedAt ??= now
+    if (now >= this.discoveryStartedAt + DISCOVERY_WINDOW_MS) return false
+    this.joinAt = now + DISCOVERY_POLL_MS
     return true
   }
 
@@ -326,17 +351,22 @@ export class JoinRule {
    * Predicts whether the change would be rejected, and why. Replacing a member that is up again is
    * rejected immediately.
    */
-  private foreseen({ current }: Sight, wish: RingChange): AdvisedRefusal | undefined {
-    const { peers } = this.parts
-    const named = heldNamedNow(current, peers)
+  private predictRejection(
+    { current }: RuleContext,
+    change: RingChange,
+  ): AdvisedRejection | undefined {
+    const { peers } = this.deps
+    const named = withCurrentNames(current, peers)
     // A full preview would place the tokens of the joiner, which takes long in a large ring.
-    const seen =
-      wish.kind === 'join' ? turnedAway(named.record, wish.who) : preview(named, wish, this.self)
-    if (seen?.kind !== 'refused') return undefined
-    const isBack = wish.kind === 'replace' && peers.isPresent(wish.hostId)
-    if (!isBack) return { reason: seen.why, steps: seen.steps }
+    const prediction =
+      change.kind === 'join'
+        ? precheckJoin(named.record, change.who)
+        : previewChange(named, change, this.self)
+    if (prediction?.kind !== 'refused') return undefined
+    const isBack = change.kind === 'replace' && peers.isPresent(change.hostId)
+    if (!isBack) return { reason: prediction.why, steps: prediction.steps }
     const how = msg`Restart it without ${setting('replace')} to join as an additional node`
-    const reason = `${nameIn(named.record, wish.hostId)} is up and cannot be replaced`
+    const reason = `${getNodeName(named.record, change.hostId)} is up and cannot be replaced`
     return { reason, steps: [manualStep(how)] }
   }
 
@@ -344,17 +374,19 @@ export class JoinRule {
    * Rejects the join if the members use a different kind of store, since this node could not stream
    * their rows.
    */
-  private unlikeMembers({ members }: RingRecord): AdvisedRefusal | undefined {
-    const { peers } = this.parts
-    const own = peers.keeps(this.self)
-    const there = members.filter(({ hostId }) => peers.isPresent(hostId) && peers.get(hostId)?.ring)
-    const unlike = there.filter(({ hostId }) => peers.keeps(hostId) !== own)
-    const [first] = unlike
+  private checkStoreKind({ members }: RingRecord): AdvisedRejection | undefined {
+    const { peers } = this.deps
+    const own = peers.getStoreKind(this.self)
+    const presentMembers = members.filter(
+      ({ hostId }) => peers.isPresent(hostId) && peers.get(hostId)?.ring,
+    )
+    const mismatched = presentMembers.filter(({ hostId }) => peers.getStoreKind(hostId) !== own)
+    const [first] = mismatched
     if (first === undefined) return undefined
-    const names = unlike.map(({ name }) => name).join(', ')
-    const theirs = keeping(peers.keeps(first.hostId))
+    const names = mismatched.map(({ name }) => name).join(', ')
+    const theirs = describeStoreKind(peers.getStoreKind(first.hostId))
     return {
-      reason: `this node uses ${keeping(own)}, but members of the ring use ${theirs}: ${names}`,
+      reason: `this node uses ${describeStoreKind(own)}, but members of the ring use ${theirs}: ${names}`,
       steps: [{ do: 'mend', how: 'Restart it with the same storage settings as the members' }],
     }
   }
@@ -363,20 +395,20 @@ export class JoinRule {
    * Reports that a stale disk prevents the join. Unlike a failing disk, a stale disk never
    * recovers.
    */
-  private refuseOldCopy(name: string): void {
+  private reportStaleDisk(name: string): void {
     const reason =
       'its data directory is stale (restored from an earlier copy), so it can never vote'
     if (this.settings.replaces === '')
-      return this.refuse('join', { reason, steps: joiningAnew(name) })
+      return this.reportRejection('join', { reason, steps: listRejoinAsNewNodeSteps(name) })
     const how = 'Restart it with the same settings and an empty data directory'
-    this.refuse('replace', { reason, steps: [manualStep(how)] })
+    this.reportRejection('replace', { reason, steps: [manualStep(how)] })
   }
 
   /** Emits an event with the reason why this node cannot join, unless it repeats the last one. */
-  private refuse(wish: RingChange['kind'], refusal: AdvisedRefusal): void {
-    const { reason } = refusal
-    if (reason === this.refusal) return
-    this.refusal = reason
-    this.parts.outbox.event({ kind: 'ring.refused', wish, ...refusal })
+  private reportRejection(change: RingChange['kind'], rejection: AdvisedRejection): void {
+    const { reason } = rejection
+    if (reason === this.lastRejectionReason) return
+    this.lastRejectionReason = reason
+    this.deps.outbox.emit({ kind: 'ring.refused', wish: change, ...rejection })
   }
 }

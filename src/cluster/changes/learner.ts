@@ -1,7 +1,7 @@
 /**
  * The Paxos learner: fetches the ring records that the voters have chosen.
  *
- * Catching up: if a peer has a later epoch, this node requests the missing records with an `ask`
+ * Catching up: if a peer has a later epoch, this node requests the missing records with an `requestNewerRecords`
  * message. All nodes have the same sequence of records, so any peer will do, and another is tried
  * after a timeout.
  *
@@ -17,62 +17,62 @@
  * for from any node.
  *
  * History: a node that is new or was down for long has only the latest record, and requests earlier
- * ones with a `recall` message. Each is verified by its digest, so any member may send them.
+ * ones with a `fetchHistory` message. Each is verified by its digest, so any member may send them.
  */
-import { assert, known } from '../../base/assert.js'
+import { assert, assertDefined } from '../../base/assert.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
-import { Asking, SLOWER } from '../../base/timers.js'
-import type { ChainHead } from './message.js'
+import { RetryTimer, RETRY_SLOWDOWN_FACTOR } from '../../base/timers.js'
+import type { RingMessageHeader } from './message.js'
 import type { Peers } from '../peers.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
-import { decodeRecord, type EncodedRecord } from '../record/record-bytes.js'
+import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import {
-  bannedIn,
-  clusterIdOf,
+  findBannedNode,
+  getClusterId,
   isVoter,
   majority,
-  memberOf,
-  votersOf,
+  findRingMember,
+  getRingVoters,
   type RecordMember,
   type RingRecord,
 } from '../record/record.js'
-import type { Doubt, Outgrown } from '../ring-event.js'
+import type { UnconfirmedRecord, UnsupportedLevel } from '../ring-event.js'
 import type { RingOutbox } from '../ring-outbox.js'
-import type { Founding } from './founding.js'
-import { isChain, type RecordLog } from './log.js'
-import type { RingVoter } from './voter.js'
+import type { RingBootstrap } from './bootstrap.js'
+import { isHashChain, type RecordLog } from './log.js'
+import type { RingAcceptor } from './ring-acceptor.js'
 
 /** Requests without progress after which this node doubts that any peer has the later epoch. */
-const CATCH_UP_ROUNDS = 6
+const MAX_CATCH_UP_ATTEMPTS = 6
 /**
  * Requests for an earlier record before this node assumes that no member still has it. While no
  * member is up, the delay doubles each time, to about two minutes in total.
  */
-const RECALL_ROUNDS = 6
+const MAX_HISTORY_ATTEMPTS = 6
 /**
  * Rounds of confirmation requests for a candidate. After that, the voters that are up decide, and a
  * candidate that stays unconfirmed is reported.
  */
-const CONFIRM_ROUNDS = 3
+const MAX_CONFIRM_ATTEMPTS = 3
 /** Limit on candidate records awaiting confirmation. The oldest is dropped first. */
-const OFFERS_MAX = 4
+const MAX_CANDIDATES = 4
 /** The most likely reason why a record cannot be decoded. */
-export const TOO_OLD =
+export const UPGRADE_REQUIRED_MESSAGE =
   'this version cannot decode the new ring metadata; upgrade murmur on this node'
 /** Limit on remembered foreign rings. Further ones are ignored. */
-const FOREIGNERS_MAX = 64
+const MAX_FOREIGN_RINGS = 64
 /**
  * A foreign ring is forgotten after this long without contact. Gossip reports each of its agents
  * every 30 seconds.
  */
-const FOREIGNER_SILENT: Millis = 100_000
+const FOREIGN_RING_TTL_MS: Millis = 100_000
 /** Length of the ring ID prefix that gossip carries. */
-const ID_DIGITS = 16
+const GOSSIPED_ID_DIGITS = 16
 
 /** Another ring with the same cluster name. */
-export interface Foreigner {
+export interface ForeignRing {
   /** Prefix of the ring's ID. */
   readonly id: string
   /** Address or host ID of the node that last reported the ring. */
@@ -80,32 +80,32 @@ export interface Foreigner {
 }
 
 /** Progress of fetching newer or earlier records, one response at a time. */
-interface Fetch {
-  readonly asking: Asking
-  asked: HostId | undefined
+interface FetchState {
+  readonly retryTimer: RetryTimer
+  lastPeer: HostId | undefined
   /** Requests sent since the last new record arrived. */
-  rounds: number
+  attempts: number
   /** The newest local epoch (the oldest, when fetching history) at the time of the last request. */
-  from: number
+  fromEpoch: number
 }
 
 /**
  * A received record that does not link to the current one, and so needs confirmation by its voters.
  */
-interface Offer {
-  readonly sealed: EncodedRecord
+interface CandidateRecord {
+  readonly encoded: EncodedRecord
   readonly by: HostId
   /** The record's voters that have confirmed it by direct message. */
-  readonly direct: Set<HostId>
-  rounds: number
+  readonly directConfirmations: Set<HostId>
+  attempts: number
 }
 
-interface Parts {
+interface LearnerDeps {
   readonly outbox: RingOutbox
   readonly peers: Peers
   readonly log: RecordLog
-  readonly founding: Founding
-  readonly voter: RingVoter
+  readonly bootstrap: RingBootstrap
+  readonly acceptor: RingAcceptor
   readonly features: number
 }
 
@@ -114,140 +114,162 @@ export class Learner {
   private readonly outbox: RingOutbox
   private readonly peers: Peers
   private readonly log: RecordLog
-  private readonly founding: Founding
-  private readonly voter: RingVoter
+  private readonly bootstrap: RingBootstrap
+  private readonly acceptor: RingAcceptor
   private readonly features: number
-  private readonly askRandom: Random
-  private readonly recallRandom: Random
+  private readonly catchUpRandom: Random
+  private readonly historyRandom: Random
 
   /** The highest epoch that any peer has reported. */
-  private goal = 0
-  private readonly later: Fetch
-  private readonly earlier: Fetch
-  /** Records awaiting confirmation, by digest. Bounded by `OFFERS_MAX`. */
-  private readonly offers = new Map<RecordDigest, Offer>()
-  private readonly confirming: Asking
+  private targetEpoch = 0
+  private readonly catchUpFetch: FetchState
+  private readonly historyFetch: FetchState
+  /** Records awaiting confirmation, by digest. Bounded by `MAX_CANDIDATES`. */
+  private readonly candidates = new Map<RecordDigest, CandidateRecord>()
+  private readonly confirmTimer: RetryTimer
   /** Retry timer and round-robin position of the search for a first record. */
-  private readonly searching: Asking
-  private turn = 0
+  private readonly searchTimer: RetryTimer
+  private searchIndex = 0
   /**
    * Other rings with the same cluster name, by ID, with the source and time of the last contact.
-   * Bounded by `FOREIGNERS_MAX`.
+   * Bounded by `MAX_FOREIGN_RINGS`.
    */
-  private readonly foreign = new Map<string, { readonly from: Address; readonly heard: Millis }>()
+  private readonly foreignRingsById = new Map<
+    string,
+    { readonly from: Address; readonly heard: Millis }
+  >()
   /** The last epoch reported as undecodable. */
-  private unreadable = 0
+  private lastUnreadableEpoch = 0
   /** The record with the highest unsupported feature level seen so far, or null. */
-  outgrown: Outgrown | null = null
+  unsupportedRecord: UnsupportedLevel | null = null
 
-  constructor(self: HostId, parts: Parts, patience: Millis, random: Random) {
+  constructor(self: HostId, deps: LearnerDeps, timeout: Millis, random: Random) {
     this.self = self
-    this.outbox = parts.outbox
-    this.peers = parts.peers
-    this.log = parts.log
-    this.founding = parts.founding
-    this.voter = parts.voter
-    this.features = parts.features
-    this.askRandom = random.fork('ask')
-    this.recallRandom = random.fork('recall')
-    this.later = { asking: new Asking(patience), asked: undefined, rounds: 0, from: 0 }
-    this.earlier = { asking: new Asking(patience), asked: undefined, rounds: 0, from: 0 }
-    this.confirming = new Asking(patience)
-    this.searching = new Asking(patience)
+    this.outbox = deps.outbox
+    this.peers = deps.peers
+    this.log = deps.log
+    this.bootstrap = deps.bootstrap
+    this.acceptor = deps.acceptor
+    this.features = deps.features
+    this.catchUpRandom = random.fork('ask')
+    this.historyRandom = random.fork('recall')
+    this.catchUpFetch = {
+      retryTimer: new RetryTimer(timeout),
+      lastPeer: undefined,
+      attempts: 0,
+      fromEpoch: 0,
+    }
+    this.historyFetch = {
+      retryTimer: new RetryTimer(timeout),
+      lastPeer: undefined,
+      attempts: 0,
+      fromEpoch: 0,
+    }
+    this.confirmTimer = new RetryTimer(timeout)
+    this.searchTimer = new RetryTimer(timeout)
   }
 
   get wakeAt(): Millis {
-    const isSearching = this.log.current === undefined && this.founding.ownPledge === null
-    const later = this.isBehind ? this.later.asking.wakeAt : NEVER
-    const next = isSearching ? this.searching.wakeAt : later
-    const heard = [...this.foreign.values()].map((each) => each.heard + FOREIGNER_SILENT)
-    return Math.min(next, this.confirming.wakeAt, this.earlier.asking.wakeAt, ...heard)
+    const isSearching = this.log.current === undefined && this.bootstrap.votedRecord === null
+    const later = this.isBehind ? this.catchUpFetch.retryTimer.wakeAt : NEVER
+    const next = isSearching ? this.searchTimer.wakeAt : later
+    const heard = [...this.foreignRingsById.values()].map(
+      (each) => each.heard + FOREIGN_RING_TTL_MS,
+    )
+    return Math.min(next, this.confirmTimer.wakeAt, this.historyFetch.retryTimer.wakeAt, ...heard)
   }
 
   get isBehind(): boolean {
-    return this.goal > this.log.epoch
+    return this.targetEpoch > this.log.epoch
   }
 
   /** Whether missing records are expected soon. Until they arrive, a proposal would fail. */
   get isCatchingUp(): boolean {
-    return this.isBehind && this.later.rounds <= CATCH_UP_ROUNDS
+    return this.isBehind && this.catchUpFetch.attempts <= MAX_CATCH_UP_ATTEMPTS
   }
 
-  get isRecalling(): boolean {
-    return this.log.hasRoom && this.earlier.rounds <= RECALL_ROUNDS
+  get isFetchingHistory(): boolean {
+    return this.log.canExtendHistory && this.historyFetch.attempts <= MAX_HISTORY_ATTEMPTS
   }
 
-  get foreigners(): readonly Foreigner[] {
-    return [...this.foreign].map(([id, { from }]) => ({ id, from }))
+  get foreignRings(): readonly ForeignRing[] {
+    return [...this.foreignRingsById].map(([id, { from }]) => ({ id, from }))
   }
 
   /** Candidates that too few voters have confirmed within the allowed attempts. */
-  get doubts(): readonly Doubt[] {
-    return [...this.offers.values()].filter(isOld).map((offer) => this.doubtOf(offer))
+  get unconfirmedRecords(): readonly UnconfirmedRecord[] {
+    return [...this.candidates.values()]
+      .filter(isConfirmationOverdue)
+      .map((candidate) => this.describeUnconfirmed(candidate))
   }
 
   /**
    * Records contact with another ring of the same cluster name. Rings are never merged.
    * @returns whether the ring is new
    */
-  meet(clusterId: string, from: Address, now: Millis): boolean {
-    const id = clusterId.slice(0, ID_DIGITS)
-    const isNew = !this.foreign.has(id)
-    if (id === '' || (isNew && this.foreign.size >= FOREIGNERS_MAX)) return false
-    this.foreign.set(id, { from, heard: now })
+  observeForeignRing(clusterId: string, from: Address, now: Millis): boolean {
+    const id = clusterId.slice(0, GOSSIPED_ID_DIGITS)
+    const isNew = !this.foreignRingsById.has(id)
+    if (id === '' || (isNew && this.foreignRingsById.size >= MAX_FOREIGN_RINGS)) return false
+    this.foreignRingsById.set(id, { from, heard: now })
     return isNew
   }
 
   /** Forgets foreign rings that have gone silent: they have ended or are unreachable. */
-  forget(now: Millis): void {
-    for (const [id, { heard }] of this.foreign)
+  expireForeignRings(now: Millis): void {
+    for (const [id, { heard }] of this.foreignRingsById)
       // Use the same sum as `wakeAt`. A subtraction could round down, and the deadline would then
       // never pass.
-      if (now >= heard + FOREIGNER_SILENT) this.foreign.delete(id)
+      if (now >= heard + FOREIGN_RING_TTL_MS) this.foreignRingsById.delete(id)
   }
 
-  heard(epoch: number, by: HostId, now: Millis): void {
+  observeEpoch(epoch: number, by: HostId, now: Millis): void {
     if (epoch <= this.log.epoch) return
-    const news = epoch > this.goal
-    this.goal = Math.max(this.goal, epoch)
-    if (news || this.later.asking.isDue(now)) this.ask(by, now)
+    const isNewTarget = epoch > this.targetEpoch
+    this.targetEpoch = Math.max(this.targetEpoch, epoch)
+    if (isNewTarget || this.catchUpFetch.retryTimer.isDue(now)) this.requestNewerRecords(by, now)
   }
 
   /**
    * Handles records from a peer, oldest first. Even an empty response confirms the record named in
    * its header.
    */
-  receive(bytes: readonly Uint8Array[], head: ChainHead, now: Millis): void {
+  handleRecords(bytes: readonly Uint8Array[], head: RingMessageHeader, now: Millis): void {
     const records = bytes.flatMap((each) => decodeRecord(each) ?? [])
-    if (records.length < bytes.length) this.sayUnreadable(head.epoch, TOO_OLD)
+    if (records.length < bytes.length) this.reportUnreadable(head.epoch, UPGRADE_REQUIRED_MESSAGE)
     const newest = records.at(-1)
-    const held = this.offers.get(head.digest)
-    if (held !== undefined && isVoter(held.sealed.record, head.sender)) held.direct.add(head.sender)
+    const candidate = this.candidates.get(head.digest)
+    if (candidate !== undefined && isVoter(candidate.encoded.record, head.sender))
+      candidate.directConfirmations.add(head.sender)
     if (newest !== undefined && this.isOfOurRing(newest)) {
-      if (this.follows(records)) this.take(records, head.sender)
-      else if (this.log.isNews(newest)) this.offer(records, newest, head.sender, now)
+      if (this.extendsLog(records)) this.learnRecords(records, head.sender)
+      else if (this.log.isNewer(newest)) this.addCandidate(records, newest, head.sender, now)
     }
-    this.takeConfirmed()
+    this.learnConfirmedCandidate()
   }
 
   /** Reports a chosen record that cannot be decoded, once per epoch. */
-  sayUnreadable(epoch: number, reason: string): void {
-    if (epoch === this.unreadable) return
-    this.unreadable = epoch
-    this.outbox.event({ kind: 'ring.unreadable', epoch, reason })
+  reportUnreadable(epoch: number, reason: string): void {
+    if (epoch === this.lastUnreadableEpoch) return
+    this.lastUnreadableEpoch = epoch
+    this.outbox.emit({ kind: 'ring.unreadable', epoch, reason })
   }
 
   /** Persists records that are known to be chosen. */
-  take(records: readonly EncodedRecord[], by: HostId): void {
+  learnRecords(records: readonly EncodedRecord[], by: HostId): void {
     const newest = records.at(-1)?.record
-    if (newest !== undefined && newest.features > this.features) return this.outgrow(newest)
-    if (newest !== undefined && !this.isNamedIn(newest)) this.stayOut(records)
+    if (newest !== undefined && newest.features > this.features)
+      return this.reportUnsupportedLevel(newest)
+    if (newest !== undefined && !this.isNamedIn(newest)) this.disableIfFormerMember(records)
     const conflict = this.log.append(records)
-    if (conflict !== undefined) this.outbox.event({ kind: 'ring.conflict', ...conflict, by })
+    if (conflict !== undefined) this.outbox.emit({ kind: 'ring.conflict', ...conflict, by })
   }
 
   private isNamedIn(record: RingRecord): boolean {
-    return memberOf(record, this.self) !== undefined || bannedIn(record, this.self) !== undefined
+    return (
+      findRingMember(record, this.self) !== undefined ||
+      findBannedNode(record, this.self) !== undefined
+    )
   }
 
   /**
@@ -255,40 +277,40 @@ export class Learner {
    * left long ago, but such a node's own disk still has a record that names it. The decision is
    * persisted before the newer record.
    */
-  private stayOut(records: readonly EncodedRecord[]): void {
+  private disableIfFormerMember(records: readonly EncodedRecord[]): void {
     const { current } = this.log
     const newest = records.at(-1)?.record.epoch ?? 0
-    const held = [...(current === undefined ? [] : [current]), ...records]
+    const knownRecords = [...(current === undefined ? [] : [current]), ...records]
     // A delayed response may contain records from before this node joined.
-    if (!held.some(({ record }) => record.epoch < newest && this.isNamedIn(record))) return
+    if (!knownRecords.some(({ record }) => record.epoch < newest && this.isNamedIn(record))) return
     const reason =
       'this node was decommissioned or removed long ago, and its host ID cannot rejoin the ring'
-    this.voter.muteForGood(reason)
-    this.outbox.event({ kind: 'ring.refused', wish: 'join', reason, steps: [{ do: 'join' }] })
+    this.acceptor.stopVotingPermanently(reason)
+    this.outbox.emit({ kind: 'ring.refused', wish: 'join', reason, steps: [{ do: 'join' }] })
   }
 
-  recalled(bytes: readonly Uint8Array[]): void {
+  handleHistory(bytes: readonly Uint8Array[]): void {
     const added = this.log.prepend(bytes.flatMap((each) => decodeRecord(each) ?? []))
-    if (added > 0) this.sayRecalled(added)
-    else if (this.earlier.asking.wakeAt !== NEVER) this.earlier.asking.wakeAt = 0
+    if (added > 0) this.reportHistoryFetched(added)
+    else if (this.historyFetch.retryTimer.wakeAt !== NEVER) this.historyFetch.retryTimer.wakeAt = 0
   }
 
   /** Repeats confirmation requests when due, and learns a candidate that has been confirmed. */
-  confirm(now: Millis): void {
-    if (this.confirming.isDue(now)) this.confirmAgain(now)
-    this.takeConfirmed()
+  confirmCandidates(now: Millis): void {
+    if (this.confirmTimer.isDue(now)) this.retryConfirmations(now)
+    this.learnConfirmedCandidate()
   }
 
   /** For a node without a record: queries the next peer whose record is not a candidate yet. */
-  search(now: Millis): void {
-    const found = this.isOneRing ? this.holders() : []
-    const unseen = found.filter(({ digest }) => !this.offers.has(digest))
-    if (unseen.length === 0) return this.searching.stop()
-    if (this.searching.wakeAt !== NEVER && !this.searching.isDue(now)) return
-    this.searching.wait(now)
-    const next = unseen[this.turn++ % unseen.length]
+  searchForRing(now: Millis): void {
+    const found = this.isRingUnambiguous ? this.listRecordHolders() : []
+    const unseen = found.filter(({ digest }) => !this.candidates.has(digest))
+    if (unseen.length === 0) return this.searchTimer.stop()
+    if (this.searchTimer.wakeAt !== NEVER && !this.searchTimer.isDue(now)) return
+    this.searchTimer.restart(now)
+    const next = unseen[this.searchIndex++ % unseen.length]
     if (next !== undefined)
-      this.outbox.say(next.hostId, { kind: 'ask', epoch: 0, digest: NO_DIGEST })
+      this.outbox.send(next.hostId, { kind: 'ask', epoch: 0, digest: NO_DIGEST })
   }
 
   /**
@@ -296,87 +318,100 @@ export class Learner {
    * later epoch.
    */
   catchUp(now: Millis): void {
-    const { later, log, peers } = this
+    const { catchUpFetch, log, peers } = this
     if (!this.isBehind) {
-      later.rounds = 0
+      catchUpFetch.attempts = 0
       return
     }
-    // A response holds at most `ANSWER_RECORDS` records, so after progress the rest is requested
+    // A response holds at most `MAX_RESPONSE_RECORDS` records, so after progress the rest is requested
     // immediately.
-    const goesOn = log.epoch > later.from && !log.isWriting
-    if (!goesOn && !later.asking.isDue(now)) return
+    const madeProgress = log.epoch > catchUpFetch.fromEpoch && !log.isWriting
+    if (!madeProgress && !catchUpFetch.retryTimer.isDue(now)) return
     const ahead: HostId[] = []
     for (const { hostId, ring } of peers.all())
       if ((ring?.epoch ?? 0) > log.epoch && peers.isPresent(hostId)) ahead.push(hostId)
     // No peer that is up reports the later epoch any more.
-    if (ahead.length === 0 && !this.isCatchingUp) this.goal = log.epoch
-    const next = another(ahead, later.asked, this.askRandom) ?? later.asked
-    if (next === undefined) this.awaitLater(now)
-    else this.ask(next, now)
+    if (ahead.length === 0 && !this.isCatchingUp) this.targetEpoch = log.epoch
+    const next =
+      pickOtherPeer(ahead, catchUpFetch.lastPeer, this.catchUpRandom) ?? catchUpFetch.lastPeer
+    if (next === undefined) this.scheduleCatchUpRetry(now)
+    else this.requestNewerRecords(next, now)
   }
 
   /** Requests the records before the oldest local one, while the history limits allow. */
-  recall(now: Millis): void {
-    const { earlier, log } = this
+  fetchHistory(now: Millis): void {
+    const { historyFetch, log } = this
     const oldest = log.oldest?.record.epoch ?? 0
-    if (oldest !== earlier.from) {
-      earlier.from = oldest
-      earlier.rounds = 0
-      earlier.asking.wakeAt = now
+    if (oldest !== historyFetch.fromEpoch) {
+      historyFetch.fromEpoch = oldest
+      historyFetch.attempts = 0
+      historyFetch.retryTimer.wakeAt = now
     }
-    if (!this.isRecalling) return earlier.asking.stop()
-    if (!earlier.asking.isDue(now)) return
-    if (earlier.rounds++ === RECALL_ROUNDS) {
-      earlier.asking.stop()
-      return this.sayRecalled(0)
+    if (!this.isFetchingHistory) return historyFetch.retryTimer.stop()
+    if (!historyFetch.retryTimer.isDue(now)) return
+    if (historyFetch.attempts++ === MAX_HISTORY_ATTEMPTS) {
+      historyFetch.retryTimer.stop()
+      return this.reportHistoryFetched(0)
     }
-    earlier.asked = another(this.membersThere(), earlier.asked, this.recallRandom)
-    earlier.asking.wait(now, earlier.asked === undefined ? 1 << earlier.rounds : 1)
-    if (earlier.asked !== undefined)
-      this.outbox.say(earlier.asked, { kind: 'recall', epoch: oldest - 1 })
+    historyFetch.lastPeer = pickOtherPeer(
+      this.listPresentRingPeers(),
+      historyFetch.lastPeer,
+      this.historyRandom,
+    )
+    historyFetch.retryTimer.restart(
+      now,
+      historyFetch.lastPeer === undefined ? 1 << historyFetch.attempts : 1,
+    )
+    if (historyFetch.lastPeer !== undefined)
+      this.outbox.send(historyFetch.lastPeer, { kind: 'recall', epoch: oldest - 1 })
   }
 
-  private ask(of: HostId, now: Millis): void {
-    const { later } = this
+  private requestNewerRecords(peer: HostId, now: Millis): void {
+    const { catchUpFetch } = this
     const { epoch, digest } = this.log
-    later.asked = of
-    later.rounds = epoch > later.from ? 1 : later.rounds + 1
-    later.from = epoch
-    this.awaitLater(now)
-    this.outbox.say(of, { kind: 'ask', epoch, digest })
+    catchUpFetch.lastPeer = peer
+    catchUpFetch.attempts = epoch > catchUpFetch.fromEpoch ? 1 : catchUpFetch.attempts + 1
+    catchUpFetch.fromEpoch = epoch
+    this.scheduleCatchUpRetry(now)
+    this.outbox.send(peer, { kind: 'ask', epoch, digest })
   }
 
   /**
-   * After `CATCH_UP_ROUNDS` failed attempts the reported epoch is doubtful, so retries slow down.
+   * After `MAX_CATCH_UP_ATTEMPTS` failed attempts the reported epoch is doubtful, so retries slow down.
    */
-  private awaitLater(now: Millis): void {
-    this.later.asking.wait(now, this.later.rounds <= CATCH_UP_ROUNDS ? 1 : SLOWER)
+  private scheduleCatchUpRetry(now: Millis): void {
+    this.catchUpFetch.retryTimer.restart(
+      now,
+      this.catchUpFetch.attempts <= MAX_CATCH_UP_ATTEMPTS ? 1 : RETRY_SLOWDOWN_FACTOR,
+    )
   }
 
-  private membersThere(): HostId[] {
+  private listPresentRingPeers(): HostId[] {
     const { peers, log } = this
-    const there: HostId[] = []
+    const present: HostId[] = []
     for (const { hostId, ring } of peers.all())
       if (ring?.clusterId === log.clusterId && peers.isPresent(hostId) && hostId !== this.self)
-        there.push(hostId)
-    return there
+        present.push(hostId)
+    return present
   }
 
-  private sayRecalled(records: number): void {
+  private reportHistoryFetched(records: number): void {
     const oldest = this.log.oldest?.record.epoch ?? 0
-    this.outbox.event({ kind: 'ring.recalled', oldest, records })
+    this.outbox.emit({ kind: 'ring.recalled', oldest, records })
   }
 
   /** Whether at most one ring is reachable. If there are several, an operator must choose. */
-  private get isOneRing(): boolean {
+  private get isRingUnambiguous(): boolean {
     // The local peers may have joined a ring that was foreign before, so count its ID only once.
-    const here = this.holders().map(({ clusterId }) => clusterId.slice(0, ID_DIGITS))
-    return new Set([...here, ...this.foreign.keys()]).size <= 1
+    const here = this.listRecordHolders().map(({ clusterId }) =>
+      clusterId.slice(0, GOSSIPED_ID_DIGITS),
+    )
+    return new Set([...here, ...this.foreignRingsById.keys()]).size <= 1
   }
 
   /** Returns the peers that are up and have a record, highest epoch first. */
-  private holders() {
-    return [...this.peers.holders()]
+  private listRecordHolders() {
+    return [...this.peers.listRecordHolders()]
       .flatMap(({ hostId, ring }) =>
         ring === undefined || !this.peers.isPresent(hostId) ? [] : [{ ...ring, hostId }],
       )
@@ -388,16 +423,18 @@ export class Learner {
    * for any record if there is neither.
    */
   private isOfOurRing({ record, digest }: EncodedRecord): boolean {
-    const { log, founding } = this
-    const own = log.current === undefined ? founding.ownPledge?.digest : log.clusterId
-    return own === undefined || clusterIdOf(record, digest) === own
+    const { log, bootstrap } = this
+    const own = log.current === undefined ? bootstrap.votedRecord?.digest : log.clusterId
+    return own === undefined || getClusterId(record, digest) === own
   }
 
-  private follows(records: readonly EncodedRecord[]): boolean {
-    const { ownPledge } = this.founding
+  private extendsLog(records: readonly EncodedRecord[]): boolean {
+    const { votedRecord } = this.bootstrap
     const { log } = this
     if (log.current === undefined && !log.isWriting)
-      return ownPledge !== null && records[0]?.digest === ownPledge.digest && isChain(records)
+      return (
+        votedRecord !== null && records[0]?.digest === votedRecord.digest && isHashChain(records)
+      )
     return log.isContinuedBy(records)
   }
 
@@ -405,103 +442,114 @@ export class Learner {
    * Reports a record whose feature level this version does not support. The node stays at its
    * current record.
    */
-  private outgrow({ epoch, features }: RingRecord): void {
-    if (features <= (this.outgrown?.features ?? 0)) return
-    this.outgrown = { epoch, features, understood: this.features }
-    this.outbox.event({ kind: 'ring.outgrown', ...this.outgrown })
+  private reportUnsupportedLevel({ epoch, features }: RingRecord): void {
+    if (features <= (this.unsupportedRecord?.features ?? 0)) return
+    this.unsupportedRecord = { epoch, features, understood: this.features }
+    this.outbox.emit({ kind: 'ring.outgrown', ...this.unsupportedRecord })
   }
 
-  private offer(
+  private addCandidate(
     records: readonly EncodedRecord[],
     newest: EncodedRecord,
     by: HostId,
     now: Millis,
   ): void {
-    const conflict = this.log.conflictWith(records)
-    if (conflict !== undefined) return this.outbox.event({ kind: 'ring.conflict', ...conflict, by })
-    if (this.offers.has(newest.digest)) return
-    const offer = { sealed: newest, by, direct: new Set<HostId>(), rounds: 0 }
-    this.offers.set(newest.digest, offer)
-    const [oldest] = this.offers.keys()
-    if (this.offers.size > OFFERS_MAX && oldest !== undefined) this.offers.delete(oldest)
-    this.askVoters(offer)
-    this.confirming.also(now)
+    const conflict = this.log.findConflict(records)
+    if (conflict !== undefined) return this.outbox.emit({ kind: 'ring.conflict', ...conflict, by })
+    if (this.candidates.has(newest.digest)) return
+    const candidate = { encoded: newest, by, directConfirmations: new Set<HostId>(), attempts: 0 }
+    this.candidates.set(newest.digest, candidate)
+    const [oldest] = this.candidates.keys()
+    if (this.candidates.size > MAX_CANDIDATES && oldest !== undefined)
+      this.candidates.delete(oldest)
+    this.requestConfirmations(candidate)
+    this.confirmTimer.ensureScheduled(now)
   }
 
-  private confirmAgain(now: Millis): void {
+  private retryConfirmations(now: Millis): void {
     // Drop overdue candidates that no peer advertises: the sender may have been replaced. If it
     // returns, it sends the record again.
-    const shown = new Set(this.holders().map(({ digest }) => digest))
-    for (const [digest, offer] of this.offers)
-      if (isOld(offer) && !shown.has(digest)) this.offers.delete(digest)
-    const offers = [...this.offers.values()]
-    if (offers.length === 0) this.confirming.stop()
-    else this.confirming.wait(now, offers.every(isOld) ? SLOWER : 1)
-    for (const offer of offers) {
-      this.askVoters(offer)
-      if (offer.rounds === CONFIRM_ROUNDS + 1)
-        this.outbox.event({ kind: 'ring.doubted', ...this.doubtOf(offer) })
+    const advertised = new Set(this.listRecordHolders().map(({ digest }) => digest))
+    for (const [digest, candidate] of this.candidates)
+      if (isConfirmationOverdue(candidate) && !advertised.has(digest))
+        this.candidates.delete(digest)
+    const candidates = [...this.candidates.values()]
+    if (candidates.length === 0) this.confirmTimer.stop()
+    else
+      this.confirmTimer.restart(
+        now,
+        candidates.every(isConfirmationOverdue) ? RETRY_SLOWDOWN_FACTOR : 1,
+      )
+    for (const candidate of candidates) {
+      this.requestConfirmations(candidate)
+      if (candidate.attempts === MAX_CONFIRM_ATTEMPTS + 1)
+        this.outbox.emit({ kind: 'ring.doubted', ...this.describeUnconfirmed(candidate) })
     }
   }
 
-  private askVoters(offer: Offer): void {
-    offer.rounds++
-    const { digest, record } = offer.sealed
-    for (const voter of this.otherVoters(offer)) {
-      if (this.confirms(offer, voter)) continue
+  private requestConfirmations(candidate: CandidateRecord): void {
+    candidate.attempts++
+    const { digest, record } = candidate.encoded
+    for (const voter of this.listOtherVoters(candidate)) {
+      if (this.isConfirmedBy(candidate, voter)) continue
       const body = { kind: 'ask', epoch: record.epoch, digest } as const
-      this.outbox.say(voter.hostId, body, voter.address)
+      this.outbox.send(voter.hostId, body, voter.address)
     }
   }
 
-  private takeConfirmed(): void {
+  private learnConfirmedCandidate(): void {
     // Since a candidate arrived, this node may have voted to bootstrap another ring, or joined one.
-    for (const [digest, { sealed }] of this.offers)
-      if (!this.isOfOurRing(sealed)) this.offers.delete(digest)
-    const found = this.confirmed()
+    for (const [digest, { encoded }] of this.candidates)
+      if (!this.isOfOurRing(encoded)) this.candidates.delete(digest)
+    const found = this.findConfirmedRecord()
     if (found === undefined) return
     this.assertChosen(found)
-    if (this.log.current === undefined && this.founding.ownPledge === null) {
-      if (!this.isOneRing) return
-      this.muteIfForgotten(found)
+    if (this.log.current === undefined && this.bootstrap.votedRecord === null) {
+      if (!this.isRingUnambiguous) return
+      this.stopVotingIfAlreadyMember(found)
     }
-    this.take([found], this.self)
-    for (const [digest, { sealed }] of this.offers)
-      if (sealed.record.epoch <= found.record.epoch) this.offers.delete(digest)
-    if (this.offers.size === 0) this.confirming.stop()
+    this.learnRecords([found], this.self)
+    for (const [digest, { encoded }] of this.candidates)
+      if (encoded.record.epoch <= found.record.epoch) this.candidates.delete(digest)
+    if (this.candidates.size === 0) this.confirmTimer.stop()
   }
 
   /** Asserts what makes it safe to learn a record that does not follow from the current one. */
-  private assertChosen(sealed: EncodedRecord): void {
-    const offer = known(this.offers.get(sealed.digest), 'the offer of a confirmed record')
-    const voters = votersOf(sealed.record)
-    const backers = voters.filter((it) => it.hostId === this.self || this.confirms(offer, it))
+  private assertChosen(encoded: EncodedRecord): void {
+    const candidate = assertDefined(
+      this.candidates.get(encoded.digest),
+      'the offer of a confirmed record',
+    )
+    const voters = getRingVoters(encoded.record)
+    const backers = voters.filter(
+      (it) => it.hostId === this.self || this.isConfirmedBy(candidate, it),
+    )
     assert(
       backers.length >= majority(voters.length),
       'a quorum of its voters backs a learned record',
     )
-    assert(this.isOfOurRing(sealed), 'a learner never switches to another ring')
+    assert(this.isOfOurRing(encoded), 'a learner never switches to another ring')
   }
 
   /**
    * Stops voting if this node has no record but is a member in the fetched one. It must have had a
    * record before, so its disk is stale or was wiped.
    */
-  private muteIfForgotten({ record }: EncodedRecord): void {
-    if (memberOf(record, this.self) === undefined) return
-    this.voter.muteForGood(
+  private stopVotingIfAlreadyMember({ record }: EncodedRecord): void {
+    if (findRingMember(record, this.self) === undefined) return
+    this.acceptor.stopVotingPermanently(
       `stale disk: this node is a ring member at epoch ${record.epoch}, but its disk has no ring ` +
         'metadata; replace the node',
     )
   }
 
   /** Returns the latest confirmed candidate, unless a later candidate may still be confirmed. */
-  private confirmed(): EncodedRecord | undefined {
-    const latest = [...this.offers.values()]
-    latest.sort((a, b) => b.sealed.record.epoch - a.sealed.record.epoch)
-    for (const offer of latest) {
-      if (this.isConfirmed(offer)) return offer.sealed
-      if (!isOld(offer)) return undefined
+  private findConfirmedRecord(): EncodedRecord | undefined {
+    const latest = [...this.candidates.values()]
+    latest.sort((a, b) => b.encoded.record.epoch - a.encoded.record.epoch)
+    for (const candidate of latest) {
+      if (this.isConfirmed(candidate)) return candidate.encoded
+      if (!isConfirmationOverdue(candidate)) return undefined
     }
     return undefined
   }
@@ -511,48 +559,56 @@ export class Learner {
    * if confirmation is overdue, one vote is missing, and all other voters that are up have
    * confirmed.
    */
-  private isConfirmed(offer: Offer): boolean {
-    const needed = majority(votersOf(offer.sealed.record).length)
-    const confirming = this.confirmingVoters(offer).length
+  private isConfirmed(candidate: CandidateRecord): boolean {
+    const needed = majority(getRingVoters(candidate.encoded.record).length)
+    const confirming = this.listConfirmingVoters(candidate).length
     if (confirming >= needed) return true
-    if (!isOld(offer) || !isVoter(offer.sealed.record, this.self)) return false
-    const present = this.otherVoters(offer).filter(({ hostId }) => this.peers.isPresent(hostId))
-    return confirming + 1 >= needed && present.every((voter) => this.confirms(offer, voter))
+    if (!isConfirmationOverdue(candidate) || !isVoter(candidate.encoded.record, this.self))
+      return false
+    const present = this.listOtherVoters(candidate).filter(({ hostId }) =>
+      this.peers.isPresent(hostId),
+    )
+    return (
+      confirming + 1 >= needed && present.every((voter) => this.isConfirmedBy(candidate, voter))
+    )
   }
 
-  private otherVoters({ sealed }: Offer): RecordMember[] {
-    return votersOf(sealed.record).filter(({ hostId }) => hostId !== this.self)
+  private listOtherVoters({ encoded }: CandidateRecord): RecordMember[] {
+    return getRingVoters(encoded.record).filter(({ hostId }) => hostId !== this.self)
   }
 
-  private confirmingVoters(offer: Offer): RecordMember[] {
-    return this.otherVoters(offer).filter((voter) => this.confirms(offer, voter))
+  private listConfirmingVoters(candidate: CandidateRecord): RecordMember[] {
+    return this.listOtherVoters(candidate).filter((voter) => this.isConfirmedBy(candidate, voter))
   }
 
-  private confirms({ sealed, direct }: Offer, { hostId }: RecordMember): boolean {
-    if (direct.has(hostId)) return true
-    const said = this.peers.get(hostId)?.ring?.digest
-    return said === sealed.digest && this.peers.isPresent(hostId)
+  private isConfirmedBy(
+    { encoded, directConfirmations }: CandidateRecord,
+    { hostId }: RecordMember,
+  ): boolean {
+    if (directConfirmations.has(hostId)) return true
+    const gossipedDigest = this.peers.get(hostId)?.ring?.digest
+    return gossipedDigest === encoded.digest && this.peers.isPresent(hostId)
   }
 
-  private doubtOf(offer: Offer): Doubt {
-    const { record, digest } = offer.sealed
-    const confirmed = this.confirmingVoters(offer).length
-    const needed = majority(votersOf(record).length)
-    return { epoch: record.epoch, digest, by: offer.by, confirmed, needed }
+  private describeUnconfirmed(candidate: CandidateRecord): UnconfirmedRecord {
+    const { record, digest } = candidate.encoded
+    const confirmed = this.listConfirmingVoters(candidate).length
+    const needed = majority(getRingVoters(record).length)
+    return { epoch: record.epoch, digest, by: candidate.by, confirmed, needed }
   }
 }
 
 /** Whether the voters have had enough time to confirm a candidate. */
-function isOld({ rounds }: Offer): boolean {
-  return rounds > CONFIRM_ROUNDS
+function isConfirmationOverdue({ attempts }: CandidateRecord): boolean {
+  return attempts > MAX_CONFIRM_ATTEMPTS
 }
 
 /** Picks a random peer, avoiding the one tried last if possible. */
-function another(
-  able: readonly HostId[],
-  asked: HostId | undefined,
+function pickOtherPeer(
+  peers: readonly HostId[],
+  lastPeer: HostId | undefined,
   random: Random,
 ): HostId | undefined {
-  const others = able.filter((hostId) => hostId !== asked).sort()
-  return others.length > 0 ? random.pick(others) : able[0]
+  const others = peers.filter((hostId) => hostId !== lastPeer).sort()
+  return others.length > 0 ? random.pick(others) : peers[0]
 }

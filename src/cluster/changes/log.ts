@@ -5,17 +5,17 @@
  */
 import { assert } from '../../base/assert.js'
 import { historyKey, ringKeys, type RestoredRing } from '../durable-ring.js'
-import { clusterIdOf } from '../record/record.js'
+import { getClusterId } from '../record/record.js'
 import { NO_DIGEST, type RecordDigest } from '../record/digest.js'
-import type { EncodedRecord } from '../record/record-bytes.js'
+import type { EncodedRecord } from '../record/record-codec.js'
 import type { RingOutbox } from '../ring-outbox.js'
 
 /** Size limits for a response, so that it fits into one frame. */
-const ANSWER_BYTES = 500_000
-const ANSWER_RECORDS = 64
+const MAX_RESPONSE_BYTES = 500_000
+const MAX_RESPONSE_RECORDS = 64
 
 /** Limits on the history that is retained for lagging nodes and watching clients. */
-interface LogBounds {
+interface HistoryLimits {
   readonly historyRecords: number
   readonly historyBytes: number
 }
@@ -23,7 +23,7 @@ interface LogBounds {
 /**
  * Two different records for the same epoch. Either two clusters share a name, or a disk was cloned.
  */
-interface Conflict {
+interface RecordConflict {
   readonly own: RecordDigest
   readonly other: RecordDigest
   readonly epoch: number
@@ -31,7 +31,7 @@ interface Conflict {
 
 export class RecordLog {
   private readonly outbox: RingOutbox
-  private readonly bounds: LogBounds
+  private readonly limits: HistoryLimits
   /**
    * An unbroken chain in epoch order, ending with the current record. Bounded by the history
    * limits.
@@ -42,20 +42,20 @@ export class RecordLog {
    */
   private writing: readonly EncodedRecord[] = []
   /** Epochs of the records that are stored under a history key. Bounded like `records`. */
-  private readonly earlier = new Set<number>()
+  private readonly persistedHistoryEpochs = new Set<number>()
 
   constructor(
     outbox: RingOutbox,
-    bounds: LogBounds,
+    limits: HistoryLimits,
     { record, history }: Pick<RestoredRing, 'record' | 'history'>,
   ) {
     this.outbox = outbox
-    this.bounds = bounds
+    this.limits = limits
     if (record !== null) this.records = [record]
-    this.extend(history.filter((sealed) => sealed.record.epoch < this.epoch))
+    this.prependAncestors(history.filter((encoded) => encoded.record.epoch < this.epoch))
     for (const { record: earlier, digest } of history) {
-      if (this.digestOf(earlier.epoch) === digest) this.earlier.add(earlier.epoch)
-      else this.erase(earlier.epoch)
+      if (this.getDigestAt(earlier.epoch) === digest) this.persistedHistoryEpochs.add(earlier.epoch)
+      else this.deleteHistoryEntry(earlier.epoch)
     }
   }
 
@@ -75,11 +75,11 @@ export class RecordLog {
 
   get clusterId(): RecordDigest {
     const { current } = this
-    return current === undefined ? NO_DIGEST : clusterIdOf(current.record, current.digest)
+    return current === undefined ? NO_DIGEST : getClusterId(current.record, current.digest)
   }
 
   /** The retained records, without gaps, ending with the current one. */
-  get kept(): readonly EncodedRecord[] {
+  get history(): readonly EncodedRecord[] {
     return this.records
   }
 
@@ -95,19 +95,21 @@ export class RecordLog {
   }
 
   /** Whether a record is newer than all records that are stored or being written. */
-  isNews({ record }: EncodedRecord): boolean {
+  isNewer({ record }: EncodedRecord): boolean {
     return record.epoch > (this.writing.at(-1)?.record.epoch ?? this.epoch)
   }
 
   /** Whether the new records among `records` form a digest chain from the newest local record. */
   isContinuedBy(records: readonly EncodedRecord[]): boolean {
     const latest = this.writing.at(-1) ?? this.current
-    return latest !== undefined && isChain([latest, ...records.filter((each) => this.isNews(each))])
+    return (
+      latest !== undefined && isHashChain([latest, ...records.filter((each) => this.isNewer(each))])
+    )
   }
 
   /** Finds a record whose digest or parent digest contradicts another record of that epoch. */
-  conflictWith(records: readonly EncodedRecord[]): Conflict | undefined {
-    const known = new Map(this.records.map((sealed) => [sealed.record.epoch, sealed.digest]))
+  findConflict(records: readonly EncodedRecord[]): RecordConflict | undefined {
+    const known = new Map(this.records.map((encoded) => [encoded.record.epoch, encoded.digest]))
     for (const { record, digest } of [...this.writing, ...records]) {
       const { epoch } = record
       const own = known.get(epoch)
@@ -124,17 +126,17 @@ export class RecordLog {
    * Starts persisting the new records among `records`, which must be chosen and in epoch order.
    * @returns a conflict, if any, in which case nothing is stored
    */
-  append(records: readonly EncodedRecord[]): Conflict | undefined {
-    const conflict = this.conflictWith(records)
+  append(records: readonly EncodedRecord[]): RecordConflict | undefined {
+    const conflict = this.findConflict(records)
     if (conflict !== undefined) return conflict
-    const news = records.filter((sealed) => this.isNews(sealed))
-    const newest = news.at(-1)
+    const newRecords = records.filter((encoded) => this.isNewer(encoded))
+    const newest = newRecords.at(-1)
     if (newest === undefined) return undefined
     // The newest one replaces the current one under `ringKeys.record`; earlier ones get their own keys.
-    const former = [...this.writing, ...news.slice(0, -1)]
-    this.secure(this.current === undefined ? former : [this.current, ...former])
+    const former = [...this.writing, ...newRecords.slice(0, -1)]
+    this.persistHistory(this.current === undefined ? former : [this.current, ...former])
     this.outbox.persist(ringKeys.record, newest.bytes)
-    this.writing = [...this.writing, ...news]
+    this.writing = [...this.writing, ...newRecords]
     return undefined
   }
 
@@ -142,27 +144,31 @@ export class RecordLog {
    * Called when the newest record is on disk.
    * @returns the records that take effect now, oldest first
    */
-  stored(): readonly EncodedRecord[] {
+  handlePersisted(): readonly EncodedRecord[] {
     const written = this.writing
     const before = this.epoch
     this.writing = []
-    for (const sealed of written) {
+    for (const encoded of written) {
       // The log must be one unbroken chain, so a gap discards the older records.
-      if (sealed.record.parent !== this.digest) this.records = []
-      this.records.push(sealed)
+      if (encoded.record.parent !== this.digest) this.records = []
+      this.records.push(encoded)
     }
-    while (this.records.length > 1 && this.isOver()) this.records.shift()
-    for (const epoch of this.earlier) if (this.digestOf(epoch) === undefined) this.erase(epoch)
+    while (this.records.length > 1 && this.exceedsLimits()) this.records.shift()
+    for (const epoch of this.persistedHistoryEpochs)
+      if (this.getDigestAt(epoch) === undefined) this.deleteHistoryEntry(epoch)
     assert(written.length === 0 || this.epoch > before, 'the applied epoch only increases')
-    assert(isChain(this.records), 'each kept record is the parent of the next')
+    assert(isHashChain(this.records), 'each kept record is the parent of the next')
     return written
   }
 
   /** Whether earlier records exist and the history limits allow one more. */
-  get hasRoom(): boolean {
+  get canExtendHistory(): boolean {
     const { oldest } = this
     if (oldest === undefined || oldest.record.epoch === 1) return false
-    return this.records.length < this.bounds.historyRecords && this.left() >= oldest.bytes.length
+    return (
+      this.records.length < this.limits.historyRecords &&
+      this.getRemainingBytes() >= oldest.bytes.length
+    )
   }
 
   /**
@@ -172,10 +178,10 @@ export class RecordLog {
    */
   prepend(earlier: readonly EncodedRecord[]): number {
     const { current } = this
-    const added = this.extend(earlier)
+    const added = this.prependAncestors(earlier)
     assert(this.current === current, 'fetching history does not change the applied record')
-    assert(isChain(this.records), 'each kept record is the parent of the next')
-    this.secure(added)
+    assert(isHashChain(this.records), 'each kept record is the parent of the next')
+    this.persistHistory(added)
     return added.length
   }
 
@@ -184,75 +190,75 @@ export class RecordLog {
    * only the current record if the log does not link to the given one, or if the requester has no
    * record and the whole log does not fit.
    */
-  after(epoch: number, digest: RecordDigest): readonly EncodedRecord[] {
+  getRecordsAfter(epoch: number, digest: RecordDigest): readonly EncodedRecord[] {
     const { current, records } = this
     if (current === undefined || this.epoch <= epoch) return []
     const from = records.findIndex(({ record }) => record.epoch === epoch + 1)
     const first = records[from]
     if (first === undefined || (epoch > 0 && first.record.parent !== digest)) return [current]
     const follows = records.slice(from)
-    const fits = fitting(follows)
+    const fits = limitToResponseSize(follows)
     return fits.length < follows.length && epoch === 0 ? [current] : fits
   }
 
   /** Returns the latest records up to `epoch`, oldest first, as many as fit in a response. */
-  upTo(epoch: number): readonly EncodedRecord[] {
+  getRecordsUpTo(epoch: number): readonly EncodedRecord[] {
     const found = this.records.filter(({ record }) => record.epoch <= epoch)
-    return [...fitting(found.reverse())].reverse()
+    return [...limitToResponseSize(found.reverse())].reverse()
   }
 
-  private extend(earlier: readonly EncodedRecord[]): readonly EncodedRecord[] {
+  private prependAncestors(earlier: readonly EncodedRecord[]): readonly EncodedRecord[] {
     const added: EncodedRecord[] = []
-    for (const sealed of [...earlier].reverse()) {
-      if (this.oldest?.record.parent !== sealed.digest) break
-      this.records.unshift(sealed)
-      if (this.isOver()) {
+    for (const encoded of [...earlier].reverse()) {
+      if (this.oldest?.record.parent !== encoded.digest) break
+      this.records.unshift(encoded)
+      if (this.exceedsLimits()) {
         this.records.shift()
         break
       }
-      added.unshift(sealed)
+      added.unshift(encoded)
     }
     return added
   }
 
-  private digestOf(epoch: number): RecordDigest | undefined {
+  private getDigestAt(epoch: number): RecordDigest | undefined {
     const first = this.oldest?.record.epoch ?? 0
     return this.records[epoch - first]?.digest
   }
 
-  private isOver(): boolean {
-    return this.records.length > this.bounds.historyRecords || this.left() < 0
+  private exceedsLimits(): boolean {
+    return this.records.length > this.limits.historyRecords || this.getRemainingBytes() < 0
   }
 
-  private left(): number {
-    return this.records.reduce((left, { bytes }) => left - bytes.length, this.bounds.historyBytes)
+  private getRemainingBytes(): number {
+    return this.records.reduce((left, { bytes }) => left - bytes.length, this.limits.historyBytes)
   }
 
   /** Persists each record under its history key. */
-  private secure(records: readonly EncodedRecord[]): void {
+  private persistHistory(records: readonly EncodedRecord[]): void {
     for (const { record, bytes } of records) {
-      if (this.earlier.has(record.epoch)) continue
-      this.earlier.add(record.epoch)
+      if (this.persistedHistoryEpochs.has(record.epoch)) continue
+      this.persistedHistoryEpochs.add(record.epoch)
       this.outbox.persist(historyKey(record.epoch), bytes)
     }
   }
 
-  private erase(epoch: number): void {
-    this.earlier.delete(epoch)
+  private deleteHistoryEntry(epoch: number): void {
+    this.persistedHistoryEpochs.delete(epoch)
     this.outbox.persist(historyKey(epoch), null)
   }
 }
 
 /** Whether each record has the previous one's digest as its parent. */
-export function isChain(records: readonly EncodedRecord[]): boolean {
+export function isHashChain(records: readonly EncodedRecord[]): boolean {
   return records.every(({ record }, i) => i === 0 || record.parent === records[i - 1]?.digest)
 }
 
 /** Returns the longest prefix that fits in a response, but at least one record. */
-function fitting(records: readonly EncodedRecord[]): readonly EncodedRecord[] {
+function limitToResponseSize(records: readonly EncodedRecord[]): readonly EncodedRecord[] {
   let bytes = 0
   const over = records.findIndex(
-    (sealed, i) => (bytes += sealed.bytes.length) > ANSWER_BYTES && i > 0,
+    (encoded, i) => (bytes += encoded.bytes.length) > MAX_RESPONSE_BYTES && i > 0,
   )
-  return records.slice(0, Math.min(over < 0 ? records.length : over, ANSWER_RECORDS))
+  return records.slice(0, Math.min(over < 0 ? records.length : over, MAX_RESPONSE_RECORDS))
 }

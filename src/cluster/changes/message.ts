@@ -13,43 +13,43 @@
  */
 import {
   blob,
-  cut,
-  headed,
+  textTruncatedToBytes,
+  withHeader,
   list,
   nullable,
-  parse,
+  decodeBytes,
   struct,
   union,
   type Infer,
 } from '../../base/codec.js'
-import { Inputs } from '../plan/plan.js'
-import { BYTES_MAX, count, digest, hostId, name, written } from '../record/fields.js'
-import { COPIED_MAX } from '../ring-fact.js'
+import { PlannerInputs } from '../plan/plan.js'
+import { MAX_RING_MESSAGE_BYTES, count, digest, hostId, name, tryEncode } from '../record/fields.js'
+import { MAX_STREAMED_MOVES } from '../ring-metadata.js'
 
 /** The first byte of every ring message. Gossip messages start with their version instead. */
-const MARK = 0x52
-const VERSION = 1
-/** Limit on records per message. For large records, `BYTES_MAX` is the tighter limit. */
-const RECORDS_MAX = 64
+const RING_MAGIC_BYTE = 0x52
+const WIRE_VERSION = 1
+/** Limit on records per message. For large records, `MAX_RING_MESSAGE_BYTES` is the tighter limit. */
+const MAX_MESSAGE_RECORDS = 64
 /** Longer rejection reasons, which may list very many nodes, are truncated. */
-const REASON_MAX = 1024
+const MAX_REASON_BYTES = 1024
 
 /** Upper bound on the bytes of a proposal message other than its record and inputs. */
-const BESIDE_MAX = 256
+const MAX_OVERHEAD_BYTES = 256
 
-const records = list(blob(BYTES_MAX), RECORDS_MAX)
+const records = list(blob(MAX_RING_MESSAGE_BYTES), MAX_MESSAGE_RECORDS)
 
 export const Ballot = struct({ round: count, by: hostId })
 export type Ballot = Infer<typeof Ballot>
 
-export const Accepted = struct({
+export const AcceptedRecord = struct({
   ballot: Ballot,
   /** An encoded ring record. */
-  value: blob(BYTES_MAX),
+  value: blob(MAX_RING_MESSAGE_BYTES),
 })
-export type Accepted = Infer<typeof Accepted>
+export type AcceptedRecord = Infer<typeof AcceptedRecord>
 
-const ChainHead = struct({
+const RingMessageHeader = struct({
   sender: hostId,
   /** `NO_DIGEST` if the sender has no record yet. */
   clusterId: digest,
@@ -59,21 +59,21 @@ const ChainHead = struct({
   /** How many votes the sender has ever persisted. Used to detect a stale disk. */
   ballots: count,
 })
-export type ChainHead = Infer<typeof ChainHead>
+export type RingMessageHeader = Infer<typeof RingMessageHeader>
 
-const ChainBody = union({
+const RingMessageBody = union({
   /** Requests the records after this one. A node without a record sends epoch 0 and `NO_DIGEST`. */
   ask: { epoch: count, digest },
   /** Response to `ask`, oldest first. Empty if there is nothing newer. */
   records: { records },
   prepare: { ballot: Ballot },
-  promise: { ballot: Ballot, accepted: nullable(Accepted) },
+  promise: { ballot: Ballot, accepted: nullable(AcceptedRecord) },
   /**
    * With `inputs`, a validation request: the voter only checks the value for objections (see
    * `questionOf`). Without, the Paxos accept, for a value that a majority has validated in this or
    * an earlier ballot.
    */
-  accept: { ballot: Ballot, value: blob(BYTES_MAX), inputs: nullable(Inputs) },
+  accept: { ballot: Ballot, value: blob(MAX_RING_MESSAGE_BYTES), inputs: nullable(PlannerInputs) },
   accepted: { ballot: Ballot },
   /**
    * The nack: the voter has promised ballot `by` and accepts nothing lower. In reply to a
@@ -81,8 +81,8 @@ const ChainBody = union({
    * objection.
    */
   bound: { ballot: Ballot, by: Ballot },
-  refused: { ballot: Ballot, reason: cut(REASON_MAX) },
-  pledge: { value: blob(BYTES_MAX) },
+  refused: { ballot: Ballot, reason: textTruncatedToBytes(MAX_REASON_BYTES) },
+  pledge: { value: blob(MAX_RING_MESSAGE_BYTES) },
   pledged: { digest },
   /** The sender has durably rejected this first record, and will never vote for it. */
   unpledged: { digest },
@@ -100,7 +100,7 @@ const ChainBody = union({
      * disk.
      */
     generation: count,
-    copied: list(name, COPIED_MAX),
+    copied: list(name, MAX_STREAMED_MOVES),
   },
   /** Requests the records up to this epoch. */
   recall: { epoch: count },
@@ -109,28 +109,34 @@ const ChainBody = union({
    */
   past: { records },
 })
-export type ChainBody = Infer<typeof ChainBody>
+export type RingMessageBody = Infer<typeof RingMessageBody>
 
-const ChainMessage = headed([MARK, VERSION], struct({ head: ChainHead, body: ChainBody }))
-export type ChainMessage = Infer<typeof ChainMessage>
+const RingMessage = withHeader(
+  [RING_MAGIC_BYTE, WIRE_VERSION],
+  struct({ head: RingMessageHeader, body: RingMessageBody }),
+)
+export type RingMessage = Infer<typeof RingMessage>
 
-export function isOfChain(bytes: Uint8Array): boolean {
-  return bytes[0] === MARK
+export function isRingMessage(bytes: Uint8Array): boolean {
+  return bytes[0] === RING_MAGIC_BYTE
 }
 
 /** Returns undefined if the message does not fit in a frame. */
-export function messageBytes(message: ChainMessage): Uint8Array | undefined {
-  return written((out) => ChainMessage.write(out, message))
+export function encodeRingMessage(message: RingMessage): Uint8Array | undefined {
+  return tryEncode((out) => RingMessage.write(out, message))
 }
 
 /**
  * Whether a proposal, which carries the planner's inputs as well as the record, fits in a frame.
  */
-export function isSendable(value: Uint8Array, inputs: Inputs): boolean {
-  const bytes = written((out) => Inputs.write(out, inputs))
-  return bytes !== undefined && value.length + bytes.length <= BYTES_MAX - BESIDE_MAX
+export function proposalFitsInFrame(value: Uint8Array, inputs: PlannerInputs): boolean {
+  const bytes = tryEncode((out) => PlannerInputs.write(out, inputs))
+  return (
+    bytes !== undefined &&
+    value.length + bytes.length <= MAX_RING_MESSAGE_BYTES - MAX_OVERHEAD_BYTES
+  )
 }
 
-export function readMessage(bytes: Uint8Array): ChainMessage | undefined {
-  return parse(ChainMessage, bytes)
+export function decodeRingMessage(bytes: Uint8Array): RingMessage | undefined {
+  return decodeBytes(RingMessage, bytes)
 }

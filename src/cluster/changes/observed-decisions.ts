@@ -6,42 +6,42 @@
  * The memory does not survive a restart. A stale drop or alter of a recreated keyspace is detected
  * without it, because every record has the epoch that created a keyspace.
  */
-import type { Intent } from '../intent.js'
+import type { ChangeRequest } from '../change-request.js'
 import { appendDecision, computeEffect, findSupersedingEpoch } from '../plan/supersession.js'
 import { hasFeature } from '../record/features.js'
-import type { RingRecord, SettledIntent } from '../record/record.js'
+import type { RingRecord, RecordedDecision } from '../record/record.js'
 
 export class ObservedDecisions {
-  /** Bounded by `SETTLED_MAX`, because decisions at or below the record's `horizon` are dropped. */
-  private decisions: readonly SettledIntent[] = []
+  /** Bounded by `MAX_RECORDED_DECISIONS`, because decisions at or below the record's `horizon` are dropped. */
+  private decisions: readonly RecordedDecision[] = []
 
   /**
    * Notes which requests were decided between two records.
    *
    * @param pending the requests that were pending under `previous`
    */
-  observe(previous: RingRecord, record: RingRecord, pending: readonly Intent[]): void {
+  observe(previous: RingRecord, record: RingRecord, pending: readonly ChangeRequest[]): void {
     this.decisions = this.decisions.filter(({ epoch }) => epoch > record.horizon)
     if (hasFeature(previous.features, 'staleRequestRejection')) return
     for (const decision of record.settled) {
       if (decision.epoch <= previous.epoch) continue
-      const intent = pending.find(({ id }) => id === decision.id)
-      const effect = intent && computeEffect(intent, decision.outcome, previous)
+      const request = pending.find(({ id }) => id === decision.id)
+      const effect = request && computeEffect(request, decision.outcome, previous)
       if (effect !== undefined)
         this.decisions = appendDecision(this.decisions, { ...decision, effect })
     }
   }
 
   /** Whether a request is superseded, by this agent's memory or by the record. */
-  isSuperseded(intent: Intent, record: RingRecord): boolean {
+  isSuperseded(request: ChangeRequest, record: RingRecord): boolean {
     const known = [...this.decisions, ...record.settled]
-    return findSupersedingEpoch(intent, record, known) !== undefined
+    return findSupersedingEpoch(request, record, known) !== undefined
   }
 
   /** Whether a request is superseded and the planner may not notice. */
-  needsWithdrawal(intent: Intent, record: RingRecord): boolean {
-    const predatesUpgrade = this.decisions.some(({ epoch }) => epoch > intent.base)
+  needsWithdrawal(request: ChangeRequest, record: RingRecord): boolean {
+    const predatesUpgrade = this.decisions.some(({ epoch }) => epoch > request.base)
     if (hasFeature(record.features, 'staleRequestRejection') && !predatesUpgrade) return false
-    return this.isSuperseded(intent, record)
+    return this.isSuperseded(request, record)
   }
 }

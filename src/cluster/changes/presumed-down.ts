@@ -5,25 +5,25 @@
  */
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
-import { hostIdsBytes, ringKeys } from '../durable-ring.js'
+import { encodeHostIds, ringKeys } from '../durable-ring.js'
 import type { Peers } from '../peers.js'
 import type { RingOutbox } from '../ring-outbox.js'
 
 /** The list shrinks whenever a member reappears, so writes are rate-limited. */
 const WRITE_INTERVAL_MS: Millis = 60_000
 
-interface Deps {
+interface PresumedDownDeps {
   readonly outbox: RingOutbox
   readonly peers: Peers
 }
 
 export class PresumedDownStore {
-  private readonly deps: Deps
+  private readonly deps: PresumedDownDeps
   private hostIds: readonly HostId[]
   private stored: readonly HostId[]
   private nextWriteAt: Millis = 0
 
-  constructor(deps: Deps, discarded: readonly HostId[], stored: readonly HostId[]) {
+  constructor(deps: PresumedDownDeps, discarded: readonly HostId[], stored: readonly HostId[]) {
     this.deps = deps
     this.hostIds = discarded
     this.stored = stored
@@ -40,6 +40,6 @@ export class PresumedDownStore {
     if (this.hostIds.join() === this.stored.join()) return
     this.stored = this.hostIds
     this.nextWriteAt = now + WRITE_INTERVAL_MS
-    outbox.persist(ringKeys.presumedDown, hostIdsBytes(this.hostIds))
+    outbox.persist(ringKeys.presumedDown, encodeHostIds(this.hostIds))
   }
 }

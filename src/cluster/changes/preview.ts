@@ -3,42 +3,54 @@
  * runs. Computes the outcome, what the change would wait for, the resulting ownership, and the data
  * to be streamed.
  */
-import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
+import { createAdvice, type Advice, type AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
-import { ownershipOf } from '../../ring/ownership.js'
-import { placed, type Placement } from '../../ring/placement.js'
-import { flowsOf, nodesOf, type Flow } from '../../ring/plan.js'
-import { simple } from '../../ring/replication.js'
+import { getOwnership } from '../../ring/ownership.js'
+import { getPlacement, type Placement } from '../../ring/placement.js'
+import { aggregateFlows, buildNodePlans, type Flow } from '../../ring/plan.js'
+import { simpleStrategy } from '../../ring/replication.js'
 import type { Ring } from '../../ring/ring.js'
-import { transfer } from '../../ring/transfer.js'
-import { intentOf, type RingChange } from '../intent.js'
-import { ALL_VOTE } from '../plan/committee.js'
-import { refillsOf } from '../plan/footprint.js'
-import { changesOf, replicationAfter, ringAfter, ringAfterMove, ringOf } from '../plan/layout.js'
-import { acksOf, NO_INPUTS, planned, type Blocked, type Planned } from '../plan/plan.js'
-import { newcomersOf, missingFor, isIrrevocable } from '../plan/stages.js'
-import { command, type RequestVerdict } from '../plan/step.js'
-import { hasFeature } from '../record/features.js'
-import type { EncodedRecord } from '../record/record-bytes.js'
+import { computeTransfers } from '../../ring/transfer.js'
+import { createChangeRequest, type RingChange } from '../change-request.js'
+import { MAX_MEMBERS_WITHOUT_COMMITTEE } from '../plan/committee.js'
+import { computeMoveRefills } from '../plan/affected-ranges.js'
 import {
-  hasVote,
+  getRingChanges,
+  replicationAfter,
+  applyRingChanges,
+  ringAfterMove,
+  getTokenRing,
+} from '../plan/layout.js'
+import {
+  indexAcks,
+  EMPTY_PLANNER_INPUTS,
+  getPlan,
+  type BlockedChange,
+  type PlannerResult,
+} from '../plan/plan.js'
+import { getJoiningHosts, findRequiredAbsentNodes, isIrrevocable } from '../plan/stages.js'
+import { createCommandStep, type RequestDecision } from '../plan/step.js'
+import { hasFeature } from '../record/features.js'
+import type { EncodedRecord } from '../record/record-codec.js'
+import {
+  isEligibleVoter,
   majority,
-  memberOf,
-  listNames,
-  nameIn,
+  findRingMember,
+  listNodeNames,
+  getNodeName,
   type Move,
   type RecordKeyspace,
   type RecordMember,
   type RingRecord,
-  votersOf,
+  getRingVoters,
 } from '../record/record.js'
-import { recoverySteps } from '../recovery-advice.js'
+import { listRecoverySteps } from '../recovery-advice.js'
 import type { PlanReason } from '../record/reason.js'
-import { describeWait } from '../plan/waiting.js'
+import { describeWait } from '../plan/wait-reasons.js'
 
-type IsAway = (hostId: HostId) => boolean
+type HostPredicate = (hostId: HostId) => boolean
 
-export type Preview =
+export type PreviewResult =
   /** The change would be applied, resulting in `record`. */
   | {
       readonly kind: 'done'
@@ -53,45 +65,49 @@ export type Preview =
   | (Partial<Advice> & {
       readonly kind: 'waits'
       readonly why: string
-      readonly reason?: Blocked['reason']
+      readonly reason?: BlockedChange['reason']
     })
-  | Exclude<RequestVerdict, { kind: 'done' | 'waits' }>
+  | Exclude<RequestDecision, { kind: 'done' | 'waits' }>
 
 /**
  * Runs the planner on a single change and returns the outcome.
- * @param isAway whether a member is down or gone; by default all members count as up
- * @param isMute whether a member has stopped voting; see `missingFor`
+ * @param isAbsent whether a member is down or gone; by default all members count as up
+ * @param isNonVoting whether a member has stopped voting; see `findRequiredAbsentNodes`
  */
-export function preview(
+export function previewChange(
   current: EncodedRecord,
-  wish: RingChange,
+  change: RingChange,
   author: HostId,
-  isAway: IsAway = () => false,
-  isMute?: IsAway,
-): Preview {
+  isAbsent: HostPredicate = () => false,
+  isNonVoting?: HostPredicate,
+): PreviewResult {
   const { epoch } = current.record
-  const asked = meaningOf(wish, current.record).map((each) => intentOf(author, epoch, 0, each))
-  const intents = [...asked].sort((a, b) => (a.id < b.id ? -1 : 1))
-  const next = planned(current, { ...NO_INPUTS, intents })
-  const [stranded] = strandedIn(current.record, next, isAway, isMute)
-  if (stranded !== undefined) return waiting(stranded)
+  const requests = expandChange(change, current.record).map((each) =>
+    createChangeRequest(author, epoch, 0, each),
+  )
+  const intents = [...requests].sort((a, b) => (a.id < b.id ? -1 : 1))
+  const next = getPlan(current, { ...EMPTY_PLANNER_INPUTS, intents })
+  const [stranded] = findChangesBlockedByAbsence(current.record, next, isAbsent, isNonVoting)
+  if (stranded !== undefined) return toWaitingResult(stranded)
   const taken = next.kind === 'next' ? next.taken : []
-  const verdicts: Extract<RequestVerdict, { kind: 'done' }>[] = []
-  for (const { id } of asked) {
+  const verdicts: Extract<RequestDecision, { kind: 'done' }>[] = []
+  for (const { id } of requests) {
     const verdict = taken.find(({ intent }) => intent.id === id)?.verdict
     if (verdict !== undefined && verdict.kind !== 'done') return verdict
     if (verdict !== undefined) verdicts.push(verdict)
   }
   const last = verdicts.at(-1)
   if (next.kind === 'nothing' || last === undefined)
-    return waiting(next.blocked.find(({ id }) => asked.some((intent) => intent.id === id)))
+    return toWaitingResult(
+      next.blocked.find(({ id }) => requests.some((intent) => intent.id === id)),
+    )
   const why = verdicts.map((each) => each.why).join('; ')
   return { kind: 'done', record: next.record, why, reason: last.reason }
 }
 
-function waiting(blocked: Blocked | undefined): Preview {
+function toWaitingResult(blocked: BlockedChange | undefined): PreviewResult {
   const { why = 'other changes are queued before it', reason, steps = [] } = blocked ?? {}
-  return { kind: 'waits', why, reason, ...(steps.length > 0 && advise(...steps)) }
+  return { kind: 'waits', why, reason, ...(steps.length > 0 && createAdvice(...steps)) }
 }
 
 /**
@@ -101,33 +117,33 @@ function waiting(blocked: Blocked | undefined): Preview {
  *
  * @returns the changes to request, in order; just the original change if it targets no joining node
  */
-export function meaningOf(wish: RingChange, record: RingRecord): readonly RingChange[] {
-  switch (wish.kind) {
+export function expandChange(change: RingChange, record: RingRecord): readonly RingChange[] {
+  switch (change.kind) {
     case 'remove': {
-      const moves = new Set(wish.hostIds.flatMap((hostId) => joinOf(record, hostId) ?? []))
-      if (moves.size === 0) return [wish]
+      const moves = new Set(change.hostIds.flatMap((hostId) => findJoinMove(record, hostId) ?? []))
+      if (moves.size === 0) return [change]
       // After `prepare`, a rollback has a barrier that waits for the joining node, unless that node
       // is removed too.
-      const isLosing = wish.loseData && hasFeature(record.features, 'removalDuringMovement')
-      const hostIds = wish.hostIds.filter((hostId) => {
-        const stage = joinOf(record, hostId)?.stage
+      const isLosing = change.loseData && hasFeature(record.features, 'removalDuringMovement')
+      const hostIds = change.hostIds.filter((hostId) => {
+        const stage = findJoinMove(record, hostId)?.stage
         return stage === undefined || (isLosing && stage !== 'prepare')
       })
       const cancels = [...moves]
         .filter(({ stage }) => stage !== 'back' || !isLosing)
         .map(({ id }) => ({ kind: 'cancel', move: id }) as const)
-      return hostIds.length === 0 ? cancels : [...cancels, { ...wish, hostIds }]
+      return hostIds.length === 0 ? cancels : [...cancels, { ...change, hostIds }]
     }
     case 'replace': {
-      const move = joinOf(record, wish.hostId)
-      if (move === undefined) return [wish]
+      const move = findJoinMove(record, change.hostId)
+      if (move === undefined) return [change]
       const [old = ''] = move.by === '' ? [] : move.nodes
-      const comes: RingChange =
-        old === '' ? { kind: 'join', who: wish.by } : { ...wish, hostId: old }
-      return [{ kind: 'cancel', move: move.id }, comes]
+      const successorChange: RingChange =
+        old === '' ? { kind: 'join', who: change.by } : { ...change, hostId: old }
+      return [{ kind: 'cancel', move: move.id }, successorChange]
     }
     default:
-      return [wish]
+      return [change]
   }
 }
 
@@ -135,59 +151,63 @@ export function meaningOf(wish: RingChange, record: RingRecord): readonly RingCh
  * Returns the movement that brings a joining member into the ring, or undefined if the member is
  * not joining.
  */
-export function joinOf(record: RingRecord, hostId: HostId): Move | undefined {
-  if (memberOf(record, hostId)?.state !== 'joining') return undefined
-  return record.moves.find((move) => newcomersOf(move).includes(hostId))
+export function findJoinMove(record: RingRecord, hostId: HostId): Move | undefined {
+  if (findRingMember(record, hostId)?.state !== 'joining') return undefined
+  return record.moves.find((move) => getJoiningHosts(move).includes(hostId))
 }
 
 // ---- What a change would wait for ----
 
-type NextRecord = Extract<Planned, { kind: 'next' }>
+type NextRecord = Extract<PlannerResult, { kind: 'next' }>
 
 /**
  * Returns the changes in a plan that must wait for absent nodes, with advice. The planner ignores
  * liveness, so proposers and voters also run this check and start none of these changes.
  *
- * @param isMute whether a member has stopped voting; see `missingFor`
+ * @param isNonVoting whether a member has stopped voting; see `findRequiredAbsentNodes`
  */
-export function strandedIn(
+export function findChangesBlockedByAbsence(
   record: RingRecord,
-  planned: Planned,
-  isAway: IsAway,
-  isMute: IsAway = () => false,
-): Blocked[] {
-  if (planned.kind === 'nothing') return []
-  const unending = movesThatCannotEnd(record, planned, isAway, isMute)
-  return unending.length > 0 ? unending : changesThatFreeze(record, planned, isAway, isMute)
+  plan: PlannerResult,
+  isAbsent: HostPredicate,
+  isNonVoting: HostPredicate = () => false,
+): BlockedChange[] {
+  if (plan.kind === 'nothing') return []
+  const unending = findUnfinishableMoves(record, plan, isAbsent, isNonVoting)
+  return unending.length > 0
+    ? unending
+    : findChangesLosingQuorum(record, plan, isAbsent, isNonVoting)
 }
 
 /**
  * Returns the changes after which fewer than a majority of the voters would be up. The ring could
  * then not even remove its dead members.
  */
-function changesThatFreeze(
+function findChangesLosingQuorum(
   record: RingRecord,
-  planned: NextRecord,
-  isAway: IsAway,
-  isMute: IsAway,
-): Blocked[] {
-  const lacking = (voters: readonly RecordMember[]): HostId[] => {
-    const unable = voters.map(({ hostId }) => hostId).filter((id) => isAway(id) || isMute(id))
+  plan: NextRecord,
+  isAbsent: HostPredicate,
+  isNonVoting: HostPredicate,
+): BlockedChange[] {
+  const findMissingForQuorum = (voters: readonly RecordMember[]): HostId[] => {
+    const unable = voters
+      .map(({ hostId }) => hostId)
+      .filter((id) => isAbsent(id) || isNonVoting(id))
     return voters.length - unable.length < majority(voters.length) ? unable : []
   }
-  return planned.taken.flatMap(({ intent: { id, wish }, verdict }): Blocked[] => {
+  return plan.taken.flatMap(({ intent: { id, wish: change }, verdict }): BlockedChange[] => {
     if (verdict.kind !== 'done') return []
-    const missing = lacking(votersAfter(wish, record, planned.record, isAway))
+    const missing = findMissingForQuorum(predictVoters(change, record, plan.record, isAbsent))
     // A ring that has already lost its quorum reports that separately.
-    if (missing.length === 0 || lacking(votersOf(record)).length > 0) return []
-    const down = missing.filter(isAway)
-    const nodes = listNames(planned.record, missing)
+    if (missing.length === 0 || findMissingForQuorum(getRingVoters(record)).length > 0) return []
+    const down = missing.filter(isAbsent)
+    const nodes = listNodeNames(plan.record, missing)
     const reason = {
       code: 'wait.voter-quorum',
       nodes,
       areDown: down.length === missing.length,
     } as const
-    const advice = down.length === 0 ? SEE_DISK : whatToDo(record, down, planned.record)
+    const advice = down.length === 0 ? DISK_ADVICE : adviseOnAbsentNodes(record, down, plan.record)
     return [{ id, why: describeWait(reason), reason, missing, ...advice }]
   })
 }
@@ -197,68 +217,94 @@ function changesThatFreeze(
  * Those that can are a leave, the join of a node that is down, and a switch between a voter
  * committee and all members voting.
  */
-function votersAfter(
-  wish: RingChange,
+function predictVoters(
+  change: RingChange,
   before: RingRecord,
   after: RingRecord,
-  isAway: IsAway,
+  isAbsent: HostPredicate,
 ): readonly RecordMember[] {
   const hadCommittee = before.committee.length > 0
-  const seatsCommittee = !hadCommittee && after.committee.length > 0
-  if (wish.kind === 'join') return seatsCommittee || isAway(wish.who.hostId) ? votersOf(after) : []
-  const { kind } = wish
+  const createsCommittee = !hadCommittee && after.committee.length > 0
+  if (change.kind === 'join')
+    return createsCommittee || isAbsent(change.who.hostId) ? getRingVoters(after) : []
+  const { kind } = change
   if (kind !== 'leave' && !(kind === 'remove' && hadCommittee)) return []
-  const going = new Set(
+  const departing = new Set(
     after.moves.flatMap((move) => (['leave', 'remove'].includes(move.kind) ? move.nodes : [])),
   )
-  const able = after.members.filter(hasVote)
-  if (able.filter(({ hostId }) => !going.has(hostId)).length > ALL_VOTE) return votersOf(after)
+  const eligible = after.members.filter(isEligibleVoter)
+  if (
+    eligible.filter(({ hostId }) => !departing.has(hostId)).length > MAX_MEMBERS_WITHOUT_COMMITTEE
+  )
+    return getRingVoters(after)
   // A leave may complete before the removal of dead members does.
-  return able.filter(({ hostId }) => !going.has(hostId) || (kind === 'leave' && isAway(hostId)))
+  return eligible.filter(
+    ({ hostId }) => !departing.has(hostId) || (kind === 'leave' && isAbsent(hostId)),
+  )
 }
 
 /** Returns the movements that a plan starts but that could not complete because of absent nodes. */
-function movesThatCannotEnd(
+function findUnfinishableMoves(
   record: RingRecord,
-  planned: NextRecord,
-  isAway: IsAway,
-  isMute: IsAway,
-): Blocked[] {
+  plan: NextRecord,
+  isAbsent: HostPredicate,
+  isNonVoting: HostPredicate,
+): BlockedChange[] {
   const known = new Set(record.moves.map(({ id }) => id))
-  return planned.record.moves.flatMap((move): Blocked[] => {
+  return plan.record.moves.flatMap((move): BlockedChange[] => {
     if (known.has(move.id)) return []
-    const missing = missingFor(planned.record, move, isAway, acksOf(NO_INPUTS), isMute)
+    const missing = findRequiredAbsentNodes(
+      plan.record,
+      move,
+      isAbsent,
+      indexAcks(EMPTY_PLANNER_INPUTS),
+      isNonVoting,
+    )
     if (missing.length === 0) return []
-    const mute = missing.filter((hostId) => !isAway(hostId))
-    const isMuted = mute.length > 0
+    const nonVoting = missing.filter((hostId) => !isAbsent(hostId))
+    const hasNonVoting = nonVoting.length > 0
     const reason = {
-      code: isMuted ? 'wait.unusable-disks' : 'wait.nodes-down',
-      nodes: listNames(planned.record, isMuted ? mute : missing),
+      code: hasNonVoting ? 'wait.unusable-disks' : 'wait.nodes-down',
+      nodes: listNodeNames(plan.record, hasNonVoting ? nonVoting : missing),
     } as const
-    const advice = isMuted ? SEE_DISK : whatToDo(record, missing, planned.record)
+    const advice = hasNonVoting ? DISK_ADVICE : adviseOnAbsentNodes(record, missing, plan.record)
     return [{ id: move.id, why: describeWait(reason), reason, missing, ...advice }]
   })
 }
 
 /** Adds advice to a blocked change that waits for absent nodes. */
-export function withAdvice(hold: Blocked, record: RingRecord, isAway: IsAway): Blocked {
-  const missing = hold.missing.filter(isAway)
-  if (missing.length === 0 || hold.steps !== undefined) return hold
-  const isFinal = record.moves.some((move) => move.id === hold.id && isIrrevocable(record, move))
-  return { ...hold, ...advise(...recoverySteps(record, missing, isFinal ? 'majority' : 'nothing')) }
+export function addRecoveryAdvice(
+  blocked: BlockedChange,
+  record: RingRecord,
+  isAbsent: HostPredicate,
+): BlockedChange {
+  const missing = blocked.missing.filter(isAbsent)
+  if (missing.length === 0 || blocked.steps !== undefined) return blocked
+  const isFinal = record.moves.some((move) => move.id === blocked.id && isIrrevocable(record, move))
+  return {
+    ...blocked,
+    ...createAdvice(...listRecoverySteps(record, missing, isFinal ? 'majority' : 'nothing')),
+  }
 }
 
 /** Refers to `doctor`, because a full disk and a stale disk need different fixes. */
-const SEE_DISK = advise(command('for the cause and the fix', 'doctor'))
+const DISK_ADVICE = createAdvice(createCommandStep('for the cause and the fix', 'doctor'))
 
 /**
  * Returns advice about absent nodes. A node that the change itself adds is not a member yet, so the
  * only advice is to start it.
  */
-function whatToDo(record: RingRecord, missing: readonly HostId[], by: RingRecord): Advice {
-  const steps = recoverySteps(record, missing)
-  const start: AdvisedStep = { do: 'start', nodes: missing.map((hostId) => nameIn(by, hostId)) }
-  return advise(...(steps.length === 0 ? [start] : steps))
+function adviseOnAbsentNodes(
+  record: RingRecord,
+  missing: readonly HostId[],
+  by: RingRecord,
+): Advice {
+  const steps = listRecoverySteps(record, missing)
+  const start: AdvisedStep = {
+    do: 'start',
+    nodes: missing.map((hostId) => getNodeName(by, hostId)),
+  }
+  return createAdvice(...(steps.length === 0 ? [start] : steps))
 }
 
 // ---- Dry-run figures ----
@@ -278,13 +324,13 @@ export interface ChangePreview {
     readonly keyspace: string
     /** Data streamed, as a fraction of the keyspace: 1 is one full replica. */
     readonly moved: number
-    readonly flows: readonly CopyFlow[]
+    readonly flows: readonly StreamFlow[]
   }[]
   /** Total bytes streamed, estimated from the nodes' loads; null if a node publishes no load. */
   readonly bytes: number | null
 }
 
-export interface CopyFlow {
+export interface StreamFlow {
   /**
    * The source node's name; `nobody` if no replica is left; `replicas` for a refill, which merges
    * several.
@@ -295,43 +341,51 @@ export interface CopyFlow {
   readonly bytes: number | null
 }
 
-type Copied = Omit<CopyFlow, 'bytes'>
+type UnsizedFlow = Omit<StreamFlow, 'bytes'>
 
 /**
  * Computes the ownership and streaming figures for a dry run.
  * @param loads the data size in bytes that each node publishes
  */
-export function changePreview(
+export function createChangePreview(
   before: RingRecord,
   after: RingRecord,
   loads: ReadonlyMap<HostId, number>,
 ): ChangePreview {
-  const fresh = after.moves.filter(({ id }) => before.moves.every((move) => move.id !== id))
-  const ring = ringAfterAll(after, fresh)
-  const name = (hostId: string): string => nameIn(after, hostId)
-  const nodes = nodesOf(placed(ringOf(before), simple(1)), placed(ring, simple(1)))
+  const newMoves = after.moves.filter(({ id }) => before.moves.every((move) => move.id !== id))
+  const ring = applyMovesToRing(after, newMoves)
+  const name = (hostId: string): string => getNodeName(after, hostId)
+  const nodes = buildNodePlans(
+    getPlacement(getTokenRing(before), simpleStrategy(1)),
+    getPlacement(ring, simpleStrategy(1)),
+  )
   const plans = after.keyspaces.map((keyspace) => {
-    const replication = fresh.reduce(
-      (held, move) => replicationAfter(move, { ...keyspace, replication: held }),
+    const replication = newMoves.reduce(
+      (accumulated, move) => replicationAfter(move, { ...keyspace, replication: accumulated }),
       keyspace.replication,
     )
-    const old = placed(ringOf(before), keyspace.replication)
-    return { keyspace, old, flows: flowsOf(transfer(old, placed(ring, replication))) }
+    const old = getPlacement(getTokenRing(before), keyspace.replication)
+    return {
+      keyspace,
+      old,
+      flows: aggregateFlows(computeTransfers(old, getPlacement(ring, replication))),
+    }
   })
-  const weight = weightOf(plans, loads)
-  const bytesOf = (share: number): number | null => weight && Math.round(share * weight)
+  const keyspaceBytes = estimateKeyspaceBytes(plans, loads)
+  const estimateBytes = (share: number): number | null =>
+    keyspaceBytes && Math.round(share * keyspaceBytes)
   const copies = plans.map(({ keyspace, flows: direct }) => {
     const copied = [
-      ...direct.map((flow) => named(flow, name)),
-      ...refillFlows(after, fresh, keyspace, name),
+      ...direct.map((flow) => toNamedFlow(flow, name)),
+      ...computeRefillFlows(after, newMoves, keyspace, name),
     ]
     const moved = copied.reduce((sum, { share }) => sum + share, 0)
-    const flows = copied.map((flow) => ({ ...flow, bytes: bytesOf(flow.share) }))
+    const flows = copied.map((flow) => ({ ...flow, bytes: estimateBytes(flow.share) }))
     return { keyspace: keyspace.name, moved, flows }
   })
   return {
     epoch: after.epoch,
-    commits: fresh.length > 0 ? 3 : 1,
+    commits: newMoves.length > 0 ? 3 : 1,
     nodes: nodes.map(({ member, before: old, after: next }) => ({
       name: name(member.id),
       hostId: member.id,
@@ -339,33 +393,36 @@ export function changePreview(
       after: next?.primary ?? null,
     })),
     copies,
-    bytes: bytesOf(copies.reduce((sum, { moved }) => sum + moved, 0)),
+    bytes: estimateBytes(copies.reduce((sum, { moved }) => sum + moved, 0)),
   }
 }
 
-function ringAfterAll(record: RingRecord, moves: readonly Move[]): Ring {
+function applyMovesToRing(record: RingRecord, moves: readonly Move[]): Ring {
   const [first, ...others] = moves
-  if (first === undefined) return ringOf(record)
+  if (first === undefined) return getTokenRing(record)
   const ring = ringAfterMove(record, first)
-  return others.reduce((held, move) => ringAfter(held, changesOf(record, move)), ring)
+  return others.reduce(
+    (accumulated, move) => applyRingChanges(accumulated, getRingChanges(record, move)),
+    ring,
+  )
 }
 
-function named({ from, to, share }: Flow, name: (hostId: HostId) => string): Copied {
+function toNamedFlow({ from, to, share }: Flow, name: (hostId: HostId) => string): UnsizedFlow {
   return { from: from === undefined ? 'nobody' : name(from.id), to: name(to.id), share }
 }
 
 /**
  * Returns one flow per replica that keeps its range but streams the writes that it may have missed.
  */
-function refillFlows(
+function computeRefillFlows(
   after: RingRecord,
-  fresh: readonly Move[],
+  newMoves: readonly Move[],
   keyspace: RecordKeyspace,
   name: (hostId: HostId) => string,
-): Copied[] {
+): UnsizedFlow[] {
   const shares = new Map<HostId, number>()
-  for (const move of fresh)
-    for (const { target, share } of refillsOf(after, move, keyspace))
+  for (const move of newMoves)
+    for (const { target, share } of computeMoveRefills(after, move, keyspace))
       shares.set(target.id, (shares.get(target.id) ?? 0) + share)
   return [...shares].map(([to, share]) => ({ from: 'replicas', to: name(to), share }))
 }
@@ -375,19 +432,19 @@ function refillFlows(
  * size, since nodes publish only a total load. Null if no node owns data, or an owner publishes no
  * load.
  */
-function weightOf(
+function estimateKeyspaceBytes(
   plans: readonly { readonly old: Placement }[],
   loads: ReadonlyMap<HostId, number>,
 ): number | null {
-  const held = new Map<HostId, number>()
+  const ownership = new Map<HostId, number>()
   for (const { old } of plans) {
-    const { effective } = ownershipOf(old)
+    const { effective } = getOwnership(old)
     old.ring.members.forEach(({ id }, i) => {
-      held.set(id, (held.get(id) ?? 0) + (effective[i] ?? 0))
+      ownership.set(id, (ownership.get(id) ?? 0) + (effective[i] ?? 0))
     })
   }
   let [copies, bytes] = [0, 0]
-  for (const [hostId, share] of held) {
+  for (const [hostId, share] of ownership) {
     const load = loads.get(hostId)
     if (share > 0 && load === undefined) return null
     copies += share

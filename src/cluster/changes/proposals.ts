@@ -7,66 +7,82 @@
  * safety comes from the majority of voters. (Agreement among all live members would not be safe in
  * a partition: F could join through D and E while G joins through A, B and C.)
  *
- * `Proposer` runs one ballot of single-decree Paxos. It persists its own promise before sending
+ * `RingProposer` runs one ballot of single-decree Paxos. It persists its own promise before sending
  * prepare to other voters, so no ballot is used twice, and it adopts any value that an earlier
  * ballot may have chosen. Unlike in Paxos, a new value must pass a validation round before phase 2.
  * For example, if A proposes to remove D, but B and C can still reach D and object, no acceptor
  * stores the value and no later ballot can adopt it.
  */
-import { advise } from '../../base/advice.js'
+import { createAdvice } from '../../base/advice.js'
 import { assert } from '../../base/assert.js'
 import { type Millis, NEVER } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { HostId } from '../../gossip/identity.js'
-import { givenUpBy, newcomerIn, sayChange, type Intent, type Newcomer } from '../intent.js'
-import type { Requests } from './requests.js'
+import {
+  getRemovedHosts,
+  getJoiningNode,
+  formatChangeLabel,
+  type ChangeRequest,
+  type JoiningNode,
+} from '../change-request.js'
+import type { ChangeRequests } from './requests.js'
 import { findObjectionToCancel } from './join-cancellation.js'
-import { objectionTo } from './rules.js'
-import { strandedIn, withAdvice } from './preview.js'
-import { acksWithin, isMoving, type Own } from './acks.js'
+import { findPolicyObjection } from './rules.js'
+import { findChangesBlockedByAbsence, addRecoveryAdvice } from './preview.js'
+import { collectAcksWithinLimit, hasMovesInFlight, type LocalAcks } from './acks.js'
 import type { Peers } from '../peers.js'
 import { rankHash } from '../plan/committee.js'
 import {
-  planned,
-  type Blocked,
-  type Inputs,
-  type Planned,
+  getPlan,
+  type BlockedChange,
+  type PlannerInputs,
+  type PlannerResult,
   type DecidedRequest,
 } from '../plan/plan.js'
-import { command } from '../plan/step.js'
+import { createCommandStep } from '../plan/step.js'
 import { digestHex } from '../record/digest.js'
 import { sameBytes } from '../record/fields.js'
-import { heldNamedNow } from '../record/named-now.js'
-import { encodeRecord, type EncodedRecord } from '../record/record-bytes.js'
+import { withCurrentNames } from '../record/current-names.js'
+import { encodeRecord, type EncodedRecord } from '../record/record-codec.js'
 import {
   isVoter,
   majority,
-  memberOf,
+  findRingMember,
   type Move,
-  nameIn,
+  getNodeName,
   type RingRecord,
-  votersOf,
+  getRingVoters,
 } from '../record/record.js'
-import { intentsMark } from '../ring-fact.js'
+import { hashRequestIds } from '../ring-metadata.js'
 import type { RingOutbox } from '../ring-outbox.js'
 import type { RingSettings } from '../ring-settings.js'
-import { isSendable, type Accepted, type Ballot, type ChainBody } from './message.js'
-import { outranks, questionOf, sameBallot, type RingVoter } from './voter.js'
+import {
+  proposalFitsInFrame,
+  type AcceptedRecord,
+  type Ballot,
+  type RingMessageBody,
+} from './message.js'
+import {
+  isHigherBallot,
+  toValidationBallot,
+  isSameBallot,
+  type RingAcceptor,
+} from './ring-acceptor.js'
 import { describeReasons } from '../record/record-reasons.js'
 
-interface Parts {
+interface ProposalsDeps {
   readonly outbox: RingOutbox
   readonly peers: Peers
-  readonly requests: Requests
-  readonly voter: Pick<RingVoter, 'hasAccepted'>
-  readonly proposer: Proposer
+  readonly requests: ChangeRequests
+  readonly acceptor: Pick<RingAcceptor, 'hasAccepted'>
+  readonly proposer: RingProposer
   readonly random: Random
 }
 
-type Acknowledged = Omit<Inputs, 'intents'>
+type Acks = Omit<PlannerInputs, 'intents'>
 
 /** How far the voters agree on the record and the pending requests, according to gossip. */
-interface Agreement {
+interface VoterAgreement {
   /** The voters that are up. */
   readonly present: readonly HostId[]
   /** The size of a majority of all voters, including those that are down. */
@@ -76,48 +92,48 @@ interface Agreement {
   /** Present voters that have a different record or different pending requests. */
   readonly laggards: readonly HostId[]
   /** Summarizes the voters' states. A change restarts the debounce window. */
-  readonly mark: string
+  readonly fingerprint: string
 }
 
-interface Situation {
+interface ProposalContext {
   readonly current: EncodedRecord
-  readonly own: Own
-  readonly acks: Acknowledged
+  readonly localAcks: LocalAcks
+  readonly acks: Acks
   /** The requests that this node has no objection to. */
-  readonly wanted: readonly Intent[]
-  readonly found: Agreement
+  readonly proposable: readonly ChangeRequest[]
+  readonly agreement: VoterAgreement
 }
 
 /**
  * How often blocked requests are re-evaluated, since a node to be removed may have gone silent
  * meanwhile.
  */
-const LOOK_AGAIN: Millis = 1000
+const RECHECK_INTERVAL_MS: Millis = 1000
 /** Delay before planning again after infeasible requests were set aside. */
-const PLAN_ANEW: Millis = 20
+const REPLAN_DELAY_MS: Millis = 20
 /** The backoff between ballots stops growing after this many consecutive failures. */
-const FAILURES_COUNTED = 6
+const MAX_BACKOFF_STEPS = 6
 /** Backoff for a request that voters object to. Doubles with each objection, up to the maximum. */
-const PAUSE: Millis = 1000
-const PAUSE_MAX: Millis = 60_000
+const MIN_OBJECTION_BACKOFF_MS: Millis = 1000
+const MAX_OBJECTION_BACKOFF_MS: Millis = 60_000
 
 /**
  * A request that voters objected to. It is retried after a delay, because their view may change.
  */
-interface Objected {
+interface ObjectionBackoff {
   readonly why: string
-  readonly pause: Millis
+  readonly delay: Millis
   readonly until: Millis
 }
 
 export class Proposals {
-  private readonly parts: Parts
+  private readonly deps: ProposalsDeps
   private readonly settings: RingSettings
   private readonly gossipPeriod: Millis
-  /** The last `Agreement.mark` seen. */
-  private mark = ''
+  /** The last `VoterAgreement.mark` seen. */
+  private agreementFingerprint = ''
   /** When the voters' states last changed. */
-  private quietSince: Millis = 0
+  private stableSince: Millis = 0
   /** Since when there has been something to propose. */
   private neededSince: Millis = NEVER
   /**
@@ -125,109 +141,113 @@ export class Proposals {
    * ballot.
    */
   private notBefore: Millis = 0
-  private frozen = false
-  private toldLaggards = ''
+  private quorumLost = false
+  private lastReportedLaggards = ''
   private dueAt: Millis = NEVER
-  /** Consecutive lost ballots, capped at `FAILURES_COUNTED`. */
+  /** Consecutive lost ballots, capped at `MAX_BACKOFF_STEPS`. */
   private failures = 0
   /** Since when the local acceptor has held an accepted but undecided value. */
-  private heldSince: Millis = NEVER
+  private undecidedSince: Millis = NEVER
   /**
    * When a non-voting node next re-evaluates. It only reports blocked changes, so it need not run
    * on every message.
    */
-  private lookAt: Millis = 0
+  private recheckAt: Millis = 0
   /**
    * Requests that would wait for an absent node or exceed the record size. At most one entry per
    * request.
    */
-  private stranded: readonly Blocked[] = []
+  private infeasible: readonly BlockedChange[] = []
   private presenceRevision = -1
-  /** The requests that were pending when `stranded` was last checked. */
-  private judged: readonly Intent[] = []
+  /** The requests that were pending when `infeasible` was last checked. */
+  private lastPending: readonly ChangeRequest[] = []
   /**
    * After a larger proposal has failed, the IDs of the only requests to propose next. Null if there
    * is no restriction.
    */
-  private only: ReadonlySet<string> | null = null
+  private allowedIds: ReadonlySet<string> | null = null
   /** IDs of the requests in the last proposal that voters may object to, in plan order. */
-  private proposed: readonly string[] = []
+  private lastProposedIds: readonly string[] = []
   /** By request ID. Bounded by the pending requests. */
-  private objected: ReadonlyMap<string, Objected> = new Map()
+  private objectionBackoffs: ReadonlyMap<string, ObjectionBackoff> = new Map()
   /** Blocked changes with their reasons; at most one for each movement and each intent. */
-  blocked: readonly Blocked[] = []
+  blocked: readonly BlockedChange[] = []
 
-  constructor(parts: Parts, settings: RingSettings, gossipPeriod: Millis) {
-    this.parts = parts
+  constructor(deps: ProposalsDeps, settings: RingSettings, gossipPeriod: Millis) {
+    this.deps = deps
     this.settings = settings
     this.gossipPeriod = gossipPeriod
   }
 
   get wakeAt(): Millis {
-    return Math.min(this.dueAt, this.parts.proposer.wakeAt)
+    return Math.min(this.dueAt, this.deps.proposer.wakeAt)
   }
 
-  get isFrozen(): boolean {
-    return this.frozen
+  get hasLostQuorum(): boolean {
+    return this.quorumLost
   }
 
   // Proposing.
 
   /** Plans the next record, and proposes it once gossip has converged. */
-  work(current: EncodedRecord, own: Own, votes: boolean, now: Millis): void {
+  tick(current: EncodedRecord, localAcks: LocalAcks, votes: boolean, now: Millis): void {
     this.dueAt = NEVER
-    const mayPropose = votes && isVoter(current.record, own.hostId)
-    if (!mayPropose && now < this.lookAt) {
-      this.dueAt = this.lookAt
+    const mayPropose = votes && isVoter(current.record, localAcks.hostId)
+    if (!mayPropose && now < this.recheckAt) {
+      this.dueAt = this.recheckAt
       return
     }
-    this.lookAt = now + LOOK_AGAIN
-    const intents = this.parts.requests.pending(current.record, now)
+    this.recheckAt = now + RECHECK_INTERVAL_MS
+    const intents = this.deps.requests.refreshPending(current.record, now)
     this.blocked = []
-    const { acks, without } = acksWithin(current, this.parts.peers, own)
-    if (intents.length + acks.copied.length === 0 && !isMoving(current.record))
-      return this.rest(current, own, mayPropose, now)
-    const found = this.agreementOn(current, own, intents)
-    if (found.mark !== this.mark) [this.mark, this.quietSince] = [found.mark, now]
+    const { acks, without } = collectAcksWithinLimit(current, this.deps.peers, localAcks)
+    if (intents.length + acks.copied.length === 0 && !hasMovesInFlight(current.record))
+      return this.tickIdle(current, localAcks, mayPropose, now)
+    const agreement = this.measureAgreement(current, localAcks, intents)
+    if (agreement.fingerprint !== this.agreementFingerprint)
+      [this.agreementFingerprint, this.stableSince] = [agreement.fingerprint, now]
     // Plan the next record from the requests that can be proposed.
-    const wanted = this.unopposed(current, own, intents, acks, now)
-    if (wanted === undefined) return this.planAnew(now)
-    if (without.length > 0) this.blocked = [...unending(without), ...this.blocked]
-    if (wanted.length < intents.length) this.dueAt = now + LOOK_AGAIN
-    if (planned(current, { ...acks, intents: wanted }).kind === 'nothing')
-      return this.rest(current, own, mayPropose, now)
+    const proposable = this.selectProposable(current, localAcks, intents, acks, now)
+    if (proposable === undefined) return this.scheduleReplan(now)
+    if (without.length > 0) this.blocked = [...blockOversizedMoves(without), ...this.blocked]
+    if (proposable.length < intents.length) this.dueAt = now + RECHECK_INTERVAL_MS
+    if (getPlan(current, { ...acks, intents: proposable }).kind === 'nothing')
+      return this.tickIdle(current, localAcks, mayPropose, now)
     if (this.neededSince === NEVER) this.neededSince = now
-    this.proposeInTurn({ current, own, acks, wanted, found }, mayPropose, now)
+    this.proposeInTurn({ current, localAcks, acks, proposable, agreement }, mayPropose, now)
   }
 
-  private agreementOn(
+  private measureAgreement(
     { record, digest }: EncodedRecord,
-    own: Own,
-    intents: readonly Intent[],
-  ): Agreement {
-    const mark = intentsMark(intents.map(({ id }) => id))
-    const here = { epoch: record.epoch, digest, intents: mark }
-    const { present, needed } = this.quorum(record, own.hostId)
-    const said = present.map((hostId) => {
-      const other = this.parts.peers.get(hostId)?.ring ?? { epoch: 0, digest: '', intents: 0 }
-      return { ...(hostId === own.hostId ? here : other), hostId }
+    localAcks: LocalAcks,
+    intents: readonly ChangeRequest[],
+  ): VoterAgreement {
+    const requestsHash = hashRequestIds(intents.map(({ id }) => id))
+    const localState = { epoch: record.epoch, digest, intents: requestsHash }
+    const { present, needed } = this.getQuorumStatus(record, localAcks.hostId)
+    const states = present.map((hostId) => {
+      const other = this.deps.peers.get(hostId)?.ring ?? { epoch: 0, digest: '', intents: 0 }
+      return { ...(hostId === localAcks.hostId ? localState : other), hostId }
     })
-    const agreeing = said.filter((each) => each.digest === digest)
-    const same = agreeing.filter((each) => each.intents === mark)
-    const names = said.map(({ hostId, epoch, intents: known }) => `${hostId} ${epoch} ${known}`)
+    const agreeing = states.filter((each) => each.digest === digest)
+    const same = agreeing.filter((each) => each.intents === requestsHash)
+    const names = states.map(({ hostId, epoch, intents: known }) => `${hostId} ${epoch} ${known}`)
     return {
       present,
       needed,
       agreeing: agreeing.length,
-      laggards: said.filter((each) => !same.includes(each)).map(({ hostId }) => hostId),
-      mark: `${digest} ${mark} ${names.join()}`,
+      laggards: states.filter((each) => !same.includes(each)).map(({ hostId }) => hostId),
+      fingerprint: `${digest} ${requestsHash} ${names.join()}`,
     }
   }
 
   /** Returns the voters that are up, and the size of a majority. */
-  private quorum(record: RingRecord, self: HostId): Pick<Agreement, 'present' | 'needed'> {
-    const voters = votersOf(record).map(({ hostId }) => hostId)
-    const present = voters.filter((id) => id === self || this.parts.peers.isPresent(id))
+  private getQuorumStatus(
+    record: RingRecord,
+    self: HostId,
+  ): Pick<VoterAgreement, 'present' | 'needed'> {
+    const voters = getRingVoters(record).map(({ hostId }) => hostId)
+    const present = voters.filter((id) => id === self || this.deps.peers.isPresent(id))
     return { present, needed: majority(voters.length) }
   }
 
@@ -237,113 +257,117 @@ export class Proposals {
    * @returns the remaining requests, or undefined if new obstacles were found and the caller must
    *   plan again
    */
-  private unopposed(
-    held: EncodedRecord,
-    own: Own,
-    intents: readonly Intent[],
-    acks: Acknowledged,
+  private selectProposable(
+    encoded: EncodedRecord,
+    localAcks: LocalAcks,
+    intents: readonly ChangeRequest[],
+    acks: Acks,
     now: Millis,
-  ): readonly Intent[] | undefined {
-    const { peers } = this.parts
+  ): readonly ChangeRequest[] | undefined {
+    const { peers } = this.deps
     // Use the members' current names. This plan is never proposed, and its reasons are shown to
     // operators.
-    const current = heldNamedNow(held, peers)
+    const current = withCurrentNames(encoded, peers)
     // A withdrawn request may have been what made other requests infeasible.
     const ids = new Set(intents.map(({ id }) => id))
-    const isWithdrawn = this.judged.some(({ id }) => !ids.has(id))
-    this.judged = intents
+    const isWithdrawn = this.lastPending.some(({ id }) => !ids.has(id))
+    this.lastPending = intents
     if (isWithdrawn || peers.presenceRevision !== this.presenceRevision)
-      [this.stranded, this.presenceRevision] = [[], peers.presenceRevision]
+      [this.infeasible, this.presenceRevision] = [[], peers.presenceRevision]
     // Withhold requests that this node would object to as a voter, or that other voters recently
     // objected to.
-    const opposed = intents.flatMap((intent): Blocked[] => {
+    const opposed = intents.flatMap((intent): BlockedChange[] => {
       const why =
-        this.obstacle(intent, current.record, now, own.hostId) ??
-        this.predecessor(intent, current.record, intents)
+        this.findLivenessObjection(intent, current.record, now, localAcks.hostId) ??
+        this.findEphemeralObjection(intent, current.record, intents)
       return why === undefined ? [] : [{ id: intent.id, why, missing: [] }]
     })
-    this.objected = new Map([...this.objected].filter(([id]) => ids.has(id)))
-    const objected = [...this.objected].flatMap(([id, { why, until }]) =>
+    this.objectionBackoffs = new Map([...this.objectionBackoffs].filter(([id]) => ids.has(id)))
+    const objected = [...this.objectionBackoffs].flatMap(([id, { why, until }]) =>
       now < until ? [{ id, why, missing: [] }] : [],
     )
-    const withheld = [...opposed, ...this.stranded, ...objected]
+    const withheld = [...opposed, ...this.infeasible, ...objected]
     const free = intents.filter(({ id }) => withheld.every((blocked) => blocked.id !== id))
-    const wanted = free.filter(({ id }) => this.only?.has(id) ?? true)
-    const next = planned(current, { ...acks, intents: wanted })
-    const objections = contestable(wanted, next).flatMap((intent) => {
-      const why = objectionTo(intent, current.record, peers, now)
+    const proposable = free.filter(({ id }) => this.allowedIds?.has(id) ?? true)
+    const next = getPlan(current, { ...acks, intents: proposable })
+    const objections = listObjectableRequests(proposable, next).flatMap((intent) => {
+      const why = findPolicyObjection(intent, current.record, peers, now)
       return why === undefined ? [] : [[intent.id, why] as const]
     })
-    for (const [id, why] of objections) this.putOff(id, why, now)
+    for (const [id, why] of objections) this.backOffRequest(id, why, now)
     if (objections.length > 0) return undefined
-    const stranded = this.strandedBy(current.record, next)
-    if (stranded.length > 0) {
-      this.stranded = [...this.stranded, ...this.toBlame(stranded, current, acks, next)]
+    const infeasible = this.findInfeasibleChanges(current.record, next)
+    if (infeasible.length > 0) {
+      this.infeasible = [
+        ...this.infeasible,
+        ...this.selectChangesToBlock(infeasible, current, acks, next),
+      ]
       return undefined
     }
     const waiting = next.blocked.map((each) =>
-      withAdvice(each, current.record, (hostId) => !peers.isPresent(hostId)),
+      addRecoveryAdvice(each, current.record, (hostId) => !peers.isPresent(hostId)),
     )
     this.blocked = [...waiting, ...withheld]
-    return wanted
+    return proposable
   }
 
   /**
    * Changes in one plan may lose the quorum only in combination. Blocks those that are infeasible
    * on their own, or else just the last one, so that the rest can proceed.
    */
-  private toBlame(
-    stranded: readonly Blocked[],
+  private selectChangesToBlock(
+    infeasible: readonly BlockedChange[],
     current: EncodedRecord,
-    acks: Acknowledged,
-    plan: Planned,
-  ): readonly Blocked[] {
-    if (stranded.length === 1 || plan.kind === 'nothing') return stranded
+    acks: Acks,
+    plan: PlannerResult,
+  ): readonly BlockedChange[] {
+    if (infeasible.length === 1 || plan.kind === 'nothing') return infeasible
     const intents = plan.taken
       .map(({ intent }) => intent)
-      .filter((intent) => stranded.some(({ id }) => id === intent.id))
+      .filter((intent) => infeasible.some(({ id }) => id === intent.id))
     const alone = intents.flatMap((intent) =>
-      this.strandedBy(current.record, planned(current, { ...acks, intents: [intent] })),
+      this.findInfeasibleChanges(current.record, getPlan(current, { ...acks, intents: [intent] })),
     )
-    return alone.length > 0 ? alone : stranded.filter(({ id }) => id === intents.at(-1)?.id)
+    return alone.length > 0 ? alone : infeasible.filter(({ id }) => id === intents.at(-1)?.id)
   }
 
   /**
    * Checks what the planner cannot see: only dead nodes may be removed or replaced, and a joining
    * node must not have a live member's address.
    */
-  private obstacle(
-    intent: Intent,
+  private findLivenessObjection(
+    intent: ChangeRequest,
     record: RingRecord,
     now: Millis,
     self?: HostId,
   ): string | undefined {
     const { settings } = this
-    const { peers, requests } = this.parts
-    const { wish } = intent
-    if (wish.kind === 'cancel')
+    const { peers, requests } = this.deps
+    const { wish: change } = intent
+    if (change.kind === 'cancel')
       return findObjectionToCancel(
         intent,
         record,
-        { peers, pending: requests.pendingLast, settings },
+        { peers, pending: requests.cachedPending, settings },
         now,
       )
     const isAlive = (hostId: HostId): boolean =>
-      hostId === self || peers.isHeard(hostId, settings.silentFor, now)
-    const targets = wish.kind === 'replaceVoters' ? wish.hostIds : givenUpBy(wish)
+      hostId === self || peers.wasPresentWithin(hostId, settings.silentFor, now)
+    const targets = change.kind === 'replaceVoters' ? change.hostIds : getRemovedHosts(change)
     const alive = targets.find(isAlive)
     if (alive !== undefined)
-      return `${nameIn(record, alive)} still answers; only nodes that are down can be removed or replaced`
+      return `${getNodeName(record, alive)} still answers; only nodes that are down can be removed or replaced`
     // Skipped on a proposer without a quorum, which has a better reason to report and proposes
     // nothing anyway.
     const unconfirmed = targets.find(
       (hostId) => (peers.downtime.absentFor(hostId, now) ?? 0) < settings.silentFor,
     )
     if (unconfirmed !== undefined && (self === undefined || peers.downtime.isObserving))
-      return `${nameIn(record, unconfirmed)} has not been seen down for long enough yet`
-    const who = newcomerIn(wish)
+      return `${getNodeName(record, unconfirmed)} has not been seen down for long enough yet`
+    const who = getJoiningNode(change)
     if (who === undefined) return undefined
-    if (peers.lostAt(who.hostId) !== undefined) return `${who.name} was ephemeral and has stopped`
+    if (peers.getEphemeralDeadline(who.hostId) !== undefined)
+      return `${who.name} was ephemeral and has stopped`
     const holder = record.members.find(
       ({ hostId }) =>
         hostId !== who.hostId && peers.address(hostId) === who.address && peers.isPresent(hostId),
@@ -360,24 +384,26 @@ export class Proposals {
    *
    * @param intents all requests in the proposal
    */
-  private predecessor(
-    { wish }: Intent,
+  private findEphemeralObjection(
+    { wish: change }: ChangeRequest,
     { members }: RingRecord,
-    intents: readonly Intent[],
+    intents: readonly ChangeRequest[],
   ): string | undefined {
-    const { peers } = this.parts
-    const who = newcomerIn(wish)
+    const { peers } = this.deps
+    const who = getJoiningNode(change)
     if (who === undefined || !peers.isEphemeral(who.hostId)) return undefined
-    const isOther = (other: Newcomer | undefined): boolean =>
+    const isOther = (other: JoiningNode | undefined): boolean =>
       other !== undefined && other.hostId !== who.hostId && other.address === who.address
-    if (intents.some((each) => isOther(newcomerIn(each.wish))))
+    if (intents.some((each) => isOther(getJoiningNode(each.wish))))
       return `two nodes have requested to join at ${who.address}; one of them is no longer running`
     const removed = intents.flatMap((each) =>
-      each.wish.kind === 'leave' ? each.wish.hostId : givenUpBy(each.wish),
+      each.wish.kind === 'leave' ? each.wish.hostId : getRemovedHosts(each.wish),
     )
     const left = members.find(
       ({ hostId, state }) =>
-        state === 'normal' && peers.lostAt(hostId) !== undefined && !removed.includes(hostId),
+        state === 'normal' &&
+        peers.getEphemeralDeadline(hostId) !== undefined &&
+        !removed.includes(hostId),
     )
     return left && `${who.name} waits for the removal of ${left.name}, a dead ephemeral member`
   }
@@ -387,42 +413,48 @@ export class Proposals {
    * is stable.
    */
   private proposeInTurn(
-    { current, own, acks, wanted, found }: Situation,
+    { current, localAcks, acks, proposable, agreement }: ProposalContext,
     mayPropose: boolean,
     now: Millis,
   ): void {
-    const { present, needed, agreeing, laggards } = found
-    const isFrozen = present.length < needed
-    this.thawOrFreeze(isFrozen, current, found)
-    if (isFrozen) this.blocked = [...this.blocked, ...frozenOut(wanted, this.blocked)]
-    if (!mayPropose || this.parts.proposer.busy || isFrozen || agreeing < needed) return
-    const parting = this.partingOf(own.hostId, current.record, wanted)
-    const turn = parting === undefined ? this.turnOf(own.hostId, present, current) : 0
+    const { present, needed, agreeing, laggards } = agreement
+    const isQuorumLost = present.length < needed
+    this.updateQuorumState(isQuorumLost, current, agreement)
+    if (isQuorumLost)
+      this.blocked = [...this.blocked, ...blockForLostQuorum(proposable, this.blocked)]
+    if (!mayPropose || this.deps.proposer.isBallotInFlight || isQuorumLost || agreeing < needed)
+      return
+    const ownLeave = this.findOwnEphemeralLeave(localAcks.hostId, current.record, proposable)
+    const turn =
+      ownLeave === undefined ? this.computeTurnDelay(localAcks.hostId, present, current) : 0
     // Advancing a movement needs no debounce window, because the movement was already agreed.
-    const advance = planned(current, { ...acks, intents: [] })
+    const advance = getPlan(current, { ...acks, intents: [] })
     if (advance.kind === 'next')
-      return this.at(this.neededSince + turn, now, () =>
+      return this.runWhenDue(this.neededSince + turn, now, () =>
         this.propose(current, advance, { ...acks, intents: [] }, now),
       )
-    if (parting !== undefined && parting.length > 0) {
-      const inputs = { ...acks, intents: parting }
-      return this.at(now, now, () => this.propose(current, planned(current, inputs), inputs, now))
+    if (ownLeave !== undefined && ownLeave.length > 0) {
+      const inputs = { ...acks, intents: ownLeave }
+      return this.runWhenDue(now, now, () =>
+        this.propose(current, getPlan(current, inputs), inputs, now),
+      )
     }
     const { quietRounds, quietWindows } = this.settings
-    const window = this.gossipPeriod * quietRounds * roundsFor(votersOf(current.record).length)
+    const window =
+      this.gossipPeriod * quietRounds * estimateGossipRounds(getRingVoters(current.record).length)
     // One stuck voter must not block the ring. After a longer wait, an agreeing majority proceeds
     // without it.
-    const isWhole = laggards.length === 0
-    const ready = isWhole
-      ? Math.max(this.quietSince + window, this.neededSince)
+    const allAgree = laggards.length === 0
+    const ready = allAgree
+      ? Math.max(this.stableSince + window, this.neededSince)
       : this.neededSince + window * quietWindows
-    this.at(ready + turn, now, () => {
-      if (!isWhole) this.sayLaggards(current, laggards)
-      const intents = isWhole ? wanted : this.longKnown(wanted, window, now)
+    this.runWhenDue(ready + turn, now, () => {
+      if (!allAgree) this.reportLaggards(current, laggards)
+      const intents = allAgree ? proposable : this.filterDisseminated(proposable, window, now)
       // One window later the remaining requests are old enough, so schedule a tick for them.
-      if (intents.length < wanted.length) this.dueAt = Math.min(this.dueAt, now + window)
+      if (intents.length < proposable.length) this.dueAt = Math.min(this.dueAt, now + window)
       const inputs = { ...acks, intents }
-      this.propose(current, planned(current, inputs), inputs, now)
+      this.propose(current, getPlan(current, inputs), inputs, now)
     })
   }
 
@@ -433,105 +465,130 @@ export class Proposals {
    * @returns its leave request, an empty list if that is already decided, or undefined if this node
    *   is not leaving
    */
-  private partingOf(
+  private findOwnEphemeralLeave(
     self: HostId,
     record: RingRecord,
-    wanted: readonly Intent[],
-  ): readonly Intent[] | undefined {
-    if (!this.parts.peers.isEphemeral(self)) return undefined
-    const own = wanted.filter(({ wish }) => wish.kind === 'leave' && wish.hostId === self)
-    return own.length > 0 || memberOf(record, self)?.state === 'leaving' ? own : undefined
+    proposable: readonly ChangeRequest[],
+  ): readonly ChangeRequest[] | undefined {
+    if (!this.deps.peers.isEphemeral(self)) return undefined
+    const leaveRequests = proposable.filter(
+      ({ wish: change }) => change.kind === 'leave' && change.hostId === self,
+    )
+    return leaveRequests.length > 0 || findRingMember(record, self)?.state === 'leaving'
+      ? leaveRequests
+      : undefined
   }
 
   /**
    * Returns how long this voter waits for the voters ranked before it. The order depends on the
    * record's digest.
    */
-  private turnOf(
+  private computeTurnDelay(
     self: HostId,
     present: readonly HostId[],
     { record, digest }: EncodedRecord,
   ): Millis {
-    const mine = rankHash(self, digest)
-    // A leaving ephemeral voter goes first; see `partingOf`.
-    const isParting = (hostId: HostId): boolean =>
-      memberOf(record, hostId)?.state === 'leaving' && this.parts.peers.isEphemeral(hostId)
-    const before = present.filter((id) => rankHash(id, digest) < mine || isParting(id))
+    const localPlan = rankHash(self, digest)
+    // A leaving ephemeral voter goes first; see `findOwnEphemeralLeave`.
+    const isEphemeralLeaver = (hostId: HostId): boolean =>
+      findRingMember(record, hostId)?.state === 'leaving' && this.deps.peers.isEphemeral(hostId)
+    const before = present.filter((id) => rankHash(id, digest) < localPlan || isEphemeralLeaver(id))
     return before.length * this.settings.rankDelay
   }
 
-  private longKnown(intents: readonly Intent[], window: Millis, now: Millis): readonly Intent[] {
-    return intents.filter(({ id }) => now - this.parts.requests.heardAt(id) >= window)
+  private filterDisseminated(
+    intents: readonly ChangeRequest[],
+    window: Millis,
+    now: Millis,
+  ): readonly ChangeRequest[] {
+    return intents.filter(({ id }) => now - this.deps.requests.getFirstSeenAt(id) >= window)
   }
 
-  private at(due: Millis, now: Millis, act: () => void): void {
+  private runWhenDue(due: Millis, now: Millis, act: () => void): void {
     const from = Math.max(due, this.notBefore)
     if (now < from) this.dueAt = Math.min(this.dueAt, from)
     else act()
   }
 
-  private propose(current: EncodedRecord, next: Planned, inputs: Inputs, now: Millis): void {
+  private propose(
+    current: EncodedRecord,
+    next: PlannerResult,
+    inputs: PlannerInputs,
+    now: Millis,
+  ): void {
     if (next.kind === 'nothing') return
-    const made = encodeRecord(next.record)
-    const fits = made !== undefined && isSendable(made.bytes, inputs)
+    const encoded = encodeRecord(next.record)
+    const fits = encoded !== undefined && proposalFitsInFrame(encoded.bytes, inputs)
     if (!fits && next.taken.length > 0) {
-      this.takeFewer(next.taken, inputs)
-      return this.planAnew(now)
+      this.shrinkOversizedProposal(next.taken, inputs)
+      return this.scheduleReplan(now)
     }
-    if (made === undefined)
-      return this.lost('the record would be too large', current.record.epoch, now)
-    const voters = votersOf(current.record).map(({ hostId }) => hostId)
-    const proposal = { value: made.bytes, inputs }
-    this.proposed = contestable(inputs.intents, next).map(({ id }) => id)
-    const { round } = this.parts.proposer.begin(proposal, voters, this.patience(now))
+    if (encoded === undefined)
+      return this.handleLostBallot('the record would be too large', current.record.epoch, now)
+    const voters = getRingVoters(current.record).map(({ hostId }) => hostId)
+    const proposal = { value: encoded.bytes, inputs }
+    this.lastProposedIds = listObjectableRequests(inputs.intents, next).map(({ id }) => id)
+    const { round } = this.deps.proposer.startBallot(proposal, voters, this.computeDeadlines(now))
     const { epoch } = next.record
     const why = describeReasons(next.record)
-    this.parts.outbox.event({ kind: 'ring.proposed', epoch, round, why })
+    this.deps.outbox.emit({ kind: 'ring.proposed', epoch, round, why })
   }
 
   /** Halves the next proposal, or blocks the request if it is too large on its own. */
-  private takeFewer(taken: readonly DecidedRequest[], { intents }: Inputs): void {
+  private shrinkOversizedProposal(
+    taken: readonly DecidedRequest[],
+    { intents }: PlannerInputs,
+  ): void {
     const ids = taken.map(({ intent }) => intent.id)
-    if (intents.length > 1) return this.halve(ids)
+    if (intents.length > 1) return this.restrictToFirstHalf(ids)
     const why = 'it would exceed the size limit of the ring record'
-    const advice = advise('Drop unused keyspaces or reset unused settings')
-    this.stranded = [...this.stranded, ...ids.map((id) => ({ id, why, missing: [], ...advice }))]
-    this.only = null
+    const advice = createAdvice('Drop unused keyspaces or reset unused settings')
+    this.infeasible = [
+      ...this.infeasible,
+      ...ids.map((id) => ({ id, why, missing: [], ...advice })),
+    ]
+    this.allowedIds = null
   }
 
   /**
    * Restricts the next proposal to the first half in plan order, since later requests may depend on
    * earlier ones.
    */
-  private halve(ids: readonly string[]): void {
-    this.only = new Set(ids.slice(0, Math.ceil(ids.length / 2)))
+  private restrictToFirstHalf(ids: readonly string[]): void {
+    this.allowedIds = new Set(ids.slice(0, Math.ceil(ids.length / 2)))
   }
 
   /**
    * Voters object to a proposal as a whole, so bisect to find the offending request. That request
    * backs off while the rest proceed.
    */
-  private opposed(why: string, now: Millis): void {
-    const [id, ...others] = this.proposed
-    if (others.length > 0) return this.halve(this.proposed)
-    if (id !== undefined) this.putOff(id, `voters object: ${why}`, now)
-    this.only = null
+  private handleObjection(why: string, now: Millis): void {
+    const [id, ...others] = this.lastProposedIds
+    if (others.length > 0) return this.restrictToFirstHalf(this.lastProposedIds)
+    if (id !== undefined) this.backOffRequest(id, `voters object: ${why}`, now)
+    this.allowedIds = null
   }
 
-  private putOff(id: string, why: string, now: Millis): void {
-    const pause = Math.min(2 * (this.objected.get(id)?.pause ?? PAUSE / 2), PAUSE_MAX)
-    this.objected = new Map([...this.objected, [id, { why, pause, until: now + pause }]])
+  private backOffRequest(id: string, why: string, now: Millis): void {
+    const pause = Math.min(
+      2 * (this.objectionBackoffs.get(id)?.delay ?? MIN_OBJECTION_BACKOFF_MS / 2),
+      MAX_OBJECTION_BACKOFF_MS,
+    )
+    this.objectionBackoffs = new Map([
+      ...this.objectionBackoffs,
+      [id, { why, delay: pause, until: now + pause }],
+    ])
   }
 
-  private patience(now: Millis): Patience {
+  private computeDeadlines(now: Millis): BallotDeadlines {
     const { ballotPatience } = this.settings
-    return { hear: now + ballotPatience / 2, end: now + ballotPatience }
+    return { extraPromises: now + ballotPatience / 2, timeout: now + ballotPatience }
   }
 
   /** Schedules a new plan after some requests were set aside. */
-  private planAnew(now: Millis): void {
-    this.lookAt = now
-    this.dueAt = now + PLAN_ANEW
+  private scheduleReplan(now: Millis): void {
+    this.recheckAt = now
+    this.dueAt = now + REPLAN_DELAY_MS
   }
 
   /** Stops proposing while this node is fetching or writing records. */
@@ -543,7 +600,7 @@ export class Proposals {
    * Delays this node's next ballot, which would only preempt the one that another node has in
    * flight.
    */
-  giveWay(now: Millis): void {
+  yieldToOtherProposer(now: Millis): void {
     this.notBefore = Math.max(this.notBefore, now + this.settings.ballotPatience)
   }
 
@@ -552,26 +609,26 @@ export class Proposals {
    *
    * @param isOpposed whether the ballot failed because voters objected
    */
-  lost(reason: string, epoch: number, now: Millis, isOpposed = false): void {
-    if (isOpposed) this.opposed(reason, now)
-    this.failures = Math.min(this.failures + 1, FAILURES_COUNTED)
+  handleLostBallot(reason: string, epoch: number, now: Millis, isOpposed = false): void {
+    if (isOpposed) this.handleObjection(reason, now)
+    this.failures = Math.min(this.failures + 1, MAX_BACKOFF_STEPS)
     const wait = this.settings.rankDelay * this.failures
-    this.notBefore = now + this.parts.random.between(wait / 2, wait * 2)
-    this.parts.outbox.event({ kind: 'ring.lost', epoch: epoch + 1, reason })
+    this.notBefore = now + this.deps.random.between(wait / 2, wait * 2)
+    this.deps.outbox.emit({ kind: 'ring.lost', epoch: epoch + 1, reason })
   }
 
   /** Clears the per-epoch state when a new record is applied. */
   reset(): void {
-    this.parts.proposer.reset()
+    this.deps.proposer.reset()
     this.neededSince = NEVER
     this.notBefore = 0
     this.failures = 0
-    this.heldSince = NEVER
-    this.toldLaggards = ''
+    this.undecidedSince = NEVER
+    this.lastReportedLaggards = ''
     this.dueAt = NEVER
-    this.lookAt = 0
-    this.only = null
-    this.stranded = []
+    this.recheckAt = 0
+    this.allowedIds = null
+    this.infeasible = []
     this.blocked = []
   }
 
@@ -581,39 +638,41 @@ export class Proposals {
    * Returns this voter's objection to a proposal, if any. The local planner must produce the same
    * record from the same inputs, and the changes must be valid in this voter's view.
    */
-  objection(
+  findObjection(
     current: EncodedRecord,
     value: Uint8Array,
-    inputs: Inputs,
+    inputs: PlannerInputs,
     now: Millis,
   ): string | undefined {
-    const mine = planned(current, inputs)
-    if (mine.kind === 'nothing') return "the proposal's inputs produce no change on this voter"
-    const made = encodeRecord(mine.record)
-    if (made?.digest !== digestHex(value))
+    const localPlan = getPlan(current, inputs)
+    if (localPlan.kind === 'nothing') return "the proposal's inputs produce no change on this voter"
+    const encoded = encodeRecord(localPlan.record)
+    if (encoded?.digest !== digestHex(value))
       return "the proposal's inputs produce a different record on this voter"
-    const { requests, peers } = this.parts
-    const { record } = heldNamedNow(current, peers)
-    for (const intent of contestable(inputs.intents, mine)) {
-      if (requests.isTakenBack(intent, record))
-        return `${sayChange(intent.wish, record)} was cancelled`
+    const { requests, peers } = this.deps
+    const { record } = withCurrentNames(current, peers)
+    for (const intent of listObjectableRequests(inputs.intents, localPlan)) {
+      if (requests.isRevoked(intent, record))
+        return `${formatChangeLabel(intent.wish, record)} was cancelled`
       const why =
-        this.obstacle(intent, record, now) ??
-        this.predecessor(intent, record, inputs.intents) ??
-        objectionTo(intent, record, peers, now)
+        this.findLivenessObjection(intent, record, now) ??
+        this.findEphemeralObjection(intent, record, inputs.intents) ??
+        findPolicyObjection(intent, record, peers, now)
       if (why !== undefined) return why
     }
-    return this.strandedBy(record, mine)[0]?.why
+    return this.findInfeasibleChanges(record, localPlan)[0]?.why
   }
 
   /**
    * Returns the changes in a plan that could not complete now, or that would cost the ring its
    * quorum.
    */
-  private strandedBy(record: RingRecord, plan: Planned): readonly Blocked[] {
-    const { peers } = this.parts
-    const isAway = (hostId: HostId): boolean => !peers.isPresent(hostId)
-    return strandedIn(record, plan, isAway, (hostId) => peers.isMute(hostId))
+  private findInfeasibleChanges(record: RingRecord, plan: PlannerResult): readonly BlockedChange[] {
+    const { peers } = this.deps
+    const isAbsent = (hostId: HostId): boolean => !peers.isPresent(hostId)
+    return findChangesBlockedByAbsence(record, plan, isAbsent, (hostId) =>
+      peers.hasUnusableDisk(hostId),
+    )
   }
 
   // When there is nothing to propose.
@@ -622,55 +681,65 @@ export class Proposals {
    * Runs when no change is needed. A value accepted in an earlier ballot may still have to be
    * resolved.
    */
-  private rest(current: EncodedRecord, own: Own, mayPropose: boolean, now: Millis): void {
+  private tickIdle(
+    current: EncodedRecord,
+    localAcks: LocalAcks,
+    mayPropose: boolean,
+    now: Millis,
+  ): void {
     this.neededSince = NEVER
-    this.only = null
+    this.allowedIds = null
     if (this.notBefore <= now) this.notBefore = 0
-    const isOpen = this.parts.voter.hasAccepted(current.record.epoch + 1)
-    if (!isOpen) this.heldSince = NEVER
-    if (!isOpen && !this.frozen) return
-    const found = this.quorum(current.record, own.hostId)
-    if (found.present.length < found.needed) return
-    this.thawOrFreeze(false, current, found)
-    if (isOpen && mayPropose && !this.parts.proposer.busy)
-      this.clear(current, own, found.present, now)
+    const isOpen = this.deps.acceptor.hasAccepted(current.record.epoch + 1)
+    if (!isOpen) this.undecidedSince = NEVER
+    if (!isOpen && !this.quorumLost) return
+    const agreement = this.getQuorumStatus(current.record, localAcks.hostId)
+    if (agreement.present.length < agreement.needed) return
+    this.updateQuorumState(false, current, agreement)
+    if (isOpen && mayPropose && !this.deps.proposer.isBallotInFlight)
+      this.resolveAcceptedValue(current, localAcks, agreement.present, now)
   }
 
   /**
    * Runs a ballot without a proposal, so that a value held by the local acceptor is either chosen
    * now or discarded. A majority validated it at the time, but a day later it may be wrong.
    */
-  private clear(current: EncodedRecord, own: Own, present: readonly HostId[], now: Millis): void {
-    if (this.heldSince === NEVER) this.heldSince = now
-    const turn = this.turnOf(own.hostId, present, current)
-    this.at(this.heldSince + this.settings.ballotPatience + turn, now, () => {
-      const voters = votersOf(current.record).map(({ hostId }) => hostId)
-      this.parts.proposer.begin(null, voters, this.patience(now))
+  private resolveAcceptedValue(
+    current: EncodedRecord,
+    localAcks: LocalAcks,
+    present: readonly HostId[],
+    now: Millis,
+  ): void {
+    if (this.undecidedSince === NEVER) this.undecidedSince = now
+    const turn = this.computeTurnDelay(localAcks.hostId, present, current)
+    this.runWhenDue(this.undecidedSince + this.settings.ballotPatience + turn, now, () => {
+      const voters = getRingVoters(current.record).map(({ hostId }) => hostId)
+      this.deps.proposer.startBallot(null, voters, this.computeDeadlines(now))
     })
   }
 
   // Events.
 
-  private thawOrFreeze(
+  private updateQuorumState(
     frozen: boolean,
     { record }: EncodedRecord,
-    { present, needed }: Pick<Agreement, 'present' | 'needed'>,
+    { present, needed }: Pick<VoterAgreement, 'present' | 'needed'>,
   ): void {
-    if (frozen === this.frozen) return
-    this.frozen = frozen
+    if (frozen === this.quorumLost) return
+    this.quorumLost = frozen
     const { epoch } = record
-    this.parts.outbox.event(
+    this.deps.outbox.emit(
       frozen
         ? { kind: 'ring.frozen', epoch, present: present.length, needed }
         : { kind: 'ring.thawed', epoch },
     )
   }
 
-  private sayLaggards({ record }: EncodedRecord, hostIds: readonly HostId[]): void {
-    const said = `${record.epoch} ${hostIds.join()}`
-    if (said === this.toldLaggards) return
-    this.toldLaggards = said
-    this.parts.outbox.event({ kind: 'ring.laggards', epoch: record.epoch, hostIds })
+  private reportLaggards({ record }: EncodedRecord, hostIds: readonly HostId[]): void {
+    const fingerprint = `${record.epoch} ${hostIds.join()}`
+    if (fingerprint === this.lastReportedLaggards) return
+    this.lastReportedLaggards = fingerprint
+    this.deps.outbox.emit({ kind: 'ring.laggards', epoch: record.epoch, hostIds })
   }
 }
 
@@ -678,30 +747,36 @@ export class Proposals {
  * Returns the requests in a proposal that voters may object to: those that the plan applies, in
  * order, and waiting removals, because movements advance without the nodes that are to be removed.
  */
-function contestable(intents: readonly Intent[], plan: Planned): readonly Intent[] {
+function listObjectableRequests(
+  intents: readonly ChangeRequest[],
+  plan: PlannerResult,
+): readonly ChangeRequest[] {
   const taken = plan.kind === 'next' ? plan.taken : []
-  const isWaiting = ({ id, wish }: Intent): boolean =>
-    givenUpBy(wish).length > 0 && taken.every(({ intent }) => intent.id !== id)
+  const isWaiting = ({ id, wish: change }: ChangeRequest): boolean =>
+    getRemovedHosts(change).length > 0 && taken.every(({ intent }) => intent.id !== id)
   const done = taken.filter(({ verdict }) => verdict.kind === 'done').map(({ intent }) => intent)
   return [...done, ...intents.filter(isWaiting)]
 }
 
 /** Reports movements as blocked because their acknowledgements do not fit in a proposal. */
-function unending(moves: readonly Move[]): readonly Blocked[] {
+function blockOversizedMoves(moves: readonly Move[]): readonly BlockedChange[] {
   const why = 'the acknowledgements of its nodes exceed the size limit of a proposal'
   return moves.map(({ id }) => {
-    return { id, why, missing: [], ...advise(command('to undo it', 'cancel', id)) }
+    return { id, why, missing: [], ...createAdvice(createCommandStep('to undo it', 'cancel', id)) }
   })
 }
 
 /** Reports the requests that are not blocked otherwise as waiting for a majority of the voters. */
-function frozenOut(wanted: readonly Intent[], blocked: readonly Blocked[]): readonly Blocked[] {
-  const free = wanted.filter(({ id }) => blocked.every((each) => each.id !== id))
+function blockForLostQuorum(
+  proposable: readonly ChangeRequest[],
+  blocked: readonly BlockedChange[],
+): readonly BlockedChange[] {
+  const free = proposable.filter(({ id }) => blocked.every((each) => each.id !== id))
   return free.map(({ id }) => ({ id, why: 'waits for a majority of the voters', missing: [] }))
 }
 
 /** Rounds that gossip needs to reach this many members: the base-2 logarithm, rounded up, at least 1. */
-function roundsFor(members: number): number {
+function estimateGossipRounds(members: number): number {
   let rounds = 1
   for (let reached = 2; reached < members; reached *= 2) rounds++
   return rounds
@@ -711,7 +786,7 @@ function roundsFor(members: number): number {
 
 export interface Proposal {
   readonly value: Uint8Array
-  readonly inputs: Inputs
+  readonly inputs: PlannerInputs
 }
 
 export type BallotOutcome =
@@ -725,89 +800,95 @@ export type BallotOutcome =
   /** Outcome of a ballot without a proposal: no earlier ballot has chosen a value, or ever will. */
   | { readonly kind: 'open'; readonly ballot: Ballot }
 
-interface Patience {
+interface BallotDeadlines {
   /**
    * Until this time the proposer waits for promises beyond a majority, if they could show that no
    * value was chosen.
    */
-  readonly hear: Millis
+  readonly extraPromises: Millis
   /** When the ballot is abandoned. */
-  readonly end: Millis
+  readonly timeout: Millis
 }
 
-interface Attempt {
+interface BallotState {
   readonly ballot: Ballot
   readonly voters: readonly HostId[]
   /** Null if the ballot only resolves a value that an earlier ballot may have left. */
   readonly proposal: Proposal | null
-  readonly until: Patience
+  readonly deadlines: BallotDeadlines
   /**
    * What the ballot waits for: promises ('hears'), validation replies ('asks') or `accepted`
    * messages ('accepts').
    */
   stage: 'hears' | 'asks' | 'accepts'
-  readonly promises: Map<HostId, Accepted | null>
-  readonly refusals: Map<HostId, string>
+  readonly promises: Map<HostId, AcceptedRecord | null>
+  readonly objections: Map<HostId, string>
   /** Voters that have no objection to the proposal. */
-  readonly agreeing: Set<HostId>
+  readonly approvals: Set<HostId>
   /** The value sent in phase 2, or null before that. */
   value: Uint8Array | null
   readonly accepts: Set<HostId>
 }
 
-export class Proposer {
+export class RingProposer {
   private readonly self: HostId
-  private readonly outbox: { say(to: HostId, body: ChainBody): void }
-  private attempt: Attempt | null = null
+  private readonly outbox: { send(to: HostId, body: RingMessageBody): void }
+  private attempt: BallotState | null = null
   /** The highest round seen in any ballot of this epoch. */
-  private highest = 0
+  private highestRound = 0
 
   /** @param outbox sends messages to voters, this node included */
-  constructor(self: HostId, outbox: { say(to: HostId, body: ChainBody): void }) {
+  constructor(self: HostId, outbox: { send(to: HostId, body: RingMessageBody): void }) {
     this.self = self
     this.outbox = outbox
   }
 
-  get busy(): boolean {
+  get isBallotInFlight(): boolean {
     return this.attempt !== null
   }
 
   get wakeAt(): Millis {
     if (this.attempt === null) return NEVER
-    const { until } = this.attempt
-    return this.hesitates(this.attempt) ? Math.min(until.hear, until.end) : until.end
+    const { deadlines } = this.attempt
+    return this.isAwaitingExtraPromises(this.attempt)
+      ? Math.min(deadlines.extraPromises, deadlines.timeout)
+      : deadlines.timeout
   }
 
   /** Resets the rounds and drops any ballot in flight, once the epoch is decided. */
   reset(): void {
     this.attempt = null
-    this.highest = 0
+    this.highestRound = 0
   }
 
   /** Ensures that this node's next ballot has a higher round than `ballot`. */
-  saw(ballot: Ballot): void {
-    this.highest = Math.max(this.highest, ballot.round)
+  observeBallot(ballot: Ballot): void {
+    this.highestRound = Math.max(this.highestRound, ballot.round)
   }
 
-  begin(proposal: Proposal | null, voters: readonly HostId[], until: Patience): Ballot {
+  startBallot(
+    proposal: Proposal | null,
+    voters: readonly HostId[],
+    until: BallotDeadlines,
+  ): Ballot {
     assert(
       voters.includes(this.self),
       'a proposer is a voter, whose stored promise makes its ballot unique',
     )
-    const ballot = { round: ++this.highest, by: this.self }
+    const ballot = { round: ++this.highestRound, by: this.self }
     this.attempt = {
       ballot,
       voters,
       proposal,
-      until,
+      deadlines: until,
       stage: 'hears',
       promises: new Map(),
-      refusals: new Map(),
-      agreeing: new Set(),
+      objections: new Map(),
+      approvals: new Set(),
       value: null,
       accepts: new Set(),
     }
-    this.outbox.say(this.self, { kind: 'prepare', ballot })
+    this.outbox.send(this.self, { kind: 'prepare', ballot })
     return ballot
   }
 
@@ -815,42 +896,46 @@ export class Proposer {
    * Handles a voter's reply.
    * @returns the ballot's outcome, if this reply determines it
    */
-  hear(from: HostId, body: ChainBody): BallotOutcome | undefined {
-    if (body.kind === 'bound') this.saw(body.by)
+  handleReply(from: HostId, body: RingMessageBody): BallotOutcome | undefined {
+    if (body.kind === 'bound') this.observeBallot(body.by)
     const { attempt } = this
     if (attempt?.voters.includes(from) !== true) return undefined
-    const isOurs = 'ballot' in body && sameBallot(body.ballot, attempt.ballot)
-    const isToQuestion = 'ballot' in body && sameBallot(body.ballot, questionOf(attempt.ballot))
+    const isOurs = 'ballot' in body && isSameBallot(body.ballot, attempt.ballot)
+    const isValidationReply =
+      'ballot' in body && isSameBallot(body.ballot, toValidationBallot(attempt.ballot))
     switch (body.kind) {
       case 'promise':
-        return isOurs ? this.promised(attempt, from, body.accepted) : undefined
+        return isOurs ? this.handlePromise(attempt, from, body.accepted) : undefined
       case 'accepted':
-        return isOurs ? this.accepted(attempt, from) : undefined
+        return isOurs ? this.handleAccepted(attempt, from) : undefined
       case 'refused':
-        return isToQuestion ? this.refused(attempt, from, body.reason) : undefined
+        return isValidationReply ? this.handleObjection(attempt, from, body.reason) : undefined
       case 'bound':
-        if (isToQuestion && sameBallot(body.by, attempt.ballot)) this.agreed(attempt, from)
-        else if (isOurs || isToQuestion) return this.lose('it was preempted by a higher ballot')
+        if (isValidationReply && isSameBallot(body.by, attempt.ballot))
+          this.handleApproval(attempt, from)
+        else if (isOurs || isValidationReply)
+          return this.abandonBallot('it was preempted by a higher ballot')
         return undefined
       default:
         return undefined
     }
   }
 
-  private promised(
-    attempt: Attempt,
+  private handlePromise(
+    attempt: BallotState,
     from: HostId,
-    accepted: Accepted | null,
+    accepted: AcceptedRecord | null,
   ): BallotOutcome | undefined {
     const { promises, ballot, stage, voters, proposal } = attempt
     if (promises.has(from)) return undefined
     promises.set(from, accepted)
-    if (promises.size === 1 && from === this.self) this.others(attempt, { kind: 'prepare', ballot })
-    if (stage === 'asks') this.ask(attempt, from)
+    if (promises.size === 1 && from === this.self)
+      this.sendToOtherVoters(attempt, { kind: 'prepare', ballot })
+    if (stage === 'asks') this.sendValidationRequest(attempt, from)
     if (stage !== 'hears' || promises.size < majority(voters.length)) return undefined
-    if (mayBeChosen(promises, voters.length) !== undefined) {
+    if (findPossiblyChosenValue(promises, voters.length) !== undefined) {
       // Wait for the remaining voters, whose promises may show that the value was not chosen.
-      if (promises.size === voters.length) this.adopt(attempt)
+      if (promises.size === voters.length) this.adoptPossiblyChosenValue(attempt)
       return undefined
     }
     if (proposal === null) {
@@ -858,28 +943,28 @@ export class Proposer {
       return { kind: 'open', ballot }
     }
     attempt.stage = 'asks'
-    for (const voter of promises.keys()) this.ask(attempt, voter)
+    for (const voter of promises.keys()) this.sendValidationRequest(attempt, voter)
     return undefined
   }
 
-  private refused(
-    { refusals, voters }: Attempt,
+  private handleObjection(
+    { objections, voters }: BallotState,
     from: HostId,
     reason: string,
   ): BallotOutcome | undefined {
-    refusals.set(from, reason)
-    const isOver = voters.length - refusals.size < majority(voters.length)
-    return isOver ? this.lose(reason, true) : undefined
+    objections.set(from, reason)
+    const isOver = voters.length - objections.size < majority(voters.length)
+    return isOver ? this.abandonBallot(reason, true) : undefined
   }
 
-  private agreed(attempt: Attempt, from: HostId): void {
-    const { agreeing, stage, voters, proposal } = attempt
+  private handleApproval(attempt: BallotState, from: HostId): void {
+    const { approvals, stage, voters, proposal } = attempt
     if (stage !== 'asks' || proposal === null) return
-    agreeing.add(from)
-    if (agreeing.size >= majority(voters.length)) this.propose(attempt, proposal.value)
+    approvals.add(from)
+    if (approvals.size >= majority(voters.length)) this.sendAccept(attempt, proposal.value)
   }
 
-  private accepted(attempt: Attempt, from: HostId): BallotOutcome | undefined {
+  private handleAccepted(attempt: BallotState, from: HostId): BallotOutcome | undefined {
     const { accepts, voters, value, promises } = attempt
     if (value === null) return undefined
     accepts.add(from)
@@ -893,22 +978,25 @@ export class Proposer {
   /**
    * Continues without the voters that have not replied in time, or abandons the ballot on timeout.
    */
-  expire(now: Millis): BallotOutcome | undefined {
+  handleDeadlines(now: Millis): BallotOutcome | undefined {
     const { attempt } = this
     if (attempt === null) return undefined
-    const { voters, stage, promises, refusals, agreeing, accepts, until } = attempt
-    if (now < until.end) {
-      if (this.hesitates(attempt) && now >= until.hear) this.adopt(attempt)
+    const { voters, stage, promises, objections, approvals, accepts, deadlines } = attempt
+    if (now < deadlines.timeout) {
+      if (this.isAwaitingExtraPromises(attempt) && now >= deadlines.extraPromises)
+        this.adoptPossiblyChosenValue(attempt)
       return undefined
     }
     // The silent voters may be down, so a single objection counts as the cause.
-    const [objection] = refusals.values()
-    if (stage === 'asks' && objection !== undefined) return this.lose(objection, true)
-    const answers = { hears: promises, asks: agreeing, accepts }[stage].size
-    return this.lose(`${answers} of ${voters.length} voters responded before the timeout`)
+    const [objection] = objections.values()
+    if (stage === 'asks' && objection !== undefined) return this.abandonBallot(objection, true)
+    const replyCount = { hears: promises, asks: approvals, accepts }[stage].size
+    return this.abandonBallot(
+      `${replyCount} of ${voters.length} voters responded before the timeout`,
+    )
   }
 
-  private lose(reason: string, isOpposed = false): BallotOutcome {
+  private abandonBallot(reason: string, isOpposed = false): BallotOutcome {
     this.attempt = null
     return { kind: 'lost', reason, isOpposed }
   }
@@ -916,27 +1004,27 @@ export class Proposer {
   /**
    * Whether a majority has promised, but the proposer still waits to learn if a value was chosen.
    */
-  private hesitates({ stage, promises, voters }: Attempt): boolean {
+  private isAwaitingExtraPromises({ stage, promises, voters }: BallotState): boolean {
     return stage === 'hears' && promises.size >= majority(voters.length)
   }
 
-  private ask({ proposal, ballot }: Attempt, voter: HostId): void {
+  private sendValidationRequest({ proposal, ballot }: BallotState, voter: HostId): void {
     if (proposal !== null)
-      this.outbox.say(voter, { kind: 'accept', ballot: questionOf(ballot), ...proposal })
+      this.outbox.send(voter, { kind: 'accept', ballot: toValidationBallot(ballot), ...proposal })
   }
 
-  private adopt(attempt: Attempt): void {
-    const value = mayBeChosen(attempt.promises, attempt.voters.length)
-    if (value !== undefined) this.propose(attempt, value)
+  private adoptPossiblyChosenValue(attempt: BallotState): void {
+    const value = findPossiblyChosenValue(attempt.promises, attempt.voters.length)
+    if (value !== undefined) this.sendAccept(attempt, value)
   }
 
   /** Paxos phase 2, for a value that a majority has validated in this or an earlier ballot. */
-  private propose(attempt: Attempt, value: Uint8Array): void {
+  private sendAccept(attempt: BallotState, value: Uint8Array): void {
     const { promises, voters, proposal } = attempt
     assert(attempt.value === null, 'a ballot proposes at most one value')
     assert(isQuorum(promises.keys(), voters), 'a quorum of voters has promised before phase 2')
     const isReported = [...promises.values()].some((accepted) => accepted?.value === value)
-    const isApproved = value === proposal?.value && isQuorum(attempt.agreeing, voters)
+    const isApproved = value === proposal?.value && isQuorum(attempt.approvals, voters)
     assert(
       isReported || isApproved,
       'a value comes from a promise, or a quorum has no objection to it',
@@ -944,12 +1032,12 @@ export class Proposer {
     attempt.stage = 'accepts'
     attempt.value = value
     const body = { kind: 'accept', ballot: attempt.ballot, value, inputs: null } as const
-    this.outbox.say(this.self, body)
-    this.others(attempt, body)
+    this.outbox.send(this.self, body)
+    this.sendToOtherVoters(attempt, body)
   }
 
-  private others({ voters }: Attempt, body: ChainBody): void {
-    for (const voter of voters) if (voter !== this.self) this.outbox.say(voter, body)
+  private sendToOtherVoters({ voters }: BallotState, body: RingMessageBody): void {
+    for (const voter of voters) if (voter !== this.self) this.outbox.send(voter, body)
   }
 }
 
@@ -968,16 +1056,16 @@ function isQuorum(hostIds: Iterable<HostId>, voters: readonly HostId[]): boolean
  * if only one of five voters reports a value and four have promised, at most two can have accepted
  * it, so it was not chosen.
  */
-export function mayBeChosen(
-  promises: ReadonlyMap<HostId, Accepted | null>,
+export function findPossiblyChosenValue(
+  promises: ReadonlyMap<HostId, AcceptedRecord | null>,
   voters: number,
 ): Uint8Array | undefined {
   const reports = [...promises.values()].filter((accepted) => accepted !== null)
   const [first, ...others] = reports
   if (first === undefined) return undefined
-  const { value } = others.reduce((a, b) => (outranks(b.ballot, a.ballot) ? b : a), first)
+  const { value } = others.reduce((a, b) => (isHigherBallot(b.ballot, a.ballot) ? b : a), first)
   const holders = reports.filter((accepted) => sameBytes(accepted.value, value)).length
-  const unheard = voters - promises.size
-  return holders + unheard >= majority(voters) ? value : undefined
+  const silentCount = voters - promises.size
+  return holders + silentCount >= majority(voters) ? value : undefined
 }
 // ANCHOR_END: chosen

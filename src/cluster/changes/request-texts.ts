@@ -1,27 +1,27 @@
 /**
  * Messages for operators about change requests that are pending, or that ended without a decision.
  */
-import { SETTLED_MAX } from '../record/record.js'
+import { MAX_RECORDED_DECISIONS } from '../record/record.js'
 
 /**
  * The states of a pending request, each with the text shown until a voter has evaluated the
  * request.
  */
-export const STATES = {
+export const REQUEST_STATE_TEXTS = {
   asked: 'being written to disk on the requesting agent',
   stored: 'queued on the requesting agent: its pending changes exceed the gossip size limit',
   told: 'submitted, waiting for the ring voters',
   moves: 'range movement in progress',
   turned: 'being rolled back, so that a node can be removed',
 } as const
-export type State = keyof typeof STATES
+export type RequestState = keyof typeof REQUEST_STATE_TEXTS
 
 const ROLLED_BACK = 'was rolled back because it needed a node that is being removed'
 
 /**
  * Each function receives the change as a noun phrase, and the name of the affected node, if any.
  */
-export const END_TEXTS = {
+export const REQUEST_END_TEXTS = {
   cancelled: (change) => `${change} was cancelled`,
 
   'cancel-too-late': (change) => `${change} was applied before its cancellation reached the voters`,
@@ -30,7 +30,7 @@ export const END_TEXTS = {
   'agent-restarted': (change) =>
     `${change} was withdrawn because this agent restarted. Submit it again if you still need it`,
   expired: (change) =>
-    `${change} expired while more than ${SETTLED_MAX} other requests were decided. Submit it again if you still need it`,
+    `${change} expired while more than ${MAX_RECORDED_DECISIONS} other requests were decided. Submit it again if you still need it`,
   'outcome-unknown': (change) =>
     `the outcome of ${change} is unknown: it is older than the history of decided requests. Submit it again if it was not applied`,
   'rolled-back': (change) => `${change} ${ROLLED_BACK}`,
@@ -42,4 +42,4 @@ export const END_TEXTS = {
 } satisfies Record<string, (change: string, node: string) => string>
 
 /** Why a request ended without a decision. */
-export type EndCode = keyof typeof END_TEXTS
+export type RequestEndCode = keyof typeof REQUEST_END_TEXTS

@@ -12,23 +12,23 @@ import { ringKeys } from '../durable-ring.js'
 import type { Peers } from '../peers.js'
 import type { RingOutbox } from '../ring-outbox.js'
 
-interface Deps {
+interface RingEvidenceDeps {
   readonly outbox: RingOutbox
   readonly peers: Peers
 }
 
-export type RingHearsay = Pick<ClusterIdentity, 'hasHeardOfRing'>
+export type GossipRingEvidence = Pick<ClusterIdentity, 'hasSeenRing'>
 
 export class RingEvidence {
   private readonly self: HostId
-  private readonly deps: Deps
-  private readonly gossip: RingHearsay | undefined
+  private readonly deps: RingEvidenceDeps
+  private readonly gossip: GossipRingEvidence | undefined
   private hasSeenDurableMember: boolean
   private hasSeenEphemeralMember = false
   /** Whether a ring must be assumed to exist even while none of its members is reachable. */
   isRingDurable: boolean
 
-  constructor(self: HostId, deps: Deps, gossip?: RingHearsay, restored = false) {
+  constructor(self: HostId, deps: RingEvidenceDeps, gossip?: GossipRingEvidence, restored = false) {
     this.self = self
     this.deps = deps
     this.gossip = gossip
@@ -38,12 +38,12 @@ export class RingEvidence {
 
   /** Whether gossip has had a message from a member of any ring. */
   get hasHeardOfRing(): boolean {
-    return this.gossip?.hasHeardOfRing ?? false
+    return this.gossip?.hasSeenRing ?? false
   }
 
   update(): void {
     const { outbox, peers } = this.deps
-    for (const { hostId } of peers.holders()) {
+    for (const { hostId } of peers.listRecordHolders()) {
       if (peers.isEphemeral(hostId)) this.hasSeenEphemeralMember = true
       else this.hasSeenDurableMember = true
     }

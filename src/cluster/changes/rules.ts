@@ -1,6 +1,6 @@
 /**
  * Change requests that nodes make automatically. Each rule is a function from this node's view to
- * the requests that should be pending. `Rules` submits the new ones and withdraws those that are no
+ * the requests that should be pending. `AutomaticRules` submits the new ones and withdraws those that are no
  * longer needed.
  *
  * Some rules run on every node: joining, and reporting the supported feature level. The rest run on
@@ -11,65 +11,70 @@
 import { NEVER, type Millis } from '../../base/machine.js'
 import { encodeUtf8 } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
-import { eachLacking, placed, placeOf, type Quota } from '../../ring/placement.js'
-import { DEFAULT_BAR } from '../../ring/rebalance.js'
-import { settingsIn } from '../cluster-settings.js'
 import {
-  HOSTS_MAX,
-  intentOf,
-  newcomerIn,
-  NOBODY_ASKED,
-  sayChange,
-  type Intent,
+  forEachUnderReplicatedRange,
+  getPlacement,
+  getEffectiveLocation,
+  type DatacenterQuota,
+} from '../../ring/placement.js'
+import { DEFAULT_MAX_IMBALANCE } from '../../ring/rebalance.js'
+import { parseClusterSettings } from '../cluster-settings.js'
+import {
+  MAX_HOSTS_PER_REQUEST,
+  createChangeRequest,
+  getJoiningNode,
+  NO_AUTHOR,
+  formatChangeLabel,
+  type ChangeRequest,
   type RingChange,
-} from '../intent.js'
-import { ENDING } from '../locks/times.js'
+} from '../change-request.js'
+import { WORK_STOP_MS } from '../locks/timing.js'
 import type { Peers } from '../peers.js'
-import { ringOf } from '../plan/layout.js'
-import { inOrder } from '../plan/committee.js'
-import { acksOf, NO_INPUTS } from '../plan/plan.js'
-import { judgeRebalance, passOver } from '../plan/rebalancing.js'
-import { newcomersOf, cannotEndWithout } from '../plan/stages.js'
+import { getTokenRing } from '../plan/layout.js'
+import { sortByRank } from '../plan/committee.js'
+import { indexAcks, EMPTY_PLANNER_INPUTS } from '../plan/plan.js'
+import { planRebalanceMove, computeRebalancePass } from '../plan/rebalancing.js'
+import { getJoiningHosts, cannotCompleteWithout } from '../plan/stages.js'
 import { digestHex } from '../record/digest.js'
 import { hasFeature } from '../record/features.js'
 import {
   isVoter,
   majority,
-  memberOf,
-  nameIn,
+  findRingMember,
+  getNodeName,
   type Move,
   type RecordMember,
   type RingRecord,
-  votersOf,
+  getRingVoters,
 } from '../record/record.js'
 import type { RingSettings } from '../ring-settings.js'
-import { acksFor } from './acks.js'
+import { collectAcks } from './acks.js'
 import { DETECTION_SPREAD_MS, findDoomedMembers } from './join-cancellation.js'
 import { JoinRule } from './join-rule.js'
-import { requestFor, type RuleParts, type Sight } from './rule-inputs.js'
-import { joinOf } from './preview.js'
-import { cancelOfMove, isKept } from './requests.js'
+import { findOrCreateRequest, type RuleDeps, type RuleContext } from './rule-inputs.js'
+import { findJoinMove } from './preview.js'
+import { createVoterRollback, isExemptFromAutoReplace } from './requests.js'
 
 /**
  * How long the set of dead members must be stable, so that failures with a common cause become one
  * change.
  */
-const CUT_STABLE: Millis = 3000
+const DEAD_SET_DEBOUNCE_MS: Millis = 3000
 /** Nodes that went down within this window are removed together. */
-const CUT_SPREAD: Millis = DETECTION_SPREAD_MS
-const SECOND: Millis = 1000
+const CORRELATED_FAILURE_WINDOW_MS: Millis = DETECTION_SPREAD_MS
+const SECOND_MS: Millis = 1000
 /**
  * Hex digits of the hash that serves as a request's timestamp: 48 bits, which a number holds
  * exactly.
  */
-const STAMP_DIGITS = 12
+const HASH_HEX_DIGITS = 12
 /**
  * The highest ownership that autoRebalance aims to leave on a node, in thousandths of its rack's
  * mean.
  */
-export const POLICY_BAR = Math.round(DEFAULT_BAR * 1000)
+export const AUTO_REBALANCE_MAX_IMBALANCE = Math.round(DEFAULT_MAX_IMBALANCE * 1000)
 
-type Rule =
+type RuleName =
   | 'join'
   | 'understand'
   | 'replace voters'
@@ -88,9 +93,9 @@ interface RuleSettings extends Pick<RingSettings, 'silentFor' | 'joinerPatience'
   readonly features: number
 }
 
-export class Rules {
+export class AutomaticRules {
   private readonly self: HostId
-  private readonly parts: RuleParts
+  private readonly deps: RuleDeps
   private readonly settings: RuleSettings
   readonly joinRule: JoinRule
   /**
@@ -98,81 +103,100 @@ export class Rules {
    * the member still counts as a voter and one more failure may cost the majority. But its locks
    * must have expired first, because new lock voters would treat its session as just renewed.
    */
-  private readonly ephemeralGone: Millis
+  private readonly ephemeralRemovalDelay: Millis
   /** The requests that each rule returned at its last evaluation. */
-  private readonly wanted = new Map<Rule, readonly Intent[]>()
+  private readonly desiredByRule = new Map<RuleName, readonly ChangeRequest[]>()
   /** For each rule that waits for stable input: that input, and when it last changed. */
-  private readonly lasting = new Map<Rule, { readonly value: string; readonly since: Millis }>()
+  private readonly stableInputs = new Map<
+    RuleName,
+    { readonly value: string; readonly since: Millis }
+  >()
   /** When the rules must be evaluated again, even if nothing changes. */
   private dueAt: Millis = NEVER
   /** The inputs of the last evaluation (at most nine values), used to skip redundant ones. */
-  private seen: readonly unknown[] = []
+  private lastInputs: readonly unknown[] = []
   /** Whether this node is ephemeral and its ring is permanently lost. */
-  isForsaken = false
+  isRingLost = false
 
-  constructor(self: HostId, parts: RuleParts, settings: RuleSettings) {
+  constructor(self: HostId, deps: RuleDeps, settings: RuleSettings) {
     this.self = self
-    this.parts = parts
+    this.deps = deps
     this.settings = settings
-    this.ephemeralGone = Math.max(settings.silentFor, settings.lockTtl + ENDING)
-    this.joinRule = new JoinRule(self, parts, settings)
+    this.ephemeralRemovalDelay = Math.max(settings.silentFor, settings.lockTtl + WORK_STOP_MS)
+    this.joinRule = new JoinRule(self, deps, settings)
   }
 
   get wakeAt(): Millis {
     return this.dueAt
   }
 
-  work(sight: Sight): void {
-    const { record, now, votes, isOldCopy, blocked, isBeside } = sight
-    const { peers, requests } = this.parts
-    const isMember = memberOf(record, this.self) !== undefined
+  tick(context: RuleContext): void {
+    const { record, now, canVote, isDiskStale, blocked, hasForeignRing } = context
+    const { peers, requests } = this.deps
+    const isMember = findRingMember(record, this.self) !== undefined
     // Peer metadata matters only to joining nodes, and to voters that follow a movement's progress.
-    const facts = isMember && record.moves.length === 0 ? 0 : peers.revision
+    const metadataRevision = isMember && record.moves.length === 0 ? 0 : peers.revision
     const behind = blocked.map((each) => each.behind).join()
-    const { presenceRevision, intentsRevision } = peers
-    const heard = [presenceRevision, intentsRevision, facts, isBeside]
-    const seen = [record, requests.mine, votes, isOldCopy, behind, ...heard]
-    if (now < this.dueAt && seen.every((each, i) => each === this.seen[i])) return
-    this.seen = seen
-    this.evaluate(sight)
+    const { presenceRevision, requestsRevision } = peers
+    const gossipInputs = [presenceRevision, requestsRevision, metadataRevision, hasForeignRing]
+    const inputs = [record, requests.localPending, canVote, isDiskStale, behind, ...gossipInputs]
+    if (now < this.dueAt && inputs.every((each, i) => each === this.lastInputs[i])) return
+    this.lastInputs = inputs
+    this.evaluate(context)
   }
 
   /**
    * Evaluates the rules without their cache. A new request or an earlier deadline shows a lost
-   * wake-up: an input of the rules changed, and `work` was not called or did not notice.
+   * wake-up: an input of the rules changed, and `tick` was not called or did not notice.
    *
    * @returns a description of the difference, or undefined if there is none
    */
-  audit(sight: Sight): string | undefined {
-    const { requests } = this.parts
-    const [before, deadline] = [requests.mine, this.dueAt]
+  audit(context: RuleContext): string | undefined {
+    const { requests } = this.deps
+    const [before, deadline] = [requests.localPending, this.dueAt]
     // Some rules poll once a second.
-    if (deadline <= sight.now + SECOND) return undefined
-    this.evaluate(sight)
-    const added = requests.mine.find((intent) => !before.includes(intent))
+    if (deadline <= context.now + SECOND_MS) return undefined
+    this.evaluate(context)
+    const added = requests.localPending.find((intent) => !before.includes(intent))
     if (added !== undefined)
-      return `the rules had not requested ${sayChange(added.wish, sight.record)}`
+      return `the rules had not requested ${formatChangeLabel(added.wish, context.record)}`
     if (this.dueAt < deadline - 1)
-      return `the rules had missed a deadline in ${Math.round(this.dueAt - sight.now)} ms`
+      return `the rules had missed a deadline in ${Math.round(this.dueAt - context.now)} ms`
     this.dueAt = deadline
     return undefined
   }
 
-  private evaluate(sight: Sight): void {
-    const { record } = sight
-    const isMember = memberOf(record, this.self) !== undefined
-    this.parts.peers.downtime.update(record, sight.now)
+  private evaluate(context: RuleContext): void {
+    const { record } = context
+    const isMember = findRingMember(record, this.self) !== undefined
+    this.deps.peers.downtime.update(record, context.now)
     this.dueAt = NEVER
     const isVoting = isVoter(record, this.self)
-    this.isForsaken = this.hasEnded(sight, isMember)
-    this.ask('join', this.joinRule.evaluate(sight), sight)
-    this.lookAt(this.joinRule.wakeAt, sight.now)
-    this.ask('understand', this.understanding(sight), sight)
-    this.ask('replace voters', isVoting ? this.replacingVoters(sight) : [], sight)
-    this.ask('bury ephemeral', isVoting ? this.buryingEphemeral(sight) : [], sight)
-    this.ask('autoReplace', isVoting ? this.givingUp(sight) : [], sight)
-    this.ask('autoRebalance', isVoting ? this.levelling(sight) : [], sight)
-    this.ask('end movements', isVoting ? this.endingMovements(sight) : [], sight)
+    this.isRingLost = this.detectLostRing(context, isMember)
+    this.reconcileRequests('join', this.joinRule.evaluate(context), context)
+    this.scheduleEvaluation(this.joinRule.wakeAt, context.now)
+    this.reconcileRequests('understand', this.planLevelReportRequest(context), context)
+    this.reconcileRequests(
+      'replace voters',
+      isVoting ? this.planCommitteeRepair(context) : [],
+      context,
+    )
+    this.reconcileRequests(
+      'bury ephemeral',
+      isVoting ? this.planEphemeralRemoval(context) : [],
+      context,
+    )
+    this.reconcileRequests('autoReplace', isVoting ? this.planAutoReplace(context) : [], context)
+    this.reconcileRequests(
+      'autoRebalance',
+      isVoting ? this.planAutoRebalance(context) : [],
+      context,
+    )
+    this.reconcileRequests(
+      'end movements',
+      isVoting ? this.planMoveCancellations(context) : [],
+      context,
+    )
   }
 
   // ANCHOR: withdraw
@@ -180,23 +204,27 @@ export class Rules {
    * Submits the requests that a rule returned, and withdraws those that it no longer returns, for
    * example because a node is back or a setting was turned off.
    */
-  private ask(rule: Rule, wanted: readonly Intent[], { record, now }: Sight): void {
-    const { requests } = this.parts
-    for (const { id } of this.wanted.get(rule) ?? [])
-      if (wanted.every((intent) => intent.id !== id)) requests.withdraw(id)
-    this.wanted.set(rule, wanted)
-    const known = wanted.length === 0 ? [] : requests.pending(record, now)
-    for (const intent of wanted)
+  private reconcileRequests(
+    rule: RuleName,
+    desired: readonly ChangeRequest[],
+    { record, now }: RuleContext,
+  ): void {
+    const { requests } = this.deps
+    for (const { id } of this.desiredByRule.get(rule) ?? [])
+      if (desired.every((intent) => intent.id !== id)) requests.withdraw(id)
+    this.desiredByRule.set(rule, desired)
+    const known = desired.length === 0 ? [] : requests.refreshPending(record, now)
+    for (const intent of desired)
       if ([...known, ...requests.cancelled].every(({ id }) => id !== intent.id))
         requests.add(intent, now)
   }
   // ANCHOR_END: withdraw
 
   /** Records a rule's input `value`, and returns when it last changed. */
-  private since(rule: Rule, value: string, now: Millis): Millis {
-    const held = this.lasting.get(rule)
-    if (held?.value === value) return held.since
-    this.lasting.set(rule, { value, since: now })
+  private trackStableSince(rule: RuleName, value: string, now: Millis): Millis {
+    const previous = this.stableInputs.get(rule)
+    if (previous?.value === value) return previous.since
+    this.stableInputs.set(rule, { value, since: now })
     return now
   }
 
@@ -204,7 +232,7 @@ export class Rules {
    * Waits at least 1 ms, because a smaller remainder left by rounding would wake the node in a
    * loop.
    */
-  private lookAt(due: Millis, now: Millis): void {
+  private scheduleEvaluation(due: Millis, now: Millis): void {
     this.dueAt = Math.min(this.dueAt, Math.max(due, now + 1))
   }
 
@@ -212,7 +240,7 @@ export class Rules {
   private awaitDowntime(observed: Millis | undefined, timeout: Millis, now: Millis): boolean {
     if (observed === undefined) return false
     if (observed >= timeout) return true
-    if (this.parts.peers.downtime.isObserving) this.lookAt(now + timeout - observed, now)
+    if (this.deps.peers.downtime.isObserving) this.scheduleEvaluation(now + timeout - observed, now)
     return false
   }
 
@@ -222,29 +250,34 @@ export class Rules {
    * A member reports the feature level that it supports, if the record lists a different one for
    * it.
    */
-  private understanding(sight: Sight): readonly Intent[] {
+  private planLevelReportRequest(context: RuleContext): readonly ChangeRequest[] {
     const { self: hostId, settings } = this
     const { features } = settings
-    const member = memberOf(sight.record, hostId)
+    const member = findRingMember(context.record, hostId)
     if (member === undefined || member.features === features) return []
-    if (features < sight.record.features) return []
+    if (features < context.record.features) return []
     return [
-      requestFor(this.parts.requests, { kind: 'understand', hostId, features }, sight, hostId),
+      findOrCreateRequest(
+        this.deps.requests,
+        { kind: 'understand', hostId, features },
+        context,
+        hostId,
+      ),
     ]
   }
 
   // ---- Rules on voters ----
 
   /** Replaces committee members that have been absent for `silentFor`. */
-  private replacingVoters(sight: Sight): readonly Intent[] {
-    const { record, now } = sight
-    const { downtime } = this.parts.peers
+  private planCommitteeRepair(context: RuleContext): readonly ChangeRequest[] {
+    const { record, now } = context
+    const { downtime } = this.deps.peers
     const down = record.committee.filter((hostId) =>
       this.awaitDowntime(downtime.absentFor(hostId, now), this.settings.silentFor, now),
     )
     return down.length === 0
       ? []
-      : [requestFor(this.parts.requests, { kind: 'replaceVoters', hostIds: down }, sight)]
+      : [findOrCreateRequest(this.deps.requests, { kind: 'replaceVoters', hostIds: down }, context)]
   }
 
   /**
@@ -256,32 +289,35 @@ export class Rules {
    * A node that is only waiting to join has nothing to lose, and abandons the ring without that
    * evidence.
    */
-  private hasEnded({ record, isBeside, now }: Sight, isMember: boolean): boolean {
-    const { peers } = this.parts
+  private detectLostRing({ record, hasForeignRing, now }: RuleContext, isMember: boolean): boolean {
+    const { peers } = this.deps
     const { expect } = this.settings
     if (!peers.isEphemeral(this.self)) return false
-    const voters = votersOf(record)
+    const voters = getRingVoters(record)
     const needed = majority(voters.length)
-    if (this.hereOf(voters).length >= needed) return false
-    this.lookAt(now + SECOND, now)
-    const isGone = ({ hostId }: RecordMember): boolean => (peers.lostAt(hostId) ?? NEVER) <= now
+    if (this.filterPresent(voters).length >= needed) return false
+    this.scheduleEvaluation(now + SECOND_MS, now)
+    const isGone = ({ hostId }: RecordMember): boolean =>
+      (peers.getEphemeralDeadline(hostId) ?? NEVER) <= now
     const gone = voters.filter(isGone).length
     if (voters.length - gone >= needed) return false
     // A durable member preserves the ring, and new nodes must wait for it.
-    const here = this.hereOf(record.members)
-    if (here.some(({ hostId }) => !peers.isEphemeral(hostId))) return false
-    if (isBeside || !isMember) return true
-    const newcomers = [...peers.founders().values()].filter(
-      (each) => peers.isPresent(each.hostId) && each.founder?.expect === expect,
+    const presentMembers = this.filterPresent(record.members)
+    if (presentMembers.some(({ hostId }) => !peers.isEphemeral(hostId))) return false
+    if (hasForeignRing || !isMember) return true
+    const waitingNodes = [...peers.getBootstrapCandidates().values()].filter(
+      (each) => peers.isPresent(each.hostId) && each.bootstrapOffer?.expect === expect,
     )
     // A single new node may just be the next step of a rolling deployment. Subtract one, because a
     // lost voter may have been such a surplus instance.
     const replacing = Math.min(expect, gone - 1)
-    return expect > 0 && newcomers.length >= Math.max(1, replacing, expect - here.length)
+    return (
+      expect > 0 && waitingNodes.length >= Math.max(1, replacing, expect - presentMembers.length)
+    )
   }
 
-  private hereOf(members: readonly RecordMember[]): readonly RecordMember[] {
-    const { peers } = this.parts
+  private filterPresent(members: readonly RecordMember[]): readonly RecordMember[] {
+    const { peers } = this.deps
     return members.filter(({ hostId }) => hostId === this.self || peers.isPresent(hostId))
   }
 
@@ -289,33 +325,38 @@ export class Rules {
    * Removes absent ephemeral members, which never come back. A single voter requests this under its
    * own host ID, as an operator would, so that voters of older versions accept it too.
    */
-  private buryingEphemeral(sight: Sight): readonly Intent[] {
-    const { record, current, now } = sight
-    const { peers, requests } = this.parts
-    const away = peers.awayFrom(record, this.self)
-    const gone = away.flatMap(({ hostId }) => {
-      const due = peers.lostAt(hostId, this.ephemeralGone)
+  private planEphemeralRemoval(context: RuleContext): readonly ChangeRequest[] {
+    const { record, current, now } = context
+    const { peers, requests } = this.deps
+    const absent = peers.listAbsentMembers(record, this.self)
+    const gone = absent.flatMap(({ hostId }) => {
+      const due = peers.getEphemeralDeadline(hostId, this.ephemeralRemovalDelay)
       return due === undefined ? [] : [{ hostId, due }]
     })
-    for (const { due } of gone) if (due > now) this.lookAt(due, now)
+    for (const { due } of gone) if (due > now) this.scheduleEvaluation(due, now)
     // Skip voters of older versions, which do not know ephemeral members and would not make the
     // request.
-    const present = this.hereOf(votersOf(record)).filter(({ features }) =>
+    const present = this.filterPresent(getRingVoters(record)).filter(({ features }) =>
       hasFeature(features, 'ephemeralMembers'),
     )
     const due = gone.filter((each) => each.due <= now).map(({ hostId }) => hostId)
-    if (due.length === 0 || inOrder(present, current.digest)[0]?.hostId !== this.self) return []
-    const wishes = requests.pending(record, now).map(({ wish }) => wish)
-    const taken = wishes.flatMap((wish) => (wish.kind === 'replace' ? [wish.hostId] : []))
-    const all = new Set(away.map(({ hostId }) => hostId))
+    if (due.length === 0 || sortByRank(present, current.digest)[0]?.hostId !== this.self) return []
+    const changes = requests.refreshPending(record, now).map(({ wish: change }) => change)
+    const taken = changes.flatMap((change) => (change.kind === 'replace' ? [change.hostId] : []))
+    const all = new Set(absent.map(({ hostId }) => hostId))
     const left = due.filter((hostId) => !taken.includes(hostId))
-    const spared = expendable(record, left, all)
+    const removable = findSafelyRemovable(record, left, all)
     // A ring with ephemeral members stores no rows, so a keyspace without a quorum loses none.
-    const loseData = spared.length < left.length && peers.keeps(this.self) === ''
-    const hostIds = (loseData ? left : spared).slice(0, HOSTS_MAX)
+    const loseData = removable.length < left.length && peers.getStoreKind(this.self) === ''
+    const hostIds = (loseData ? left : removable).slice(0, MAX_HOSTS_PER_REQUEST)
     if (hostIds.length === 0) return []
     return [
-      requestFor(this.parts.requests, { kind: 'remove', hostIds, loseData }, sight, this.self),
+      findOrCreateRequest(
+        this.deps.requests,
+        { kind: 'remove', hostIds, loseData },
+        context,
+        this.self,
+      ),
     ]
   }
 
@@ -323,74 +364,92 @@ export class Rules {
    * With autoReplace, removes members that have been down for long. Members that failed together
    * are removed together.
    */
-  private givingUp(sight: Sight): readonly Intent[] {
-    const { record, now } = sight
-    const { peers, requests } = this.parts
-    const { autoReplace, autoReplaceAfter } = settingsIn(record.config)
-    const fallen = peers.awayFrom(record, this.self).flatMap(({ hostId, state }) => {
+  private planAutoReplace(context: RuleContext): readonly ChangeRequest[] {
+    const { record, now } = context
+    const { peers, requests } = this.deps
+    const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
+    const downMembers = peers.listAbsentMembers(record, this.self).flatMap(({ hostId, state }) => {
       const downFor = state === 'joining' ? undefined : peers.downtime.downFor(hostId, now)
-      return downFor === undefined ? [] : [{ hostId, wait: autoReplaceAfter * SECOND - downFor }]
+      return downFor === undefined ? [] : [{ hostId, wait: autoReplaceAfter * SECOND_MS - downFor }]
     })
-    const markOf = (dead: typeof fallen): string =>
+    const fingerprint = (dead: typeof downMembers): string =>
       dead
-        .map(({ hostId }) => `${hostId} ${generationOf(hostId, peers)}`)
+        .map(({ hostId }) => `${hostId} ${getGeneration(hostId, peers)}`)
         .sort()
         .join()
-    const stableAt = this.since('autoReplace', markOf(fallen), now) + CUT_STABLE
-    const asked = this.stillRight('autoReplace', sight)
-    if (!autoReplace || !peers.downtime.isObserving) return asked
-    const due = fallen.filter(({ wait }) => wait <= 0)
-    const next = Math.min(...fallen.flatMap(({ wait }) => (wait > 0 ? wait : [])))
+    const stableAt =
+      this.trackStableSince('autoReplace', fingerprint(downMembers), now) + DEAD_SET_DEBOUNCE_MS
+    const existing = this.listStillValidRequests('autoReplace', context)
+    if (!autoReplace || !peers.downtime.isObserving) return existing
+    const due = downMembers.filter(({ wait }) => wait <= 0)
+    const next = Math.min(...downMembers.flatMap(({ wait }) => (wait > 0 ? wait : [])))
     // The overdue members may not be removable. Then no new record follows, and nothing else would
     // wake this rule.
-    this.lookAt(now + next, now)
-    const at = due.length === 0 || next <= CUT_SPREAD ? now + next : stableAt
+    this.scheduleEvaluation(now + next, now)
+    const at = due.length === 0 || next <= CORRELATED_FAILURE_WINDOW_MS ? now + next : stableAt
     if (now < at) {
-      this.lookAt(at, now)
-      return asked
+      this.scheduleEvaluation(at, now)
+      return existing
     }
-    const wishes = requests.pending(record, now).map(({ wish }) => wish)
+    const changes = requests.refreshPending(record, now).map(({ wish: change }) => change)
     // Skip nodes that are in a movement or that a pending request replaces.
     const taken = new Set(record.moves.flatMap(({ nodes }) => nodes))
-    for (const wish of wishes) if (wish.kind === 'replace') taken.add(wish.hostId)
+    for (const change of changes) if (change.kind === 'replace') taken.add(change.hostId)
     const ids = due
       .map(({ hostId }) => hostId)
-      .filter((id) => !taken.has(id) && !isKept(record, id, generationOf(id, peers)))
-    const down = new Set(fallen.map(({ hostId }) => hostId))
+      .filter(
+        (id) => !taken.has(id) && !isExemptFromAutoReplace(record, id, getGeneration(id, peers)),
+      )
+    const down = new Set(downMembers.map(({ hostId }) => hostId))
     // Put as many dead nodes as fit into one removal. Two removals would wait for each other's
     // nodes and never start.
-    const hostIds = ids.length === 0 ? [] : expendable(record, ids, down).slice(0, HOSTS_MAX)
-    const removed = new Set(wishes.flatMap((wish) => (wish.kind === 'remove' ? wish.hostIds : [])))
-    if (hostIds.every((hostId) => removed.has(hostId))) return asked
-    return [formed(sight, { kind: 'remove', hostIds, loseData: false }, markOf(due))]
+    const hostIds =
+      ids.length === 0 ? [] : findSafelyRemovable(record, ids, down).slice(0, MAX_HOSTS_PER_REQUEST)
+    const removed = new Set(
+      changes.flatMap((change) => (change.kind === 'remove' ? change.hostIds : [])),
+    )
+    if (hostIds.every((hostId) => removed.has(hostId))) return existing
+    return [
+      createVoterRequest(context, { kind: 'remove', hostIds, loseData: false }, fingerprint(due)),
+    ]
   }
 
   /**
    * With autoRebalance, requests a rebalance once ownership has been unchanged for
    * `rebalancePause`, for example after nodes have left.
    */
-  private levelling(sight: Sight): readonly Intent[] {
-    const { record, now } = sight
-    const { peers, requests } = this.parts
-    const { autoRebalance, rebalancePause } = settingsIn(record.config)
-    const cancelled = requests.cancelled.filter(({ wish }) => wish.kind === 'rebalance').length
-    const since = this.since('autoRebalance', `${shapeOf(record)} ${cancelled}`, now)
-    const asked = this.stillRight('autoRebalance', sight)
+  private planAutoRebalance(context: RuleContext): readonly ChangeRequest[] {
+    const { record, now } = context
+    const { peers, requests } = this.deps
+    const { autoRebalance, rebalancePause } = parseClusterSettings(record.config)
+    const cancelled = requests.cancelled.filter(
+      ({ wish: change }) => change.kind === 'rebalance',
+    ).length
+    const since = this.trackStableSince(
+      'autoRebalance',
+      `${fingerprintOwnership(record)} ${cancelled}`,
+      now,
+    )
+    const existing = this.listStillValidRequests('autoRebalance', context)
     // Ignore the requests of dead joining nodes, which would stay pending forever.
-    const isViable = ({ wish }: Intent): boolean => {
-      const who = newcomerIn(wish)
+    const isViable = ({ wish: change }: ChangeRequest): boolean => {
+      const who = getJoiningNode(change)
       return who === undefined || peers.isPresent(who.hostId)
     }
-    if (!autoRebalance || record.moves.length > 0 || requests.pending(record, now).some(isViable))
-      return asked
-    if (peers.awayFrom(record, this.self).length > 0) return []
-    const at = since + rebalancePause * SECOND
+    if (
+      !autoRebalance ||
+      record.moves.length > 0 ||
+      requests.refreshPending(record, now).some(isViable)
+    )
+      return existing
+    if (peers.listAbsentMembers(record, this.self).length > 0) return []
+    const at = since + rebalancePause * SECOND_MS
     if (now < at) {
-      this.lookAt(at, now)
+      this.scheduleEvaluation(at, now)
       return []
     }
-    return isWorthLevelling(record)
-      ? [formed(sight, { kind: 'rebalance', bar: POLICY_BAR }, '')]
+    return isWorthRebalancing(record)
+      ? [createVoterRequest(context, { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE }, '')]
       : []
   }
 
@@ -398,11 +457,15 @@ export class Rules {
    * Returns the rule's earlier requests that are still pending and that a voter would not object
    * to.
    */
-  private stillRight(rule: Rule, { record, now }: Sight): readonly Intent[] {
-    const { peers, requests } = this.parts
-    return (this.wanted.get(rule) ?? []).filter(
+  private listStillValidRequests(
+    rule: RuleName,
+    { record, now }: RuleContext,
+  ): readonly ChangeRequest[] {
+    const { peers, requests } = this.deps
+    return (this.desiredByRule.get(rule) ?? []).filter(
       (intent) =>
-        requests.mine.includes(intent) && objectionTo(intent, record, peers, now) === undefined,
+        requests.localPending.includes(intent) &&
+        findPolicyObjection(intent, record, peers, now) === undefined,
     )
   }
 
@@ -411,139 +474,155 @@ export class Rules {
    * those whose joining node is dead while another change waits. If the movement is already rolling
    * back, its dead joining node is removed, so that the barrier skips it.
    */
-  private endingMovements(sight: Sight): readonly Intent[] {
-    const { record, own, blocked, now } = sight
+  private planMoveCancellations(context: RuleContext): readonly ChangeRequest[] {
+    const { record, localAcks, blocked, now } = context
     if (record.moves.length === 0) return []
-    const { peers, requests } = this.parts
-    const gone = findDoomedMembers(requests.pending(record, now), peers)
-    const acks = acksOf(gone.size === 0 ? NO_INPUTS : acksFor(record, peers, own))
-    return record.moves.flatMap((move): readonly Intent[] => {
-      if (move.stage === 'back') return this.givingUpNewcomers(move, sight)
-      const cancel = cancelOfMove(move.id)
+    const { peers, requests } = this.deps
+    const gone = findDoomedMembers(requests.refreshPending(record, now), peers)
+    const acks = indexAcks(
+      gone.size === 0 ? EMPTY_PLANNER_INPUTS : collectAcks(record, peers, localAcks),
+    )
+    return record.moves.flatMap((move): readonly ChangeRequest[] => {
+      if (move.stage === 'back') return this.planJoinerRemoval(move, context)
+      const cancel = createVoterRollback(move.id)
       // Once the cancellation is pending, no change is reported as blocked by the movement, so
       // count the cancellation itself.
       const isInTheWay =
         blocked.some(({ behind }) => behind === move.id) ||
-        requests.mine.some(({ id }) => id === cancel.id) ||
-        this.blocksAutoReplace(move, sight)
-      const isHopeless = cannotEndWithout(record, move, gone, acks)
-      return isHopeless || (isInTheWay && this.isDeserted(move, now)) ? [cancel] : []
+        requests.localPending.some(({ id }) => id === cancel.id) ||
+        this.blocksAutoReplace(move, context)
+      const isHopeless = cannotCompleteWithout(record, move, gone, acks)
+      return isHopeless || (isInTheWay && this.hasJoinerTimedOut(move, now)) ? [cancel] : []
     })
   }
 
   /** Whether autoReplace is due for the node that a movement brings in or replaces, and must wait. */
-  private blocksAutoReplace(move: Move, { record, now }: Sight): boolean {
-    const { peers } = this.parts
-    const { autoReplace, autoReplaceAfter } = settingsIn(record.config)
+  private blocksAutoReplace(move: Move, { record, now }: RuleContext): boolean {
+    const { peers } = this.deps
+    const { autoReplace, autoReplaceAfter } = parseClusterSettings(record.config)
     // After a replacement that gave up data, the new node may have the only replica of a row.
-    if (!autoReplace || move.loseData || newcomersOf(move).length === 0) return false
+    if (!autoReplace || move.loseData || getJoiningHosts(move).length === 0) return false
     return move.nodes.some(
       (hostId) =>
-        !isKept(record, hostId, generationOf(hostId, peers)) &&
-        this.awaitDowntime(peers.downtime.downFor(hostId, now), autoReplaceAfter * SECOND, now),
+        !isExemptFromAutoReplace(record, hostId, getGeneration(hostId, peers)) &&
+        this.awaitDowntime(peers.downtime.downFor(hostId, now), autoReplaceAfter * SECOND_MS, now),
     )
   }
 
   /**
    * Whether a joining node of the movement has been absent for `joinerPatience`, for any reason.
    */
-  private isDeserted(move: Move, now: Millis): boolean {
-    const { downtime } = this.parts.peers
-    return newcomersOf(move).some((hostId) =>
+  private hasJoinerTimedOut(move: Move, now: Millis): boolean {
+    const { downtime } = this.deps.peers
+    return getJoiningHosts(move).some((hostId) =>
       this.awaitDowntime(downtime.absentFor(hostId, now), this.settings.joinerPatience, now),
     )
   }
 
-  private givingUpNewcomers(move: Move, { record }: Sight): readonly Intent[] {
+  private planJoinerRemoval(move: Move, { record }: RuleContext): readonly ChangeRequest[] {
     if (!hasFeature(record.features, 'removalDuringMovement')) return []
-    const { peers } = this.parts
-    const hostIds = newcomersOf(move).filter((hostId) => !peers.isPresent(hostId))
+    const { peers } = this.deps
+    const hostIds = getJoiningHosts(move).filter((hostId) => !peers.isPresent(hostId))
     if (hostIds.length === 0) return []
-    const wish = { kind: 'remove', hostIds, loseData: false } as const
+    const change = { kind: 'remove', hostIds, loseData: false } as const
     // No agent looks this request up in a later record, so its ID may change when the `horizon`
     // rises.
-    return [intentOf(NOBODY_ASKED, record.horizon, 0, wish)]
+    return [createChangeRequest(NO_AUTHOR, record.horizon, 0, change)]
   }
 }
 
 /**
- * Creates an authorless request that all voters derive identically. A hash of the record and `mark`
+ * Creates an authorless request that all voters derive identically. A hash of the record and `salt`
  * distinguishes it from the same change requested at another time.
  */
-function formed({ current, record }: Sight, wish: RingChange, mark: string): Intent {
-  const hash = digestHex(encodeUtf8(`${current.digest} ${mark}`))
-  return intentOf(NOBODY_ASKED, record.epoch, parseInt(hash.slice(0, STAMP_DIGITS), 16), wish)
+function createVoterRequest(
+  { current, record }: RuleContext,
+  change: RingChange,
+  salt: string,
+): ChangeRequest {
+  const hash = digestHex(encodeUtf8(`${current.digest} ${salt}`))
+  return createChangeRequest(
+    NO_AUTHOR,
+    record.epoch,
+    parseInt(hash.slice(0, HASH_HEX_DIGITS), 16),
+    change,
+  )
 }
 
 /**
  * Returns why this node sees no grounds for an automatic request of the voters. Undefined if it
  * does, or if the request has an author. Used both to withdraw requests and to object to proposals.
  */
-export function objectionTo(
-  { author, wish }: Intent,
+export function findPolicyObjection(
+  { author, wish: change }: ChangeRequest,
   record: RingRecord,
   peers: Peers,
   now: Millis,
 ): string | undefined {
-  if (author !== NOBODY_ASKED) return undefined
-  const { autoReplace, autoReplaceAfter, autoRebalance } = settingsIn(record.config)
-  switch (wish.kind) {
+  if (author !== NO_AUTHOR) return undefined
+  const { autoReplace, autoReplaceAfter, autoRebalance } = parseClusterSettings(record.config)
+  switch (change.kind) {
     case 'remove': {
-      const { hostIds } = wish
+      const { hostIds } = change
       // Joining nodes whose movement is rolling back are removed even without autoReplace.
-      if (hostIds.every((hostId) => joinOf(record, hostId)?.stage === 'back')) return undefined
+      if (hostIds.every((hostId) => findJoinMove(record, hostId)?.stage === 'back'))
+        return undefined
       if (!autoReplace) return 'autoReplace is off'
-      const kept = hostIds.find((hostId) => isKept(record, hostId, generationOf(hostId, peers)))
-      if (kept !== undefined) return `the removal of ${nameIn(record, kept)} was cancelled`
-      const least = autoReplaceAfter * SECOND - CUT_SPREAD
-      const fresh = hostIds.find((id) => (peers.downtime.downFor(id, now) ?? 0) < least)
+      const exempt = hostIds.find((hostId) =>
+        isExemptFromAutoReplace(record, hostId, getGeneration(hostId, peers)),
+      )
+      if (exempt !== undefined) return `the removal of ${getNodeName(record, exempt)} was cancelled`
+      const minDowntime = autoReplaceAfter * SECOND_MS - CORRELATED_FAILURE_WINDOW_MS
+      const recentlyUp = hostIds.find((id) => (peers.downtime.downFor(id, now) ?? 0) < minDowntime)
       return (
-        fresh && `${nameIn(record, fresh)} has not been down long enough, as seen by this voter`
+        recentlyUp &&
+        `${getNodeName(record, recentlyUp)} has not been down long enough, as seen by this voter`
       )
     }
     case 'rebalance':
       if (!autoRebalance) return 'autoRebalance is off'
-      return isWorthLevelling(record) ? undefined : 'the ring is already balanced'
+      return isWorthRebalancing(record) ? undefined : 'the ring is already balanced'
     case 'replaceVoters':
     case 'cancel':
       // An operator's cancellation of an automatic request has no author either.
       return undefined
     default:
-      return `the request has no author, and no automatic policy requests ${wish.kind}`
+      return `the request has no author, and no automatic policy requests ${change.kind}`
   }
 }
 
 /** Returns a digest of everything that a rebalance pass depends on. */
-function shapeOf({ epoch, members, moves }: RingRecord): string {
+function fingerprintOwnership({ epoch, members, moves }: RingRecord): string {
   if (moves.length > 0) return `moves at ${epoch}`
-  const said = ({ hostId, state, tokens }: RecordMember): string =>
+  const describeMember = ({ hostId, state, tokens }: RecordMember): string =>
     `${hostId} ${state} ${tokens.length} ${tokens[0]?.hi ?? 0} ${tokens[0]?.lo ?? 0}`
-  const shape = shapes.get(members) ?? digestHex(encodeUtf8(members.map(said).join()))
-  shapes.set(members, shape)
+  const shape =
+    fingerprintCache.get(members) ?? digestHex(encodeUtf8(members.map(describeMember).join()))
+  fingerprintCache.set(members, shape)
   return shape
 }
 
 /** Cached, because a voter needs the digest whenever any member goes up or down. */
-const shapes = new WeakMap<RingRecord['members'], string>()
+const fingerprintCache = new WeakMap<RingRecord['members'], string>()
 
 /**
  * Cached by record, because the proposer and each acceptor need the result, and a pass over a large
  * ring is slow.
  */
-const answers = new WeakMap<RingRecord, boolean>()
+const rebalanceDecisionCache = new WeakMap<RingRecord, boolean>()
 
 /**
  * Whether the ring is unbalanced enough for autoRebalance, and one pass would improve it enough.
  */
-export function isWorthLevelling(record: RingRecord): boolean {
-  const answer = answers.get(record) ?? judgeLevelling(record)
-  answers.set(record, answer)
-  return answer
+export function isWorthRebalancing(record: RingRecord): boolean {
+  const isWorthIt = rebalanceDecisionCache.get(record) ?? evaluateRebalanceBenefit(record)
+  rebalanceDecisionCache.set(record, isWorthIt)
+  return isWorthIt
 }
 
-function judgeLevelling(record: RingRecord): boolean {
-  const { rebalanceAbove, rebalanceGain } = settingsIn(record.config)
-  const pass = passOver(record, POLICY_BAR)
+function evaluateRebalanceBenefit(record: RingRecord): boolean {
+  const { rebalanceAbove, rebalanceGain } = parseClusterSettings(record.config)
+  const pass = computeRebalancePass(record, AUTO_REBALANCE_MAX_IMBALANCE)
   // Voters of older versions consider only the fullest node of the whole ring.
   const isWorth = (hasFeature(record.features, 'rebalanceMustImprove') ? pass.evened : [pass]).some(
     ({ before, after }) => before > rebalanceAbove && before - after >= rebalanceGain,
@@ -551,11 +630,11 @@ function judgeLevelling(record: RingRecord): boolean {
   if (pass.moves.length === 0 || !isWorth) return false
   // A pass that does not fit in the record would be rejected, and the rule would request it again
   // forever.
-  return judgeRebalance(record, 'autoRebalance', POLICY_BAR).kind !== 'refused'
+  return planRebalanceMove(record, 'autoRebalance', AUTO_REBALANCE_MAX_IMBALANCE).kind !== 'refused'
 }
 
 /** The generation distinguishes a failure from one before the node's last restart. */
-function generationOf(hostId: HostId, peers: Peers): number {
+function getGeneration(hostId: HostId, peers: Peers): number {
   return peers.identity(hostId)?.generation ?? 0
 }
 
@@ -567,22 +646,23 @@ function generationOf(hostId: HostId, peers: Peers): number {
  * @param hostIds members that have been down for long enough
  * @param down all members that are down
  */
-export function expendable(
+export function findSafelyRemovable(
   record: RingRecord,
   hostIds: readonly HostId[],
   down: ReadonlySet<HostId>,
 ): HostId[] {
   const needed = new Set<HostId>()
   for (const { replication } of record.keyspaces) {
-    const placement = placed(ringOf(record), replication)
-    const look = (position: number): void => {
-      const away = placement.replicasAt(position).filter(({ id }) => down.has(id))
-      const hasMajority = ({ dc, replicas }: Quota): boolean =>
-        replicas - away.filter((member) => placeOf(member, replication).dc === dc).length >=
+    const placement = getPlacement(getTokenRing(record), replication)
+    const checkRange = (position: number): void => {
+      const absent = placement.replicasAt(position).filter(({ id }) => down.has(id))
+      const hasMajority = ({ dc, replicas }: DatacenterQuota): boolean =>
+        replicas -
+          absent.filter((member) => getEffectiveLocation(member, replication).dc === dc).length >=
         majority(replicas)
-      if (!placement.quotas.every(hasMajority)) for (const { id } of away) needed.add(id)
+      if (!placement.quotas.every(hasMajority)) for (const { id } of absent) needed.add(id)
     }
-    eachLacking(placement, down, look)
+    forEachUnderReplicatedRange(placement, down, checkRange)
   }
   return hostIds.filter((hostId) => !needed.has(hostId)).sort()
 }

@@ -37,20 +37,20 @@ export class ConfigurationProbe {
     return this.probed !== undefined && this.rounds <= MAX_PENDING_ROUNDS
   }
 
-  /** Whether the acceptor cannot have voted, before its restart, in `seats` or any later one. */
+  /** Whether the acceptor cannot have voted, before its restart, in `configuration` or any later one. */
   isUntouched({ since, voters }: LockVoters): boolean {
     const { confirmed } = this
     return confirmed !== undefined && (since > confirmed || !voters.includes(this.self))
   }
 
-  /** Probes the acceptors of `seats`, unless an earlier configuration is already confirmed. */
-  start(seats: LockVoters, now: Millis): void {
+  /** Probes the acceptors of `configuration`, unless an earlier configuration is already confirmed. */
+  start(configuration: LockVoters, now: Millis): void {
     if (this.confirmed !== undefined) return
-    if (seats.since !== this.probed?.since) {
+    if (configuration.since !== this.probed?.since) {
       this.replies.clear()
       this.rounds = 0
     }
-    this.probed = seats
+    this.probed = configuration
     this.wakeAt = now
   }
 
@@ -60,7 +60,7 @@ export class ConfigurationProbe {
     this.wakeAt = NEVER
   }
 
-  work(now: Millis): void {
+  tick(now: Millis): void {
     if (now < this.wakeAt) return
     this.rounds++
     this.wakeAt = now + PROBE_INTERVAL_MS

@@ -9,172 +9,190 @@
  * once. The sender relies on a timeout, slightly longer than a round trip, only if no
  * acknowledgement arrives at all.
  */
-import { blob, checked, encoded, headed, parse, rest, struct } from '../../base/codec.js'
+import {
+  blob,
+  checked,
+  encodeToBytes,
+  withHeader,
+  decodeBytes,
+  remainingBytes,
+  struct,
+} from '../../base/codec.js'
 import { u48, varint, type Infer } from '../../base/codec.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
-import { MARK } from './lock-message.js'
+import { LOCK_MAGIC } from './lock-message.js'
 import type { LockOutbox } from './lock-outbox.js'
 
 /** Datagram types: the byte that follows the magic number of the lock protocol. */
-const FRAGMENT = 2
-const RECEIPT = 3
+const FRAGMENT_TYPE = 2
+const ACK_TYPE = 3
 
 /**
  * Enough fragments for the largest message that fits in a frame, split into the smallest datagrams.
  */
-const FRAGMENTS_MAX = 4096
-const HEAD_BYTES = 24
+const MAX_FRAGMENTS = 4096
+const FRAGMENT_HEADER_BYTES = 24
 
-const Fragment = headed(
-  [MARK, FRAGMENT],
+const Fragment = withHeader(
+  [LOCK_MAGIC, FRAGMENT_TYPE],
   struct({
     message: u48,
     /** The packet number: counts the transmissions for this message, including retransmissions. */
     sending: varint,
     place: varint,
-    of: checked(varint, (read) => read > 0 && read <= FRAGMENTS_MAX),
-    bytes: rest,
+    of: checked(varint, (read) => read > 0 && read <= MAX_FRAGMENTS),
+    bytes: remainingBytes,
   }),
 )
 
-const Receipt = headed(
-  [MARK, RECEIPT],
+const FragmentAck = withHeader(
+  [LOCK_MAGIC, ACK_TYPE],
   struct({
     message: u48,
     /** The packet number that is acknowledged. */
     sending: varint,
     /** A bitmap of the fragments that have arrived. Empty once all have. */
-    has: blob(FRAGMENTS_MAX / 8),
+    has: blob(MAX_FRAGMENTS / 8),
   }),
 )
-type Receipt = Infer<typeof Receipt>
+type FragmentAck = Infer<typeof FragmentAck>
 
-const NOTHING = new Uint8Array(0)
+const EMPTY_BITMAP = new Uint8Array(0)
 
-export type FragmentOrReceipt = Infer<typeof Fragment> | Receipt
+export type FragmentOrAck = Infer<typeof Fragment> | FragmentAck
 
 /** Whether a datagram of the lock protocol is a fragment or an acknowledgement. */
 export function isFragment(bytes: Uint8Array): boolean {
-  return bytes[1] === FRAGMENT || bytes[1] === RECEIPT
+  return bytes[1] === FRAGMENT_TYPE || bytes[1] === ACK_TYPE
 }
 
-export function readFragment(bytes: Uint8Array): FragmentOrReceipt | undefined {
-  return bytes[1] === FRAGMENT ? parse(Fragment, bytes) : parse(Receipt, bytes)
+export function decodeFragment(bytes: Uint8Array): FragmentOrAck | undefined {
+  return bytes[1] === FRAGMENT_TYPE ? decodeBytes(Fragment, bytes) : decodeBytes(FragmentAck, bytes)
 }
 
 /** Maximum fragments of one message in flight. More would overflow the receiver's buffers. */
-const WINDOW = 32
+const WINDOW_FRAGMENTS = 32
 /** Maximum number of outgoing messages, and of partly received ones. The oldest is evicted. */
-const MESSAGES_MAX = 512
+const MAX_MESSAGES = 512
 /** Maximum total size of the partly received messages. */
-const BYTES_MAX = 8 * 1024 * 1024
+const MAX_REASSEMBLY_BYTES = 8 * 1024 * 1024
 /**
  * Maximum number of delivered messages remembered for deduplication. An older duplicate would be
  * delivered twice, which is harmless.
  */
-const ARRIVED_MAX = 1024
+const MAX_DELIVERED_IDS = 1024
 /** A message is abandoned after this time, because the layer above retries by then. */
-const PATIENCE: Millis = 3000
+const SEND_TIMEOUT_MS: Millis = 3000
 /**
  * Added to the round trip in the retransmission timeout, because the receiver may be busy for this
  * long.
  */
-const BUSY: Millis = 5
+const ACK_DELAY_ALLOWANCE_MS: Millis = 5
 /** The round-trip time assumed for a peer that has not acknowledged anything yet. */
-const FIRST_TRIP: Millis = 20
+const INITIAL_RTT_MS: Millis = 20
 /**
  * Under heavy packet loss this many consecutive timeouts can happen by chance, so backoff starts
  * only after them.
  */
-const UNLUCKY = 3
+const TIMEOUTS_BEFORE_BACKOFF = 3
 /** Maximum number of times that the retransmission timeout doubles. */
-const DOUBLINGS = 3
+const MAX_BACKOFF_DOUBLINGS = 3
 /** The weight of a new sample in the smoothed round-trip time, as in TCP (RFC 6298). */
-const SHARE = 1 / 8
+const RTT_SMOOTHING_FACTOR = 1 / 8
 /** Maximum number of peers whose round-trip time is tracked. */
-const PEERS_MAX = 1024
+const MAX_RTT_PEERS = 1024
 
-interface Part {
+interface UnackedFragment {
   readonly bytes: Uint8Array
-  sending: number
+  packetNumber: number
 }
 
-interface Outgoing {
+interface OutgoingMessage {
   readonly number: number
   readonly to: Address
-  readonly of: number
-  /** Unacknowledged fragments, keyed by index; at most `FRAGMENTS_MAX`. */
-  readonly parts: Map<number, Part>
+  readonly fragmentCount: number
+  /** Unacknowledged fragments, keyed by index; at most `MAX_FRAGMENTS`. */
+  readonly unacked: Map<number, UnackedFragment>
   /**
    * The send time of each packet, in order of packet number; bounded by what is sent within
-   * `PATIENCE`.
+   * `SEND_TIMEOUT_MS`.
    */
-  readonly sendings: Millis[]
+  readonly sendTimes: Millis[]
   /** Retransmission timeouts since the last acknowledgement. */
-  silences: number
-  readonly endsAt: Millis
-  againAt: Millis
+  timeouts: number
+  readonly expiresAt: Millis
+  retransmitAt: Millis
 }
 
-interface Incoming {
-  readonly parts: (Uint8Array | undefined)[]
-  left: number
+interface IncomingMessage {
+  readonly fragments: (Uint8Array | undefined)[]
+  missing: number
   size: number
 }
 
-export class Fragments {
+export class FragmentTransport {
   private readonly outbox: LockOutbox
   /** Maximum bytes of a message that fit in one datagram. */
-  private readonly most: number
+  private readonly maxPayloadBytes: number
   /**
    * Starts at a random value, so that peers do not mistake new messages for duplicates from before
    * a restart.
    */
-  private last: number
-  /** Keyed by message ID; at most `MESSAGES_MAX`. */
-  private readonly outgoing = new Map<number, Outgoing>()
-  /** Keyed by sender and message ID, oldest first; at most `MESSAGES_MAX` and `BYTES_MAX`. */
-  private readonly incoming = new Map<string, Incoming>()
-  private size = 0
-  /** Sender and ID of the delivered messages, oldest first; at most `ARRIVED_MAX`. */
-  private readonly arrived = new Set<string>()
-  /** The smoothed round-trip time to each peer; at most `PEERS_MAX`. */
-  private readonly trips = new Map<Address, Millis>()
+  private lastMessageId: number
+  /** Keyed by message ID; at most `MAX_MESSAGES`. */
+  private readonly outgoing = new Map<number, OutgoingMessage>()
+  /** Keyed by sender and message ID, oldest first; at most `MAX_MESSAGES` and `MAX_REASSEMBLY_BYTES`. */
+  private readonly incoming = new Map<string, IncomingMessage>()
+  private reassemblyBytes = 0
+  /** Sender and ID of the delivered messages, oldest first; at most `MAX_DELIVERED_IDS`. */
+  private readonly delivered = new Set<string>()
+  /** The smoothed round-trip time to each peer; at most `MAX_RTT_PEERS`. */
+  private readonly smoothedRtts = new Map<Address, Millis>()
   wakeAt: Millis = NEVER
 
   /** @param datagram maximum size of a datagram, in bytes */
   constructor(outbox: LockOutbox, datagram: number, random: Random) {
     this.outbox = outbox
-    this.most = datagram - HEAD_BYTES
-    this.last = random.int(2 ** 32)
+    this.maxPayloadBytes = datagram - FRAGMENT_HEADER_BYTES
+    this.lastMessageId = random.int(2 ** 32)
   }
 
   send(to: Address, bytes: Uint8Array, now: Millis): void {
-    const parts = new Map<number, Part>()
-    for (let from = 0; from < bytes.length; from += this.most)
-      parts.set(parts.size, { bytes: bytes.subarray(from, from + this.most), sending: 0 })
-    const number = ++this.last
-    const message = { number, to, of: parts.size, parts, sendings: [], silences: 0 }
-    const outgoing = { ...message, endsAt: now + PATIENCE, againAt: NEVER }
+    const parts = new Map<number, UnackedFragment>()
+    for (let from = 0; from < bytes.length; from += this.maxPayloadBytes)
+      parts.set(parts.size, {
+        bytes: bytes.subarray(from, from + this.maxPayloadBytes),
+        packetNumber: 0,
+      })
+    const number = ++this.lastMessageId
+    const message = {
+      number,
+      to,
+      fragmentCount: parts.size,
+      unacked: parts,
+      sendTimes: [],
+      timeouts: 0,
+    }
+    const outgoing = { ...message, expiresAt: now + SEND_TIMEOUT_MS, retransmitAt: NEVER }
     this.outgoing.set(number, outgoing)
-    dropOldest(this.outgoing, MESSAGES_MAX)
-    this.proceed(outgoing, 0, now)
+    dropOldest(this.outgoing, MAX_MESSAGES)
+    this.sendWindow(outgoing, 0, now)
   }
 
   /** Retransmits messages whose acknowledgement is overdue, and drops expired ones. */
-  work(now: Millis): void {
+  tick(now: Millis): void {
     if (now < this.wakeAt) return
     this.wakeAt = NEVER
     for (const message of this.outgoing.values()) {
-      if (now >= message.endsAt) this.outgoing.delete(message.number)
-      else if (now < message.againAt) this.wakeAt = Math.min(this.wakeAt, message.againAt)
+      if (now >= message.expiresAt) this.outgoing.delete(message.number)
+      else if (now < message.retransmitAt) this.wakeAt = Math.min(this.wakeAt, message.retransmitAt)
       else {
         // Resending one fragment is enough: its acknowledgement shows which others are lost.
-        const [first] = message.parts
-        message.silences++
-        if (first !== undefined) this.put(message, ...first, now)
-        this.wait(message, now)
+        const [first] = message.unacked
+        message.timeouts++
+        if (first !== undefined) this.sendFragment(message, ...first, now)
+        this.scheduleRetransmit(message, now)
       }
     }
   }
@@ -183,42 +201,61 @@ export class Fragments {
    * Handles a fragment or an acknowledgement.
    * @returns the reassembled message, if this fragment completes one
    */
-  hear(from: Address, heard: FragmentOrReceipt, now: Millis): Uint8Array | undefined {
-    if ('has' in heard) {
-      this.confirmed(heard, now)
+  handleDatagram(from: Address, packet: FragmentOrAck, now: Millis): Uint8Array | undefined {
+    if ('has' in packet) {
+      this.handleAck(packet, now)
       return undefined
     }
-    const { message, sending, place, of } = heard
+    const { message, sending, place: index, of } = packet
     const key = `${from} ${message}`
-    const held = this.arrived.has(key) ? undefined : this.collect(key, of, place, heard.bytes)
-    const isComplete = held === undefined || held.left === 0
-    const has = isComplete ? NOTHING : bitsOf(held.parts)
-    this.outbox.send(from, encoded(Receipt, { message, sending, has }, this.most + HEAD_BYTES))
-    if (held === undefined || !isComplete) return undefined
-    this.forget(key)
-    this.arrived.add(key)
-    dropOldest(this.arrived, ARRIVED_MAX)
-    return joined(held)
+    const partial = this.delivered.has(key)
+      ? undefined
+      : this.storeFragment(key, of, index, packet.bytes)
+    const isComplete = partial === undefined || partial.missing === 0
+    const has = isComplete ? EMPTY_BITMAP : createBitmap(partial.fragments)
+    this.outbox.sendDatagram(
+      from,
+      encodeToBytes(
+        FragmentAck,
+        { message, sending, has },
+        this.maxPayloadBytes + FRAGMENT_HEADER_BYTES,
+      ),
+    )
+    if (partial === undefined || !isComplete) return undefined
+    this.dropIncoming(key)
+    this.delivered.add(key)
+    dropOldest(this.delivered, MAX_DELIVERED_IDS)
+    return reassemble(partial)
   }
 
-  private collect(key: string, of: number, place: number, bytes: Uint8Array): Incoming {
+  private storeFragment(
+    key: string,
+    of: number,
+    index: number,
+    bytes: Uint8Array,
+  ): IncomingMessage {
     const { incoming } = this
-    const held = incoming.get(key) ?? { parts: Array.from({ length: of }), left: of, size: 0 }
-    incoming.set(key, held)
-    if (held.parts.length !== of || place >= of || held.parts[place] !== undefined) return held
-    held.parts[place] = bytes
-    held.left--
-    held.size += bytes.length
-    this.size += bytes.length
-    for (const oldest of incoming.keys()) {
-      if (incoming.size <= MESSAGES_MAX && this.size <= BYTES_MAX) break
-      if (oldest !== key) this.forget(oldest)
+    const partial = incoming.get(key) ?? {
+      fragments: Array.from({ length: of }),
+      missing: of,
+      size: 0,
     }
-    return held
+    incoming.set(key, partial)
+    if (partial.fragments.length !== of || index >= of || partial.fragments[index] !== undefined)
+      return partial
+    partial.fragments[index] = bytes
+    partial.missing--
+    partial.size += bytes.length
+    this.reassemblyBytes += bytes.length
+    for (const oldest of incoming.keys()) {
+      if (incoming.size <= MAX_MESSAGES && this.reassemblyBytes <= MAX_REASSEMBLY_BYTES) break
+      if (oldest !== key) this.dropIncoming(oldest)
+    }
+    return partial
   }
 
-  private forget(key: string): void {
-    this.size -= this.incoming.get(key)?.size ?? 0
+  private dropIncoming(key: string): void {
+    this.reassemblyBytes -= this.incoming.get(key)?.size ?? 0
     this.incoming.delete(key)
   }
 
@@ -226,79 +263,95 @@ export class Fragments {
    * Handles an acknowledgement. Fragments that were sent before the acknowledged packet and are
    * still missing are lost.
    */
-  private confirmed({ message: number, sending, has }: Receipt, now: Millis): void {
+  private handleAck({ message: number, sending, has }: FragmentAck, now: Millis): void {
     const message = this.outgoing.get(number)
     if (message === undefined) return
-    const { parts, to, sendings } = message
+    const { unacked, to, sendTimes } = message
     // Take the sample even if the fragment was retransmitted since. Otherwise a round trip longer
     // than the timeout would never be measured.
-    const sentAt = sendings[sending - 1]
-    if (sentAt !== undefined) this.took(to, now - sentAt)
-    for (const place of parts.keys()) if (has.length === 0 || isSet(has, place)) parts.delete(place)
-    message.silences = 0
-    if (parts.size === 0) this.outgoing.delete(number)
-    else this.proceed(message, sending, now)
+    const sentAt = sendTimes[sending - 1]
+    if (sentAt !== undefined) this.recordRtt(to, now - sentAt)
+    for (const index of unacked.keys())
+      if (has.length === 0 || isBitSet(has, index)) unacked.delete(index)
+    message.timeouts = 0
+    if (unacked.size === 0) this.outgoing.delete(number)
+    else this.sendWindow(message, sending, now)
   }
 
   /**
    * Retransmits lost fragments, and sends new ones as far as the window allows.
-   * @param before unacknowledged packets with a lower number are lost
+   * @param ackedPacket unacknowledged packets with a lower number are lost
    */
-  private proceed(message: Outgoing, before: number, now: Millis): void {
-    let left = WINDOW
-    for (const [place, part] of message.parts) {
+  private sendWindow(message: OutgoingMessage, ackedPacket: number, now: Millis): void {
+    let left = WINDOW_FRAGMENTS
+    for (const [index, part] of message.unacked) {
       if (left-- === 0) break
-      if (part.sending === 0 || part.sending < before) this.put(message, place, part, now)
+      if (part.packetNumber === 0 || part.packetNumber < ackedPacket)
+        this.sendFragment(message, index, part, now)
     }
-    this.wait(message, now)
+    this.scheduleRetransmit(message, now)
   }
 
-  private put(message: Outgoing, place: number, part: Part, now: Millis): void {
-    const { number, to, of } = message
-    part.sending = message.sendings.push(now)
-    const fragment = { message: number, sending: part.sending, place, of, bytes: part.bytes }
-    this.outbox.send(to, encoded(Fragment, fragment, this.most + HEAD_BYTES))
+  private sendFragment(
+    message: OutgoingMessage,
+    index: number,
+    part: UnackedFragment,
+    now: Millis,
+  ): void {
+    const { number, to, fragmentCount } = message
+    part.packetNumber = message.sendTimes.push(now)
+    const fragment = {
+      message: number,
+      sending: part.packetNumber,
+      place: index,
+      of: fragmentCount,
+      bytes: part.bytes,
+    }
+    this.outbox.sendDatagram(
+      to,
+      encodeToBytes(Fragment, fragment, this.maxPayloadBytes + FRAGMENT_HEADER_BYTES),
+    )
   }
 
-  private wait(message: Outgoing, now: Millis): void {
-    const trip = (this.trips.get(message.to) ?? FIRST_TRIP) * 1.5 + BUSY
-    const silences = Math.max(0, message.silences - UNLUCKY)
-    message.againAt = now + trip * (1 << Math.min(silences, DOUBLINGS))
-    this.wakeAt = Math.min(this.wakeAt, message.againAt)
+  private scheduleRetransmit(message: OutgoingMessage, now: Millis): void {
+    const rtt = (this.smoothedRtts.get(message.to) ?? INITIAL_RTT_MS) * 1.5 + ACK_DELAY_ALLOWANCE_MS
+    const backoffSteps = Math.max(0, message.timeouts - TIMEOUTS_BEFORE_BACKOFF)
+    message.retransmitAt = now + rtt * (1 << Math.min(backoffSteps, MAX_BACKOFF_DOUBLINGS))
+    this.wakeAt = Math.min(this.wakeAt, message.retransmitAt)
   }
 
-  private took(to: Address, trip: Millis): void {
-    const mean = this.trips.get(to) ?? trip
-    this.trips.delete(to)
-    this.trips.set(to, mean + (trip - mean) * SHARE)
-    dropOldest(this.trips, PEERS_MAX)
+  private recordRtt(to: Address, rtt: Millis): void {
+    const mean = this.smoothedRtts.get(to) ?? rtt
+    this.smoothedRtts.delete(to)
+    this.smoothedRtts.set(to, mean + (rtt - mean) * RTT_SMOOTHING_FACTOR)
+    dropOldest(this.smoothedRtts, MAX_RTT_PEERS)
   }
 }
 
-function bitsOf(parts: readonly (Uint8Array | undefined)[]): Uint8Array {
+function createBitmap(parts: readonly (Uint8Array | undefined)[]): Uint8Array {
   const bits = new Uint8Array(Math.ceil(parts.length / 8))
-  parts.forEach((part, place) => {
-    if (part !== undefined) bits[place >>> 3] = (bits[place >>> 3] ?? 0) | (1 << (place & 7))
+  parts.forEach((part, index) => {
+    if (part !== undefined) bits[index >>> 3] = (bits[index >>> 3] ?? 0) | (1 << (index & 7))
   })
   return bits
 }
 
-function isSet(bits: Uint8Array, place: number): boolean {
-  return ((bits[place >>> 3] ?? 0) & (1 << (place & 7))) !== 0
+function isBitSet(bits: Uint8Array, index: number): boolean {
+  return ((bits[index >>> 3] ?? 0) & (1 << (index & 7))) !== 0
 }
 
-function joined({ parts, size }: Incoming): Uint8Array {
-  const whole = new Uint8Array(size)
+function reassemble({ fragments, size }: IncomingMessage): Uint8Array {
+  const message = new Uint8Array(size)
   let end = 0
-  for (const part of parts) {
+  for (const part of fragments) {
     if (part === undefined) continue
-    whole.set(part, end)
+    message.set(part, end)
     end += part.length
   }
-  return whole
+  return message
 }
 
-function dropOldest<K>(from: Map<K, unknown> | Set<K>, most: number): void {
+function dropOldest<K>(from: Map<K, unknown> | Set<K>, limit: number): void {
   const [oldest] = from.keys()
-  if (from.size > most && oldest !== undefined) from.delete(oldest)
+  if (from.size > limit && oldest !== undefined) from.delete(oldest)
 }

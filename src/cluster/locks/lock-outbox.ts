@@ -5,52 +5,52 @@
 import type { Address, Effect, Ticket } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { LockEvent } from './lock-event.js'
-import type { LockAnswer, LockAsk, LockBody } from './lock-message.js'
+import type { LockReply, LockRequest, LockBody } from './lock-message.js'
 
 /**
  * How a message is sent: over the stream, as one datagram that may be lost, or as fragments.
  * Fragments are datagrams that are retransmitted until acknowledged, and suit latency-sensitive
  * messages.
  */
-export type LetterWay = 'stream' | 'datagram' | 'fragments'
+export type LockTransport = 'stream' | 'datagram' | 'fragments'
 
-export interface Letter {
+export interface LockEnvelope {
   readonly to: HostId
   readonly body: LockBody
-  readonly via: LetterWay
+  readonly via: LockTransport
   /** The configuration to name in the header, instead of the sender's own. */
   readonly since?: number
 }
 
 /** The sender of a request: an agent, its generation, and the transport to reply on. */
-export interface Asker {
+export interface Requester {
   readonly host: HostId
-  readonly life: number
-  readonly via: LetterWay
+  readonly generation: number
+  readonly via: LockTransport
 }
 
-export interface Drained {
+export interface OutboxContents {
   /** Requests to broadcast to every voter. */
-  readonly asks: readonly LockAsk[]
-  readonly letters: readonly Letter[]
+  readonly requests: readonly LockRequest[]
+  readonly envelopes: readonly LockEnvelope[]
   readonly effects: readonly Effect<LockEvent>[]
 }
 
 export class LockOutbox {
   /** Requests to every voter; bounded by what one step produces. */
-  private asks: LockAsk[] = []
+  private requests: LockRequest[] = []
   /** Messages to single nodes; bounded by what one step produces. */
-  private letters: Letter[] = []
+  private envelopes: LockEnvelope[] = []
   /** Disk writes, datagrams and events; bounded by what one step produces. */
   private effects: Effect<LockEvent>[] = []
-  private tickets: Ticket = 0
+  private lastTicket: Ticket = 0
 
-  ask(ask: LockAsk): void {
-    this.asks.push(ask)
+  broadcastRequest(request: LockRequest): void {
+    this.requests.push(request)
   }
 
-  say(to: HostId, body: LockBody, via: LetterWay = 'stream'): void {
-    this.letters.push({ to, body, via })
+  sendMessage(to: HostId, body: LockBody, via: LockTransport = 'stream'): void {
+    this.envelopes.push({ to, body, via })
   }
 
   /**
@@ -58,21 +58,22 @@ export class LockOutbox {
    * outdated configuration with `newer`, whatever the request is, and no configuration has epoch 0.
    */
   probeConfiguration(to: HostId): void {
-    this.letters.push({ to, body: { kind: 'copy', after: '' }, via: 'stream', since: 0 })
+    this.envelopes.push({ to, body: { kind: 'copy', after: '' }, via: 'stream', since: 0 })
   }
 
   /** Replies over the transport on which the request arrived. */
-  answer({ host, life, via }: Asker, answers: readonly LockAnswer[]): void {
-    if (answers.length > 0) this.say(host, { kind: 'answers', life, answers }, via)
+  sendReplies({ host, generation, via }: Requester, answers: readonly LockReply[]): void {
+    if (answers.length > 0)
+      this.sendMessage(host, { kind: 'answers', life: generation, answers }, via)
   }
 
-  send(to: Address, bytes: Uint8Array): void {
+  sendDatagram(to: Address, bytes: Uint8Array): void {
     this.effects.push({ kind: 'send', to, bytes })
   }
 
   /** @param bytes null deletes the key */
   persist(key: string, bytes: Uint8Array | null): Ticket {
-    const ticket = ++this.tickets
+    const ticket = ++this.lastTicket
     this.effects.push({ kind: 'persist', ticket, key, bytes })
     return ticket
   }
@@ -81,15 +82,15 @@ export class LockOutbox {
     this.effects.push({ kind: 'event', event })
   }
 
-  get empty(): boolean {
-    return this.asks.length + this.letters.length + this.effects.length === 0
+  get isEmpty(): boolean {
+    return this.requests.length + this.envelopes.length + this.effects.length === 0
   }
 
-  drain(): Drained {
-    const { asks, letters, effects } = this
-    this.asks = []
-    this.letters = []
+  drain(): OutboxContents {
+    const { requests, envelopes, effects } = this
+    this.requests = []
+    this.envelopes = []
     this.effects = []
-    return { asks, letters, effects }
+    return { requests, envelopes, effects }
   }
 }

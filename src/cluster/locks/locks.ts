@@ -1,30 +1,36 @@
 /**
- * The lock subsystem of one node. `claims.ts` is the proposer, which acquires locks for local
- * callers. `voter.ts` is the acceptor, which stores registers for the whole cluster if the ring
+ * The lock subsystem of one node. `proposer.ts` is the proposer, which acquires locks for local
+ * callers. `acceptor.ts` is the acceptor, which stores registers for the whole cluster if the ring
  * record makes this node a lock voter. This file dispatches incoming messages to them, adds headers
  * to outgoing ones, and collects the effects of each step.
  */
 import { NEVER } from '../../base/machine.js'
 import type { Address, Effect, Millis, Ticket } from '../../base/machine.js'
-import { grouped } from '../../base/grouped.js'
+import { groupBy } from '../../base/group-by.js'
 import { utf8Length } from '../../base/utf8.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { RecordDigest } from '../record/digest.js'
-import { handoverName, oldLocksOf } from '../plan/committee.js'
+import { formatLockHandoverId, getStaleLockVoterAckId } from '../plan/committee.js'
 import { hasFeature } from '../record/features.js'
 import { majority, type LockVoters } from '../record/record.js'
-import { Claims, type ClaimsOptions } from './claims.js'
-import type { ListedLock, LockClaim, LockCommand, LockEvent, VoterSight } from './lock-event.js'
-import { Fragments, isFragment, readFragment } from './fragments.js'
-import { lockBytes, readLockMessage } from './lock-message.js'
-import type { LockAsk, BodyOf, LockBody, LockMessage } from './lock-message.js'
-import { LockOutbox, type Letter, type LetterWay } from './lock-outbox.js'
-import { LOCK_NAME_BYTES, type LockValue } from './lock.js'
-import { Texts } from './texts.js'
-import { DRIFT, quietFor } from './times.js'
-import { Voter, type VoterMembers, type VoterOptions } from './voter.js'
+import { LockProposer, type LockProposerOptions } from './proposer.js'
+import type {
+  ListedLock,
+  AcquireRequest,
+  LockCommand,
+  LockEvent,
+  VoterLockReport,
+} from './lock-event.js'
+import { FragmentTransport, isFragment, decodeFragment } from './fragments.js'
+import { encodeLockMessage, decodeLockMessage } from './lock-message.js'
+import type { LockRequest, LockBodyByKind, LockBody, LockMessage } from './lock-message.js'
+import { LockOutbox, type LockEnvelope, type LockTransport } from './lock-outbox.js'
+import { MAX_LOCK_NAME_BYTES, type LockValue } from './lock.js'
+import { ValueRegisters } from './value-registers.js'
+import { MAX_CLOCK_DRIFT, computeStartupGrace } from './timing.js'
+import { LockAcceptor, type AcceptorMembers, type LockAcceptorOptions } from './acceptor.js'
 
-export interface LocksOptions extends VoterOptions, ClaimsOptions {
+export interface LocksOptions extends LockAcceptorOptions, LockProposerOptions {
   /** The longest TTL that agents are assumed to use. Defaults to the TTL of older releases. */
   readonly usualTtl?: Millis | undefined
   /** Maximum size of a datagram, in bytes. */
@@ -32,7 +38,7 @@ export interface LocksOptions extends VoterOptions, ClaimsOptions {
   readonly members: LockMembers
 }
 
-export interface LockMembers extends VoterMembers {
+export interface LockMembers extends AcceptorMembers {
   addressOf(hostId: HostId): Address | undefined
   /** Whether a member is present in the cluster, according to the local view. */
   isPresent(hostId: HostId): boolean
@@ -42,18 +48,18 @@ export interface LockMembers extends VoterMembers {
  * The epoch of a ring record with a newer voter configuration than this node has, and a node that
  * has that record.
  */
-interface Later {
+interface NewerConfiguration {
   readonly epoch: number
   readonly by: HostId
 }
 
-export interface LastWord {
+export interface ExitMessage {
   readonly to: Address
   readonly bytes: Uint8Array
 }
 
 /** A node's status as a lock voter. */
-export interface LockStanding {
+export interface LockVoterStatus {
   /** Whether the node is a lock voter and is responding to requests. */
   readonly votes: boolean
   /**
@@ -64,15 +70,15 @@ export interface LockStanding {
 }
 
 /** Each message carries this prefix of the cluster ID: 48 bits. */
-const CLUSTER_DIGITS = 12
+const CLUSTER_ID_HEX_DIGITS = 12
 /** This many requests fit in a frame even with the longest names and notes. */
-const TOGETHER = 1000
+const MAX_REQUESTS_PER_MESSAGE = 1000
 
 /**
  * The messages that voters send. Their header carries the sender's write count; the header of any
  * other message carries the highest write count that the sender has seen from the receiver.
  */
-const OF_VOTERS: readonly LockBody['kind'][] = [
+const VOTER_MESSAGE_KINDS: readonly LockBody['kind'][] = [
   'renewed',
   'answers',
   'silence',
@@ -88,35 +94,40 @@ export class Locks {
   private readonly self: HostId
   private readonly members: LockMembers
   private readonly outbox = new LockOutbox()
-  private readonly voter: Voter
-  private readonly claims: Claims
-  private readonly queries = new Queries(this.outbox)
-  private readonly texts: Texts
-  private readonly fragments: Fragments
+  private readonly acceptor: LockAcceptor
+  private readonly proposer: LockProposer
+  private readonly queries = new LockQueries(this.outbox)
+  private readonly valueRegisters: ValueRegisters
+  private readonly fragments: FragmentTransport
   /** The ring's feature level. */
   private features = 0
-  private seats: LockVoters | undefined
-  private cluster = 0
-  /** The last result of `takeNews`, so that it is not reported twice. */
-  private told = ''
+  private configuration: LockVoters | undefined
+  private clusterIdPrefix = 0
+  /** The last result of `takeRingReport`, so that it is not reported twice. */
+  private lastReport = ''
   /** The highest write count seen from each voter; bounded by the voters of two configurations. */
-  private readonly writes = new Map<HostId, number>()
+  private readonly peerWriteCounts = new Map<HostId, number>()
 
   constructor(options: LocksOptions, now: Millis) {
     const { self, ttl, isNew, random, members } = options
     const { outbox } = this
     this.self = self
     this.members = members
-    this.voter = new Voter(options, outbox, isNew ? 0 : quietFor(ttl, options.usualTtl), now)
-    this.claims = new Claims(options, outbox, now)
-    this.texts = new Texts(self, outbox, random.fork('texts'))
-    this.fragments = new Fragments(outbox, options.datagram, random.fork('fragments'))
+    this.acceptor = new LockAcceptor(
+      options,
+      outbox,
+      isNew ? 0 : computeStartupGrace(ttl, options.usualTtl),
+      now,
+    )
+    this.proposer = new LockProposer(options, outbox, now)
+    this.valueRegisters = new ValueRegisters(self, outbox, random.fork('texts'))
+    this.fragments = new FragmentTransport(outbox, options.datagram, random.fork('fragments'))
   }
 
   get wakeAt(): Millis {
-    const { claims, voter, queries, texts, fragments } = this
-    const others = Math.min(queries.wakeAt, texts.wakeAt, fragments.wakeAt)
-    return Math.min(claims.wakeAt, voter.wakeAt, others)
+    const { proposer, acceptor, queries, valueRegisters, fragments } = this
+    const others = Math.min(queries.wakeAt, valueRegisters.wakeAt, fragments.wakeAt)
+    return Math.min(proposer.wakeAt, acceptor.wakeAt, others)
   }
 
   /**
@@ -124,53 +135,53 @@ export class Locks {
    * agent, and the callers must be notified before the voters learn of it and grant the locks to
    * others.
    */
-  get hasNews(): boolean {
-    return !this.outbox.empty
+  get hasPendingOutput(): boolean {
+    return !this.outbox.isEmpty
   }
 
   /** When this agent's lease expires unless it is renewed, or when it expired. */
   get heldUntil(): Millis {
-    return this.claims.heldUntil
+    return this.proposer.heldUntil
   }
 
   /**
    * The epoch of the configuration for which this voter has completed state transfer, or 0 if none.
    */
-  get copied(): number {
-    return this.voter.copied
+  get transferredEpoch(): number {
+    return this.acceptor.transferredEpoch
   }
 
   /**
    * Returns what this voter has to report to the ring: that it has completed state transfer, or
    * that its disk is stale. Returns '' if there is nothing new since the last call.
    */
-  takeNews(): string {
-    const { copied, needsReplacement } = this.voter
-    const { seats: locks = null, features } = this
-    const old = needsReplacement ? oldLocksOf({ locks, features }) : undefined
-    const news = copied > 0 ? handoverName(copied) : (old ?? '')
-    if (news === this.told) return ''
-    this.told = news
-    return news
+  takeRingReport(): string {
+    const { transferredEpoch, needsReplacement } = this.acceptor
+    const { configuration: locks = null, features } = this
+    const old = needsReplacement ? getStaleLockVoterAckId({ locks, features }) : undefined
+    const report = transferredEpoch > 0 ? formatLockHandoverId(transferredEpoch) : (old ?? '')
+    if (report === this.lastReport) return ''
+    this.lastReport = report
+    return report
   }
 
   /** Whether this node is a lock voter that has just restarted and does not respond yet. */
-  isQuiet(now: Millis): boolean {
-    return this.voter.isQuiet(now)
+  isInStartupGrace(now: Millis): boolean {
+    return this.acceptor.isInStartupGrace(now)
   }
 
-  get standing(): LockStanding {
-    const { voters = [], before = [] } = this.seats ?? {}
+  get voterStatus(): LockVoterStatus {
+    const { voters = [], before = [] } = this.configuration ?? {}
     const isAcceptor = voters.includes(this.self) || before.includes(this.self)
-    return { votes: this.voter.votes, muted: isAcceptor && this.voter.muted }
+    return { votes: this.acceptor.isVoting, muted: isAcceptor && this.acceptor.hasStaleDisk }
   }
 
   /**
    * Sets the agent's generation, which changes at startup and after the agent was declared dead.
    */
-  live(generation: number, now: Millis): void {
-    this.claims.live(generation, now)
-    this.texts.live(generation)
+  setGeneration(generation: number, now: Millis): void {
+    this.proposer.setGeneration(generation, now)
+    this.valueRegisters.setGeneration(generation)
   }
 
   /**
@@ -181,11 +192,11 @@ export class Locks {
    */
   resign(now: Millis): {
     readonly events: readonly Effect<LockEvent>[]
-    readonly claims: readonly LockClaim[]
+    readonly claims: readonly AcquireRequest[]
   } {
-    const claims = this.claims.resign(now)
-    this.queries.work(NEVER)
-    this.texts.work(NEVER)
+    const claims = this.proposer.resign(now)
+    this.queries.tick(NEVER)
+    this.valueRegisters.tick(NEVER)
     const events = this.outbox.drain().effects.filter(({ kind }) => kind === 'event')
     return { events, claims }
   }
@@ -194,124 +205,152 @@ export class Locks {
    * Applies a new ring record, which may name different lock voters.
    * @param features the ring's feature level
    */
-  seat(seats: LockVoters | null, features: number, now: Millis, clusterId: RecordDigest): void {
+  reconfigure(
+    configuration: LockVoters | null,
+    features: number,
+    now: Millis,
+    clusterId: RecordDigest,
+  ): void {
     this.features = features
-    if (seats === null) return
-    this.cluster = parseInt(clusterId.slice(0, CLUSTER_DIGITS), 16)
+    if (configuration === null) return
+    this.clusterIdPrefix = parseInt(clusterId.slice(0, CLUSTER_ID_HEX_DIGITS), 16)
     // A node that becomes a voter again receives a full state transfer, so its earlier write count
     // no longer matters.
-    if (seats.since !== this.seats?.since)
-      for (const host of this.writes.keys())
-        if (!seats.before.includes(host)) this.writes.delete(host)
-    this.seats = seats
-    this.voter.seat(seats, features, now)
-    this.claims.seat(seats, now)
-    this.texts.seat(seats, now)
+    if (configuration.since !== this.configuration?.since)
+      for (const host of this.peerWriteCounts.keys())
+        if (!configuration.before.includes(host)) this.peerWriteCounts.delete(host)
+    this.configuration = configuration
+    this.acceptor.reconfigure(configuration, features, now)
+    this.proposer.reconfigure(configuration, now)
+    this.valueRegisters.reconfigure(configuration, now)
   }
 
   /**
    * Handles a lock protocol message or fragment.
    * @returns the newer configuration that the message reveals, if any, or 'junk' if it is malformed
    */
-  receive(from: Address, bytes: Uint8Array, now: Millis): Later | 'junk' | undefined {
-    if (!isFragment(bytes)) return this.read(bytes, 'stream', now)
-    const fragment = readFragment(bytes)
+  receive(from: Address, bytes: Uint8Array, now: Millis): NewerConfiguration | 'junk' | undefined {
+    if (!isFragment(bytes)) return this.decodeAndDispatch(bytes, 'stream', now)
+    const fragment = decodeFragment(bytes)
     if (fragment === undefined) return 'junk'
-    const whole = this.fragments.hear(from, fragment, now)
-    return whole && this.read(whole, 'fragments', now)
+    const reassembled = this.fragments.handleDatagram(from, fragment, now)
+    return reassembled && this.decodeAndDispatch(reassembled, 'fragments', now)
   }
 
-  private read(bytes: Uint8Array, via: LetterWay, now: Millis): Later | 'junk' | undefined {
-    const message = readLockMessage(bytes)
-    return message === undefined ? 'junk' : this.hear(message, via, now)
+  private decodeAndDispatch(
+    bytes: Uint8Array,
+    via: LockTransport,
+    now: Millis,
+  ): NewerConfiguration | 'junk' | undefined {
+    const message = decodeLockMessage(bytes)
+    return message === undefined ? 'junk' : this.dispatch(message, via, now)
   }
 
-  private hear(message: LockMessage, via: LetterWay, now: Millis): Later | undefined {
+  private dispatch(
+    message: LockMessage,
+    via: LockTransport,
+    now: Millis,
+  ): NewerConfiguration | undefined {
     const { head, body } = message
-    const { seats } = this
-    if (seats === undefined || head.cluster !== this.cluster) return undefined
-    if (head.since > seats.since) return { epoch: head.since, by: head.sender }
-    const isOfVoter = OF_VOTERS.includes(body.kind)
-    if (isOfVoter && (head.since === seats.since || seats.before.includes(head.sender)))
-      this.writes.set(head.sender, Math.max(this.writes.get(head.sender) ?? 0, head.writes))
-    if (head.since < seats.since) {
-      if (!isOfVoter) this.outbox.say(head.sender, { kind: 'newer' })
+    const { configuration } = this
+    if (configuration === undefined || head.cluster !== this.clusterIdPrefix) return undefined
+    if (head.since > configuration.since) return { epoch: head.since, by: head.sender }
+    const isFromVoter = VOTER_MESSAGE_KINDS.includes(body.kind)
+    if (
+      isFromVoter &&
+      (head.since === configuration.since || configuration.before.includes(head.sender))
+    )
+      this.peerWriteCounts.set(
+        head.sender,
+        Math.max(this.peerWriteCounts.get(head.sender) ?? 0, head.writes),
+      )
+    if (head.since < configuration.since) {
+      if (!isFromVoter) this.outbox.sendMessage(head.sender, { kind: 'newer' })
       return undefined
     }
-    this.claims.expire(now)
-    if (!isOfVoter || body.kind === 'copied') this.voter.hear(message, via, now)
-    else if (body.kind === 'newer') this.voter.handleProbeReply(head.sender)
-    else if (body.kind === 'listed' || body.kind === 'looked') this.queries.hear(head.sender, body)
-    else if (seats.voters.includes(head.sender)) {
-      this.claims.hear(head.sender, body, now)
-      this.texts.hear(head.sender, body, now)
+    this.proposer.expireLease(now)
+    if (!isFromVoter || body.kind === 'copied') this.acceptor.handleMessage(message, via, now)
+    else if (body.kind === 'newer') this.acceptor.handleProbeReply(head.sender)
+    else if (body.kind === 'listed' || body.kind === 'looked')
+      this.queries.handleReply(head.sender, body)
+    else if (configuration.voters.includes(head.sender)) {
+      this.proposer.handleMessage(head.sender, body, now)
+      this.valueRegisters.handleMessage(head.sender, body, now)
     }
     return undefined
   }
 
   /** @returns the reason if the command is rejected */
   command(command: LockCommand, now: Millis): string | undefined {
-    this.claims.expire(now)
+    this.proposer.expireLease(now)
     switch (command.kind) {
       case 'lock.acquire':
-        return this.claims.acquire(command.claims, now)
+        return this.proposer.acquire(command.claims, now)
       case 'lock.release':
-        for (const claim of command.claims) this.claims.release(claim, now)
+        for (const claim of command.claims) this.proposer.release(claim, now)
         return undefined
       case 'lock.list':
       case 'lock.look':
-        this.queries.ask(command, this.seats?.voters ?? [], now)
+        this.queries.start(command, this.configuration?.voters ?? [], now)
         return undefined
       case 'lock.read':
       case 'lock.write':
-        return this.texts.command(command, now)
+        return this.valueRegisters.command(command, now)
       case 'lock.end':
-        this.claims.end(now)
+        this.proposer.shutDown(now)
         return undefined
     }
   }
 
   stored(ticket: Ticket, ok: boolean, now: Millis): void {
-    this.voter.wrote(ticket, ok, now)
+    this.acceptor.handleWriteResult(ticket, ok, now)
   }
 
   /**
    * Creates the messages that end this agent's session and free its locks. They may be sent only by
    * a process on the same host that knows for certain that the agent is dead.
    */
-  lastWords(): readonly LastWord[] {
-    const { self: sender, cluster, seats } = this
-    if (seats === undefined) return []
-    const head = { sender, cluster, since: seats.since, writes: 0 }
-    const bytes = lockBytes({ head, body: { kind: 'end', session: this.claims.lastSession } })
-    return seats.voters.flatMap((voter) => {
-      const to = voter === sender ? undefined : this.addressOf(voter)
+  createExitMessages(): readonly ExitMessage[] {
+    const { self: sender, clusterIdPrefix, configuration } = this
+    if (configuration === undefined) return []
+    const head = { sender, cluster: clusterIdPrefix, since: configuration.since, writes: 0 }
+    const bytes = encodeLockMessage({
+      head,
+      body: { kind: 'end', session: this.proposer.lastSession },
+    })
+    return configuration.voters.flatMap((voter) => {
+      const to = voter === sender ? undefined : this.resolveAddress(voter)
       return to === undefined || bytes === undefined ? [] : [{ to, bytes }]
     })
   }
 
   /** Runs due timers and handles messages to this node itself, until no output is left. */
-  turn(now: Millis): readonly Effect<LockEvent>[] {
+  step(now: Millis): readonly Effect<LockEvent>[] {
     const effects: Effect<LockEvent>[] = []
     for (;;) {
-      this.claims.expire(now)
-      this.voter.work(now)
-      this.claims.work(now)
-      this.queries.work(now)
-      this.texts.work(now)
-      this.fragments.work(now)
-      if (this.outbox.empty) return effects
-      const { asks, letters, effects: own } = this.outbox.drain()
+      this.proposer.expireLease(now)
+      this.acceptor.tick(now)
+      this.proposer.tick(now)
+      this.queries.tick(now)
+      this.valueRegisters.tick(now)
+      this.fragments.tick(now)
+      if (this.outbox.isEmpty) return effects
+      const { requests, envelopes, effects: own } = this.outbox.drain()
       effects.push(...own)
-      for (const letter of [...this.toVoters(asks), ...letters]) this.post(letter, effects, now)
+      for (const envelope of [...this.batchRequests(requests), ...envelopes])
+        this.sendEnvelope(envelope, effects, now)
     }
   }
 
-  private *toVoters(asks: readonly LockAsk[]): Iterable<Letter> {
-    const life = this.claims.generation
-    for (let from = 0; from < asks.length; from += TOGETHER) {
-      const body = { kind: 'asks', life, asks: asks.slice(from, from + TOGETHER) } as const
-      for (const to of this.seats?.voters ?? []) yield { to, body, via: 'stream' }
+  private *batchRequests(asks: readonly LockRequest[]): Iterable<LockEnvelope> {
+    const life = this.proposer.generation
+    for (let from = 0; from < asks.length; from += MAX_REQUESTS_PER_MESSAGE) {
+      const body = {
+        kind: 'asks',
+        life,
+        asks: asks.slice(from, from + MAX_REQUESTS_PER_MESSAGE),
+      } as const
+      for (const to of this.configuration?.voters ?? []) yield { to, body, via: 'stream' }
     }
   }
 
@@ -319,27 +358,29 @@ export class Locks {
    * Returns undefined if `to` is gone and another voter now has its address, because that voter
    * would mistake the message for its own.
    */
-  private addressOf(to: HostId): Address | undefined {
+  private resolveAddress(to: HostId): Address | undefined {
     const { members } = this
     const address = members.addressOf(to)
     const isTaken = (by: HostId): boolean =>
       members.isPresent(by) && members.addressOf(by) === address
     if (members.isPresent(to)) return address
-    const { voters = [], before = [] } = this.seats ?? {}
+    const { voters = [], before = [] } = this.configuration ?? {}
     return voters.some(isTaken) || before.some(isTaken) ? undefined : address
   }
 
-  private post(letter: Letter, effects: Effect<LockEvent>[], now: Millis): void {
-    const { to, body, via, since = this.seats?.since ?? 0 } = letter
-    const writes = OF_VOTERS.includes(body.kind) ? this.voter.writes : (this.writes.get(to) ?? 0)
-    const { self: sender, cluster } = this
-    const message = { head: { sender, cluster, since, writes }, body }
+  private sendEnvelope(envelope: LockEnvelope, effects: Effect<LockEvent>[], now: Millis): void {
+    const { to, body, via, since = this.configuration?.since ?? 0 } = envelope
+    const writes = VOTER_MESSAGE_KINDS.includes(body.kind)
+      ? this.acceptor.writeCount
+      : (this.peerWriteCounts.get(to) ?? 0)
+    const { self: sender, clusterIdPrefix } = this
+    const message = { head: { sender, cluster: clusterIdPrefix, since, writes }, body }
     if (to === this.self) {
-      this.hear(message, via, now)
+      this.dispatch(message, via, now)
       return
     }
-    const address = this.addressOf(to)
-    const bytes = address === undefined ? undefined : lockBytes(message)
+    const address = this.resolveAddress(to)
+    const bytes = address === undefined ? undefined : encodeLockMessage(message)
     if (address === undefined || bytes === undefined) return
     if (via === 'fragments' && hasFeature(this.features, 'lockFragments'))
       this.fragments.send(address, bytes, now)
@@ -349,28 +390,28 @@ export class Locks {
 
 // ---- Inspection ----
 
-type Asked = Extract<LockCommand, { kind: 'lock.list' | 'lock.look' }>
-type Heard = BodyOf<'listed' | 'looked'>
+type InspectionCommand = Extract<LockCommand, { kind: 'lock.list' | 'lock.look' }>
+type InspectionReply = LockBodyByKind<'listed' | 'looked'>
 
-interface Query {
-  readonly asked: Asked
+interface PendingQuery {
+  readonly command: InspectionCommand
   readonly voters: readonly HostId[]
   /** At most one per voter. */
-  readonly answers: Map<HostId, Heard>
-  readonly endsAt: Millis
+  readonly replies: Map<HostId, InspectionReply>
+  readonly deadline: Millis
 }
 
 /** How long a query waits for replies. A live voter responds within this time. */
-const PATIENCE: Millis = 1000
+const QUERY_TIMEOUT_MS: Millis = 1000
 /** Beyond this limit, the oldest query is finished early to make room for a new one. */
-const QUERIES_MAX = 256
-const PAGE = 1000
+const MAX_PENDING_QUERIES = 256
+const MAX_LOCKS_PER_PAGE = 1000
 
 /** Queries for operators: lists the held locks, and shows each voter's state of one lock. */
-export class Queries {
+export class LockQueries {
   private readonly outbox: LockOutbox
-  /** Keyed by query ID, oldest first; at most `QUERIES_MAX`. */
-  private readonly queries = new Map<number, Query>()
+  /** Keyed by query ID, oldest first; at most `MAX_PENDING_QUERIES`. */
+  private readonly queries = new Map<number, PendingQuery>()
 
   constructor(outbox: LockOutbox) {
     this.outbox = outbox
@@ -378,60 +419,67 @@ export class Queries {
 
   get wakeAt(): Millis {
     const [oldest] = this.queries.values()
-    return oldest?.endsAt ?? NEVER
+    return oldest?.deadline ?? NEVER
   }
 
-  ask(asked: Asked, voters: readonly HostId[], now: Millis): void {
-    const { query } = asked
+  start(command: InspectionCommand, voters: readonly HostId[], now: Millis): void {
+    const { query } = command
     if (voters.length === 0)
       return this.outbox.event({ kind: 'lock.unanswered', query, why: 'ring' })
     // A prefix longer than any name matches nothing, and the voters could not decode it.
-    if (asked.kind === 'lock.list' && utf8Length(asked.prefix) > LOCK_NAME_BYTES)
+    if (command.kind === 'lock.list' && utf8Length(command.prefix) > MAX_LOCK_NAME_BYTES)
       return this.outbox.event({ kind: 'lock.listed', query, locks: [], next: null })
     const [oldest] = this.queries.keys()
-    if (oldest !== undefined && this.queries.size === QUERIES_MAX) this.end(oldest)
-    this.queries.set(query, { asked, voters, answers: new Map(), endsAt: now + PATIENCE })
+    if (oldest !== undefined && this.queries.size === MAX_PENDING_QUERIES) this.finish(oldest)
+    this.queries.set(query, {
+      command,
+      voters,
+      replies: new Map(),
+      deadline: now + QUERY_TIMEOUT_MS,
+    })
     const body: LockBody =
-      asked.kind === 'lock.look'
-        ? { kind: 'look', query, name: asked.name }
-        : { ...asked, kind: 'list', most: Math.min(asked.most, PAGE) }
-    for (const voter of voters) this.outbox.say(voter, body)
+      command.kind === 'lock.look'
+        ? { kind: 'look', query, name: command.name }
+        : { ...command, kind: 'list', most: Math.min(command.most, MAX_LOCKS_PER_PAGE) }
+    for (const voter of voters) this.outbox.sendMessage(voter, body)
   }
 
-  hear(from: HostId, answer: Heard): void {
-    const query = this.queries.get(answer.query)
+  handleReply(from: HostId, reply: InspectionReply): void {
+    const query = this.queries.get(reply.query)
     if (query === undefined) return
-    query.answers.set(from, answer)
-    if (isAnswered(query)) this.end(answer.query)
+    query.replies.set(from, reply)
+    if (hasEnoughReplies(query)) this.finish(reply.query)
   }
 
-  work(now: Millis): void {
-    for (const [query, { endsAt }] of this.queries) {
-      if (now < endsAt) return
-      this.end(query)
+  tick(now: Millis): void {
+    for (const [query, { deadline }] of this.queries) {
+      if (now < deadline) return
+      this.finish(query)
     }
   }
 
-  private end(number: number): void {
+  private finish(number: number): void {
     const query = this.queries.get(number)
     if (query === undefined) return
     this.queries.delete(number)
-    const { asked, voters, answers } = query
+    const { command, voters, replies } = query
     const needed = majority(voters.length)
-    const silent = voters.length - answers.size
-    if (asked.kind === 'lock.list') {
-      if (answers.size < needed)
+    const missingReplies = voters.length - replies.size
+    if (command.kind === 'lock.list') {
+      if (replies.size < needed)
         return this.outbox.event({ kind: 'lock.unanswered', query: number, why: 'majority' })
-      const { grants, next } = pageIn(answers.values())
-      const locks = [...grants.values()].flatMap((each) => latest(each, needed - silent) ?? [])
+      const { grants, next } = mergePages(replies.values())
+      const locks = [...grants.values()].flatMap(
+        (each) => findLatestGrant(each, needed - missingReplies) ?? [],
+      )
       locks.sort((a, b) => (a.name < b.name ? -1 : 1))
       return this.outbox.event({ kind: 'lock.listed', query: number, locks, next })
     }
-    const sights = [...answers.values()].flatMap((answer): VoterSight[] =>
-      answer.kind === 'looked' ? [answer.sight] : [],
+    const sights = [...replies.values()].flatMap((reply): VoterLockReport[] =>
+      reply.kind === 'looked' ? [reply.sight] : [],
     )
-    const { name } = asked
-    const value = valueIn(sights, needed - silent)
+    const { name } = command
+    const value = resolveLockValue(sights, needed - missingReplies)
     this.outbox.event({ kind: 'lock.seen', query: number, name, value, sights, voters })
   }
 }
@@ -440,65 +488,67 @@ export class Queries {
  * Whether a query can finish. Inspecting one lock needs all voters; a listing needs only enough
  * that the missing replies cannot change the result.
  */
-function isAnswered({ asked, voters, answers }: Query): boolean {
+function hasEnoughReplies({ command, voters, replies }: PendingQuery): boolean {
   const needed = majority(voters.length)
-  const silent = voters.length - answers.size
-  if (silent === 0) return true
-  if (asked.kind === 'lock.look' || answers.size < needed) return false
-  const { grants } = pageIn(answers.values())
+  const missingReplies = voters.length - replies.size
+  if (missingReplies === 0) return true
+  if (command.kind === 'lock.look' || replies.size < needed) return false
+  const { grants } = mergePages(replies.values())
   return [...grants.values()].every(
-    (each) => latest(each, needed) === latest(each, needed - silent),
+    (each) => findLatestGrant(each, needed) === findLatestGrant(each, needed - missingReplies),
   )
 }
 
 /** Groups the listed locks by name, up to the last name that every voter's page covers. */
-function pageIn(answers: Iterable<Heard>): {
+function mergePages(replies: Iterable<InspectionReply>): {
   readonly grants: ReadonlyMap<string, readonly ListedLock[]>
   readonly next: string | null
 } {
-  const lists = [...answers].flatMap((answer) => (answer.kind === 'listed' ? [answer] : []))
+  const lists = [...replies].flatMap((reply) => (reply.kind === 'listed' ? [reply] : []))
   const ends = lists.flatMap(({ more, locks }) => (more ? [locks.at(-1)?.name ?? ''] : []))
   const next = ends.sort()[0] ?? null
   const locks = lists.flatMap((list) => list.locks)
   const seen = next === null ? locks : locks.filter(({ name }) => name <= next)
-  return { grants: grouped(seen, ({ name }) => name), next }
+  return { grants: groupBy(seen, ({ name }) => name), next }
 }
 
 /**
  * Returns the latest grant that at least `needed` voters report. A single voter may have missed a
  * release, or lost it in a restart, and still report the old holder.
  */
-function latest<G extends { readonly token: number }>(
+function findLatestGrant<G extends { readonly token: number }>(
   grants: readonly G[],
   needed: number,
 ): G | undefined {
   const [first, ...others] = [...grants].sort((a, b) => b.token - a.token)
   if (first === undefined) return undefined
   const older = others.filter(({ token }) => token < first.token)
-  return grants.length - older.length >= needed ? first : latest(older, needed)
+  return grants.length - older.length >= needed ? first : findLatestGrant(older, needed)
 }
 
 /**
  * Derives the value of a lock from the voters' reports.
  * @param needed number of voters that must agree on a grant
  */
-function valueIn(sights: readonly VoterSight[], needed: number): LockValue {
+function resolveLockValue(sights: readonly VoterLockReport[], needed: number): LockValue {
   const values = sights.map(({ value }) => value)
-  const grant = latest(
+  const grant = findLatestGrant(
     values.filter(({ holder }) => holder !== null),
     needed,
   )
   // One voter that saw the release is enough, because only the holder can release a grant, and only
   // once.
-  const isBack = values.some(({ token, holder }) => holder === null && token === grant?.token)
+  const isReleased = values.some(({ token, holder }) => holder === null && token === grant?.token)
   // A holder whose lease has expired has lost the lock, even if no other agent has requested it
   // since.
-  const lasting = sights.filter((sight) => sight.value.token === grant?.token && isHeldBy(sight))
-  if (grant !== undefined && !isBack && lasting.length >= needed) return grant
+  const liveReports = sights.filter(
+    (sight) => sight.value.token === grant?.token && showsLiveHolder(sight),
+  )
+  if (grant !== undefined && !isReleased && liveReports.length >= needed) return grant
   return { token: Math.max(0, ...values.map(({ token }) => token)), holder: null }
 }
 
 /** Whether a voter reports a holder whose lease has not expired. */
-function isHeldBy({ value, silence }: VoterSight): boolean {
-  return value.holder !== null && (silence ?? 0) < value.holder.session.ttl * (1 + DRIFT)
+function showsLiveHolder({ value, silence }: VoterLockReport): boolean {
+  return value.holder !== null && (silence ?? 0) < value.holder.session.ttl * (1 + MAX_CLOCK_DRIFT)
 }

@@ -11,94 +11,103 @@
 import { scramble } from '../../base/random.js'
 import { hostIdWords, type HostId } from '../../gossip/identity.js'
 import {
-  hasVote,
+  isEligibleVoter,
   type RecordMember,
   type RingRecord,
   majority,
-  memberOf,
-  listNames,
+  findRingMember,
+  listNodeNames,
   type LockVoters,
 } from '../record/record.js'
-import { done, noEffect, waits, type RequestVerdict, type Acks, type PlanStep } from './step.js'
+import {
+  acceptChange,
+  noEffect,
+  deferChange,
+  type RequestDecision,
+  type AckLookup,
+  type PlanStep,
+} from './step.js'
 import { hasFeature } from '../record/features.js'
 import type { PlanReason } from '../record/reason.js'
 
 /** Up to this cluster size, all members vote. More voters would make ballots slow. */
-export const ALL_VOTE = 50
+export const MAX_MEMBERS_WITHOUT_COMMITTEE = 50
 /** Ring voters in a larger cluster. A majority survives the loss of four. */
-export const SEATS = 9
+export const COMMITTEE_SIZE = 9
 
 /**
  * Returns the record with a full committee if the cluster is large enough to need one, and without
  * one otherwise.
  *
  * @param seed the parent record's digest
- * @param shunned members to exclude from the committee
+ * @param excluded members to exclude from the committee
  */
-export function seated(
+export function updateCommittee(
   record: RingRecord,
   seed: string,
-  shunned: readonly HostId[] = [],
+  excluded: readonly HostId[] = [],
 ): RingRecord {
-  const able = record.members.filter(hasVote)
-  if (able.length <= ALL_VOTE) {
+  const candidates = record.members.filter(isEligibleVoter)
+  if (candidates.length <= MAX_MEMBERS_WITHOUT_COMMITTEE) {
     return record.committee.length === 0 ? record : { ...record, committee: [] }
   }
-  const kept = able.filter(
-    ({ hostId }) => record.committee.includes(hostId) && !shunned.includes(hostId),
+  const kept = candidates.filter(
+    ({ hostId }) => record.committee.includes(hostId) && !excluded.includes(hostId),
   )
-  if (kept.length === SEATS && record.committee.length === SEATS) return record
-  const open = able.filter((member) => !kept.includes(member) && !shunned.includes(member.hostId))
-  return { ...record, committee: fill(kept, open, SEATS, seed).sort() }
+  if (kept.length === COMMITTEE_SIZE && record.committee.length === COMMITTEE_SIZE) return record
+  const others = candidates.filter(
+    (member) => !kept.includes(member) && !excluded.includes(member.hostId),
+  )
+  return { ...record, committee: selectAcrossRacks(kept, others, COMMITTEE_SIZE, seed).sort() }
 }
 
-export function judgeReplaceVoters(
+export function planVoterReplacement(
   record: RingRecord,
   hostIds: readonly HostId[],
   seed: string,
-): RequestVerdict {
-  const sitting = hostIds.filter((hostId) => record.committee.includes(hostId))
-  if (sitting.length === 0) return noEffect({ code: 'ring-voters.not-voters' })
-  const next = seated(record, seed, sitting)
+): RequestDecision {
+  const incumbents = hostIds.filter((hostId) => record.committee.includes(hostId))
+  if (incumbents.length === 0) return noEffect({ code: 'ring-voters.not-voters' })
+  const next = updateCommittee(record, seed, incumbents)
   if (next.committee.length < record.committee.length)
-    return waits({ code: 'wait.no-voter-candidates' })
-  return done(next, { code: 'ring-voters.replaced', count: sitting.length })
+    return deferChange({ code: 'wait.no-voter-candidates' })
+  return acceptChange(next, { code: 'ring-voters.replaced', count: incumbents.length })
 }
 
 /**
  * Selects voters one at a time, each from the rack that has the fewest so far.
  *
  * @param kept members that remain voters
- * @param open candidates for the vacancies
- * @param seats the total number of voters, including those in `kept`
+ * @param others candidates for the vacancies
+ * @param size the total number of voters, including those in `kept`
  * @param seed a digest that breaks ties between candidates
  */
-export function fill(
+export function selectAcrossRacks(
   kept: readonly RecordMember[],
-  open: readonly RecordMember[],
-  seats: number,
+  others: readonly RecordMember[],
+  size: number,
   seed: string,
 ): HostId[] {
-  const taking = [...kept]
-  const waiting = inOrder(open, seed).map((member) => ({ member, rack: rackOf(member) }))
+  const selected = [...kept]
+  const waiting = sortByRank(others, seed).map((member) => ({ member, rack: getRackKey(member) }))
   const racks = new Map<string, number>()
-  for (const member of kept) racks.set(rackOf(member), (racks.get(rackOf(member)) ?? 0) + 1)
-  while (taking.length < seats && waiting.length > 0) {
+  for (const member of kept) racks.set(getRackKey(member), (racks.get(getRackKey(member)) ?? 0) + 1)
+  while (selected.length < size && waiting.length > 0) {
     const taken = ({ rack }: { readonly rack: string }): number => racks.get(rack) ?? 0
     const least = waiting.reduce((best, each) => (taken(each) < taken(best) ? each : best))
     waiting.splice(waiting.indexOf(least), 1)
     racks.set(least.rack, taken(least) + 1)
-    taking.push(least.member)
+    selected.push(least.member)
   }
-  return taking.map(({ hostId }) => hostId)
+  return selected.map(({ hostId }) => hostId)
 }
 
-function rackOf({ dc, rack }: RecordMember): string {
+function getRackKey({ dc, rack }: RecordMember): string {
   return JSON.stringify([dc, rack])
 }
 
 /** Sorts members by `rankHash`, lowest first. */
-export function inOrder(members: readonly RecordMember[], seed: string): RecordMember[] {
+export function sortByRank(members: readonly RecordMember[], seed: string): RecordMember[] {
   const ranked = members.map((member) => ({ member, rank: rankHash(member.hostId, seed) }))
   return ranked.sort((a, b) => a.rank - b.rank).map(({ member }) => member)
 }
@@ -120,47 +129,51 @@ export function rankHash(hostId: HostId, seed: string): number {
  * @param seed the parent record's digest
  * @param acks includes the reports of lock voters with stale disks
  */
-export function withLockVoters(
+export function planLockVoters(
   record: RingRecord,
   epoch: number,
   seed: string,
-  acks?: Pick<Acks, 'copied'>,
+  acks?: Pick<AckLookup, 'hasStreamed'>,
 ): PlanStep | undefined {
   const { locks } = record
-  const all = eligible(record)
+  const all = listEligibleLockVoters(record)
   if (!hasFeature(record.features, 'locks') || all.length === 0) return undefined
-  const old = oldLocksOf(record)
-  const isOld = (hostId: HostId): boolean =>
-    old !== undefined && isNeededForLocks(record, hostId) && acks?.copied(old, hostId) === true
-  const sound = all.filter((hostId) => !isOld(hostId))
-  const able = sound.length > 0 ? sound : all
-  if (locks === null || isLost(locks, (hostId) => isGone(record, hostId)))
-    return seatedAnew(record, epoch, seed, able)
-  if (isLost(locks, (hostId) => isGone(record, hostId) || isOld(hostId)))
-    return seatedAnew(record, epoch, seed, able, 'stale-disks')
+  const staleAckId = getStaleLockVoterAckId(record)
+  const hasStaleDisk = (hostId: HostId): boolean =>
+    staleAckId !== undefined &&
+    isNeededForLocks(record, hostId) &&
+    acks?.hasStreamed(staleAckId, hostId) === true
+  const healthy = all.filter((hostId) => !hasStaleDisk(hostId))
+  const candidates = healthy.length > 0 ? healthy : all
+  if (locks === null || hasLostLockQuorum(locks, (hostId) => isPermanentlyGone(record, hostId)))
+    return resetLockVoters(record, epoch, seed, candidates)
+  if (
+    hasLostLockQuorum(locks, (hostId) => isPermanentlyGone(record, hostId) || hasStaleDisk(hostId))
+  )
+    return resetLockVoters(record, epoch, seed, candidates, 'stale-disks')
   if (locks.before.length > 0) return undefined
-  const voters = seatsOf(record, able, locks.voters, seed)
+  const voters = selectLockVoters(record, candidates, locks.voters, seed)
   if (voters.join() === locks.voters.join()) return undefined
   const next = { ...locks, since: epoch, voters, before: locks.voters }
-  const reason = { code: 'lock-voters.changing', voters: listNames(record, voters) } as const
+  const reason = { code: 'lock-voters.changing', voters: listNodeNames(record, voters) } as const
   return { record: { ...record, locks: next }, reason }
 }
 
 /**
  * Chooses lock voters that start with empty registers: initially, or after the loss of a majority.
  */
-export function seatedAnew(
+export function resetLockVoters(
   record: RingRecord,
   epoch: number,
   seed: string,
-  able = eligible(record),
+  candidates = listEligibleLockVoters(record),
   cause: 'removed' | 'stale-disks' = 'removed',
 ): PlanStep {
   const { locks } = record
-  const voters = seatsOf(record, able, locks?.voters ?? [], seed)
+  const voters = selectLockVoters(record, candidates, locks?.voters ?? [], seed)
   const resets = locks === null ? 0 : locks.resets + 1
   const next = { since: epoch, voters, before: [], began: epoch, resets }
-  const names = listNames(record, voters)
+  const names = listNodeNames(record, voters)
   const reason: PlanReason =
     locks === null
       ? { code: 'lock-voters.chosen', voters: names }
@@ -172,12 +185,12 @@ export function seatedAnew(
  * Returns the ID under which new lock voters acknowledge that they have copied the registers, or
  * undefined if no handover is in progress.
  */
-export function handoverOf({ locks }: RingRecord): string | undefined {
-  return locks === null || locks.before.length === 0 ? undefined : handoverName(locks.since)
+export function getLockHandoverId({ locks }: RingRecord): string | undefined {
+  return locks === null || locks.before.length === 0 ? undefined : formatLockHandoverId(locks.since)
 }
 
 /** @param since the epoch at which the new lock voters were chosen */
-export function handoverName(since: number): string {
+export function formatLockHandoverId(since: number): string {
   return `locks@${since}`
 }
 
@@ -185,7 +198,7 @@ export function handoverName(since: number): string {
  * Returns the acknowledgement ID by which a lock voter reports a stale disk. Undefined if there are
  * no lock voters, or the feature level does not support replacing them.
  */
-export function oldLocksOf({
+export function getStaleLockVoterAckId({
   locks,
   features,
 }: Pick<RingRecord, 'locks' | 'features'>): string | undefined {
@@ -198,16 +211,19 @@ export function oldLocksOf({
  * Returns the step that ends the handover, once a majority of the new lock voters has copied the
  * registers.
  */
-export function handedOver(
+export function completeLockHandover(
   record: RingRecord,
-  { copied }: Pick<Acks, 'copied'>,
+  { hasStreamed }: Pick<AckLookup, 'hasStreamed'>,
 ): PlanStep | undefined {
   const { locks } = record
-  const handover = handoverOf(record)
+  const handover = getLockHandoverId(record)
   if (locks === null || handover === undefined) return undefined
-  const ready = locks.voters.filter((hostId) => copied(handover, hostId))
+  const ready = locks.voters.filter((hostId) => hasStreamed(handover, hostId))
   if (ready.length < majority(locks.voters.length)) return undefined
-  const reason = { code: 'lock-voters.changed', voters: listNames(record, locks.voters) } as const
+  const reason = {
+    code: 'lock-voters.changed',
+    voters: listNodeNames(record, locks.voters),
+  } as const
   return { record: { ...record, locks: { ...locks, before: [] } }, reason }
 }
 
@@ -217,18 +233,18 @@ export function isNeededForLocks({ locks }: RingRecord, hostId: HostId): boolean
 }
 
 /** Whether the current or the previous lock voters lack a usable majority. */
-function isLost(locks: LockVoters, isUseless: (hostId: HostId) => boolean): boolean {
-  return findLostLockQuorum(locks, isUseless) !== undefined
+function hasLostLockQuorum(locks: LockVoters, isUnusable: (hostId: HostId) => boolean): boolean {
+  return findLostLockQuorum(locks, isUnusable) !== undefined
 }
 
 /** Returns the lock voters, or else the previous ones, if too few of them are usable for a quorum. */
 export function findLostLockQuorum(
   { voters, before }: LockVoters,
-  isUseless: (hostId: HostId) => boolean,
+  isUnusable: (hostId: HostId) => boolean,
 ): readonly HostId[] | undefined {
-  return [voters, before].find((those) => {
-    const left = those.filter((hostId) => !isUseless(hostId))
-    return those.length > 0 && left.length < majority(those.length)
+  return [voters, before].find((voterSet) => {
+    const left = voterSet.filter((hostId) => !isUnusable(hostId))
+    return voterSet.length > 0 && left.length < majority(voterSet.length)
   })
 }
 
@@ -236,29 +252,32 @@ export function findLostLockQuorum(
  * Whether a member will never respond again. False for a leaving member, which first hands its
  * registers over.
  */
-function isGone(record: RingRecord, hostId: HostId): boolean {
-  const state = memberOf(record, hostId)?.state
+function isPermanentlyGone(record: RingRecord, hostId: HostId): boolean {
+  const state = findRingMember(record, hostId)?.state
   if (state === undefined || state === 'lost') return true
   return record.moves.some(({ kind, nodes }) => kind === 'remove' && nodes.includes(hostId))
 }
 
 /** Returns the members that may become or remain lock voters. */
-function eligible(record: RingRecord): HostId[] {
+function listEligibleLockVoters(record: RingRecord): HostId[] {
   return record.members
-    .filter(({ hostId, state }) => state === 'normal' && !isGone(record, hostId))
+    .filter(({ hostId, state }) => state === 'normal' && !isPermanentlyGone(record, hostId))
     .map(({ hostId }) => hostId)
 }
 
-function seatsOf(
+function selectLockVoters(
   record: RingRecord,
   hostIds: readonly HostId[],
-  sitting: readonly HostId[],
+  incumbents: readonly HostId[],
   seed: string,
 ): HostId[] {
-  const seats = hostIds.length < 3 ? 1 : hostIds.length < 5 ? 3 : 5
-  const able = hostIds.flatMap((hostId) => memberOf(record, hostId) ?? [])
-  const kept = able.filter(({ hostId }) => sitting.includes(hostId))
-  const open = able.filter((member) => !kept.includes(member))
-  const taken = kept.length > seats ? fill([], kept, seats, seed) : fill(kept, open, seats, seed)
+  const size = hostIds.length < 3 ? 1 : hostIds.length < 5 ? 3 : 5
+  const candidates = hostIds.flatMap((hostId) => findRingMember(record, hostId) ?? [])
+  const kept = candidates.filter(({ hostId }) => incumbents.includes(hostId))
+  const others = candidates.filter((member) => !kept.includes(member))
+  const taken =
+    kept.length > size
+      ? selectAcrossRacks([], kept, size, seed)
+      : selectAcrossRacks(kept, others, size, seed)
   return taken.sort()
 }

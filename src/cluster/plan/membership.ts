@@ -3,165 +3,192 @@
  */
 import type { AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
-import { allocate, DEFAULT_TOKENS } from '../../ring/allocate.js'
+import { allocateTokens, DEFAULT_TOKENS } from '../../ring/allocate.js'
 import type { Token } from '../../ring/token.js'
-import type { Newcomer } from '../intent.js'
+import type { JoiningNode } from '../change-request.js'
 import {
-  bannedIn,
-  memberOf,
+  findBannedNode,
+  findRingMember,
   type Move,
-  listNames,
-  nameIn,
+  listNodeNames,
+  getNodeName,
   type RecordMember,
   type RingRecord,
-  votersOf,
+  getRingVoters,
 } from '../record/record.js'
-import { calledIn, joiningAnew } from '../recovery-advice.js'
+import { getCommandLineName, listRejoinAsNewNodeSteps } from '../recovery-advice.js'
 import {
-  begin,
-  distinct,
-  emptiedBy,
+  startMove,
+  sortUnique,
+  checkLastReplica,
   isIrrevocable,
-  moveValues,
-  newcomersOf,
+  getMoveValues,
+  getJoiningHosts,
   withMember,
   withoutMove,
-  withState,
+  withMemberState,
 } from './stages.js'
-import { allocationOf, changesOf, copiesOf, ringAfter, ringMember, ringOf } from './layout.js'
-import { crowded } from './room.js'
+import {
+  getAllocationReplication,
+  getRingChanges,
+  listReplicaCounts,
+  applyRingChanges,
+  toRingMember,
+  getTokenRing,
+} from './layout.js'
+import { checkTokensFit } from './record-size.js'
 import { hasFeature } from '../record/features.js'
-import { command, done, HOW_FAR, noEffect, reject, type RequestVerdict, waits } from './step.js'
+import {
+  createCommandStep,
+  acceptChange,
+  SHOW_PROGRESS_STEP,
+  noEffect,
+  rejectWithReason,
+  type RequestDecision,
+  deferChange,
+} from './step.js'
 import { msg, setting } from '../../base/message.js'
 import type { PlanReason } from '../record/reason.js'
 
 /** @param seed the digest of the parent record */
-export function judgeJoin(
+export function planJoin(
   record: RingRecord,
   id: string,
-  who: Newcomer,
+  joiner: JoiningNode,
   seed: string,
-): RequestVerdict {
-  const problem = turnedAway(record, who)
+): RequestDecision {
+  const problem = precheckJoin(record, joiner)
   if (problem !== undefined) return problem
-  const member = newMember(who)
-  const grown = withMember(record, member)
-  const tokens = allocated(record, member, who.tokens, seed)
-  const holding = { hostId: who.hostId, tokens }
-  const move = { ...movement(record, id, 'join', [who.hostId]), tokens: [holding] }
-  return begin(grown, move, (start) => ({
+  const member = createJoiningMember(joiner)
+  const withJoiner = withMember(record, member)
+  const tokens = allocateJoinTokens(record, member, joiner.tokens, seed)
+  const holding = { hostId: joiner.hostId, tokens }
+  const move = { ...createMove(record, id, 'join', [joiner.hostId]), tokens: [holding] }
+  return startMove(withJoiner, move, (start) => ({
     code: 'join.started',
-    node: who.name,
+    node: joiner.name,
     tokens: tokens.length,
     start,
   }))
 }
 
-export function judgeLeave(
+export function planDecommission(
   record: RingRecord,
   id: string,
   hostId: HostId,
   force: boolean,
-): RequestVerdict {
-  const member = memberOf(record, hostId)
-  const node = nameIn(record, hostId)
+): RequestDecision {
+  const member = findRingMember(record, hostId)
+  const node = getNodeName(record, hostId)
   if (member === undefined) return noEffect({ code: 'node.not-member', node })
   if (member.state === 'lost') return noEffect({ code: 'node.already-lost', node })
-  if (member.state === 'leaving') return noEffect({ code: 'node.already-leaving', node }, HOW_FAR)
+  if (member.state === 'leaving')
+    return noEffect({ code: 'node.already-leaving', node }, SHOW_PROGRESS_STEP)
   if (member.state === 'joining')
-    return reject({ code: 'node.still-joining', node }, undoing(record, hostId))
-  if (votersOf(record).length === 1 || standing(record, [hostId]) === 0)
-    return reject(
+    return rejectWithReason(
+      { code: 'node.still-joining', node },
+      createCancelJoinStep(record, hostId),
+    )
+  if (getRingVoters(record).length === 1 || countRemainingOwners(record, [hostId]) === 0)
+    return rejectWithReason(
       { code: 'leave.last-node', node },
       'Stop its agent instead, which keeps its data.',
     )
-  const move = movement(record, id, 'leave', [hostId])
-  const short = force ? undefined : findShortage(record, hostId)
-  if (short !== undefined) {
+  const move = createMove(record, id, 'leave', [hostId])
+  const shortage = force ? undefined : findShortage(record, hostId)
+  if (shortage !== undefined) {
     const [remedy, cost] =
-      short.code === 'leave.too-few-racks'
+      shortage.code === 'leave.too-few-racks'
         ? [`Add another node to rack ${member.rack} first`, 'several replicas in one rack']
         : ['Add a node first', 'fewer replicas']
-    const anyway = command(
+    const anyway = createCommandStep(
       `or, to accept ${cost}`,
       'decommission',
-      calledIn(record, member),
+      getCommandLineName(record, member),
       '--force',
     )
-    return reject(short, ...(emptiedBy(record, move)?.steps ?? [remedy, anyway]))
+    return rejectWithReason(
+      shortage,
+      ...(checkLastReplica(record, move)?.steps ?? [remedy, anyway]),
+    )
   }
-  const leaving = withState(record, [hostId], 'leaving')
-  return begin(leaving, move, (start) => ({ code: 'leave.started', node, start }))
+  const leaving = withMemberState(record, [hostId], 'leaving')
+  return startMove(leaving, move, (start) => ({ code: 'leave.started', node, start }))
 }
 
 /**
  * Returns the command that cancels a node's join, as advice for an operator who wants to remove
  * that node.
  */
-function undoing({ moves }: RingRecord, hostId: HostId): AdvisedStep {
-  const join = moves.find((move) => newcomersOf(move).includes(hostId))
-  return command('to cancel the join', 'cancel', join?.id ?? 'ID')
+function createCancelJoinStep({ moves }: RingRecord, hostId: HostId): AdvisedStep {
+  const join = moves.find((move) => getJoiningHosts(move).includes(hostId))
+  return createCommandStep('to cancel the join', 'cancel', join?.id ?? 'ID')
 }
 
-export function judgeRemove(
+export function planRemoval(
   record: RingRecord,
   id: string,
   hostIds: readonly HostId[],
   loseData: boolean,
-): RequestVerdict {
-  const there = hostIds.filter((hostId) => memberOf(record, hostId) !== undefined)
-  if (there.length === 0) return noEffect({ code: 'remove.no-members' })
-  const joining = there.find((hostId) => memberOf(record, hostId)?.state === 'joining')
+): RequestDecision {
+  const memberIds = hostIds.filter((hostId) => findRingMember(record, hostId) !== undefined)
+  if (memberIds.length === 0) return noEffect({ code: 'remove.no-members' })
+  const joining = memberIds.find((hostId) => findRingMember(record, hostId)?.state === 'joining')
   if (joining !== undefined) {
-    const node = nameIn(record, joining)
+    const node = getNodeName(record, joining)
     if (hasFeature(record.features, 'removalDuringMovement'))
-      return waits({ code: 'wait.join-rollback', node })
-    return reject({ code: 'node.still-joining', node }, undoing(record, joining))
+      return deferChange({ code: 'wait.join-rollback', node })
+    return rejectWithReason(
+      { code: 'node.still-joining', node },
+      createCancelJoinStep(record, joining),
+    )
   }
-  if (standing(record, there) === 0)
-    return reject({ code: 'remove.all-members' }, 'Keep at least one node.')
+  if (countRemainingOwners(record, memberIds) === 0)
+    return rejectWithReason({ code: 'remove.all-members' }, 'Keep at least one node.')
   // A recovery may be stuck waiting for these nodes. Until its new replicas serve reads, it can
   // restart without them.
   const stuck = record.moves.find((move) => move.stage === 'prepare' && isIrrevocable(record, move))
-  const isAgain = stuck !== undefined && loseData && there.some((it) => !stuck.nodes.includes(it))
-  const nodes = isAgain ? distinct([...stuck.nodes, ...there]) : there
-  const move = { ...movement(record, id, 'remove', nodes), loseData }
-  const from = isAgain ? withoutMove(record, stuck) : record
-  return begin(from, move, (start) => ({
+  const restartsRecovery =
+    stuck !== undefined && loseData && memberIds.some((it) => !stuck.nodes.includes(it))
+  const nodes = restartsRecovery ? sortUnique([...stuck.nodes, ...memberIds]) : memberIds
+  const move = { ...createMove(record, id, 'remove', nodes), loseData }
+  const from = restartsRecovery ? withoutMove(record, stuck) : record
+  return startMove(from, move, (start) => ({
     code: 'remove.started',
-    nodes: listNames(record, nodes),
+    nodes: listNodeNames(record, nodes),
     start,
   }))
 }
 
-export function judgeReplace(
+export function planReplacement(
   record: RingRecord,
   id: string,
-  wish: { readonly hostId: HostId; readonly by: Newcomer; readonly loseData: boolean },
-): RequestVerdict {
-  const { hostId, by, loseData } = wish
-  const old = memberOf(record, hostId)
-  if (old === undefined) return noEffect({ code: 'node.not-member', node: nameIn(record, hostId) })
+  change: { readonly hostId: HostId; readonly by: JoiningNode; readonly loseData: boolean },
+): RequestDecision {
+  const { hostId, by, loseData } = change
+  const old = findRingMember(record, hostId)
+  if (old === undefined)
+    return noEffect({ code: 'node.not-member', node: getNodeName(record, hostId) })
   if (old.state !== 'normal') {
     // The removal of a member lost in a recovery cannot be cancelled.
     const asNewNode = msg`Start the new agent without ${setting('replace')}, so that it joins as a new node.`
-    return reject(
+    return rejectWithReason(
       { code: 'replace.wrong-state', node: old.name, state: old.state },
       old.state === 'lost' ? asNewNode : 'Cancel that change first.',
     )
   }
   if (old.dc !== by.dc || old.rack !== by.rack) {
     const { name: node, dc, rack } = old
-    return reject(
+    return rejectWithReason(
       { code: 'replace.wrong-location', node, dc, rack, by: by.name, byDc: by.dc, byRack: by.rack },
       'Start the replacement in the same datacenter and rack.',
     )
   }
-  const problem = unwelcome(record, by)
+  const problem = checkAdmission(record, by)
   if (problem !== undefined) return problem
-  const grown = withMember(record, { ...newMember(by), weight: old.weight })
-  const move = { ...movement(record, id, 'replace', [hostId]), by: by.hostId, loseData }
-  return begin(grown, move, (start) => ({
+  const withJoiner = withMember(record, { ...createJoiningMember(by), weight: old.weight })
+  const move = { ...createMove(record, id, 'replace', [hostId]), by: by.hostId, loseData }
+  return startMove(withJoiner, move, (start) => ({
     code: 'replace.started',
     node: old.name,
     by: by.name,
@@ -170,47 +197,58 @@ export function judgeReplace(
 }
 
 /** Returns why a node cannot join, if any reason applies. Runs before the slow token allocation. */
-export function turnedAway(record: RingRecord, who: Newcomer): RequestVerdict | undefined {
-  return unwelcome(record, who) ?? crowded(withMember(record, newMember(who)), who.tokens)
+export function precheckJoin(record: RingRecord, joiner: JoiningNode): RequestDecision | undefined {
+  return (
+    checkAdmission(record, joiner) ??
+    checkTokensFit(withMember(record, createJoiningMember(joiner)), joiner.tokens)
+  )
 }
 
 /** Returns why a node can neither join nor replace a member, if any reason applies. */
-function unwelcome(record: RingRecord, who: Newcomer): RequestVerdict | undefined {
-  const banned = bannedIn(record, who.hostId)
+function checkAdmission(record: RingRecord, joiner: JoiningNode): RequestDecision | undefined {
+  const banned = findBannedNode(record, joiner.hostId)
   if (banned !== undefined) {
-    return reject(
-      { code: 'node.banned', node: who.name, as: banned.as, epoch: banned.epoch },
-      ...joiningAnew(who.name),
+    return rejectWithReason(
+      { code: 'node.banned', node: joiner.name, as: banned.as, epoch: banned.epoch },
+      ...listRejoinAsNewNodeSteps(joiner.name),
     )
   }
-  if (memberOf(record, who.hostId) !== undefined)
-    return noEffect({ code: 'node.already-member', node: who.name })
-  if (who.features < record.features) return rejectTooOld(who.name, who.features, record)
-  const comes = record.moves.find(({ by }) => by === who.hostId)
-  return comes && waits({ code: 'wait.already-replacing', node: who.name, id: comes.id })
+  if (findRingMember(record, joiner.hostId) !== undefined)
+    return noEffect({ code: 'node.already-member', node: joiner.name })
+  if (joiner.features < record.features) return rejectTooOld(joiner.name, joiner.features, record)
+  const replacement = record.moves.find(({ by }) => by === joiner.hostId)
+  return (
+    replacement &&
+    deferChange({ code: 'wait.already-replacing', node: joiner.name, id: replacement.id })
+  )
 }
 
 /** Its weight is the node's token count relative to the default, in thousandths. */
-export function newMember(who: Newcomer): RecordMember {
-  const { hostId, name, address, dc, rack, features } = who
-  const weight = Math.max(1, Math.round((who.tokens * 1000) / DEFAULT_TOKENS))
+export function createJoiningMember(joiner: JoiningNode): RecordMember {
+  const { hostId, name, address, dc, rack, features } = joiner
+  const weight = Math.max(1, Math.round((joiner.tokens * 1000) / DEFAULT_TOKENS))
   return { hostId, name, address, dc, rack, weight, state: 'joining', tokens: [], features }
 }
 
-function allocated(record: RingRecord, member: RecordMember, count: number, seed: string): Token[] {
-  const wanted = { joiner: ringMember(member), count }
+function allocateJoinTokens(
+  record: RingRecord,
+  member: RecordMember,
+  count: number,
+  seed: string,
+): Token[] {
+  const wanted = { joiner: toRingMember(member), count }
   // Tokens allocated to other joining nodes count as taken, so that no token gets two owners.
   const joins = record.moves.filter(({ kind }) => kind === 'join')
-  const taken = ringAfter(
-    ringOf(record),
-    joins.flatMap((move) => changesOf(record, move)),
+  const taken = applyRingChanges(
+    getTokenRing(record),
+    joins.flatMap((move) => getRingChanges(record, move)),
   )
-  const replication = allocationOf(record, [member.dc])
-  const isQuick = hasFeature(record.features, 'fastTokenAllocation')
-  return allocate(taken, replication, wanted, seed, isQuick)
+  const replication = getAllocationReplication(record, [member.dc])
+  const useFastAllocation = hasFeature(record.features, 'fastTokenAllocation')
+  return allocateTokens(taken, replication, wanted, seed, useFastAllocation)
 }
 
-export function movement(
+export function createMove(
   record: RingRecord,
   id: string,
   kind: Move['kind'],
@@ -226,7 +264,7 @@ export function movement(
  * members are excluded too. A leave waits for the lock handover even without data, so the last two
  * members could otherwise leave together, each counting on the other.
  */
-function standing({ members, locks }: RingRecord, without: readonly HostId[]): number {
+function countRemainingOwners({ members, locks }: RingRecord, without: readonly HostId[]): number {
   const left = members.filter(
     ({ hostId, tokens }) => tokens.length > 0 && !without.includes(hostId),
   )
@@ -242,7 +280,7 @@ function findShortage(record: RingRecord, leaving: HostId): PlanReason | undefin
   for (const { name: keyspace, replication } of record.keyspaces) {
     const hasRacks =
       replication.kind === 'network' || !hasFeature(record.features, 'simpleStrategyIgnoresRacks')
-    for (const [dc, replicas] of copiesOf(replication)) {
+    for (const [dc, replicas] of listReplicaCounts(replication)) {
       const before = owners.filter((member) => dc === '' || member.dc === dc)
       const after = before.filter(({ hostId }) => hostId !== leaving)
       if (after.length < replicas && after.length < before.length)
@@ -261,47 +299,50 @@ function countRacks(members: readonly RecordMember[]): number {
 
 // ---- Feature levels ----
 
-function rejectTooOld(node: string, supported: number, record: RingRecord): RequestVerdict {
+function rejectTooOld(node: string, supported: number, record: RingRecord): RequestDecision {
   const reason = { code: 'level.node-too-old', node, supported, level: record.features } as const
-  return reject(reason, `Upgrade murmur on ${node}.`)
+  return rejectWithReason(reason, `Upgrade murmur on ${node}.`)
 }
 
 /** Records the feature level that a member supports after its agent was upgraded or downgraded. */
-export function judgeUnderstand(
+export function planFeatureLevelReport(
   record: RingRecord,
   hostId: HostId,
   features: number,
-): RequestVerdict {
-  const member = memberOf(record, hostId)
+): RequestDecision {
+  const member = findRingMember(record, hostId)
   if (member === undefined) return noEffect({ code: 'level.not-member', hostId })
   if (member.features === features)
     return noEffect({ code: 'level.already-reported', node: member.name })
   if (features < record.features) return rejectTooOld(member.name, features, record)
   const members = record.members.map((other) => (other === member ? { ...other, features } : other))
-  return done(
+  return acceptChange(
     { ...record, members },
     { code: 'level.reported', node: member.name, supported: features },
   )
 }
 
-export function judgeUpgrade(record: RingRecord, features: number): RequestVerdict {
+export function planFeatureLevelUpgrade(record: RingRecord, features: number): RequestDecision {
   if (features <= record.features)
     return noEffect({ code: 'level.unchanged', level: record.features })
   const old = record.members.find((member) => member.features < features)
   // The level determines what a replication change streams, so it must not change during that
   // movement.
   const altering = record.moves.find(({ alters }) => alters !== null)
-  const isRefilled =
+  const enablesRefills =
     !hasFeature(record.features, 'refillOnStrategyChange') &&
     hasFeature(features, 'refillOnStrategyChange')
-  if (old === undefined && altering !== undefined && isRefilled)
-    return waits({ code: 'wait.move-in-progress', move: moveValues(record, altering) }, altering.id)
+  if (old === undefined && altering !== undefined && enablesRefills)
+    return deferChange(
+      { code: 'wait.move-in-progress', move: getMoveValues(record, altering) },
+      altering.id,
+    )
   if (old === undefined)
-    return done(
+    return acceptChange(
       { ...record, features },
       { code: 'level.raised', from: record.features, to: features },
     )
-  return reject(
+  return rejectWithReason(
     { code: 'level.unsupported', node: old.name, supported: old.features, requested: features },
     `Upgrade murmur on ${old.name} first.`,
   )

@@ -2,39 +2,39 @@
  * Types and helpers shared by the planner: acknowledgements, plan steps, and decisions on change
  * requests.
  */
-import { advise, type Advice, type AdvisedStep } from '../../base/advice.js'
+import { createAdvice, type Advice, type AdvisedStep } from '../../base/advice.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { RingRecord } from '../record/record.js'
 import type { MessageText } from '../../base/message.js'
 import { describeReason } from '../record/reason-text.js'
 import type { PlanReason } from '../record/reason.js'
-import { describeWait, type WaitReason } from './waiting.js'
+import { describeWait, type WaitReason } from './wait-reasons.js'
 
 /** The members' acknowledgements that a plan is based on. */
-export interface Acks {
+export interface AckLookup {
   /** The latest epoch that a member has persisted and applied. */
-  applied(hostId: HostId): number
+  getAppliedEpoch(hostId: HostId): number
   /** Whether a member has durably stored all data that it gains from a movement. */
-  copied(move: string, hostId: HostId): boolean
-  readonly givenUp: GivenUpNodes
+  hasStreamed(move: string, hostId: HostId): boolean
+  readonly abandoned: AbandonedNodes
 }
 
 /**
  * Nodes that pending requests remove or replace. They will never respond, so movements stop waiting
  * for them.
  */
-export interface GivenUpNodes {
+export interface AbandonedNodes {
   /** Nodes whose removal the operator has confirmed even if rows are lost. */
-  readonly whatever: ReadonlySet<HostId>
+  readonly withDataLoss: ReadonlySet<HostId>
   /**
    * Joining nodes, which have no row that other nodes lack. If one is the only new replica of a
    * range, the movement still waits for it, because it may be alive behind a partition and would
    * keep serving outdated rows there.
    */
-  readonly newcomers: ReadonlySet<HostId>
+  readonly joining: ReadonlySet<HostId>
 }
 
-export const NOBODY: GivenUpNodes = { whatever: new Set(), newcomers: new Set() }
+export const NO_ABANDONED_NODES: AbandonedNodes = { withDataLoss: new Set(), joining: new Set() }
 
 /** The record after one step, with the reason for the change. */
 export interface PlanStep {
@@ -49,55 +49,58 @@ interface Explained<R> {
 }
 
 /** Why an operation is impossible, and what the operator can do instead. */
-export interface Refusal extends Advice {
+export interface OperationRejection extends Advice {
   readonly kind: 'refused'
   readonly why: string
 }
 
 /** A rejection by the planner, with a structured reason. */
-export type Rejection = Refusal & Explained<PlanReason>
+export type PlannerRejection = OperationRejection & Explained<PlanReason>
 
 /** The planner's decision on one request under a record. */
-export type RequestVerdict =
+export type RequestDecision =
   /** The record with the change. The planner sets epoch and parent after the last request. */
   | (Explained<PlanReason> & { readonly kind: 'done'; readonly record: RingRecord })
-  | Rejection
+  | PlannerRejection
   /** No effect: the change is already made, or its subject no longer exists. */
   | (Explained<PlanReason> & Partial<Advice> & { readonly kind: 'void' })
   /** Not possible yet, so the request stays pending. `behind` is the movement that blocks it. */
   | (Explained<WaitReason> & { readonly kind: 'waits'; readonly behind?: string })
 
-export function done(record: RingRecord, reason: PlanReason): RequestVerdict {
+export function acceptChange(record: RingRecord, reason: PlanReason): RequestDecision {
   return { kind: 'done', record, reason, why: describeReason(reason) }
 }
 
 /** Creates a rejection outside the planner, whose text is never stored in a record. */
-export function refused(why: string, ...steps: readonly (AdvisedStep | MessageText)[]): Refusal {
-  return { kind: 'refused', why, ...advise(...steps) }
+export function rejectOperation(
+  why: string,
+  ...steps: readonly (AdvisedStep | MessageText)[]
+): OperationRejection {
+  return { kind: 'refused', why, ...createAdvice(...steps) }
 }
 
-export function reject(
+export function rejectWithReason(
   reason: PlanReason,
   ...steps: readonly (AdvisedStep | MessageText)[]
-): Rejection {
-  return { ...refused(describeReason(reason), ...steps), reason }
+): PlannerRejection {
+  return { ...rejectOperation(describeReason(reason), ...steps), reason }
 }
 
-export function noEffect(reason: PlanReason, ...steps: readonly AdvisedStep[]): RequestVerdict {
+export function noEffect(reason: PlanReason, ...steps: readonly AdvisedStep[]): RequestDecision {
   const why = describeReason(reason)
-  return { kind: 'void', reason, why, ...(steps.length > 0 && advise(...steps)) }
+  return { kind: 'void', reason, why, ...(steps.length > 0 && createAdvice(...steps)) }
 }
 
 /** A `murmur` command as the next step. @param why its purpose, as the beginning of a sentence */
-export function command(why: string, ...words: readonly string[]): AdvisedStep {
-  return { do: 'run', argv: ['murmur', ...words], why }
+export function createCommandStep(why: string, ...args: readonly string[]): AdvisedStep {
+  return { do: 'run', argv: ['murmur', ...args], why }
 }
 
 /** The next step for a change that is already in progress. */
-export const HOW_FAR = command('to see its progress', 'moves')
+export const SHOW_PROGRESS_STEP = createCommandStep('to see its progress', 'moves')
 
 /** @param behind the movement that blocks the request */
-export function waits(reason: WaitReason, behind?: string): RequestVerdict {
+export function deferChange(reason: WaitReason, behind?: string): RequestDecision {
   const why = describeWait(reason)
   return { kind: 'waits', reason, why, ...(behind !== undefined && { behind }) }
 }

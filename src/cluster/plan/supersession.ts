@@ -15,17 +15,17 @@
  */
 import { encodeUtf8 } from '../../base/utf8.js'
 import { describeReplication } from '../../ring/replication.js'
-import { NOBODY_ASKED, type Intent, type RingChange } from '../intent.js'
+import { NO_AUTHOR, type ChangeRequest, type RingChange } from '../change-request.js'
 import { digestHex } from '../record/digest.js'
 import {
-  memberOf,
+  findRingMember,
   type Move,
   type RequestEffect,
   type RingRecord,
-  type SettledIntent,
+  type RecordedDecision,
 } from '../record/record.js'
-import { judgeConfigure } from './configuring.js'
-import { judgeAlter, judgeCreate, judgeDrop } from './keyspaces.js'
+import { planSettingChange } from './setting-changes.js'
+import { planAlterKeyspace, planCreateKeyspace, planDropKeyspace } from './keyspaces.js'
 
 /**
  * The epoch of the decision that supersedes a request, if any.
@@ -33,72 +33,72 @@ import { judgeAlter, judgeCreate, judgeDrop } from './keyspaces.js'
  * @param decisions decided requests; only those with an `effect` count
  */
 export function findSupersedingEpoch(
-  intent: Intent,
+  request: ChangeRequest,
   record: RingRecord,
-  decisions: readonly SettledIntent[],
+  decisions: readonly RecordedDecision[],
 ): number | undefined {
-  if (!isByOperator(intent)) return undefined
+  if (!isByOperator(request)) return undefined
   const unseen = decisions.flatMap(({ epoch, effect }) =>
-    effect !== undefined && epoch > intent.base ? [{ epoch, ...effect }] : [],
+    effect !== undefined && epoch > request.base ? [{ epoch, ...effect }] : [],
   )
   const epoch =
-    findNewerKeyspace(intent, record, unseen) ?? findLaterRequest(intent, record, unseen)
+    findNewerKeyspace(request, record, unseen) ?? findLaterRequest(request, record, unseen)
   // A request that only repeats the later one ends as a no-op (`void`), which its client treats as
   // success.
-  return epoch === undefined || isRedundant(intent, record) ? undefined : epoch
+  return epoch === undefined || isRedundant(request, record) ? undefined : epoch
 }
 
-type Decision = RequestEffect & { readonly epoch: number }
+type DatedEffect = RequestEffect & { readonly epoch: number }
 
 function findLaterRequest(
-  { stamp, wish }: Intent,
+  { stamp, wish: change }: ChangeRequest,
   record: RingRecord,
-  unseen: readonly Decision[],
+  unseen: readonly DatedEffect[],
 ): number | undefined {
   const later = unseen.filter((decision) => decision.stamp > stamp)
   if (later.length === 0) return undefined
-  const subjects = [getSubject(wish), getRequestedChange(wish, record)]
+  const subjects = [hashSubject(change), hashRequestedChange(change, record)]
   return later.findLast(({ subject }) => subjects.includes(subject))?.epoch
 }
 
 /** The epoch that created the keyspace, if it is not the one that a drop or an alter was meant for. */
 function findNewerKeyspace(
-  { author, base, wish }: Intent,
+  { author, base, wish: change }: ChangeRequest,
   record: RingRecord,
-  unseen: readonly Decision[],
+  unseen: readonly DatedEffect[],
 ): number | undefined {
-  if (wish.kind !== 'drop' && wish.kind !== 'alter') return undefined
-  const born = record.keyspaces.find(({ name }) => name === wish.name)?.born ?? 0
-  if (born <= base) return undefined
-  const subject = getSubject(wish)
+  if (change.kind !== 'drop' && change.kind !== 'alter') return undefined
+  const createdEpoch = record.keyspaces.find(({ name }) => name === change.name)?.born ?? 0
+  if (createdEpoch <= base) return undefined
+  const subject = hashSubject(change)
   const history = unseen.filter((decision) => decision.subject === subject)
-  const creation = history.find(({ kind, epoch }) => kind === 'create' && epoch === born)
-  if (creation === undefined) return born
+  const creation = history.find(({ kind, epoch }) => kind === 'create' && epoch === createdEpoch)
+  if (creation === undefined) return createdEpoch
   // After a drop, the request may be meant for the dropped keyspace. Only the timestamps of a single
   // agent can show that it is not.
   const drops = history.filter(({ kind }) => kind === 'drop')
   const isFromOneAgent = [...drops, creation].every(({ agent }) => agent === hash(author))
-  return drops.length === 0 || isFromOneAgent ? undefined : born
+  return drops.length === 0 || isFromOneAgent ? undefined : createdEpoch
 }
 
 /** Whether a request asks for what a movement in progress already does. */
-export function repeatsMove(wish: RingChange, move: Move, record: RingRecord): boolean {
-  return getRequestedChange(wish, record) === getChange(move)
+export function repeatsMove(change: RingChange, move: Move, record: RingRecord): boolean {
+  return hashRequestedChange(change, record) === hashMoveChange(move)
 }
 
 /** Whether the ring already is, or is becoming, what the request asks for. */
-function isRedundant({ id, wish }: Intent, record: RingRecord): boolean {
-  if (record.moves.some((move) => move.stage !== 'back' && repeatsMove(wish, move, record)))
+function isRedundant({ id, wish: change }: ChangeRequest, record: RingRecord): boolean {
+  if (record.moves.some((move) => move.stage !== 'back' && repeatsMove(change, move, record)))
     return true
-  switch (wish.kind) {
+  switch (change.kind) {
     case 'create':
-      return judgeCreate(record, wish.name, wish.replication).kind === 'void'
+      return planCreateKeyspace(record, change.name, change.replication).kind === 'void'
     case 'drop':
-      return judgeDrop(record, wish.name).kind === 'void'
+      return planDropKeyspace(record, change.name).kind === 'void'
     case 'alter':
-      return judgeAlter(record, id, wish.name, wish.replication).kind === 'void'
+      return planAlterKeyspace(record, id, change.name, change.replication).kind === 'void'
     case 'configure':
-      return judgeConfigure(record, wish.name, wish.value).kind === 'void'
+      return planSettingChange(record, change.name, change.value).kind === 'void'
     default:
       return false
   }
@@ -111,26 +111,26 @@ function isRedundant({ id, wish }: Intent, record: RingRecord): boolean {
  * @param record the record under which it was decided
  */
 export function computeEffect(
-  intent: Intent,
-  outcome: SettledIntent['outcome'],
+  request: ChangeRequest,
+  outcome: RecordedDecision['outcome'],
   record: RingRecord,
 ): RequestEffect | undefined {
-  if (outcome === 'refused' || !isByOperator(intent)) return undefined
-  const { author, stamp, wish } = intent
+  if (outcome === 'refused' || !isByOperator(request)) return undefined
+  const { author, stamp, wish: change } = request
   // Applications create their keyspace at every start. That does not revise an operator's request.
-  if (outcome === 'void' && wish.kind === 'create') return undefined
-  const cancelled = record.moves.find(({ id }) => wish.kind === 'cancel' && id === wish.move)
-  const subject = cancelled === undefined ? getSubject(wish) : getChange(cancelled)
+  if (outcome === 'void' && change.kind === 'create') return undefined
+  const cancelled = record.moves.find(({ id }) => change.kind === 'cancel' && id === change.move)
+  const subject = cancelled === undefined ? hashSubject(change) : hashMoveChange(cancelled)
   if (subject === undefined) return undefined
-  const changesIdentity = outcome === 'done' && (wish.kind === 'create' || wish.kind === 'drop')
-  return { kind: changesIdentity ? wish.kind : 'other', subject, stamp, agent: hash(author) }
+  const changesIdentity = outcome === 'done' && (change.kind === 'create' || change.kind === 'drop')
+  return { kind: changesIdentity ? change.kind : 'other', subject, stamp, agent: hash(author) }
 }
 
 /** Appends a decision, and removes the earlier effects that it makes redundant to save space. */
 export function appendDecision(
-  decisions: readonly SettledIntent[],
-  decision: SettledIntent,
-): SettledIntent[] {
+  decisions: readonly RecordedDecision[],
+  decision: RecordedDecision,
+): RecordedDecision[] {
   const latest = decision.effect
   const earlier = decisions.map((each) => {
     const { id, epoch, outcome, effect } = each
@@ -142,37 +142,37 @@ export function appendDecision(
 }
 
 /** Automatic requests do not count, because their rules withdraw them when they become stale. */
-function isByOperator({ author, stamp }: Intent): boolean {
-  return author !== NOBODY_ASKED && stamp > 0
+function isByOperator({ author, stamp }: ChangeRequest): boolean {
+  return author !== NO_AUTHOR && stamp > 0
 }
 
 // The strings that are hashed below end up in records, so they must not change.
 
 /** Identifies the keyspace or the setting that a request changes. */
-function getSubject(wish: RingChange): string | undefined {
-  if (!('name' in wish)) return undefined
-  return hash(`${wish.kind === 'configure' ? 'setting' : 'keyspace'} ${wish.name}`)
+function hashSubject(change: RingChange): string | undefined {
+  if (!('name' in change)) return undefined
+  return hash(`${change.kind === 'configure' ? 'setting' : 'keyspace'} ${change.name}`)
 }
 
 /** Identifies what a range movement does, regardless of which request started it. */
-function getChange({ kind, nodes, alters }: Pick<Move, 'kind' | 'nodes' | 'alters'>): string {
+function hashMoveChange({ kind, nodes, alters }: Pick<Move, 'kind' | 'nodes' | 'alters'>): string {
   const target = alters === null ? [] : [alters.name, describeReplication(alters.replication)]
   return hash([kind, ...nodes, ...target].join(' '))
 }
 
-/** The result of `getChange` for the movement that a request would start. */
-function getRequestedChange(wish: RingChange, record: RingRecord): string | undefined {
-  switch (wish.kind) {
+/** The result of `hashMoveChange` for the movement that a request would start. */
+function hashRequestedChange(change: RingChange, record: RingRecord): string | undefined {
+  switch (change.kind) {
     case 'leave':
-      return getChange({ kind: 'leave', nodes: [wish.hostId], alters: null })
+      return hashMoveChange({ kind: 'leave', nodes: [change.hostId], alters: null })
     case 'remove': {
-      const nodes = wish.hostIds.filter((hostId) => memberOf(record, hostId) !== undefined)
-      return getChange({ kind: 'remove', nodes, alters: null })
+      const nodes = change.hostIds.filter((hostId) => findRingMember(record, hostId) !== undefined)
+      return hashMoveChange({ kind: 'remove', nodes, alters: null })
     }
     case 'rebalance':
-      return getChange({ kind: 'rebalance', nodes: [], alters: null })
+      return hashMoveChange({ kind: 'rebalance', nodes: [], alters: null })
     case 'alter':
-      return getChange({ kind: 'alter', nodes: [], alters: { ...wish, born: 0 } })
+      return hashMoveChange({ kind: 'alter', nodes: [], alters: { ...change, born: 0 } })
     default:
       return undefined
   }

@@ -6,13 +6,13 @@
  * character stalls ring changes in a cluster that also runs a released version. The texts that users
  * read are in `reason-text.ts`.
  */
-import { nearest } from '../../base/nearest.js'
+import { findClosestName } from '../../base/closest-name.js'
 import type { PlanReason, ReasonCode, ReasonTexts, RecordedReason } from './reason.js'
-import { cutShort, type RingRecord } from './record.js'
+import { truncateWithEllipsis, type RingRecord } from './record.js'
 import { assert } from '../../base/assert.js'
 
 /** The longest sentence, in UTF-16 code units. */
-const SENTENCE_LENGTH_MAX = 240
+const MAX_SENTENCE_LENGTH = 240
 
 /** The sentence that a record at level 1 to 4 stores for a reason. */
 export function encodeLegacyReason(
@@ -21,8 +21,8 @@ export function encodeLegacyReason(
 ): string {
   assert(reason.code !== 'request.superseded', 'only level 5 rejects superseded requests')
   const sentence = outcome === 'done' ? render(reason) : `${outcome}: ${render(reason)}`
-  if (sentence.length <= SENTENCE_LENGTH_MAX) return sentence
-  return cutShort(record, sentence, SENTENCE_LENGTH_MAX - 3)
+  if (sentence.length <= MAX_SENTENCE_LENGTH) return sentence
+  return truncateWithEllipsis(record, sentence, MAX_SENTENCE_LENGTH - 3)
 }
 
 /** Splits a stored sentence into the outcome and the rest. */
@@ -48,17 +48,17 @@ const TEXTS: ReasonTexts<LegacyCode> = {
     `founded by ${nodes === 1 ? 'one node' : `${nodes} nodes`}`,
   'cluster.recovered': ({ lost }) => `recovered without ${lost.join(', ')}`,
 
-  'join.started': (it) => started(it, `${it.node} joins with ${it.tokens} tokens`),
-  'leave.started': (it) => started(it, `${it.node} leaves`),
-  'remove.started': (it) => started(it, `${it.nodes.join(', ')} removed`),
-  'replace.started': (it) => started(it, `${it.by} takes the place of ${it.node}`),
-  'alter.started': (it) => started(it, `keyspace ${it.keyspace} from ${it.from} to ${it.to}`),
-  'rebalance.started': (it) => started(it, pass(it)),
+  'join.started': (it) => renderStarted(it, `${it.node} joins with ${it.tokens} tokens`),
+  'leave.started': (it) => renderStarted(it, `${it.node} leaves`),
+  'remove.started': (it) => renderStarted(it, `${it.nodes.join(', ')} removed`),
+  'replace.started': (it) => renderStarted(it, `${it.by} takes the place of ${it.node}`),
+  'alter.started': (it) => renderStarted(it, `keyspace ${it.keyspace} from ${it.from} to ${it.to}`),
+  'rebalance.started': (it) => renderStarted(it, renderRebalancePass(it)),
 
-  'move.reading-new': (it) => `${move(it)}: the new copies are read`,
-  'move.completed': (it) => `${move(it)}: done`,
-  'move.reverting': (it) => `${move(it)}: goes back`,
-  'move.cancelled': (it) => `${move(it)}: cancelled`,
+  'move.reading-new': (it) => `${renderMove(it)}: the new copies are read`,
+  'move.completed': (it) => `${renderMove(it)}: done`,
+  'move.reverting': (it) => `${renderMove(it)}: goes back`,
+  'move.cancelled': (it) => `${renderMove(it)}: cancelled`,
   'move.not-found': ({ id }) => `there is no movement ${id}`,
   'move.already-reverting': ({ id }) => `the movement ${id} goes back already`,
   'move.irreversible': ({ node }) => `${node} was given up at a recovery`,
@@ -74,8 +74,8 @@ const TEXTS: ReasonTexts<LegacyCode> = {
   'node.banned': ({ node, as, epoch }) =>
     `${node} ${as === 'left' ? 'left' : `was ${as}`} at epoch ${epoch}, and its host id is banned for good`,
   'leave.last-node': ({ node }) => `${node} is the last node`,
-  'leave.too-few-nodes': (it) => shortage(it, 'nodes'),
-  'leave.too-few-racks': (it) => shortage(it, 'racks'),
+  'leave.too-few-nodes': (it) => renderShortage(it, 'nodes'),
+  'leave.too-few-racks': (it) => renderShortage(it, 'racks'),
   'remove.no-members': () => 'none of them is a member',
   'remove.all-members': () => 'nobody would be left',
   'replace.wrong-state': ({ node, state }) => `${node} is ${state}`,
@@ -85,7 +85,7 @@ const TEXTS: ReasonTexts<LegacyCode> = {
   'rebalance.within-target': ({ imbalance, target }) =>
     `the fullest node holds ${imbalance.toFixed(3)} of its rack's mean: within ${target.toFixed(3)}`,
   'rebalance.no-improvement': () => 'no token moves that were found make the ring more even',
-  'rebalance.no-moves': pass,
+  'rebalance.no-moves': renderRebalancePass,
 
   'keyspace.created': ({ keyspace, replication }) => `keyspace ${keyspace} with ${replication}`,
   'keyspace.dropped': ({ keyspace }) => `keyspace ${keyspace} dropped`,
@@ -101,7 +101,7 @@ const TEXTS: ReasonTexts<LegacyCode> = {
 
   'setting.changed': ({ setting, from, to }) => `${setting} from ${from} to ${to}`,
   'setting.unchanged': ({ setting, value }) => `${setting} is ${value} already`,
-  'setting.invalid': invalidSetting,
+  'setting.invalid': renderInvalidSetting,
   'app-setting.set': ({ setting, value }) => `${setting} is set to ${value}`,
   'app-setting.unset': ({ setting }) => `${setting} is unset`,
   'app-setting.unchanged': ({ setting }) => `${setting} is so already`,
@@ -135,7 +135,7 @@ const TEXTS: ReasonTexts<LegacyCode> = {
 
   'request.too-large': () => 'one request has no room for it',
   'record.list-full': ({ list }) =>
-    `the record of the ring has no room for more ${LISTS.get(list) ?? 'of its nodes and tokens'}`,
+    `the record of the ring has no room for more ${LIST_LABELS.get(list) ?? 'of its nodes and tokens'}`,
   'record.full-for-tokens': ({ nodes, tokens }) =>
     `a ring of ${nodes} nodes with ${tokens} tokens does not fit into its record`,
   'record.full-for-rebalance': ({ nodes, tokens }) =>
@@ -145,25 +145,30 @@ const TEXTS: ReasonTexts<LegacyCode> = {
   'record.full-for-setting': ({ setting }) => `the record of the ring has no room for ${setting}`,
 }
 
-const LISTS = new Map([
+const LIST_LABELS = new Map([
   ['config', 'settings'],
   ['banned', 'nodes that left'],
   ['keyspaces', 'keyspaces'],
   ['moves', 'movements'],
 ])
 
-function started({ start }: { readonly start: string }, what: string): string {
+function renderStarted({ start }: { readonly start: string }, what: string): string {
   if (start === 'immediate') return `${what}; no data had to move`
   return start === 'lock-handover' ? `${what} once its locks are copied` : `${what}: prepared`
 }
 
-function move({ kind, nodes, by, keyspace }: Omit<PlanReason<'move.completed'>, 'code'>): string {
+function renderMove({
+  kind,
+  nodes,
+  by,
+  keyspace,
+}: Omit<PlanReason<'move.completed'>, 'code'>): string {
   if (kind === 'rebalance') return 'rebalance'
   if (kind === 'alter') return `alter ${keyspace}`
   return `${kind} ${nodes.join(', ')}${by && ` by ${by}`}`
 }
 
-function pass({
+function renderRebalancePass({
   moves,
   from,
   to,
@@ -173,13 +178,13 @@ function pass({
   return `${moves} token moves ${reached} the fullest node from ${from.toFixed(3)} to ${to.toFixed(3)} times its rack's mean`
 }
 
-function shortage(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>, unit: string): string {
+function renderShortage(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>, unit: string): string {
   const { keyspace, dc, replicas, left } = it
   return `the keyspace ${keyspace} keeps ${replicas} copies${dc && ` in ${dc}`}, ${left} ${unit} would be left`
 }
 
 /** The cluster-wide settings of levels 1 to 4 with their valid values, in the declared order. */
-const SETTINGS = new Map([
+const LEGACY_SETTINGS = new Map([
   ['autoReplace', { valid: 'true or false', isInteger: false }],
   ['autoReplaceAfter', { valid: '300 to 604800 s', isInteger: true }],
   ['autoRebalance', { valid: 'true or false', isInteger: false }],
@@ -188,10 +193,10 @@ const SETTINGS = new Map([
   ['rebalancePause', { valid: '1 to 604800 s', isInteger: true }],
 ])
 
-function invalidSetting({ setting, value }: PlanReason<'setting.invalid'>): string {
-  const declared = SETTINGS.get(setting)
+function renderInvalidSetting({ setting, value }: PlanReason<'setting.invalid'>): string {
+  const declared = LEGACY_SETTINGS.get(setting)
   if (declared === undefined) {
-    const near = nearest(setting, [...SETTINGS.keys()])
+    const near = findClosestName(setting, [...LEGACY_SETTINGS.keys()])
     return `${setting}: there is no such setting${near === undefined ? '' : `, did you mean ${near}?`}`
   }
   const isFraction = Number.isFinite(Number(value)) && !Number.isInteger(Number(value))

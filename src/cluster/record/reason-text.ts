@@ -1,5 +1,5 @@
 /** Renders reason codes for people. None of these texts is stored, so they can be reworded freely. */
-import { problemOf } from '../cluster-settings.js'
+import { validateClusterSetting } from '../cluster-settings.js'
 import type { PlanReason, ReasonCode, ReasonTexts } from './reason.js'
 
 /** A reason as a clause: without a capital letter and without a full stop. */
@@ -31,18 +31,22 @@ export function describeMovement({ kind, nodes, by, keyspace }: MoveValues): str
 }
 
 const TEXTS: ReasonTexts = {
-  'cluster.bootstrapped': ({ nodes }) => `cluster bootstrapped with ${count(nodes, 'node')}`,
+  'cluster.bootstrapped': ({ nodes }) => `cluster bootstrapped with ${pluralize(nodes, 'node')}`,
   'cluster.recovered': ({ lost }) => `cluster recovered without ${lost.join(', ')}`,
 
-  'join.started': (it) => started(it, `join of ${it.node} with ${count(it.tokens, 'token')}`),
-  'leave.started': (it) => started(it, `decommission of ${it.node}`),
-  'remove.started': (it) => started(it, `removal of ${it.nodes.join(', ')}`),
-  'replace.started': (it) => started(it, `replacement of ${it.node} by ${it.by}`),
+  'join.started': (it) =>
+    describeStart(it, `join of ${it.node} with ${pluralize(it.tokens, 'token')}`),
+  'leave.started': (it) => describeStart(it, `decommission of ${it.node}`),
+  'remove.started': (it) => describeStart(it, `removal of ${it.nodes.join(', ')}`),
+  'replace.started': (it) => describeStart(it, `replacement of ${it.node} by ${it.by}`),
   'alter.started': (it) =>
-    started(it, `replication change of keyspace ${it.keyspace} from ${it.from} to ${it.to}`),
+    describeStart(it, `replication change of keyspace ${it.keyspace} from ${it.from} to ${it.to}`),
   'rebalance.started': ({ moves, from, to, isTargetMet, start }) => {
-    const effect = `${count(moves, 'token move')}, imbalance ${from.toFixed(3)} to ${to.toFixed(3)}`
-    return started({ start }, `rebalance (${effect}${isTargetMet ? '' : ', above the target'})`)
+    const effect = `${pluralize(moves, 'token move')}, imbalance ${from.toFixed(3)} to ${to.toFixed(3)}`
+    return describeStart(
+      { start },
+      `rebalance (${effect}${isTargetMet ? '' : ', above the target'})`,
+    )
   },
 
   'move.reading-new': (it) => `${describeMovement(it)}: reads now go to the new replicas`,
@@ -63,12 +67,12 @@ const TEXTS: ReasonTexts = {
   'node.already-lost': ({ node }) => `${node} is already being removed after a cluster recovery`,
   'node.still-joining': ({ node }) => `${node} is still joining`,
   'node.banned': ({ node, as, epoch }) =>
-    `${BANS.get(as)?.(node) ?? `${node} was ${as}`} at epoch ${epoch}, so its host ID is permanently banned`,
+    `${BAN_TEXTS.get(as)?.(node) ?? `${node} was ${as}`} at epoch ${epoch}, so its host ID is permanently banned`,
   'leave.last-node': ({ node }) => `${node} is the last node in the ring`,
   'leave.too-few-nodes': (it) =>
-    `${replicationFactor(it)}, but only ${count(it.left, 'node')} would remain`,
+    `${describeReplicationFactor(it)}, but only ${pluralize(it.left, 'node')} would remain`,
   'leave.too-few-racks': (it) =>
-    `${replicationFactor(it)}, but only ${count(it.left, 'rack')} would remain: no replica would be lost, but one rack would hold several replicas of a range`,
+    `${describeReplicationFactor(it)}, but only ${pluralize(it.left, 'rack')} would remain: no replica would be lost, but one rack would hold several replicas of a range`,
   'remove.no-members': () => 'none of these nodes is a ring member',
   'remove.all-members': () => 'no node would remain in the ring',
   'replace.wrong-state': ({ node, state }) => `${node} cannot be replaced while it is ${state}`,
@@ -97,7 +101,8 @@ const TEXTS: ReasonTexts = {
   'setting.changed': ({ setting, from, to }) => `${setting} changed from ${from} to ${to}`,
   'setting.unchanged': ({ setting, value }) => `${setting} is already ${value}`,
   'setting.invalid': ({ setting, value }) =>
-    problemOf(setting, value) ?? `${JSON.stringify(value)} is not a valid value for ${setting}`,
+    validateClusterSetting(setting, value) ??
+    `${JSON.stringify(value)} is not a valid value for ${setting}`,
   'app-setting.set': ({ setting, value }) => `${setting} set to ${value}`,
   'app-setting.unset': ({ setting }) => `${setting} unset`,
   'app-setting.unchanged': ({ setting }) => `${setting} already has this value`,
@@ -122,7 +127,7 @@ const TEXTS: ReasonTexts = {
   'level.already-reported': ({ node }) => `${node} has already reported this feature level`,
   'level.not-member': ({ hostId }) => `no ring member has the host ID ${hostId}`,
 
-  'ring-voters.replaced': (it) => `${count(it.count, 'ring voter')} replaced`,
+  'ring-voters.replaced': (it) => `${pluralize(it.count, 'ring voter')} replaced`,
   'ring-voters.not-voters': () => 'none of these nodes is a ring voter',
   'lock-voters.chosen': ({ voters }) => `lock voters are ${voters.join(', ')}`,
   'lock-voters.changing': ({ voters }) => `lock voters are changing to ${voters.join(', ')}`,
@@ -134,38 +139,39 @@ const TEXTS: ReasonTexts = {
     `the delayed request "${change}" was superseded by a later one, decided at epoch ${epoch}`,
   'request.too-large': () => 'the request exceeds a size limit',
   'record.list-full': ({ list }) =>
-    `the ring metadata cannot hold more ${LISTS.get(list) ?? 'nodes or tokens'}`,
+    `the ring metadata cannot hold more ${LIST_LABELS.get(list) ?? 'nodes or tokens'}`,
   'record.full-for-tokens': ({ nodes, tokens }) =>
-    `a ring of ${nodes} nodes with ${tokens} tokens ${TOO_LARGE}`,
+    `a ring of ${nodes} nodes with ${tokens} tokens ${TOO_LARGE_SUFFIX}`,
   'record.full-for-rebalance': ({ nodes, tokens }) =>
-    `a rebalance of ${nodes} nodes with ${tokens} tokens ${TOO_LARGE}`,
-  'record.full-for-acks': ({ nodes }) => `a range movement among ${nodes} nodes ${TOO_LARGE}`,
-  'record.full-for-setting': ({ setting }) => `setting ${setting} ${TOO_LARGE}`,
+    `a rebalance of ${nodes} nodes with ${tokens} tokens ${TOO_LARGE_SUFFIX}`,
+  'record.full-for-acks': ({ nodes }) =>
+    `a range movement among ${nodes} nodes ${TOO_LARGE_SUFFIX}`,
+  'record.full-for-setting': ({ setting }) => `setting ${setting} ${TOO_LARGE_SUFFIX}`,
 }
 
-const TOO_LARGE = 'would exceed the size limit of the ring metadata'
+const TOO_LARGE_SUFFIX = 'would exceed the size limit of the ring metadata'
 
-const BANS = new Map([
+const BAN_TEXTS = new Map([
   ['left', (node: string) => `${node} was decommissioned`],
   ['cancelled', (node: string) => `the join of ${node} was cancelled`],
 ])
 
-const LISTS = new Map([
+const LIST_LABELS = new Map([
   ['config', 'settings'],
   ['banned', 'former members'],
   ['keyspaces', 'keyspaces'],
   ['moves', 'range movements'],
 ])
 
-function started({ start }: { readonly start: string }, what: string): string {
+function describeStart({ start }: { readonly start: string }, what: string): string {
   if (start === 'immediate') return `${what} completed, with no data to stream`
   return start === 'lock-handover' ? `${what} started, transferring lock state` : `${what} started`
 }
 
-function replicationFactor(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>): string {
+function describeReplicationFactor(it: Omit<PlanReason<'leave.too-few-nodes'>, 'code'>): string {
   return `keyspace ${it.keyspace} has replication factor ${it.replicas}${it.dc && ` in ${it.dc}`}`
 }
 
-function count(number: number, noun: string): string {
+function pluralize(number: number, noun: string): string {
   return `${number} ${noun}${number === 1 ? '' : 's'}`
 }

@@ -5,10 +5,10 @@
  * record stores the code and the values, and `reason-text.ts` renders them at the output, where the
  * wording is free to change. Adding a code or a value changes planner output and needs a new level.
  */
-import { parsedJson } from '../../base/json.js'
-import { beginningOf } from '../../base/shown.js'
+import { tryParseJson } from '../../base/json.js'
+import { truncateText } from '../../base/escape-text.js'
 import { utf8Length } from '../../base/utf8.js'
-import { REASON_BYTES_MAX, type SettledIntent } from './record.js'
+import { MAX_ENCODED_REASON_BYTES, type RecordedDecision } from './record.js'
 
 interface ValueTypes {
   string: string
@@ -19,30 +19,40 @@ interface ValueTypes {
 }
 
 /** How a change begins: `streaming`, `immediate` if no data moves, or `lock-handover`. */
-const START = { start: 'string' } as const
+const START_VALUES = { start: 'string' } as const
 /** A range movement. `by` is empty unless it is a replacement, `keyspace` unless it is an alter. */
-const MOVE = { kind: 'string', nodes: 'names', by: 'string', keyspace: 'string' } as const
+const MOVE_VALUES = { kind: 'string', nodes: 'names', by: 'string', keyspace: 'string' } as const
 /** An imbalance is the ownership of the most loaded node, as a multiple of its rack's mean. */
-const PASS = { moves: 'number', from: 'number', to: 'number', isTargetMet: 'boolean' } as const
+const REBALANCE_VALUES = {
+  moves: 'number',
+  from: 'number',
+  to: 'number',
+  isTargetMet: 'boolean',
+} as const
 /** `dc` is empty for SimpleStrategy. */
-const SHORTAGE = { keyspace: 'string', dc: 'string', replicas: 'number', left: 'number' } as const
+const SHORTAGE_VALUES = {
+  keyspace: 'string',
+  dc: 'string',
+  replicas: 'number',
+  left: 'number',
+} as const
 
 /** The values of each code, in the order in which a record stores them. */
 const REASON_VALUES = {
   'cluster.bootstrapped': { nodes: 'number' },
   'cluster.recovered': { lost: 'names' },
 
-  'join.started': { node: 'string', tokens: 'number', ...START },
-  'leave.started': { node: 'string', ...START },
-  'remove.started': { nodes: 'names', ...START },
-  'replace.started': { node: 'string', by: 'string', ...START },
-  'alter.started': { keyspace: 'string', from: 'string', to: 'string', ...START },
-  'rebalance.started': { ...PASS, ...START },
+  'join.started': { node: 'string', tokens: 'number', ...START_VALUES },
+  'leave.started': { node: 'string', ...START_VALUES },
+  'remove.started': { nodes: 'names', ...START_VALUES },
+  'replace.started': { node: 'string', by: 'string', ...START_VALUES },
+  'alter.started': { keyspace: 'string', from: 'string', to: 'string', ...START_VALUES },
+  'rebalance.started': { ...REBALANCE_VALUES, ...START_VALUES },
 
-  'move.reading-new': MOVE,
-  'move.completed': MOVE,
-  'move.reverting': MOVE,
-  'move.cancelled': MOVE,
+  'move.reading-new': MOVE_VALUES,
+  'move.completed': MOVE_VALUES,
+  'move.reverting': MOVE_VALUES,
+  'move.cancelled': MOVE_VALUES,
   'move.not-found': { id: 'string' },
   'move.already-reverting': { id: 'string' },
   'move.irreversible': { node: 'string' },
@@ -56,8 +66,8 @@ const REASON_VALUES = {
   'node.still-joining': { node: 'string' },
   'node.banned': { node: 'string', as: 'string', epoch: 'number' },
   'leave.last-node': { node: 'string' },
-  'leave.too-few-nodes': SHORTAGE,
-  'leave.too-few-racks': SHORTAGE,
+  'leave.too-few-nodes': SHORTAGE_VALUES,
+  'leave.too-few-racks': SHORTAGE_VALUES,
   'remove.no-members': {},
   'remove.all-members': {},
   'replace.wrong-state': { node: 'string', state: 'string' },
@@ -72,7 +82,7 @@ const REASON_VALUES = {
 
   'rebalance.within-target': { imbalance: 'number', target: 'number' },
   'rebalance.no-improvement': {},
-  'rebalance.no-moves': PASS,
+  'rebalance.no-moves': REBALANCE_VALUES,
 
   'keyspace.created': { keyspace: 'string', replication: 'string' },
   'keyspace.dropped': { keyspace: 'string' },
@@ -115,7 +125,7 @@ const REASON_VALUES = {
   'lock-voters.reset': { voters: 'names', cause: 'string' },
 
   'request.too-large': {},
-  /** `change` is as `sayChange` gives it; `epoch` is that of the later decision. */
+  /** `change` is as `formatChangeLabel` gives it; `epoch` is that of the later decision. */
   'request.superseded': { change: 'string', epoch: 'number' },
   /** `list` is a field of the record, such as `keyspaces`. */
   'record.list-full': { list: 'string' },
@@ -125,11 +135,11 @@ const REASON_VALUES = {
   'record.full-for-setting': { setting: 'string' },
 } as const satisfies Record<string, Record<string, keyof ValueTypes>>
 
-type Declared = typeof REASON_VALUES
-export type ReasonCode = keyof Declared
+type ReasonSchema = typeof REASON_VALUES
+export type ReasonCode = keyof ReasonSchema
 
 export type ReasonValues<C extends ReasonCode> = {
-  readonly [V in keyof Declared[C]]: ValueTypes[Declared[C][V] & keyof ValueTypes]
+  readonly [V in keyof ReasonSchema[C]]: ValueTypes[ReasonSchema[C][V] & keyof ValueTypes]
 }
 
 export type PlanReason<C extends ReasonCode = ReasonCode> = {
@@ -143,37 +153,37 @@ export type ReasonTexts<Codes extends ReasonCode = ReasonCode> = {
 
 /** A reason with the outcome of the request or step that it explains. */
 export interface RecordedReason {
-  readonly outcome: SettledIntent['outcome']
+  readonly outcome: RecordedDecision['outcome']
   readonly reason: PlanReason
 }
 
-const NAMES_STORED_MAX = 8
+const MAX_STORED_NAMES = 8
 /** Lengths to which strings are cut, tried in turn. The last one always fits. */
 const STRING_LENGTHS = [240, 64, 16, 4]
 
 /** Encodes a reason for `RingRecord.why` as a JSON array of outcome, code and values. */
 export function encodeReason({ outcome, reason }: RecordedReason): string {
-  const given = new Map<string, unknown>(Object.entries(reason))
-  const values = Object.keys(REASON_VALUES[reason.code]).map((name) => given.get(name))
+  const valuesByName = new Map<string, unknown>(Object.entries(reason))
+  const values = Object.keys(REASON_VALUES[reason.code]).map((name) => valuesByName.get(name))
   let encoded = ''
   for (const length of STRING_LENGTHS) {
     encoded = JSON.stringify([outcome, reason.code, ...values.map((it) => shorten(it, length))])
-    if (utf8Length(encoded) <= REASON_BYTES_MAX) break
+    if (utf8Length(encoded) <= MAX_ENCODED_REASON_BYTES) break
   }
   return encoded
 }
 
 function shorten(value: unknown, length: number): unknown {
   if (typeof value === 'string')
-    return value.length <= length ? value : `${beginningOf(value, length)}...`
+    return value.length <= length ? value : `${truncateText(value, length)}...`
   if (!Array.isArray(value)) return value
-  const names = value.slice(0, NAMES_STORED_MAX).map((name) => shorten(name, length))
+  const names = value.slice(0, MAX_STORED_NAMES).map((name) => shorten(name, length))
   return value.length > names.length ? [...names, `+${value.length - names.length}`] : names
 }
 
 /** @returns undefined for anything that `encodeReason` of this version does not produce */
 export function decodeReason(encoded: string): RecordedReason | undefined {
-  const parsed = parsedJson(encoded)
+  const parsed = tryParseJson(encoded)
   const items: readonly unknown[] = Array.isArray(parsed) ? parsed : []
   const [outcome, code, ...values] = items
   if (outcome !== 'done' && outcome !== 'refused' && outcome !== 'void') return undefined
@@ -187,9 +197,9 @@ function isReasonCode(code: unknown): code is ReasonCode {
   return typeof code === 'string' && Object.hasOwn(REASON_VALUES, code)
 }
 
-function isReason(given: { readonly code: ReasonCode }): given is PlanReason {
-  const values = new Map<string, unknown>(Object.entries(given))
-  return Object.entries(REASON_VALUES[given.code]).every(([name, type]) => {
+function isReason(candidate: { readonly code: ReasonCode }): candidate is PlanReason {
+  const values = new Map<string, unknown>(Object.entries(candidate))
+  return Object.entries(REASON_VALUES[candidate.code]).every(([name, type]) => {
     const value = values.get(name)
     if (type !== 'names') return typeof value === type
     return Array.isArray(value) && value.every((each) => typeof each === 'string')

@@ -9,26 +9,26 @@ import { hasFeature } from './features.js'
 import { decodeLegacyReason, encodeLegacyReason } from './legacy-reason-text.js'
 import { describeReason } from './reason-text.js'
 import { decodeReason, encodeReason, type PlanReason, type RecordedReason } from './reason.js'
-import { WHY_MAX, type RingRecord } from './record.js'
+import { MAX_RECORD_REASONS, type RingRecord } from './record.js'
 
-/** Sets the reasons of a record. Those beyond the first `WHY_MAX` are left out. */
+/** Sets the reasons of a record. Those beyond the first `MAX_RECORD_REASONS` are left out. */
 export function withReasons(record: RingRecord, reasons: readonly RecordedReason[]): RingRecord {
   const hasCodes = hasFeature(record.features, 'reasonCodes')
   const why = reasons
-    .slice(0, WHY_MAX)
+    .slice(0, MAX_RECORD_REASONS)
     .map((each) => (hasCodes ? encodeReason(each) : encodeLegacyReason(record, each)))
   return { ...record, why }
 }
 
 /** A reason of a record, ready for output. */
-export interface ReadReason {
+export interface DisplayReason {
   readonly outcome: RecordedReason['outcome']
   readonly text: string
   /** Undefined below feature level 5, where a record has only the text. */
   readonly reason?: PlanReason
 }
 
-export function readReasons({ features, why }: RingRecord): ReadReason[] {
+export function readReasons({ features, why }: RingRecord): DisplayReason[] {
   return why.map((stored) => {
     const decoded = hasFeature(features, 'reasonCodes') ? decodeReason(stored) : undefined
     if (decoded === undefined) return decodeLegacyReason(stored)
@@ -44,7 +44,7 @@ export function describeReasons(record: RingRecord): string[] {
 }
 
 /** The `code` and `values` of a reason in an API response; null where there is only a text. */
-export function reasonFields(reason: { readonly code: string } | undefined): {
+export function toReasonFields(reason: { readonly code: string } | undefined): {
   code: string | null
   values: Record<string, unknown> | null
 } {
@@ -54,6 +54,6 @@ export function reasonFields(reason: { readonly code: string } | undefined): {
 }
 
 /** The reasons of a record in an API response, in the order of `describeReasons`. */
-export function reasonsJson(record: RingRecord) {
-  return readReasons(record).map(({ outcome, reason }) => ({ outcome, ...reasonFields(reason) }))
+export function toReasonsJson(record: RingRecord) {
+  return readReasons(record).map(({ outcome, reason }) => ({ outcome, ...toReasonFields(reason) }))
 }

@@ -1,38 +1,38 @@
 /** Finds everything that blocks or endangers the ring. The text of findings is in `findings/`. */
-import { advise, manualStep, type Advice, type AdvisedStep } from '../../base/advice.js'
-import { grouped } from '../../base/grouped.js'
+import { createAdvice, manualStep, type Advice, type AdvisedStep } from '../../base/advice.js'
+import { groupBy } from '../../base/group-by.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import { preview } from '../changes/preview.js'
-import { sayChange } from '../intent.js'
-import { copiesIn, keptIn } from '../changes/copy-fact.js'
+import { previewChange } from '../changes/preview.js'
+import { formatChangeLabel } from '../change-request.js'
+import { listStreamProgress, getStoreKinds } from '../changes/streaming-metadata.js'
 import { findLostLockQuorum } from '../plan/committee.js'
-import { describe } from '../plan/stages.js'
-import type { EncodedRecord } from '../record/record-bytes.js'
+import { formatMoveLabel } from '../plan/stages.js'
+import type { EncodedRecord } from '../record/record-codec.js'
 import {
   majority,
-  memberOf,
-  nameIn,
+  findRingMember,
+  getNodeName,
   type RingRecord,
-  tokensOfWeight,
-  votersOf,
+  weightToTokenCount,
+  getRingVoters,
 } from '../record/record.js'
-import { type Away, awayFrom } from './away.js'
-import { dataDangers } from './data-dangers.js'
-import { encryptionFindings } from './encryption-findings.js'
-import { createFinding, type Finding, type Symptom } from './finding.js'
+import { type Outage, assessOutage } from './outage.js'
+import { checkDataRisks } from './data-risks.js'
+import { checkEncryptionRollout } from './encryption-findings.js'
+import { createFinding, type Finding, type HostFinding } from './finding.js'
 import type { SettingMismatch } from './findings/node-findings.js'
-import { muteOnLocks, toldBy } from './findings-fact.js'
-import { ringMissing, seedForeign } from './no-ring.js'
-import { OLD_DISKS } from './lacking.js'
-import { calledIn, shownIn } from '../recovery-advice.js'
-import { mending, renewing, restarting } from './renewing.js'
-import { asTypedHere, DATA_FLAGS } from './start-flags.js'
-import { repairStatus } from './repair-status.js'
+import { findStaleLockVoters, getSelfReportedFindings } from './findings-metadata.js'
+import { checkMissingRing, checkForeignSeeds } from './no-ring.js'
+import { STALE_DISK_CODES } from './quorum-loss.js'
+import { getCommandLineName, getDisplayName } from '../recovery-advice.js'
+import { adviseQuorumRecovery, adviseDiskReplacement, adviseRestart } from './member-advice.js'
+import { addClusterFlags, FLAG_BY_STORE_KIND } from './start-flags.js'
+import { createRepairStatus } from './repair-status.js'
 import type { RingView } from './ring-view.js'
-import { keyedApart, nodeOutside, ringForeign } from './strangers.js'
+import { refineKeyMismatchFinding, checkNonMembers, checkForeignRings } from './non-members.js'
 
-const DAY = 86_400_000
-const HOUR = 3_600_000
+const DAY_MS = 86_400_000
+const HOUR_MS = 3_600_000
 
 /**
  * Returns all findings: those derived from this node's view of the cluster, and those that each
@@ -42,85 +42,87 @@ const HOUR = 3_600_000
  */
 export function diagnose(view: GossipView, ring: RingView, now: number): Finding<string>[] {
   const record = ring.current?.record
-  const away = record && awayFrom(record, view, ring)
-  const told = view.members.flatMap((member) =>
-    toldBy(member).map((finding): Symptom<string> => {
+  const outage = record && assessOutage(record, view, ring)
+  const selfReported = view.members.flatMap((member) =>
+    getSelfReportedFindings(member).map((finding): HostFinding<string> => {
       const each = { ...finding, hostId: member.hostId }
-      if (record === undefined || away === undefined) return each
-      if (OLD_DISKS.includes(each.code))
-        return { ...each, ...advise(...renewing(record, away, member.hostId)) }
+      if (record === undefined || outage === undefined) return each
+      if (STALE_DISK_CODES.includes(each.code))
+        return { ...each, ...createAdvice(...adviseDiskReplacement(record, outage, member.hostId)) }
       // A node that receives an unknown key cannot tell which keyring is right, so use the
       // cluster-wide advice.
-      const copy = away.steps.find((step) => step.do === 'copy keyring')
+      const copy = outage.steps.find((step) => step.do === 'copy keyring')
       const isKnown = each.code === 'key.unknown' && copy !== undefined
-      return isKnown ? { ...each, ...advise(copy) } : keyedApart(record, each)
+      return isKnown ? { ...each, ...createAdvice(copy) } : refineKeyMismatchFinding(record, each)
     }),
   )
-  const found = withoutEffects([
-    ...(record && away ? seenFrom(view, ring, { record, away }, now) : ringless(view, ring)),
-    ...clockWrong(view),
-    ...keysFrom(view, record && away && { record, away }),
-    ...told.filter(({ code }) => code !== 'locks.resting'),
+  const found = keepRootCauses([
+    ...(record && outage
+      ? checkRing(view, ring, { record, away: outage }, now)
+      : checkWithoutRing(view, ring)),
+    ...checkClocks(view),
+    ...checkEncryption(view, record && outage && { record, away: outage }),
+    ...selfReported.filter(({ code }) => code !== 'locks.resting'),
     // All lock voters report the same grace period.
-    ...told.filter(({ code }) => code === 'locks.resting').slice(0, 1),
+    ...selfReported.filter(({ code }) => code === 'locks.resting').slice(0, 1),
   ])
-  return found.map(({ hostId: _, ...each }) => ({ ...each, ...typedHere(each, view) }))
+  return found.map(({ hostId: _, ...each }) => ({ ...each, ...localizeAdvice(each, view) }))
 }
 
 /** Adapts the commands of a finding to this agent. The original text is kept if no step changes. */
-function typedHere({ next, steps }: Finding<string>, view: GossipView): Advice {
-  const typed = asTypedHere(steps, view)
-  return typed === steps ? { next, steps } : advise(...typed)
+function localizeAdvice({ next, steps }: Finding<string>, view: GossipView): Advice {
+  const localized = addClusterFlags(steps, view)
+  return localized === steps ? { next, steps } : createAdvice(...localized)
 }
 
-function ringless(view: GossipView, ring: RingView): Finding[] {
-  const missing = ring.outgrown === null ? ringMissing(view, ring) : programTooOld(ring)
-  return [...seedForeign(view, ring), ...missing]
+function checkWithoutRing(view: GossipView, ring: RingView): Finding[] {
+  const missing = ring.outgrown === null ? checkMissingRing(view, ring) : checkVersionTooOld(ring)
+  return [...checkForeignSeeds(view, ring), ...missing]
 }
 
-interface Seen {
+interface RingAssessment {
   readonly record: RingRecord
-  readonly away: Away
+  readonly away: Outage
 }
 
-function keysFrom(view: GossipView, seen: Seen | undefined): Finding[] {
-  if (seen === undefined) return encryptionFindings(view)
-  const { record, away } = seen
+function checkEncryption(view: GossipView, seen: RingAssessment | undefined): Finding[] {
+  if (seen === undefined) return checkEncryptionRollout(view)
+  const { record, away: outage } = seen
   // Members that a recovery removed do not come back.
   const members = record.members.filter(({ state }) => state !== 'lost')
-  return encryptionFindings(view, members, ({ hostId }, flags) =>
-    restarting(record, away, hostId, flags),
+  return checkEncryptionRollout(view, members, ({ hostId }, flags) =>
+    adviseRestart(record, outage, hostId, flags),
   )
 }
 
-function seenFrom(
+function checkRing(
   view: GossipView,
   ring: RingView,
-  { record, away }: Seen,
+  { record, away: outage }: RingAssessment,
   now: number,
-): Symptom[] {
+): HostFinding[] {
   const { current } = ring
   // Every other check would be based on an outdated ring record.
-  if (current === null || ring.outgrown !== null) return programTooOld(ring)
+  if (current === null || ring.outgrown !== null) return checkVersionTooOld(ring)
   return [
-    ...seedForeign(view, ring),
-    ...featuresUnused(record),
-    ...ringForeign(view, ring, record),
-    ...voterMute(record, away),
-    ...votersFew(record, away, view),
-    ...locksFrozen(record, away, view),
-    ...dataDangers(record, away, view, now, ring.downSince),
-    ...copiesUnproved(view, record, away, now),
-    ...nodeDown(record, away),
-    ...nodeBehind(current, ring),
-    ...storeBehind(record, ring),
-    ...recordDoubted(view, record, away, ring),
-    ...nameShared(view, record, away),
-    ...settingsDiffer(view, record, away),
-    ...movementWaits(current, view, ring, away),
-    ...copyWaits(view, ring),
-    ...dataMixed(view, record, away),
-    ...nodeOutside(view, record, ring),
+    ...checkForeignSeeds(view, ring),
+    ...checkUnusedFeatures(record),
+    ...checkForeignRings(view, ring, record),
+    ...checkStaleVoters(record, outage),
+    ...checkRingQuorum(record, outage, view),
+    ...checkLockQuorum(record, outage, view),
+    ...checkDataRisks(record, outage, view, now, ring.downSince),
+    ...checkOverdueRepairs(view, record, outage, now),
+    ...checkDownNodes(record, outage),
+    ...checkLaggingNodes(current, ring),
+    ...checkLaggingStores(record, ring),
+    ...checkUnconfirmedRecords(view, record, outage, ring),
+    ...checkDuplicateNames(view, record, outage),
+    ...checkSettingMismatches(view, record, outage),
+    ...checkBlockedChanges(current, view, ring, outage),
+    ...checkBlockedStreams(view, ring),
+    ...checkMixedStores(view, record, outage),
+    ...checkNonMembers(view, record, ring),
   ]
 }
 
@@ -128,7 +130,7 @@ function seenFrom(
  * Reports that the ring uses features that this version does not support, and has moved on without
  * this node.
  */
-function programTooOld({ current, outgrown }: RingView): Finding[] {
+function checkVersionTooOld({ current, outgrown }: RingView): Finding[] {
   if (outgrown === null) return []
   const { epoch, features, understood } = outgrown
   return [
@@ -142,66 +144,66 @@ function programTooOld({ current, outgrown }: RingView): Finding[] {
 }
 
 /** Reports that all members support a higher feature level, so an operator may raise it. */
-function featuresUnused({ features, members }: RingRecord): Finding[] {
+function checkUnusedFeatures({ features, members }: RingRecord): Finding[] {
   const understood = Math.min(...members.map((member) => member.features))
   if (understood <= features) return []
   return [createFinding('features.unused', { level: features, supportedLevel: understood })]
 }
 
 /** Reports keyspaces for which no full repair has completed for a day. */
-export function copiesUnproved(
+export function checkOverdueRepairs(
   view: GossipView,
   record: RingRecord,
-  { steps }: Pick<Away, 'steps'>,
+  { steps }: Pick<Outage, 'steps'>,
   now: number,
 ): Finding[] {
-  return repairStatus(view, record).keyspaces.flatMap((each) => {
+  return createRepairStatus(view, record).keyspaces.flatMap((each) => {
     const { keyspace, provedTo, since, waitsFor } = each
     const age = now - (provedTo ?? since)
-    if (age <= DAY) return []
-    const hasten: AdvisedStep = { do: 'run', argv: ['murmur', 'repair', 'now', keyspace] }
-    const evidence = { keyspace, hours: Math.floor(age / HOUR), waitingFor: waitsFor }
-    return [createFinding('copies.unproved', evidence, steps.length === 0 ? [hasten] : steps)]
+    if (age <= DAY_MS) return []
+    const repairStep: AdvisedStep = { do: 'run', argv: ['murmur', 'repair', 'now', keyspace] }
+    const evidence = { keyspace, hours: Math.floor(age / HOUR_MS), waitingFor: waitsFor }
+    return [createFinding('copies.unproved', evidence, steps.length === 0 ? [repairStep] : steps)]
   })
 }
 
-function nodeDown(record: RingRecord, { down, steps }: Away): Finding[] {
+function checkDownNodes(record: RingRecord, { down, steps }: Outage): Finding[] {
   return record.members
     .filter(({ hostId, state }) => down.has(hostId) && state !== 'lost')
     .map((member) => {
       const { name: node, hostId } = member
-      const isNameShared = calledIn(record, member) !== node
+      const isNameShared = getCommandLineName(record, member) !== node
       return createFinding('node.down', { node, hostId, isNameShared }, steps)
     })
 }
 
 /** Reports present nodes whose ring record is older than this node's. */
-function nodeBehind({ record, digest }: EncodedRecord, ring: RingView): Symptom[] {
+function checkLaggingNodes({ record, digest }: EncodedRecord, ring: RingView): HostFinding[] {
   return ring.peers
     .filter((peer) => peer.present && peer.clusterId === ring.clusterId && peer.digest !== digest)
     .filter(({ epoch }) => epoch < record.epoch)
     .map(({ hostId, epoch }) => {
-      const evidence = { node: nameIn(record, hostId), epoch, ringEpoch: record.epoch }
+      const evidence = { node: getNodeName(record, hostId), epoch, ringEpoch: record.epoch }
       return { ...createFinding('node.behind', evidence), hostId }
     })
 }
 
 /** Reports external stores that serve by an older ring record than their node has. */
-function storeBehind(record: RingRecord, { clusterId, peers }: RingView): Finding[] {
+function checkLaggingStores(record: RingRecord, { clusterId, peers }: RingView): Finding[] {
   return peers.flatMap((peer): Finding[] => {
     const { hostId, served, epoch } = peer
     if (!peer.present || peer.clusterId !== clusterId || served === null) return []
-    if (served >= epoch || memberOf(record, hostId) === undefined) return []
-    const node = nameIn(record, hostId)
+    if (served >= epoch || findRingMember(record, hostId) === undefined) return []
+    const node = getNodeName(record, hostId)
     return [createFinding('store.behind', { node, servingEpoch: served, epoch })]
   })
 }
 
 /** Reports ring records that a node has sent but that too few of their voters confirm. */
-function recordDoubted(
+function checkUnconfirmedRecords(
   view: GossipView,
   record: RingRecord,
-  away: Away,
+  outage: Outage,
   { doubts, peers, current }: RingView,
 ): Finding[] {
   return doubts.map(({ epoch, digest, by, confirmed, needed }) => {
@@ -210,15 +212,19 @@ function recordDoubted(
       `Start the other voters of epoch ${epoch}: they decide which record is valid`,
     )
     // Without a majority, this node cannot know whether its own disk is the stale one.
-    const isSure = away.lacking !== 'voters'
-    const renewed = isSure ? renewing(record, away, by) : []
+    const hasQuorum = outage.lacking !== 'voters'
+    const replacementSteps = hasQuorum ? adviseDiskReplacement(record, outage, by) : []
     // Ignore non-members: the last state of a node that left is remembered for days.
-    const others = peers.filter(({ hostId }) => hostId !== by && memberOf(record, hostId))
+    const others = peers.filter(({ hostId }) => hostId !== by && findRingMember(record, hostId))
     const isAgreed = others.every((each) => each.digest === current?.digest)
-    const isRefuted = renewed.length > 0 && away.down.size === 0 && isAgreed
+    const isRefuted = replacementSteps.length > 0 && outage.down.size === 0 && isAgreed
     // If all voters are running but too few are voting, advising a start would not help.
-    const certain = isRefuted ? renewed : isSure || away.down.size > 0 ? [] : mending(record, away)
-    const ifRefuted = renewed.map((step, i): AdvisedStep =>
+    const certain = isRefuted
+      ? replacementSteps
+      : hasQuorum || outage.down.size > 0
+        ? []
+        : adviseQuorumRecovery(record, outage)
+    const ifRefuted = replacementSteps.map((step, i): AdvisedStep =>
       i === 0 ? { ...step, when: 'refuted' } : step,
     )
     const steps = certain.length > 0 ? certain : [start, ...ifRefuted]
@@ -230,12 +236,16 @@ function recordDoubted(
  * Reports members with the same name, which commands must then address by host ID. Gossiped names
  * take precedence, because the ring record has the names from the time of joining.
  */
-function nameShared(view: GossipView, { members }: RingRecord, { down }: Away): Finding[] {
+function checkDuplicateNames(
+  view: GossipView,
+  { members }: RingRecord,
+  { down }: Outage,
+): Finding[] {
   const names = new Map(view.members.map(({ hostId, name }) => [hostId, name]))
-  return [...grouped(members, ({ hostId, name }) => names.get(hostId) ?? name)]
-    .filter(([, alike]) => alike.filter(({ hostId }) => !down.has(hostId)).length > 1)
-    .map(([node, alike]) =>
-      createFinding('name.shared', { node, hostIds: alike.map(({ hostId }) => hostId) }),
+  return [...groupBy(members, ({ hostId, name }) => names.get(hostId) ?? name)]
+    .filter(([, namesakes]) => namesakes.filter(({ hostId }) => !down.has(hostId)).length > 1)
+    .map(([node, namesakes]) =>
+      createFinding('name.shared', { node, hostIds: namesakes.map(({ hostId }) => hostId) }),
     )
 }
 
@@ -243,24 +253,28 @@ function nameShared(view: GossipView, { members }: RingRecord, { down }: Away): 
  * Reports members whose configured datacenter, rack or token count differs from the ring record,
  * which is authoritative.
  */
-function settingsDiffer({ members }: GossipView, record: RingRecord, away: Away): Finding[] {
+function checkSettingMismatches(
+  { members }: GossipView,
+  record: RingRecord,
+  outage: Outage,
+): Finding[] {
   return members.flatMap((member) => {
     const { hostId, name, dc, rack, tokenCount, liveness } = member
-    const held = memberOf(record, hostId)
-    if (held === undefined || liveness === 'down') return []
+    const recorded = findRingMember(record, hostId)
+    if (recorded === undefined || liveness === 'down') return []
     const settings: SettingMismatch[] = [
-      { setting: 'dc', configured: dc, inRing: held.dc },
-      { setting: 'rack', configured: rack, inRing: held.rack },
-      { setting: 'tokens', configured: tokenCount, inRing: tokensOfWeight(held.weight) },
+      { setting: 'dc', configured: dc, inRing: recorded.dc },
+      { setting: 'rack', configured: rack, inRing: recorded.rack },
+      { setting: 'tokens', configured: tokenCount, inRing: weightToTokenCount(recorded.weight) },
     ]
     const mismatches = settings.filter(({ configured, inRing }) => configured !== inRing)
     if (mismatches.length === 0) return []
     const flags = mismatches.flatMap(({ setting, inRing }) => [`--${setting}`, String(inRing)])
     const other = members.find((each) => isSwapped(record, member, each))
     const steps =
-      other === undefined || away.lacking === 'voters'
-        ? restarting(record, away, hostId, flags)
-        : [swappingBack([name, other.name].sort())]
+      other === undefined || outage.lacking === 'voters'
+        ? adviseRestart(record, outage, hostId, flags)
+        : [adviseSwapBack([name, other.name].sort())]
     const evidence = { node: name, mismatches, ...(other && { swappedWith: other.name }) }
     return createFinding('settings.differ', evidence, steps)
   })
@@ -271,8 +285,8 @@ function settingsDiffer({ members }: GossipView, record: RingRecord, away: Away)
  */
 function isSwapped(record: RingRecord, one: MemberView, other: MemberView): boolean {
   const isIn = ({ address, dc, rack }: MemberView, { hostId }: MemberView): boolean => {
-    const held = memberOf(record, hostId)
-    return held?.address === address && held.dc === dc && held.rack === rack
+    const recorded = findRingMember(record, hostId)
+    return recorded?.address === address && recorded.dc === dc && recorded.rack === rack
   }
   return one !== other && other.liveness !== 'down' && isIn(one, other) && isIn(other, one)
 }
@@ -281,17 +295,17 @@ function isSwapped(record: RingRecord, one: MemberView, other: MemberView): bool
  * Advises swapping the data directories back. Changing the settings instead would put replicas
  * meant for two racks in one.
  */
-function swappingBack([one = '', other = '']: readonly string[]): AdvisedStep {
+function adviseSwapBack([one = '', other = '']: readonly string[]): AdvisedStep {
   return manualStep(
     `Stop ${one} and ${other}, swap their data directories and start both again. Some requests may fail meanwhile`,
   )
 }
 
-function movementWaits(
+function checkBlockedChanges(
   current: EncodedRecord,
   view: GossipView,
   ring: RingView,
-  { down, steps, lacking }: Away,
+  { down, steps, lacking }: Outage,
 ): Finding[] {
   const { record } = current
   // Members that are running again without their disks cannot be brought back by a start.
@@ -301,11 +315,15 @@ function movementWaits(
   return ring.holds.map(({ id, why, missing, next, behind, steps: own = [] }) => {
     const move = record.moves.find((other) => other.id === id)
     const intent = ring.intents.find((other) => other.id === id)
-    const change = move ? describe(record, move) : intent ? sayChange(intent.wish, record) : ''
+    const change = move
+      ? formatMoveLabel(record, move)
+      : intent
+        ? formatChangeLabel(intent.wish, record)
+        : ''
     const names = record.members
       .filter(({ hostId }) => missing.includes(hostId) && down.has(hostId))
-      .map((member) => calledIn(record, member))
-    const goesOn: AdvisedStep =
+      .map((member) => getCommandLineName(record, member))
+    const resumeStep: AdvisedStep =
       names.length > 0
         ? { do: 'start', nodes: names }
         : { do: 'wait', for: 'the change continues automatically' }
@@ -315,29 +333,29 @@ function movementWaits(
     const mayCancel =
       move === undefined
         ? behind === undefined && intent?.wish.kind !== 'cancel'
-        : preview(current, wish, view.self).kind === 'done'
-    const isBack = move?.stage === 'back' && next !== undefined
+        : previewChange(current, wish, view.self).kind === 'done'
+    const isRollingBack = move?.stage === 'back' && next !== undefined
     const code = move ? 'movement.waits' : 'intent.waits'
     const report = (advice: readonly (AdvisedStep | string)[]): Finding =>
       createFinding(code, { id, change, reason: why, waitingFor: missing }, advice)
     // The change waits not for a node but for space in the ring record, which only an operator can
     // free.
     if (missing.length === 0 && own.length > 0) return report(own)
-    if (isBack) return report([next])
+    if (isRollingBack) return report([next])
     // Without a quorum, a cancel would wait too.
     const needsRecovery = lacking === 'voters' || !names.every((name) => startable.includes(name))
     if (steps.length > 0 && needsRecovery) return report(steps)
-    return report([goesOn, ...(mayCancel ? [cancelling(id)] : [])])
+    return report([resumeStep, ...(mayCancel ? [createCancelStep(id)] : [])])
   })
 }
 
-function cancelling(id: string): AdvisedStep {
+function createCancelStep(id: string): AdvisedStep {
   return { do: 'run', argv: ['murmur', 'cancel', id], when: 'unwanted' }
 }
 
 /** Reports streaming that is blocked, with the reason given by the waiting node. */
-function copyWaits(view: GossipView, { holds }: RingView): Finding[] {
-  return copiesIn(view).flatMap(({ name, move, waitsFor, causes = [] }) => {
+function checkBlockedStreams(view: GossipView, { holds }: RingView): Finding[] {
+  return listStreamProgress(view).flatMap(({ name, move, waitsFor, causes = [] }) => {
     const offersCancel = holds.every(({ id }) => id !== move)
     return waitsFor.map((reason, i) =>
       createFinding('copy.waits', {
@@ -355,88 +373,96 @@ function copyWaits(view: GossipView, { holds }: RingView): Finding[] {
  * Reports members that use different kinds of store. A member without a store serves no requests
  * and blocks range movements.
  */
-function dataMixed(view: GossipView, record: RingRecord, away: Away): Finding[] {
-  const kept = keptIn(view)
-  const members = record.members.filter(({ hostId }) => kept.has(hostId) && !away.down.has(hostId))
-  const kinds = grouped(members, ({ hostId }) => kept.get(hostId) ?? '')
+function checkMixedStores(view: GossipView, record: RingRecord, outage: Outage): Finding[] {
+  const storeByHost = getStoreKinds(view)
+  const members = record.members.filter(
+    ({ hostId }) => storeByHost.has(hostId) && !outage.down.has(hostId),
+  )
+  const kinds = groupBy(members, ({ hostId }) => storeByHost.get(hostId) ?? '')
   if (kinds.size < 2) return []
-  const stores = members.map(({ name, hostId }) => ({ name, store: kept.get(hostId) ?? '' }))
+  const stores = members.map(({ name, hostId }) => ({ name, store: storeByHost.get(hostId) ?? '' }))
   // The built-in store wins regardless of numbers, because an agent with rows does not start
   // without --kv.
   const usual = kinds.has('kv') ? 'kv' : 'own'
   // Advise on one member at a time. The finding then names the next.
-  const [odd] = kinds.get('') ?? kinds.get('own') ?? []
+  const [outlier] = kinds.get('') ?? kinds.get('own') ?? []
   const off = kinds.has('') ? [] : ['--own-data', 'false']
-  const flags = [...off, DATA_FLAGS[usual] ?? '']
-  const steps = odd === undefined ? [] : restarting(record, away, odd.hostId, flags)
+  const flags = [...off, FLAG_BY_STORE_KIND[usual] ?? '']
+  const steps = outlier === undefined ? [] : adviseRestart(record, outage, outlier.hostId, flags)
   return [createFinding('data.mixed', { members: stores }, steps)]
 }
 
 // ---- Quorums of ring voters and lock voters ----
 
-function voterMute(record: RingRecord, away: Away): Symptom[] {
-  return votersOf(record)
-    .filter(({ hostId }) => away.outdated.has(hostId))
+function checkStaleVoters(record: RingRecord, outage: Outage): HostFinding[] {
+  return getRingVoters(record)
+    .filter(({ hostId }) => outage.staleDisks.has(hostId))
     .map(({ name: node, hostId }) => ({
-      ...createFinding('voter.mute', { node }, renewing(record, away, hostId)),
+      ...createFinding('voter.mute', { node }, adviseDiskReplacement(record, outage, hostId)),
       hostId,
     }))
 }
 
 /** Reports that the ring has no quorum of voters, or would lose it with one more failure. */
-function votersFew(record: RingRecord, away: Away, { members }: GossipView): Finding[] {
-  const { able } = away
-  const voters = votersOf(record)
+function checkRingQuorum(record: RingRecord, outage: Outage, { members }: GossipView): Finding[] {
+  const { availableVoters } = outage
+  const voters = getRingVoters(record)
   const needed = majority(voters.length)
-  const frozen = able < needed
-  if (able > needed || (!frozen && voters.length < 3)) return []
-  const count = { voters: voters.length, available: able, needed }
-  if (!frozen) return [createFinding('voters.few', count, mending(record, away))]
+  const frozen = availableVoters < needed
+  if (availableVoters > needed || (!frozen && voters.length < 3)) return []
+  const count = { voters: voters.length, available: availableVoters, needed }
+  if (!frozen) return [createFinding('voters.few', count, adviseQuorumRecovery(record, outage))]
   // Include the addresses: the voters may all be running, but have restarted at new addresses at
   // the same time.
   const down = voters
-    .filter(({ hostId }) => away.down.has(hostId))
+    .filter(({ hostId }) => outage.down.has(hostId))
     .map((voter) => {
-      const met = members.find(({ hostId }) => hostId === voter.hostId)
-      return { node: shownIn(record, voter), address: (met ?? voter).address }
+      const gossiped = members.find(({ hostId }) => hostId === voter.hostId)
+      return { node: getDisplayName(record, voter), address: (gossiped ?? voter).address }
     })
   const evidence = { ...count, epoch: record.epoch, down }
-  return [createFinding('ring.frozen', evidence, mending(record, away))]
+  return [createFinding('ring.frozen', evidence, adviseQuorumRecovery(record, outage))]
 }
 
 /**
  * Reports that no lock can be granted, because the lock voters, or the previous ones from which
  * they need the state, have no quorum.
  */
-function locksFrozen(record: RingRecord, away: Away, view: GossipView): Finding[] {
+function checkLockQuorum(record: RingRecord, outage: Outage, view: GossipView): Finding[] {
   const { locks } = record
   if (locks === null) return []
-  const old = muteOnLocks(view)
+  const staleLockVoters = findStaleLockVoters(view)
   // A removed member remains a lock voter until the state transfer is complete.
   const isLost = (id: string): boolean =>
-    memberOf(record, id) === undefined || away.down.has(id) || away.mute.has(id) || old.has(id)
+    findRingMember(record, id) === undefined ||
+    outage.down.has(id) ||
+    outage.nonVoting.has(id) ||
+    staleLockVoters.has(id)
   const voters = findLostLockQuorum(locks, isLost)
   if (voters === undefined) return []
   const evidence = {
     voters: voters.length,
-    unavailable: voters.filter(isLost).map((hostId) => nameIn(record, hostId)),
+    unavailable: voters.filter(isLost).map((hostId) => getNodeName(record, hostId)),
     arePrevious: voters !== locks.voters,
   }
-  const steps = mending(record, { ...away, outdated: new Set([...away.outdated, ...old]) })
+  const steps = adviseQuorumRecovery(record, {
+    ...outage,
+    staleDisks: new Set([...outage.staleDisks, ...staleLockVoters]),
+  })
   return [createFinding('locks.frozen', evidence, steps)]
 }
 
 // ---- Clocks ----
 
-function clockWrong({ clocks, members, self }: GossipView): Finding[] {
-  const heard = members.filter(({ liveness, gone }) => liveness !== 'down' && gone === null)
+function checkClocks({ clocks, members, self }: GossipView): Finding[] {
+  const liveMembers = members.filter(({ liveness, gone }) => liveness !== 'down' && gone === null)
   return clocks.map(({ name: node, hostId, ahead: aheadMs, refused }) =>
     refused
       ? createFinding('clock.refused', { node, aheadMs })
       : createFinding('clock.differs', {
           node,
           aheadMs,
-          isPair: heard.length <= 2 && hostId !== self,
+          isPair: liveMembers.length <= 2 && hostId !== self,
         }),
   )
 }
@@ -448,7 +474,7 @@ function clockWrong({ clocks, members, self }: GossipView): Finding[] {
  * disk keeps a node from voting and from receiving records and rows. Reporting all four would
  * suggest four fixes, of which only one helps.
  */
-const EFFECTS: Readonly<Record<string, readonly string[]>> = {
+const SYMPTOMS_BY_CAUSE: Readonly<Record<string, readonly string[]>> = {
   'disk.failing': [
     'voter.mute',
     'node.behind',
@@ -464,20 +490,26 @@ const EFFECTS: Readonly<Record<string, readonly string[]>> = {
  * Suppressed while nodes have mismatched keys: no port is actually blocked, and a key rotation must
  * not proceed.
  */
-const KEYS: readonly string[] = ['encryption.partial', 'key.rotation', 'udp.blocked']
+const KEY_MISMATCH_SYMPTOMS: readonly string[] = [
+  'encryption.partial',
+  'key.rotation',
+  'udp.blocked',
+]
 
 /**
  * Drops findings that another finding explains. Key mismatches come first, because they make nodes
  * appear down to each other.
  */
-function withoutEffects(found: readonly Symptom<string>[]): Symptom<string>[] {
+function keepRootCauses(found: readonly HostFinding<string>[]): HostFinding<string>[] {
   const isCause = ({ code }: Finding<string>): boolean => code === 'key.unknown'
-  const isApart = found.some(isCause)
+  const hasKeyMismatch = found.some(isCause)
   const left = found.filter(({ code, hostId }) => {
-    if (isApart && KEYS.includes(code)) return false
+    if (hasKeyMismatch && KEY_MISMATCH_SYMPTOMS.includes(code)) return false
     return !found.some(
       (other) =>
-        hostId !== undefined && other.hostId === hostId && EFFECTS[other.code]?.includes(code),
+        hostId !== undefined &&
+        other.hostId === hostId &&
+        SYMPTOMS_BY_CAUSE[other.code]?.includes(code),
     )
   })
   return [...left.filter(isCause), ...left.filter((each) => !isCause(each))]

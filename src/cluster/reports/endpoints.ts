@@ -2,14 +2,14 @@
 import type { GossipView } from '../../gossip/view.js'
 import { describeReplication } from '../../ring/replication.js'
 import { formatToken, tokenOf } from '../../ring/token.js'
-import { labelIn, placementIn, type Keyspace } from '../keyspace.js'
+import { findKeyspaceLabel, getKeyspacePlacement, type Keyspace } from '../keyspace.js'
 import type { RingRecord } from '../record/record.js'
-import { unheardOf } from './ring-status.js'
-import { servedKey, type Served } from './served-ranges.js'
-import { nodesOf, type NodeStatus } from './status.js'
+import { listNodesMissingTokens } from './ring-status.js'
+import { computeKeyReplicaSets, type ReplicaSets } from './served-ranges.js'
+import { listNodeStatuses, type NodeStatus } from './status.js'
 import type { Waiting } from './waiting.js'
-import { knownRing } from './known-ring.js'
-import type { EncodedRecord } from '../record/record-bytes.js'
+import { resolveKnownRing } from './known-ring.js'
+import type { EncodedRecord } from '../record/record-codec.js'
 
 /** The replicas of a key in a keyspace, primary first. */
 export interface Endpoints {
@@ -28,11 +28,11 @@ export interface Endpoints {
    */
   readonly label: string | null
   /**
-   * `writes`, `reads` and `since` are as in `Served`. They are empty or null if the ring record has
+   * `writes`, `reads` and `since` are as in `ReplicaSets`. They are empty or null if the ring record has
    * no such keyspace.
    */
-  readonly writes: Served['writes']
-  readonly reads: Served['reads']
+  readonly writes: ReplicaSets['writes']
+  readonly reads: ReplicaSets['reads']
   readonly since: number | null
   /** All nodes in `writes`, sorted by host ID. */
   readonly writers: readonly Endpoint[]
@@ -44,36 +44,39 @@ export type Endpoint = Pick<
   'hostId' | 'name' | 'address' | 'dc' | 'rack' | 'liveness' | 'state' | 'services'
 >
 
-export function endpointsOf(
+export function createEndpointsReport(
   view: GossipView,
   keyspace: Keyspace,
   key: Uint8Array,
-  held?: EncodedRecord,
+  current?: EncodedRecord,
   history: readonly EncodedRecord[] = [],
 ): Endpoints {
-  const known = knownRing(view, held)
-  const nodes = new Map(nodesOf(view, known).map((node) => [node.hostId, node]))
+  const known = resolveKnownRing(view, current)
+  const nodes = new Map(listNodeStatuses(view, known).map((node) => [node.hostId, node]))
   const token = tokenOf(key)
-  const label = labelIn(keyspace, held)
-  const served = label === null ? undefined : servedKey(recordsOf(history, held), label, token)
-  const replicas = placementIn(known.ring, keyspace).replicasOf(token)
+  const label = findKeyspaceLabel(keyspace, current)
+  const served =
+    label === null
+      ? undefined
+      : computeKeyReplicaSets(listRecordsUpTo(history, current), label, token)
+  const replicas = getKeyspacePlacement(known.ring, keyspace).replicasOf(token)
   return {
     keyspace: keyspace.name,
     replication: describeReplication(keyspace.replication),
     replicationFrom: keyspace.from,
     token: formatToken(token),
-    epoch: held?.record.epoch ?? null,
-    digest: held?.digest ?? null,
-    waitingFor: unheardOf(view, known),
+    epoch: current?.record.epoch ?? null,
+    digest: current?.digest ?? null,
+    waitingFor: listNodesMissingTokens(view, known),
     endpoints: replicas.flatMap(({ id }) => {
       const node = nodes.get(id)
-      return node === undefined ? [] : [endpointOf(node)]
+      return node === undefined ? [] : [toEndpoint(node)]
     }),
     label,
     writes: served?.writes ?? [],
     reads: served?.reads ?? [],
     since: served?.since ?? null,
-    writers: writersIn(served === undefined ? [] : [served], [...nodes.values()]),
+    writers: findWriteReplicas(served === undefined ? [] : [served], [...nodes.values()]),
   }
 }
 
@@ -81,27 +84,27 @@ export function endpointsOf(
  * Returns the ring records up to the current one. The earlier ones show how long a replica set has
  * been unchanged.
  */
-export function recordsOf(
+export function listRecordsUpTo(
   history: readonly EncodedRecord[],
-  held: EncodedRecord | undefined,
+  current: EncodedRecord | undefined,
 ): readonly RingRecord[] {
-  if (held === undefined) return []
-  const { epoch } = held.record
+  if (current === undefined) return []
+  const { epoch } = current.record
   const before = history.map(({ record }) => record).filter((record) => record.epoch < epoch)
-  return [...before, held.record]
+  return [...before, current.record]
 }
 
 /** Returns the nodes that receive writes for these ranges, in the order of `nodes`. */
-export function writersIn(
-  served: readonly Served[],
+export function findWriteReplicas(
+  served: readonly ReplicaSets[],
   nodes: readonly NodeStatus[],
 ): readonly Endpoint[] {
   const writing = new Set(served.flatMap(({ writes }) => writes.flat()))
-  return nodes.filter(({ hostId }) => writing.has(hostId)).map(endpointOf)
+  return nodes.filter(({ hostId }) => writing.has(hostId)).map(toEndpoint)
 }
 
 /** Picks the fields of a node's status that an endpoint shows. */
-export function endpointOf(node: NodeStatus): Endpoint {
+export function toEndpoint(node: NodeStatus): Endpoint {
   const { hostId, name, address, dc, rack, liveness, state, services } = node
   return { hostId, name, address, dc, rack, liveness, state, ...(services && { services }) }
 }

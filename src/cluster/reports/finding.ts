@@ -3,7 +3,7 @@
  * rendered here from the declarations in `findings/`. Scripts and alerts depend on the codes, so a
  * code is never renamed and never changes its meaning.
  */
-import { advise, describeSteps, type Advice, type AdvisedStep } from '../../base/advice.js'
+import { createAdvice, describeSteps, type Advice, type AdvisedStep } from '../../base/advice.js'
 import { msg, type StructuredMessage, type MessageText } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import { DATA_FINDINGS } from './findings/data-findings.js'
@@ -14,7 +14,7 @@ import { NODE_FINDINGS } from './findings/node-findings.js'
 import { RING_FINDINGS } from './findings/ring-findings.js'
 import { SECURITY_FINDINGS } from './findings/security-findings.js'
 
-const DECLARED = {
+const DECLARED_FINDINGS = {
   ...NODE_FINDINGS,
   ...NETWORK_FINDINGS,
   ...RING_FINDINGS,
@@ -23,18 +23,19 @@ const DECLARED = {
   ...SECURITY_FINDINGS,
 }
 
-export type FindingCode = keyof typeof DECLARED
+export type FindingCode = keyof typeof DECLARED_FINDINGS
 
 /** The type of the evidence for each code. */
 export type FindingEvidence = {
-  [Code in FindingCode]: Parameters<(typeof DECLARED)[Code]['cause']>[0]
+  [Code in FindingCode]: Parameters<(typeof DECLARED_FINDINGS)[Code]['cause']>[0]
 }
 
-const DEFINITIONS: { [Code in FindingCode]: FindingDefinition<FindingEvidence[Code]> } = DECLARED
+const DEFINITIONS: { [Code in FindingCode]: FindingDefinition<FindingEvidence[Code]> } =
+  DECLARED_FINDINGS
 
 /** The summary of each code. The code's section in docs/runbook.md starts with it. */
 export const FINDINGS: Readonly<Record<string, string>> = Object.fromEntries(
-  Object.entries(DECLARED).map(([code, { summary }]) => [code, summary]),
+  Object.entries(DECLARED_FINDINGS).map(([code, { summary }]) => [code, summary]),
 )
 
 /** A finding that another agent gossips may have a code that this version does not know. */
@@ -55,7 +56,7 @@ export interface Finding<Code extends string = FindingCode> extends Advice {
 }
 
 /** A finding with the host ID of its node, by which the doctor relates causes and effects. */
-export interface Symptom<Code extends string = FindingCode> extends Finding<Code> {
+export interface HostFinding<Code extends string = FindingCode> extends Finding<Code> {
   readonly hostId?: HostId
 }
 
@@ -69,16 +70,16 @@ export function createFinding<Code extends FindingCode>(
   const { critical, impact } = definition
   return {
     code,
-    ...subjectOf(evidence),
+    ...extractSubject(evidence),
     grave: typeof critical === 'boolean' ? critical : critical(evidence),
     what: definition.cause(evidence),
     impact: typeof impact === 'string' ? impact : impact(evidence),
     evidence,
-    ...advise(...(steps ?? definition.steps?.(evidence) ?? [])),
+    ...createAdvice(...(steps ?? definition.steps?.(evidence) ?? [])),
   }
 }
 
-function subjectOf(evidence: object): Pick<Finding, 'node' | 'database'> {
+function extractSubject(evidence: object): Pick<Finding, 'node' | 'database'> {
   if ('node' in evidence && typeof evidence.node === 'string') return { node: evidence.node }
   if ('database' in evidence && typeof evidence.database === 'string')
     return { database: evidence.database }
@@ -87,7 +88,7 @@ function subjectOf(evidence: object): Pick<Finding, 'node' | 'database'> {
 
 /** The impact of a gossiped finding, which depends only on its code. */
 export function getFixedImpact(code: string): string {
-  const impact = Object.entries(DECLARED).find(([known]) => known === code)?.[1].impact
+  const impact = Object.entries(DECLARED_FINDINGS).find(([known]) => known === code)?.[1].impact
   return typeof impact === 'string' ? impact : ''
 }
 

@@ -10,7 +10,7 @@ interface WithImpact {
 const MAX_IMPACTS = 3
 
 /** Lower sorts first: critical findings before others, and findings about data before the rest. */
-function rank({ code = '', grave }: WithImpact): number {
+function computePriority({ code = '', grave }: WithImpact): number {
   return (grave ? 0 : 2) + (code.startsWith('ranges.') ? 0 : 1)
 }
 
@@ -21,7 +21,9 @@ export function summarizeImpact(findings: readonly WithImpact[]): string {
   const relevant = findings.filter(({ grave, impact }) => impact && grave === isCritical)
   // Any other finding describes the impact of a down node better than `node.down` does.
   const specific = relevant.filter(({ code }) => code !== 'node.down')
-  const ranked = [...(specific.length > 0 ? specific : relevant)].sort((a, b) => rank(a) - rank(b))
+  const ranked = [...(specific.length > 0 ? specific : relevant)].sort(
+    (a, b) => computePriority(a) - computePriority(b),
+  )
   return ranked
     .filter(({ code }, index) => ranked.findIndex((other) => other.code === code) === index)
     .slice(0, MAX_IMPACTS)

@@ -6,12 +6,12 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import type { TokenClaim } from '../../ring/member.js'
-import { MOST_MEMBERS, Ring } from '../../ring/ring.js'
-import { MOST_TOKENS } from '../../ring/sorted.js'
-import { ringOf } from '../plan/layout.js'
-import type { EncodedRecord } from '../record/record-bytes.js'
-import { readTokens, TOKENS_FACT } from '../initial-tokens.js'
+import type { TokenAssignment } from '../../ring/member.js'
+import { MAX_RING_MEMBERS, Ring } from '../../ring/ring.js'
+import { MAX_RING_TOKENS } from '../../ring/sorted-tokens.js'
+import { getTokenRing } from '../plan/layout.js'
+import type { EncodedRecord } from '../record/record-codec.js'
+import { decodeInitialTokens, TOKENS_METADATA_KEY } from '../initial-tokens.js'
 
 export interface KnownRing {
   /** The record that defines the ring, or undefined while the ring is provisional. */
@@ -19,28 +19,30 @@ export interface KnownRing {
   /** The member IDs of this ring are host IDs. */
   readonly ring: Ring
   /** Present members whose tokens are not known here; bounded by the members. */
-  readonly unheard: readonly HostId[]
+  readonly missingTokens: readonly HostId[]
 }
 
-export function knownRing(view: GossipView, held?: EncodedRecord): KnownRing {
-  return held === undefined ? wishedRing(view) : { held, ring: ringOf(held.record), unheard: [] }
+export function resolveKnownRing(view: GossipView, current?: EncodedRecord): KnownRing {
+  return current === undefined
+    ? buildProvisionalRing(view)
+    : { held: current, ring: getTokenRing(current.record), missingTokens: [] }
 }
 
-function wishedRing(view: GossipView): KnownRing {
-  const claims: TokenClaim[] = []
-  const unheard: HostId[] = []
+function buildProvisionalRing(view: GossipView): KnownRing {
+  const claims: TokenAssignment[] = []
+  const missingTokens: HostId[] = []
   let tokens = 0
   for (const member of view.members) {
     if (member.gone !== null) continue
-    const claim = claimOf(member)
-    const fits = claims.length < MOST_MEMBERS && tokens + member.tokenCount <= MOST_TOKENS
-    if (claim === undefined || !fits) unheard.push(member.hostId)
+    const claim = decodePublishedTokens(member)
+    const fits = claims.length < MAX_RING_MEMBERS && tokens + member.tokenCount <= MAX_RING_TOKENS
+    if (claim === undefined || !fits) missingTokens.push(member.hostId)
     else {
       claims.push(claim)
       tokens += claim.tokens.length
     }
   }
-  return { held: undefined, ring: Ring.of(claims), unheard }
+  return { held: undefined, ring: Ring.of(claims), missingTokens }
 }
 
 /**
@@ -48,8 +50,14 @@ function wishedRing(view: GossipView): KnownRing {
  * number must match the member's identity; otherwise the entry is from an earlier generation, or
  * malformed.
  */
-function claimOf({ hostId, dc, rack, tokenCount, facts }: MemberView): TokenClaim | undefined {
-  const fact = facts.find(({ key }) => key === TOKENS_FACT)
-  const tokens = readTokens(fact?.value)
+function decodePublishedTokens({
+  hostId,
+  dc,
+  rack,
+  tokenCount,
+  facts,
+}: MemberView): TokenAssignment | undefined {
+  const entry = facts.find(({ key }) => key === TOKENS_METADATA_KEY)
+  const tokens = decodeInitialTokens(entry?.value)
   return tokens?.length === tokenCount ? { id: hostId, dc, rack, tokens } : undefined
 }

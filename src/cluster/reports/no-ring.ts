@@ -1,14 +1,14 @@
 /** Findings that explain why an agent belongs to no ring, including problems with its seeds. */
 import { manualStep, type AdvisedStep } from '../../base/advice.js'
-import { listed } from '../../base/listed.js'
+import { formatList } from '../../base/format-list.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import { EPHEMERAL_FACT } from '../ring-fact.js'
+import { EPHEMERAL_METADATA_KEY } from '../ring-metadata.js'
 import { createFinding, type Finding } from './finding.js'
-import { counted } from './findings/definition.js'
-import type { SilentSeed } from './findings/ring-findings.js'
-import { findingsIn } from './findings-fact.js'
+import { formatCount } from './findings/definition.js'
+import type { UnresponsiveSeed } from './findings/ring-findings.js'
+import { decodeMemberFindings } from './findings-metadata.js'
 import type { PeerView, RingView } from './ring-view.js'
 
 export const JOINS_AUTOMATICALLY: AdvisedStep = {
@@ -17,7 +17,7 @@ export const JOINS_AUTOMATICALLY: AdvisedStep = {
 }
 
 /** Returns the nodes that report a record of another ring with the same cluster name. */
-export function inOtherRings({ clusterId, peers }: RingView): ReadonlySet<HostId> {
+export function findHostsInOtherRings({ clusterId, peers }: RingView): ReadonlySet<HostId> {
   const others = peers.filter((peer) => peer.clusterId !== clusterId)
   return new Set(others.map(({ hostId }) => hostId))
 }
@@ -26,7 +26,7 @@ export function inOtherRings({ clusterId, peers }: RingView): ReadonlySet<HostId
  * Returns the peers in other rings, except those that stopped gracefully or were forgotten, whose
  * last state is remembered for days.
  */
-export function stillInOtherRings(
+export function findActivePeersInOtherRings(
   { members }: Pick<GossipView, 'members'>,
   { clusterId, peers }: RingView,
 ): readonly PeerView[] {
@@ -35,11 +35,15 @@ export function stillInOtherRings(
 }
 
 /** Reports seeds that responded but belong to a cluster with another name. */
-export function seedForeign({ cluster, seeds, members }: GossipView, ring: RingView): Finding[] {
+export function checkForeignSeeds(
+  { cluster, seeds, members }: GossipView,
+  ring: RingView,
+): Finding[] {
   // `ring.foreign` already reports another ring with the same name. Only one address per ring is
   // kept, so its other seeds cannot be distinguished from seeds of another cluster.
-  const isNamesake = ring.current !== null && stillInOtherRings({ members }, ring).length > 0
-  if (isNamesake || ring.foreigners.length > 0) return []
+  const hasSameNameRing =
+    ring.current !== null && findActivePeersInOtherRings({ members }, ring).length > 0
+  if (hasSameNameRing || ring.foreigners.length > 0) return []
   // A ring member cannot switch clusters, because its data belongs to the current one.
   const canSwitch = ring.current === null
   return seeds
@@ -48,19 +52,27 @@ export function seedForeign({ cluster, seeds, members }: GossipView, ring: RingV
 }
 
 /** Self-reported findings that keep an agent from joining or bootstrapping a ring. */
-const ALONE: readonly string[] = [
+const ISOLATION_CODES: readonly string[] = [
   ...['node.outside', 'udp.blocked', 'bind.loopback', 'key.unknown', 'seed.foreign'],
 ]
 
-export function ringMissing(view: GossipView, ring: RingView): Finding[] {
+export function checkMissingRing(view: GossipView, ring: RingView): Finding[] {
   // The agent already reports why it has no ring.
   const self = view.members.find((member) => member.self)
-  if (self !== undefined && findingsIn(self).some(({ code }) => ALONE.includes(code))) return []
+  if (
+    self !== undefined &&
+    decodeMemberFindings(self).some(({ code }) => ISOLATION_CODES.includes(code))
+  )
+    return []
   // After a recovery, the survivors continue in a new ring, which this agent considers foreign to
   // the ring that it saw first.
-  const [heir] = ring.foreigners
-  if (heir !== undefined && ring.peers.length > 0 && ring.peers.every(({ present }) => !present)) {
-    const evidence = { reason: 'ring-superseded', clusterId: heir.id } as const
+  const [successorRing] = ring.foreigners
+  if (
+    successorRing !== undefined &&
+    ring.peers.length > 0 &&
+    ring.peers.every(({ present }) => !present)
+  ) {
+    const evidence = { reason: 'ring-superseded', clusterId: successorRing.id } as const
     return [createFinding('node.outside', evidence, ['Restart this agent to join the new ring'])]
   }
   const clusterIds = [
@@ -71,15 +83,15 @@ export function ringMissing(view: GossipView, ring: RingView): Finding[] {
   ]
   if (clusterIds.length > 1)
     return [createFinding('ring.several', { cluster: view.cluster, clusterIds })]
-  if (ring.pledged !== '') return [founding(view, ring)]
-  const outside = notJoined(view, ring)
+  if (ring.pledged !== '') return [createPendingBootstrapFinding(view, ring)]
+  const outside = checkNotJoined(view, ring)
   if (outside !== undefined) return [outside]
   if (ring.obstacle !== null) {
     const { why: reason, steps } = ring.obstacle
     return [createFinding('ring.too-large', { reason }, steps)]
   }
   // Do not advise a bootstrap until the seeds are correct.
-  return seedForeign(view, ring).length > 0 ? [] : [explainMissingRing(view, ring)]
+  return checkForeignSeeds(view, ring).length > 0 ? [] : [explainMissingRing(view, ring)]
 }
 
 /** The finding `ring.none`, for an agent that knows of no ring. */
@@ -93,13 +105,13 @@ export function explainMissingRing(
     address: seed.address,
     ...(seed.leadsTo && { leadsTo: seed.leadsTo }),
   }
-  const seedSteps = silentSeed === undefined ? [] : [fixSilentSeed(silentSeed)]
+  const seedSteps = silentSeed === undefined ? [] : [adviseOnUnresponsiveSeed(silentSeed)]
   if (bootstrap !== null && bootstrap.present < bootstrap.expected) {
     const { expected, present } = bootstrap
     return createFinding('ring.none', { bootstrap, ...(silentSeed && { silentSeed }) }, [
-      msg`Start ${counted(expected - present, 'more agent')} with ${setting('expect', expected)}`,
+      msg`Start ${formatCount(expected - present, 'more agent')} with ${setting('expect', expected)}`,
       ...seedSteps,
-      ...askingFounders(view),
+      ...adviseCheckPendingBootstrap(view),
       msg`If the cluster is meant to be smaller and no other agent has a ring, restart with a lower
         ${setting('expect')}`,
     ])
@@ -108,11 +120,11 @@ export function explainMissingRing(
   const argv = ['murmur', 'cluster', 'bootstrap']
   // An agent without seeds cannot know whether its host was in a cluster before it lost its disk.
   const isAlone = view.seeds.length === 0 && view.members.length <= 1
-  const checks = isAlone ? [REJOIN_INSTEAD] : askingFounders(view)
+  const checks = isAlone ? [REJOIN_INSTEAD] : adviseCheckPendingBootstrap(view)
   return createFinding('ring.none', {}, [...checks, { do: 'run', argv, when: 'all there' }])
 }
 
-export function fixSilentSeed({ address, leadsTo }: SilentSeed): MessageText {
+export function adviseOnUnresponsiveSeed({ address, leadsTo }: UnresponsiveSeed): MessageText {
   if (leadsTo === 'self') return 'Use the addresses of other agents as seeds, or no seeds.'
   const seeds = msg`${setting('seeds')} or ${setting('join')}`
   if (leadsTo === undefined) return msg`Start the agent at ${address}, or correct ${seeds}.`
@@ -129,7 +141,7 @@ const REJOIN_INSTEAD = msg`If this host already belongs to a cluster, do not boo
  * If this node has lost its disk, other nodes may have committed to a bootstrap with its former
  * identity. Only they can tell, so refer the operator to one of them.
  */
-function askingFounders({ members }: Pick<GossipView, 'members'>): AdvisedStep[] {
+function adviseCheckPendingBootstrap({ members }: Pick<GossipView, 'members'>): AdvisedStep[] {
   const self = members.find((member) => member.self)
   const isFormer = ({ liveness, address }: MemberView): boolean =>
     liveness === 'down' && address === self?.address
@@ -149,32 +161,38 @@ function askingFounders({ members }: Pick<GossipView, 'members'>): AdvisedStep[]
  * Reports a bootstrap in progress. The first ring record needs every member that it lists, so it
  * waits forever for one that has lost its disk.
  */
-export function founding({ members }: GossipView, { pledged, founders }: RingView): Finding {
+export function createPendingBootstrapFinding(
+  { members }: GossipView,
+  { pledged, founders }: RingView,
+): Finding {
   const up = new Set(
     members.filter(({ liveness }) => liveness !== 'down').map((each) => each.hostId),
   )
-  const away = founders.filter(({ hostId }) => !up.has(hostId))
-  const names = away.map(({ name }) => name)
-  const evidence = { clusterId: pledged, down: away.map(({ name, hostId }) => ({ name, hostId })) }
-  if (away.length === 0)
+  const down = founders.filter(({ hostId }) => !up.has(hostId))
+  const names = down.map(({ name }) => name)
+  const evidence = { clusterId: pledged, down: down.map(({ name, hostId }) => ({ name, hostId })) }
+  if (down.length === 0)
     return createFinding('ring.founding', evidence, [
       { do: 'wait', for: 'the ring exists once all of them have responded' },
     ])
   const others = founders.filter(({ hostId }) => up.has(hostId)).map(({ name }) => name)
   // Exclude initial members by host ID, because agents on one host share a default name.
-  const newcomers = members.filter(
+  const joiningNodes = members.filter(
     ({ hostId }) => up.has(hostId) && founders.every((each) => each.hostId !== hostId),
   )
-  const emptied = names.filter((name) => newcomers.some((member) => member.name === name))
-  const anew: AdvisedStep = {
+  const emptied = names.filter((name) => joiningNodes.some((member) => member.name === name))
+  const restartStep: AdvisedStep = {
     do: 'mend',
     ...(emptied.length === 0
       ? { when: 'disk gone' }
-      : { why: `since ${listed(emptied)} restarted with an empty disk` }),
-    how: `stop ${listed(others)}, move their data directories aside (they contain no rows yet), and start all initial members again`,
+      : { why: `since ${formatList(emptied)} restarted with an empty disk` }),
+    how: `stop ${formatList(others)}, move their data directories aside (they contain no rows yet), and start all initial members again`,
   }
   const start: AdvisedStep = { do: 'start', nodes: names }
-  return createFinding('ring.founding', evidence, [...(emptied.length === 0 ? [start] : []), anew])
+  return createFinding('ring.founding', evidence, [
+    ...(emptied.length === 0 ? [start] : []),
+    restartStep,
+  ])
 }
 
 /**
@@ -183,15 +201,15 @@ export function founding({ members }: GossipView, { pledged, founders }: RingVie
  *
  * @returns undefined if this agent has a ring record, or if no live agent has one
  */
-export function notJoined(
+export function checkNotJoined(
   { members }: Pick<GossipView, 'members'>,
   { current, peers, doubts }: Pick<RingView, 'current' | 'peers' | 'doubts'>,
 ): Finding | undefined {
   if (current !== null) return undefined
-  const there = peers
+  const ringMembers = peers
     .filter(({ present }) => present)
     .map(({ hostId }) => ({ hostId, ...members.find((member) => member.hostId === hostId) }))
-  const names = there.map(({ hostId, name }) => name ?? hostId)
+  const names = ringMembers.map(({ hostId, name }) => name ?? hostId)
   const [first] = names
   if (first === undefined) return undefined
   const [doubt] = [...doubts].sort((a, b) => b.epoch - a.epoch)
@@ -199,8 +217,10 @@ export function notJoined(
     return createFinding('node.outside', { reason: 'joining', members: names }, [
       JOINS_AUTOMATICALLY,
     ])
-  const keepsNothing = there.every(({ facts }) => facts?.some(({ key }) => key === EPHEMERAL_FACT))
-  const start = keepsNothing
+  const areAllEphemeral = ringMembers.every(({ facts }) =>
+    facts?.some(({ key }) => key === EPHEMERAL_METADATA_KEY),
+  )
+  const start = areAllEphemeral
     ? 'Start the other voters. If they were ephemeral, the new agents bootstrap a new ring once the old ones have been gone for 10 s'
     : 'Start the other voters. This agent then joins automatically'
   const { confirmed, needed } = doubt

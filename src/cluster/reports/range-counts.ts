@@ -1,8 +1,8 @@
 /** Counts the ranges that are under-replicated or unavailable while some nodes are absent. */
 import type { HostId } from '../../gossip/identity.js'
-import { eachLacking, placed, type Placement } from '../../ring/placement.js'
-import { placementsOf } from '../plan/footprint.js'
-import { ringOf } from '../plan/layout.js'
+import { forEachUnderReplicatedRange, getPlacement, type Placement } from '../../ring/placement.js'
+import { getMovePlacements } from '../plan/affected-ranges.js'
+import { getTokenRing } from '../plan/layout.js'
 import { majority, type RecordKeyspace, type RingRecord } from '../record/record.js'
 import type { RangeCounts } from './findings/data-findings.js'
 
@@ -17,10 +17,10 @@ export function countKeyspaceRanges(
   keyspace: RecordKeyspace,
   absent: ReadonlySet<HostId>,
 ): KeyspaceRangeCounts {
-  const current = countRanges(placed(ringOf(record), keyspace.replication), absent)
+  const current = countRanges(getPlacement(getTokenRing(record), keyspace.replication), absent)
   // While a range moves, requests also need a quorum of its new replicas.
   const pending = record.moves.map((move) =>
-    countRanges(placementsOf(record, move, keyspace)[1], absent),
+    countRanges(getMovePlacements(record, move, keyspace)[1], absent),
   )
   return [current, ...pending].find(({ unavailable }) => unavailable > 0) ?? current
 }
@@ -47,7 +47,7 @@ function countRanges(placement: Placement, absent: ReadonlySet<HostId>): Keyspac
   const quorum = majority(placement.width)
   /** For each node, the ranges that have exactly a quorum, with that node in it. */
   const dependent = new Map<HostId, number>()
-  eachLacking(placement, absent, (position, available) => {
+  forEachUnderReplicatedRange(placement, absent, (position, available) => {
     counts.underReplicated++
     if (available < quorum) counts.unavailable++
     if (available !== quorum) return

@@ -3,13 +3,13 @@ import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
 import { describeReplication } from '../../ring/replication.js'
 import { formatToken } from '../../ring/token.js'
-import { labelIn, placementIn, type Keyspace } from '../keyspace.js'
-import type { EncodedRecord } from '../record/record-bytes.js'
-import { endpointOf, recordsOf, writersIn, type Endpoint } from './endpoints.js'
-import { knownRing } from './known-ring.js'
-import { unheardOf } from './ring-status.js'
-import { servedRanges, type ServedRange } from './served-ranges.js'
-import { nodesOf } from './status.js'
+import { findKeyspaceLabel, getKeyspacePlacement, type Keyspace } from '../keyspace.js'
+import type { EncodedRecord } from '../record/record-codec.js'
+import { toEndpoint, listRecordsUpTo, findWriteReplicas, type Endpoint } from './endpoints.js'
+import { resolveKnownRing } from './known-ring.js'
+import { listNodesMissingTokens } from './ring-status.js'
+import { computeServedRanges, type ServedRange } from './served-ranges.js'
+import { listNodeStatuses } from './status.js'
 import type { Waiting } from './waiting.js'
 
 export interface KeyspaceRanges {
@@ -46,35 +46,35 @@ export interface KeyspaceRange {
   readonly replicas: readonly HostId[]
 }
 
-export function rangesOf(
+export function createRangesReport(
   view: GossipView,
   keyspace: Keyspace,
-  held?: EncodedRecord,
+  current?: EncodedRecord,
   history: readonly EncodedRecord[] = [],
 ): KeyspaceRanges {
-  const known = knownRing(view, held)
+  const known = resolveKnownRing(view, current)
   const { ring } = known
-  const placement = placementIn(ring, keyspace)
+  const placement = getKeyspacePlacement(ring, keyspace)
   const tokens = Array.from({ length: ring.size }, (_, i) => formatToken(ring.tokenAt(i)))
   const ranges = tokens.map((right, i): KeyspaceRange => ({
     range: [tokens.at(i - 1) ?? right, right],
     replicas: placement.replicasAt(i).map(({ id }) => id),
   }))
-  const label = labelIn(keyspace, held)
-  const served = label === null ? [] : servedRanges(recordsOf(history, held), label)
-  const nodes = nodesOf(view, known)
-  const keeping = new Set(ranges.flatMap(({ replicas }) => replicas))
+  const label = findKeyspaceLabel(keyspace, current)
+  const served = label === null ? [] : computeServedRanges(listRecordsUpTo(history, current), label)
+  const nodes = listNodeStatuses(view, known)
+  const replicaIds = new Set(ranges.flatMap(({ replicas }) => replicas))
   return {
     keyspace: keyspace.name,
     replication: describeReplication(keyspace.replication),
     replicationFrom: keyspace.from,
-    epoch: held?.record.epoch ?? null,
-    digest: held?.digest ?? null,
-    waitingFor: unheardOf(view, known),
-    nodes: nodes.filter(({ hostId }) => keeping.has(hostId)).map(endpointOf),
+    epoch: current?.record.epoch ?? null,
+    digest: current?.digest ?? null,
+    waitingFor: listNodesMissingTokens(view, known),
+    nodes: nodes.filter(({ hostId }) => replicaIds.has(hostId)).map(toEndpoint),
     ranges,
     label,
-    writers: writersIn(served, nodes),
+    writers: findWriteReplicas(served, nodes),
     served,
   }
 }

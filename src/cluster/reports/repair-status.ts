@@ -2,14 +2,24 @@
 import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView, MemberView } from '../../gossip/view.js'
-import { keyspaceLabelled, labelOf, memberOf, nameIn, type RingRecord } from '../record/record.js'
+import {
+  findKeyspaceByLabel,
+  getKeyspaceLabel,
+  findRingMember,
+  getNodeName,
+  type RingRecord,
+} from '../record/record.js'
 import { hasFeature } from '../record/features.js'
-import { CURRENT_FACT, readCurrentFact } from './current-fact.js'
-import type { Proof } from './proof.js'
-import { PROOFS, readRepairFact, REPAIR_FACT } from './repair-fact.js'
+import { CAUGHT_UP_METADATA_KEY, decodeCaughtUpGeneration } from './caught-up-metadata.js'
+import type { RepairProgress } from './repair-progress.js'
+import {
+  MAX_REPORTED_KEYSPACES,
+  decodeRepairMetadata,
+  REPAIR_METADATA_KEY,
+} from './repair-metadata.js'
 
 /** The repair progress of a keyspace, which is that of its least recently repaired node. */
-export interface ProvedKeyspace {
+export interface KeyspaceRepairStatus {
   readonly keyspace: string
   /**
    * Writes up to this time, in epoch ms, are on all replicas. Null if the first full repair has not
@@ -24,7 +34,7 @@ export interface ProvedKeyspace {
   readonly waitsFor: readonly string[]
 }
 
-export interface BehindNode {
+export interface LaggingNode {
   readonly name: string
   readonly hostId: HostId
   readonly liveness: MemberView['liveness']
@@ -35,36 +45,38 @@ export interface BehindNode {
 }
 
 export interface RepairStatus {
-  readonly keyspaces: readonly ProvedKeyspace[]
-  readonly behind: readonly BehindNode[]
+  readonly keyspaces: readonly KeyspaceRepairStatus[]
+  readonly behind: readonly LaggingNode[]
 }
 
-export function repairStatus({ members }: GossipView, record: RingRecord): RepairStatus {
-  const told = members
-    .filter(({ hostId }) => memberOf(record, hostId) !== undefined)
+export function createRepairStatus({ members }: GossipView, record: RingRecord): RepairStatus {
+  const reports = members
+    .filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
     .map((member) => {
-      const fact = factOf(member, REPAIR_FACT)
-      return fact === null ? { proofs: [], hints: [] } : readRepairFact(fact)
+      const entry = findMetadata(member, REPAIR_METADATA_KEY)
+      return entry === null ? { proofs: [], hints: [] } : decodeRepairMetadata(entry)
     })
-  const hints = told.flatMap((each) => each.hints)
-  const met = new Map(members.map((member) => [member.hostId, member]))
-  const labels = record.keyspaces.map(labelOf).sort()
+  const hints = reports.flatMap((each) => each.hints)
+  const membersById = new Map(members.map((member) => [member.hostId, member]))
+  const labels = record.keyspaces.map(getKeyspaceLabel).sort()
   return {
     keyspaces: labels.flatMap((label) => {
-      const keyspace = keyspaceLabelled(record, label)?.name
-      const own = told.flatMap((each) => proofOf(label, each.proofs))
-      const [least] = [...own].sort((a, b) => (a.upTo ?? 0) - (b.upTo ?? 0) || a.since - b.since)
-      if (keyspace === undefined || least === undefined) return []
-      const waitsFor = least.waitsFor.map((hostId) => nameIn(record, hostId))
-      const marks = own.reduce((sum, proof) => sum + proof.marks, 0)
-      return [{ keyspace, provedTo: least.upTo, since: least.since, marks, waitsFor }]
+      const keyspace = findKeyspaceByLabel(record, label)?.name
+      const progress = reports.flatMap((each) => findKeyspaceProgress(label, each.proofs))
+      const [oldest] = [...progress].sort(
+        (a, b) => (a.upTo ?? 0) - (b.upTo ?? 0) || a.since - b.since,
+      )
+      if (keyspace === undefined || oldest === undefined) return []
+      const waitsFor = oldest.waitsFor.map((hostId) => getNodeName(record, hostId))
+      const marks = progress.reduce((sum, proof) => sum + proof.marks, 0)
+      return [{ keyspace, provedTo: oldest.upTo, since: oldest.since, marks, waitsFor }]
     }),
     behind: record.members.flatMap(({ hostId, name: joinedAs }) => {
       // Gossip does not know a member that went down before all others started.
-      const member = met.get(hostId)
+      const member = membersById.get(hostId)
       const { name = joinedAs, liveness = 'down' } = member ?? {}
       const missed = hints.filter((each) => each.hostId === hostId)
-      if (missed.length === 0 && !(member && isBehind(member, record))) return []
+      if (missed.length === 0 && !(member && isCatchingUp(member, record))) return []
       const rows = missed.reduce((sum, { count }) => sum + count, 0)
       return [{ name, hostId, liveness, rows, more: missed.some(({ more }) => more > 0) }]
     }),
@@ -75,21 +87,29 @@ export function repairStatus({ members }: GossipView, record: RingRecord): Repai
  * Returns one node's progress for a keyspace. A node reports only its least recently repaired
  * keyspaces, so if its list is full, an unlisted keyspace is at least as far as the last entry.
  */
-function proofOf(keyspace: string, proofs: readonly Proof[]): Proof | readonly [] {
+function findKeyspaceProgress(
+  keyspace: string,
+  proofs: readonly RepairProgress[],
+): RepairProgress | readonly [] {
   const named = proofs.find((proof) => proof.keyspace === keyspace)
-  const last = proofs.length < PROOFS ? undefined : proofs.at(-1)
+  const last = proofs.length < MAX_REPORTED_KEYSPACES ? undefined : proofs.at(-1)
   return named ?? (last && { ...last, keyspace, marks: 0, waitsFor: [] }) ?? []
 }
 
 /**
  * Whether a node stores rows and has not yet announced that they are up to date since it started.
  */
-function isBehind(member: MemberView, { features }: RingRecord): boolean {
-  if (!hasFeature(features, 'replicaFreshness') || factOf(member, REPAIR_FACT) === null)
+function isCatchingUp(member: MemberView, { features }: RingRecord): boolean {
+  if (
+    !hasFeature(features, 'replicaFreshness') ||
+    findMetadata(member, REPAIR_METADATA_KEY) === null
+  )
     return false
-  return readCurrentFact(factOf(member, CURRENT_FACT)) !== member.generation
+  return (
+    decodeCaughtUpGeneration(findMetadata(member, CAUGHT_UP_METADATA_KEY)) !== member.generation
+  )
 }
 
-function factOf({ facts }: MemberView, key: string): Uint8Array | null {
-  return facts.find((fact) => fact.key === key)?.value ?? null
+function findMetadata({ facts }: MemberView, key: string): Uint8Array | null {
+  return facts.find((entry) => entry.key === key)?.value ?? null
 }

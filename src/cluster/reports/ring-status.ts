@@ -7,11 +7,11 @@ import { describeReplication } from '../../ring/replication.js'
 import { formatToken } from '../../ring/token.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Keyspace } from '../keyspace.js'
-import { nodesOf, type NodeStatus } from './status.js'
+import { listNodeStatuses, type NodeStatus } from './status.js'
 import type { Waiting } from './waiting.js'
-import { knownRing, type KnownRing } from './known-ring.js'
-import type { EncodedRecord } from '../record/record-bytes.js'
-import { clusterIdOf } from '../record/record.js'
+import { resolveKnownRing, type KnownRing } from './known-ring.js'
+import type { EncodedRecord } from '../record/record-codec.js'
+import { getClusterId } from '../record/record.js'
 
 /** Which node owns which tokens. */
 export interface RingStatus {
@@ -49,23 +49,23 @@ export interface RingClash {
   readonly loser: HostId
 }
 
-export function ringStatusOf(
+export function createRingStatus(
   view: GossipView,
   keyspace?: Keyspace,
-  held?: EncodedRecord,
+  current?: EncodedRecord,
 ): RingStatus {
-  const known = knownRing(view, held)
+  const known = resolveKnownRing(view, current)
   const { ring } = known
-  const tokens = tokensOf(known)
-  const present = nodesOf(view, known, keyspace).filter(({ state }) => state !== 'left')
+  const tokens = formatTokensByHost(known)
+  const present = listNodeStatuses(view, known, keyspace).filter(({ state }) => state !== 'left')
   return {
     cluster: view.cluster,
-    clusterId: held === undefined ? null : clusterIdOf(held.record, held.digest),
-    epoch: held?.record.epoch ?? null,
-    digest: held?.digest ?? null,
+    clusterId: current === undefined ? null : getClusterId(current.record, current.digest),
+    epoch: current?.record.epoch ?? null,
+    digest: current?.digest ?? null,
     keyspace: keyspace?.name ?? null,
     replication: keyspace === undefined ? null : describeReplication(keyspace.replication),
-    waitingFor: unheardOf(view, known),
+    waitingFor: listNodesMissingTokens(view, known),
     nodes: present.map((node) => ({ ...node, tokens: tokens.get(node.hostId) ?? [] })),
     clashes: ring.clashes.map(({ token, winner, loser }) => ({
       token: formatToken(token),
@@ -75,15 +75,18 @@ export function ringStatusOf(
   }
 }
 
-export function unheardOf({ members }: GossipView, { unheard }: KnownRing): Waiting[] {
-  const silent = new Set(unheard)
+export function listNodesMissingTokens(
+  { members }: GossipView,
+  { missingTokens }: KnownRing,
+): Waiting[] {
+  const missing = new Set(missingTokens)
   return members
-    .filter(({ hostId }) => silent.has(hostId))
+    .filter(({ hostId }) => missing.has(hostId))
     .map(({ name, hostId }) => ({ name, hostId, for: 'its tokens' }))
 }
 
 /** Returns the tokens of every member as strings, ascending. */
-function tokensOf({ ring }: KnownRing): Map<HostId, string[]> {
+function formatTokensByHost({ ring }: KnownRing): Map<HostId, string[]> {
   const lists = ring.members.map((): string[] => [])
   ring.tokens.owners.forEach((owner, i) => lists[owner]?.push(formatToken(ring.tokenAt(i))))
   return new Map(ring.members.map(({ id }, i) => [id, lists[i] ?? []]))

@@ -6,17 +6,22 @@ import { at } from '../../base/assert.js'
 import { readUtf8 } from '../../base/utf8.js'
 import type { HostId, Identity } from '../../gossip/identity.js'
 import type { GossipView, Liveness, MemberView } from '../../gossip/view.js'
-import { ownershipOf } from '../../ring/ownership.js'
-import { placed } from '../../ring/placement.js'
-import { simple } from '../../ring/replication.js'
-import { placementIn, type Keyspace } from '../keyspace.js'
-import { loadIn } from '../changes/load-fact.js'
-import { bannedIn, memberOf, type RecordMember, type RingRecord } from '../record/record.js'
+import { getOwnership } from '../../ring/ownership.js'
+import { getPlacement } from '../../ring/placement.js'
+import { simpleStrategy } from '../../ring/replication.js'
+import { getKeyspacePlacement, type Keyspace } from '../keyspace.js'
+import { getMemberLoad } from '../changes/load-metadata.js'
+import {
+  findBannedNode,
+  findRingMember,
+  type RecordMember,
+  type RingRecord,
+} from '../record/record.js'
 import { findBuild, type BuildInfo } from './build-info.js'
-import { knownRing, type KnownRing } from './known-ring.js'
+import { resolveKnownRing, type KnownRing } from './known-ring.js'
 import type { RingView } from './ring-view.js'
-import { servicesOf, type ServiceInstance } from './service-facts.js'
-import { newcomers, ringWaits, underWay, type Waiting } from './waiting.js'
+import { listMemberServices, type ServiceInstance } from './service-metadata.js'
+import { listJoiningNodes, listRingWaits, listChangesInFlight, type Waiting } from './waiting.js'
 
 /** A node's state in the ring. */
 export type NodeState = 'normal' | 'joining' | 'leaving' | 'moving' | 'left'
@@ -82,23 +87,30 @@ export interface ClusterStatus {
  * @param keyspace the keyspace whose replicas `owns` counts. Without it, `owns` counts only primary
  *   ranges.
  */
-export function statusOf(view: GossipView, keyspace?: Keyspace, ring?: RingView): ClusterStatus {
-  const held = ring?.current ?? undefined
-  const waitingFor = view.members.flatMap((member) => waitOf(view, member))
-  if (ring !== undefined && held !== undefined) waitingFor.push(...ringWaits(view.self, ring, held))
+export function createClusterStatus(
+  view: GossipView,
+  keyspace?: Keyspace,
+  ring?: RingView,
+): ClusterStatus {
+  const current = ring?.current ?? undefined
+  const waitingFor = view.members.flatMap((member) => listGossipWaits(view, member))
+  if (ring !== undefined && current !== undefined)
+    waitingFor.push(...listRingWaits(view.self, ring, current))
   // Add these generic reasons only if there is no more specific one.
-  if (ring !== undefined && waitingFor.length === 0) waitingFor.push(...newcomers(view, ring))
-  if (ring !== undefined && waitingFor.length === 0) waitingFor.push(...underWay(view.self, ring))
+  if (ring !== undefined && waitingFor.length === 0)
+    waitingFor.push(...listJoiningNodes(view, ring))
+  if (ring !== undefined && waitingFor.length === 0)
+    waitingFor.push(...listChangesInFlight(view.self, ring))
   return {
     cluster: view.cluster,
-    clusterId: held === undefined ? null : (ring?.clusterId ?? null),
-    epoch: held?.record.epoch ?? null,
-    digest: held?.digest ?? null,
+    clusterId: current === undefined ? null : (ring?.clusterId ?? null),
+    epoch: current?.record.epoch ?? null,
+    digest: current?.digest ?? null,
     settled: waitingFor.length === 0,
     waitingFor,
     // Without a record every node counts as normal, but this node has yet to join a ring that
     // exists.
-    nodes: nodesOf(view, knownRing(view, held), keyspace).map((node) =>
+    nodes: listNodeStatuses(view, resolveKnownRing(view, current), keyspace).map((node) =>
       ring?.awaitsRecord === true && node.hostId === view.self
         ? { ...node, state: 'joining' }
         : node,
@@ -106,7 +118,7 @@ export function statusOf(view: GossipView, keyspace?: Keyspace, ring?: RingView)
   }
 }
 
-function waitOf(view: GossipView, member: MemberView): Waiting[] {
+function listGossipWaits(view: GossipView, member: MemberView): Waiting[] {
   const { name, hostId } = member
   if (member.liveness === 'suspect') return [{ name, hostId, for: 'a suspicion to be refuted' }]
   const differs = view.differing.includes(hostId)
@@ -114,28 +126,34 @@ function waitOf(view: GossipView, member: MemberView): Waiting[] {
 }
 
 /** Returns the status of every member, including its ownership fraction. */
-export function nodesOf(
+export function listNodeStatuses(
   view: GossipView,
-  { ring, held }: KnownRing,
+  { ring, held: current }: KnownRing,
   keyspace?: Keyspace,
 ): readonly NodeStatus[] {
-  const placement = keyspace === undefined ? placed(ring, simple(1)) : placementIn(ring, keyspace)
-  const { primary, effective } = ownershipOf(placement)
+  const placement =
+    keyspace === undefined
+      ? getPlacement(ring, simpleStrategy(1))
+      : getKeyspacePlacement(ring, keyspace)
+  const { primary, effective } = getOwnership(placement)
   const shares = keyspace === undefined ? primary : effective
   const owns = new Map(ring.members.map(({ id }, i) => [id, at(shares, i)]))
-  const met = new Set(view.members.map(({ hostId }) => hostId))
-  const others = held?.record.members.filter(({ hostId }) => !met.has(hostId)) ?? []
-  const all = [...view.members, ...others.map((member) => ({ ...member, ...UNSEEN }))]
+  const gossiped = new Set(view.members.map(({ hostId }) => hostId))
+  const others = current?.record.members.filter(({ hostId }) => !gossiped.has(hostId)) ?? []
+  const all = [
+    ...view.members,
+    ...others.map((member) => ({ ...member, ...UNSEEN_MEMBER_DEFAULTS })),
+  ]
   all.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
-  return all.map((member) => nodeOf(member, owns, held?.record))
+  return all.map((member) => createNodeStatus(member, owns, current?.record))
 }
 
-function nodeOf(
-  member: Seen,
+function createNodeStatus(
+  member: StatusMember,
   owns: ReadonlyMap<HostId, number>,
   record: RingRecord | undefined,
 ): NodeStatus {
-  const placed = record && memberOf(record, member.hostId)
+  const placed = record && findRingMember(record, member.hostId)
   return {
     hostId: member.hostId,
     name: member.name,
@@ -143,33 +161,33 @@ function nodeOf(
     dc: placed?.dc ?? member.dc,
     rack: placed?.rack ?? member.rack,
     liveness: member.liveness,
-    state: stateOf(member, record, placed),
+    state: computeNodeState(member, record, placed),
     generation: member.generation,
     incarnation: member.incarnation,
     phi: member.phi,
-    load: member.gone === null ? loadIn(member) : null,
+    load: member.gone === null ? getMemberLoad(member) : null,
     tokens: record === undefined ? member.tokenCount : (placed?.tokens.length ?? 0),
     owns: owns.get(member.hostId) ?? (record === undefined ? null : 0),
-    tags: tagsIn(member),
+    tags: decodeTags(member),
     build: findBuild(member),
-    ...servicesBeside(member),
+    ...summarizeServices(member),
   }
 }
 
-function servicesBeside(member: Seen): Pick<NodeStatus, 'services'> {
-  const services = servicesOf(member).map(({ name, state }) => ({ name, state }))
+function summarizeServices(member: StatusMember): Pick<NodeStatus, 'services'> {
+  const services = listMemberServices(member).map(({ name, state }) => ({ name, state }))
   return services.length === 0 ? {} : { services }
 }
 
-function stateOf(
-  { hostId, gone }: Seen,
+function computeNodeState(
+  { hostId, gone }: StatusMember,
   record: RingRecord | undefined,
   placed: RecordMember | undefined,
 ): NodeState {
   if (record === undefined) return gone === null ? 'normal' : 'left'
   if (placed === undefined) {
-    const isOut = gone !== null || bannedIn(record, hostId) !== undefined
-    return isOut ? 'left' : 'joining'
+    const hasLeft = gone !== null || findBannedNode(record, hostId) !== undefined
+    return hasLeft ? 'left' : 'joining'
   }
   const moves = record.moves.some(
     ({ kind, tokens }) =>
@@ -181,7 +199,7 @@ function stateOf(
 }
 
 /** The values reported for a ring member that gossip has not seen since this agent started. */
-const UNSEEN = {
+const UNSEEN_MEMBER_DEFAULTS = {
   liveness: 'down',
   gone: null,
   generation: 0,
@@ -190,19 +208,22 @@ const UNSEEN = {
   tokenCount: 0,
   facts: [],
 } as const
-type Seen = Pick<MemberView, keyof typeof UNSEEN | (keyof Identity & keyof RecordMember)>
+type StatusMember = Pick<
+  MemberView,
+  keyof typeof UNSEEN_MEMBER_DEFAULTS | (keyof Identity & keyof RecordMember)
+>
 
 /**
  * The prefix of the metadata keys that hold tags: an operator's labels for a node, such as its
  * role.
  */
-export const TAG = 'tag.'
+export const TAG_METADATA_PREFIX = 'tag.'
 
 /** Returns the tags of a node, sorted by name. A value that is not valid UTF-8 becomes ''. */
-function tagsIn({ facts }: Pick<MemberView, 'facts'>): Readonly<Record<string, string>> {
-  const tags = facts.filter(({ key }) => key.startsWith(TAG))
+function decodeTags({ facts }: Pick<MemberView, 'facts'>): Readonly<Record<string, string>> {
+  const tags = facts.filter(({ key }) => key.startsWith(TAG_METADATA_PREFIX))
   const entries = tags.map(({ key, value }): [string, string] => {
-    return [key.slice(TAG.length), readUtf8(value) ?? '']
+    return [key.slice(TAG_METADATA_PREFIX.length), readUtf8(value) ?? '']
   })
   return Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)))
 }

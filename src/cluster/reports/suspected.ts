@@ -8,20 +8,20 @@ import type { Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Evidence, GossipView, MemberView } from '../../gossip/view.js'
 import { createFinding, type Finding } from './finding.js'
-import { findingsIn } from './findings-fact.js'
+import { decodeMemberFindings } from './findings-metadata.js'
 
 /** Refutations are counted over five minutes, as the text of the finding states. */
-const LATELY: Millis = 300_000
+const REFUTATION_WINDOW_MS: Millis = 300_000
 /** One or two refutations can come from a busy moment or a lost packet, and are not reported. */
-const REFUTATIONS = 3
+const MIN_REPORTED_REFUTATIONS = 3
 
 /** The result of a test TCP connection to a member's advertised address. */
-export type Knock = 'open' | 'refused' | 'silent'
+export type ConnectTestResult = 'open' | 'refused' | 'silent'
 
-export interface Acquaintance {
+export interface MemberObservations {
   evidence(hostId: HostId): readonly Evidence[]
   /** Returns undefined if no connection was tried recently. */
-  knock(hostId: HostId): Knock | undefined
+  getConnectResult(hostId: HostId): ConnectTestResult | undefined
 }
 
 // ANCHOR: text
@@ -29,17 +29,17 @@ export interface Acquaintance {
  * @param now epoch milliseconds
  * @returns undefined if the member is not flapping, or already reports its own pauses
  */
-export function suspectedFinding(
+export function checkFlappingMember(
   member: MemberView,
-  known: Acquaintance,
+  observations: MemberObservations,
   now: number,
 ): Finding | undefined {
   const { name: node, hostId, address, rtt } = member
-  const times = refutationsOf(known.evidence(hostId), now)
-  if (times === 0 || findingsIn(member).some(({ code }) => code === 'node.stalled'))
+  const refutations = countRecentRefutations(observations.evidence(hostId), now)
+  if (refutations === 0 || decodeMemberFindings(member).some(({ code }) => code === 'node.stalled'))
     return undefined
-  const evidence = { node, address, suspicions: times }
-  const connection = known.knock(hostId)
+  const evidence = { node, address, suspicions: refutations }
+  const connection = observations.getConnectResult(hostId)
   if (connection === 'refused' || connection === 'silent')
     return createFinding('member.unreached', { ...evidence, connection })
   // A measured round trip proves that UDP reaches the member.
@@ -47,18 +47,20 @@ export function suspectedFinding(
 }
 // ANCHOR_END: text
 
-/** Counts the refutations within `LATELY`. Returns 0 if there are fewer than `REFUTATIONS`. */
-export function refutationsOf(evidence: readonly Evidence[], now: number): number {
-  const lately = evidence.filter(({ kind, time }) => kind === 'refuted' && now - time < LATELY)
-  return lately.length < REFUTATIONS ? 0 : lately.length
+/** Counts the refutations within `REFUTATION_WINDOW_MS`. Returns 0 if there are fewer than `MIN_REPORTED_REFUTATIONS`. */
+export function countRecentRefutations(evidence: readonly Evidence[], now: number): number {
+  const recent = evidence.filter(
+    ({ kind, time }) => kind === 'refuted' && now - time < REFUTATION_WINDOW_MS,
+  )
+  return recent.length < MIN_REPORTED_REFUTATIONS ? 0 : recent.length
 }
 
-export function suspected(
+export function checkFlappingMembers(
   { members }: GossipView,
-  acquaintance: Acquaintance,
+  observations: MemberObservations,
   now: number,
 ): Finding[] {
   return members
     .filter(({ gone, liveness }) => gone === null && liveness !== 'down')
-    .flatMap((member) => suspectedFinding(member, acquaintance, now) ?? [])
+    .flatMap((member) => checkFlappingMember(member, observations, now) ?? [])
 }

@@ -3,10 +3,10 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { GossipView } from '../../gossip/view.js'
-import { sayChange } from '../intent.js'
-import { describe } from '../plan/stages.js'
-import type { EncodedRecord } from '../record/record-bytes.js'
-import { bannedIn, memberOf, nameIn } from '../record/record.js'
+import { formatChangeLabel } from '../change-request.js'
+import { formatMoveLabel } from '../plan/stages.js'
+import type { EncodedRecord } from '../record/record-codec.js'
+import { findBannedNode, findRingMember, getNodeName } from '../record/record.js'
 import type { RingView } from './ring-view.js'
 
 /** A node that a change waits for. */
@@ -21,16 +21,16 @@ export interface Waiting {
  * Lists members with an outdated record, a missing quorum, and whatever blocks change requests and
  * range movements.
  */
-export function ringWaits(
+export function listRingWaits(
   self: HostId,
   ring: RingView,
   { record, digest }: EncodedRecord,
 ): Waiting[] {
   const wait = (hostId: HostId, reason: string): Waiting => {
-    return { name: nameIn(record, hostId), hostId, for: reason }
+    return { name: getNodeName(record, hostId), hostId, for: reason }
   }
-  const late = ring.peers.filter((peer) => peer.present && peer.digest !== digest)
-  const others = late.filter(({ hostId }) => memberOf(record, hostId) !== undefined)
+  const differing = ring.peers.filter((peer) => peer.present && peer.digest !== digest)
+  const others = differing.filter(({ hostId }) => findRingMember(record, hostId) !== undefined)
   const behind = others.filter(({ epoch }) => epoch <= record.epoch)
   const newest = Math.max(record.epoch, ...others.map(({ epoch }) => epoch))
   const frozen = `a quorum of the ring voters at epoch ${record.epoch}`
@@ -49,17 +49,17 @@ export function ringWaits(
  * until it has made its request, and an operator who took that for convergence would replace the
  * next host's disk too early.
  */
-export function newcomers({ self, members }: GossipView, ring: RingView): Waiting[] {
+export function listJoiningNodes({ self, members }: GossipView, ring: RingView): Waiting[] {
   const record = ring.current?.record
   if (record === undefined && !ring.peers.some(({ present, epoch }) => present && epoch > 0))
     return []
-  const lacksPlace = (hostId: HostId): boolean => {
+  const isJoining = (hostId: HostId): boolean => {
     if (record === undefined) return hostId === self
-    const member = memberOf(record, hostId)
-    return member ? member.state === 'joining' : bannedIn(record, hostId) === undefined
+    const member = findRingMember(record, hostId)
+    return member ? member.state === 'joining' : findBannedNode(record, hostId) === undefined
   }
   return members
-    .filter(({ hostId, liveness }) => liveness !== 'down' && lacksPlace(hostId))
+    .filter(({ hostId, liveness }) => liveness !== 'down' && isJoining(hostId))
     .map(({ name, hostId }) => ({ name, hostId, for: 'a place in the ring' }))
 }
 
@@ -67,13 +67,13 @@ export function newcomers({ self, members }: GossipView, ring: RingView): Waitin
  * Lists the changes that have not finished. A change is not blocked while the voters are deciding
  * on it or on its next stage, so it would not be listed otherwise.
  */
-export function underWay(self: HostId, { current, intents }: RingView): Waiting[] {
+export function listChangesInFlight(self: HostId, { current, intents }: RingView): Waiting[] {
   if (current === null) return []
   const { record } = current
   return [
-    ...record.moves.map((move) => describe(record, move)),
-    ...intents.map(({ wish }) => sayChange(wish, record)),
+    ...record.moves.map((move) => formatMoveLabel(record, move)),
+    ...intents.map(({ wish }) => formatChangeLabel(wish, record)),
   ].map((change) => {
-    return { name: nameIn(record, self), hostId: self, for: `waits for a vote on ${change}` }
+    return { name: getNodeName(record, self), hostId: self, for: `waits for a vote on ${change}` }
   })
 }

@@ -4,29 +4,29 @@
  */
 import { createContext, type ComponentChildren } from 'preact'
 import { useContext, useState } from 'preact/hooks'
-import { ChangeDialog, type Meant } from './change-dialog.js'
-import type { Draft } from './draft.js'
+import { ChangeDialog, type RequestTarget } from './change-dialog.js'
+import type { ChangeDraft } from './draft.js'
 
-interface Opened {
-  readonly draft: Draft
-  readonly meant: Meant
+interface OpenDialog {
+  readonly draft: ChangeDraft
+  readonly target: RequestTarget
 }
 
-interface Operating {
+interface ChangeContextValue {
   /** The roles of the page's API token. */
   readonly roles: readonly string[]
   /** Opens the dialog of a change. */
-  readonly open: (draft: Draft) => void
+  readonly open: (draft: ChangeDraft) => void
 }
 
-const Operator = createContext<Operating>({ roles: [], open: () => undefined })
+const ChangeContext = createContext<ChangeContextValue>({ roles: [], open: () => undefined })
 
-interface OperateProps {
+interface ChangeProviderProps {
   /** The agent and cluster that currently serve the page. */
-  readonly self: Meant
+  readonly self: RequestTarget
   readonly roles: readonly string[]
   /** Called after any change has been submitted. */
-  readonly onAsked: () => void
+  readonly onSubmitted: () => void
   readonly children: ComponentChildren
 }
 
@@ -34,36 +34,36 @@ interface OperateProps {
  * Provides the user's roles to the buttons inside it, and renders the dialog of the button that was
  * pressed.
  */
-export function Operate({ self, roles, onAsked, children }: OperateProps) {
-  const [opened, open] = useState<Opened | undefined>(undefined)
+export function ChangeProvider({ self, roles, onSubmitted, children }: ChangeProviderProps) {
+  const [opened, open] = useState<OpenDialog | undefined>(undefined)
   return (
-    <Operator.Provider value={{ roles, open: (draft) => open({ draft, meant: self }) }}>
+    <ChangeContext.Provider value={{ roles, open: (draft) => open({ draft, target: self }) }}>
       {children}
       {opened !== undefined && (
         <ChangeDialog
           draft={opened.draft}
-          meant={opened.meant}
-          onAsked={onAsked}
+          target={opened.target}
+          onSubmitted={onSubmitted}
           onClose={() => open(undefined)}
         />
       )}
-    </Operator.Provider>
+    </ChangeContext.Provider>
   )
 }
 
 /** Whether the user has a role. */
 export function useRole(role: string): boolean {
-  return useContext(Operator).roles.includes(role)
+  return useContext(ChangeContext).roles.includes(role)
 }
 
 interface ChangeButtonProps {
-  readonly draft: Draft
+  readonly draft: ChangeDraft
   /** The label. The default is the draft's title. */
   readonly children?: ComponentChildren
 }
 
 export function ChangeButton({ draft, children }: ChangeButtonProps) {
-  const { open } = useContext(Operator)
+  const { open } = useContext(ChangeContext)
   if (!useRole(draft.role ?? 'operate')) return null
   return (
     <button type="button" aria-label={draft.title} onClick={() => open(draft)}>

@@ -2,23 +2,23 @@
  * The preview of a change: whether it would be accepted, and how much data would be streamed
  * between nodes.
  */
-import type { PreviewAnswer } from '../../client/change-answers.js'
-import { loadOf, shareOf } from '../words.js'
-import { Said } from '../said.js'
+import type { PreviewResponse } from '../../client/change-schemas.js'
+import { formatOptionalBytes, formatShare } from '../format.js'
+import { AgentMessage } from '../message.js'
 import { Table } from '../table.js'
 
 /** Only the largest transfers are listed; the rest are counted. */
-const SHOWN = 10
+const MAX_FLOWS_SHOWN = 10
 
 export function Preview({
   preview: { verdict, why, next, plan },
 }: {
-  readonly preview: PreviewAnswer
+  readonly preview: PreviewResponse
 }) {
   const flows = (plan?.copies ?? [])
     .flatMap(({ keyspace, flows: each }) => each.map((flow) => ({ keyspace, ...flow })))
     .sort((a, b) => b.share - a.share)
-  const more = flows.length - SHOWN
+  const more = flows.length - MAX_FLOWS_SHOWN
   return (
     <>
       <p class={verdict === 'refused' ? 'grave' : ''}>
@@ -27,7 +27,7 @@ export function Preview({
             verdict
           ]
         }
-        <Said text={`${why}. ${next ?? ''}`} />
+        <AgentMessage text={`${why}. ${next ?? ''}`} />
       </p>
       {plan !== null && flows.length === 0 && <p>No data needs to be streamed.</p>}
       {flows.length > 0 && (
@@ -41,13 +41,13 @@ export function Preview({
               ['Estimated size', 'number'],
             ]}
           >
-            {flows.slice(0, SHOWN).map(({ keyspace, from, to, share, bytes }) => (
+            {flows.slice(0, MAX_FLOWS_SHOWN).map(({ keyspace, from, to, share, bytes }) => (
               <tr key={`${keyspace} ${from} ${to}`}>
                 <td>{keyspace}</td>
                 <td>{from}</td>
                 <td>{to}</td>
-                <td class="number">{shareOf(share)}</td>
-                <td class="number">{loadOf(bytes ?? null)}</td>
+                <td class="number">{formatShare(share)}</td>
+                <td class="number">{formatOptionalBytes(bytes ?? null)}</td>
               </tr>
             ))}
           </Table>

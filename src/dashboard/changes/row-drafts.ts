@@ -1,43 +1,48 @@
 /** Drafts for writing and deleting a single row. */
-import { questionFor } from '../../client/question.js'
-import { lineWith, type Draft } from './draft.js'
+import { buildHttpRequest } from '../../client/route-types.js'
+import { formatCommandWithText, type ChangeDraft } from './draft.js'
 
-export interface DraftedRow {
+export interface RowRef {
   readonly keyspace: string
   readonly key: string
 }
 
 /**
- * @param held the current value: null if the row does not exist, undefined if no replica responded
+ * @param currentValue the current value: null if the row does not exist, undefined if no replica responded
  */
-export function writeRow(row: DraftedRow, held: string | null | undefined): Draft {
-  const none =
-    held === null ? 'This creates a new row.' : 'No replica responded, so this may overwrite a row.'
+export function writeRowDraft(row: RowRef, currentValue: string | null | undefined): ChangeDraft {
+  const noValueMessage =
+    currentValue === null
+      ? 'This creates a new row.'
+      : 'No replica responded, so this may overwrite a row.'
   return {
     title: `Write ${row.key}`,
-    says: typeof held === 'string' ? `This overwrites the current value: ${held}` : none,
-    fields: [{ name: 'value', label: 'Value', value: '', isLong: true }],
-    done: 'Row written.',
+    description:
+      typeof currentValue === 'string'
+        ? `This overwrites the current value: ${currentValue}`
+        : noValueMessage,
+    fields: [{ name: 'value', label: 'Value', value: '', isMultiline: true }],
+    doneMessage: 'Row written.',
     role: 'rows',
-    previewed: false,
+    hasPreview: false,
     request: ({ values: { value = '' } }) => ({
-      question: () => questionFor('PUT /v1/kv/:keyspace/:key', { ...row, body: value }),
-      command: lineWith('kv put', row.keyspace, row.key, value),
+      build: () => buildHttpRequest('PUT /v1/kv/:keyspace/:key', { ...row, body: value }),
+      command: formatCommandWithText('kv put', row.keyspace, row.key, value),
     }),
   }
 }
 
-export function deleteRow(row: DraftedRow, held: string): Draft {
+export function deleteRowDraft(row: RowRef, currentValue: string): ChangeDraft {
   return {
     title: `Delete ${row.key}`,
-    says: `This deletes the row from all replicas. Current value: ${held}`,
-    done: 'Row deleted.',
+    description: `This deletes the row from all replicas. Current value: ${currentValue}`,
+    doneMessage: 'Row deleted.',
     role: 'rows',
-    typed: row.key,
-    previewed: false,
+    confirmationText: row.key,
+    hasPreview: false,
     request: () => ({
-      question: () => questionFor('DELETE /v1/kv/:keyspace/:key', { ...row }),
-      command: lineWith('kv delete', row.keyspace, row.key),
+      build: () => buildHttpRequest('DELETE /v1/kv/:keyspace/:key', { ...row }),
+      command: formatCommandWithText('kv delete', row.keyspace, row.key),
     }),
   }
 }

@@ -2,20 +2,23 @@
  * Maps the steps of a doctor's finding to the first change that the dashboard can submit. A down
  * node gets none: it should be restarted on its host, and a button to remove it would mislead.
  */
-import type { DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
-import { cancel, found, rebalance, type Draft } from './draft.js'
+import type { DoctorResponse, MovesResponse } from '../../client/change-schemas.js'
+import { cancelDraft, bootstrapDraft, rebalanceDraft, type ChangeDraft } from './draft.js'
 
-type Finding = DoctorAnswer['findings'][number]
+type Finding = DoctorResponse['findings'][number]
 
-export function stepFor({ steps = [] }: Finding, waiting: MovesAnswer): Draft | undefined {
-  return steps.flatMap(({ argv }) => (argv ? (draftOf(argv, waiting) ?? []) : []))[0]
+export function findSuggestedDraft(
+  { steps = [] }: Finding,
+  pending: MovesResponse,
+): ChangeDraft | undefined {
+  return steps.flatMap(({ argv }) => (argv ? (draftFromArgv(argv, pending) ?? []) : []))[0]
 }
 
 /**
  * Whether the doctor suggests forgetting a node. The status cannot decide this, because it reports
  * both non-members and new members as `joining`.
  */
-export function mayForget(
+export function isForgetSuggested(
   { hostId, name }: Readonly<Record<'hostId' | 'name', string>>,
   findings: readonly Finding[],
 ): boolean {
@@ -25,15 +28,25 @@ export function mayForget(
 }
 
 /** Returns the draft for a suggested command, if the dashboard supports that command. */
-function draftOf([, ...words]: readonly string[], waiting: MovesAnswer): Draft | undefined {
-  const [command = '', id] = words
-  if (command === 'cancel') return cancelling(id, waiting)
-  return { 'cluster found': found, 'cluster bootstrap': found, rebalance }[words.join(' ')]
+function draftFromArgv(
+  [, ...args]: readonly string[],
+  pending: MovesResponse,
+): ChangeDraft | undefined {
+  const [command = '', id] = args
+  if (command === 'cancel') return findCancelDraft(id, pending)
+  return {
+    'cluster found': bootstrapDraft,
+    'cluster bootstrap': bootstrapDraft,
+    rebalance: rebalanceDraft,
+  }[args.join(' ')]
 }
 
-function cancelling(id: string | undefined, { moves, intents }: MovesAnswer): Draft | undefined {
+function findCancelDraft(
+  id: string | undefined,
+  { moves, intents }: MovesResponse,
+): ChangeDraft | undefined {
   // A movement that is rolling back cannot be cancelled again.
   const all = [...moves.filter(({ stage }) => stage !== 'back'), ...intents]
-  const named = all.find((each) => each.id === id)
-  return named && cancel(named.id, named.what)
+  const target = all.find((each) => each.id === id)
+  return target && cancelDraft(target.id, target.what)
 }

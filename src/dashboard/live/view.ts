@@ -1,48 +1,48 @@
 /** The view: a snapshot of everything that one agent reports about its cluster. */
 import type * as v from 'valibot'
-import type { Info, RepairStatusAnswer } from '../../client/answers.js'
-import type { ClusterAnswer, DoctorAnswer, MovesAnswer } from '../../client/change-answers.js'
-import type { AnswerShape } from '../../client/question.js'
-import { agentTime, ask } from './api.js'
+import type { InfoResponse, RepairStatusResponse } from '../../client/response-schemas.js'
+import type { ClusterResponse, DoctorResponse, MovesResponse } from '../../client/change-schemas.js'
+import type { ResponseSchema } from '../../client/route-types.js'
+import { getAgentTime, callApi } from './api.js'
 
-export type Status = v.InferOutput<AnswerShape<'GET /v1/status'>>
-export type NodeOfView = Status['nodes'][number]
+export type Status = v.InferOutput<ResponseSchema<'GET /v1/status'>>
+export type ViewNode = Status['nodes'][number]
 
-export interface View {
+export interface DashboardView {
   /** Epoch milliseconds by the clock of the agent. */
   readonly time: number
   readonly status: Status
-  readonly doctor: DoctorAnswer
-  readonly cluster: ClusterAnswer
-  readonly moves: MovesAnswer
-  readonly repair: RepairStatusAnswer
+  readonly doctor: DoctorResponse
+  readonly cluster: ClusterResponse
+  readonly moves: MovesResponse
+  readonly repair: RepairStatusResponse
   /** The agent that reported this view. */
-  readonly self: Info
+  readonly self: InfoResponse
   /** The agent's request statistics and network traffic. */
-  readonly traffic: v.InferOutput<AnswerShape<'GET /v1/traffic'>>
+  readonly traffic: v.InferOutput<ResponseSchema<'GET /v1/traffic'>>
   /** The API token's owner (null if no token is required) and roles. */
-  readonly access: v.InferOutput<AnswerShape<'GET /v1/access'>>
+  readonly access: v.InferOutput<ResponseSchema<'GET /v1/access'>>
 }
 
 /** Whether any node reports a data size, which a cluster without a data store never does. */
-export function storesData({ status }: View): boolean {
+export function storesData({ status }: DashboardView): boolean {
   return status.nodes.some(({ load }) => load !== null)
 }
 
-export async function fetchView(): Promise<View> {
-  const asked = ask('GET /v1/cluster', {})
+export async function fetchView(): Promise<DashboardView> {
+  const clusterRequest = callApi('GET /v1/cluster', {})
   const [cluster, status, doctor, moves, repair, self, traffic, rights] = await Promise.all([
-    asked,
-    asked.then(({ keyspaces: [first] }) => statusFor(first?.name)),
-    ask('GET /v1/doctor', {}),
-    ask('GET /v1/moves', {}),
-    ask('GET /v1/repair', {}),
-    ask('GET /v1/info', {}),
-    ask('GET /v1/traffic', {}),
-    ask('GET /v1/access', {}),
+    clusterRequest,
+    clusterRequest.then(({ keyspaces: [first] }) => fetchStatus(first?.name)),
+    callApi('GET /v1/doctor', {}),
+    callApi('GET /v1/moves', {}),
+    callApi('GET /v1/repair', {}),
+    callApi('GET /v1/info', {}),
+    callApi('GET /v1/traffic', {}),
+    callApi('GET /v1/access', {}),
   ])
   return {
-    time: agentTime(),
+    time: getAgentTime(),
     status,
     doctor,
     cluster,
@@ -58,8 +58,8 @@ export async function fetchView(): Promise<View> {
  * Fetches the status with effective ownership in a keyspace. Plain token ownership means little in
  * a cluster with several datacenters.
  */
-function statusFor(keyspace = ''): Promise<Status> {
-  if (keyspace === '') return ask('GET /v1/status', {})
+function fetchStatus(keyspace = ''): Promise<Status> {
+  if (keyspace === '') return callApi('GET /v1/status', {})
   // The keyspace may have been dropped meanwhile.
-  return ask('GET /v1/status', { keyspace }).catch(() => statusFor())
+  return callApi('GET /v1/status', { keyspace }).catch(() => fetchStatus())
 }

@@ -1,12 +1,12 @@
 /** Tiles with the key figures. Those about ranges and requests appear only if they apply. */
 import { useRef } from 'preact/hooks'
 import { formatBytes } from '../../base/quantity.js'
-import { storesData, type View } from '../live/view.js'
-import { loadOf } from '../words.js'
+import { storesData, type DashboardView } from '../live/view.js'
+import { formatOptionalBytes } from '../format.js'
 
-type Requests = View['traffic']['reads']
+type RequestStats = DashboardView['traffic']['reads']
 
-export function FiguresPanel({ view }: { readonly view: View }) {
+export function FiguresPanel({ view }: { readonly view: DashboardView }) {
   const {
     status,
     traffic,
@@ -25,7 +25,7 @@ export function FiguresPanel({ view }: { readonly view: View }) {
       <Figure
         title="Nodes up"
         value={`${up} of ${present.length}`}
-        more={load === 0 ? '' : `${loadOf(load)} on all replicas`}
+        more={load === 0 ? '' : `${formatOptionalBytes(load)} on all replicas`}
       />
       {ranges && (
         <>
@@ -47,14 +47,14 @@ export function FiguresPanel({ view }: { readonly view: View }) {
         <>
           <Figure
             title={`Read requests (${self.name})`}
-            value={perSecond(traffic.reads, traffic.slotSeconds)}
-            more={sayLatency(traffic.reads)}
+            value={formatRequestRate(traffic.reads, traffic.slotSeconds)}
+            more={formatLatency(traffic.reads)}
             counts={traffic.reads.counts}
           />
           <Figure
             title={`Write requests (${self.name})`}
-            value={perSecond(traffic.writes, traffic.slotSeconds)}
-            more={sayLatency(traffic.writes)}
+            value={formatRequestRate(traffic.writes, traffic.slotSeconds)}
+            more={formatLatency(traffic.writes)}
             counts={traffic.writes.counts}
           />
           <Figure
@@ -94,51 +94,59 @@ function Figure({ title, value, more, tone, counts }: FigureProps) {
   )
 }
 
-const HEIGHT = 26
-const BAR = 1.2
+const CHART_HEIGHT_PX = 26
+const BAR_WIDTH_PX = 1.2
 
 function Bars({ counts }: { readonly counts: readonly number[] }) {
   const most = Math.max(1, ...counts)
   return (
-    <svg width={counts.length * BAR} height={HEIGHT} aria-hidden="true">
+    <svg width={counts.length * BAR_WIDTH_PX} height={CHART_HEIGHT_PX} aria-hidden="true">
       {counts.map((count, i) => {
-        const height = Math.max(1, (count / most) * HEIGHT)
-        return <rect key={i} x={i * BAR} y={HEIGHT - height} width={BAR - 0.4} height={height} />
+        const height = Math.max(1, (count / most) * CHART_HEIGHT_PX)
+        return (
+          <rect
+            key={i}
+            x={i * BAR_WIDTH_PX}
+            y={CHART_HEIGHT_PX - height}
+            width={BAR_WIDTH_PX - 0.4}
+            height={height}
+          />
+        )
       })}
     </svg>
   )
 }
 
 /** Formats the rate in the last complete time slot. */
-function perSecond({ counts }: Requests, seconds: number): string {
+function formatRequestRate({ counts }: RequestStats, seconds: number): string {
   const rate = (counts.at(-2) ?? 0) / seconds
   return `${rate === 0 || rate >= 10 ? Math.round(rate) : rate.toFixed(1)}/s`
 }
 
-function sayLatency({ medianMs, p99Ms }: Requests): string {
+function formatLatency({ medianMs, p99Ms }: RequestStats): string {
   if (medianMs === null || p99Ms === null) return 'none in 10 min'
-  return `p50 ${millis(medianMs)}, p99 ${millis(p99Ms)}`
+  return `p50 ${formatMillis(medianMs)}, p99 ${formatMillis(p99Ms)}`
 }
 
-function millis(value: number): string {
+function formatMillis(value: number): string {
   return value < 1000 ? `${Number(value.toPrecision(2))} ms` : `${(value / 1000).toFixed(1)} s`
 }
 
 /**
  * The number of views over which a rate is averaged. With only two, it would jump at every burst.
  */
-const VIEWS = 8
+const RATE_WINDOW_VIEWS = 8
 
 /**
  * Formats the growth of a byte counter per second. With only one view so far, it averages over the
  * agent's uptime.
  */
-function useRate(total: number, { time, self }: View): string {
+function useRate(total: number, { time, self }: DashboardView): string {
   const { current } = useRef<{ readonly time: number; readonly total: number }[]>([])
   // The agent has restarted, which resets its counters.
   if ((current.at(-1)?.total ?? 0) > total) current.length = 0
   if (current.at(-1)?.time !== time) current.push({ time, total })
-  if (current.length > VIEWS) current.shift()
+  if (current.length > RATE_WINDOW_VIEWS) current.shift()
   const start = { time: time - Math.max(1, self.uptime) * 1000, total: 0 }
   const [first = start] = current.length > 1 ? current : []
   const rate = ((total - first.total) * 1000) / (time - first.time)

@@ -2,42 +2,47 @@
  * The banner. It shows the most severe problem, its impact and one action. Further steps and other
  * findings are collapsed, so that the node table stays on the first screen of a phone.
  */
-import { headlineOf, neededText, reserveText, type Headline } from '../../cli/layout/headline.js'
-import { waitsOf } from '../../cli/layout/names.js'
+import {
+  createHeadline,
+  formatRestartSafety,
+  formatToleranceWithHint,
+  type Headline,
+} from '../../cli/layout/headline.js'
+import { formatWaitReasons } from '../../cli/layout/names.js'
 import { ChangeButton } from '../changes/operate.js'
-import { stepFor } from '../changes/steps.js'
-import { Said } from '../said.js'
+import { findSuggestedDraft } from '../changes/steps.js'
+import { AgentMessage } from '../message.js'
 import { formatStepTexts, StepList } from '../step-list.js'
 import type { LiveState } from '../live/live.js'
-import type { View } from '../live/view.js'
-import { momentOf } from '../words.js'
+import type { DashboardView } from '../live/view.js'
+import { formatMoment } from '../format.js'
 
 interface HeadlinePanelProps {
-  readonly known: LiveState
-  readonly view: View
+  readonly liveState: LiveState
+  readonly view: DashboardView
 }
 
-export function HeadlinePanel({ known, view }: HeadlinePanelProps) {
-  const { says, impact, steps, code, findings, tone } = stateOf(known, view)
+export function HeadlinePanel({ liveState, view }: HeadlinePanelProps) {
+  const { says, impact, steps, code, findings, tone } = getBannerState(liveState, view)
   const [action, ...furtherSteps] = steps
   const [first] = findings
-  const step = first && stepFor(first, view.moves)
+  const step = first && findSuggestedDraft(first, view.moves)
   const others = view.doctor.findings.filter((each) => !findings.includes(each))
   const style = { '--tone': `var(--${tone})`, '--tone-fill': `var(--${tone}-fill)` }
   return (
     <section class="headline card" aria-label="State" style={style}>
       <div role="status">
         <h1>
-          <Said text={says} />
+          <AgentMessage text={says} />
         </h1>
         {impact !== '' && (
           <p class="impact">
-            <Said text={impact} />
+            <AgentMessage text={impact} />
           </p>
         )}
         {action !== undefined && (
           <p class="action">
-            <Said text={action} />
+            <AgentMessage text={action} />
           </p>
         )}
         {step !== undefined && (
@@ -69,16 +74,18 @@ function summarizeDetails(steps: number, findings: number): string {
 }
 
 /** How many more nodes may fail, which ones must keep running, and whether all agree on the ring. */
-function FaultTolerance({ view }: { readonly view: View }) {
+function FaultTolerance({ view }: { readonly view: DashboardView }) {
   const { doctor, status } = view
   const up = status.nodes.filter(({ liveness }) => liveness === 'up').length
   const size = status.nodes.filter(({ state }) => state !== 'left').length
   return (
     <>
       <p class="tolerance">
-        <Said text={`${reserveText(doctor, size)} ${neededText(doctor, up)}`} />
+        <AgentMessage
+          text={`${formatToleranceWithHint(doctor, size)} ${formatRestartSafety(doctor, up)}`}
+        />
       </p>
-      <p class="soft">{agreement(view)}</p>
+      <p class="soft">{describeAgreement(view)}</p>
     </>
   )
 }
@@ -98,7 +105,7 @@ function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
         return (
           <li key={`${code ?? ''} ${what}`}>
             <strong>
-              <Said text={`${what}.`} />
+              <AgentMessage text={`${what}.`} />
             </strong>{' '}
             {code !== undefined && <RunbookLink code={code} />}
             {!isRepeated && <StepList steps={steps} />}
@@ -109,13 +116,14 @@ function OtherFindings({ findings, shownSteps }: OtherFindingsProps) {
   )
 }
 
-interface State extends Omit<Headline, 'next'> {
+interface BannerState extends Omit<Headline, 'next'> {
   readonly tone: 'well' | 'warn' | 'bad'
 }
 
 /** Returns the most important problem and its severity. */
-export function stateOf(known: LiveState, view: View): State {
-  const headline = silence(known, view) ?? headlineOf(view.doctor, view.moves)
+export function getBannerState(liveState: LiveState, view: DashboardView): BannerState {
+  const headline =
+    getUnreachableHeadline(liveState, view) ?? createHeadline(view.doctor, view.moves)
   const tone = headline.grave ? 'bad' : headline.code === '' ? 'well' : 'warn'
   return { ...headline, tone }
 }
@@ -133,10 +141,13 @@ function RunbookLink({ code }: { readonly code: string }) {
 }
 
 /** Returns the headline for an unresponsive agent, which warns that the page may be outdated. */
-function silence({ silentSince }: LiveState, { self }: View): Omit<Headline, 'next'> | undefined {
-  if (silentSince === undefined) return undefined
+function getUnreachableHeadline(
+  { unreachableSince }: LiveState,
+  { self }: DashboardView,
+): Omit<Headline, 'next'> | undefined {
+  if (unreachableSince === undefined) return undefined
   return {
-    says: `${self.name} has not responded since ${momentOf(silentSince, Date.now())}.`,
+    says: `${self.name} has not responded since ${formatMoment(unreachableSince, Date.now())}.`,
     impact: 'This page shows the last known state, which may be outdated.',
     steps: ['Check that the agent is running, or open the dashboard of another agent.'],
     code: '',
@@ -148,12 +159,14 @@ function silence({ silentSince }: LiveState, { self }: View): Omit<Headline, 'ne
 /**
  * Describes whether all nodes have the same ring record, and which nodes this agent is waiting for.
  */
-function agreement({ cluster, status }: View): string {
+function describeAgreement({ cluster, status }: DashboardView): string {
   const { epoch, agreed, versions } = cluster
-  const waits = waitsOf(status.waitingFor)
+  const waits = formatWaitReasons(status.waitingFor)
   const waiting = waits.length === 0 ? '' : ` Waiting for ${waits.slice(0, 4).join(', ')}.`
   if (epoch === null) return `No ring yet.${waiting}`
   if (agreed) return `All live nodes are at ring epoch ${epoch}.${waiting}`
-  const held = versions.map((each) => `${each.nodes.length} at epoch ${each.epoch}`).join(', ')
-  return `Ring epochs differ: ${held}.${waiting}`
+  const epochCounts = versions
+    .map((each) => `${each.nodes.length} at epoch ${each.epoch}`)
+    .join(', ')
+  return `Ring epochs differ: ${epochCounts}.${waiting}`
 }

@@ -3,17 +3,17 @@
  * waiting for.
  */
 import { formatBytes, formatSeconds } from '../../base/quantity.js'
-import type { MovesAnswer } from '../../client/change-answers.js'
-import { cancel } from '../changes/draft.js'
+import type { MovesResponse } from '../../client/change-schemas.js'
+import { cancelDraft } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
-import { agentTime } from '../live/api.js'
-import { Said } from '../said.js'
-import { momentOf } from '../words.js'
+import { getAgentTime } from '../live/api.js'
+import { AgentMessage } from '../message.js'
+import { formatMoment } from '../format.js'
 
-type Move = MovesAnswer['moves'][number]
+type Move = MovesResponse['moves'][number]
 
-export function MovesPanel({ moves: answer }: { readonly moves: MovesAnswer }) {
-  const { moves, intents, ended = [] } = answer
+export function MovesPanel({ moves: response }: { readonly moves: MovesResponse }) {
+  const { moves, intents, ended = [] } = response
   if (moves.length + intents.length + ended.length === 0) return null
   return (
     <section aria-labelledby="moves-title" class="card">
@@ -22,30 +22,30 @@ export function MovesPanel({ moves: answer }: { readonly moves: MovesAnswer }) {
         {moves.map((move) => (
           <li key={move.id}>
             <p>
-              <strong>{move.what}</strong>: {sayEnd(move)}
+              <strong>{move.what}</strong>: {formatRemainingTime(move)}
             </p>
-            <progress aria-label={move.what} value={doneOf(move)} />
+            <progress aria-label={move.what} value={estimateProgress(move)} />
             <span class="soft">
-              {sayState(move)} {since(move.stageSince)}
+              {formatStreamingState(move)} {formatSince(move.stageSince)}
             </span>
             {move.stage !== 'back' && (
-              <ChangeButton draft={cancel(move.id, move.what)}>Cancel</ChangeButton>
+              <ChangeButton draft={cancelDraft(move.id, move.what)}>Cancel</ChangeButton>
             )}
           </li>
         ))}
         {intents.map(({ id, what, stateSince, why }) => (
           <li key={id}>
             <p>
-              <strong>{what || id}</strong> is pending: <Said text={why} />.
+              <strong>{what || id}</strong> is pending: <AgentMessage text={why} />.
             </p>
-            <span class="soft">{since(stateSince)}</span>
-            <ChangeButton draft={cancel(id, what)}>Cancel</ChangeButton>
+            <span class="soft">{formatSince(stateSince)}</span>
+            <ChangeButton draft={cancelDraft(id, what)}>Cancel</ChangeButton>
           </li>
         ))}
         {ended.map(({ id, why, at }) => (
           <li key={id}>
             <p class="soft">
-              Ended: <Said text={why} />. {since(at)}
+              Ended: <AgentMessage text={why} />. {formatSince(at)}
             </p>
           </li>
         ))}
@@ -55,37 +55,37 @@ export function MovesPanel({ moves: answer }: { readonly moves: MovesAnswer }) {
 }
 
 /** Formats when a state began. Empty if the agent did not report it. */
-function since(time: string | null | undefined): string {
-  return typeof time === 'string' ? `Since ${momentOf(Date.parse(time), agentTime())}.` : ''
+function formatSince(time: string | null | undefined): string {
+  return typeof time === 'string' ? `Since ${formatMoment(Date.parse(time), getAgentTime())}.` : ''
 }
 
 /**
  * Returns a movement's progress from 0 to 1. Streaming counts for 90%; the rest is for all nodes to
  * apply the new ring record.
  */
-function doneOf({ stage, copies }: Move): number {
+function estimateProgress({ stage, copies }: Move): number {
   if (stage !== 'prepare') return 0.95
   const all = copies.reduce((sum, { fraction }) => sum + fraction, 0)
   return copies.length === 0 ? 0 : (all / copies.length) * 0.9
 }
 
-function sayEnd({ stage, copies }: Move): string {
+function formatRemainingTime({ stage, copies }: Move): string {
   if (stage === 'back') return 'rolling back.'
   if (stage !== 'prepare') return 'streaming is complete; finishing.'
   const left = copies.map(({ secondsLeft, fraction }) => (fraction === 1 ? 0 : secondsLeft))
   const known = left.filter((seconds) => seconds !== null)
   if (left.length === 0 || known.length < left.length) return 'estimating the remaining time.'
   const most = Math.max(...known)
-  const at = momentOf(agentTime() + most * 1000, agentTime()).slice(0, -3)
+  const at = formatMoment(getAgentTime() + most * 1000, getAgentTime()).slice(0, -3)
   return `about ${formatSeconds(most + 1)} remaining (until ${at}).`
 }
 
-function sayState({ copies, waitsFor }: Move): string {
-  const bytes = copies.reduce((sum, copy) => sum + copy.bytes, 0)
-  const left = copies.reduce((sum, copy) => sum + (copy.bytesLeft ?? 0), 0)
+function formatStreamingState({ copies, waitsFor }: Move): string {
+  const bytes = copies.reduce((sum, stream) => sum + stream.bytes, 0)
+  const left = copies.reduce((sum, stream) => sum + (stream.bytesLeft ?? 0), 0)
   const size =
     copies.length === 0 ? '' : `${formatBytes(bytes)} streamed, ${formatBytes(left)} left. `
-  const reasons = [...new Set(copies.flatMap((copy) => copy.waitsFor))]
+  const reasons = [...new Set(copies.flatMap((stream) => stream.waitsFor))]
   if (reasons.length > 0) return `${size}Waiting for ${reasons.join('; ')}.`
   // Waiting for a stream that is making progress is normal, so it is not shown.
   return copies.length > 0 || waitsFor === null ? size : `Status: ${waitsFor}.`

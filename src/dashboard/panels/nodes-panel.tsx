@@ -3,14 +3,14 @@
  * whether it is safe to stop.
  */
 import { useState } from 'preact/hooks'
-import { describeBuild, lasting, loadOf, shareOf } from '../words.js'
-import { storesData, type NodeOfView, type View } from '../live/view.js'
-import { racksOf, type Rack } from '../ring/seats.js'
+import { describeBuild, formatCoarseDuration, formatOptionalBytes, formatShare } from '../format.js'
+import { storesData, type ViewNode, type DashboardView } from '../live/view.js'
+import { groupByRack, type Rack } from '../ring/sectors.js'
 import { NodeDetail } from './node-detail.js'
 import { Table, type TableColumn } from '../table.js'
 
 interface NodesPanelProps {
-  readonly view: View
+  readonly view: DashboardView
   readonly chosen: string | undefined
   readonly onChoose: (hostId: string) => void
 }
@@ -19,10 +19,10 @@ interface NodesPanelProps {
  * With more nodes than this, each rack collapses to one row and lists only its nodes with problems
  * until it is expanded.
  */
-const MANY = 60
+const COLLAPSE_THRESHOLD = 60
 
 /** Phones hide the columns of class `wide`; the details of a node repeat their content. */
-function listColumns(view: View): TableColumn[] {
+function listColumns(view: DashboardView): TableColumn[] {
   // With a keyspace, the view has the effective ownership for the first one, as in nodetool.
   const owns = view.cluster.keyspaces.length > 0 ? 'Owns (effective)' : 'Owns'
   return [
@@ -37,22 +37,22 @@ function listColumns(view: View): TableColumn[] {
 }
 
 export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
-  const [typed, setSought] = useState('')
-  const racks = racksOf(view.status.nodes)
+  const [searchInput, setQuery] = useState('')
+  const racks = groupByRack(view.status.nodes)
   const needed = new Set(view.doctor.needed.map(({ hostId }) => hostId))
   const count = racks.reduce((sum, { nodes }) => sum + nodes.length, 0)
   // With fewer nodes the search field is hidden, so a leftover query could not be cleared.
-  const sought = count > MANY ? typed : ''
+  const query = count > COLLAPSE_THRESHOLD ? searchInput : ''
   return (
     <section aria-labelledby="nodes-title" class="card">
       <h2 id="nodes-title">Nodes</h2>
-      {count > MANY && (
+      {count > COLLAPSE_THRESHOLD && (
         <input
           type="search"
           aria-label="Find nodes"
           placeholder="Find by name or address"
-          value={sought}
-          onInput={(event) => setSought(event.currentTarget.value.trim())}
+          value={query}
+          onInput={(event) => setQuery(event.currentTarget.value.trim())}
         />
       )}
       <Table
@@ -60,9 +60,9 @@ export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
         groups={racks.map((rack) => (
           <RackRows
             key={`${rack.dc} ${rack.rack}`}
-            {...{ rack, view, needed, chosen, onChoose, sought }}
-            isNamed={racks.length > 1}
-            isLong={count > MANY}
+            {...{ rack, view, needed, chosen, onChoose, query }}
+            showsRackName={racks.length > 1}
+            isCollapsible={count > COLLAPSE_THRESHOLD}
           />
         ))}
       />
@@ -71,32 +71,32 @@ export function NodesPanel({ view, chosen, onChoose }: NodesPanelProps) {
 }
 
 interface RackRowsProps extends NodesPanelProps {
-  readonly rack: Rack<NodeOfView>
+  readonly rack: Rack<ViewNode>
   /** The host IDs of the nodes that are not safe to stop. */
   readonly needed: ReadonlySet<string>
   /** Filters nodes by part of a name or the start of an address; '' for no filter. */
-  readonly sought: string
-  readonly isNamed: boolean
-  readonly isLong: boolean
+  readonly query: string
+  readonly showsRackName: boolean
+  readonly isCollapsible: boolean
 }
 
-function RackRows({ sought, isNamed, isLong, ...rest }: RackRowsProps) {
+function RackRows({ query, showsRackName, isCollapsible, ...rest }: RackRowsProps) {
   const { rack, view, needed, chosen, onChoose } = rest
   const [isOpen, setOpen] = useState(false)
-  const isShown = ({ name, address, liveness, state, hostId }: NodeOfView): boolean =>
-    sought === ''
-      ? !isLong || isOpen || liveness !== 'up' || state !== 'normal' || hostId === chosen
-      : name.includes(sought) || address.startsWith(sought)
-  if (sought !== '' && !rack.nodes.some(isShown)) return null
+  const isShown = ({ name, address, liveness, state, hostId }: ViewNode): boolean =>
+    query === ''
+      ? !isCollapsible || isOpen || liveness !== 'up' || state !== 'normal' || hostId === chosen
+      : name.includes(query) || address.startsWith(query)
+  if (query !== '' && !rack.nodes.some(isShown)) return null
   return (
     <tbody>
-      {isLong ? (
+      {isCollapsible ? (
         <RackSummary {...{ rack, view, needed, isOpen }} onToggle={() => setOpen(!isOpen)} />
       ) : (
-        isNamed && (
+        showsRackName && (
           <tr class="rack">
             <th scope="rowgroup" colSpan={listColumns(view).length}>
-              {nameOf(rack)} <span class="soft">{sayUp(rack)}</span>
+              {formatRackName(rack)} <span class="soft">{formatUpCount(rack)}</span>
             </th>
           </tr>
         )
@@ -120,36 +120,40 @@ interface RackSummaryProps extends Pick<RackRowsProps, 'rack' | 'view' | 'needed
 
 function RackSummary({ rack, view, needed, isOpen, onToggle }: RackSummaryProps) {
   const { nodes } = rack
-  const free = nodes.filter(({ hostId, liveness }) => liveness !== 'down' && !needed.has(hostId))
+  const stoppable = nodes.filter(
+    ({ hostId, liveness }) => liveness !== 'down' && !needed.has(hostId),
+  )
   return (
     <tr class="sum">
       <th scope="rowgroup">
         <button type="button" class="plain" aria-expanded={isOpen} onClick={onToggle}>
-          {nameOf(rack)}
+          {formatRackName(rack)}
         </button>
       </th>
-      <td>{sayUp(rack)}</td>
+      <td>{formatUpCount(rack)}</td>
       <td class="wide" />
       <td class="wide">
         {[...new Set(nodes.map((node) => formatVersion(node, view)))].join(', ')}
       </td>
       {storesData(view) && (
-        <td class="number wide">{loadOf(sum(nodes.map(({ load }) => load)))}</td>
+        <td class="number wide">{formatOptionalBytes(sumKnown(nodes.map(({ load }) => load)))}</td>
       )}
-      <td class="number">{shareOf(sum(nodes.map(({ owns }) => owns)))}</td>
-      <td>{free.length === nodes.length ? 'yes' : `${free.length} of ${nodes.length}`}</td>
+      <td class="number">{formatShare(sumKnown(nodes.map(({ owns }) => owns)))}</td>
+      <td>
+        {stoppable.length === nodes.length ? 'yes' : `${stoppable.length} of ${nodes.length}`}
+      </td>
     </tr>
   )
 }
 
 /** Sums the non-null values. Returns null if there are none. */
-function sum(all: readonly (number | null)[]): number | null {
+function sumKnown(all: readonly (number | null)[]): number | null {
   const known = all.filter((each) => each !== null)
   return known.length === 0 ? null : known.reduce((a, b) => a + b, 0)
 }
 
 /** Adds the commit if another build of the same version runs in the cluster. */
-function formatVersion({ build }: NodeOfView, { cluster }: View): string {
+function formatVersion({ build }: ViewNode, { cluster }: DashboardView): string {
   if (!build) return 'unknown'
   const { version, commit } = build
   const isAmbiguous = cluster.builds?.some(
@@ -158,18 +162,18 @@ function formatVersion({ build }: NodeOfView, { cluster }: View): string {
   return isAmbiguous === true && commit !== null ? `${version} (${commit})` : version
 }
 
-function nameOf({ dc, rack }: Rack): string {
+function formatRackName({ dc, rack }: Rack): string {
   return rack === '' ? dc : `${dc} / ${rack}`
 }
 
-function sayUp({ nodes }: Rack): string {
+function formatUpCount({ nodes }: Rack): string {
   const up = nodes.filter(({ liveness }) => liveness === 'up').length
   return up === nodes.length ? `${up} up` : `${up} of ${nodes.length} up`
 }
 
 interface NodeRowProps {
-  readonly node: NodeOfView
-  readonly view: View
+  readonly node: ViewNode
+  readonly view: DashboardView
   readonly isNeeded: boolean
   readonly isChosen: boolean
   readonly onChoose: (hostId: string) => void
@@ -179,7 +183,7 @@ function NodeRow({ node, view, isNeeded, isChosen, onChoose }: NodeRowProps) {
   const { hostId, name, liveness, state, since, load, owns, address } = node
   const stops = liveness === 'down' ? '' : isNeeded ? 'no' : 'yes'
   const stateText = state === 'normal' ? liveness : `${liveness}, ${state}`
-  const when = since ? `for ${lasting(view.time - Date.parse(since))}` : ''
+  const when = since ? `for ${formatCoarseDuration(view.time - Date.parse(since))}` : ''
   return (
     <>
       <tr class={`${liveness}${isChosen ? ' chosen' : ''}`}>
@@ -204,8 +208,8 @@ function NodeRow({ node, view, isNeeded, isChosen, onChoose }: NodeRowProps) {
         <td class="wide" title={describeBuild(node)}>
           {formatVersion(node, view)}
         </td>
-        {storesData(view) && <td class="number wide">{loadOf(load)}</td>}
-        <td class="number">{shareOf(owns)}</td>
+        {storesData(view) && <td class="number wide">{formatOptionalBytes(load)}</td>}
+        <td class="number">{formatShare(owns)}</td>
         <td class={stops === 'no' ? 'warn' : ''}>{stops}</td>
       </tr>
       {isChosen && (

@@ -1,36 +1,36 @@
 /** The cluster-wide settings. They are fetched only while the panel is open. */
 import { useState } from 'preact/hooks'
-import { configure, upgrade } from '../changes/draft.js'
+import { configureDraft, upgradeDraft } from '../changes/draft.js'
 import { ChangeButton } from '../changes/operate.js'
-import { useAnswer } from '../live/use-answer.js'
-import { Said } from '../said.js'
+import { useApi } from '../live/use-api.js'
+import { AgentMessage } from '../message.js'
 import { Table } from '../table.js'
 
 /** @param epoch the ring epoch; settings change only with a new epoch */
 export function SettingsPanel({ epoch }: { readonly epoch: number | null }) {
   const [isOpen, setOpen] = useState(false)
-  const { answer: config } = useAnswer('GET /v1/config', isOpen ? {} : undefined, epoch)
+  const { data: config } = useApi('GET /v1/config', isOpen ? {} : undefined, epoch)
   return (
     <details class="card" onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>Cluster settings</summary>
       {config !== undefined && (
         <>
-          <Table columns={['Setting', 'Value', 'Description', '']} look="settings">
-            {config.settings.map(({ name, value, default: usual, values, why }) => (
+          <Table columns={['Setting', 'Value', 'Description', '']} className="settings">
+            {config.settings.map(({ name, value, default: defaultValue, values, why }) => (
               <tr key={name}>
                 <th scope="row">{name}</th>
                 <td>
                   {String(value)}{' '}
-                  {value !== usual && usual !== '' && (
-                    <span class="soft">(default: {String(usual)})</span>
+                  {value !== defaultValue && defaultValue !== '' && (
+                    <span class="soft">(default: {String(defaultValue)})</span>
                   )}
                 </td>
                 <td class="words">
-                  <Said text={why} /> <span class="soft">({values})</span>
+                  <AgentMessage text={why} /> <span class="soft">({values})</span>
                 </td>
                 <td>
                   {epoch !== null && (
-                    <ChangeButton draft={configure(name, String(value))}>Change</ChangeButton>
+                    <ChangeButton draft={configureDraft(name, String(value))}>Change</ChangeButton>
                   )}
                 </td>
               </tr>
@@ -38,7 +38,7 @@ export function SettingsPanel({ epoch }: { readonly epoch: number | null }) {
           </Table>
           {epoch !== null && (
             <p class="buttons">
-              <ChangeButton draft={upgrade} />
+              <ChangeButton draft={upgradeDraft} />
             </p>
           )}
         </>

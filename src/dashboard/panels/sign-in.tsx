@@ -4,15 +4,15 @@ import type { ClientError } from '../../client/client-error.js'
 import { hasToken, setToken } from '../live/api.js'
 
 interface SignInProps {
-  readonly refusal: ClientError
+  readonly error: ClientError
   readonly onSignedIn: () => void
 }
 
-export function SignIn({ refusal, onSignedIn }: SignInProps) {
-  const [token, write] = useState('')
+export function SignIn({ error, onSignedIn }: SignInProps) {
+  const [token, setTokenInput] = useState('')
   const agent = `The agent at ${location.host}`
-  const isFirst = refusal.code === 'token.missing' && !hasToken()
-  const isUnknown = refusal.code === 'token.unknown'
+  const isFirst = error.code === 'token.missing' && !hasToken()
+  const isUnknown = error.code === 'token.unknown'
   return (
     <main class="sign-in card">
       <h1>
@@ -20,7 +20,7 @@ export function SignIn({ refusal, onSignedIn }: SignInProps) {
           ? `${agent} requires an API token.`
           : isUnknown
             ? `${agent} does not recognize this token.`
-            : refusal.message}
+            : error.message}
       </h1>
       <form
         onSubmit={(event) => {
@@ -37,7 +37,7 @@ export function SignIn({ refusal, onSignedIn }: SignInProps) {
             autocomplete="current-password"
             required
             value={token}
-            onInput={(event) => write(event.currentTarget.value)}
+            onInput={(event) => setTokenInput(event.currentTarget.value)}
           />
         </label>
         <button type="submit">Sign in</button>

@@ -1,11 +1,11 @@
 /** Readable descriptions of events. Their codes are meant for logs and programs. */
-import type { ToldEvent } from '../../cli/layout/event-words.js'
+import type { DisplayEvent } from '../../cli/layout/event-text.js'
 
 /**
  * The kinds of events that the dashboard shows, with a description of each. Metadata updates, which
  * arrive by the hundred, and lists of ranges are omitted.
  */
-const PHRASES: Readonly<Record<string, (node: string, event: ToldEvent) => string>> = {
+const PHRASES: Readonly<Record<string, (node: string, event: DisplayEvent) => string>> = {
   'member.up': (node) => `${node} is up`,
   'member.suspect': (node) => `${node} is suspected`,
   'member.refuted': (node) => `${node} is responding again`,
@@ -34,8 +34,8 @@ const PHRASES: Readonly<Record<string, (node: string, event: ToldEvent) => strin
   'service.down': (node, { service, state }) => `${String(service)} on ${node} is ${String(state)}`,
 }
 
-export const KINDS: readonly string[] = Object.keys(PHRASES)
+export const DISPLAYED_EVENT_KINDS: readonly string[] = Object.keys(PHRASES)
 
-export function phraseOf(event: ToldEvent): string {
+export function describeEvent(event: DisplayEvent): string {
   return PHRASES[event.event]?.(event.node ?? '', event) ?? event.event
 }

@@ -1,6 +1,6 @@
 /** The scale of the event timeline: its time span, the position of a time on it, and its ticks. */
-import { clockTime, dayAndTime } from '../../cli/layout/time.js'
-import type { PastMoment } from './moments.js'
+import { formatClockTime, formatDateTime } from '../../cli/layout/time.js'
+import type { HistoryEntry } from './history.js'
 
 const SECOND = 1000
 const MINUTE = 60 * SECOND
@@ -21,58 +21,60 @@ export interface Timeline {
   /** The start of the timeline, in epoch milliseconds. */
   readonly from: number
   /** Maps a time to a position from 0 to 1, clamping times outside the span. */
-  readonly placeOf: (time: number) => number
+  readonly toPosition: (time: number) => number
 }
 
 /**
- * @param wanted the span that the user chose; undefined for the shortest one that contains a node
+ * @param selectedSpan the span that the user chose; undefined for the shortest one that contains a node
  *   or ring change
  * @param at the selected entry, which the timeline always includes
  */
-export function timelineOf(
-  moments: readonly PastMoment[],
+export function createTimeline(
+  entries: readonly HistoryEntry[],
   now: number,
-  wanted: number | undefined,
-  at: PastMoment | undefined,
+  selectedSpan: number | undefined,
+  at: HistoryEntry | undefined,
 ): Timeline {
-  const first = moments[0]?.time ?? now
-  const changed = moments.findLast(({ event }) => /^member\.|^ring\.changed/.test(event))?.time
+  const first = entries[0]?.time ?? now
+  const changed = entries.findLast(({ event }) => /^member\.|^ring\.changed/.test(event))?.time
   const span =
-    wanted ?? SPANS.find(({ millis }) => now - millis <= (changed ?? first))?.millis ?? Infinity
+    selectedSpan ??
+    SPANS.find(({ millis }) => now - millis <= (changed ?? first))?.millis ??
+    Infinity
   const from = Math.min(Math.max(first, now - span), at?.time ?? now, now - SECOND)
   const placeOf = (time: number): number => Math.min(1, Math.max(0, (time - from) / (now - from)))
-  return { span, from, placeOf }
+  return { span, from, toPosition: placeOf }
 }
 
-const STEPS = [
+const TICK_INTERVALS_MS = [
   ...[1, 2, 5, 10, 30].map((count) => count * SECOND),
   ...[1, 2, 5, 10, 30].map((count) => count * MINUTE),
   ...[1, 3, 6, 12].map((count) => count * HOUR),
   ...[1, 2, 7, 14, 30, 90, 365].map((count) => count * DAY),
 ]
-const MOST_TICKS = 6
+const MAX_TICKS = 6
 /** The fractions at each end of the timeline that have no space for a tick. */
-const EDGE = { left: 0.03, right: 0.2 }
+const TICK_MARGINS = { left: 0.03, right: 0.2 }
 
 export interface Tick {
   readonly time: number
-  readonly says: string
+  readonly label: string
 }
 
 /** Returns ticks at round times in the browser's time zone. */
-export function ticksIn({ from, placeOf }: Timeline, now: number): Tick[] {
-  const step = STEPS.find((each) => (now - from) / each <= MOST_TICKS) ?? now - from
+export function computeTicks({ from, toPosition }: Timeline, now: number): Tick[] {
+  const step = TICK_INTERVALS_MS.find((each) => (now - from) / each <= MAX_TICKS) ?? now - from
   const offset = new Date(from).getTimezoneOffset() * MINUTE
   // Daylight saving shifts the clock by an hour, which affects only ticks that are more than an
   // hour apart.
-  const timeOf = (local: number): number => (step > HOUR ? epochOf(local) : local + offset)
+  const toEpoch = (local: number): number => (step > HOUR ? localToEpoch(local) : local + offset)
   const ticks: Tick[] = []
-  for (let local = Math.ceil((from - offset) / step) * step; timeOf(local) < now; local += step) {
-    const time = timeOf(local)
-    const place = placeOf(time)
-    if (place < EDGE.left || place > 1 - EDGE.right) continue
-    const clock = clockTime(time).slice(0, step < MINUTE ? 8 : 5)
-    ticks.push({ time, says: step < DAY ? clock : dayAndTime(time).slice(0, 10) })
+  for (let local = Math.ceil((from - offset) / step) * step; toEpoch(local) < now; local += step) {
+    const time = toEpoch(local)
+    const position = toPosition(time)
+    if (position < TICK_MARGINS.left || position > 1 - TICK_MARGINS.right) continue
+    const clock = formatClockTime(time).slice(0, step < MINUTE ? 8 : 5)
+    ticks.push({ time, label: step < DAY ? clock : formatDateTime(time).slice(0, 10) })
   }
   return ticks
 }
@@ -81,7 +83,7 @@ export function ticksIn({ from, placeOf }: Timeline, now: number): Tick[] {
  * Converts a local wall-clock time to epoch milliseconds.
  * @param local the wall-clock time, encoded as if it were UTC
  */
-function epochOf(local: number): number {
+function localToEpoch(local: number): number {
   const shown = new Date(local)
   const [year, month, day] = [shown.getUTCFullYear(), shown.getUTCMonth(), shown.getUTCDate()]
   return new Date(year, month, day, shown.getUTCHours()).getTime()

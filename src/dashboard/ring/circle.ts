@@ -5,7 +5,7 @@
  */
 
 /** Formats a point as `x y`, for an SVG path. */
-export function place(turn: number, radius: number): string {
+export function formatPoint(turn: number, radius: number): string {
   const [x, y] = pointAt(turn, radius)
   return `${x.toFixed(2)} ${y.toFixed(2)}`
 }
@@ -19,14 +19,17 @@ export function pointAt(turn: number, radius: number): readonly [x: number, y: n
  * Returns the SVG path of an arc.
  * @param to may exceed 1; a full circle ends just short of its start
  */
-export function arc(from: number, to: number, radius: number): string {
+export function createArcPath(from: number, to: number, radius: number): string {
   const end = to - from >= 1 ? from + 0.9999 : to
   const large = end - from > 0.5 ? 1 : 0
-  return `M${place(from, radius)}A${radius} ${radius} 0 ${large} 1 ${place(end, radius)}`
+  return `M${formatPoint(from, radius)}A${radius} ${radius} 0 ${large} 1 ${formatPoint(end, radius)}`
 }
 
 /** Returns a point's angle, from 0 to 1, and its distance from the centre. */
-export function polar(x: number, y: number): { readonly turn: number; readonly distance: number } {
+export function toPolar(
+  x: number,
+  y: number,
+): { readonly turn: number; readonly distance: number } {
   const turn = Math.atan2(x, -y) / (2 * Math.PI)
   return { turn: turn < 0 ? turn + 1 : turn, distance: Math.hypot(x, y) }
 }

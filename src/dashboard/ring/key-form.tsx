@@ -1,9 +1,9 @@
 /** A form that looks up the replicas of a key and shows each replica's version of the row. */
 import { useEffect, useState } from 'preact/hooks'
-import type { EndpointsAnswer } from '../../client/answers.js'
-import { sayFailure } from '../live/api.js'
-import { useAnswer } from '../live/use-answer.js'
-import { Said } from '../said.js'
+import type { EndpointsResponse } from '../../client/response-schemas.js'
+import { formatRequestError } from '../live/api.js'
+import { useApi } from '../live/use-api.js'
+import { AgentMessage } from '../message.js'
 import { RowVersions } from './row-versions.js'
 
 interface KeyFormProps {
@@ -12,29 +12,29 @@ interface KeyFormProps {
   readonly onKeyspace: (name: string) => void
   /** The time of the last view. */
   readonly time: number
-  readonly onFound: (found: EndpointsAnswer | undefined) => void
+  readonly onFound: (found: EndpointsResponse | undefined) => void
 }
 
 export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyFormProps) {
   const [key, setKey] = useState('')
-  const [sought, setSought] = useState('')
+  const [submittedKey, setSubmittedKey] = useState('')
   // Refetched with each view, since the key may move and its replicas may go down or recover.
-  const { answer, refusal, isLate } = useAnswer(
+  const { data, error, isStale } = useApi(
     'GET /v1/endpoints',
-    sought === '' ? undefined : { keyspace: keyspace || 'any', key: sought },
+    submittedKey === '' ? undefined : { keyspace: keyspace || 'any', key: submittedKey },
     time,
   )
   // Hide a stale response, so that one key's row is never shown for another key.
-  const found = isLate ? undefined : answer
+  const found = isStale ? undefined : data
   useEffect(() => onFound(found), [found])
-  const row = { keyspace, key: sought }
+  const row = { keyspace, key: submittedKey }
   return (
     <>
       <form
         class="key"
         onSubmit={(event) => {
           event.preventDefault()
-          setSought(key)
+          setSubmittedKey(key)
         }}
       >
         <label>
@@ -61,8 +61,9 @@ export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyF
         )}
         <button type="submit">Find</button>
         <output>
-          {found && `Replicas of ${sought}: ${found.endpoints.map(sayEndpoint).join(', ')}.`}
-          {!isLate && refusal && <Said text={sayFailure(refusal)} />}
+          {found &&
+            `Replicas of ${submittedKey}: ${found.endpoints.map(formatEndpoint).join(', ')}.`}
+          {!isStale && error && <AgentMessage text={formatRequestError(error)} />}
         </output>
       </form>
       {found !== undefined && keyspaces.includes(keyspace) && <RowVersions row={row} time={time} />}
@@ -70,6 +71,6 @@ export function KeyForm({ keyspaces, keyspace, time, onKeyspace, onFound }: KeyF
   )
 }
 
-function sayEndpoint({ name, liveness }: EndpointsAnswer['endpoints'][number]): string {
+function formatEndpoint({ name, liveness }: EndpointsResponse['endpoints'][number]): string {
   return liveness === 'up' ? name : `${name} (${liveness})`
 }

@@ -15,27 +15,27 @@
 import { NEVER, type Millis } from '../../base/machine.js'
 import { ln, log10 } from '../../base/math.js'
 import type { Counters } from '../counters.js'
-import type { Accusers } from '../dissemination/message-sender.js'
-import { NEWS, type Rumors } from '../dissemination/rumors.js'
+import type { AccuserSource } from '../dissemination/message-sender.js'
+import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
 import type { Identity, Incarnation } from '../identity.js'
-import type { Roster } from '../membership/roster.js'
+import type { MemberTransitions } from '../membership/member-transitions.js'
 import { isBanned, isGone, isPresent, supersedes } from '../precedence.js'
-import type { Edges } from '../probes/edges.js'
-import type { Health, Isolation } from '../probes/health.js'
-import { PHI_PROVED } from '../probes/phi.js'
+import type { MonitoredPeers } from '../probes/monitored-peers.js'
+import type { LocalHealth, IsolationGuard } from '../probes/local-health.js'
+import { PHI_CRASH_PROOF } from '../probes/phi.js'
 import type { Probe, Prober } from '../probes/prober.js'
-import type { RoundTrips } from '../probes/round-trip.js'
-import { precedes } from '../table/generation.js'
-import { NO_ROW, SELF, type Members, type RowNumber } from '../table/members.js'
-import type { Missing } from '../table/missing.js'
-import type { Strangers } from '../table/strangers.js'
-import type { Tombstones } from '../table/tombstones.js'
+import type { RttEstimator } from '../probes/round-trip.js'
+import { isOlderGeneration } from '../table/generation.js'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
+import type { MissingMembers } from '../table/missing-members.js'
+import type { UnverifiedMembers } from '../table/unverified-members.js'
+import type { TombstoneCollector } from '../table/tombstones.js'
 import {
-  ACCUSERS_MAX,
+  MAX_ACCUSERS,
   type Accusation,
-  type Claim,
+  type MemberUpdate,
   type MemberIntroduction,
-} from '../wire/claim.js'
+} from '../wire/member-update.js'
 
 interface SuspicionSettings {
   readonly suspicionFactor: number
@@ -44,17 +44,17 @@ interface SuspicionSettings {
 }
 
 /**
- * In clusters up to this size, the maximum suspicion timeout is capped at `SMALL_RANGE` times the
+ * In clusters up to this size, the maximum suspicion timeout is capped at `SMALL_CLUSTER_MAX_FACTOR` times the
  * minimum.
  */
-const SMALL = 4
-const SMALL_RANGE = 3
+const SMALL_CLUSTER_SIZE = 4
+const SMALL_CLUSTER_MAX_FACTOR = 3
 
 /**
  * Minimum delay before marking a suspect down after a local pause, or after an ack that did not
  * refute the suspicion.
  */
-const RESPITE: Millis = 1000
+const GRACE_PERIOD_MS: Millis = 1000
 
 // ANCHOR: suspicion-time
 /**
@@ -62,19 +62,21 @@ const RESPITE: Millis = 1000
  * @param present alive and suspected members, including this node
  * @param accusers independent accusers so far, at least 1
  */
-export function suspicionTime(
+export function suspicionTimeout(
   settings: SuspicionSettings,
   present: number,
   accusers: number,
 ): Millis {
-  const least = settings.suspicionFactor * Math.max(1, log10(Math.max(1, present))) * 1000
+  const minTimeout = settings.suspicionFactor * Math.max(1, log10(Math.max(1, present))) * 1000
   const range =
-    present <= SMALL ? Math.min(SMALL_RANGE, settings.suspicionRange) : settings.suspicionRange
-  const wanted = confirmationsWanted(settings, present)
-  if (wanted === 0) return least
-  const confirmed = Math.min(wanted, Math.max(0, accusers - 1))
-  const share = ln(confirmed + 1) / ln(wanted + 1)
-  return least * (range - (range - 1) * share)
+    present <= SMALL_CLUSTER_SIZE
+      ? Math.min(SMALL_CLUSTER_MAX_FACTOR, settings.suspicionRange)
+      : settings.suspicionRange
+  const expected = expectedConfirmations(settings, present)
+  if (expected === 0) return minTimeout
+  const confirmed = Math.min(expected, Math.max(0, accusers - 1))
+  const progress = ln(confirmed + 1) / ln(expected + 1)
+  return minTimeout * (range - (range - 1) * progress)
 }
 // ANCHOR_END: suspicion-time
 
@@ -82,27 +84,27 @@ export function suspicionTime(
  * How many confirmations reduce the timeout to its minimum. Only N - 2 members can confirm,
  * excluding this node and the suspect.
  */
-export function confirmationsWanted(settings: SuspicionSettings, present: number): number {
+export function expectedConfirmations(settings: SuspicionSettings, present: number): number {
   return Math.max(0, Math.min(settings.confirmations, present - 2))
 }
 
 interface Suspicion {
   readonly startedAt: Millis
-  /** Distinct accusers; bounded by `ACCUSERS_MAX`. */
+  /** Distinct accusers; bounded by `MAX_ACCUSERS`. */
   readonly accusers: Accusation[]
   /** 0, 1 or 2. */
-  checks: number
+  finalPingsSent: number
   /** When the suspicion times out, unless more confirmations arrive. */
   deadline: Millis
   /** The end of the latest grace period. The deadline is never set earlier than this. */
   notBefore: Millis
   /** When the next final ping or the timeout is due. */
-  due: Millis
+  nextActionAt: Millis
 }
 
-interface Due {
-  readonly row: RowNumber
-  readonly act: 'check' | 'verdict'
+interface DueAction {
+  readonly index: MemberIndex
+  readonly action: 'check' | 'verdict'
 }
 
 interface SuspicionLimits extends SuspicionSettings {
@@ -113,71 +115,72 @@ interface SuspicionLimits extends SuspicionSettings {
  * Tracks the active suspicions with their accusers and timers, and related state of members
  * reported down.
  */
-export class Suspicions implements Accusers {
+export class Suspicions implements AccuserSource {
   private readonly settings: SuspicionLimits
-  private readonly trips: Pick<RoundTrips, 'lag'>
+  private readonly rtt: Pick<RttEstimator, 'slowMemberAllowance'>
   /** Bounded by the present members. */
-  private readonly held = new Map<RowNumber, Suspicion>()
+  private readonly active = new Map<MemberIndex, Suspicion>()
   private earliest: Millis = NEVER
   /**
    * Down reports from other nodes that this node is verifying with a ping; bounded by the present
    * members.
    */
-  readonly verifying = new Map<RowNumber, Claim>()
+  readonly verifying = new Map<MemberIndex, MemberUpdate>()
   /**
    * Down members with a revival ping in flight; bounded by the down members. Without this set,
    * every gossiped refutation would trigger another ping and further overload a slow member.
    */
-  readonly inquiring = new Set<RowNumber>()
+  readonly pendingRevivals = new Set<MemberIndex>()
   /** The accusers of each down member; bounded by the down members. */
-  readonly downBy = new Map<RowNumber, readonly Accusation[]>()
+  readonly downAccusers = new Map<MemberIndex, readonly Accusation[]>()
   /**
    * Members that announced their shutdown directly to this node; bounded by the present members.
    */
-  readonly stopping = new Set<RowNumber>()
+  readonly announcedShutdown = new Set<MemberIndex>()
 
-  constructor(settings: SuspicionLimits, trips: Pick<RoundTrips, 'lag'>) {
+  constructor(settings: SuspicionLimits, rtt: Pick<RttEstimator, 'slowMemberAllowance'>) {
     this.settings = settings
-    this.trips = trips
+    this.rtt = rtt
   }
 
-  has(row: RowNumber): boolean {
-    return this.held.has(row)
+  has(index: MemberIndex): boolean {
+    return this.active.has(index)
   }
 
   get size(): number {
-    return this.held.size
+    return this.active.size
   }
 
-  accusers(row: RowNumber): readonly Accusation[] {
-    return this.held.get(row)?.accusers ?? this.downBy.get(row) ?? []
+  accusers(index: MemberIndex): readonly Accusation[] {
+    return this.active.get(index)?.accusers ?? this.downAccusers.get(index) ?? []
   }
 
   /** Returns another node's down report that is being forwarded while this node verifies it. */
-  passed(row: RowNumber): Claim | undefined {
-    return this.verifying.get(row)
+  getUnverifiedReport(index: MemberIndex): MemberUpdate | undefined {
+    return this.verifying.get(index)
   }
 
-  start(row: RowNumber, now: Millis): void {
-    this.downBy.delete(row)
-    const times = { startedAt: now, notBefore: now, deadline: NEVER, due: NEVER }
-    this.held.set(row, { ...times, accusers: [], checks: 0 })
+  start(index: MemberIndex, now: Millis): void {
+    this.downAccusers.delete(index)
+    const times = { startedAt: now, notBefore: now, deadline: NEVER, nextActionAt: NEVER }
+    this.active.set(index, { ...times, accusers: [], finalPingsSent: 0 })
   }
 
   /**
    * Adds an accuser, or upgrades an existing accusation to one with crash proof.
    * @returns false if nothing changed, because the accuser is already listed or the list is full
    */
-  accuse(row: RowNumber, accusation: Accusation): boolean {
-    const accusers = this.held.get(row)?.accusers
+  addAccuser(index: MemberIndex, accusation: Accusation): boolean {
+    const accusers = this.active.get(index)?.accusers
     if (accusers === undefined) return false
-    const place = accusers.findIndex(({ by }) => by === accusation.by)
-    if (place >= 0) {
-      const proves = accusation.phi === PHI_PROVED && accusers[place]?.phi !== PHI_PROVED
-      if (proves) accusers[place] = accusation
-      return proves
+    const position = accusers.findIndex(({ by }) => by === accusation.by)
+    if (position >= 0) {
+      const addsProof =
+        accusation.phi === PHI_CRASH_PROOF && accusers[position]?.phi !== PHI_CRASH_PROOF
+      if (addsProof) accusers[position] = accusation
+      return addsProof
     }
-    if (accusers.length >= ACCUSERS_MAX) return false
+    if (accusers.length >= MAX_ACCUSERS) return false
     accusers.push(accusation)
     return true
   }
@@ -186,30 +189,31 @@ export class Suspicions implements Accusers {
    * Recomputes the deadline after a confirmation, or after a change in cluster size or local
    * health.
    */
-  setDeadline(row: RowNumber, present: number, stretch: number): void {
-    const suspicion = this.held.get(row)
+  updateDeadline(index: MemberIndex, present: number, healthMultiplier: number): void {
+    const suspicion = this.active.get(index)
     if (suspicion === undefined) return
-    const time = suspicionTime(this.settings, present, suspicion.accusers.length) * stretch
-    const span = time + this.trips.lag(row)
+    const time =
+      suspicionTimeout(this.settings, present, suspicion.accusers.length) * healthMultiplier
+    const span = time + this.rtt.slowMemberAllowance(index)
     suspicion.deadline = Math.max(suspicion.startedAt + span, suspicion.notBefore)
-    if (suspicion.checks === 0) this.plan(suspicion)
+    if (suspicion.finalPingsSent === 0) this.scheduleFinalPings(suspicion)
   }
 
-  setDeadlines(present: number, stretch: number): void {
-    for (const row of this.held.keys()) this.setDeadline(row, present, stretch)
+  updateDeadlines(present: number, healthMultiplier: number): void {
+    for (const index of this.active.keys()) this.updateDeadline(index, present, healthMultiplier)
   }
 
   /**
    * Returns the final pings and timeouts that are due, each only once. After a timeout the caller
    * must postpone or end the suspicion.
    */
-  take(now: Millis): Due[] {
+  takeDueActions(now: Millis): DueAction[] {
     if (now < this.earliest) return []
-    const due: Due[] = []
+    const due: DueAction[] = []
     this.earliest = NEVER
-    for (const [row, suspicion] of this.held) {
-      if (suspicion.due <= now) due.push({ row, act: this.advance(suspicion, now) })
-      this.earliest = Math.min(this.earliest, suspicion.due)
+    for (const [index, suspicion] of this.active) {
+      if (suspicion.nextActionAt <= now) due.push({ index, action: this.advance(suspicion, now) })
+      this.earliest = Math.min(this.earliest, suspicion.nextActionAt)
     }
     return due
   }
@@ -218,68 +222,68 @@ export class Suspicions implements Accusers {
    * Extends a suspicion by a grace period, for example after an ack that did not refute it. The
    * final pings are sent again.
    */
-  postpone(row: RowNumber, now: Millis, by: Millis = RESPITE): void {
-    const suspicion = this.held.get(row)
+  postpone(index: MemberIndex, now: Millis, by: Millis = GRACE_PERIOD_MS): void {
+    const suspicion = this.active.get(index)
     if (suspicion === undefined) return
-    suspicion.checks = 0
+    suspicion.finalPingsSent = 0
     suspicion.notBefore = Math.max(suspicion.notBefore, now + by)
     suspicion.deadline = Math.max(suspicion.deadline, now + by)
-    this.plan(suspicion)
+    this.scheduleFinalPings(suspicion)
   }
 
-  end(row: RowNumber): void {
-    this.held.delete(row)
+  end(index: MemberIndex): void {
+    this.active.delete(index)
   }
 
   /** Ends the suspicion of a member that was marked down, and remembers its accusers. */
-  condemn(row: RowNumber, accusers: readonly Accusation[]): void {
-    this.clear(row)
-    this.downBy.set(row, accusers)
+  recordDown(index: MemberIndex, accusers: readonly Accusation[]): void {
+    this.clear(index)
+    this.downAccusers.set(index, accusers)
   }
 
   /** Drops all suspicion state of a member that is alive or permanently gone. */
-  clear(row: RowNumber): void {
-    this.held.delete(row)
-    this.verifying.delete(row)
-    this.inquiring.delete(row)
-    this.stopping.delete(row)
-    this.downBy.delete(row)
+  clear(index: MemberIndex): void {
+    this.active.delete(index)
+    this.verifying.delete(index)
+    this.pendingRevivals.delete(index)
+    this.announcedShutdown.delete(index)
+    this.downAccusers.delete(index)
   }
 
   /** Extends every suspicion by the length of a pause of this process. */
-  shift(by: Millis): void {
-    for (const [row, { startedAt, notBefore, deadline, due, ...rest }] of this.held)
-      this.held.set(row, {
+  compensateForPause(by: Millis): void {
+    for (const [index, { startedAt, notBefore, deadline, nextActionAt, ...rest }] of this.active)
+      this.active.set(index, {
         ...rest,
         startedAt: startedAt + by,
         notBefore: notBefore + by,
         deadline: deadline + by,
-        due: due + by,
+        nextActionAt: nextActionAt + by,
       })
     this.earliest += by
   }
 
   /** Postpones all timeouts after a local pause, so that queued packets are read first. */
-  respite(now: Millis): void {
-    for (const row of this.held.keys()) this.postpone(row, now)
+  grantGracePeriod(now: Millis): void {
+    for (const index of this.active.keys()) this.postpone(index, now)
   }
 
   get wakeAt(): Millis {
     return this.earliest
   }
 
-  private plan(suspicion: Suspicion): void {
-    suspicion.due = suspicion.deadline - 2 * this.settings.checkGap
-    this.earliest = Math.min(this.earliest, suspicion.due)
+  private scheduleFinalPings(suspicion: Suspicion): void {
+    suspicion.nextActionAt = suspicion.deadline - 2 * this.settings.checkGap
+    this.earliest = Math.min(this.earliest, suspicion.nextActionAt)
   }
 
-  private advance(suspicion: Suspicion, now: Millis): Due['act'] {
-    if (this.settings.checkGap === 0 || suspicion.checks === 2) {
-      suspicion.due = NEVER
+  private advance(suspicion: Suspicion, now: Millis): DueAction['action'] {
+    if (this.settings.checkGap === 0 || suspicion.finalPingsSent === 2) {
+      suspicion.nextActionAt = NEVER
       return 'verdict'
     }
-    suspicion.checks++
-    suspicion.due = now + this.settings.checkGap
+    suspicion.finalPingsSent++
+    suspicion.nextActionAt = now + this.settings.checkGap
     return 'check'
   }
 }
@@ -296,25 +300,25 @@ interface FailureDetectorSettings {
   readonly secondChance: boolean
 }
 
-interface FailureDetectorParts {
-  readonly members: Members
-  readonly roster: Roster
-  readonly rumors: Rumors
+interface FailureDetectorDeps {
+  readonly members: MemberTable
+  readonly transitions: MemberTransitions
+  readonly rumors: RumorQueue
   readonly suspicions: Suspicions
   readonly prober: Prober
-  readonly strangers: Strangers
-  readonly missing: Missing
-  readonly tombstones: Pick<Tombstones, 'expect'>
-  readonly edges: Edges
-  readonly trips: RoundTrips
-  readonly health: Health
-  readonly isolation: Isolation
+  readonly unverifiedMembers: UnverifiedMembers
+  readonly missing: MissingMembers
+  readonly tombstones: Pick<TombstoneCollector, 'scheduleRetirement'>
+  readonly monitoredPeers: MonitoredPeers
+  readonly rtt: RttEstimator
+  readonly health: LocalHealth
+  readonly isolation: IsolationGuard
   readonly clocks: { timeAt(now: Millis): number }
   readonly counters: Counters
 }
 
 /** If a suspicion times out while this node seems isolated, it is rechecked after this delay. */
-const ISOLATED_WAIT: Millis = 500
+const ISOLATED_RECHECK_MS: Millis = 500
 
 /**
  * A node that joins a large cluster would fill its messages with members that all others already
@@ -322,76 +326,78 @@ const ISOLATED_WAIT: Millis = 500
  * which helps small clusters form. Members discovered later are gossiped normally, for example when
  * clusters merge.
  */
-const [ELDERS_TOLD, NEW_FOR] = [128, 60_000]
+const [MAX_OLDER_MEMBERS_GOSSIPED, NEW_NODE_PERIOD_MS] = [128, 60_000]
 
 /**
  * Nodes may disagree this much on a tombstone's age, because ages are sent in whole seconds and
  * messages take time.
  */
-const AGES_APART: Millis = 10_000
+const TOMBSTONE_AGE_TOLERANCE_MS: Millis = 10_000
 
 export class FailureDetector {
   private readonly settings: FailureDetectorSettings
-  private readonly parts: FailureDetectorParts
-  private readonly members: Members
+  private readonly deps: FailureDetectorDeps
+  private readonly members: MemberTable
   /** Cached from the dependencies, like `suspicions`, because every ack uses both. */
-  private readonly edges: Edges
+  private readonly monitoredPeers: MonitoredPeers
   private readonly suspicions: Suspicions
 
-  constructor(settings: FailureDetectorSettings, parts: FailureDetectorParts) {
+  constructor(settings: FailureDetectorSettings, deps: FailureDetectorDeps) {
     this.settings = settings
-    this.parts = parts
-    this.members = parts.members
-    this.edges = parts.edges
-    this.suspicions = parts.suspicions
+    this.deps = deps
+    this.members = deps.members
+    this.monitoredPeers = deps.monitoredPeers
+    this.suspicions = deps.suspicions
   }
 
   // Local detection of unresponsive members.
 
   /** Handles a probe that was acked neither directly nor through a relay. */
-  failed(probe: Probe, now: Millis): void {
-    const { health, counters, isolation } = this.parts
+  handleProbeFailure(probe: Probe, now: Millis): void {
+    const { health, counters, isolation } = this.deps
     counters.add('probes.failed')
-    if (!this.concerns(probe)) return
-    if (probe.refused) return this.accuse(probe.row, this.phiOf(probe, now), now)
-    if (isolation.explains(probe.startedAt, now, this.members.present)) {
+    if (!this.isSameActiveInstance(probe)) return
+    if (probe.connectionRefused)
+      return this.suspect(probe.index, this.computeProbePhi(probe, now), now)
+    if (isolation.isIsolatedSince(probe.startedAt, now, this.members.present)) {
       counters.add('probes.void')
       return health.worsen(1)
     }
-    health.worsen(this.settings.nacks ? this.owing(probe) : 1)
-    if (this.isDoubtful && !probe.again) return this.parts.prober.probe(probe.row, now, true)
-    this.accuse(probe.row, this.phiOf(probe, now), now)
+    health.worsen(this.settings.nacks ? this.countMissedNacks(probe) : 1)
+    if (this.needsSecondProbe && !probe.isRetry)
+      return this.deps.prober.probe(probe.index, now, true)
+    this.suspect(probe.index, this.computeProbePhi(probe, now), now)
   }
 
   /**
    * Whether this node's local health is degraded. If so, a member is suspected only after two
    * consecutive failed probes.
    */
-  private get isDoubtful(): boolean {
-    return this.parts.health.score > 0 && this.settings.secondChance
+  private get needsSecondProbe(): boolean {
+    return this.deps.health.score > 0 && this.settings.secondChance
   }
 
   /**
    * Counts the relays that sent neither ack nor nack, excluding relays that were marked down in the
    * meantime.
    */
-  private owing({ unheard }: Probe): number {
-    return unheard.filter((relay) => this.members.isPresent(relay)).length
+  private countMissedNacks({ pendingRelays }: Probe): number {
+    return pendingRelays.filter((relay) => this.members.isPresent(relay)).length
   }
 
   /**
    * Handles a probe that was answered by a different instance at the member's address. The member
    * is suspected regardless of local health.
    */
-  displaced(probe: Probe, now: Millis): void {
-    if (!this.concerns(probe)) return
-    this.parts.counters.add('probes.displaced')
-    this.accuse(probe.row, this.phiOf(probe, now), now)
+  handleWrongTarget(probe: Probe, now: Millis): void {
+    if (!this.isSameActiveInstance(probe)) return
+    this.deps.counters.add('probes.displaced')
+    this.suspect(probe.index, this.computeProbePhi(probe, now), now)
   }
 
   /** Whether the probed instance is still a present member. */
-  private concerns({ row, tag }: Probe): boolean {
-    return this.members.isPresent(row) && this.members.tag(row) === tag
+  private isSameActiveInstance({ index, tag }: Probe): boolean {
+    return this.members.isPresent(index) && this.members.tag(index) === tag
   }
 
   /**
@@ -400,112 +406,120 @@ export class FailureDetector {
    * silence is reset. Otherwise the first ack after the isolation would make this node suspect all
    * other peers.
    */
-  silent(now: Millis): void {
+  checkPhi(now: Millis): void {
     if (!this.settings.phiAccuses) return
-    const { edges, isolation, counters } = this.parts
-    for (const { row, phi, since } of edges.silent(now, this.settings.phiThreshold)) {
-      if (!this.members.isPresent(row) || this.accuses(row)) continue
-      if (isolation.explains(since, now, this.members.present)) {
-        edges.forgive(row, now)
+    const { monitoredPeers, isolation, counters } = this.deps
+    for (const { index, phi, since } of monitoredPeers.checkSilentPeers(
+      now,
+      this.settings.phiThreshold,
+    )) {
+      if (!this.members.isPresent(index) || this.isSuspectedBySelf(index)) continue
+      if (isolation.isIsolatedSince(since, now, this.members.present)) {
+        monitoredPeers.resetSilence(index, now)
         continue
       }
-      if (this.isDoubtful) {
-        this.parts.prober.probe(row, now)
+      if (this.needsSecondProbe) {
+        this.deps.prober.probe(index, now)
         continue
       }
       counters.add('suspicions.phi')
-      this.accuse(row, phi, now)
+      this.suspect(index, phi, now)
     }
   }
 
-  private accuses(row: RowNumber): boolean {
-    const own = this.members.ownTag
-    return this.suspicions.accusers(row).some(({ by }) => by === own)
+  private isSuspectedBySelf(index: MemberIndex): boolean {
+    const ownId = this.members.ownTag
+    return this.suspicions.accusers(index).some(({ by }) => by === ownId)
   }
 
   /**
    * The higher of the heartbeat phi (for monitored peers) and the phi based on round-trip times.
    */
-  private phiOf(probe: Probe, now: Millis): number {
-    const edge = this.edges.of(probe.row)?.phi(now) ?? 0
-    return Math.max(edge, this.parts.trips.phi(probe.row, now - probe.startedAt))
+  private computeProbePhi(probe: Probe, now: Millis): number {
+    const heartbeatPhi = this.monitoredPeers.getAccrual(probe.index)?.phi(now) ?? 0
+    return Math.max(heartbeatPhi, this.deps.rtt.phi(probe.index, now - probe.startedAt))
   }
 
   // Starts a suspicion with this node as the accuser, or confirms an existing one.
 
-  accuse(row: RowNumber, phi: number, now: Millis): void {
+  suspect(index: MemberIndex, phi: number, now: Millis): void {
     const by = { by: this.members.ownTag, phi }
-    if (this.members.state(row) === 'suspect') this.confirm(row, [by], now)
-    else this.begin(row, this.members.incarnation(row), by, now)
+    if (this.members.state(index) === 'suspect') this.confirmSuspicion(index, [by], now)
+    else this.startSuspicion(index, this.members.incarnation(index), by, now)
   }
 
   /** Starts a suspicion. Any verification of another node's down report continues. */
-  private begin(row: RowNumber, incarnation: Incarnation, by: Accusation, now: Millis): void {
-    this.suspicions.start(row, now)
-    this.suspicions.accuse(row, by)
-    this.parts.roster.suspect(row, incarnation, by, now)
-    this.parts.counters.add('suspicions')
-    this.setDeadline(row)
+  private startSuspicion(
+    index: MemberIndex,
+    incarnation: Incarnation,
+    by: Accusation,
+    now: Millis,
+  ): void {
+    this.suspicions.start(index, now)
+    this.suspicions.addAccuser(index, by)
+    this.deps.transitions.markSuspect(index, incarnation, by, now)
+    this.deps.counters.add('suspicions')
+    this.updateDeadline(index)
   }
 
   /** Each additional accuser shortens the remaining timeout (Lifeguard section IV-B). */
-  private confirm(row: RowNumber, accusers: readonly Accusation[], now: Millis): void {
+  private confirmSuspicion(index: MemberIndex, accusers: readonly Accusation[], now: Millis): void {
     for (const accusation of accusers) {
-      if (!this.suspicions.accuse(row, accusation)) continue
-      this.parts.roster.accused(row, accusation, 'confirm', now)
-      this.setDeadline(row)
+      if (!this.suspicions.addAccuser(index, accusation)) continue
+      this.deps.transitions.addAccuser(index, accusation, 'confirm', now)
+      this.updateDeadline(index)
     }
   }
 
-  private setDeadline(row: RowNumber): void {
+  private updateDeadline(index: MemberIndex): void {
     const { present } = this.members
-    this.suspicions.setDeadline(row, present, this.parts.health.suspicionStretch(present))
+    this.suspicions.updateDeadline(index, present, this.deps.health.suspicionMultiplier(present))
   }
 
   /** Recomputes all suspicion deadlines after a change in local health or cluster size. */
-  setDeadlines(): void {
+  updateDeadlines(): void {
     const { present } = this.members
-    this.suspicions.setDeadlines(present, this.parts.health.suspicionStretch(present))
+    this.suspicions.updateDeadlines(present, this.deps.health.suspicionMultiplier(present))
   }
 
   /** Sends the final pings and handles the suspicion timeouts that are due. */
   wake(now: Millis): void {
-    for (const { row, act } of this.suspicions.take(now)) {
-      if (act === 'check') {
-        this.parts.prober.pingOnce(row, { kind: 'check', row }, now, this.settings.checkGap)
-      } else this.decide(row, now)
+    for (const { index, action } of this.suspicions.takeDueActions(now)) {
+      if (action === 'check') {
+        this.deps.prober.pingOnce(index, { kind: 'check', index }, now, this.settings.checkGap)
+      } else this.handleSuspicionTimeout(index, now)
     }
   }
 
-  private decide(row: RowNumber, now: Millis): void {
-    const { isolation, suspicions, counters } = this.parts
-    const { state, incarnation } = this.members.member(row)
-    if (state !== 'suspect') return suspicions.end(row)
-    if (isolation.explains(now - this.silenceSpan(), now, this.members.present)) {
+  private handleSuspicionTimeout(index: MemberIndex, now: Millis): void {
+    const { isolation, suspicions, counters } = this.deps
+    const { state, incarnation } = this.members.member(index)
+    if (state !== 'suspect') return suspicions.end(index)
+    if (isolation.isIsolatedSince(now - this.isolationWindow(), now, this.members.present)) {
       counters.add('verdicts.postponed')
-      return suspicions.postpone(row, now, ISOLATED_WAIT)
+      return suspicions.postpone(index, now, ISOLATED_RECHECK_MS)
     }
     const detail = 'the suspicion was not refuted, and two final pings went unanswered'
-    this.down(row, incarnation, suspicions.accusers(row), now, detail)
+    this.markDown(index, incarnation, suspicions.accusers(index), now, detail)
   }
 
   /** The period within which some member would have responded unless this node is isolated. */
-  private silenceSpan(): Millis {
-    return 2 * this.settings.probePeriod * this.parts.health.stretch
+  private isolationWindow(): Millis {
+    return 2 * this.settings.probePeriod * this.deps.health.multiplier
   }
 
-  down(
-    row: RowNumber,
+  markDown(
+    index: MemberIndex,
     incarnation: Incarnation,
     accusers: readonly Accusation[],
     now: Millis,
     detail: string,
   ): void {
-    this.suspicions.condemn(row, accusers)
-    this.parts.prober.forget(row)
-    this.parts.counters.add('verdicts.down')
-    this.parts.roster.down(row, incarnation, accusers, now, detail)
-    this.setDeadlines()
+    this.suspicions.recordDown(index, accusers)
+    this.deps.prober.cancelProbe(index)
+    this.deps.counters.add('verdicts.down')
+    this.deps.transitions.markDown(index, incarnation, accusers, now, detail)
+    this.updateDeadlines()
   }
 
   // Direct evidence that a member is alive.
@@ -513,112 +527,121 @@ export class FailureDetector {
   /**
    * Handles an ack to one of this node's pings, which overrides gossip about the member's failure.
    */
-  answered(row: RowNumber, now: Millis): void {
-    this.edges.of(row)?.touch(now)
-    this.suspicions.verifying.delete(row)
-    if (this.settings.lifeProof) this.suspicions.postpone(row, now)
+  handleAck(index: MemberIndex, now: Millis): void {
+    this.monitoredPeers.getAccrual(index)?.resetSilence(now)
+    this.suspicions.verifying.delete(index)
+    if (this.settings.lifeProof) this.suspicions.postpone(index, now)
   }
 
   /**
    * Handles the incarnation in a message from the member itself. A higher one can refute a
    * suspicion or bring the member back up.
    */
-  heardFrom(row: RowNumber, incarnation: Incarnation, now: Millis): void {
-    if (incarnation <= this.members.incarnation(row)) return
-    const state = this.members.state(row)
+  handleDirectMessage(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
+    if (incarnation <= this.members.incarnation(index)) return
+    const state = this.members.state(index)
     if (isGone(state)) return
-    if (state === 'alive') return this.members.set(row, 'alive', incarnation, now)
+    if (state === 'alive') return this.members.set(index, 'alive', incarnation, now)
     if (state === 'suspect' && !this.settings.lifeProof) return
-    this.revive(row, incarnation, now, `responded directly, incarnation ${incarnation}`)
+    this.markAlive(index, incarnation, now, `responded directly, incarnation ${incarnation}`)
   }
 
-  private revive(row: RowNumber, incarnation: Incarnation, now: Millis, detail: string): void {
-    if (this.members.state(row) !== 'alive') this.parts.counters.add('revived')
-    this.edges.of(row)?.touch(now)
-    this.suspicions.clear(row)
-    this.parts.roster.revive(row, incarnation, now, detail)
+  private markAlive(
+    index: MemberIndex,
+    incarnation: Incarnation,
+    now: Millis,
+    detail: string,
+  ): void {
+    if (this.members.state(index) !== 'alive') this.deps.counters.add('revived')
+    this.monitoredPeers.getAccrual(index)?.resetSilence(now)
+    this.suspicions.clear(index)
+    this.deps.transitions.markAlive(index, incarnation, now, detail)
   }
 
   // Gossip about other members.
 
   /** Handles a gossiped state of a member. Updates about unknown instances are ignored. */
-  hear(claim: Claim, now: Millis): void {
-    const row = this.members.rowOfTag(claim.about)
-    if (row === NO_ROW || row === SELF) return this.parts.counters.add('rumors.unknown')
-    const held = this.members.member(row)
-    const same = claim.state === held.state && claim.incarnation === held.incarnation
-    if (same && held.state === 'suspect') return this.confirm(row, claim.accusers, now)
-    if (supersedes(claim, held)) this.accept(row, claim, now)
+  handleMemberUpdate(update: MemberUpdate, now: Millis): void {
+    const index = this.members.rowOfTag(update.about)
+    if (index === NO_MEMBER || index === SELF) return this.deps.counters.add('rumors.unknown')
+    const current = this.members.member(index)
+    const same = update.state === current.state && update.incarnation === current.incarnation
+    if (same && current.state === 'suspect')
+      return this.confirmSuspicion(index, update.accusers, now)
+    if (supersedes(update, current)) this.applyUpdate(index, update, now)
   }
 
-  private accept(row: RowNumber, claim: Claim, now: Millis): void {
-    const { state, incarnation } = claim
+  private applyUpdate(index: MemberIndex, update: MemberUpdate, now: Millis): void {
+    const { state, incarnation } = update
     switch (state) {
       case 'alive':
-        return this.hearRefutation(row, incarnation, now)
+        return this.handleAliveUpdate(index, incarnation, now)
       case 'suspect':
-        return this.isDown(row) ? this.inquire(row, now) : this.hearSuspicion(row, claim, now)
+        return this.isDown(index)
+          ? this.pingDownMember(index, now)
+          : this.handleSuspectUpdate(index, update, now)
       case 'down':
-        if (this.isDown(row)) return this.parts.roster.restate(row, incarnation, now)
-        return this.verify(row, claim, now)
+        if (this.isDown(index))
+          return this.deps.transitions.updateIncarnation(index, incarnation, now)
+        return this.verifyDownReport(index, update, now)
       case 'left':
       case 'removed':
       case 'replaced':
-        return this.bury(row, state, now)
+        return this.markGone(index, state, now)
     }
   }
 
-  private hearSuspicion(row: RowNumber, claim: Claim, now: Millis): void {
-    const first = claim.accusers[0]
+  private handleSuspectUpdate(index: MemberIndex, update: MemberUpdate, now: Millis): void {
+    const first = update.accusers[0]
     if (first === undefined) return
-    this.begin(row, claim.incarnation, first, now)
-    this.confirm(row, claim.accusers, now)
-    if (this.edges.observes(row)) this.parts.prober.probe(row, now)
+    this.startSuspicion(index, update.incarnation, first, now)
+    this.confirmSuspicion(index, update.accusers, now)
+    if (this.monitoredPeers.isMonitored(index)) this.deps.prober.probe(index, now)
   }
 
   /**
    * A gossiped refutation clears a suspicion. A member that is marked down must respond to this
    * node directly.
    */
-  private hearRefutation(row: RowNumber, incarnation: Incarnation, now: Millis): void {
-    if (this.isDown(row)) return this.inquire(row, now)
-    this.revive(row, incarnation, now, `refuted, incarnation ${incarnation}`)
+  private handleAliveUpdate(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
+    if (this.isDown(index)) return this.pingDownMember(index, now)
+    this.markAlive(index, incarnation, now, `refuted, incarnation ${incarnation}`)
   }
 
   /**
    * Pings a down member that gossip suggests is alive again. Only its own ack brings it back up.
    */
-  private inquire(row: RowNumber, now: Millis): void {
-    const { suspicions, prober, trips } = this.parts
-    if (suspicions.inquiring.has(row)) return
-    const asked = prober.pingOnce(
-      row,
-      { kind: 'revive', row },
+  private pingDownMember(index: MemberIndex, now: Millis): void {
+    const { suspicions, prober, rtt } = this.deps
+    if (suspicions.pendingRevivals.has(index)) return
+    const sent = prober.pingOnce(
+      index,
+      { kind: 'revive', index },
       now,
-      trips.patience(row) + trips.lag(row),
+      rtt.probeTimeout(index) + rtt.slowMemberAllowance(index),
     )
-    if (asked) suspicions.inquiring.add(row)
+    if (sent) suspicions.pendingRevivals.add(index)
   }
 
   /** Called when a revival ping to a down member is acked or times out. */
-  inquired(row: RowNumber): void {
-    this.parts.suspicions.inquiring.delete(row)
+  finishRevivalPing(index: MemberIndex): void {
+    this.deps.suspicions.pendingRevivals.delete(index)
   }
 
-  private isDown(row: RowNumber): boolean {
-    return this.members.state(row) === 'down'
+  private isDown(index: MemberIndex): boolean {
+    return this.members.state(index) === 'down'
   }
 
-  private verify(row: RowNumber, claim: Claim, now: Millis): void {
-    const { suspicions, rumors, prober, counters } = this.parts
-    if (suspicions.verifying.has(row)) return
+  private verifyDownReport(index: MemberIndex, update: MemberUpdate, now: Millis): void {
+    const { suspicions, rumors, prober, counters } = this.deps
+    if (suspicions.verifying.has(index)) return
     counters.add('verdicts.heard')
-    suspicions.verifying.set(row, claim)
-    rumors.hurry(row)
-    if (this.settings.checkGap === 0) return this.believe(row, claim, now)
-    const purpose = { kind: 'verify', row, claim } as const
-    const asked = prober.pingOnce(row, purpose, now, this.patience(row, claim))
-    if (!asked) suspicions.verifying.delete(row)
+    suspicions.verifying.set(index, update)
+    rumors.spreadUrgently(index)
+    if (this.settings.checkGap === 0) return this.acceptDownReport(index, update, now)
+    const purpose = { kind: 'verify', index, claim: update } as const
+    const sent = prober.pingOnce(index, purpose, now, this.verificationTimeout(index, update))
+    if (!sent) suspicions.verifying.delete(index)
   }
 
   /**
@@ -627,79 +650,96 @@ export class FailureDetector {
    * announced its shutdown. A report without accusers is no proof: it may come from the disk of a
    * node that was partitioned before it restarted.
    */
-  private patience(row: RowNumber, { accusers }: Claim): Millis {
+  private verificationTimeout(index: MemberIndex, { accusers }: MemberUpdate): Millis {
     const { checkGap } = this.settings
     const isProved =
-      this.suspicions.stopping.has(row) || accusers.some(({ phi }) => phi === PHI_PROVED)
+      this.suspicions.announcedShutdown.has(index) ||
+      accusers.some(({ phi }) => phi === PHI_CRASH_PROOF)
     if (isProved) return checkGap
-    const { trips, health } = this.parts
-    return Math.max(checkGap, trips.patience(row) * health.stretch + trips.lag(row))
+    const { rtt, health } = this.deps
+    return Math.max(
+      checkGap,
+      rtt.probeTimeout(index) * health.multiplier + rtt.slowMemberAllowance(index),
+    )
   }
 
   /**
    * Marks the member down after the verification ping failed, unless the report was resolved in the
    * meantime.
    */
-  believe(row: RowNumber, claim: Claim, now: Millis): void {
-    if (this.suspicions.verifying.get(row) !== claim) return
-    this.suspicions.verifying.delete(row)
-    const held = this.members.member(row)
-    if (!isPresent(held.state) || !supersedes(claim, held)) return
-    const { roster } = this.parts
-    if (held.state === 'alive')
-      for (const by of claim.accusers) roster.noteAccuser(row, by, 'suspect', now)
-    const isAnnounced = this.suspicions.stopping.has(row)
-    const detail = isAnnounced ? 'it announced its shutdown' : roster.reason(claim.accusers)
-    this.down(row, claim.incarnation, claim.accusers, now, detail)
+  acceptDownReport(index: MemberIndex, update: MemberUpdate, now: Millis): void {
+    if (this.suspicions.verifying.get(index) !== update) return
+    this.suspicions.verifying.delete(index)
+    const current = this.members.member(index)
+    if (!isPresent(current.state) || !supersedes(update, current)) return
+    const { transitions } = this.deps
+    if (current.state === 'alive')
+      for (const by of update.accusers) transitions.logAccuser(index, by, 'suspect', now)
+    const isAnnounced = this.suspicions.announcedShutdown.has(index)
+    const detail = isAnnounced
+      ? 'it announced its shutdown'
+      : transitions.describeDownReason(update.accusers)
+    this.markDown(index, update.incarnation, update.accusers, now, detail)
   }
 
   /**
    * Turns a member that left or was banned into a tombstone.
    * @param since when it left or was banned
    */
-  bury(row: RowNumber, state: 'left' | 'removed' | 'replaced', now: Millis, since = now): void {
-    this.suspicions.clear(row)
-    this.parts.prober.forget(row)
-    this.parts.roster.bury(row, state, since, now)
-    if (state === 'left') this.retire(row, since, now)
+  markGone(
+    index: MemberIndex,
+    state: 'left' | 'removed' | 'replaced',
+    now: Millis,
+    since = now,
+  ): void {
+    this.suspicions.clear(index)
+    this.deps.prober.cancelProbe(index)
+    this.deps.transitions.markGone(index, state, since, now)
+    if (state === 'left') this.retireOrScheduleTombstone(index, since, now)
   }
 
   /**
    * Excludes a tombstone from anti-entropy if it has reached the minimum age, and otherwise
    * schedules that.
    */
-  private retire(row: RowNumber, since: Millis, now: Millis): void {
-    if (now - since >= this.settings.tombstoneFloor) this.members.retire(row)
-    else this.parts.tombstones.expect(since, now)
+  private retireOrScheduleTombstone(index: MemberIndex, since: Millis, now: Millis): void {
+    if (now - since >= this.settings.tombstoneFloor) this.members.retire(index)
+    else this.deps.tombstones.scheduleRetirement(since, now)
   }
 
   // Handles a member's full identity and state.
   // @param firstHand whether the member itself sent the message
 
-  meet(told: MemberIntroduction, firstHand: boolean, now: Millis): void {
-    const { identity, state, incarnation } = told
-    const row = this.members.rowOf(identity)
-    if (row === SELF) return
-    if (row === NO_ROW) return this.meetNew(told, firstHand, now)
-    const held = this.members.identity(row)
-    if (isBanned(state)) return this.ban(row, told, state, now)
-    if (isBanned(this.members.state(row))) return
-    const earlier = precedes(identity, held, this.parts.clocks.timeAt(now))
+  handleIntroduction(introduction: MemberIntroduction, firstHand: boolean, now: Millis): void {
+    const { identity, state, incarnation } = introduction
+    const index = this.members.rowOf(identity)
+    if (index === SELF) return
+    if (index === NO_MEMBER) return this.handleNewInstance(introduction, firstHand, now)
+    const current = this.members.identity(index)
+    if (isBanned(state)) return this.handleBan(index, introduction, state, now)
+    if (isBanned(this.members.state(index))) return
+    const earlier = isOlderGeneration(identity, current, this.deps.clocks.timeAt(now))
     // Anti-entropy skips retired tombstones, so only a rumor can update nodes that still have an
     // older generation.
-    if (earlier && this.members.isRetired(row)) this.parts.rumors.spread(row, NEWS.introduction)
+    if (earlier && this.members.isRetired(index))
+      this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
     if (earlier) return
-    if (identity.generation !== held.generation) return this.meetNew(told, firstHand, now)
-    if (!firstHand) this.parts.rumors.echo(row)
-    if (firstHand && isPresent(state)) return this.heardFrom(row, incarnation, now)
-    if (firstHand && state === 'down' && this.members.isPresent(row))
-      this.suspicions.stopping.add(row)
-    if (state === 'left' && !isGone(this.members.state(row))) {
-      this.bury(row, state, now, now - told.age * 1000)
-      return this.parts.rumors.spread(row, NEWS.introduction) // Includes the tombstone's age.
+    if (identity.generation !== current.generation)
+      return this.handleNewInstance(introduction, firstHand, now)
+    if (!firstHand) this.deps.rumors.countDuplicate(index)
+    if (firstHand && isPresent(state)) return this.handleDirectMessage(index, incarnation, now)
+    if (firstHand && state === 'down' && this.members.isPresent(index))
+      this.suspicions.announcedShutdown.add(index)
+    if (state === 'left' && !isGone(this.members.state(index))) {
+      this.markGone(index, state, now, now - introduction.age * 1000)
+      return this.deps.rumors.spread(index, RUMOR_CONTENT.introduction) // Includes the tombstone's age.
     }
-    if (state === 'left' && this.members.isRetired(row)) return this.hearAge(row, told.age, now)
-    this.hear({ kind: 'claim', about: held.tag, state, incarnation, accusers: [] }, now)
+    if (state === 'left' && this.members.isRetired(index))
+      return this.reconcileTombstoneAge(index, introduction.age, now)
+    this.handleMemberUpdate(
+      { kind: 'claim', about: current.tag, state, incarnation, accusers: [] },
+      now,
+    )
   }
 
   /**
@@ -708,78 +748,83 @@ export class FailureDetector {
    * because that never drops a tombstone early.
    * @param age in seconds
    */
-  private hearAge(row: RowNumber, age: number, now: Millis): void {
-    if (age * 1000 + AGES_APART >= this.settings.tombstoneFloor) return
+  private reconcileTombstoneAge(index: MemberIndex, age: number, now: Millis): void {
+    if (age * 1000 + TOMBSTONE_AGE_TOLERANCE_MS >= this.settings.tombstoneFloor) return
     const since = now - age * 1000
-    this.parts.roster.redate(row, since, now)
-    this.parts.tombstones.expect(since, now)
+    this.deps.transitions.redateTombstone(index, since, now)
+    this.deps.tombstones.scheduleRetirement(since, now)
   }
 
-  private meetNew(told: MemberIntroduction, firstHand: boolean, now: Millis): void {
-    const { identity, state, incarnation, age } = told
-    if (isPresent(state) && firstHand) return this.admit(told, now)
+  private handleNewInstance(
+    introduction: MemberIntroduction,
+    firstHand: boolean,
+    now: Millis,
+  ): void {
+    const { identity, state, incarnation, age } = introduction
+    if (isPresent(state) && firstHand) return this.admit(introduction, now)
     if (isPresent(state)) {
-      this.parts.missing.told(identity, incarnation)
-      return this.parts.strangers.hear(identity, incarnation)
+      this.deps.missing.addFromRumor(identity, incarnation)
+      return this.deps.unverifiedMembers.add(identity, incarnation)
     }
     const expired = state === 'left' && age * 1000 >= this.settings.tombstoneFloor
     // An expired tombstone still matters if the member is missing or is in the table with an older
     // generation.
     const isKnown =
-      this.members.rowOf(identity) !== NO_ROW || this.parts.missing.has(identity.hostId)
-    if (expired && !isKnown) return this.parts.counters.add('tombstones.expired')
+      this.members.rowOf(identity) !== NO_MEMBER || this.deps.missing.has(identity.hostId)
+    if (expired && !isKnown) return this.deps.counters.add('tombstones.expired')
     // Nodes disagree on tombstone ages, so an old tombstone dropped here may come back from a peer.
     // It gets no second event.
     const isOld = state === 'left' && age * 1000 >= this.settings.tombstoneFloor / 2
     this.forgetInstance(identity)
     const since = now - age * 1000
     const member = { identity, state, incarnation }
-    const row = this.parts.roster.record(member, since, now, isKnown || !isOld)
-    if (row === NO_ROW || state !== 'left') return
-    this.parts.counters.add('tombstones.made')
-    this.retire(row, since, now)
-    if (expired) this.parts.rumors.forget(row) // Do not gossip an expired tombstone.
+    const index = this.deps.transitions.recordInactive(member, since, now, isKnown || !isOld)
+    if (index === NO_MEMBER || state !== 'left') return
+    this.deps.counters.add('tombstones.made')
+    this.retireOrScheduleTombstone(index, since, now)
+    if (expired) this.deps.rumors.forget(index) // Do not gossip an expired tombstone.
   }
 
-  private admit(told: MemberIntroduction, now: Millis): void {
-    this.forgetInstance(told.identity)
-    const times = this.parts.strangers.met(told.identity.tag)
-    const row = this.parts.roster.admit(told.identity, told.incarnation, now)
-    const isElder = told.identity.generation < this.members.identity(SELF).generation
-    const isNew = now - this.members.since(SELF) < NEW_FOR
-    if (isNew && isElder && this.members.present > ELDERS_TOLD) this.parts.rumors.forget(row)
-    else this.parts.rumors.echo(row, times)
-    this.setDeadlines()
+  private admit(introduction: MemberIntroduction, now: Millis): void {
+    this.forgetInstance(introduction.identity)
+    const rumorCount = this.deps.unverifiedMembers.met(introduction.identity.tag)
+    const index = this.deps.transitions.admit(introduction.identity, introduction.incarnation, now)
+    const isOlder = introduction.identity.generation < this.members.identity(SELF).generation
+    const isNew = now - this.members.since(SELF) < NEW_NODE_PERIOD_MS
+    if (isNew && isOlder && this.members.present > MAX_OLDER_MEMBERS_GOSSIPED)
+      this.deps.rumors.forget(index)
+    else this.deps.rumors.countDuplicate(index, rumorCount)
+    this.updateDeadlines()
   }
 
   /**
    * A ban covers all generations of a host. Every node keeps the highest generation that it has
    * seen, so that the tables converge.
    */
-  private ban(
-    row: RowNumber,
-    told: MemberIntroduction,
+  private handleBan(
+    index: MemberIndex,
+    introduction: MemberIntroduction,
     as: 'removed' | 'replaced',
     now: Millis,
   ): void {
-    const { identity, incarnation, age } = told
-    const held = this.members.member(row)
-    const outranks = supersedes({ state: as, incarnation }, held)
-    if (identity.generation <= held.identity.generation) {
-      return outranks ? this.bury(row, as, now) : undefined
+    const { identity, incarnation, age } = introduction
+    const current = this.members.member(index)
+    const outranks = supersedes({ state: as, incarnation }, current)
+    if (identity.generation <= current.identity.generation) {
+      return outranks ? this.markGone(index, as, now) : undefined
     }
     this.forgetInstance(identity)
-    const state = outranks ? as : held.state
-    this.parts.roster.record({ identity, state, incarnation }, now - age * 1000, now)
+    const state = outranks ? as : current.state
+    this.deps.transitions.recordInactive({ identity, state, incarnation }, now - age * 1000, now)
   }
 
   /**
    * Drops suspicions and probes of a host's previous generation, which do not apply to the new one.
    */
   private forgetInstance(identity: Identity): void {
-    const row = this.members.rowOf(identity)
-    if (row === NO_ROW) return
-    this.suspicions.clear(row)
-    this.parts.prober.forget(row)
+    const index = this.members.rowOf(identity)
+    if (index === NO_MEMBER) return
+    this.suspicions.clear(index)
+    this.deps.prober.cancelProbe(index)
   }
 }

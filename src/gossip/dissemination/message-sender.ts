@@ -4,58 +4,70 @@
  * identity), its state with accusers, or its metadata.
  */
 import { Writer } from '../../base/bytes.js'
-import type { Address, Channel, Hold, Millis } from '../../base/machine.js'
-import { NAME_MAX } from '../identity.js'
+import type { Address, Channel, StreamHoldMode, Millis } from '../../base/machine.js'
+import { MAX_NAME_BYTES } from '../identity.js'
 import type { Outbox } from '../outbox.js'
 import { isGone } from '../precedence.js'
-import type { Clocks } from '../table/clocks.js'
-import { SELF, type Members, type RowNumber } from '../table/members.js'
-import type { Tombstones } from '../table/tombstones.js'
+import type { ClusterClock } from '../table/cluster-clock.js'
+import { SELF, type MemberTable, type MemberIndex } from '../table/members.js'
+import type { TombstoneCollector } from '../table/tombstones.js'
 import type { ClusterIdentity } from '../wire/cluster-identity.js'
-import { NUMBER_LIMIT, writeClaim, writeRumor, type Accusation, type Claim } from '../wire/claim.js'
-import { closeSection, openSection, SECTION, writeHead, type PacketHead } from '../wire/codec.js'
-import { factsAfter, weighFact } from '../wire/fact-set.js'
+import {
+  WIRE_NUMBER_LIMIT,
+  writeMemberUpdate,
+  writeRumor,
+  type Accusation,
+  type MemberUpdate,
+} from '../wire/member-update.js'
+import {
+  closeSection,
+  openSection,
+  SECTION,
+  writeHeaderAndBody,
+  type PacketHeader,
+} from '../wire/codec.js'
+import { metadataUpdatesAfter, metadataEntrySize } from '../wire/metadata-set.js'
 import type { MessageBody } from '../wire/message.js'
-import { NEWS, type News, type Rumors } from './rumors.js'
+import { RUMOR_CONTENT, type PendingRumor, type RumorQueue } from './rumors.js'
 
 /** Reserved in each datagram for the nonce, authentication tag and key ID. */
-export const ENCRYPTION_RESERVE = 40
+export const ENCRYPTION_OVERHEAD_BYTES = 40
 
 /** Larger anti-entropy exchanges are split into several frames. */
-export const FRAME_MAX = 65536
+export const MAX_SENT_FRAME_BYTES = 65536
 
 /**
  * The largest datagram that the settings allow. Every node accepts this size regardless of its own
  * setting, since peers may be configured differently.
  */
-export const DATAGRAM_MAX = 1400
+export const MAX_DATAGRAM_BYTES = 1400
 
-export const FRAME_LIMIT = 1048576
+export const MAX_RECEIVED_FRAME_BYTES = 1048576
 
 /** Space reserved for the message header and the section headers. */
-const HEAD_ROOM = 64
+const HEADER_RESERVE_BYTES = 64
 
 /** The destination of a message and what to include besides its body. */
-export interface Dispatch {
+export interface SendOptions {
   readonly to: Address
   readonly via: Channel
   /**
-   * The receiver's member index, or `NO_ROW` if unknown. If the receiver is suspected or down, that
+   * The receiver's member index, or `NO_MEMBER` if unknown. If the receiver is suspected or down, that
    * rumor is written first.
    */
-  readonly row?: RowNumber
+  readonly row?: MemberIndex
   /** Include this node's introduction, for a receiver that may not know it. */
   readonly introduce?: boolean
   /** Request an introduction from the receiver. */
   readonly whoAreYou?: boolean
   /** Do not piggyback queued rumors, for example to leave all space for anti-entropy sections. */
-  readonly bare?: boolean
+  readonly skipRumors?: boolean
   /** Whether the stream stays open after this message. */
-  readonly hold?: Hold | undefined
+  readonly hold?: StreamHoldMode | undefined
 }
 
 /** Writes one section's content. */
-interface Part {
+interface SectionWriter {
   readonly section: number
   readonly write: (out: Writer) => void
 }
@@ -64,233 +76,244 @@ interface Part {
  * Scratch writers, empty between messages, so all nodes in a process can share them. Separate
  * writers for 10,000 simulated nodes would take 660 MB.
  */
-const frame = new Writer(FRAME_MAX)
-const datagram = new Writer(DATAGRAM_MAX)
+const frameWriter = new Writer(MAX_SENT_FRAME_BYTES)
+const datagramWriter = new Writer(MAX_DATAGRAM_BYTES)
 
-interface PostSettings {
+interface MessageSenderSettings {
   readonly datagram: number
   /** Whether a suspected member is notified directly (Lifeguard's buddy system). */
   readonly buddy: boolean
 }
 
 export class MessageSender {
-  private readonly members: Members
-  private readonly rumors: Rumors
+  private readonly members: MemberTable
+  private readonly rumors: RumorQueue
   private readonly rumorWriter: RumorWriter
-  private readonly tombstones: Pick<Tombstones, 'settled'>
+  private readonly tombstones: Pick<TombstoneCollector, 'canAcknowledge'>
   private readonly outbox: Outbox
-  private readonly clocks: Pick<Clocks, 'isTold' | 'asks' | 'shown' | 'time'>
+  private readonly clocks: Pick<
+    ClusterClock,
+    'shouldSendClock' | 'needsSamples' | 'localTime' | 'time'
+  >
   private readonly datagramLimit: number
   private readonly clusterIdentity: ClusterIdentity
   private readonly buddy: boolean
 
   constructor(
-    parts: {
-      readonly members: Members
-      readonly rumors: Rumors
+    deps: {
+      readonly members: MemberTable
+      readonly rumors: RumorQueue
       readonly rumorWriter: RumorWriter
-      readonly tombstones: Pick<Tombstones, 'settled'>
+      readonly tombstones: Pick<TombstoneCollector, 'canAcknowledge'>
       readonly outbox: Outbox
-      readonly clocks: Pick<Clocks, 'isTold' | 'asks' | 'shown' | 'time'>
+      readonly clocks: Pick<ClusterClock, 'shouldSendClock' | 'needsSamples' | 'localTime' | 'time'>
     },
     clusterIdentity: ClusterIdentity,
-    settings: PostSettings,
+    settings: MessageSenderSettings,
   ) {
-    this.members = parts.members
-    this.rumors = parts.rumors
-    this.rumorWriter = parts.rumorWriter
-    this.tombstones = parts.tombstones
-    this.outbox = parts.outbox
-    this.clocks = parts.clocks
+    this.members = deps.members
+    this.rumors = deps.rumors
+    this.rumorWriter = deps.rumorWriter
+    this.tombstones = deps.tombstones
+    this.outbox = deps.outbox
+    this.clocks = deps.clocks
     this.clusterIdentity = clusterIdentity
     this.buddy = settings.buddy
-    this.datagramLimit = settings.datagram - ENCRYPTION_RESERVE
+    this.datagramLimit = settings.datagram - ENCRYPTION_OVERHEAD_BYTES
   }
 
   /** Sends one message. @returns its size in bytes */
-  send(body: MessageBody, dispatch: Dispatch, parts: readonly Part[] = []): number {
-    const bytes = this.compose(body, dispatch, parts).take()
-    this.outbox.send(dispatch.to, bytes, dispatch.via, dispatch.hold)
+  send(body: MessageBody, options: SendOptions, sections: readonly SectionWriter[] = []): number {
+    const bytes = this.compose(body, options, sections).take()
+    this.outbox.send(options.to, bytes, options.via, options.hold)
     return bytes.length
   }
 
   /** The number of bytes available for section contents in one message on this channel. */
-  room(via: Channel): number {
-    return (via === 'stream' ? FRAME_MAX : this.datagramLimit) - HEAD_ROOM
+  sectionCapacity(via: Channel): number {
+    return (via === 'stream' ? MAX_SENT_FRAME_BYTES : this.datagramLimit) - HEADER_RESERVE_BYTES
   }
 
-  private compose(body: MessageBody, dispatch: Dispatch, parts: readonly Part[]): Writer {
-    const out = dispatch.via === 'stream' ? frame.reset() : this.limited()
+  private compose(
+    body: MessageBody,
+    options: SendOptions,
+    sections: readonly SectionWriter[],
+  ): Writer {
+    const out = options.via === 'stream' ? frameWriter.reset() : this.resetDatagramWriter()
     // Requesting an introduction also gets the peer's clock, which is sent with every introduction.
-    const asksTime = body.kind === 'ping' && this.clocks.asks
-    writeHead(out, this.head(dispatch.whoAreYou === true || asksTime), body)
-    if (dispatch.introduce === true) this.writeClusterName(out)
-    if (this.tellsTime(body, dispatch)) this.writeClock(out, dispatch)
-    for (const part of parts) {
-      const mark = openSection(out, part.section)
+    const requestsTime = body.kind === 'ping' && this.clocks.needsSamples
+    writeHeaderAndBody(out, this.buildHeader(options.whoAreYou === true || requestsTime), body)
+    if (options.introduce === true) this.writeClusterName(out)
+    if (this.shouldIncludeClock(body, options)) this.writeClock(out, options)
+    for (const part of sections) {
+      const offset = openSection(out, part.section)
       part.write(out)
-      closeSection(out, mark)
+      closeSection(out, offset)
     }
-    const owes = this.owes(dispatch)
-    if (!owes && (dispatch.bare === true || !this.rumors.pending)) return out
-    return this.withRumors(out, dispatch)
+    const isMandatory = this.hasMandatoryRumors(options)
+    if (!isMandatory && (options.skipRumors === true || !this.rumors.hasPending)) return out
+    return this.appendRumors(out, options)
   }
 
-  private limited(): Writer {
-    return datagram.reset(this.datagramLimit)
+  private resetDatagramWriter(): Writer {
+    return datagramWriter.reset(this.datagramLimit)
   }
 
-  private withRumors(out: Writer, dispatch: Dispatch): Writer {
-    const mark = openSection(out, SECTION.rumors)
+  private appendRumors(out: Writer, options: SendOptions): Writer {
+    const offset = openSection(out, SECTION.rumors)
     if (out.full) {
-      out.rewind(mark)
+      out.rewind(offset)
       return out
     }
-    if (dispatch.introduce === true) this.introduceSelf(out)
-    if (dispatch.row !== undefined && this.isAccused(dispatch.row)) {
-      this.attempt(out, () => this.rumorWriter.state(out, dispatch.row ?? SELF))
+    if (options.introduce === true) this.introduceSelf(out)
+    if (options.row !== undefined && this.shouldNotifyOfState(options.row)) {
+      this.writeIfFits(out, () => this.rumorWriter.writeState(out, options.row ?? SELF))
     }
-    if (dispatch.bare !== true) {
-      this.rumors.fill(out, this.members.present, (into, news) => this.rumorWriter.news(into, news))
+    if (options.skipRumors !== true) {
+      this.rumors.fill(out, this.members.present, (into, rumor) =>
+        this.rumorWriter.writePendingRumor(into, rumor),
+      )
     }
-    closeSection(out, mark)
+    closeSection(out, offset)
     return out
   }
 
   private introduceSelf(out: Writer): void {
-    this.attempt(out, () => this.rumorWriter.introduce(out, SELF))
-    this.attempt(out, () => this.rumorWriter.inlineFacts(out, SELF, 0))
+    this.writeIfFits(out, () => this.rumorWriter.writeIntroduction(out, SELF))
+    this.writeIfFits(out, () => this.rumorWriter.writeInlineMetadata(out, SELF, 0))
   }
 
-  private attempt(out: Writer, write: () => void): void {
-    const mark = out.length
+  private writeIfFits(out: Writer, write: () => void): void {
+    const offset = out.length
     write()
-    if (out.full) out.rewind(mark)
+    if (out.full) out.rewind(offset)
   }
 
   /**
    * Whether the message needs a rumor section even without piggybacking: for this node's
    * introduction, or to notify the receiver that it is not considered alive.
    */
-  private owes(dispatch: Dispatch): boolean {
+  private hasMandatoryRumors(options: SendOptions): boolean {
     return (
-      dispatch.introduce === true || (dispatch.row !== undefined && this.isAccused(dispatch.row))
+      options.introduce === true ||
+      (options.row !== undefined && this.shouldNotifyOfState(options.row))
     )
   }
 
-  private isAccused(row: RowNumber): boolean {
-    if (row <= SELF || !this.members.has(row)) return false
-    const state = this.members.state(row)
+  private shouldNotifyOfState(index: MemberIndex): boolean {
+    if (index <= SELF || !this.members.has(index)) return false
+    const state = this.members.state(index)
     return state !== 'alive' && (this.buddy || state !== 'suspect')
   }
 
   private writeClusterName(out: Writer): void {
-    const mark = openSection(out, SECTION.cluster)
-    out.text(this.clusterIdentity.name, NAME_MAX)
-    out.text(this.clusterIdentity.id, NAME_MAX)
-    closeSection(out, mark)
+    const offset = openSection(out, SECTION.cluster)
+    out.text(this.clusterIdentity.name, MAX_NAME_BYTES)
+    out.text(this.clusterIdentity.id, MAX_NAME_BYTES)
+    closeSection(out, offset)
   }
 
   /**
    * The wall clock is included in introductions and requests for one, since an unknown node's clock
    * may be wrong, and in some pings.
    */
-  private tellsTime(body: MessageBody, { introduce, whoAreYou }: Dispatch): boolean {
+  private shouldIncludeClock(body: MessageBody, { introduce, whoAreYou }: SendOptions): boolean {
     if (introduce === true || whoAreYou === true) return true
-    return body.kind === 'ping' && this.clocks.isTold(body.seq)
+    return body.kind === 'ping' && this.clocks.shouldSendClock(body.seq)
   }
 
   /**
    * Writes this node's wall clock. An unknown receiver has probably sampled few other clocks, so if
    * the local clock is wrong, the cluster's median time is included too.
    */
-  private writeClock(out: Writer, { whoAreYou }: Dispatch): void {
-    const { shown, time } = this.clocks
-    const mark = openSection(out, SECTION.clock)
-    out.u48(Math.max(0, shown))
-    if (whoAreYou === true && time !== Math.round(shown)) out.u48(Math.max(0, time))
-    closeSection(out, mark)
+  private writeClock(out: Writer, { whoAreYou }: SendOptions): void {
+    const { localTime, time } = this.clocks
+    const offset = openSection(out, SECTION.clock)
+    out.u48(Math.max(0, localTime))
+    if (whoAreYou === true && time !== Math.round(localTime)) out.u48(Math.max(0, time))
+    closeSection(out, offset)
   }
 
-  private head(whoAreYou: boolean): PacketHead {
+  private buildHeader(whoAreYou: boolean): PacketHeader {
     return {
-      cluster: this.clusterIdentity.mark,
+      cluster: this.clusterIdentity.fingerprint,
       sender: this.members.ownTag,
       incarnation: this.members.ownIncarnation,
       digest: this.members.digest,
       whoAreYou,
-      settled: this.tombstones.settled,
+      settled: this.tombstones.canAcknowledge,
     }
   }
 }
 
 /** Looks up the nodes known to have reported a member as suspect or down. */
-export interface Accusers {
-  accusers(row: RowNumber): readonly Accusation[]
+export interface AccuserSource {
+  accusers(index: MemberIndex): readonly Accusation[]
   /** Returns a down report that this node forwards but has not verified yet. */
-  passed(row: RowNumber): Claim | undefined
+  getUnverifiedReport(index: MemberIndex): MemberUpdate | undefined
 }
 
 /**
  * Datagram bytes unavailable for metadata: encryption overhead, header, clock and the longest
  * introduction.
  */
-const BESIDE_FACTS = 354
+const NON_METADATA_BYTES = 354
 
 /** The most by which an entry's encoded size exceeds its size under the quota. */
-const MORE_THAN_WEIGHT = 8
+const ENTRY_OVERHEAD_BYTES = 8
 
 /** Encodes rumors from the current contents of the member table at send time. */
 export class RumorWriter {
-  private readonly members: Members
-  private readonly accusers: Accusers
-  private readonly inline: number
-  private readonly together: number
+  private readonly members: MemberTable
+  private readonly accusers: AccuserSource
+  private readonly maxInlineValueBytes: number
+  private readonly maxInlineTotalBytes: number
   private now: Millis = 0
 
   /**
    * @param inline the largest metadata value to send in a datagram, in bytes
    * @param datagram the maximum datagram size in bytes
    */
-  constructor(members: Members, accusers: Accusers, inline: number, datagram: number) {
+  constructor(members: MemberTable, accusers: AccuserSource, inline: number, datagram: number) {
     this.members = members
     this.accusers = accusers
-    this.inline = inline
-    this.together = datagram - BESIDE_FACTS
+    this.maxInlineValueBytes = inline
+    this.maxInlineTotalBytes = datagram - NON_METADATA_BYTES
   }
 
   /** Sets the current time, from which tombstone ages are computed. */
-  at(now: Millis): void {
+  setTime(now: Millis): void {
     this.now = now
   }
 
   /** Encodes a queued rumor using the member's current state. */
-  news(out: Writer, news: News): void {
-    const { row, what } = news
-    if (!this.members.has(row)) return
-    if ((what & NEWS.introduction) !== 0) this.introduce(out, row)
-    else if ((what & NEWS.state) !== 0) this.state(out, row)
-    if ((what & NEWS.facts) !== 0) this.inlineFacts(out, row, news.after)
+  writePendingRumor(out: Writer, rumor: PendingRumor): void {
+    const { index, content } = rumor
+    if (!this.members.has(index)) return
+    if ((content & RUMOR_CONTENT.introduction) !== 0) this.writeIntroduction(out, index)
+    else if ((content & RUMOR_CONTENT.state) !== 0) this.writeState(out, index)
+    if ((content & RUMOR_CONTENT.facts) !== 0)
+      this.writeInlineMetadata(out, index, rumor.afterVersion)
   }
 
-  introduce(out: Writer, row: RowNumber): void {
-    const { identity, state, incarnation } = this.members.member(row)
-    const past = Math.floor((this.now - this.members.since(row)) / 1000)
+  writeIntroduction(out: Writer, index: MemberIndex): void {
+    const { identity, state, incarnation } = this.members.member(index)
+    const elapsedSeconds = Math.floor((this.now - this.members.since(index)) / 1000)
     // Clamp the age: a peer may have sent the maximum valid age, and it has grown since.
-    const age = isGone(state) ? Math.min(Math.max(0, past), NUMBER_LIMIT - 1) : 0
+    const age = isGone(state) ? Math.min(Math.max(0, elapsedSeconds), WIRE_NUMBER_LIMIT - 1) : 0
     writeRumor(out, { kind: 'introduction', identity, state, incarnation, age })
   }
 
-  state(out: Writer, row: RowNumber): void {
-    const passed = this.accusers.passed(row)
-    if (passed !== undefined) return writeClaim(out, passed)
-    const state = this.members.state(row)
+  writeState(out: Writer, index: MemberIndex): void {
+    const unverifiedReport = this.accusers.getUnverifiedReport(index)
+    if (unverifiedReport !== undefined) return writeMemberUpdate(out, unverifiedReport)
+    const state = this.members.state(index)
     const disputed = state === 'suspect' || state === 'down'
-    writeClaim(out, {
-      about: this.members.tag(row),
+    writeMemberUpdate(out, {
+      about: this.members.tag(index),
       state,
-      incarnation: this.members.incarnation(row),
-      accusers: disputed ? this.accusers.accusers(row) : [],
+      incarnation: this.members.incarnation(index),
+      accusers: disputed ? this.accusers.accusers(index) : [],
     })
   }
 
@@ -299,16 +322,19 @@ export class RumorWriter {
    * that is too large it writes a version notice instead, so that the rumor always fits in a
    * datagram.
    */
-  inlineFacts(out: Writer, row: RowNumber, after: number): void {
-    const about = this.members.tag(row)
+  writeInlineMetadata(out: Writer, index: MemberIndex, after: number): void {
+    const about = this.members.tag(index)
     let used = 0
-    for (const claim of factsAfter(about, this.members.facts(row), after)) {
-      used += weighFact(claim) + MORE_THAN_WEIGHT
-      if ((claim.value?.length ?? 0) > this.inline || used > this.together) {
-        const version = this.members.version(row)
+    for (const entry of metadataUpdatesAfter(about, this.members.facts(index), after)) {
+      used += metadataEntrySize(entry) + ENTRY_OVERHEAD_BYTES
+      if (
+        (entry.value?.length ?? 0) > this.maxInlineValueBytes ||
+        used > this.maxInlineTotalBytes
+      ) {
+        const version = this.members.version(index)
         return writeRumor(out, { kind: 'version', about, version })
       }
-      writeRumor(out, claim)
+      writeRumor(out, entry)
     }
   }
 
@@ -317,17 +343,21 @@ export class RumorWriter {
    * @returns the version that the receiver will have reached, which is the member's latest if all
    *   entries fit
    */
-  facts(out: Writer, row: RowNumber, after: number): number {
+  writeMetadata(out: Writer, index: MemberIndex, after: number): number {
     let reached = after
-    for (const claim of factsAfter(this.members.tag(row), this.members.facts(row), after)) {
-      const mark = out.length
-      writeRumor(out, claim)
+    for (const entry of metadataUpdatesAfter(
+      this.members.tag(index),
+      this.members.facts(index),
+      after,
+    )) {
+      const offset = out.length
+      writeRumor(out, entry)
       if (out.full) {
-        out.rewind(mark)
+        out.rewind(offset)
         return reached
       }
-      reached = claim.version
+      reached = entry.version
     }
-    return this.members.version(row)
+    return this.members.version(index)
   }
 }

@@ -12,27 +12,32 @@ import type { Writer } from '../../base/bytes.js'
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import { log10 } from '../../base/math.js'
 import type { Random } from '../../base/random.js'
-import { choosePresent, type Members, NO_ROW, type RowNumber } from '../table/members.js'
+import {
+  pickRandomMembers,
+  type MemberTable,
+  NO_MEMBER,
+  type MemberIndex,
+} from '../table/members.js'
 
 /** Bit flags for the parts of a member's data that a rumor carries. */
-export const NEWS = { introduction: 1, state: 2, facts: 4 } as const
+export const RUMOR_CONTENT = { introduction: 1, state: 2, facts: 4 } as const
 
-export interface News {
-  readonly row: RowNumber
-  what: number
+export interface PendingRumor {
+  readonly index: MemberIndex
+  content: number
   /** The rumor carries the metadata entries after this version. */
-  after: number
-  sends: number
+  afterVersion: number
+  sendCount: number
 }
 
 /** Encodes a rumor, or writes nothing. If the rumor does not fit, the writer is left full. */
-type WriteNews = (out: Writer, news: News) => void
+type WriteRumor = (out: Writer, rumor: PendingRumor) => void
 
 /**
  * Cap on a rumor's send count, above any retransmit limit that the settings allow. Received
  * duplicates count as sends and could otherwise exceed it.
  */
-const SENDS_MAX = 4095
+const MAX_SEND_COUNT = 4095
 
 /**
  * A down report triggers this many fast rounds. A single round misses one or two nodes out of
@@ -41,23 +46,23 @@ const SENDS_MAX = 4095
 const URGENT_ROUNDS = 2
 
 /** A message counts as full after this many rumors have failed to fit. */
-const MISFITS_MAX = 4
+const MAX_FIT_FAILURES = 4
 
 /** A bucket is compacted once its length exceeds twice the number of rumors by this much. */
-const OUTDATED_MAX = 256
+const MAX_STALE_ENTRIES = 256
 
-export class Rumors {
+export class RumorQueue {
   private readonly retransmits: number
   /** At most one rumor per member; bounded by the member table. */
-  private readonly news = new Map<RowNumber, News>()
+  private readonly byMember = new Map<MemberIndex, PendingRumor>()
   /**
    * Member indexes, bucketed by send count. Stale entries are skipped lazily. Bounded by
    * compaction.
    */
-  private levels: RowNumber[][] = []
+  private buckets: MemberIndex[][] = []
 
   /** The number of upcoming rounds that skip the normal gossip interval to spread a down report. */
-  urgent = 0
+  urgentRounds = 0
 
   constructor(retransmits: number) {
     this.retransmits = retransmits
@@ -67,14 +72,20 @@ export class Rumors {
   /**
    * Queues a rumor about a member, merging it with any pending one and resetting its send count.
    */
-  spread(row: RowNumber, what: number, after = 0): void {
-    const known = this.news.get(row)
-    const facts = (known?.what ?? 0) & NEWS.facts
-    const from = facts === 0 ? after : Math.min(known?.after ?? 0, after)
-    const merged = { row, what: what | (known?.what ?? 0), after: from, sends: 0 }
-    if ((what & NEWS.facts) === 0 && facts !== 0) merged.after = known?.after ?? 0
-    this.news.set(row, merged)
-    if (known?.sends !== 0) this.level(0).push(row)
+  spread(index: MemberIndex, content: number, after = 0): void {
+    const existing = this.byMember.get(index)
+    const pendingMetadata = (existing?.content ?? 0) & RUMOR_CONTENT.facts
+    const from = pendingMetadata === 0 ? after : Math.min(existing?.afterVersion ?? 0, after)
+    const merged = {
+      index,
+      content: content | (existing?.content ?? 0),
+      afterVersion: from,
+      sendCount: 0,
+    }
+    if ((content & RUMOR_CONTENT.facts) === 0 && pendingMetadata !== 0)
+      merged.afterVersion = existing?.afterVersion ?? 0
+    this.byMember.set(index, merged)
+    if (existing?.sendCount !== 0) this.getBucket(0).push(index)
   }
   // ANCHOR_END: spread
 
@@ -82,9 +93,9 @@ export class Rumors {
    * Queues a down report and requests fast gossip rounds, the first of which is scheduled at the
    * end of this step.
    */
-  hurry(row: RowNumber): void {
-    this.spread(row, NEWS.state)
-    this.urgent = URGENT_ROUNDS
+  spreadUrgently(index: MemberIndex): void {
+    this.spread(index, RUMOR_CONTENT.state)
+    this.urgentRounds = URGENT_ROUNDS
   }
 
   /**
@@ -92,111 +103,114 @@ export class Rumors {
    * et al., 1987). Otherwise, when a whole cluster starts at once, every node would gossip about
    * every other node.
    */
-  echo(row: RowNumber, times = 1): void {
-    const news = this.news.get(row)
-    if (news?.what !== NEWS.introduction) return
-    const sends = Math.min(SENDS_MAX, news.sends + times)
-    if (sends === news.sends) return
-    news.sends = sends
-    this.level(sends).push(row)
+  countDuplicate(index: MemberIndex, times = 1): void {
+    const rumor = this.byMember.get(index)
+    if (rumor?.content !== RUMOR_CONTENT.introduction) return
+    const sends = Math.min(MAX_SEND_COUNT, rumor.sendCount + times)
+    if (sends === rumor.sendCount) return
+    rumor.sendCount = sends
+    this.getBucket(sends).push(index)
   }
 
-  forget(row: RowNumber): void {
-    this.news.delete(row)
+  forget(index: MemberIndex): void {
+    this.byMember.delete(index)
   }
 
   get size(): number {
-    return this.news.size
+    return this.byMember.size
   }
 
-  get pending(): boolean {
-    return this.news.size > 0
+  get hasPending(): boolean {
+    return this.byMember.size > 0
   }
 
   /**
    * Writes as many rumors as fit, least-sent first, and increments their send counts.
    * @returns the number of rumors written
    */
-  fill(out: Writer, present: number, write: WriteNews): number {
+  fill(out: Writer, present: number, write: WriteRumor): number {
     const limit = this.retransmits * Math.ceil(log10(present + 1))
-    const sent: News[] = []
+    const sent: PendingRumor[] = []
     let misfits = 0
-    for (let sends = 0; sends < this.levels.length && misfits < MISFITS_MAX; sends++) {
-      misfits += this.fillFrom(sends, { out, write, sent, misfits, limit })
+    for (let sends = 0; sends < this.buckets.length && misfits < MAX_FIT_FAILURES; sends++) {
+      misfits += this.fillFromBucket(sends, { out, write, sent, misfits, limit })
     }
-    for (const news of sent) {
-      if (news.sends >= limit) this.news.delete(news.row)
-      else this.level(news.sends).push(news.row)
+    for (const rumor of sent) {
+      if (rumor.sendCount >= limit) this.byMember.delete(rumor.index)
+      else this.getBucket(rumor.sendCount).push(rumor.index)
     }
-    this.trim()
+    this.compactBuckets()
     return sent.length
   }
 
-  private fillFrom(
+  private fillFromBucket(
     sends: number,
-    into: { out: Writer; write: WriteNews; sent: News[]; misfits: number; limit: number },
+    into: { out: Writer; write: WriteRumor; sent: PendingRumor[]; misfits: number; limit: number },
   ): number {
-    const level = this.level(sends)
-    const kept: RowNumber[] = []
+    const bucket = this.getBucket(sends)
+    const skipped: MemberIndex[] = []
     let misfits = 0
     let next = 0
-    for (; next < level.length && into.misfits + misfits < MISFITS_MAX; next++) {
-      const row = level[next] ?? 0
-      const news = this.news.get(row)
-      if (news?.sends !== sends) continue
+    for (; next < bucket.length && into.misfits + misfits < MAX_FIT_FAILURES; next++) {
+      const index = bucket[next] ?? 0
+      const rumor = this.byMember.get(index)
+      if (rumor?.sendCount !== sends) continue
       if (sends >= into.limit) {
-        this.news.delete(row)
+        this.byMember.delete(index)
         continue
       }
-      const mark = into.out.length
-      into.write(into.out, news)
+      const offset = into.out.length
+      into.write(into.out, rumor)
       if (into.out.full) {
-        into.out.rewind(mark)
+        into.out.rewind(offset)
         misfits++
-        kept.push(row)
+        skipped.push(index)
         continue
       }
-      news.sends++
-      into.sent.push(news)
+      rumor.sendCount++
+      into.sent.push(rumor)
     }
-    this.levels[sends] = kept.length === 0 ? level.slice(next) : [...kept, ...level.slice(next)]
+    this.buckets[sends] =
+      skipped.length === 0 ? bucket.slice(next) : [...skipped, ...bucket.slice(next)]
     return misfits
   }
 
-  private level(sends: number): RowNumber[] {
-    assert(sends >= 0 && sends <= SENDS_MAX, "a rumor's send count is within its cap")
-    while (this.levels.length <= sends) this.levels.push([])
-    return this.levels[sends] ?? []
+  private getBucket(sends: number): MemberIndex[] {
+    assert(sends >= 0 && sends <= MAX_SEND_COUNT, "a rumor's send count is within its cap")
+    while (this.buckets.length <= sends) this.buckets.push([])
+    return this.buckets[sends] ?? []
   }
 
   /**
    * Removes stale entries. While there are more rumors than fit in a message, `fill` never reaches
    * the higher buckets to clean them.
    */
-  private trim(): void {
-    if (this.news.size === 0) this.levels = []
-    for (const [sends, level] of this.levels.entries()) {
-      if (level.length <= 2 * this.news.size + OUTDATED_MAX) continue
-      this.levels[sends] = [...new Set(level)].filter((row) => this.news.get(row)?.sends === sends)
+  private compactBuckets(): void {
+    if (this.byMember.size === 0) this.buckets = []
+    for (const [sends, bucket] of this.buckets.entries()) {
+      if (bucket.length <= 2 * this.byMember.size + MAX_STALE_ENTRIES) continue
+      this.buckets[sends] = [...new Set(bucket)].filter(
+        (index) => this.byMember.get(index)?.sendCount === sends,
+      )
     }
   }
 }
 
 /** Short, but long enough to batch several down reports. */
-const URGENT: Millis = 20
+const URGENT_ROUND_INTERVAL_MS: Millis = 20
 
 /**
  * A round is never postponed further than this after the previous one, so a permanently overloaded
  * node still gossips.
  */
-const PUT_OFF_MAX: Millis = 2000
+const MAX_POSTPONEMENT_MS: Millis = 2000
 
 /** Sends a message with as many piggybacked rumors as fit. */
 interface Sender {
   /** @returns the message size in bytes */
   send(
     body: { readonly kind: 'gossip' },
-    to: { readonly to: Address; readonly via: 'datagram'; readonly row: RowNumber },
+    to: { readonly to: Address; readonly via: 'datagram'; readonly row: MemberIndex },
   ): number
 }
 
@@ -208,30 +222,30 @@ interface RoundSettings {
 }
 
 /** A byte rate limiter that allows bursts of up to one second's worth. */
-export class Allowance {
+export class TokenBucket {
   private readonly rate: number
-  private left: number
-  private at: Millis
+  private tokens: number
+  private refilledAt: Millis
 
   /** @param rate bytes per second */
   constructor(rate: number, now: Millis) {
     this.rate = rate
-    this.left = rate
-    this.at = now
+    this.tokens = rate
+    this.refilledAt = now
   }
 
   /**
    * Refills the bucket.
    * @returns whether sending is allowed now
    */
-  open(now: Millis): boolean {
-    this.left = Math.min(this.rate, this.left + ((now - this.at) * this.rate) / 1000)
-    this.at = now
-    return this.left > 0
+  refillAndCheck(now: Millis): boolean {
+    this.tokens = Math.min(this.rate, this.tokens + ((now - this.refilledAt) * this.rate) / 1000)
+    this.refilledAt = now
+    return this.tokens > 0
   }
 
   spend(bytes: number): void {
-    this.left -= bytes
+    this.tokens -= bytes
   }
 }
 
@@ -241,10 +255,10 @@ export class Allowance {
  */
 export class GossipRounds {
   private readonly settings: RoundSettings
-  private readonly members: Members
-  private readonly rumors: Rumors
-  private readonly post: Sender
-  private readonly allowance: Allowance
+  private readonly members: MemberTable
+  private readonly rumors: RumorQueue
+  private readonly messageSender: Sender
+  private readonly rateLimiter: TokenBucket
   private readonly random: Random
   private lastAt: Millis
   private nextAt: Millis = NEVER
@@ -252,26 +266,30 @@ export class GossipRounds {
 
   constructor(
     settings: RoundSettings,
-    parts: { readonly members: Members; readonly rumors: Rumors; readonly post: Sender },
+    deps: {
+      readonly members: MemberTable
+      readonly rumors: RumorQueue
+      readonly messageSender: Sender
+    },
     random: Random,
     now: Millis,
   ) {
     this.settings = settings
-    this.members = parts.members
-    this.rumors = parts.rumors
-    this.post = parts.post
-    this.allowance = new Allowance(settings.bandwidth, now)
+    this.members = deps.members
+    this.rumors = deps.rumors
+    this.messageSender = deps.messageSender
+    this.rateLimiter = new TokenBucket(settings.bandwidth, now)
     this.random = random
     this.lastAt = now - settings.gossipPeriod
   }
 
   /** Schedules a round if rumors are pending and there is another member to send them to. */
-  arm(now: Millis): void {
-    const urgent = this.rumors.urgent > 0
-    if ((this.nextAt !== NEVER && !urgent) || !this.rumors.pending) return
+  scheduleRound(now: Millis): void {
+    const urgent = this.rumors.urgentRounds > 0
+    if ((this.nextAt !== NEVER && !urgent) || !this.rumors.hasPending) return
     if (this.members.presentOthers === 0) return
     const { gossipPeriod } = this.settings
-    const gap = urgent ? Math.min(URGENT, gossipPeriod) : gossipPeriod
+    const gap = urgent ? Math.min(URGENT_ROUND_INTERVAL_MS, gossipPeriod) : gossipPeriod
     const soonest = Math.max(now, this.lastAt + gap, this.notBefore)
     this.nextAt = Math.min(this.nextAt, soonest)
   }
@@ -280,19 +298,25 @@ export class GossipRounds {
     if (now < this.nextAt) return
     this.nextAt = NEVER
     this.lastAt = now
-    this.rumors.urgent = Math.max(0, this.rumors.urgent - 1)
-    if (!this.rumors.pending || !this.allowance.open(now)) return
+    this.rumors.urgentRounds = Math.max(0, this.rumors.urgentRounds - 1)
+    if (!this.rumors.hasPending || !this.rateLimiter.refillAndCheck(now)) return
     const { gossipFanout, skipSuspects } = this.settings
-    const rows = choosePresent(this.members, this.random, gossipFanout, NO_ROW, !skipSuspects)
-    for (const row of rows) this.tell(row)
+    const targets = pickRandomMembers(
+      this.members,
+      this.random,
+      gossipFanout,
+      NO_MEMBER,
+      !skipSuspects,
+    )
+    for (const index of targets) this.gossipTo(index)
   }
 
   /**
-   * Delays the next round until the given time, but by at most `PUT_OFF_MAX` after the previous
+   * Delays the next round until the given time, but by at most `MAX_POSTPONEMENT_MS` after the previous
    * round.
    */
-  putOff(until: Millis): void {
-    this.notBefore = Math.min(until, this.lastAt + PUT_OFF_MAX)
+  postponeUntil(until: Millis): void {
+    this.notBefore = Math.min(until, this.lastAt + MAX_POSTPONEMENT_MS)
     if (this.nextAt !== NEVER) this.nextAt = Math.max(this.nextAt, this.notBefore)
   }
 
@@ -300,9 +324,11 @@ export class GossipRounds {
     return this.nextAt
   }
 
-  private tell(row: RowNumber): void {
-    if (!this.rumors.pending) return
-    const to = this.members.identity(row).address
-    this.allowance.spend(this.post.send({ kind: 'gossip' }, { to, via: 'datagram', row }))
+  private gossipTo(index: MemberIndex): void {
+    if (!this.rumors.hasPending) return
+    const to = this.members.identity(index).address
+    this.rateLimiter.spend(
+      this.messageSender.send({ kind: 'gossip' }, { to, via: 'datagram', row: index }),
+    )
   }
 }

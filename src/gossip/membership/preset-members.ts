@@ -3,44 +3,48 @@
  * pings. Agents never use this.
  */
 import type { Millis } from '../../base/machine.js'
-import type { Edges } from '../probes/edges.js'
-import type { Facts } from '../wire/fact-set.js'
+import type { MonitoredPeers } from '../probes/monitored-peers.js'
+import type { MetadataSet } from '../wire/metadata-set.js'
 import type { Identity } from '../identity.js'
-import { NO_ROW, SELF, type Members } from '../table/members.js'
-import type { Rumors } from '../dissemination/rumors.js'
+import { NO_MEMBER, SELF, type MemberTable } from '../table/members.js'
+import type { RumorQueue } from '../dissemination/rumors.js'
 
 /** A member to preload. The same object may be shared by the tables of many nodes. */
-export interface Settler {
+export interface PresetMember {
   readonly identity: Identity
-  readonly facts: Facts
+  readonly facts: MetadataSet
   readonly version: number
 }
 
-interface Parts {
-  readonly members: Members
-  readonly edges: Edges
-  readonly rumors: Rumors
+interface PresetDeps {
+  readonly members: MemberTable
+  readonly monitoredPeers: MonitoredPeers
+  readonly rumors: RumorQueue
 }
 
 /** Fills the first node's table from a list of members. */
-export function settle(settlers: readonly Settler[], parts: Parts, now: Millis): void {
-  const { members } = parts
-  members.reserve(settlers.length)
-  for (const { identity, facts, version } of settlers) {
-    if (members.rowOf(identity) !== NO_ROW) continue
-    const row = members.add({ identity, state: 'alive', incarnation: 0 }, now)
-    if (row !== NO_ROW) members.setFacts(row, facts, version)
+export function preloadMembers(
+  presets: readonly PresetMember[],
+  deps: PresetDeps,
+  now: Millis,
+): void {
+  const { members } = deps
+  members.reserve(presets.length)
+  for (const { identity, facts, version } of presets) {
+    if (members.rowOf(identity) !== NO_MEMBER) continue
+    const index = members.add({ identity, state: 'alive', incarnation: 0 }, now)
+    if (index !== NO_MEMBER) members.setFacts(index, facts, version)
   }
-  begin(parts, now)
+  finishPreload(deps, now)
 }
 
 /** Fills another node's table by copying an already preloaded one. */
-export function settleLike(settled: Members, parts: Parts, now: Millis): void {
-  parts.members.copy(settled)
-  begin(parts, now)
+export function preloadFromTable(source: MemberTable, deps: PresetDeps, now: Millis): void {
+  deps.members.copy(source)
+  finishPreload(deps, now)
 }
 
-function begin({ edges, rumors }: Parts, now: Millis): void {
+function finishPreload({ monitoredPeers, rumors }: PresetDeps, now: Millis): void {
   rumors.forget(SELF)
-  edges.chooseAgain(now)
+  monitoredPeers.scheduleReselection(now)
 }

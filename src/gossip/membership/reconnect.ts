@@ -5,30 +5,42 @@
  */
 import { NEVER, type Address, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
-import { choosePresent, type Members, NO_ROW, type RowNumber, SELF } from '../table/members.js'
-import type { Missing } from '../table/missing.js'
-import type { Seeds } from './seeds.js'
-import type { Stranger } from '../table/strangers.js'
+import {
+  pickRandomMembers,
+  type MemberTable,
+  NO_MEMBER,
+  type MemberIndex,
+  SELF,
+} from '../table/members.js'
+import type { MissingMembers } from '../table/missing-members.js'
+import type { SeedList } from './seeds.js'
+import type { UnverifiedMember } from '../table/unverified-members.js'
 
 /** Limits the rate of a single node in small clusters. */
-const SHORTEST: Millis = 250
+const MIN_ATTEMPT_INTERVAL_MS: Millis = 250
 
-export type Attempt =
-  | { readonly kind: 'member'; readonly row: RowNumber }
+export type ReconnectAttempt =
+  | { readonly kind: 'member'; readonly index: MemberIndex }
   | { readonly kind: 'seed'; readonly address: Address }
-  | { readonly kind: 'missing'; readonly stranger: Stranger }
+  | { readonly kind: 'missing'; readonly stranger: UnverifiedMember }
 
-export class Reconnect {
-  private readonly pace: number
-  private readonly members: Members
-  private readonly seeds: Seeds
-  private readonly missing: Missing
+export class Reconnector {
+  private readonly clusterRate: number
+  private readonly members: MemberTable
+  private readonly seeds: SeedList
+  private readonly missing: MissingMembers
   private readonly random: Random
   private nextAt: Millis = NEVER
 
-  /** @param pace attempts per second across the whole cluster */
-  constructor(pace: number, members: Members, seeds: Seeds, missing: Missing, random: Random) {
-    this.pace = pace
+  /** @param clusterRate attempts per second across the whole cluster */
+  constructor(
+    clusterRate: number,
+    members: MemberTable,
+    seeds: SeedList,
+    missing: MissingMembers,
+    random: Random,
+  ) {
+    this.clusterRate = clusterRate
     this.members = members
     this.seeds = seeds
     this.missing = missing
@@ -40,16 +52,16 @@ export class Reconnect {
   }
 
   /** Returns a random target if an attempt is due. */
-  take(now: Millis): Attempt | undefined {
+  takeDueAttempt(now: Millis): ReconnectAttempt | undefined {
     if (now < this.nextAt) return undefined
     this.nextAt = now + this.interval * this.random.between(0.5, 1.5)
-    const attempts = this.candidates()
+    const attempts = this.listCandidates()
     return attempts.length === 0 ? undefined : this.random.pick(attempts)
   }
 
-  /** Picks a random live member to query about a missing one. Returns `NO_ROW` if there is none. */
-  anybody(): RowNumber {
-    return choosePresent(this.members, this.random, 1, NO_ROW)[0] ?? NO_ROW
+  /** Picks a random live member to query about a missing one. Returns `NO_MEMBER` if there is none. */
+  pickLiveMember(): MemberIndex {
+    return pickRandomMembers(this.members, this.random, 1, NO_MEMBER)[0] ?? NO_MEMBER
   }
 
   get wakeAt(): Millis {
@@ -57,16 +69,18 @@ export class Reconnect {
   }
 
   private get interval(): Millis {
-    return Math.max(SHORTEST, (this.members.present / this.pace) * 1000)
+    return Math.max(MIN_ATTEMPT_INTERVAL_MS, (this.members.present / this.clusterRate) * 1000)
   }
 
-  private candidates(): Attempt[] {
-    const attempts: Attempt[] = this.seeds.unjoined().map((address) => ({ kind: 'seed', address }))
-    for (const stranger of this.missing.list()) attempts.push({ kind: 'missing', stranger })
+  private listCandidates(): ReconnectAttempt[] {
+    const attempts: ReconnectAttempt[] = this.seeds
+      .listUnjoined()
+      .map((address) => ({ kind: 'seed', address }))
+    for (const stranger of this.missing.listToPing()) attempts.push({ kind: 'missing', stranger })
     if (this.members.count('down') === 0) return attempts
-    for (let row = SELF + 1; row < this.members.end; row++) {
-      if (this.members.has(row) && this.members.state(row) === 'down')
-        attempts.push({ kind: 'member', row })
+    for (let index = SELF + 1; index < this.members.end; index++) {
+      if (this.members.has(index) && this.members.state(index) === 'down')
+        attempts.push({ kind: 'member', index })
     }
     return attempts
   }

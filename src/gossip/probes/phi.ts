@@ -11,56 +11,56 @@ import { exp, ln } from '../../base/math.js'
 const LN10 = 2.302585092994046
 
 /** The largest phi that the wire format can carry. Higher values would add no information. */
-export const PHI_MAX = 25.5
+export const MAX_PHI = 25.5
 
 /**
  * A reserved value that marks an accusation with crash proof: the member's host closed a connection
  * and refused new ones. A computed phi never has this value.
  */
-export const PHI_PROVED = 25.4
+export const PHI_CRASH_PROOF = 25.4
 
 /** A computed phi above this is reported as the maximum. */
-const FAR_OUT = 25.3
+const PHI_SATURATION = 25.3
 
 /**
  * Phi for a silence that exceeds the mean by `y` standard deviations: -log10 of the normal
  * distribution's tail, using the logistic approximation. The tail's absolute error is below 2e-4.
  * Far out, phi is overestimated: it reaches 8 at 5.2 deviations instead of 5.6.
  */
-export function phiOf(y: number): number {
+export function computePhi(y: number): number {
   const u = y * (1.5976 + 0.070566 * y * y)
-  if (u > FAR_OUT * LN10) return PHI_MAX
+  if (u > PHI_SATURATION * LN10) return MAX_PHI
   if (u < -30) return 0
   return u > 30 ? u / LN10 : ln(1 + exp(u)) / LN10
 }
 
 /**
- * The number of deviations at which phi reaches a threshold: the inverse of `phiOf`, by bisection.
+ * The number of deviations at which phi reaches a threshold: the inverse of `computePhi`, by bisection.
  */
-export function deviationsFor(phi: number): number {
-  assert(phi > 0.31 && phi < PHI_MAX, `threshold ${phi} within 0.31..${PHI_MAX}`)
+export function deviationsForPhi(phi: number): number {
+  assert(phi > 0.31 && phi < MAX_PHI, `threshold ${phi} within 0.31..${MAX_PHI}`)
   let low = 0
   let high = 40
   for (let step = 0; step < 60; step++) {
     const middle = (low + high) / 2
-    if (phiOf(middle) < phi) low = middle
+    if (computePhi(middle) < phi) low = middle
     else high = middle
   }
   return high
 }
 
-const TICKS = 10
+const TICKS_PER_MS = 10
 
 /**
  * A sliding window of heartbeat intervals. Samples are integers in tenths of a millisecond, so the
  * running sums are exact and the variance is never negative.
  */
-export class Window {
+export class IntervalWindow {
   /** A ring buffer; bounded by the window size. */
   private readonly samples: Float64Array
   private next = 0
   private sum = 0
-  private squares = 0
+  private sumOfSquares = 0
   count = 0
 
   constructor(size: number) {
@@ -69,23 +69,23 @@ export class Window {
 
   add(interval: Millis): void {
     // Capped at 94 s, so that the sum of 1024 squared samples remains an exact integer.
-    const sample = Math.min(940_000, Math.round(interval * TICKS))
-    const former = this.samples[this.next] ?? 0
-    this.sum += sample - former
-    this.squares += sample * sample - former * former
+    const sample = Math.min(940_000, Math.round(interval * TICKS_PER_MS))
+    const evicted = this.samples[this.next] ?? 0
+    this.sum += sample - evicted
+    this.sumOfSquares += sample * sample - evicted * evicted
     this.samples[this.next] = sample
     this.next = (this.next + 1) % this.samples.length
     this.count = Math.min(this.count + 1, this.samples.length)
   }
 
   get mean(): Millis {
-    return this.sum / this.count / TICKS
+    return this.sum / this.count / TICKS_PER_MS
   }
 
   get deviation(): Millis {
     const mean = this.sum / this.count
-    const variance = this.squares / this.count - mean * mean
-    return Math.sqrt(Math.max(0, variance)) / TICKS
+    const variance = this.sumOfSquares / this.count - mean * mean
+    return Math.sqrt(Math.max(0, variance)) / TICKS_PER_MS
   }
 }
 
@@ -96,46 +96,46 @@ export interface PhiSettings {
 }
 
 /** An interval this many times the expected one is an outage, and is left out of the statistics. */
-const OUTAGE = 10
+const OUTAGE_FACTOR = 10
 
 /** The phi accrual state for one monitored peer. */
-export class Accrual {
+export class PhiAccrual {
   private readonly settings: PhiSettings
-  private readonly prior: Millis
-  private readonly window: Window
+  private readonly expectedInterval: Millis
+  private readonly window: IntervalWindow
   /** The times of the last sign of life of any kind, and of the last heartbeat. */
   private lastArrival: Millis
-  private lastSteady: Millis
+  private lastHeartbeat: Millis
 
   /**
-   * @param prior the interval to assume before any is measured; added as two samples
-   * @param apart the distance of those samples from the interval, as a fraction of it
+   * @param expectedInterval the interval to assume before any is measured; added as two samples
+   * @param spread the distance of those samples from the interval, as a fraction of it
    */
-  constructor(settings: PhiSettings, prior: Millis, now: Millis, apart = 0.25) {
+  constructor(settings: PhiSettings, expectedInterval: Millis, now: Millis, spread = 0.25) {
     this.settings = settings
-    this.prior = prior
-    this.window = new Window(settings.phiWindow)
+    this.expectedInterval = expectedInterval
+    this.window = new IntervalWindow(settings.phiWindow)
     this.lastArrival = now
-    this.lastSteady = now
-    this.window.add(prior * (1 - apart))
-    this.window.add(prior * (1 + apart))
+    this.lastHeartbeat = now
+    this.window.add(expectedInterval * (1 - spread))
+    this.window.add(expectedInterval * (1 + spread))
   }
 
   /** Records the first heartbeat, which yields no interval sample. */
-  begin(now: Millis): void {
+  recordFirstHeartbeat(now: Millis): void {
     this.lastArrival = now
-    this.lastSteady = now
+    this.lastHeartbeat = now
   }
 
-  arrive(now: Millis): void {
-    const interval = now - this.lastSteady
+  recordHeartbeat(now: Millis): void {
+    const interval = now - this.lastHeartbeat
     this.lastArrival = now
-    this.lastSteady = now
-    if (interval > 0 && interval < this.prior * OUTAGE) this.window.add(interval)
+    this.lastHeartbeat = now
+    if (interval > 0 && interval < this.expectedInterval * OUTAGE_FACTOR) this.window.add(interval)
   }
 
   /** Records a direct sign of life other than a heartbeat. Adds no interval sample. */
-  touch(now: Millis): void {
+  resetSilence(now: Millis): void {
     this.lastArrival = now
   }
 
@@ -146,20 +146,20 @@ export class Accrual {
 
   phi(now: Millis): number {
     const deviation = Math.max(this.settings.phiFloor, this.window.deviation)
-    return phiOf((now - this.expectedAt - this.settings.phiPause) / deviation)
+    return computePhi((now - this.expectedAt - this.settings.phiPause) / deviation)
   }
 
   /**
    * When the silence will reach the given number of standard deviations if no heartbeat arrives.
    */
-  reaches(deviations: number): Millis {
+  thresholdTime(deviations: number): Millis {
     const deviation = Math.max(this.settings.phiFloor, this.window.deviation)
     return this.expectedAt + this.settings.phiPause + deviations * deviation
   }
 
   /** Discounts a pause of this process, which is not the peer's silence. */
-  shift(by: Millis): void {
+  compensateForPause(by: Millis): void {
     this.lastArrival += by
-    this.lastSteady += by
+    this.lastHeartbeat += by
   }
 }

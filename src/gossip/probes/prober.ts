@@ -5,35 +5,41 @@
  * sends a nack (Lifeguard section IV-A), which shows that this node's own network works. If no ack
  * arrives in time, the probe fails and the failure detector decides what follows.
  *
- * Monitored peers (`edges.ts`) also get heartbeat probes at a fixed interval, for phi accrual.
- * Single pings without relays are tracked in `contacts.ts`.
+ * Monitored peers (`monitored-peers.ts`) also get heartbeat probes at a fixed interval, for phi accrual.
+ * Single pings without relays are tracked in `pending-pings.ts`.
  */
 import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.js'
 import type { Random } from '../../base/random.js'
 import type { MessageSender } from '../dissemination/message-sender.js'
-import { NOBODY, type Incarnation, type Tag } from '../identity.js'
+import { NO_INSTANCE, type Incarnation, type InstanceId } from '../identity.js'
 import { isGone } from '../precedence.js'
-import { choosePresent, type Members, NO_ROW, type RowNumber, SELF } from '../table/members.js'
+import {
+  pickRandomMembers,
+  type MemberTable,
+  NO_MEMBER,
+  type MemberIndex,
+  SELF,
+} from '../table/members.js'
 import type { MessageBody } from '../wire/message.js'
-import type { Contacts, Purpose } from './contacts.js'
-import type { Edges } from './edges.js'
-import type { Health, Isolation } from './health.js'
-import type { Rotation } from './rotation.js'
-import type { RoundTrips } from './round-trip.js'
+import type { PendingPings, PingPurpose } from './pending-pings.js'
+import type { MonitoredPeers } from './monitored-peers.js'
+import type { LocalHealth, IsolationGuard } from './local-health.js'
+import type { ProbeOrder } from './probe-order.js'
+import type { RttEstimator } from './round-trip.js'
 
 /** A relay sends its nack after this fraction of the indirect probe timeout. */
-const NACK_SHARE = 0.7
+const NACK_TIMEOUT_FRACTION = 0.7
 
 /**
  * Cap on the probe period multiplier of a node that gets no responses. It is above 1 because a node
  * that can send but not receive suspects every member that it probes.
  */
-const ALONE = 3
+const MAX_ISOLATED_SLOWDOWN = 3
 
-const CALL_WAIT: Millis = 1000
+const STREAM_PING_TIMEOUT_MS: Millis = 1000
 
 /** Caps the timeout that the sender of a ping-req may request. */
-const RELAY_MAX: Millis = 60_000
+const MAX_RELAY_TIMEOUT_MS: Millis = 60_000
 
 interface ProbeSettings {
   readonly probePeriod: Millis
@@ -47,60 +53,60 @@ interface ProbeSettings {
 
 export interface Probe {
   readonly seq: number
-  readonly row: RowNumber
-  readonly tag: Tag
+  readonly index: MemberIndex
+  readonly tag: InstanceId
   /** Whether the ack counts as a heartbeat of a monitored peer. */
-  readonly steady: boolean
+  readonly isHeartbeat: boolean
   /**
    * Whether this is the second consecutive probe, which a node with degraded local health sends
    * before suspecting.
    */
-  readonly again: boolean
+  readonly isRetry: boolean
   readonly startedAt: Millis
   stage: 'direct' | 'indirect'
   deadline: Millis
   /** Relays that have not responded yet; bounded by `relays`. */
-  unheard: readonly RowNumber[]
+  pendingRelays: readonly MemberIndex[]
   /**
    * Whether the target refused a connection, which shows that no process listens there and that the
    * local network works.
    */
-  refused: boolean
+  connectionRefused: boolean
 }
 
 /** The origin of a received ping. */
-interface Asker {
+interface PingSender {
   readonly to: Address
   readonly via: Channel
-  readonly row: RowNumber
-  readonly greets: boolean
+  readonly index: MemberIndex
+  readonly introducesItself: boolean
 }
 
-type PingReq = Extract<Purpose, { kind: 'ping-req' }>
+type PingReq = Extract<PingPurpose, { kind: 'ping-req' }>
 
-interface Parts {
-  readonly members: Members
-  readonly post: MessageSender
-  readonly contacts: Contacts
-  readonly health: Health
-  readonly isolation: Isolation
-  readonly trips: RoundTrips
-  readonly rotation: Rotation
-  readonly edges: Edges
+interface ProberDeps {
+  readonly members: MemberTable
+  readonly messageSender: MessageSender
+  readonly pendingPings: PendingPings
+  readonly health: LocalHealth
+  readonly isolation: IsolationGuard
+  readonly rtt: RttEstimator
+  readonly probeOrder: ProbeOrder
+  readonly monitoredPeers: MonitoredPeers
 }
 
-const NONE: readonly RowNumber[] = []
+const NO_RELAYS: readonly MemberIndex[] = []
 
 export class Prober {
   private readonly settings: ProbeSettings
-  private readonly members: Members
-  private readonly post: MessageSender
-  private readonly contacts: Contacts
-  private readonly health: Health
-  private readonly isolation: Isolation
-  private readonly trips: RoundTrips
-  private readonly rotation: Rotation
-  private readonly edges: Edges
+  private readonly members: MemberTable
+  private readonly messageSender: MessageSender
+  private readonly pendingPings: PendingPings
+  private readonly health: LocalHealth
+  private readonly isolation: IsolationGuard
+  private readonly rtt: RttEstimator
+  private readonly probeOrder: ProbeOrder
+  private readonly monitoredPeers: MonitoredPeers
   private readonly random: Random
   /**
    * Probes in flight, oldest first. There are usually so few that a scan beats a map. Bounded by
@@ -109,16 +115,16 @@ export class Prober {
   private probes: Probe[] = []
   private nextPeriod: Millis
 
-  constructor(settings: ProbeSettings, parts: Parts, random: Random, now: Millis) {
+  constructor(settings: ProbeSettings, deps: ProberDeps, random: Random, now: Millis) {
     this.settings = settings
-    this.members = parts.members
-    this.post = parts.post
-    this.contacts = parts.contacts
-    this.health = parts.health
-    this.isolation = parts.isolation
-    this.trips = parts.trips
-    this.rotation = parts.rotation
-    this.edges = parts.edges
+    this.members = deps.members
+    this.messageSender = deps.messageSender
+    this.pendingPings = deps.pendingPings
+    this.health = deps.health
+    this.isolation = deps.isolation
+    this.rtt = deps.rtt
+    this.probeOrder = deps.probeOrder
+    this.monitoredPeers = deps.monitoredPeers
     this.random = random
     this.nextPeriod = now + random.between(0, settings.probePeriod)
   }
@@ -137,62 +143,75 @@ export class Prober {
       else failed.push(probe)
     }
     for (const { seq, startedAt } of failed) {
-      this.take(seq)
-      this.contacts.giveUp(seq, startedAt)
+      this.removeProbe(seq)
+      this.pendingPings.recordTimeout(seq, startedAt)
     }
-    const isPeriod = now >= this.nextPeriod
-    for (const row of this.edges.take(now, isPeriod)) this.begin(row, now, true)
-    if (!isPeriod) return failed
-    this.nextPeriod = now + this.settings.probePeriod * this.slowness(now)
-    const row = this.rotation.take()
-    if (row !== undefined) this.begin(row, now, false)
+    const isProbeRound = now >= this.nextPeriod
+    for (const index of this.monitoredPeers.takeDueProbes(now, isProbeRound))
+      this.startProbe(index, now, true)
+    if (!isProbeRound) return failed
+    this.nextPeriod = now + this.settings.probePeriod * this.periodMultiplier(now)
+    const index = this.probeOrder.takeNext()
+    if (index !== undefined) this.startProbe(index, now, false)
     return failed
   }
 
   /** Probes a member now, unless a probe of it is already in flight. */
-  probe(row: RowNumber, now: Millis, again = false): void {
-    this.begin(row, now, false, again)
+  probe(index: MemberIndex, now: Millis, isRetry = false): void {
+    this.startProbe(index, now, false, isRetry)
   }
 
   /**
    * Tombstoned members are never probed, although they stay monitored briefly. A probe could
    * outlive the tombstone, and its index could by then belong to another member.
    */
-  private begin(row: RowNumber, now: Millis, steady: boolean, again = false): void {
-    if (row === SELF || isGone(this.members.state(row)) || this.isProbing(row)) return
-    const seq = this.contacts.number()
-    const tag = this.members.tag(row)
+  private startProbe(index: MemberIndex, now: Millis, isHeartbeat: boolean, isRetry = false): void {
+    if (index === SELF || isGone(this.members.state(index)) || this.isProbing(index)) return
+    const seq = this.pendingPings.nextSeq()
+    const tag = this.members.tag(index)
     this.probes.push({
       seq,
-      row,
+      index,
       tag,
-      steady,
-      again,
+      isHeartbeat,
+      isRetry,
       startedAt: now,
       stage: 'direct',
-      deadline: now + this.trips.patience(row) * this.health.stretch,
-      unheard: NONE,
-      refused: false,
+      deadline: now + this.rtt.probeTimeout(index) * this.health.multiplier,
+      pendingRelays: NO_RELAYS,
+      connectionRefused: false,
     })
-    const { address } = this.members.identity(row)
-    this.post.send({ kind: 'ping', seq, target: tag }, { to: address, via: 'datagram', row })
+    const { address } = this.members.identity(index)
+    this.messageSender.send(
+      { kind: 'ping', seq, target: tag },
+      { to: address, via: 'datagram', row: index },
+    )
   }
 
   /** Escalates a probe whose direct ack is late to indirect probes and a TCP ping. */
   private sendPingReq(probe: Probe, now: Millis): void {
-    const { seq, row, tag: target } = probe
-    const { address } = this.members.identity(row)
-    const wait = this.settings.relayWait * this.health.stretch
-    const relays = choosePresent(this.members, this.random, this.settings.relays, row)
+    const { seq, index, tag: target } = probe
+    const { address } = this.members.identity(index)
+    const timeout = this.settings.relayWait * this.health.multiplier
+    const relays = pickRandomMembers(this.members, this.random, this.settings.relays, index)
     probe.stage = 'indirect'
-    probe.deadline = now + wait + this.trips.lag(row)
-    probe.unheard = relays
+    probe.deadline = now + timeout + this.rtt.slowMemberAllowance(index)
+    probe.pendingRelays = relays
     if (this.settings.streamPing)
-      this.post.send({ kind: 'ping', seq, target }, { to: address, via: 'stream', row })
-    const ask = { kind: 'ping-req', seq, target, address, patience: wait * NACK_SHARE } as const
+      this.messageSender.send(
+        { kind: 'ping', seq, target },
+        { to: address, via: 'stream', row: index },
+      )
+    const request = {
+      kind: 'ping-req',
+      seq,
+      target,
+      address,
+      nackTimeout: timeout * NACK_TIMEOUT_FRACTION,
+    } as const
     for (const relay of relays) {
       const to = this.members.identity(relay).address
-      this.post.send(ask, { to, via: 'datagram', row: relay })
+      this.messageSender.send(request, { to, via: 'datagram', row: relay })
     }
   }
 
@@ -202,55 +221,55 @@ export class Prober {
    * @returns whether the responder is the probed instance, or undefined if no probe has this
    *   sequence number
    */
-  acked(
+  handleAck(
     seq: number,
-    { row, tag }: { readonly row: RowNumber; readonly tag: Tag },
+    { row: index, tag }: { readonly row: MemberIndex; readonly tag: InstanceId },
     via: Channel | 'relay',
     now: Millis,
   ): boolean | undefined {
-    const probe = this.take(seq)
+    const probe = this.removeProbe(seq)
     if (probe === undefined) return undefined
-    this.isolation.proved(now)
-    if (probe.tag !== tag || row === NO_ROW) return false
+    this.isolation.recordConnectivity(now)
+    if (probe.tag !== tag || index === NO_MEMBER) return false
     this.health.improve()
-    if (via === 'datagram') this.trips.answered(row, probe.startedAt, now)
-    if (probe.steady) this.edges.arrive(row, now)
+    if (via === 'datagram') this.rtt.recordAck(index, probe.startedAt, now)
+    if (probe.isHeartbeat) this.monitoredPeers.recordHeartbeat(index, now)
     return true
   }
 
   /**
    * Handles a relay's report that it could not reach the target either.
-   * @returns the target, or `NO_ROW` if no nack was expected from this relay
+   * @returns the target, or `NO_MEMBER` if no nack was expected from this relay
    */
-  nacked(seq: number, relay: RowNumber, now: Millis): RowNumber {
-    const probe = this.probes[this.placeOf(seq)]
-    if (probe?.unheard.includes(relay) !== true) return NO_ROW
-    probe.unheard = probe.unheard.filter((other) => other !== relay)
-    this.isolation.proved(now)
-    return probe.row
+  handleNack(seq: number, relay: MemberIndex, now: Millis): MemberIndex {
+    const probe = this.probes[this.findProbePosition(seq)]
+    if (probe?.pendingRelays.includes(relay) !== true) return NO_MEMBER
+    probe.pendingRelays = probe.pendingRelays.filter((other) => other !== relay)
+    this.isolation.recordConnectivity(now)
+    return probe.index
   }
 
   /**
    * Records that an address refused a connection. Probes to it continue, because relays may still
    * reach the member.
    */
-  refused(address: Address): void {
+  handleConnectionRefused(address: Address): void {
     for (const probe of this.probes) {
-      if (this.members.identity(probe.row).address === address) probe.refused = true
+      if (this.members.identity(probe.index).address === address) probe.connectionRefused = true
     }
   }
 
   /** Removes and returns a probe, regardless of its outcome. */
-  take(seq: number): Probe | undefined {
-    const place = this.placeOf(seq)
-    const probe = this.probes[place]
-    if (probe !== undefined) this.probes.splice(place, 1)
+  removeProbe(seq: number): Probe | undefined {
+    const position = this.findProbePosition(seq)
+    const probe = this.probes[position]
+    if (probe !== undefined) this.probes.splice(position, 1)
     return probe
   }
 
   /** Cancels the probe of a member that restarted or is no longer probed. */
-  forget(row: RowNumber): void {
-    if (this.isProbing(row)) this.probes = this.probes.filter((probe) => probe.row !== row)
+  cancelProbe(index: MemberIndex): void {
+    if (this.isProbing(index)) this.probes = this.probes.filter((probe) => probe.index !== index)
   }
 
   // Single pings.
@@ -259,13 +278,13 @@ export class Prober {
    * Sends a single ping to a member, including any rumor that it is suspect or down.
    * @returns false if too many pings are in flight
    */
-  pingOnce(row: RowNumber, purpose: Purpose, now: Millis, patience: Millis): boolean {
-    if (this.contacts.full) return false
-    const { seq } = this.contacts.open(purpose, now, patience)
-    const { address, tag } = this.members.identity(row)
+  pingOnce(index: MemberIndex, purpose: PingPurpose, now: Millis, timeout: Millis): boolean {
+    if (this.pendingPings.isFull) return false
+    const { seq } = this.pendingPings.add(purpose, now, timeout)
+    const { address, tag } = this.members.identity(index)
     const introduce = purpose.kind === 'revive'
-    const to = { to: address, via: 'datagram', row, introduce } as const
-    this.post.send({ kind: 'ping', seq, target: tag }, to)
+    const to = { to: address, via: 'datagram', row: index, introduce } as const
+    this.messageSender.send({ kind: 'ping', seq, target: tag }, to)
     return true
   }
 
@@ -273,30 +292,30 @@ export class Prober {
    * Pings a member over TCP only, on the liveness connection or a new one. The connection is
    * refused if no process listens.
    */
-  pingByStream(row: RowNumber, now: Millis, on: 'held' | 'new'): void {
-    if (this.contacts.full) return
-    const { seq } = this.contacts.open({ kind: 'call', row }, now, CALL_WAIT)
-    const { address, tag } = this.members.identity(row)
+  pingByStream(index: MemberIndex, now: Millis, on: 'held' | 'new'): void {
+    if (this.pendingPings.isFull) return
+    const { seq } = this.pendingPings.add({ kind: 'call', index }, now, STREAM_PING_TIMEOUT_MS)
+    const { address, tag } = this.members.identity(index)
     const hold = on === 'held' ? 'own' : undefined
-    const to = { to: address, via: 'stream', row, bare: true, hold } as const
-    this.post.send({ kind: 'ping', seq, target: tag }, to)
+    const to = { to: address, via: 'stream', row: index, skipRumors: true, hold } as const
+    this.messageSender.send({ kind: 'ping', seq, target: tag }, to)
   }
 
   /**
    * Pings a node that is not a known member, introducing this node and requesting an introduction.
    * @returns false if too many pings are in flight
    */
-  pingStranger(
+  pingUnknownNode(
     address: Address,
-    target: Tag,
-    purpose: Purpose,
+    target: InstanceId,
+    purpose: PingPurpose,
     now: Millis,
-    patience: Millis,
+    timeout: Millis,
   ): boolean {
-    if (this.contacts.full) return false
-    const { seq } = this.contacts.open(purpose, now, patience)
+    if (this.pendingPings.isFull) return false
+    const { seq } = this.pendingPings.add(purpose, now, timeout)
     const hello = { to: address, via: 'datagram', introduce: true, whoAreYou: true } as const
-    this.post.send({ kind: 'ping', seq, target }, hello)
+    this.messageSender.send({ kind: 'ping', seq, target }, hello)
     return true
   }
 
@@ -304,19 +323,23 @@ export class Prober {
 
   /**
    * Acks a ping. Called before the rest of the message is processed.
-   * @param asked whether the sender requested this node's introduction
+   * @param introductionRequested whether the sender requested this node's introduction
    */
-  answer(ping: Extract<MessageBody, { kind: 'ping' }>, from: Asker, asked: boolean): void {
-    const known = from.row !== NO_ROW
-    const mistaken = ping.target !== NOBODY && ping.target !== this.members.ownTag
-    this.post.send(
+  handlePing(
+    ping: Extract<MessageBody, { kind: 'ping' }>,
+    from: PingSender,
+    introductionRequested: boolean,
+  ): void {
+    const known = from.index !== NO_MEMBER
+    const mistaken = ping.target !== NO_INSTANCE && ping.target !== this.members.ownTag
+    this.messageSender.send(
       { kind: mistaken ? 'mistaken' : 'ack', seq: ping.seq },
       {
         to: from.to,
         via: from.via,
-        row: from.row,
-        introduce: asked || mistaken,
-        whoAreYou: !known && !from.greets,
+        row: from.index,
+        introduce: introductionRequested || mistaken,
+        whoAreYou: !known && !from.introducesItself,
         // A member that pings over a stream may keep it open as a liveness connection.
         hold: known && from.via === 'stream' ? 'kept' : undefined,
       },
@@ -324,31 +347,46 @@ export class Prober {
   }
 
   /** Pings the target on behalf of the member that sent the ping-req. */
-  pingFor(ask: Extract<MessageBody, { kind: 'ping-req' }>, origin: Address, now: Millis): void {
-    if (this.contacts.full || ask.address === '') return
-    const { seq: originSeq, target } = ask
+  handlePingReq(
+    request: Extract<MessageBody, { kind: 'ping-req' }>,
+    origin: Address,
+    now: Millis,
+  ): void {
+    if (this.pendingPings.isFull || request.address === '') return
+    const { seq: originSeq, target } = request
     const purpose = { kind: 'ping-req', origin, originSeq, target } as const
-    const { seq } = this.contacts.open(purpose, now, Math.min(ask.patience, RELAY_MAX))
-    const row = this.members.rowOfTag(target)
-    this.post.send({ kind: 'ping', seq, target }, { to: ask.address, via: 'datagram', row })
+    const { seq } = this.pendingPings.add(
+      purpose,
+      now,
+      Math.min(request.nackTimeout, MAX_RELAY_TIMEOUT_MS),
+    )
+    const index = this.members.rowOfTag(target)
+    this.messageSender.send(
+      { kind: 'ping', seq, target },
+      { to: request.address, via: 'datagram', row: index },
+    )
   }
 
   /** Forwards the target's ack to the sender of the ping-req. */
-  relayed({ origin, originSeq: seq, target }: PingReq, incarnation: Incarnation): void {
-    this.post.send({ kind: 'relayed', seq, target, incarnation }, { to: origin, via: 'datagram' })
+  sendRelayedAck({ origin, originSeq: seq, target }: PingReq, incarnation: Incarnation): void {
+    this.messageSender.send(
+      { kind: 'relayed', seq, target, incarnation },
+      { to: origin, via: 'datagram' },
+    )
   }
 
   /** Notifies the sender of the ping-req that the target did not respond in time. */
-  nack({ origin, originSeq: seq }: PingReq): void {
-    if (this.settings.nacks) this.post.send({ kind: 'nack', seq }, { to: origin, via: 'datagram' })
+  sendNack({ origin, originSeq: seq }: PingReq): void {
+    if (this.settings.nacks)
+      this.messageSender.send({ kind: 'nack', seq }, { to: origin, via: 'datagram' })
   }
 
   // Scheduling.
 
   get wakeAt(): Millis {
-    let least = Math.min(this.nextPeriod, this.edges.wakeAt)
-    for (const probe of this.probes) least = Math.min(least, probe.deadline)
-    return this.members.present > 1 ? least : this.probes.length > 0 ? least : NEVER
+    let earliest = Math.min(this.nextPeriod, this.monitoredPeers.wakeAt)
+    for (const probe of this.probes) earliest = Math.min(earliest, probe.deadline)
+    return this.members.present > 1 ? earliest : this.probes.length > 0 ? earliest : NEVER
   }
 
   get size(): number {
@@ -356,7 +394,7 @@ export class Prober {
   }
 
   /** Extends every deadline by the length of a pause of this process. */
-  shift(by: Millis): void {
+  compensateForPause(by: Millis): void {
     for (const probe of this.probes) probe.deadline += by
     this.nextPeriod += by
   }
@@ -366,19 +404,21 @@ export class Prober {
    * isolation timeout; otherwise a sole survivor or a partitioned node would need minutes to mark
    * the others down.
    */
-  private slowness(now: Millis): number {
-    const { stretch } = this.health
-    return this.isolation.outlasted(now) ? Math.min(ALONE, stretch) : stretch
+  private periodMultiplier(now: Millis): number {
+    const { multiplier } = this.health
+    return this.isolation.hasTimedOut(now)
+      ? Math.min(MAX_ISOLATED_SLOWDOWN, multiplier)
+      : multiplier
   }
 
-  private placeOf(seq: number): number {
-    for (let place = 0; place < this.probes.length; place++)
-      if (this.probes[place]?.seq === seq) return place
+  private findProbePosition(seq: number): number {
+    for (let position = 0; position < this.probes.length; position++)
+      if (this.probes[position]?.seq === seq) return position
     return -1
   }
 
-  private isProbing(row: RowNumber): boolean {
-    for (const probe of this.probes) if (probe.row === row) return true
+  private isProbing(index: MemberIndex): boolean {
+    for (const probe of this.probes) if (probe.index === index) return true
     return false
   }
 }

@@ -4,8 +4,8 @@
  * clamped between a minimum and a maximum.
  */
 import type { Millis } from '../../base/machine.js'
-import { deviationsFor, phiOf } from './phi.js'
-import type { RowNumber } from '../table/members.js'
+import { deviationsForPhi, computePhi } from './phi.js'
+import type { MemberIndex } from '../table/members.js'
 
 interface RoundTripSettings {
   readonly ackFloor: Millis
@@ -19,132 +19,138 @@ interface RoundTripSettings {
 const MEAN_GAIN = 1 / 8
 const DEVIATION_GAIN = 1 / 4
 /** Limit on per-member estimates. The oldest estimate is evicted first. */
-const MEASURED_MAX = 1024
+const MAX_TRACKED_MEMBERS = 1024
 /** The minimum assumed deviation, which covers scheduler jitter on an idle machine. */
-const DEVIATION_FLOOR: Millis = 10
+const MIN_DEVIATION_MS: Millis = 10
 
 /** A member's slow responses are assumed to take the mean plus this many deviations. */
-const LATE_DEVIATIONS = 2
+const SLOW_RESPONSE_DEVIATIONS = 2
 
 /**
  * A sample is capped at this multiple of the member's slow response time, or at twice `ackCap` if
  * that is larger. A single pause of either process should not make the member look permanently
  * slow.
  */
-const OUTLIER = 4
+const OUTLIER_FACTOR = 4
 
-interface Trip {
+interface RttEstimate {
   mean: Millis
   /** The smoothed absolute deviation from the mean. */
-  spread: Millis
+  deviation: Millis
 }
 
-export class RoundTrips {
+export class RttEstimator {
   private readonly settings: RoundTripSettings
   private readonly deviations: number
-  /** In order of first measurement; bounded by `MEASURED_MAX`. */
-  private readonly trips = new Map<RowNumber, Trip>()
+  /** In order of first measurement; bounded by `MAX_TRACKED_MEMBERS`. */
+  private readonly estimates = new Map<MemberIndex, RttEstimate>()
   /** Recovery times of members that have not been measured since; bounded by the members. */
-  private readonly back = new Map<RowNumber, Millis>()
+  private readonly recoveredAt = new Map<MemberIndex, Millis>()
   private pooledMean = 0
-  private pooledSpread = 0
+  private pooledDeviation = 0
 
   constructor(settings: RoundTripSettings) {
     this.settings = settings
-    this.deviations = deviationsFor(settings.phiThreshold)
+    this.deviations = deviationsForPhi(settings.phiThreshold)
   }
 
   /**
    * Adds a sample from an acked ping. Pings sent before the member came back up are ignored,
    * because they measure its downtime.
    */
-  answered(row: RowNumber, sentAt: Millis, now: Millis): void {
-    const backAt = this.back.get(row)
-    if (backAt !== undefined && sentAt < backAt) return
-    this.back.delete(row)
-    const most = Math.max(2 * this.settings.ackCap, OUTLIER * this.late(row))
-    this.measured(row, Math.min(now - sentAt, most))
+  recordAck(index: MemberIndex, sentAt: Millis, now: Millis): void {
+    const recoveredAt = this.recoveredAt.get(index)
+    if (recoveredAt !== undefined && sentAt < recoveredAt) return
+    this.recoveredAt.delete(index)
+    const maxSample = Math.max(
+      2 * this.settings.ackCap,
+      OUTLIER_FACTOR * this.slowResponseTime(index),
+    )
+    this.addSample(index, Math.min(now - sentAt, maxSample))
   }
 
-  measured(row: RowNumber, trip: Millis): void {
-    const own = this.trips.get(row)
-    this.pooledSpread = spread(this.pooledSpread, this.pooledMean, trip)
-    this.pooledMean = smooth(this.pooledMean, trip)
-    if (own === undefined) this.add(row, { mean: trip, spread: trip / 2 })
+  addSample(index: MemberIndex, sample: Millis): void {
+    const estimate = this.estimates.get(index)
+    this.pooledDeviation = smoothDeviation(this.pooledDeviation, this.pooledMean, sample)
+    this.pooledMean = smoothMean(this.pooledMean, sample)
+    if (estimate === undefined) this.add(index, { mean: sample, deviation: sample / 2 })
     else {
-      own.spread = spread(own.spread, own.mean, trip)
-      own.mean = smooth(own.mean, trip)
+      estimate.deviation = smoothDeviation(estimate.deviation, estimate.mean, sample)
+      estimate.mean = smoothMean(estimate.mean, sample)
     }
   }
 
   /**
    * Discards the estimate when another instance, possibly on another host, takes over the index.
    */
-  forget(row: RowNumber): void {
-    this.trips.delete(row)
-    this.back.delete(row)
+  forget(index: MemberIndex): void {
+    this.estimates.delete(index)
+    this.recoveredAt.delete(index)
   }
 
   /** Resets the estimate of a member that was down and is up again. */
-  returned(row: RowNumber, now: Millis): void {
-    this.trips.delete(row)
-    this.back.set(row, now)
+  handleRecovery(index: MemberIndex, now: Millis): void {
+    this.estimates.delete(index)
+    this.recoveredAt.set(index, now)
   }
 
   /** The smoothed round-trip time, or null if none has been measured. */
-  of(row: RowNumber): Millis | null {
-    return this.trips.get(row)?.mean ?? null
+  getMean(index: MemberIndex): Millis | null {
+    return this.estimates.get(index)?.mean ?? null
   }
 
   /** How long to wait for a direct ack. */
-  patience(row: RowNumber): Millis {
-    const { mean, deviation } = this.expected(row)
+  probeTimeout(index: MemberIndex): Millis {
+    const { mean, deviation } = this.getEstimate(index)
     if (mean === 0) return this.settings.ackPrior
-    const late = mean + this.deviations * deviation
-    return Math.min(this.settings.ackCap, Math.max(this.settings.ackFloor, late))
+    const timeout = mean + this.deviations * deviation
+    return Math.min(this.settings.ackCap, Math.max(this.settings.ackFloor, timeout))
   }
 
   /**
    * Extra time beyond `ackCap` that an overloaded member needs to respond. 0 for a member that
    * responds normally.
    */
-  lag(row: RowNumber): Millis {
-    return Math.min(this.settings.lagCap, Math.max(0, this.late(row) - this.settings.ackCap))
+  slowMemberAllowance(index: MemberIndex): Millis {
+    return Math.min(
+      this.settings.lagCap,
+      Math.max(0, this.slowResponseTime(index) - this.settings.ackCap),
+    )
   }
 
   /** The phi of an ack that has been outstanding for the given time. */
-  phi(row: RowNumber, silence: Millis): number {
-    const { mean, deviation } = this.expected(row)
-    return phiOf((silence - mean) / deviation)
+  phi(index: MemberIndex, silence: Millis): number {
+    const { mean, deviation } = this.getEstimate(index)
+    return computePhi((silence - mean) / deviation)
   }
 
-  private late(row: RowNumber): Millis {
-    const { mean, deviation } = this.expected(row)
-    return mean + LATE_DEVIATIONS * deviation
+  private slowResponseTime(index: MemberIndex): Millis {
+    const { mean, deviation } = this.getEstimate(index)
+    return mean + SLOW_RESPONSE_DEVIATIONS * deviation
   }
 
-  private expected(row: RowNumber): { mean: Millis; deviation: Millis } {
-    const own = this.trips.get(row)
-    const mean = own?.mean ?? this.pooledMean
-    const deviation = own?.spread ?? this.pooledSpread
-    return { mean, deviation: Math.max(DEVIATION_FLOOR, deviation) }
+  private getEstimate(index: MemberIndex): { mean: Millis; deviation: Millis } {
+    const estimate = this.estimates.get(index)
+    const mean = estimate?.mean ?? this.pooledMean
+    const deviation = estimate?.deviation ?? this.pooledDeviation
+    return { mean, deviation: Math.max(MIN_DEVIATION_MS, deviation) }
   }
 
-  private add(row: RowNumber, trip: Trip): void {
-    this.trips.set(row, trip)
-    if (this.trips.size <= MEASURED_MAX) return
-    for (const oldest of this.trips.keys()) {
-      this.trips.delete(oldest)
+  private add(index: MemberIndex, estimate: RttEstimate): void {
+    this.estimates.set(index, estimate)
+    if (this.estimates.size <= MAX_TRACKED_MEMBERS) return
+    for (const oldest of this.estimates.keys()) {
+      this.estimates.delete(oldest)
       return
     }
   }
 }
 
-function smooth(former: Millis, trip: Millis): Millis {
-  return former === 0 ? trip : former + (trip - former) * MEAN_GAIN
+function smoothMean(previous: Millis, sample: Millis): Millis {
+  return previous === 0 ? sample : previous + (sample - previous) * MEAN_GAIN
 }
 
-function spread(former: Millis, mean: Millis, trip: Millis): Millis {
-  if (mean === 0) return trip / 2
-  return former + (Math.abs(trip - mean) - former) * DEVIATION_GAIN
+function smoothDeviation(previous: Millis, mean: Millis, sample: Millis): Millis {
+  if (mean === 0) return sample / 2
+  return previous + (Math.abs(sample - mean) - previous) * DEVIATION_GAIN
 }

@@ -5,14 +5,14 @@ import type { Evidence } from '../view.js'
 import type { WallTime } from './wall-time.js'
 
 /** The limit per member. The oldest entry is dropped first. */
-export const ENTRIES_MAX = 32
+export const MAX_EVIDENCE_ENTRIES = 32
 /** The least recently updated member is evicted first. */
-const MEMBERS_MAX = 512
+const MAX_LOGGED_MEMBERS = 512
 
 export class EvidenceLog {
   private readonly wall: WallTime
   /**
-   * Least recently updated first. Bounded by `MEMBERS_MAX` members with `ENTRIES_MAX` entries each.
+   * Least recently updated first. Bounded by `MAX_LOGGED_MEMBERS` members with `MAX_EVIDENCE_ENTRIES` entries each.
    */
   private readonly logs = new Map<HostId, Evidence[]>()
 
@@ -20,17 +20,17 @@ export class EvidenceLog {
     this.wall = wall
   }
 
-  note(hostId: HostId, entry: Omit<Evidence, 'time'>, now: Millis): void {
+  append(hostId: HostId, entry: Omit<Evidence, 'time'>, now: Millis): void {
     const log = this.logs.get(hostId) ?? []
     log.push({ time: this.wall.at(now), ...entry })
-    if (log.length > ENTRIES_MAX) log.shift()
+    if (log.length > MAX_EVIDENCE_ENTRIES) log.shift()
     this.logs.delete(hostId)
     this.logs.set(hostId, log)
     const [oldest] = this.logs.keys()
-    if (this.logs.size > MEMBERS_MAX && oldest !== undefined) this.logs.delete(oldest)
+    if (this.logs.size > MAX_LOGGED_MEMBERS && oldest !== undefined) this.logs.delete(oldest)
   }
 
-  of(hostId: HostId): readonly Evidence[] {
+  getEntries(hostId: HostId): readonly Evidence[] {
     return [...(this.logs.get(hostId) ?? [])]
   }
 }

@@ -3,25 +3,25 @@
  * future indicates a wrong clock or corruption. Peers reject it, and a node that finds its own
  * generation implausible starts a new one from the corrected time.
  */
-import type { Remembered } from './durable.js'
+import type { StoredMember } from './persisted-state.js'
 import type { Identity } from '../identity.js'
-import { SELF, type Members } from './members.js'
-import { UNSET_BEFORE } from './wall-time.js'
+import { SELF, type MemberTable } from './members.js'
+import { MIN_VALID_WALL_TIME_MS } from './wall-time.js'
 import { isGone } from '../precedence.js'
 
-type Numbered = Pick<Identity, 'generation'>
+type HasGeneration = Pick<Identity, 'generation'>
 
 const YEAR_SECONDS = 366 * 86400
 
-const NONE: readonly Numbered[] = []
+const NO_REJECTED_MEMBERS: readonly HasGeneration[] = []
 
 /**
  * Caches each table's median until the table changes, because one message may contain thousands of
  * implausible members.
  */
-const medians = new WeakMap<
-  Members,
-  { readonly revision: number; readonly refused: readonly Numbered[]; readonly median: number }
+const medianCache = new WeakMap<
+  MemberTable,
+  { readonly revision: number; readonly refused: readonly HasGeneration[]; readonly median: number }
 >()
 
 /**
@@ -31,47 +31,47 @@ const medians = new WeakMap<
  * @param time epoch milliseconds
  * @param refused members already rejected as implausible, which count towards the median
  */
-export function isPlausible(
+export function isPlausibleGeneration(
   generation: number,
-  members: Members,
+  members: MemberTable,
   time: number,
-  refused = NONE,
+  refused = NO_REJECTED_MEMBERS,
 ): boolean {
   const own = Math.max(Math.floor(time / 1000), members.identity(SELF).generation)
   if (generation <= own + YEAR_SECONDS) return true
-  return generation <= medianOf(members, refused) + YEAR_SECONDS
+  return generation <= getMedianGeneration(members, refused) + YEAR_SECONDS
 }
 
-function medianOf(members: Members, refused: readonly Numbered[]): number {
+function getMedianGeneration(members: MemberTable, refused: readonly HasGeneration[]): number {
   const { revision } = members
-  const held = medians.get(members)
-  if (held?.revision === revision && held.refused === refused) return held.median
-  const theirs = refused.map(({ generation }) => generation)
-  const found = median([...generationsOf(members, SELF), ...theirs])
-  medians.set(members, { revision, refused, median: found })
-  return found
+  const cached = medianCache.get(members)
+  if (cached?.revision === revision && cached.refused === refused) return cached.median
+  const rejectedGenerations = refused.map(({ generation }) => generation)
+  const result = median([...listGenerations(members, SELF), ...rejectedGenerations])
+  medianCache.set(members, { revision, refused, median: result })
+  return result
 }
 
 /**
  * Whether generation `a` of a host is older than `b`. A generation from a clock far in the future
  * counts as older than a plausible one.
  */
-export function precedes(a: Numbered, b: Numbered, time: number): boolean {
+export function isOlderGeneration(a: HasGeneration, b: HasGeneration, time: number): boolean {
   const latest = Math.floor(time / 1000) + YEAR_SECONDS
-  const outrun = a.generation > latest
-  return outrun === b.generation > latest ? a.generation < b.generation : outrun
+  const isImplausible = a.generation > latest
+  return isImplausible === b.generation > latest ? a.generation < b.generation : isImplausible
 }
 
 /**
  * Whether peers would accept this node's generation, judging by the time and the median of their
  * generations.
  */
-export function isOwnPlausible(members: Members, time: number): boolean {
+export function isOwnGenerationPlausible(members: MemberTable, time: number): boolean {
   const { generation } = members.identity(SELF)
   const seconds = Math.floor(time / 1000)
   // A clock that was never set is no evidence against a generation.
-  if (generation <= seconds + YEAR_SECONDS || time < UNSET_BEFORE) return true
-  return generation <= median(generationsOf(members, SELF + 1)) + YEAR_SECONDS
+  if (generation <= seconds + YEAR_SECONDS || time < MIN_VALID_WALL_TIME_MS) return true
+  return generation <= median(listGenerations(members, SELF + 1)) + YEAR_SECONDS
 }
 
 // ANCHOR: first-generation
@@ -79,26 +79,26 @@ export function isOwnPlausible(members: Members, time: number): boolean {
  * Chooses the generation at startup. It exceeds the previous one, unless that came from a clock far
  * in the future and is abandoned.
  * @param stored the previous generation, or 0 if there was none
- * @param remembered the members persisted by the previous run
+ * @param storedMembers the members persisted by the previous run
  */
-export function firstGeneration(
+export function chooseStartGeneration(
   stored: number,
-  remembered: readonly Remembered[],
+  storedMembers: readonly StoredMember[],
   wall: number,
 ): number {
   const seconds = Math.floor(wall / 1000)
   const next = Math.max(stored + 1, seconds)
-  if (next <= seconds + YEAR_SECONDS || wall < UNSET_BEFORE) return next
-  const others = remembered.filter(({ state }) => !isGone(state))
-  const known = median(others.map(({ identity }) => identity.generation))
-  return next <= known + YEAR_SECONDS ? next : seconds
+  if (next <= seconds + YEAR_SECONDS || wall < MIN_VALID_WALL_TIME_MS) return next
+  const others = storedMembers.filter(({ state }) => !isGone(state))
+  const peerMedian = median(others.map(({ identity }) => identity.generation))
+  return next <= peerMedian + YEAR_SECONDS ? next : seconds
 }
 // ANCHOR_END: first-generation
 
-function generationsOf(members: Members, from: number): number[] {
+function listGenerations(members: MemberTable, from: number): number[] {
   const generations: number[] = []
-  for (let row = from; row < members.end; row++) {
-    if (members.has(row)) generations.push(members.identity(row).generation)
+  for (let index = from; index < members.end; index++) {
+    if (members.has(index)) generations.push(members.identity(index).generation)
   }
   return generations
 }

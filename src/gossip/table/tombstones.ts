@@ -4,37 +4,37 @@
  * hash serves as the acknowledgement, so no extra packets are needed. Bans are never dropped.
  */
 import { NEVER, type Millis } from '../../base/machine.js'
-import type { Tag } from '../identity.js'
+import type { InstanceId } from '../identity.js'
 import type { MemberStore } from './member-store.js'
-import { SELF, type Members, type RowNumber } from './members.js'
-import type { Missing } from './missing.js'
+import { SELF, type MemberTable, type MemberIndex } from './members.js'
+import type { MissingMembers } from './missing-members.js'
 import { isGone } from '../precedence.js'
 
 /** How many times the tombstones are scanned during one minimum tombstone age. */
-const LOOKS = 60
+const SCANS_PER_MIN_AGE = 60
 
-export class Tombstones {
-  private readonly floor: Millis
-  private readonly members: Members
-  private readonly store: Pick<MemberStore, 'settled'>
-  private readonly missing: Pick<Missing, 'any'>
+export class TombstoneCollector {
+  private readonly minAge: Millis
+  private readonly members: MemberTable
+  private readonly store: Pick<MemberStore, 'areTombstonesPersisted'>
+  private readonly missing: Pick<MissingMembers, 'hasAny'>
   /**
    * The table revision at which each tombstone was first seen. The instance ID is included because
    * a member may rejoin and leave again between two scans. Bounded by the tombstones in the table.
    */
   private readonly revisions = new Map<
-    RowNumber,
-    { readonly tag: Tag; readonly revision: number }
+    MemberIndex,
+    { readonly tag: InstanceId; readonly revision: number }
   >()
   private nextAt: Millis = NEVER
 
   constructor(
-    floor: Millis,
-    members: Members,
-    store: Pick<MemberStore, 'settled'>,
-    missing: Pick<Missing, 'any'>,
+    minAge: Millis,
+    members: MemberTable,
+    store: Pick<MemberStore, 'areTombstonesPersisted'>,
+    missing: Pick<MissingMembers, 'hasAny'>,
   ) {
-    this.floor = floor
+    this.minAge = minAge
     this.members = members
     this.store = store
     this.missing = missing
@@ -44,15 +44,15 @@ export class Tombstones {
    * Whether this node may acknowledge tombstones: all of them are on disk, and no member is
    * missing. A missing member may have left, or may still consider a departed node alive.
    */
-  get settled(): boolean {
-    return this.store.settled && !this.missing.any
+  get canAcknowledge(): boolean {
+    return this.store.areTombstonesPersisted && !this.missing.hasAny
   }
 
   start(now: Millis): void {
-    this.nextAt = now + this.period
-    for (let row: RowNumber = SELF + 1; row < this.members.end; row++)
-      if (this.members.has(row) && this.members.state(row) === 'left')
-        this.expect(this.members.since(row), now)
+    this.nextAt = now + this.scanInterval
+    for (let index: MemberIndex = SELF + 1; index < this.members.end; index++)
+      if (this.members.has(index) && this.members.state(index) === 'left')
+        this.scheduleRetirement(this.members.since(index), now)
   }
 
   /**
@@ -60,23 +60,24 @@ export class Tombstones {
    * retire it together. With periodic scans alone, the tables would differ until the last node had
    * scanned.
    */
-  expect(since: Millis, now: Millis): void {
-    this.nextAt = Math.min(this.nextAt, Math.max(now, since + this.floor))
+  scheduleRetirement(since: Millis, now: Millis): void {
+    this.nextAt = Math.min(this.nextAt, Math.max(now, since + this.minAge))
   }
 
   /**
    * Retires the tombstones that have reached the minimum age, and returns those that may be dropped
    * now.
    */
-  take(now: Millis): RowNumber[] {
+  takeDroppable(now: Millis): MemberIndex[] {
     if (now < this.nextAt) return []
-    this.nextAt = now + this.period
-    const dropped: RowNumber[] = []
-    for (let row: RowNumber = SELF + 1; row < this.members.end; row++) {
-      if (!this.members.has(row) || this.members.state(row) !== 'left') this.revisions.delete(row)
-      else if (this.look(row, now)) dropped.push(row)
+    this.nextAt = now + this.scanInterval
+    const dropped: MemberIndex[] = []
+    for (let index: MemberIndex = SELF + 1; index < this.members.end; index++) {
+      if (!this.members.has(index) || this.members.state(index) !== 'left')
+        this.revisions.delete(index)
+      else if (this.checkTombstone(index, now)) dropped.push(index)
     }
-    for (const row of dropped) this.revisions.delete(row)
+    for (const index of dropped) this.revisions.delete(index)
     return dropped
   }
 
@@ -85,20 +86,20 @@ export class Tombstones {
   }
 
   // ANCHOR: look
-  private look(row: RowNumber, now: Millis): boolean {
-    const tag = this.members.tag(row)
-    const known = this.revisions.get(row)
-    const { revision } = known?.tag === tag ? known : this.members
-    if (known?.tag !== tag) this.revisions.set(row, { tag, revision })
-    const buried = this.members.since(row)
-    // Use the same sum as `expect`. With different rounding the scan could be due forever.
-    if (now < buried + this.floor) {
-      this.expect(buried, now)
+  private checkTombstone(index: MemberIndex, now: Millis): boolean {
+    const tag = this.members.tag(index)
+    const tracked = this.revisions.get(index)
+    const { revision } = tracked?.tag === tag ? tracked : this.members
+    if (tracked?.tag !== tag) this.revisions.set(index, { tag, revision })
+    const leftAt = this.members.since(index)
+    // Use the same sum as `scheduleRetirement`. With different rounding the scan could be due forever.
+    if (now < leftAt + this.minAge) {
+      this.scheduleRetirement(leftAt, now)
       return false
     }
-    if (!this.members.isRetired(row)) this.members.retire(row)
-    if (!this.settled) return false
-    for (let other: RowNumber = SELF + 1; other < this.members.end; other++) {
+    if (!this.members.isRetired(index)) this.members.retire(index)
+    if (!this.canAcknowledge) return false
+    for (let other: MemberIndex = SELF + 1; other < this.members.end; other++) {
       if (!this.members.has(other) || isGone(this.members.state(other))) continue
       if (this.members.agreed(other) < revision) return false
     }
@@ -106,7 +107,7 @@ export class Tombstones {
   }
   // ANCHOR_END: look
 
-  private get period(): Millis {
-    return this.floor / LOOKS
+  private get scanInterval(): Millis {
+    return this.minAge / SCANS_PER_MIN_AGE
   }
 }

@@ -5,7 +5,7 @@ import type { Millis } from '../../base/machine.js'
  * In epoch milliseconds. No cluster is older than this, so a clock that shows an earlier time was
  * never set.
  */
-export const UNSET_BEFORE = 1_600_000_000_000
+export const MIN_VALID_WALL_TIME_MS = 1_600_000_000_000
 
 /**
  * The wall clock time last reported by the host, advanced by the monotonic clock. The host reports
@@ -29,7 +29,7 @@ export class WallTime {
   }
 
   /** Converts epoch milliseconds to a monotonic time. */
-  monotonic(wall: number): Millis {
+  toMonotonic(wall: number): Millis {
     return wall - this.offset
   }
 }

@@ -7,69 +7,71 @@
  */
 import type { Millis } from '../../base/machine.js'
 import type { Message } from './message.js'
-import { clusterTag } from './codec.js'
+import { fnv1a } from './codec.js'
 
 /**
  * A cluster fingerprint has the name's hash in its upper 16 bits and the ring ID's hash in its
  * lower 16.
  */
-const HALF = 0x10000
+const RING_HASH_RANGE = 0x10000
 /** Only this many hex digits (64 bits) of a ring ID are sent and compared. */
-const ID_DIGITS = 16
+const RING_ID_DIGITS = 16
 /**
  * A node without a ring may adopt another one after this long without a message from its tentative
  * ring.
  */
-const SILENT: Millis = 10_000
+const TENTATIVE_RING_TIMEOUT_MS: Millis = 10_000
 
-type Told = Pick<Message, 'cluster' | 'clusterName' | 'clusterId'>
+type ClusterFields = Pick<Message, 'cluster' | 'clusterName' | 'clusterId'>
 
 export class ClusterIdentity {
   readonly name: string
-  private own = ''
+  private ringId = ''
   /** The hash of cluster name and ring ID that every packet header carries. */
-  mark: number
+  fingerprint: number
   /**
    * The hash of the ring that this node tentatively adopted (0 if none), and when its last message
    * arrived.
    */
-  private heard = 0
-  private heardAt: Millis = 0
+  private tentativeRing = 0
+  private tentativeRingSeenAt: Millis = 0
 
   constructor(name: string) {
     this.name = name
-    this.mark = markOf(name)
+    this.fingerprint = computeClusterFingerprint(name)
   }
 
   /** The leading digits of the ring ID, or '' if there is no ring yet. */
   get id(): string {
-    return this.own
+    return this.ringId
   }
 
   /** Whether this node, while it had no ring, accepted a message from a member of one. */
-  get hasHeardOfRing(): boolean {
-    return this.heard !== 0
+  get hasSeenRing(): boolean {
+    return this.tentativeRing !== 0
   }
 
-  join(id: string): void {
-    this.own = id.slice(0, ID_DIGITS)
-    this.mark = markOf(this.name, this.own)
+  setRingId(id: string): void {
+    this.ringId = id.slice(0, RING_ID_DIGITS)
+    this.fingerprint = computeClusterFingerprint(this.name, this.ringId)
   }
 
   /**
    * Whether a message comes from another cluster, or another ring with the same name, and must be
    * ignored. As a side effect, a node without a ring may tentatively adopt the sender's ring.
    */
-  isForeign({ cluster, clusterName, clusterId }: Told, now: Millis): boolean {
-    if (Math.floor(cluster / HALF) !== Math.floor(this.mark / HALF)) return true
+  isForeign({ cluster, clusterName, clusterId }: ClusterFields, now: Millis): boolean {
+    if (Math.floor(cluster / RING_HASH_RANGE) !== Math.floor(this.fingerprint / RING_HASH_RANGE))
+      return true
     if (clusterName !== '' && clusterName !== this.name) return true
-    if (clusterId !== '' && this.own !== '' && clusterId !== this.own) return true
-    const ring = cluster % HALF
+    if (clusterId !== '' && this.ringId !== '' && clusterId !== this.ringId) return true
+    const ring = cluster % RING_HASH_RANGE
     if (ring === 0) return false
-    if (this.own !== '') return ring !== this.mark % HALF
-    if (this.heard === 0 || now - this.heardAt > SILENT) this.heard = ring
-    if (ring !== this.heard) return true
-    this.heardAt = now
+    if (this.ringId !== '') return ring !== this.fingerprint % RING_HASH_RANGE
+    if (this.tentativeRing === 0 || now - this.tentativeRingSeenAt > TENTATIVE_RING_TIMEOUT_MS)
+      this.tentativeRing = ring
+    if (ring !== this.tentativeRing) return true
+    this.tentativeRingSeenAt = now
     return false
   }
 
@@ -77,27 +79,32 @@ export class ClusterIdentity {
    * Whether this node has no ring and the message comes from a ring of the same cluster name other
    * than the tentative one.
    */
-  isNews({ cluster }: Pick<Told, 'cluster'>): boolean {
-    if (this.own !== '' || cluster <= this.mark || cluster >= this.mark + HALF) return false
-    return cluster % HALF !== this.heard
+  isFromUnseenRing({ cluster }: Pick<ClusterFields, 'cluster'>): boolean {
+    if (
+      this.ringId !== '' ||
+      cluster <= this.fingerprint ||
+      cluster >= this.fingerprint + RING_HASH_RANGE
+    )
+      return false
+    return cluster % RING_HASH_RANGE !== this.tentativeRing
   }
 
   /**
    * Whether this node has a ring but the sender does not. Such a sender may carry gossip from other
    * rings.
    */
-  isNewcomer({ cluster }: Told): boolean {
-    return this.own !== '' && cluster % HALF === 0
+  isFromRinglessNode({ cluster }: ClusterFields): boolean {
+    return this.ringId !== '' && cluster % RING_HASH_RANGE === 0
   }
 }
 
 /** @param id the ring ID, or '' if there is no ring yet, which is encoded as 0 */
-export function markOf(name: string, id = ''): number {
-  const ring = id === '' ? 0 : Math.max(1, folded(id))
-  return folded(name) * HALF + ring
+export function computeClusterFingerprint(name: string, id = ''): number {
+  const ring = id === '' ? 0 : Math.max(1, hash16(id))
+  return hash16(name) * RING_HASH_RANGE + ring
 }
 
-function folded(text: string): number {
-  const hash = clusterTag(text)
+function hash16(text: string): number {
+  const hash = fnv1a(text)
   return (hash >>> 16) ^ (hash & 0xffff)
 }

@@ -5,16 +5,22 @@
  */
 import { readAddress, writeAddress } from '../../base/address.js'
 import { Reader, type Writer } from '../../base/bytes.js'
-import { NUMBER_LIMIT, readNumber, readRumor, type Recall, type Rumor } from './claim.js'
-import { NAME_MAX, type Tag } from '../identity.js'
+import {
+  WIRE_NUMBER_LIMIT,
+  readBoundedNumber,
+  readRumor,
+  type IdentityLookup,
+  type Rumor,
+} from './member-update.js'
+import { MAX_NAME_BYTES, type InstanceId } from '../identity.js'
 import type {
   MessageBody,
-  Junk,
-  JunkReason,
+  DecodeFailure,
+  DecodeFailureReason,
   Message,
-  RowDigest,
-  RowsPart,
-  Want,
+  MemberDigest,
+  MemberDigestSection,
+  FetchRequest,
 } from './message.js'
 
 /** The version that is written. This version and the previous one are accepted. */
@@ -24,13 +30,13 @@ export const WIRE_VERSION = 1
  * Limit on the list items read from one section. Nodes send fewer, because their frames are at most
  * 64 KiB.
  */
-const LIST_MAX = 65536
+const MAX_LIST_ITEMS = 65536
 
 /** Anti-entropy hashes the member table into a power-of-two number of buckets, up to this. */
-export const BUCKETS = 256
+export const MAX_HASH_BUCKETS = 256
 
 /** Indexed by wire code, so new kinds must be added at the end. */
-const KINDS = [
+const MESSAGE_KINDS = [
   'ping',
   'ack',
   'ping-req',
@@ -42,8 +48,8 @@ const KINDS = [
 ] as const satisfies readonly MessageBody['kind'][]
 
 /** Flags that share the second header byte with the message kind. */
-const WHO_ARE_YOU = 0x10
-const UNSETTLED = 0x20
+const WHO_ARE_YOU_FLAG = 0x10
+const NO_TOMBSTONE_ACK_FLAG = 0x20
 
 /** A section header is one byte for the kind and three for the length. */
 const KIND_SHIFT = 24
@@ -51,22 +57,23 @@ const LENGTH_MASK = 0xffffff
 
 export const SECTION = { cluster: 1, rumors: 2, buckets: 3, rows: 4, wants: 5, clock: 6 } as const
 
-export interface PacketHead {
+export interface PacketHeader {
   readonly cluster: number
-  readonly sender: Tag
+  readonly sender: InstanceId
   readonly incarnation: number
   readonly digest: number
   readonly whoAreYou: boolean
   readonly settled: boolean
 }
 
-export function writeHead(out: Writer, head: PacketHead, body: MessageBody): void {
-  const marks = (head.whoAreYou ? WHO_ARE_YOU : 0) | (head.settled ? 0 : UNSETTLED)
-  out.u16((WIRE_VERSION << 8) | KINDS.indexOf(body.kind) | marks)
-  out.u32(head.cluster)
-  out.u48(head.sender)
-  out.varint(head.incarnation)
-  out.u32(head.digest)
+export function writeHeaderAndBody(out: Writer, header: PacketHeader, body: MessageBody): void {
+  const flags =
+    (header.whoAreYou ? WHO_ARE_YOU_FLAG : 0) | (header.settled ? 0 : NO_TOMBSTONE_ACK_FLAG)
+  out.u16((WIRE_VERSION << 8) | MESSAGE_KINDS.indexOf(body.kind) | flags)
+  out.u32(header.cluster)
+  out.u48(header.sender)
+  out.varint(header.incarnation)
+  out.u32(header.digest)
   writeBody(out, body)
 }
 
@@ -83,7 +90,7 @@ function writeBody(out: Writer, body: MessageBody): void {
       out.u32(body.seq)
       out.u48(body.target)
       writeAddress(out, body.address)
-      return out.varint(Math.round(body.patience))
+      return out.varint(Math.round(body.nackTimeout))
     case 'relayed':
       out.u32(body.seq)
       out.u48(body.target)
@@ -91,8 +98,8 @@ function writeBody(out: Writer, body: MessageBody): void {
     case 'gossip':
       return
     case 'foreign':
-      out.text(body.cluster, NAME_MAX)
-      return out.text(body.id, NAME_MAX)
+      out.text(body.cluster, MAX_NAME_BYTES)
+      return out.text(body.id, MAX_NAME_BYTES)
   }
 }
 
@@ -101,74 +108,78 @@ function writeBody(out: Writer, body: MessageBody): void {
  * @returns its offset, to pass to `closeSection`
  */
 export function openSection(out: Writer, section: number): number {
-  const mark = out.length
+  const offset = out.length
   out.u32(section << KIND_SHIFT)
-  return mark
+  return offset
 }
 
 /** Fills in the section's length, or removes the section if it is empty. */
-export function closeSection(out: Writer, mark: number): void {
-  const size = out.length - mark - 4
-  if (size <= 0) return out.rewind(mark)
-  out.patch24(mark + 1, size)
+export function closeSection(out: Writer, offset: number): void {
+  const size = out.length - offset - 4
+  if (size <= 0) return out.rewind(offset)
+  out.patch24(offset + 1, size)
 }
 
-export function writeRows(out: Writer, part: RowsPart): void {
-  out.varint(part.fold)
-  out.varint(part.told.length)
-  for (const bucket of part.told) out.u8(bucket)
-  for (const row of part.rows) {
-    out.u48(row.about)
-    out.varint(row.stand)
-    out.varint(row.version)
+export function writeMemberDigests(out: Writer, section: MemberDigestSection): void {
+  out.varint(section.bucketCount)
+  out.varint(section.includedBuckets.length)
+  for (const bucket of section.includedBuckets) out.u8(bucket)
+  for (const digest of section.digests) {
+    out.u48(digest.about)
+    out.varint(digest.stateVersion)
+    out.varint(digest.version)
   }
 }
 
-export function writeWant(out: Writer, want: Want): void {
-  out.u48(want.about)
-  out.varint(want.after)
+export function writeFetchRequest(out: Writer, request: FetchRequest): void {
+  out.u48(request.about)
+  out.varint(request.after)
 }
 
-const NOTHING: readonly never[] = []
+const EMPTY_LIST: readonly never[] = []
 
 /**
  * Decodes a message, or returns the reason why it is invalid. Never throws.
- * @param limit the maximum accepted message size
- * @param recall looks up known identities, which then need not be parsed
+ * @param maxBytes the maximum accepted message size
+ * @param lookup looks up known identities, which then need not be parsed
  */
-export function decode(bytes: Uint8Array, limit: number, recall?: Recall): Message | Junk {
-  if (bytes.length > limit) return junk('oversized')
-  if (bytes.length < 2) return junk('empty')
-  const from = new Reader(bytes)
-  const version = from.u8()
-  if (version !== WIRE_VERSION && version !== WIRE_VERSION - 1) return junk('version')
-  const flags = from.u8()
-  const kind = KINDS[flags & 0x0f]
-  if (kind === undefined) return junk('kind')
-  const cluster = from.u32()
-  const sender = from.u48()
-  const incarnation = readNumber(from)
-  const digest = from.u32()
-  const body = readBody(from, kind)
-  if (from.failed) return junk('truncated')
+export function decodeGossipMessage(
+  bytes: Uint8Array,
+  maxBytes: number,
+  lookup?: IdentityLookup,
+): Message | DecodeFailure {
+  if (bytes.length > maxBytes) return decodeFailure('oversized')
+  if (bytes.length < 2) return decodeFailure('empty')
+  const input = new Reader(bytes)
+  const version = input.u8()
+  if (version !== WIRE_VERSION && version !== WIRE_VERSION - 1) return decodeFailure('version')
+  const flags = input.u8()
+  const kind = MESSAGE_KINDS[flags & 0x0f]
+  if (kind === undefined) return decodeFailure('kind')
+  const cluster = input.u32()
+  const sender = input.u48()
+  const incarnation = readBoundedNumber(input)
+  const digest = input.u32()
+  const body = readBody(input, kind)
+  if (input.failed) return decodeFailure('truncated')
   const message: Message & Sections = {
     body,
     cluster,
     sender,
     incarnation,
     digest,
-    whoAreYou: (flags & WHO_ARE_YOU) !== 0,
-    settled: (flags & UNSETTLED) === 0,
+    whoAreYou: (flags & WHO_ARE_YOU_FLAG) !== 0,
+    settled: (flags & NO_TOMBSTONE_ACK_FLAG) === 0,
     clusterName: '',
     clusterId: '',
-    rumors: NOTHING,
-    buckets: NOTHING,
-    rows: null,
-    wants: NOTHING,
+    rumors: EMPTY_LIST,
+    buckets: EMPTY_LIST,
+    memberDigests: null,
+    fetchRequests: EMPTY_LIST,
     clock: 0,
     time: 0,
   }
-  return readSections(from, message, recall) ? message : junk('malformed')
+  return readSections(input, message, lookup) ? message : decodeFailure('malformed')
 }
 
 /** The message fields that come from optional sections. */
@@ -177,123 +188,135 @@ interface Sections {
   clusterId: string
   rumors: readonly Rumor[]
   buckets: readonly number[]
-  rows: RowsPart | null
-  wants: readonly Want[]
+  memberDigests: MemberDigestSection | null
+  fetchRequests: readonly FetchRequest[]
   clock: number
   time: number
 }
 
-function readBody(from: Reader, kind: MessageBody['kind']): MessageBody {
+function readBody(input: Reader, kind: MessageBody['kind']): MessageBody {
   switch (kind) {
     case 'ping':
-      return { kind, seq: from.u32(), target: from.u48() }
+      return { kind, seq: input.u32(), target: input.u48() }
     case 'ack':
     case 'nack':
     case 'mistaken':
-      return { kind, seq: from.u32() }
+      return { kind, seq: input.u32() }
     case 'ping-req':
       return {
         kind,
-        seq: from.u32(),
-        target: from.u48(),
-        address: readAddress(from),
-        patience: from.varint(),
+        seq: input.u32(),
+        target: input.u48(),
+        address: readAddress(input),
+        nackTimeout: input.varint(),
       }
     case 'relayed':
-      return { kind, seq: from.u32(), target: from.u48(), incarnation: readNumber(from) }
+      return { kind, seq: input.u32(), target: input.u48(), incarnation: readBoundedNumber(input) }
     case 'gossip':
       return { kind }
     case 'foreign':
-      return { kind, cluster: from.text(NAME_MAX), id: from.text(NAME_MAX) }
+      return { kind, cluster: input.text(MAX_NAME_BYTES), id: input.text(MAX_NAME_BYTES) }
   }
 }
 
 /** @returns whether all sections were well-formed */
-function readSections(from: Reader, into: Sections, recall?: Recall): boolean {
-  while (from.left > 0 && !from.failed) {
-    const mark = from.u32()
-    const outer = from.confine(mark & LENGTH_MASK)
-    readSection(from, mark >>> KIND_SHIFT, into, recall)
-    from.resume(outer)
+function readSections(input: Reader, into: Sections, lookup?: IdentityLookup): boolean {
+  while (input.left > 0 && !input.failed) {
+    const sectionHeader = input.u32()
+    const previousEnd = input.confine(sectionHeader & LENGTH_MASK)
+    readSection(input, sectionHeader >>> KIND_SHIFT, into, lookup)
+    input.resume(previousEnd)
   }
-  return !from.failed
+  return !input.failed
 }
 
-function readSection(from: Reader, section: number, into: Sections, recall?: Recall): void {
+function readSection(
+  input: Reader,
+  section: number,
+  into: Sections,
+  lookup?: IdentityLookup,
+): void {
   switch (section) {
     case SECTION.cluster:
-      into.clusterName = from.text(NAME_MAX)
-      into.clusterId = from.left > 0 ? from.text(NAME_MAX) : ''
+      into.clusterName = input.text(MAX_NAME_BYTES)
+      into.clusterId = input.left > 0 ? input.text(MAX_NAME_BYTES) : ''
       return
     case SECTION.rumors:
-      into.rumors = readRumors(from, recall)
+      into.rumors = readRumors(input, lookup)
       return
     case SECTION.buckets:
-      into.buckets = readList(from, (reader) => reader.u32())
-      if (!isFold(into.buckets.length)) from.fail()
+      into.buckets = readList(input, (reader) => reader.u32())
+      if (!isValidBucketCount(into.buckets.length)) input.fail()
       return
     case SECTION.rows:
-      into.rows = readRows(from)
+      into.memberDigests = readMemberDigests(input)
       return
     case SECTION.wants:
-      into.wants = readList(from, (reader) => ({ about: reader.u48(), after: readNumber(reader) }))
+      into.fetchRequests = readList(input, (reader) => ({
+        about: reader.u48(),
+        after: readBoundedNumber(reader),
+      }))
       return
     case SECTION.clock:
-      into.clock = from.u48()
-      into.time = from.left > 0 ? from.u48() : 0
+      into.clock = input.u48()
+      into.time = input.left > 0 ? input.u48() : 0
   }
 }
 
 /**
  * A specialized version of `readList`, kept separate because it is on the hot path of every packet.
  */
-function readRumors(from: Reader, recall?: Recall): Rumor[] {
+function readRumors(input: Reader, lookup?: IdentityLookup): Rumor[] {
   const rumors: Rumor[] = []
-  while (from.left > 0) rumors.push(readRumor(from, recall))
+  while (input.left > 0) rumors.push(readRumor(input, lookup))
   return rumors
 }
 
-function readRows(from: Reader): RowsPart {
-  const fold = from.varint()
-  const count = from.varint()
-  if (!isFold(fold) || count > fold) from.fail()
-  const told: number[] = []
-  for (let i = 0; i < count && !from.failed; i++) told.push(from.u8())
-  return { fold, told, rows: readList(from, readRow) }
+function readMemberDigests(input: Reader): MemberDigestSection {
+  const bucketCount = input.varint()
+  const count = input.varint()
+  if (!isValidBucketCount(bucketCount) || count > bucketCount) input.fail()
+  const includedBuckets: number[] = []
+  for (let i = 0; i < count && !input.failed; i++) includedBuckets.push(input.u8())
+  return { bucketCount, includedBuckets, digests: readList(input, readMemberDigest) }
 }
 
-function readRow(from: Reader): RowDigest {
-  return { about: from.u48(), stand: readStand(from), version: readNumber(from) }
+function readMemberDigest(input: Reader): MemberDigest {
+  return {
+    about: input.u48(),
+    stateVersion: readStateVersion(input),
+    version: readBoundedNumber(input),
+  }
 }
 
-function readList<T>(from: Reader, read: (reader: Reader) => T): T[] {
+function readList<T>(input: Reader, read: (reader: Reader) => T): T[] {
   const list: T[] = []
-  while (from.left > 0 && !from.failed) {
-    list.push(read(from))
-    if (list.length > LIST_MAX) from.fail()
+  while (input.left > 0 && !input.failed) {
+    list.push(read(input))
+    if (list.length > MAX_LIST_ITEMS) input.fail()
   }
   return list
 }
 
-function isFold(count: number): boolean {
-  return count >= 1 && count <= BUCKETS && (count & (count - 1)) === 0
+function isValidBucketCount(count: number): boolean {
+  return count >= 1 && count <= MAX_HASH_BUCKETS && (count & (count - 1)) === 0
 }
 
 /**
  * The packed value combines incarnation and state, so its limit is higher than that of an
  * incarnation.
  */
-function readStand(from: Reader): number {
-  const value = from.varint()
-  return value < NUMBER_LIMIT * 4 ? value : from.fail()
+function readStateVersion(input: Reader): number {
+  const value = input.varint()
+  return value < WIRE_NUMBER_LIMIT * 4 ? value : input.fail()
 }
 
-function junk(reason: JunkReason): Junk {
+function decodeFailure(reason: DecodeFailureReason): DecodeFailure {
   return { kind: 'junk', reason }
 }
 
 /** The 32-bit FNV-1a hash of a string. Not cryptographic. */
-export function clusterTag(name: string): number {
+export function fnv1a(name: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
   return hash >>> 0

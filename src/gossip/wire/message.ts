@@ -10,24 +10,24 @@
  *   A -foreign-> B                   B's message was for another cluster
  */
 import type { Address, Millis } from '../../base/machine.js'
-import type { Rumor } from './claim.js'
-import type { Incarnation, Tag } from '../identity.js'
+import type { Rumor } from './member-update.js'
+import type { Incarnation, InstanceId } from '../identity.js'
 
 export type MessageBody =
-  | { readonly kind: 'ping'; readonly seq: number; readonly target: Tag }
+  | { readonly kind: 'ping'; readonly seq: number; readonly target: InstanceId }
   | { readonly kind: 'ack'; readonly seq: number }
   | {
       readonly kind: 'ping-req'
       readonly seq: number
-      readonly target: Tag
+      readonly target: InstanceId
       readonly address: Address
       /** How long the relay waits for an ack before it sends a nack. */
-      readonly patience: Millis
+      readonly nackTimeout: Millis
     }
   | {
       readonly kind: 'relayed'
       readonly seq: number
-      readonly target: Tag
+      readonly target: InstanceId
       readonly incarnation: Incarnation
     }
   | { readonly kind: 'nack'; readonly seq: number }
@@ -36,10 +36,10 @@ export type MessageBody =
   | { readonly kind: 'foreign'; readonly cluster: string; readonly id: string }
 
 /** A summary of one member table entry, for anti-entropy. */
-export interface RowDigest {
-  readonly about: Tag
+export interface MemberDigest {
+  readonly about: InstanceId
   /** The member's state and, unless it is a tombstone, its incarnation, packed into one number. */
-  readonly stand: number
+  readonly stateVersion: number
   readonly version: number
 }
 
@@ -47,8 +47,8 @@ export interface RowDigest {
  * Requests a member's state and its metadata after a version. `about` is an instance ID, or a host
  * tag to match any generation.
  */
-export interface Want {
-  readonly about: Tag
+export interface FetchRequest {
+  readonly about: InstanceId
   readonly after: number
 }
 
@@ -59,7 +59,7 @@ export interface Message {
    * alone.
    */
   readonly cluster: number
-  readonly sender: Tag
+  readonly sender: InstanceId
   readonly incarnation: Incarnation
   /** The hash of the sender's member table. Nodes with equal hashes have equal views. */
   readonly digest: number
@@ -80,26 +80,32 @@ export interface Message {
    */
   readonly buckets: readonly number[]
   /** Anti-entropy: a digest of every member in the differing buckets. */
-  readonly rows: RowsPart | null
-  readonly wants: readonly Want[]
+  readonly memberDigests: MemberDigestSection | null
+  readonly fetchRequests: readonly FetchRequest[]
   /** The sender's wall clock in epoch milliseconds, or 0 if not included. */
   readonly clock: number
   /** The sender's estimate of the cluster time if its own clock is skewed, and otherwise 0. */
   readonly time: number
 }
 
-export interface RowsPart {
+export interface MemberDigestSection {
   /** The number of buckets into which the table was hashed. */
-  readonly fold: number
+  readonly bucketCount: number
   /** The buckets whose members are all listed in this section. */
-  readonly told: readonly number[]
-  readonly rows: readonly RowDigest[]
+  readonly includedBuckets: readonly number[]
+  readonly digests: readonly MemberDigest[]
 }
 
 /** Why input could not be decoded as a message. Each reason has a counter. */
-export type JunkReason = 'empty' | 'version' | 'kind' | 'truncated' | 'malformed' | 'oversized'
+export type DecodeFailureReason =
+  | 'empty'
+  | 'version'
+  | 'kind'
+  | 'truncated'
+  | 'malformed'
+  | 'oversized'
 
-export interface Junk {
+export interface DecodeFailure {
   readonly kind: 'junk'
-  readonly reason: JunkReason
+  readonly reason: DecodeFailureReason
 }

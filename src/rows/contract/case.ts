@@ -6,13 +6,13 @@
 import { StorageError } from '../storage.js'
 
 /** One requirement of a contract, as a test that is independent of the test runner. */
-export interface Case {
+export interface ContractCase {
   readonly name: string
   readonly run: () => Promise<void>
 }
 
 /** The implementation under test, created afresh for each case. */
-export interface Trial<Subject> {
+export interface ContractFixture<Subject> {
   readonly subject: Subject
   /**
    * Closes the subject and reopens it on the same data. Absent if the subject is not persistent.
@@ -23,46 +23,48 @@ export interface Trial<Subject> {
 }
 
 /** Makes a fresh subject for a case. */
-export type Make<Subject> = () => Promise<Trial<Subject>>
+export type ContractFixtureFactory<Subject> = () => Promise<ContractFixture<Subject>>
 
 /** Thrown when a subject violates its contract. */
 export class ContractError extends Error {
   override readonly name = 'ContractError'
 }
 
-export function expectThat(holds: boolean, expected: string): asserts holds {
-  if (!holds) throw new ContractError(`expected ${expected}`)
+export function expectThat(condition: boolean, expected: string): asserts condition {
+  if (!condition) throw new ContractError(`expected ${expected}`)
 }
 
 /** Compares the values as JSON, so that the error can show where they differ. */
-export function expectSame(found: unknown, wanted: unknown, what: string): void {
-  const [a, b] = [textOf(found), textOf(wanted)]
+export function expectSame(actual: unknown, expected: unknown, what: string): void {
+  const [a, b] = [serialize(actual), serialize(expected)]
   if (a === b) return
-  const from = firstDifference(a, b)
-  throw new ContractError(`${what}: expected ${shown(b, from)}, found ${shown(a, from)}`)
+  const from = findFirstDifference(a, b)
+  throw new ContractError(
+    `${what}: expected ${formatExcerpt(b, from)}, found ${formatExcerpt(a, from)}`,
+  )
 }
 
-function textOf(value: unknown): string {
+function serialize(value: unknown): string {
   return value === undefined ? 'undefined' : JSON.stringify(value)
 }
 
-const SHOWN = 100
+const MAX_EXCERPT_CHARS = 100
 
-function firstDifference(a: string, b: string): number {
+function findFirstDifference(a: string, b: string): number {
   let at = 0
   while (at < a.length && a[at] === b[at]) at++
   return at
 }
 
 /** Returns a short text in full, or else an excerpt around the first difference. */
-function shown(text: string, difference: number): string {
-  if (text.length <= SHOWN) return text
-  const from = Math.max(0, difference - SHOWN / 4)
-  const part = text.slice(from, from + SHOWN)
-  return `${from > 0 ? '... ' : ''}${part}${from + SHOWN < text.length ? ' ...' : ''}`
+function formatExcerpt(text: string, difference: number): string {
+  if (text.length <= MAX_EXCERPT_CHARS) return text
+  const from = Math.max(0, difference - MAX_EXCERPT_CHARS / 4)
+  const part = text.slice(from, from + MAX_EXCERPT_CHARS)
+  return `${from > 0 ? '... ' : ''}${part}${from + MAX_EXCERPT_CHARS < text.length ? ' ...' : ''}`
 }
 
-export async function failureOf(promise: Promise<unknown>, what: string): Promise<unknown> {
+export async function expectRejection(promise: Promise<unknown>, what: string): Promise<unknown> {
   const outcome = await promise.then(
     () => ({ error: undefined }),
     (error: unknown) => ({ error }),
@@ -78,7 +80,7 @@ export async function expectClosed(
   // Run them sequentially, because a promise that rejects before it is awaited would crash the
   // process.
   for (const [what, attempt] of Object.entries(attempts)) {
-    const error = await failureOf(attempt(), `${what} after close`)
+    const error = await expectRejection(attempt(), `${what} after close`)
     expectThat(
       error instanceof StorageError && error.trouble === 'closed',
       `${what} to reject with the code "closed"`,
@@ -87,19 +89,19 @@ export async function expectClosed(
 }
 
 /** Defines a case that runs on a fresh subject and always disposes of it. */
-export function caseOn<Subject>(
-  make: Make<Subject>,
+export function defineCase<Subject>(
+  createFixture: ContractFixtureFactory<Subject>,
   name: string,
-  body: (subject: Subject, trial: Trial<Subject>) => Promise<void>,
-): Case {
+  body: (subject: Subject, fixture: ContractFixture<Subject>) => Promise<void>,
+): ContractCase {
   return {
     name,
     run: async () => {
-      const trial = await make()
+      const fixture = await createFixture()
       try {
-        await body(trial.subject, trial)
+        await body(fixture.subject, fixture)
       } finally {
-        await trial.end()
+        await fixture.end()
       }
     },
   }

@@ -8,26 +8,32 @@ import { compareBytes } from '../../base/byte-order.js'
 import { Random } from '../../base/random.js'
 import { MemoryStorage } from '../memory-storage.js'
 import {
-  EMPTY_BATCHES,
-  KEY_BYTES,
-  SCAN_BYTES,
-  VALUE_BYTES,
+  MAX_CONSECUTIVE_EMPTY_BATCHES,
+  MAX_STORAGE_KEY_BYTES,
+  MAX_SCAN_BATCH_BYTES,
+  MAX_STORAGE_VALUE_BYTES,
   ALL_KEYS,
   type Change,
   type Engine,
   type Entry,
   type Span,
 } from '../storage.js'
-import { caseOn, expectSame, expectThat, type Case, type Make } from './case.js'
+import {
+  defineCase,
+  expectSame,
+  expectThat,
+  type ContractCase,
+  type ContractFixtureFactory,
+} from './case.js'
 
 /** The most key and value bytes that an agent writes in one batch. */
-const WRITTEN_BYTES = 4 * 1024 * 1024
+const MAX_WRITE_BYTES = 4 * 1024 * 1024
 /** A streaming batch has thousands of changes if the rows are small. */
-const WRITTEN_CHANGES = 10_000
+const MAX_WRITE_CHANGES = 10_000
 /** More rows than any engine reads in one page. */
-const MANY = 2500
+const MULTI_PAGE_ROWS = 2500
 /** A page of this many 1 MiB rows exceeds the response limit for an out-of-process engine. */
-const LARGE = 66
+const LARGE_ROW_COUNT = 66
 
 /**
  * Returns the contract tests that every `Engine` must pass.
@@ -35,57 +41,60 @@ const LARGE = 66
  * @param keyBytes the longest key that the engine must accept
  */
 export function engineContract(
-  make: Make<Engine>,
+  make: ContractFixtureFactory<Engine>,
   seed = 1,
-  keyBytes = KEY_BYTES,
-): readonly Case[] {
-  const on = (name: string, body: Parameters<typeof caseOn<Engine>>[2]): Case =>
-    caseOn(make, name, body)
+  keyBytes = MAX_STORAGE_KEY_BYTES,
+): readonly ContractCase[] {
+  const define = (name: string, body: Parameters<typeof defineCase<Engine>>[2]): ContractCase =>
+    defineCase(make, name, body)
   return [
-    on('returns what was written, and nothing else', givesBack),
-    on('preserves arbitrary bytes in keys and values', (engine) => anyBytes(engine, keyBytes)),
-    on('applies the last of several changes to one key', lastCounts),
-    on('accepts an empty value and a value of 1 MiB', valuesOfAnySize),
-    on(`accepts a key of ${keyBytes === KEY_BYTES ? '64 KiB' : `${keyBytes} bytes`}`, (engine) =>
-      longKey(engine, keyBytes),
+    define('returns what was written, and nothing else', testReadAfterWrite),
+    define('preserves arbitrary bytes in keys and values', (engine) =>
+      testArbitraryBytes(engine, keyBytes),
     ),
-    on('either stores a longer key intact or rejects its whole batch', (engine) =>
-      longerKeys(engine, keyBytes),
+    define('applies the last of several changes to one key', testLastChangeWins),
+    define('accepts an empty value and a value of 1 MiB', testValueSizes),
+    define(
+      `accepts a key of ${keyBytes === MAX_STORAGE_KEY_BYTES ? '64 KiB' : `${keyBytes} bytes`}`,
+      (engine) => testLongestKey(engine, keyBytes),
     ),
-    on('accepts 4 MiB in one write', largeWrite),
-    on('accepts 10,000 changes in one write', longWrite),
-    on('orders keys bytewise', inOrder),
-    on('scans and drops key ranges of thousands of rows', manyRows),
-    on('scans adjacent rows of 1 MiB', largeRows),
-    on('copies the buffers that it is given', ownCopy),
-    on('scans each key exactly once during concurrent writes', besideWrites),
-    on('allows a scan to be abandoned early', leftEarly),
-    on('serves gets and scans during a write', sideBySide),
-    on('drops a key range and nothing outside it', dropsSpan),
-    on('keeps all data when it is reopened', async (engine, { reopen }) => {
-      if (reopen !== undefined) await reopens(engine, reopen)
+    define('either stores a longer key intact or rejects its whole batch', (engine) =>
+      testOversizedKeys(engine, keyBytes),
+    ),
+    define('accepts 4 MiB in one write', testLargeWrite),
+    define('accepts 10,000 changes in one write', testManyChanges),
+    define('orders keys bytewise', testKeyOrder),
+    define('scans and drops key ranges of thousands of rows', testManyRows),
+    define('scans adjacent rows of 1 MiB', testLargeRows),
+    define('copies the buffers that it is given', testCopiesBuffers),
+    define('scans each key exactly once during concurrent writes', testScanDuringWrites),
+    define('allows a scan to be abandoned early', testAbandonedScan),
+    define('serves gets and scans during a write', testReadsDuringWrite),
+    define('drops a key range and nothing outside it', testDropRange),
+    define('keeps all data when it is reopened', async (engine, { reopen }) => {
+      if (reopen !== undefined) await testReopen(engine, reopen)
     }),
-    on(`behaves like a sorted array (seed ${seed})`, (engine) =>
-      likeAnArray(engine, Random.from(seed)),
+    define(`behaves like a sorted array (seed ${seed})`, (engine) =>
+      testAgainstOracle(engine, Random.from(seed)),
     ),
   ]
 }
 
-async function givesBack(engine: Engine): Promise<void> {
-  expectSame(text(await engine.get(bytes('a'))), 'nothing', 'an absent key')
+async function testReadAfterWrite(engine: Engine): Promise<void> {
+  expectSame(toText(await engine.get(toBytes('a'))), 'nothing', 'an absent key')
   await engine.write([put('a', '1'), put('b', '2')])
-  expectSame(text(await engine.get(bytes('a'))), '1', 'a')
-  await engine.write([put('a', '3'), { key: bytes('b'), value: null }])
-  expectSame(text(await engine.get(bytes('a'))), '3', 'the overwritten key a')
-  expectSame(text(await engine.get(bytes('b'))), 'nothing', 'b, deleted')
-  await engine.write([{ key: bytes('never'), value: null }])
+  expectSame(toText(await engine.get(toBytes('a'))), '1', 'a')
+  await engine.write([put('a', '3'), { key: toBytes('b'), value: null }])
+  expectSame(toText(await engine.get(toBytes('a'))), '3', 'the overwritten key a')
+  expectSame(toText(await engine.get(toBytes('b'))), 'nothing', 'b, deleted')
+  await engine.write([{ key: toBytes('never'), value: null }])
   await engine.write([])
 }
 
-async function anyBytes(engine: Engine, keyBytes: number): Promise<void> {
+async function testArbitraryBytes(engine: Engine, keyBytes: number): Promise<void> {
   const all = Uint8Array.from({ length: 256 }, (_, byte) => byte)
   const key = all.subarray(0, keyBytes)
-  await engine.write([{ key, value: all }, ...[...all].map(single)])
+  await engine.write([{ key, value: all }, ...[...all].map(putSingleByte)])
   // With `keyBytes` of 1, this key was overwritten by one of the single-byte keys.
   if (keyBytes > 1)
     expectSame(
@@ -97,176 +106,182 @@ async function anyBytes(engine: Engine, keyBytes: number): Promise<void> {
     expectSame((await engine.get(Uint8Array.of(byte)))?.[0], byte, `the value of the key ${byte}`)
 }
 
-function single(byte: number): Change {
+function putSingleByte(byte: number): Change {
   return { key: Uint8Array.of(byte), value: Uint8Array.of(byte) }
 }
 
-async function lastCounts(engine: Engine): Promise<void> {
-  await engine.write([put('a', '1'), { key: bytes('a'), value: null }, put('b', '1')])
-  await engine.write([{ key: bytes('b'), value: null }, put('b', '2')])
-  expectSame(await keysIn(engine, ALL_KEYS), ['b'], 'the keys')
-  expectSame(text(await engine.get(bytes('b'))), '2', 'b')
+async function testLastChangeWins(engine: Engine): Promise<void> {
+  await engine.write([put('a', '1'), { key: toBytes('a'), value: null }, put('b', '1')])
+  await engine.write([{ key: toBytes('b'), value: null }, put('b', '2')])
+  expectSame(await readKeys(engine, ALL_KEYS), ['b'], 'the keys')
+  expectSame(toText(await engine.get(toBytes('b'))), '2', 'b')
 }
 
-async function valuesOfAnySize(engine: Engine): Promise<void> {
-  const value = new Uint8Array(VALUE_BYTES).fill(7)
-  await engine.write([put('empty', ''), { key: bytes('large'), value }])
-  expectSame(text(await engine.get(bytes('empty'))), '', 'the empty value')
-  const found = await engine.get(bytes('large'))
-  expectThat(isSame(found, value), 'the largest value to be returned by a get')
-  const [large] = await entriesIn(engine, { from: bytes('large'), to: null })
-  expectThat(isSame(large?.value, value), 'the largest value to be returned by a scan')
+async function testValueSizes(engine: Engine): Promise<void> {
+  const value = new Uint8Array(MAX_STORAGE_VALUE_BYTES).fill(7)
+  await engine.write([put('empty', ''), { key: toBytes('large'), value }])
+  expectSame(toText(await engine.get(toBytes('empty'))), '', 'the empty value')
+  const found = await engine.get(toBytes('large'))
+  expectThat(isSameBytes(found, value), 'the largest value to be returned by a get')
+  const [large] = await readEntries(engine, { from: toBytes('large'), to: null })
+  expectThat(isSameBytes(large?.value, value), 'the largest value to be returned by a scan')
 }
 
 /** Many engines have a lower key limit. They are still usable if all row keys are short. */
-async function longKey(engine: Engine, keyBytes: number): Promise<void> {
+async function testLongestKey(engine: Engine, keyBytes: number): Promise<void> {
   const key = new Uint8Array(keyBytes).fill(255)
-  await engine.write([put('a', '1'), { key, value: bytes('value') }])
-  expectSame(text(await engine.get(key)), 'value', 'its value')
-  const found = await entriesIn(engine, { from: bytes('b'), to: null })
-  expectThat(found.length === 1 && isSame(found[0]?.key, key), 'the key to be returned by a scan')
+  await engine.write([put('a', '1'), { key, value: toBytes('value') }])
+  expectSame(toText(await engine.get(key)), 'value', 'its value')
+  const found = await readEntries(engine, { from: toBytes('b'), to: null })
+  expectThat(
+    found.length === 1 && isSameBytes(found[0]?.key, key),
+    'the key to be returned by a scan',
+  )
 }
 
 /** A silently truncated key could collide with another row's key. */
-async function longerKeys(engine: Engine, keyBytes: number): Promise<void> {
-  for (let size = keyBytes + 1; ; size = Math.min(2 * size, KEY_BYTES)) {
+async function testOversizedKeys(engine: Engine, keyBytes: number): Promise<void> {
+  for (let size = keyBytes + 1; ; size = Math.min(2 * size, MAX_STORAGE_KEY_BYTES)) {
     const keys = [1, 2].map((last) => new Uint8Array(size).fill(255).fill(last, size - 1))
     for (const key of keys) {
-      const beside = bytes(`beside ${key.at(-1)}`)
-      const isTaken = await engine
+      const companionKey = toBytes(`beside ${key.at(-1)}`)
+      const isAccepted = await engine
         .write([
           { key, value: key },
-          { key: beside, value: key },
+          { key: companionKey, value: key },
         ])
         .then(
           () => true,
           () => false,
         )
-      const value = isTaken ? key : undefined
-      const found = [await engine.get(beside), isTaken ? await engine.get(key) : undefined]
-      const isKept = found.every((each) => (value ? isSame(each, value) : !each))
+      const value = isAccepted ? key : undefined
+      const found = [await engine.get(companionKey), isAccepted ? await engine.get(key) : undefined]
+      const isConsistent = found.every((each) => (value ? isSameBytes(each, value) : !each))
       expectThat(
-        isKept,
+        isConsistent,
         `a key of ${size} bytes to be stored intact, or its write to change nothing`,
       )
-      await engine.write([{ key: beside, value: null }])
+      await engine.write([{ key: companionKey, value: null }])
     }
-    for (const { key } of await entriesIn(engine, ALL_KEYS))
+    for (const { key } of await readEntries(engine, ALL_KEYS))
       expectThat(key.length === size, `only the keys of ${size} bytes that were written`)
     await engine.drop(ALL_KEYS)
-    if (size >= KEY_BYTES) return
+    if (size >= MAX_STORAGE_KEY_BYTES) return
   }
 }
 
-async function manyRows(engine: Engine): Promise<void> {
-  const keys = Array.from({ length: MANY }, (_, i) => String(i).padStart(4, '0'))
-  for (let from = 0; from < MANY; from += 500)
+async function testManyRows(engine: Engine): Promise<void> {
+  const keys = Array.from({ length: MULTI_PAGE_ROWS }, (_, i) => String(i).padStart(4, '0'))
+  for (let from = 0; from < MULTI_PAGE_ROWS; from += 500)
     await engine.write(keys.slice(from, from + 500).map((key) => put(key, key)))
-  const count = async (span: Span): Promise<number> => (await keysIn(engine, span)).length
-  expectSame(await count(ALL_KEYS), MANY, 'the total number of rows')
-  const span = { from: bytes('0250'), to: bytes('2250') }
+  const count = async (span: Span): Promise<number> => (await readKeys(engine, span)).length
+  expectSame(await count(ALL_KEYS), MULTI_PAGE_ROWS, 'the total number of rows')
+  const span = { from: toBytes('0250'), to: toBytes('2250') }
   expectSame(await count(span), 2000, 'the rows in a key range')
   await engine.drop(span)
   const left = keys.filter((key) => key < '0250' || key >= '2250')
-  expectSame(await keysIn(engine, ALL_KEYS), left, 'the remaining keys')
+  expectSame(await readKeys(engine, ALL_KEYS), left, 'the remaining keys')
   await engine.drop(ALL_KEYS)
   expectSame(await count(ALL_KEYS), 0, 'rows after all were dropped')
 }
 
-async function largeRows(engine: Engine): Promise<void> {
-  const value = new Uint8Array(VALUE_BYTES).fill(7)
-  for (const key of numbered(LARGE)) await engine.write([{ key: bytes(key), value }])
+async function testLargeRows(engine: Engine): Promise<void> {
+  const value = new Uint8Array(MAX_STORAGE_VALUE_BYTES).fill(7)
+  for (const key of numberedKeys(LARGE_ROW_COUNT))
+    await engine.write([{ key: toBytes(key), value }])
   let found = 0
-  for await (const batch of scanned(engine, ALL_KEYS)) found += batch.length
-  expectSame(found, LARGE, 'the rows')
+  for await (const batch of checkedScan(engine, ALL_KEYS)) found += batch.length
+  expectSame(found, LARGE_ROW_COUNT, 'the rows')
 }
 
-function isSame(found: Uint8Array | null | undefined, wanted: Uint8Array): boolean {
-  return found !== null && found !== undefined && compareBytes(found, wanted) === 0
+function isSameBytes(found: Uint8Array | null | undefined, expected: Uint8Array): boolean {
+  return found !== null && found !== undefined && compareBytes(found, expected) === 0
 }
 
-async function largeWrite(engine: Engine): Promise<void> {
-  const value = new Uint8Array(WRITTEN_BYTES / 8).fill(7)
-  await engine.write(numbered(8).map((key) => ({ key: bytes(key), value })))
-  expectSame(await keysIn(engine, ALL_KEYS), numbered(8), 'the keys')
+async function testLargeWrite(engine: Engine): Promise<void> {
+  const value = new Uint8Array(MAX_WRITE_BYTES / 8).fill(7)
+  await engine.write(numberedKeys(8).map((key) => ({ key: toBytes(key), value })))
+  expectSame(await readKeys(engine, ALL_KEYS), numberedKeys(8), 'the keys')
 }
 
-async function longWrite(engine: Engine): Promise<void> {
-  const value = bytes('x')
-  const keyOf = (i: number): Uint8Array => Uint8Array.of(i >> 8, i)
-  await engine.write(Array.from({ length: WRITTEN_CHANGES }, (_, i) => ({ key: keyOf(i), value })))
-  for (const i of [0, WRITTEN_CHANGES / 2, WRITTEN_CHANGES - 1])
-    expectSame(text(await engine.get(keyOf(i))), 'x', `the value of change ${i + 1}`)
+async function testManyChanges(engine: Engine): Promise<void> {
+  const value = toBytes('x')
+  const encodeKey = (i: number): Uint8Array => Uint8Array.of(i >> 8, i)
+  await engine.write(
+    Array.from({ length: MAX_WRITE_CHANGES }, (_, i) => ({ key: encodeKey(i), value })),
+  )
+  for (const i of [0, MAX_WRITE_CHANGES / 2, MAX_WRITE_CHANGES - 1])
+    expectSame(toText(await engine.get(encodeKey(i))), 'x', `the value of change ${i + 1}`)
 }
 
-async function inOrder(engine: Engine): Promise<void> {
+async function testKeyOrder(engine: Engine): Promise<void> {
   const keys = [[0], [0, 0], [0, 255], [1], [127], [128], [128, 0], [255], [255, 255]]
   const shuffled = [3, 7, 0, 5, 1, 8, 2, 6, 4].map((i) => keys[i] ?? [])
-  await engine.write(shuffled.map((key) => ({ key: Uint8Array.from(key), value: bytes('x') })))
-  const found = (await entriesIn(engine, ALL_KEYS)).map(({ key }) => [...key])
+  await engine.write(shuffled.map((key) => ({ key: Uint8Array.from(key), value: toBytes('x') })))
+  const found = (await readEntries(engine, ALL_KEYS)).map(({ key }) => [...key])
   expectSame(found, keys, 'the order')
   const span = { from: Uint8Array.of(0, 0), to: Uint8Array.of(128) }
-  const within = (await entriesIn(engine, span)).map(({ key }) => [...key])
+  const within = (await readEntries(engine, span)).map(({ key }) => [...key])
   expectSame(
     within,
     [[0, 0], [0, 255], [1], [127]],
     'a key range, which includes its start and excludes its end',
   )
   const nothing = { from: Uint8Array.of(9), to: Uint8Array.of(3) }
-  expectSame(await entriesIn(engine, nothing), [], 'a key range that ends before it starts')
+  expectSame(await readEntries(engine, nothing), [], 'a key range that ends before it starts')
 }
 
-async function ownCopy(engine: Engine): Promise<void> {
-  const [key, value] = [bytes('key'), bytes('value')]
+async function testCopiesBuffers(engine: Engine): Promise<void> {
+  const [key, value] = [toBytes('key'), toBytes('value')]
   await engine.write([{ key, value }])
   key.fill(0)
   value.fill(0)
-  expectSame(text(await engine.get(bytes('key'))), 'value', 'the value')
+  expectSame(toText(await engine.get(toBytes('key'))), 'value', 'the value')
 }
 
 /**
  * A scan needs no snapshot: rows are merged by version, so a concurrently changed row may appear in
  * its old or new state.
  */
-async function besideWrites(engine: Engine): Promise<void> {
-  const value = new Uint8Array(SCAN_BYTES / 4)
-  await engine.write(numbered(20).map((key) => ({ key: bytes(key), value })))
+async function testScanDuringWrites(engine: Engine): Promise<void> {
+  const value = new Uint8Array(MAX_SCAN_BATCH_BYTES / 4)
+  await engine.write(numberedKeys(20).map((key) => ({ key: toBytes(key), value })))
   const seen: string[] = []
-  for await (const batch of scanned(engine, ALL_KEYS)) {
+  for await (const batch of checkedScan(engine, ALL_KEYS)) {
     if (seen.length === 0) {
       await engine.write([put('99', 'late'), put('095', 'new'), put('11', 'changed')])
-      await engine.write([{ key: bytes('10'), value: null }, ...numbered(3).map(removed)])
-      await engine.drop({ from: bytes('15'), to: null })
+      await engine.write([{ key: toBytes('10'), value: null }, ...numberedKeys(3).map(deletion)])
+      await engine.drop({ from: toBytes('15'), to: null })
     }
-    seen.push(...batch.map(({ key }) => text(key)))
+    seen.push(...batch.map(({ key }) => toText(key)))
   }
   expectSame(seen, [...new Set(seen)].sort(), 'the keys in order, each once')
-  const lasting = numbered(15).filter((key) => key > '02' && key !== '10')
+  const untouched = numberedKeys(15).filter((key) => key > '02' && key !== '10')
   expectSame(
-    lasting.filter((key) => !seen.includes(key)),
+    untouched.filter((key) => !seen.includes(key)),
     [],
     'keys that the scan skipped',
   )
   expectSame(
-    await keysIn(engine, ALL_KEYS),
+    await readKeys(engine, ALL_KEYS),
     '03 04 05 06 07 08 09 095 11 12 13 14'.split(' '),
     'the result of the next scan',
   )
 }
 
-function removed(key: string): Change {
-  return { key: bytes(key), value: null }
+function deletion(key: string): Change {
+  return { key: toBytes(key), value: null }
 }
 
-async function sideBySide(engine: Engine): Promise<void> {
-  const old = (key: string): Uint8Array => bytes(key.repeat(500))
-  await engine.write(numbered(100).map((key) => ({ key: bytes(key), value: old(key) })))
-  const writing = engine.write(numbered(100).map((key) => put(key, `new ${key}`)))
-  const gets = numbered(100).map((key) => engine.get(bytes(key)))
-  const [keys, got] = await Promise.all([keysIn(engine, ALL_KEYS), Promise.all(gets), writing])
-  expectSame(keys, numbered(100), 'the keys of a scan during a write')
-  for (const [i, key] of numbered(100).entries()) {
-    const isRight = isSame(got[i], old(key)) || isSame(got[i], bytes(`new ${key}`))
+async function testReadsDuringWrite(engine: Engine): Promise<void> {
+  const old = (key: string): Uint8Array => toBytes(key.repeat(500))
+  await engine.write(numberedKeys(100).map((key) => ({ key: toBytes(key), value: old(key) })))
+  const writing = engine.write(numberedKeys(100).map((key) => put(key, `new ${key}`)))
+  const gets = numberedKeys(100).map((key) => engine.get(toBytes(key)))
+  const [keys, got] = await Promise.all([readKeys(engine, ALL_KEYS), Promise.all(gets), writing])
+  expectSame(keys, numberedKeys(100), 'the keys of a scan during a write')
+  for (const [i, key] of numberedKeys(100).entries()) {
+    const isRight = isSameBytes(got[i], old(key)) || isSameBytes(got[i], toBytes(`new ${key}`))
     expectThat(
       isRight,
       'each get to return the old or the new value of its key, in a buffer that is not reused',
@@ -274,59 +289,75 @@ async function sideBySide(engine: Engine): Promise<void> {
   }
 }
 
-async function leftEarly(engine: Engine): Promise<void> {
-  const value = new Uint8Array(SCAN_BYTES)
-  await engine.write(numbered(8).map((key) => ({ key: bytes(key), value })))
+async function testAbandonedScan(engine: Engine): Promise<void> {
+  const value = new Uint8Array(MAX_SCAN_BATCH_BYTES)
+  await engine.write(numberedKeys(8).map((key) => ({ key: toBytes(key), value })))
   for (let round = 0; round < 20; round++) {
-    const scan = scanned(engine, ALL_KEYS)
+    const scan = checkedScan(engine, ALL_KEYS)
     expectThat((await scan.next()).done !== true, 'a first batch')
     await scan.return()
   }
 }
 
-async function dropsSpan(engine: Engine): Promise<void> {
-  await engine.write(numbered(20).map((key) => put(key, key)))
-  await engine.drop({ from: bytes('05'), to: bytes('15') })
-  await engine.drop({ from: bytes('18'), to: bytes('17') })
-  const left = numbered(20).filter((key) => key < '05' || key >= '15')
-  expectSame(await keysIn(engine, ALL_KEYS), left, 'the remaining rows')
-  await engine.drop({ from: bytes('17'), to: null })
+async function testDropRange(engine: Engine): Promise<void> {
+  await engine.write(numberedKeys(20).map((key) => put(key, key)))
+  await engine.drop({ from: toBytes('05'), to: toBytes('15') })
+  await engine.drop({ from: toBytes('18'), to: toBytes('17') })
+  const left = numberedKeys(20).filter((key) => key < '05' || key >= '15')
+  expectSame(await readKeys(engine, ALL_KEYS), left, 'the remaining rows')
+  await engine.drop({ from: toBytes('17'), to: null })
   const fewer = left.filter((key) => key < '17')
-  expectSame(await keysIn(engine, ALL_KEYS), fewer, 'the remaining rows after a second drop')
+  expectSame(await readKeys(engine, ALL_KEYS), fewer, 'the remaining rows after a second drop')
 }
 
-async function reopens(engine: Engine, reopen: () => Promise<Engine>): Promise<void> {
-  await engine.write(numbered(50).map((key) => put(key, `value ${key}`)))
-  await engine.drop({ from: bytes('20'), to: bytes('30') })
+async function testReopen(engine: Engine, reopen: () => Promise<Engine>): Promise<void> {
+  await engine.write(numberedKeys(50).map((key) => put(key, `value ${key}`)))
+  await engine.drop({ from: toBytes('20'), to: toBytes('30') })
   await engine.write([
-    removed('01'),
+    deletion('01'),
     put('02', 'again'),
     put('03', ''),
-    ...[0, 10, 255].map(single),
+    ...[0, 10, 255].map(putSingleByte),
   ])
-  const before = await shown(engine, ALL_KEYS)
+  const before = await dumpEntries(engine, ALL_KEYS)
   // Without this check, an engine that stores nothing would pass the comparison below.
   expectThat(before.length > 0, 'the rows that were written, but found none')
   const again = await reopen()
-  expectSame(await shown(again, ALL_KEYS), before, 'the rows after reopening')
+  expectSame(await dumpEntries(again, ALL_KEYS), before, 'the rows after reopening')
 }
 
-async function likeAnArray(engine: Engine, random: Random): Promise<void> {
+async function testAgainstOracle(engine: Engine, random: Random): Promise<void> {
   const oracle = new MemoryStorage()
   for (let round = 0; round < 60; round++) {
-    await changeBoth(engine, oracle, random)
-    const span = someSpan(random)
-    expectSame(await shown(engine, span), await shown(oracle, span), `round ${round}, a scan`)
-    const { key } = someChange(random)
-    expectSame(text(await engine.get(key)), text(await oracle.get(key)), `round ${round}, a get`)
+    await applyRandomStep(engine, oracle, random)
+    const span = randomSpan(random)
+    expectSame(
+      await dumpEntries(engine, span),
+      await dumpEntries(oracle, span),
+      `round ${round}, a scan`,
+    )
+    const { key } = randomChange(random)
+    expectSame(
+      toText(await engine.get(key)),
+      toText(await oracle.get(key)),
+      `round ${round}, a get`,
+    )
   }
-  expectSame(await shown(engine, ALL_KEYS), await shown(oracle, ALL_KEYS), 'all remaining rows')
+  expectSame(
+    await dumpEntries(engine, ALL_KEYS),
+    await dumpEntries(oracle, ALL_KEYS),
+    'all remaining rows',
+  )
 }
 
 /** Applies the same random write, and sometimes a drop, to both the subject and the oracle. */
-export async function changeBoth(engine: Engine, oracle: Engine, random: Random): Promise<void> {
-  const dropped = random.int(8) === 0 ? someSpan(random) : undefined
-  const changes = Array.from({ length: random.int(20) }, () => someChange(random))
+export async function applyRandomStep(
+  engine: Engine,
+  oracle: Engine,
+  random: Random,
+): Promise<void> {
+  const dropped = random.int(8) === 0 ? randomSpan(random) : undefined
+  const changes = Array.from({ length: random.int(20) }, () => randomChange(random))
   for (const each of [engine, oracle]) {
     await each.write(changes)
     if (dropped !== undefined) await each.drop(dropped)
@@ -334,8 +365,8 @@ export async function changeBoth(engine: Engine, oracle: Engine, random: Random)
 }
 
 /** Together with the value size below, makes a batch large enough for a kill to tear it. */
-const BATCH = 100
-const PADDED = 100
+const CRASH_BATCH_ENTRIES = 100
+const CRASH_VALUE_DIGITS = 100
 
 /**
  * Writes batches until the process is killed. All entries of a batch contain its number, which is
@@ -343,8 +374,10 @@ const PADDED = 100
  */
 export async function* batchesForever(engine: Engine, first = 1): AsyncGenerator<number> {
   for (let number = first; ; number++) {
-    const value = bytes(String(number).padStart(PADDED, '0'))
-    await engine.write(Array.from({ length: BATCH }, (_, i) => ({ key: Uint8Array.of(i), value })))
+    const value = toBytes(String(number).padStart(CRASH_VALUE_DIGITS, '0'))
+    await engine.write(
+      Array.from({ length: CRASH_BATCH_ENTRIES }, (_, i) => ({ key: Uint8Array.of(i), value })),
+    )
     yield number
   }
 }
@@ -353,34 +386,37 @@ export async function* batchesForever(engine: Engine, first = 1): AsyncGenerator
  * Checks that no batch written by `batchesForever` is torn, and that no acknowledged batch is lost.
  */
 export async function checkBatches(engine: Engine, acknowledged: number): Promise<void> {
-  const entries = await entriesIn(engine, ALL_KEYS)
-  const numbers = [...new Set(entries.map(({ value }) => text(value)))]
+  const entries = await readEntries(engine, ALL_KEYS)
+  const numbers = [...new Set(entries.map(({ value }) => toText(value)))]
   if (acknowledged === 0 && numbers.length === 0) return
   expectThat(entries.length > 0, `batch ${acknowledged} or a later one, but found no rows`)
-  expectThat(numbers.length === 1 && entries.length === BATCH, 'exactly one complete batch')
+  expectThat(
+    numbers.length === 1 && entries.length === CRASH_BATCH_ENTRIES,
+    'exactly one complete batch',
+  )
   expectThat(Number(numbers[0]) >= acknowledged, `batch ${acknowledged} or a later one`)
 }
 
-function someChange(random: Random): Change {
-  const key = someKey(random)
+function randomChange(random: Random): Change {
+  const key = randomKey(random)
   if (random.int(4) === 0) return { key, value: null }
   return { key, value: Uint8Array.from({ length: random.int(30) }, () => random.int(256)) }
 }
 
-export function someSpan(random: Random): Span {
-  return { from: someKey(random), to: random.int(5) === 0 ? null : someKey(random) }
+export function randomSpan(random: Random): Span {
+  return { from: randomKey(random), to: random.int(5) === 0 ? null : randomKey(random) }
 }
 
 /**
  * Keys are short and use few byte values, so that they often collide or are prefixes of each other.
  */
-function someKey(random: Random): Uint8Array {
+function randomKey(random: Random): Uint8Array {
   const parts = [0, 1, 127, 128, 255]
   return Uint8Array.from({ length: 1 + random.int(3) }, () => parts[random.int(5)] ?? 0)
 }
 
 /** Yields the non-empty batches of a scan. Fails if the scan repeats a key or would never end. */
-async function* scanned(engine: Engine, span: Span): AsyncGenerator<readonly Entry[], void> {
+async function* checkedScan(engine: Engine, span: Span): AsyncGenerator<readonly Entry[], void> {
   const seen = new Set<string>()
   let empty = 0
   for await (const batch of engine.scan(span)) {
@@ -392,37 +428,37 @@ async function* scanned(engine: Engine, span: Span): AsyncGenerator<readonly Ent
       )
     }
     empty = batch.length === 0 ? empty + 1 : 0
-    expectThat(empty <= EMPTY_BATCHES, 'a scan to end after its last row')
+    expectThat(empty <= MAX_CONSECUTIVE_EMPTY_BATCHES, 'a scan to end after its last row')
     if (batch.length > 0) yield batch
   }
 }
 
-async function entriesIn(engine: Engine, span: Span): Promise<Entry[]> {
+async function readEntries(engine: Engine, span: Span): Promise<Entry[]> {
   const entries: Entry[] = []
-  for await (const batch of scanned(engine, span)) entries.push(...batch)
+  for await (const batch of checkedScan(engine, span)) entries.push(...batch)
   return entries
 }
 
-async function keysIn(engine: Engine, span: Span): Promise<string[]> {
-  return (await entriesIn(engine, span)).map(({ key }) => text(key))
+async function readKeys(engine: Engine, span: Span): Promise<string[]> {
+  return (await readEntries(engine, span)).map(({ key }) => toText(key))
 }
 
-async function shown(engine: Engine, span: Span): Promise<string[]> {
-  return (await entriesIn(engine, span)).map(({ key, value }) => `${key.join()}=${value.join()}`)
+async function dumpEntries(engine: Engine, span: Span): Promise<string[]> {
+  return (await readEntries(engine, span)).map(({ key, value }) => `${key.join()}=${value.join()}`)
 }
 
-function numbered(count: number): string[] {
+function numberedKeys(count: number): string[] {
   return Array.from({ length: count }, (_, i) => String(i).padStart(2, '0'))
 }
 
 function put(key: string, value: string): Change {
-  return { key: bytes(key), value: bytes(value) }
+  return { key: toBytes(key), value: toBytes(value) }
 }
 
-function bytes(said: string): Uint8Array {
-  return Uint8Array.from(said, (letter) => letter.charCodeAt(0))
+function toBytes(value: string): Uint8Array {
+  return Uint8Array.from(value, (letter) => letter.charCodeAt(0))
 }
 
-function text(found: Uint8Array | null | undefined): string {
+function toText(found: Uint8Array | null | undefined): string {
   return found === undefined || found === null ? 'nothing' : String.fromCharCode(...found)
 }

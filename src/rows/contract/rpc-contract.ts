@@ -4,9 +4,16 @@
  */
 import { compareBytes } from '../../base/byte-order.js'
 import type { Address } from '../../base/machine.js'
-import { CREDIT_BYTES, PIECE_BYTES, RpcError } from '../../base/rpc.js'
-import type { Piece, Rpc, RpcTrouble, Service } from '../../base/rpc.js'
-import { caseOn, expectSame, expectThat, failureOf, type Case, type Make } from './case.js'
+import { STREAM_WINDOW_BYTES, MAX_RPC_PAYLOAD_BYTES, RpcError } from '../../base/rpc.js'
+import type { StreamChunk, Rpc, RpcErrorKind, Service } from '../../base/rpc.js'
+import {
+  defineCase,
+  expectSame,
+  expectThat,
+  expectRejection,
+  type ContractCase,
+  type ContractFixtureFactory,
+} from './case.js'
 
 /** A client (`asker`) and a server (`answerer`) that can reach each other. */
 export interface RpcPair {
@@ -21,239 +28,320 @@ export interface RpcPair {
 }
 
 /** Longer than any response in these tests takes on a slow machine. */
-const PATIENT = { timeout: 20_000 }
-const BRIEF = { timeout: 150 }
-const NOTHING = new Uint8Array()
+const LONG_TIMEOUT = { timeout: 20_000 }
+const SHORT_TIMEOUT = { timeout: 150 }
+const EMPTY = new Uint8Array()
 
 /** Returns the contract tests that every `Rpc` must pass. */
-export function rpcContract(make: Make<RpcPair>): readonly Case[] {
+export function rpcContract(make: ContractFixtureFactory<RpcPair>): readonly ContractCase[] {
   return [
-    caseOn(make, 'matches each of many concurrent requests with its response', answersEach),
-    caseOn(make, 'carries the largest and the smallest request and response intact', carriesWhole),
-    caseOn(make, 'rejects with the error message of the server', refuses),
-    caseOn(make, 'reports an unreachable server and a timeout', saysWhy),
-    caseOn(make, 'streams chunks in order, concurrently with requests', streams),
-    caseOn(make, 'applies backpressure to the producer of a stream', backPressure),
-    caseOn(make, 'notifies the producer when the client abandons a stream', leavesEarly),
-    caseOn(make, 'fails a stream with the error message of its producer', streamRefused),
-    caseOn(make, 'resumes a stream after its last chunk when the connection is lost', resumes),
-    caseOn(make, 'reconnects after a lost connection', connectsAgain),
-    caseOn(make, 'fails pending calls when it is closed', closes),
+    defineCase(
+      make,
+      'matches each of many concurrent requests with its response',
+      testConcurrentRequests,
+    ),
+    defineCase(
+      make,
+      'carries the largest and the smallest request and response intact',
+      testMessageSizes,
+    ),
+    defineCase(make, 'rejects with the error message of the server', testServerError),
+    defineCase(make, 'reports an unreachable server and a timeout', testUnreachableAndTimeout),
+    defineCase(make, 'streams chunks in order, concurrently with requests', testConcurrentStreams),
+    defineCase(make, 'applies backpressure to the producer of a stream', testBackpressure),
+    defineCase(
+      make,
+      'notifies the producer when the client abandons a stream',
+      testAbandonedStream,
+    ),
+    defineCase(make, 'fails a stream with the error message of its producer', testProducerError),
+    defineCase(
+      make,
+      'resumes a stream after its last chunk when the connection is lost',
+      testStreamResumption,
+    ),
+    defineCase(make, 'reconnects after a lost connection', testReconnect),
+    defineCase(make, 'fails pending calls when it is closed', testClose),
   ]
 }
 
-async function answersEach({ asker, answerer, there }: RpcPair): Promise<void> {
-  answerer.serve(serviceOf({ answer: (method, body) => [...body, method.length] }))
+async function testConcurrentRequests({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve(createFakeService({ answer: (method, body) => [...body, method.length] }))
   const numbers = Array.from({ length: 50 }, (_, i) => i)
   const answers = await Promise.all(
-    numbers.map((i) => asker.ask(there, 'four', Uint8Array.of(i), PATIENT)),
+    numbers.map((i) => client.ask(serverAddress, 'four', Uint8Array.of(i), LONG_TIMEOUT)),
   )
-  const [found, wanted] = [answers.map((answer) => [...answer]), numbers.map((i) => [i, 4])]
-  expectSame(found, wanted, 'the responses')
+  const [found, expected] = [answers.map((answer) => [...answer]), numbers.map((i) => [i, 4])]
+  expectSame(found, expected, 'the responses')
 }
 
-async function carriesWhole({ asker, answerer, there }: RpcPair): Promise<void> {
-  answerer.serve(serviceOf({ answer: (_, body) => body }))
-  for (const size of [0, 1, 65_535, 65_536, PIECE_BYTES]) {
+async function testMessageSizes({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve(createFakeService({ answer: (_, body) => body }))
+  for (const size of [0, 1, 65_535, 65_536, MAX_RPC_PAYLOAD_BYTES]) {
     const body = Uint8Array.from({ length: size }, (_, i) => (i * 31) % 251)
-    const answer = await asker.ask(there, 'echo', body.slice(), PATIENT)
+    const answer = await client.ask(serverAddress, 'echo', body.slice(), LONG_TIMEOUT)
     expectThat(answer.length === size, `a response of ${size} bytes`)
     expectThat(compareBytes(answer, body) === 0, 'the same bytes')
   }
 }
 
-async function refuses({ asker, answerer, there }: RpcPair): Promise<void> {
-  const early = await troubleOf(asker.ask(there, 'any', NOTHING, PATIENT), 'refused')
+async function testServerError({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  const early = await expectRpcError(
+    client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT),
+    'refused',
+  )
   expectThat(early.message !== '', 'an error message before a service is registered')
-  answerer.serve(
-    serviceOf({
+  server.serve(
+    createFakeService({
       answer: () => {
         throw new Error('there is no such thing')
       },
     }),
   )
-  const late = await troubleOf(asker.ask(there, 'any', NOTHING, PATIENT), 'refused')
+  const late = await expectRpcError(
+    client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT),
+    'refused',
+  )
   expectThat(late.message.includes('there is no such thing'), 'the error message of the server')
 }
 
-async function saysWhy({ asker, answerer, there, nowhere }: RpcPair): Promise<void> {
-  await troubleOf(asker.ask(nowhere, 'any', NOTHING, PATIENT), 'unreachable')
-  answerer.serve({ ...serviceOf({}), answer: () => new Promise(() => undefined) })
-  await troubleOf(asker.ask(there, 'any', NOTHING, BRIEF), 'timeout')
-  await troubleOf(drawn(asker.open(nowhere, 'any', NOTHING, BRIEF)), 'unreachable', 'timeout')
+async function testUnreachableAndTimeout({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+  nowhere,
+}: RpcPair): Promise<void> {
+  await expectRpcError(client.ask(nowhere, 'any', EMPTY, LONG_TIMEOUT), 'unreachable')
+  server.serve({ ...createFakeService({}), answer: () => new Promise(() => undefined) })
+  await expectRpcError(client.ask(serverAddress, 'any', EMPTY, SHORT_TIMEOUT), 'timeout')
+  await expectRpcError(
+    collectChunkNumbers(client.open(nowhere, 'any', EMPTY, SHORT_TIMEOUT)),
+    'unreachable',
+    'timeout',
+  )
 }
 
-async function streams({ asker, answerer, there }: RpcPair): Promise<void> {
-  answerer.serve(serviceOf({ answer: (_, body) => body, pieces: counted(200, 1000) }))
+async function testConcurrentStreams({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve(
+    createFakeService({ answer: (_, body) => body, pieces: createNumberedChunks(200, 1000) }),
+  )
   const [pieces, other, answer] = await Promise.all([
-    drawn(asker.open(there, 'count', NOTHING, PATIENT)),
-    drawn(asker.open(there, 'count', NOTHING, PATIENT)),
-    asker.ask(there, 'echo', Uint8Array.of(7), PATIENT),
+    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
+    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
+    client.ask(serverAddress, 'echo', Uint8Array.of(7), LONG_TIMEOUT),
   ])
-  const wanted = Array.from({ length: 200 }, (_, i) => i)
-  expectSame(pieces, wanted, 'the chunks')
-  expectSame(other, wanted, 'the chunks of a second stream')
+  const expected = Array.from({ length: 200 }, (_, i) => i)
+  expectSame(pieces, expected, 'the chunks')
+  expectSame(other, expected, 'the chunks of a second stream')
   expectSame([...answer], [7], 'a response during the stream')
 }
 
-async function backPressure({ asker, answerer, there }: RpcPair): Promise<void> {
-  const size = CREDIT_BYTES / 16
-  let made = 0
-  answerer.serve(serviceOf({ pieces: counted(200, size, () => made++) }))
-  let drawnSoFar = 0
-  for await (const { bytes } of asker.open(there, 'count', NOTHING, PATIENT)) {
+async function testBackpressure({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  const size = STREAM_WINDOW_BYTES / 16
+  let produced = 0
+  server.serve(createFakeService({ pieces: createNumberedChunks(200, size, () => produced++) }))
+  let consumed = 0
+  for await (const { bytes } of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
     expectThat(bytes.length === size, 'an intact chunk')
-    drawnSoFar++
+    consumed++
     // A round trip gives the producer time to run as far ahead as it is allowed to.
-    await asker.ask(there, 'echo', NOTHING, PATIENT)
-    const ahead = made - drawnSoFar
+    await client.ask(serverAddress, 'echo', EMPTY, LONG_TIMEOUT)
+    const ahead = produced - consumed
     expectThat(ahead <= 18, `at most 18 chunks ahead of the client, but found ${ahead}`)
   }
-  expectSame([drawnSoFar, made], [200, 200], 'the numbers of chunks consumed and produced')
+  expectSame([consumed, produced], [200, 200], 'the numbers of chunks consumed and produced')
 }
 
-async function leavesEarly({ asker, answerer, there }: RpcPair): Promise<void> {
+async function testAbandonedStream({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
   let left: () => void = () => undefined
-  const told = new Promise<boolean>((resolve) => (left = () => resolve(true)))
-  const pieces = counted(1e9, 1000, undefined, () => left())
-  answerer.serve({ ...serviceOf({ pieces }), answer: () => new Promise(() => undefined) })
-  for await (const piece of asker.open(there, 'count', NOTHING, PATIENT)) {
-    if (numberIn(piece) === 3) break
+  const notified = new Promise<boolean>((resolve) => (left = () => resolve(true)))
+  const pieces = createNumberedChunks(1e9, 1000, undefined, () => left())
+  server.serve({ ...createFakeService({ pieces }), answer: () => new Promise(() => undefined) })
+  for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
+    if (readChunkNumber(chunk) === 3) break
   }
   // The contract has no timer of its own, so a request that never gets a response serves as the
   // timeout.
-  const late = asker.ask(there, 'hang', NOTHING, PATIENT).catch(() => undefined)
-  expectThat((await Promise.race([told, late])) === true, 'the producer to be notified')
+  const late = client.ask(serverAddress, 'hang', EMPTY, LONG_TIMEOUT).catch(() => undefined)
+  expectThat((await Promise.race([notified, late])) === true, 'the producer to be notified')
 }
 
-async function streamRefused({ asker, answerer, there }: RpcPair): Promise<void> {
-  answerer.serve(
-    serviceOf({
+async function testProducerError({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve(
+    createFakeService({
       pieces: async function* (from) {
-        yield* counted(3, 10)(from)
+        yield* createNumberedChunks(3, 10)(from)
         throw new Error('the rest is lost')
       },
     }),
   )
   const seen: number[] = []
   const attempt = async (): Promise<void> => {
-    for await (const piece of asker.open(there, 'count', NOTHING, PATIENT))
-      seen.push(numberIn(piece))
+    for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT))
+      seen.push(readChunkNumber(chunk))
   }
-  const error = await troubleOf(attempt(), 'refused')
+  const error = await expectRpcError(attempt(), 'refused')
   expectThat(error.message.includes('the rest is lost'), 'the error message of the producer')
   expectSame(seen, [0, 1, 2], 'the chunks before the error')
 }
 
-async function resumes({ asker, answerer, there, cut }: RpcPair): Promise<void> {
-  const froms: number[] = []
+async function testStreamResumption({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+  cut,
+}: RpcPair): Promise<void> {
+  const startPositions: number[] = []
   // The stream must exceed what the server and the socket buffers (10 MB on Linux) can hold, so
   // that each break loses data.
   const count = 300
-  const pieces = counted(count, 50_000)
-  answerer.serve(
-    serviceOf({
+  const pieces = createNumberedChunks(count, 50_000)
+  server.serve(
+    createFakeService({
       pieces: (from) => {
-        froms.push(from)
+        startPositions.push(from)
         return pieces(from)
       },
     }),
   )
   const seen: number[] = []
-  for await (const piece of asker.open(there, 'count', NOTHING, PATIENT)) {
-    seen.push(numberIn(piece))
+  for await (const chunk of client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)) {
+    seen.push(readChunkNumber(chunk))
     if (seen.length === 1 || seen.length === 20 || seen.length === 100) cut()
   }
-  const wanted = Array.from({ length: count }, (_, i) => i)
-  expectSame(seen, wanted, 'the chunks across three lost connections')
-  expectThat(froms.length >= 3, 'the stream to be reopened')
+  const expected = Array.from({ length: count }, (_, i) => i)
+  expectSame(seen, expected, 'the chunks across three lost connections')
+  expectThat(startPositions.length >= 3, 'the stream to be reopened')
 }
 
-async function connectsAgain({ asker, answerer, there, cut }: RpcPair): Promise<void> {
-  answerer.serve({
-    ...serviceOf({}),
+async function testReconnect({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+  cut,
+}: RpcPair): Promise<void> {
+  server.serve({
+    ...createFakeService({}),
     answer: (method, body) =>
       method === 'hang' ? new Promise(() => undefined) : Promise.resolve(body),
   })
-  const hanging = troubleOf(asker.ask(there, 'hang', NOTHING, PATIENT), 'broken')
-  await asker.ask(there, 'echo', NOTHING, PATIENT)
+  const hanging = expectRpcError(client.ask(serverAddress, 'hang', EMPTY, LONG_TIMEOUT), 'broken')
+  await client.ask(serverAddress, 'echo', EMPTY, LONG_TIMEOUT)
   cut()
   await hanging
-  const answer = await asker.ask(there, 'echo', Uint8Array.of(1), PATIENT)
+  const answer = await client.ask(serverAddress, 'echo', Uint8Array.of(1), LONG_TIMEOUT)
   expectSame([...answer], [1], 'the response after a lost connection')
 }
 
-async function closes({ asker, answerer, there }: RpcPair): Promise<void> {
-  answerer.serve({ ...serviceOf({ pieces: counted(5, 10) }), answer: () => new Promise(() => 0) })
-  const hanging = troubleOf(asker.ask(there, 'any', NOTHING, PATIENT), 'closed')
-  await asker.close()
+async function testClose({
+  asker: client,
+  answerer: server,
+  there: serverAddress,
+}: RpcPair): Promise<void> {
+  server.serve({
+    ...createFakeService({ pieces: createNumberedChunks(5, 10) }),
+    answer: () => new Promise(() => 0),
+  })
+  const hanging = expectRpcError(client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT), 'closed')
+  await client.close()
   await hanging
-  await troubleOf(asker.ask(there, 'any', NOTHING, PATIENT), 'closed')
-  await troubleOf(drawn(asker.open(there, 'count', NOTHING, PATIENT)), 'closed')
+  await expectRpcError(client.ask(serverAddress, 'any', EMPTY, LONG_TIMEOUT), 'closed')
+  await expectRpcError(
+    collectChunkNumbers(client.open(serverAddress, 'count', EMPTY, LONG_TIMEOUT)),
+    'closed',
+  )
 }
 
-async function troubleOf(
+async function expectRpcError(
   promise: Promise<unknown>,
-  ...wanted: readonly RpcTrouble[]
+  ...expected: readonly RpcErrorKind[]
 ): Promise<RpcError> {
-  const error = await failureOf(promise, 'a call')
+  const error = await expectRejection(promise, 'a call')
   expectThat(error instanceof RpcError, `an RpcError, but found ${String(error)}`)
-  const said = `${error.trouble} (${error.message})`
-  expectThat(wanted.includes(error.trouble), `${wanted.join(' or ')}, but found ${said}`)
+  const actual = `${error.trouble} (${error.message})`
+  expectThat(expected.includes(error.trouble), `${expected.join(' or ')}, but found ${actual}`)
   return error
 }
 
-interface Answers {
+interface FakeHandlers {
   readonly answer?: (method: string, body: Uint8Array) => ArrayLike<number>
-  readonly pieces?: (from: number) => AsyncIterable<Piece>
+  readonly pieces?: (from: number) => AsyncIterable<StreamChunk>
 }
 
-function serviceOf({ answer, pieces }: Answers): Service {
+function createFakeService({ answer, pieces }: FakeHandlers): Service {
   return {
     answer: async (method, body) =>
       Uint8Array.from(await Promise.resolve(answer?.(method, body) ?? [])),
     stream: (_method, _body, from) => {
-      const start = from.length === 0 ? 0 : numberOf(from)
-      return pieces?.(start) ?? counted(0, 0)(0)
+      const start = from.length === 0 ? 0 : decodeUint32(from)
+      return pieces?.(start) ?? createNumberedChunks(0, 0)(0)
     },
   }
 }
 
 /** Returns a producer of chunks that contain their own number, starting at a given number. */
-function counted(
+function createNumberedChunks(
   end: number,
   size: number,
-  onMade?: () => void,
-  onLeft?: () => void,
-): (from: number) => AsyncGenerator<Piece> {
+  onProduced?: () => void,
+  onEnd?: () => void,
+): (from: number) => AsyncGenerator<StreamChunk> {
   return async function* (from) {
     try {
       for (let number = from; number < end; number++) {
-        onMade?.()
+        onProduced?.()
         const bytes = new Uint8Array(size)
-        bytes.set(bytesOf(number))
-        yield await Promise.resolve({ position: bytesOf(number + 1), bytes })
+        bytes.set(encodeUint32(number))
+        yield await Promise.resolve({ position: encodeUint32(number + 1), bytes })
       }
     } finally {
-      onLeft?.()
+      onEnd?.()
     }
   }
 }
 
-async function drawn(pieces: AsyncIterable<Piece>): Promise<number[]> {
+async function collectChunkNumbers(pieces: AsyncIterable<StreamChunk>): Promise<number[]> {
   const numbers: number[] = []
-  for await (const piece of pieces) numbers.push(numberIn(piece))
+  for await (const chunk of pieces) numbers.push(readChunkNumber(chunk))
   return numbers
 }
 
-function numberIn({ bytes }: Piece): number {
-  return numberOf(bytes.subarray(0, 4))
+function readChunkNumber({ bytes }: StreamChunk): number {
+  return decodeUint32(bytes.subarray(0, 4))
 }
 
-function bytesOf(number: number): Uint8Array {
+function encodeUint32(number: number): Uint8Array {
   return Uint8Array.of(number >>> 24, number >>> 16, number >>> 8, number)
 }
 
-function numberOf(bytes: Uint8Array): number {
+function decodeUint32(bytes: Uint8Array): number {
   return bytes.reduce((sum, byte) => sum * 256 + byte, 0)
 }

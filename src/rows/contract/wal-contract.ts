@@ -3,100 +3,117 @@
  * oracle is an array.
  */
 import { Random } from '../../base/random.js'
-import { RECORD_BYTES, type Logged, type Position, type Wal } from '../wal.js'
-import { caseOn, expectClosed, expectSame, expectThat, type Case, type Make } from './case.js'
+import { MAX_WAL_RECORD_BYTES, type Logged, type Position, type Wal } from '../wal.js'
+import {
+  defineCase,
+  expectClosed,
+  expectSame,
+  expectThat,
+  type ContractCase,
+  type ContractFixtureFactory,
+} from './case.js'
 
 /**
  * Returns the contract tests that every `Wal` must pass.
  * @param seed the seed of the randomised case
  */
-export function walContract(make: Make<Wal>, seed = 1): readonly Case[] {
+export function walContract(make: ContractFixtureFactory<Wal>, seed = 1): readonly ContractCase[] {
   return [
-    caseOn(make, 'numbers records from 0 and returns them in order', countsOn),
-    caseOn(make, 'applies appends in call order', inCallOrder),
-    caseOn(make, 'accepts an empty record, the largest record and an empty append', extremes),
-    caseOn(make, 'discards trimmed records, and never trims past its end', trims),
-    caseOn(make, 'reads only the records that were durable when the read started', readsToTheEnd),
-    caseOn(make, 'rejects calls after it is closed', closed),
-    caseOn(make, 'never reuses a position after it is reopened', async (wal, { reopen }) => {
-      if (reopen !== undefined) await reopens(wal, reopen)
+    defineCase(make, 'numbers records from 0 and returns them in order', testPositions),
+    defineCase(make, 'applies appends in call order', testAppendOrder),
+    defineCase(
+      make,
+      'accepts an empty record, the largest record and an empty append',
+      testRecordSizes,
+    ),
+    defineCase(make, 'discards trimmed records, and never trims past its end', testTrim),
+    defineCase(
+      make,
+      'reads only the records that were durable when the read started',
+      testReadDuringAppend,
+    ),
+    defineCase(make, 'rejects calls after it is closed', testRejectsAfterClose),
+    defineCase(make, 'never reuses a position after it is reopened', async (wal, { reopen }) => {
+      if (reopen !== undefined) await testReopen(wal, reopen)
     }),
-    caseOn(make, `behaves like an array (seed ${seed})`, (wal, { reopen }) =>
-      likeAnArray(wal, reopen, Random.from(seed)),
+    defineCase(make, `behaves like an array (seed ${seed})`, (wal, { reopen }) =>
+      testAgainstOracle(wal, reopen, Random.from(seed)),
     ),
   ]
 }
 
-async function countsOn(wal: Wal): Promise<void> {
+async function testPositions(wal: Wal): Promise<void> {
   expectSame([wal.first, wal.next], [0, 0], 'the first and next positions of an empty log')
-  expectSame(await wal.append([record(1), record(2)]), 0, 'the first position')
-  expectSame(await wal.append([record(3)]), 2, 'the next position')
+  expectSame(await wal.append([oneByteRecord(1), oneByteRecord(2)]), 0, 'the first position')
+  expectSame(await wal.append([oneByteRecord(3)]), 2, 'the next position')
   expectSame([wal.first, wal.next], [0, 3], 'the first and next positions')
-  expectSame(await shown(wal, 0), ['0:1', '1:2', '2:3'], 'all records')
-  expectSame(await shown(wal, 2), ['2:3'], 'the last records')
-  expectSame(await shown(wal, 3), [], 'the records past the end')
+  expectSame(await dumpRecords(wal, 0), ['0:1', '1:2', '2:3'], 'all records')
+  expectSame(await dumpRecords(wal, 2), ['2:3'], 'the last records')
+  expectSame(await dumpRecords(wal, 3), [], 'the records past the end')
 }
 
-async function inCallOrder(wal: Wal): Promise<void> {
-  const appended = Array.from({ length: 30 }, (_, i) => wal.append([record(i), record(i)]))
-  const wanted = Array.from({ length: 30 }, (_, i) => i * 2)
-  expectSame(await Promise.all(appended), wanted, 'the positions')
+async function testAppendOrder(wal: Wal): Promise<void> {
+  const appended = Array.from({ length: 30 }, (_, i) =>
+    wal.append([oneByteRecord(i), oneByteRecord(i)]),
+  )
+  const expected = Array.from({ length: 30 }, (_, i) => i * 2)
+  expectSame(await Promise.all(appended), expected, 'the positions')
   const records = Array.from({ length: 60 }, (_, i) => `${i}:${Math.floor(i / 2)}`)
-  expectSame(await shown(wal, 0), records, 'the records')
+  expectSame(await dumpRecords(wal, 0), records, 'the records')
 }
 
-async function extremes(wal: Wal): Promise<void> {
+async function testRecordSizes(wal: Wal): Promise<void> {
   expectSame(await wal.append([]), 0, 'the position after an empty append')
-  await wal.append([new Uint8Array(), new Uint8Array(RECORD_BYTES).fill(9)])
-  const found = await recordsFrom(wal, 0)
+  await wal.append([new Uint8Array(), new Uint8Array(MAX_WAL_RECORD_BYTES).fill(9)])
+  const found = await readRecords(wal, 0)
   const sizes = found.map((each) => each.record.length)
-  expectSame(sizes, [0, RECORD_BYTES], 'the sizes')
+  expectSame(sizes, [0, MAX_WAL_RECORD_BYTES], 'the sizes')
   expectThat(
     found[1]?.record.every((byte) => byte === 9) ?? false,
     'the largest record to be returned intact',
   )
 }
 
-async function trims(wal: Wal): Promise<void> {
-  await wal.append([0, 1, 2, 3, 4].map(record))
+async function testTrim(wal: Wal): Promise<void> {
+  await wal.append([0, 1, 2, 3, 4].map(oneByteRecord))
   await wal.trim(2)
   await wal.trim(1)
   expectSame([wal.first, wal.next], [2, 5], 'the first and next positions after a trim')
-  expectSame(await shown(wal, 0), ['2:2', '3:3', '4:4'], 'the remaining records')
+  expectSame(await dumpRecords(wal, 0), ['2:2', '3:3', '4:4'], 'the remaining records')
   await wal.trim(99)
   expectSame([wal.first, wal.next], [5, 5], 'the first and next positions of a fully trimmed log')
-  expectSame(await wal.append([record(5)]), 5, 'the position after that')
-  expectSame(await shown(wal, 0), ['5:5'], 'the records after that')
+  expectSame(await wal.append([oneByteRecord(5)]), 5, 'the position after that')
+  expectSame(await dumpRecords(wal, 0), ['5:5'], 'the records after that')
 }
 
-async function readsToTheEnd(wal: Wal): Promise<void> {
-  await wal.append([1, 2].map(record))
+async function testReadDuringAppend(wal: Wal): Promise<void> {
+  await wal.append([1, 2].map(oneByteRecord))
   const seen: Position[] = []
   for await (const { position } of wal.read(0)) {
     seen.push(position)
     // A log that also returned newly appended records would keep this loop running forever.
     if (seen.length > 2) break
-    await wal.append([record(3)])
+    await wal.append([oneByteRecord(3)])
   }
   expectSame(seen, [0, 1], 'the records read during an append')
 }
 
-async function closed(wal: Wal): Promise<void> {
-  await wal.append([record(1)])
+async function testRejectsAfterClose(wal: Wal): Promise<void> {
+  await wal.append([oneByteRecord(1)])
   await wal.close()
   await expectClosed({
-    append: () => wal.append([record(2)]),
+    append: () => wal.append([oneByteRecord(2)]),
     trim: () => wal.trim(1),
-    read: () => recordsFrom(wal, 0),
+    read: () => readRecords(wal, 0),
   })
 }
 
-async function reopens(wal: Wal, reopen: () => Promise<Wal>): Promise<void> {
-  await wal.append([0, 1, 2].map(record))
+async function testReopen(wal: Wal, reopen: () => Promise<Wal>): Promise<void> {
+  await wal.append([0, 1, 2].map(oneByteRecord))
   await wal.trim(1)
   const second = await reopen()
   expectSame([second.first, second.next], [1, 3], 'the first and next positions after reopening')
-  expectSame(await shown(second, 0), ['1:1', '2:2'], 'the records after reopening')
+  expectSame(await dumpRecords(second, 0), ['1:1', '2:2'], 'the records after reopening')
   await second.trim(3)
   const third = await reopen()
   expectSame(
@@ -104,10 +121,10 @@ async function reopens(wal: Wal, reopen: () => Promise<Wal>): Promise<void> {
     [3, 3],
     'the first and next positions of an empty log after reopening',
   )
-  expectSame(await third.append([record(3)]), 3, 'the position after that')
+  expectSame(await third.append([oneByteRecord(3)]), 3, 'the position after that')
 }
 
-async function likeAnArray(
+async function testAgainstOracle(
   first: Wal,
   reopen: (() => Promise<Wal>) | undefined,
   random: Random,
@@ -118,7 +135,11 @@ async function likeAnArray(
   let trimmed = 0
   for (let round = 0; round < 60; round++) {
     const fresh = Array.from({ length: random.int(4) }, () => random.int(256))
-    expectSame(await wal.append(fresh.map(record)), all.length, `round ${round}, the position`)
+    expectSame(
+      await wal.append(fresh.map(oneByteRecord)),
+      all.length,
+      `round ${round}, the position`,
+    )
     all.push(...fresh)
     if (random.int(4) === 0) {
       const before = random.int(all.length + 2)
@@ -128,8 +149,8 @@ async function likeAnArray(
     if (reopen !== undefined && random.int(12) === 0) wal = await reopen()
     const from = random.int(all.length + 2)
     const start = Math.max(trimmed, from)
-    const wanted = all.slice(start).map((each, i) => `${start + i}:${each}`)
-    expectSame(await shown(wal, from), wanted, `round ${round}, from ${from}`)
+    const expected = all.slice(start).map((each, i) => `${start + i}:${each}`)
+    expectSame(await dumpRecords(wal, from), expected, `round ${round}, from ${from}`)
     expectSame(
       [wal.first, wal.next],
       [trimmed, all.length],
@@ -138,7 +159,7 @@ async function likeAnArray(
   }
 }
 
-async function recordsFrom(wal: Wal, from: Position): Promise<Logged[]> {
+async function readRecords(wal: Wal, from: Position): Promise<Logged[]> {
   const found: Logged[] = []
   for await (const logged of wal.read(from)) {
     expectThat(logged.position > (found.at(-1)?.position ?? -1), 'each record once, in order')
@@ -147,11 +168,11 @@ async function recordsFrom(wal: Wal, from: Position): Promise<Logged[]> {
   return found
 }
 
-async function shown(wal: Wal, from: Position): Promise<string[]> {
-  const found = await recordsFrom(wal, from)
+async function dumpRecords(wal: Wal, from: Position): Promise<string[]> {
+  const found = await readRecords(wal, from)
   return found.map(({ position, record: each }) => `${position}:${each.join()}`)
 }
 
-function record(byte: number): Uint8Array {
+function oneByteRecord(byte: number): Uint8Array {
   return Uint8Array.of(byte)
 }

@@ -10,40 +10,43 @@
  * A node that is behind still serves requests. Other replicas have the writes that it lacks, and
  * without it no quorum read could succeed while one more replica is down.
  */
-import { beginning, encoded, struct, varint, type Infer } from '../../base/codec.js'
+import { decodePrefix, encodeToBytes, struct, varint, type Infer } from '../../base/codec.js'
 import type { Millis } from '../../base/machine.js'
-import type { NodeSight } from '../node-sight.js'
+import type { NodeSight } from '../cluster-view.js'
 import {
   RpcError,
-  UNKNOWN_SERVICE,
-  unknownQuestion,
+  UNKNOWN_SERVICE_CODE,
+  unknownMethodError,
   type Rpc,
   type Service,
 } from '../../base/rpc.js'
 import { hostId as hostIdOf } from '../../cluster/record/fields.js'
-import { currentFactBytes, CURRENT_FACT } from '../../cluster/reports/current-fact.js'
-import { readRepairFact, REPAIR_FACT } from '../../cluster/reports/repair-fact.js'
-import { piecesOf } from './piece.js'
+import {
+  encodeCaughtUpGeneration,
+  CAUGHT_UP_METADATA_KEY,
+} from '../../cluster/reports/caught-up-metadata.js'
+import { decodeRepairMetadata, REPAIR_METADATA_KEY } from '../../cluster/reports/repair-metadata.js'
+import { computeRepairSegments } from './segment.js'
 import type { Hints } from './hints.js'
-import type { Proving } from '../../cluster/reports/proof.js'
+import type { RepairControl } from '../../cluster/reports/repair-progress.js'
 import type { NodeCommand, NodeEvent } from '../../cluster/node.js'
 import type { HostId } from '../../gossip/identity.js'
-import { Stop, type WorkerClock } from '../../base/timers.js'
+import { StopSignal, type WorkerClock } from '../../base/timers.js'
 
-const LEFT = 'hints/left'
-const PERIOD = 1000
-const ASKED = { timeout: 5000 }
+const PENDING_HINTS_METHOD = 'hints/left'
+const POLL_INTERVAL_MS = 1000
+const CALL_OPTIONS = { timeout: 5000 }
 /**
  * A repair round covers rows up to one minute before it, and clocks are assumed to differ by less
  * than another minute.
  */
-const PROOF_LAG: Millis = 120_000
-const AT_ONCE = 16
+const REPAIR_LAG_MS: Millis = 120_000
+const MAX_CONCURRENT_POLLS = 16
 
-export interface CatchUpParts {
+export interface CatchUpDeps {
   readonly rpc: Pick<Rpc, 'ask'>
   readonly hints: Hints
-  readonly proving: Pick<Proving, 'proofs'>
+  readonly proving: Pick<RepairControl, 'proofs'>
   readonly sight: Pick<
     NodeSight,
     'self' | 'record' | 'trusted' | 'isPresent' | 'addressOf' | 'keepsRows' | 'time' | 'said'
@@ -53,50 +56,50 @@ export interface CatchUpParts {
    * Set if a previous run found the disk stale: the time that repair must reach, in epoch
    * milliseconds.
    */
-  readonly earlier?: Millis | undefined
+  readonly staleRepairTarget?: Millis | undefined
   readonly command: (command: NodeCommand) => void
   /** Starts replaying this node's hints to other nodes. */
-  readonly play: () => void
+  readonly startHintReplay: () => void
   /** Called when this node knows of no more writes that a replica has missed. */
-  readonly filled: (hostId: HostId) => void
+  readonly onCaughtUp: (hostId: HostId) => void
 }
 
 export class CatchUp implements Pick<Service, 'answer'> {
-  private readonly parts: CatchUpParts
-  private readonly ending = new Stop()
+  private readonly deps: CatchUpDeps
+  private readonly shutdown = new StopSignal()
   /**
    * The polled members, and whether each has confirmed that it has no hints. An event that may
    * create hints removes the member, so that a response from before the event is ignored. Bounded
    * by the ring's members.
    */
-  private readonly done = new Map<HostId, boolean>()
+  private readonly confirmedNoHints = new Map<HostId, boolean>()
   private generation = 0
   private health = 0
   private isCurrent = false
-  private asking = false
+  private isPolling = false
   private readonly time: WorkerClock
-  private readonly began: Millis
+  private readonly startedAt: Millis
   /**
    * Set if the disk was found to be stale: the time that repair must reach, in epoch milliseconds.
    */
-  private earlier: Millis | undefined
+  private staleRepairTarget: Millis | undefined
   /** Whether the disk has lost rows that have not been restored yet. */
-  hasLost = false
+  hasLostRows = false
 
-  constructor(parts: CatchUpParts) {
-    this.parts = parts
+  constructor(parts: CatchUpDeps) {
+    this.deps = parts
     this.time = parts.time
-    this.began = this.time.now()
-    this.earlier = parts.earlier
+    this.startedAt = this.time.now()
+    this.staleRepairTarget = parts.staleRepairTarget
   }
 
-  hear(event: NodeEvent): void {
+  handleEvent(event: NodeEvent): void {
     switch (event.kind) {
       case 'gossip.started':
       case 'self.reborn':
         this.generation = event.self.generation
         this.isCurrent = false
-        this.done.clear()
+        this.confirmedNoHints.clear()
         break
       case 'health.changed': {
         // While this node was unhealthy, other nodes may have considered it down and stored hints
@@ -104,22 +107,26 @@ export class CatchUp implements Pick<Service, 'answer'> {
         const isWorse = event.score > this.health
         this.health = event.score
         if (!isWorse) return
-        this.done.clear()
+        this.confirmedNoHints.clear()
         break
       }
       case 'member.up':
-        this.done.delete(event.member.hostId)
+        this.confirmedNoHints.delete(event.member.hostId)
         break
       case 'member.facts':
-        if (!event.keys.includes(REPAIR_FACT) || !this.isMissedBy(event.member.hostId)) return
-        this.done.delete(event.member.hostId)
+        if (
+          !event.keys.includes(REPAIR_METADATA_KEY) ||
+          !this.reportsUnhintedMisses(event.member.hostId)
+        )
+          return
+        this.confirmedNoHints.delete(event.member.hostId)
         break
       case 'ring.changed':
         break
       default:
         return
     }
-    if (!this.asking && this.generation > 0) void this.askAll()
+    if (!this.isPolling && this.generation > 0) void this.pollUntilCurrent()
   }
 
   /**
@@ -127,88 +134,101 @@ export class CatchUp implements Pick<Service, 'answer'> {
    * @returns the time that repair must reach, for the caller to persist; undefined if the disk was
    *   already marked
    */
-  recalled(): Millis | undefined {
-    if (this.earlier !== undefined) return undefined
-    this.earlier = this.parts.sight.time(this.began) - PROOF_LAG
-    this.tell(false)
-    if (!this.asking) void this.askAll()
-    return this.earlier
+  markStale(): Millis | undefined {
+    if (this.staleRepairTarget !== undefined) return undefined
+    this.staleRepairTarget = this.deps.sight.time(this.startedAt) - REPAIR_LAG_MS
+    this.publishFreshness(false)
+    if (!this.isPolling) void this.pollUntilCurrent()
+    return this.staleRepairTarget
   }
 
   /** Records that the disk has lost rows, or that they have been restored. */
-  lacks(hasLost: boolean): void {
-    this.hasLost = hasLost
-    if (hasLost) this.tell(false)
-    if (!this.asking && this.generation > 0) void this.askAll()
+  setRowsLost(hasLost: boolean): void {
+    this.hasLostRows = hasLost
+    if (hasLost) this.publishFreshness(false)
+    if (!this.isPolling && this.generation > 0) void this.pollUntilCurrent()
   }
 
   /** Responds with whether this node has hints for the requester. */
   async answer(method: string, body: Uint8Array): Promise<Uint8Array> {
-    if (method !== LEFT) throw unknownQuestion(method)
-    const asker = readAsker(body)
-    if (asker === undefined) throw new Error('malformed catch-up request')
-    return Uint8Array.of((await this.isLeft(asker)) ? 1 : 0)
+    if (method !== PENDING_HINTS_METHOD) throw unknownMethodError(method)
+    const request = decodeCatchUpRequest(body)
+    if (request === undefined) throw new Error('malformed catch-up request')
+    return Uint8Array.of((await this.checkPendingHints(request)) ? 1 : 0)
   }
 
   /** Starts polling if this node has hints for itself. */
-  look(): void {
-    if (!this.asking && this.generation > 0 && this.lacksOwn) void this.askAll()
+  pollIfMissingOwnWrites(): void {
+    if (!this.isPolling && this.generation > 0 && this.isMissingOwnWrites)
+      void this.pollUntilCurrent()
   }
 
-  private async isLeft({ hostId, provedTo }: Infer<typeof Asker>): Promise<boolean> {
-    const { hints, play, filled } = this.parts
-    await hints.proved(hostId, provedTo)
-    play()
-    const { count, more } = hints.of(hostId)
-    const isLeft = count > 0 || more > 0
-    if (!isLeft) filled(hostId)
-    return isLeft
+  private async checkPendingHints({
+    hostId,
+    provedTo,
+  }: Infer<typeof CatchUpRequest>): Promise<boolean> {
+    const { hints, startHintReplay, onCaughtUp } = this.deps
+    await hints.markRepaired(hostId, provedTo)
+    startHintReplay()
+    const { count, more } = hints.getPending(hostId)
+    const hasPending = count > 0 || more > 0
+    if (!hasPending) onCaughtUp(hostId)
+    return hasPending
   }
 
   close(): void {
-    this.ending.end()
+    this.shutdown.stop()
   }
 
-  private async askAll(): Promise<void> {
-    this.asking = true
-    for (let open = this.open; !this.ending.isOver; open = this.open) {
-      const { sight } = this.parts
+  private async pollUntilCurrent(): Promise<void> {
+    this.isPolling = true
+    for (
+      let unconfirmed = this.unconfirmedMembers;
+      !this.shutdown.isStopped;
+      unconfirmed = this.unconfirmedMembers
+    ) {
+      const { sight } = this.deps
       // Until it has reached a quorum, this node does not know which members are up.
       const isKnown = sight.record !== undefined && sight.trusted
-      if (isKnown && open.length === 0 && !this.isOutdated) break
-      const left: (boolean | undefined)[] = []
-      for (let from = 0; from < open.length; from += AT_ONCE)
-        left.push(
-          ...(await Promise.all(open.slice(from, from + AT_ONCE).map((to) => this.ask(to)))),
+      if (isKnown && unconfirmed.length === 0 && !this.needsFullRepair) break
+      const hasHints: (boolean | undefined)[] = []
+      for (let from = 0; from < unconfirmed.length; from += MAX_CONCURRENT_POLLS)
+        hasHints.push(
+          ...(await Promise.all(
+            unconfirmed.slice(from, from + MAX_CONCURRENT_POLLS).map((to) => this.pollMember(to)),
+          )),
         )
-      open.forEach((hostId, i) => {
-        if (left[i] === false && this.done.has(hostId)) this.done.set(hostId, true)
+      unconfirmed.forEach((hostId, i) => {
+        if (hasHints[i] === false && this.confirmedNoHints.has(hostId))
+          this.confirmedNoHints.set(hostId, true)
       })
-      if (left.includes(true)) this.tell(false)
-      if (!isKnown || this.open.length > 0 || this.isOutdated)
-        await this.time.sleep(PERIOD, this.ending)
+      if (hasHints.includes(true)) this.publishFreshness(false)
+      if (!isKnown || this.unconfirmedMembers.length > 0 || this.needsFullRepair)
+        await this.time.sleep(POLL_INTERVAL_MS, this.shutdown)
     }
-    this.asking = false
-    if (!this.ending.isOver) this.tell(true)
+    this.isPolling = false
+    if (!this.shutdown.isStopped) this.publishFreshness(true)
   }
 
   /** Live members that store rows and have not confirmed that they have no hints for this node. */
-  private get open(): readonly HostId[] {
-    const { sight } = this.parts
+  private get unconfirmedMembers(): readonly HostId[] {
+    const { sight } = this.deps
     const others = (sight.record?.members ?? [])
       .map(({ hostId }) => hostId)
-      .filter((hostId) => hostId !== sight.self && this.done.get(hostId) !== true)
+      .filter((hostId) => hostId !== sight.self && this.confirmedNoHints.get(hostId) !== true)
       .filter((hostId) => sight.isPresent(hostId) && sight.keepsRows(hostId))
-    return this.lacksOwn ? [...others, sight.self] : others
+    return this.isMissingOwnWrites ? [...others, sight.self] : others
   }
 
   /**
    * Whether a member's metadata reports writes that this node missed and for which there are no
    * hints. Only polling that member clears the report.
    */
-  private isMissedBy(member: HostId): boolean {
-    const { sight } = this.parts
-    const { hints } = readRepairFact(sight.said(REPAIR_FACT).get(member) ?? new Uint8Array())
+  private reportsUnhintedMisses(member: HostId): boolean {
+    const { sight } = this.deps
+    const { hints } = decodeRepairMetadata(
+      sight.said(REPAIR_METADATA_KEY).get(member) ?? new Uint8Array(),
+    )
     return hints.some(({ hostId, more }) => hostId === sight.self && more > 0)
   }
 
@@ -216,57 +236,64 @@ export class CatchUp implements Pick<Service, 'answer'> {
    * Whether this node coordinated writes that its own disk rejected, for example because it was
    * full.
    */
-  private get lacksOwn(): boolean {
-    const { hints, sight } = this.parts
-    const { count, more } = hints.of(sight.self)
+  private get isMissingOwnWrites(): boolean {
+    const { hints, sight } = this.deps
+    const { count, more } = hints.getPending(sight.self)
     return count > 0 || more > 0
   }
 
   /** Returns whether a member has hints for this node, or undefined if it does not respond. */
-  private async ask(hostId: HostId): Promise<boolean | undefined> {
-    const { rpc, sight } = this.parts
-    if (hostId === sight.self) return this.isLeft({ hostId, provedTo: this.provedTo })
+  private async pollMember(hostId: HostId): Promise<boolean | undefined> {
+    const { rpc, sight } = this.deps
+    if (hostId === sight.self)
+      return this.checkPendingHints({ hostId, provedTo: this.repairedUpTo })
     const address = sight.addressOf(hostId)
     if (address === undefined) return undefined
-    this.done.set(hostId, false)
-    const asker = { hostId: sight.self, provedTo: this.provedTo }
-    return rpc.ask(address, LEFT, encoded(Asker, asker, 32), ASKED).then(
-      ([left]) => left !== 0,
-      // Agents without the hints service have no hints.
-      (error: unknown) =>
-        error instanceof RpcError && error.code === UNKNOWN_SERVICE ? false : undefined,
-    )
+    this.confirmedNoHints.set(hostId, false)
+    const request = { hostId: sight.self, provedTo: this.repairedUpTo }
+    return rpc
+      .ask(address, PENDING_HINTS_METHOD, encodeToBytes(CatchUpRequest, request, 32), CALL_OPTIONS)
+      .then(
+        ([hasHints]) => hasHints !== 0,
+        // Agents without the hints service have no hints.
+        (error: unknown) =>
+          error instanceof RpcError && error.code === UNKNOWN_SERVICE_CODE ? false : undefined,
+      )
   }
 
   /** Whether the disk is stale or has lost rows, and has not been fully repaired yet. */
-  private get isOutdated(): boolean {
-    return this.hasLost || (this.earlier !== undefined && this.provedTo < this.earlier)
+  private get needsFullRepair(): boolean {
+    return (
+      this.hasLostRows ||
+      (this.staleRepairTarget !== undefined && this.repairedUpTo < this.staleRepairTarget)
+    )
   }
 
   /** This node has all rows written before this time. */
-  get provedTo(): Millis {
-    const { proving, sight, time } = this.parts
+  get repairedUpTo(): Millis {
+    const { proving, sight, time } = this.deps
     const { proofs } = proving
     if (proofs.length > 0) return Math.min(...proofs.map(({ upTo }) => upTo ?? 0))
     // A node that owns no range, and is not about to get one, lacks nothing. No repair round would
     // ever confirm that.
     const { record, self } = sight
-    const isBare = record?.moves.length === 0 && piecesOf(record, self, 1).length === 0
-    return isBare ? Math.floor(sight.time(time.now())) : 0
+    const ownsNothing =
+      record?.moves.length === 0 && computeRepairSegments(record, self, 1).length === 0
+    return ownsNothing ? Math.floor(sight.time(time.now())) : 0
   }
 
-  private tell(isCurrent: boolean): void {
+  private publishFreshness(isCurrent: boolean): void {
     if (isCurrent === this.isCurrent) return
     this.isCurrent = isCurrent
-    const value = isCurrent ? currentFactBytes(this.generation) : null
-    this.parts.command({ kind: 'publish', key: CURRENT_FACT, value })
+    const value = isCurrent ? encodeCaughtUpGeneration(this.generation) : null
+    this.deps.command({ kind: 'publish', key: CAUGHT_UP_METADATA_KEY, value })
   }
 }
 
 /** Identifies the node that polls for its hints, and the time up to which it has been repaired. */
-const Asker = struct({ hostId: hostIdOf, provedTo: varint })
+const CatchUpRequest = struct({ hostId: hostIdOf, provedTo: varint })
 
 /** Returns undefined if the request is malformed. */
-export function readAsker(body: Uint8Array): Infer<typeof Asker> | undefined {
-  return beginning(Asker, body)
+export function decodeCatchUpRequest(body: Uint8Array): Infer<typeof CatchUpRequest> | undefined {
+  return decodePrefix(CatchUpRequest, body)
 }

@@ -4,53 +4,60 @@
  * has handed over the rows that it no longer owns. Also reads the entries of other nodes.
  */
 import type { HostId } from '../../gossip/identity.js'
-import { CURRENT_FACT, currentFactBytes } from '../../cluster/reports/current-fact.js'
-import { NodeSight } from '../node-sight.js'
+import {
+  CAUGHT_UP_METADATA_KEY,
+  encodeCaughtUpGeneration,
+} from '../../cluster/reports/caught-up-metadata.js'
+import { NodeSight } from '../cluster-view.js'
 import type { NodeCommand, NodeEvent } from '../../cluster/node.js'
-import { CLEANED_FACT, factBytes, readFact } from './cleaned-fact.js'
-import type { RepairPiece } from './piece.js'
-import { StoreReplica, type StoreReplicaParts } from './store-replica.js'
+import {
+  CLEANED_METADATA_KEY,
+  encodeNumberMetadata,
+  decodeNumberMetadata,
+} from './cleanup-metadata.js'
+import type { RepairSegment } from './segment.js'
+import { StoreReplica, type StoreReplicaDeps } from './store-replica.js'
 
 /** A cluster view in which a node counts as down while its external store is not connected. */
-export class StoreSight extends NodeSight {
-  /** The session ID of each connected store, by node (see `STORE_FACT`); bounded by the members. */
-  lives: ReadonlyMap<HostId, number> = new Map<HostId, number>()
+export class ExternalStoreView extends NodeSight {
+  /** The session ID of each connected store, by node (see `EXTERNAL_STORE_METADATA_KEY`); bounded by the members. */
+  sessionIds: ReadonlyMap<HostId, number> = new Map<HostId, number>()
 
   override get trusted(): boolean {
-    return super.trusted && this.lives.has(this.self)
+    return super.trusted && this.sessionIds.has(this.self)
   }
 
   override isPresent(hostId: HostId): boolean {
-    return super.isPresent(hostId) && this.lives.has(hostId)
+    return super.isPresent(hostId) && this.sessionIds.has(hostId)
   }
 }
 
-interface ExternalStoreParts extends Pick<StoreReplicaParts, 'wall' | 'after'> {
-  readonly sight: StoreSight
+interface ExternalStoreDeps extends Pick<StoreReplicaDeps, 'wall' | 'after'> {
+  readonly sight: ExternalStoreView
   readonly command: (command: NodeCommand) => void
   /** Returns all ranges that this node owns, divided into repair segments. */
-  readonly pieces: () => readonly RepairPiece[]
+  readonly segments: () => readonly RepairSegment[]
   /** Called when a node's store has reconnected and may be missing writes. */
-  readonly returned: (hostId: HostId) => void
+  readonly onReconnected: (hostId: HostId) => void
 }
 
 export class ExternalStore {
   readonly replica: StoreReplica
-  private readonly parts: ExternalStoreParts
+  private readonly deps: ExternalStoreDeps
   private generation = 0
   private isCurrent = false
 
-  constructor(parts: ExternalStoreParts) {
-    this.parts = parts
+  constructor(parts: ExternalStoreDeps) {
+    this.deps = parts
     this.replica = new StoreReplica({
       ...parts,
-      lived: (life) => this.begin(life),
-      compared: () => this.tellCurrent(),
-      cleaned: (epoch) => this.publish(CLEANED_FACT, factBytes(epoch)),
+      onSessionChange: (sessionId) => this.handleSessionChange(sessionId),
+      onCompared: () => this.publishIfCurrent(),
+      onCleaned: (epoch) => this.publish(CLEANED_METADATA_KEY, encodeNumberMetadata(epoch)),
     })
   }
 
-  hear(event: NodeEvent): void {
+  handleEvent(event: NodeEvent): void {
     switch (event.kind) {
       case 'gossip.started':
       case 'self.reborn':
@@ -59,10 +66,10 @@ export class ExternalStore {
         break
       case 'member.up':
       case 'member.down':
-        this.look()
+        this.refreshSessions()
         break
       case 'member.facts':
-        if (event.keys.includes(STORE_FACT)) this.look()
+        if (event.keys.includes(EXTERNAL_STORE_METADATA_KEY)) this.refreshSessions()
         break
       default:
     }
@@ -71,31 +78,38 @@ export class ExternalStore {
   /**
    * The store has reconnected or disconnected, so withdraw the metadata of its previous session.
    */
-  private begin(life: number): void {
+  private handleSessionChange(sessionId: number): void {
     this.isCurrent = false
-    for (const key of [CLEANED_FACT, CURRENT_FACT]) this.publish(key, null)
-    this.publish(STORE_FACT, life === 0 ? null : factBytes(life))
-    this.look()
-  }
-
-  private look(): void {
-    const { sight, returned } = this.parts
-    const before = sight.lives
-    sight.lives = new Map(
-      [...sight.said(STORE_FACT)].map(([hostId, fact]) => [hostId, readFact(fact)]),
+    for (const key of [CLEANED_METADATA_KEY, CAUGHT_UP_METADATA_KEY]) this.publish(key, null)
+    this.publish(
+      EXTERNAL_STORE_METADATA_KEY,
+      sessionId === 0 ? null : encodeNumberMetadata(sessionId),
     )
-    for (const [hostId, life] of sight.lives) if (life !== before.get(hostId)) returned(hostId)
+    this.refreshSessions()
   }
 
-  private tellCurrent(): void {
-    const pieces = this.parts.pieces()
-    if (this.isCurrent || pieces.length === 0 || !this.replica.isCurrent(pieces)) return
+  private refreshSessions(): void {
+    const { sight, onReconnected } = this.deps
+    const before = sight.sessionIds
+    sight.sessionIds = new Map(
+      [...sight.said(EXTERNAL_STORE_METADATA_KEY)].map(([hostId, value]) => [
+        hostId,
+        decodeNumberMetadata(value),
+      ]),
+    )
+    for (const [hostId, sessionId] of sight.sessionIds)
+      if (sessionId !== before.get(hostId)) onReconnected(hostId)
+  }
+
+  private publishIfCurrent(): void {
+    const segments = this.deps.segments()
+    if (this.isCurrent || segments.length === 0 || !this.replica.isCurrent(segments)) return
     this.isCurrent = true
-    this.publish(CURRENT_FACT, currentFactBytes(this.generation))
+    this.publish(CAUGHT_UP_METADATA_KEY, encodeCaughtUpGeneration(this.generation))
   }
 
   private publish(key: string, value: Uint8Array | null): void {
-    this.parts.command({ kind: 'publish', key, value })
+    this.deps.command({ kind: 'publish', key, value })
   }
 }
 
@@ -104,4 +118,4 @@ export class ExternalStore {
  * store's session ID, which changes with every reconnection, because the store may have missed
  * writes in between.
  */
-export const STORE_FACT = 'ownStore'
+export const EXTERNAL_STORE_METADATA_KEY = 'ownStore'

@@ -3,7 +3,7 @@
  *
  * Unlike in Cassandra, a hint holds only the row's key, and replay reads the row again. For
  * example, if a replica misses a write of k and k is later deleted, the hint delivers the deletion
- * instead of resurrecting the value. Up to `HINT_BYTES` are kept per replica; beyond that, only the
+ * instead of resurrecting the value. Up to `MAX_HINT_BYTES_PER_REPLICA` are kept per replica; beyond that, only the
  * time of the last miss is recorded, and repair does the rest. Hints never make a write fail, and a
  * crash loses those not yet flushed.
  */
@@ -13,30 +13,30 @@ import type { HostId } from '../../gossip/identity.js'
 import { isTooFarAhead } from '../hybrid-clock.js'
 import {
   DamagedRow,
-  NO_CHANGE,
-  behind,
+  NO_OP_CHANGE,
+  spanAfter,
   type Change,
   type Entry,
   type Span,
   type Storage,
 } from '../storage.js'
 import {
-  ALL_HEAPS,
-  heapEntry,
-  hintEntry,
-  hintsOf,
-  hostOfHeap,
-  readHeap,
-  rowOfHint,
-} from './hint-bytes.js'
-import type { HintHeap } from './hint-bytes.js'
+  HINT_TOTALS_SPAN,
+  encodeHintTotals,
+  encodeHint,
+  getHintSpan,
+  decodeHintTotalsHost,
+  decodeHintTotals,
+  decodeHintedRowKey,
+} from './hint-codec.js'
+import type { HintTotals } from './hint-codec.js'
 
 /** Counts the bytes of the row keys. */
-export const HINT_BYTES = 64 * 1024 * 1024
+export const MAX_HINT_BYTES_PER_REPLICA = 64 * 1024 * 1024
 /** Limits the bytes of row keys waiting to be flushed, across all replicas. */
-const WAITING_BYTES = 4 * 1024 * 1024
-const LOOK_UPS = 16
-const BATCH = 256
+const MAX_BUFFERED_BYTES = 4 * 1024 * 1024
+const MAX_CONCURRENT_LOOKUPS = 16
+const MAX_BATCH_HINTS = 256
 
 /** A replica, and the storage key of a row that it missed. */
 interface Hint {
@@ -49,20 +49,20 @@ export interface HintOptions {
   readonly pause: () => Promise<unknown>
   /** Returns the current time in epoch milliseconds. */
   readonly time: () => Millis
-  /** The limit per replica. Defaults to `HINT_BYTES`. */
-  readonly most?: number
+  /** The limit per replica. Defaults to `MAX_HINT_BYTES_PER_REPLICA`. */
+  readonly maxBytes?: number
 }
 
 export class Hints {
   /** Called after hints have been flushed to disk. */
-  written: () => void = () => undefined
+  onWritten: () => void = () => undefined
   private readonly storage: Storage
   private readonly options: HintOptions
   /** By replica; bounded by the ring's members, because `forget` drops former members. */
-  private readonly heaps = new Map<HostId, HintHeap>()
-  /** Hints not yet flushed, by hint ID; bounded by `WAITING_BYTES`. */
-  private readonly waiting = new Map<string, Hint>()
-  private waitingBytes = 0
+  private readonly totals = new Map<HostId, HintTotals>()
+  /** Hints not yet flushed, by hint ID; bounded by `MAX_BUFFERED_BYTES`. */
+  private readonly buffered = new Map<string, Hint>()
+  private bufferedBytes = 0
   /**
    * Replicas for which a hint was dropped, for lack of space or by a failed write; bounded by the
    * members.
@@ -72,16 +72,16 @@ export class Hints {
    * Replicas whose totals may not match the disk, because a failed write may still have been
    * applied; bounded by the members.
    */
-  private readonly unsure = new Set<HostId>()
-  private pausing = false
+  private readonly needsRecount = new Set<HostId>()
+  private isFlushScheduled = false
   /**
-   * The storage keys of the hints being replayed, by replica and hint ID; bounded by `BATCH` per
+   * The storage keys of the hints being replayed, by replica and hint ID; bounded by `MAX_BATCH_HINTS` per
    * replica. If a row is missed again during replay, it is removed from here so that its hint is
    * not deleted.
    */
-  private readonly playing = new Map<HostId, Map<string, Uint8Array>>()
+  private readonly replaying = new Map<HostId, Map<string, Uint8Array>>()
   /** Tail of the queue of store mutations, which run one at a time. */
-  private work: Promise<void> = Promise.resolve()
+  private lastMutation: Promise<void> = Promise.resolve()
 
   private constructor(storage: Storage, options: HintOptions) {
     this.storage = storage
@@ -90,7 +90,8 @@ export class Hints {
 
   static async open(storage: Storage, options: HintOptions): Promise<Hints> {
     const hints = new Hints(storage, options)
-    for (let rest: Span | undefined = ALL_HEAPS; rest !== undefined;) rest = await hints.load(rest)
+    for (let rest: Span | undefined = HINT_TOTALS_SPAN; rest !== undefined;)
+      rest = await hints.loadTotals(rest)
     return hints
   }
 
@@ -98,19 +99,19 @@ export class Hints {
    * Loads the totals in a span.
    * @returns the rest of the span, if a corrupt entry interrupted the scan
    */
-  private async load(span: Span): Promise<Span | undefined> {
+  private async loadTotals(span: Span): Promise<Span | undefined> {
     try {
       for await (const batch of this.storage.scan(span))
         for (const entry of batch) {
-          const heap = readHeap(entry)
-          if (heap !== undefined) this.heaps.set(heap.hostId, heap)
+          const totals = decodeHintTotals(entry)
+          if (totals !== undefined) this.totals.set(totals.hostId, totals)
         }
       return undefined
     } catch (error) {
       if (!(error instanceof DamagedRow)) throw error
-      const hostId = hostOfHeap(error.key)
-      if (hostId !== undefined) this.heaps.set(hostId, await this.counted(hostId))
-      return behind(span, error.key)
+      const hostId = decodeHintTotalsHost(error.key)
+      if (hostId !== undefined) this.totals.set(hostId, await this.countStoredHints(hostId))
+      return spanAfter(span, error.key)
     }
   }
 
@@ -118,82 +119,86 @@ export class Hints {
    * Recomputes a replica's totals from its hints. Assumes that it also has unhinted misses, since
    * the lost totals may have recorded some.
    */
-  private async counted(hostId: HostId): Promise<HintHeap> {
+  private async countStoredHints(hostId: HostId): Promise<HintTotals> {
     let [count, bytes] = [0, 0]
-    let rest = hintsOf(hostId)
-    for (let keys = await this.first(rest); keys.length > 0; keys = await this.first(rest)) {
+    let rest = getHintSpan(hostId)
+    for (
+      let keys = await this.readFirstHints(rest);
+      keys.length > 0;
+      keys = await this.readFirstHints(rest)
+    ) {
       count += keys.length
-      bytes += sizeOf(keys.map((hint) => rowOfHint(hint) ?? NOTHING))
-      rest = behind(rest, at(keys, keys.length - 1).key)
+      bytes += countKeyBytes(keys.map((hint) => decodeHintedRowKey(hint) ?? EMPTY))
+      rest = spanAfter(rest, at(keys, keys.length - 1).key)
     }
     return { hostId, count, bytes, more: this.options.time() }
   }
 
   /** The totals of the flushed hints, sorted by host ID. */
-  get all(): readonly HintHeap[] {
-    return [...this.heaps.values()].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  get all(): readonly HintTotals[] {
+    return [...this.totals.values()].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   }
 
   /** Returns a replica's totals, including hints not yet flushed. */
-  of(hostId: HostId): Pick<HintHeap, 'count' | 'more'> {
-    const { count, more } = this.heapOf(hostId)
-    const fresh = [...this.waiting.values()].filter((hint) => hint.hostId === hostId)
-    const isMore = this.overflows.has(hostId)
-    return { count: count + fresh.length, more: isMore ? this.options.time() : more }
+  getPending(hostId: HostId): Pick<HintTotals, 'count' | 'more'> {
+    const { count, more } = this.getTotals(hostId)
+    const fresh = [...this.buffered.values()].filter((hint) => hint.hostId === hostId)
+    const hasOverflowed = this.overflows.has(hostId)
+    return { count: count + fresh.length, more: hasOverflowed ? this.options.time() : more }
   }
 
-  get isStored(): boolean {
-    return this.waiting.size === 0 && this.overflows.size === 0
+  get isFlushed(): boolean {
+    return this.buffered.size === 0 && this.overflows.size === 0
   }
 
   /**
    * Records that hints for these replicas may have been lost, so only repair can confirm that they
    * are up to date.
    */
-  doubt(hostIds: readonly HostId[]): void {
+  markHintsLost(hostIds: readonly HostId[]): void {
     for (const hostId of hostIds) this.overflows.add(hostId)
-    if (hostIds.length > 0 && !this.pausing) void this.writeSoon()
+    if (hostIds.length > 0 && !this.isFlushScheduled) void this.scheduleFlush()
   }
 
   /** Records that a replica missed a write of this row. */
   add(hostId: HostId, key: Uint8Array): void {
-    const name = nameOf({ hostId, key })
-    this.playing.get(hostId)?.delete(name)
-    if (this.waiting.has(name)) return
-    if (this.waitingBytes + key.length > WAITING_BYTES) this.overflows.add(hostId)
+    const hintId = toHintId({ hostId, key })
+    this.replaying.get(hostId)?.delete(hintId)
+    if (this.buffered.has(hintId)) return
+    if (this.bufferedBytes + key.length > MAX_BUFFERED_BYTES) this.overflows.add(hostId)
     else {
-      this.waiting.set(name, { hostId, key })
-      this.waitingBytes += key.length
+      this.buffered.set(hintId, { hostId, key })
+      this.bufferedBytes += key.length
     }
-    if (!this.pausing) void this.writeSoon()
+    if (!this.isFlushScheduled) void this.scheduleFlush()
   }
 
   /**
    * Returns the storage keys of the next rows that a replica missed, or none if all have been
-   * returned. The caller delivers the rows and then calls `played`.
+   * returned. The caller delivers the rows and then calls `markDelivered`.
    *
    * @param after the last key returned by the previous call
    */
-  async next(hostId: HostId, after?: Uint8Array): Promise<readonly Uint8Array[]> {
-    if (this.unsure.has(hostId)) await this.inTurn(() => Promise.resolve())
-    const all = hintsOf(hostId)
-    let rest = after === undefined ? all : behind(all, this.stored({ hostId, key: after }).key)
+  async readBatch(hostId: HostId, after?: Uint8Array): Promise<readonly Uint8Array[]> {
+    if (this.needsRecount.has(hostId)) await this.enqueue(() => Promise.resolve())
+    const all = getHintSpan(hostId)
+    let rest = after === undefined ? all : spanAfter(all, this.toEntry({ hostId, key: after }).key)
     for (;;) {
-      const found = await this.first(rest)
-      const playing = new Map<string, Uint8Array>()
+      const found = await this.readFirstHints(rest)
+      const replaying = new Map<string, Uint8Array>()
       const keys = found.flatMap((hint) => {
-        const key = rowOfHint(hint)
+        const key = decodeHintedRowKey(hint)
         if (key === undefined) return []
-        playing.set(nameOf({ hostId, key }), hint.key)
+        replaying.set(toHintId({ hostId, key }), hint.key)
         return [key]
       })
-      this.playing.set(hostId, playing)
+      this.replaying.set(hostId, replaying)
       const [first] = found
-      const isMiscounted = rest === all && first === undefined && this.heapOf(hostId).count > 0
-      if (isMiscounted) await this.inTurn(() => this.correct(hostId))
+      const isMiscounted = rest === all && first === undefined && this.getTotals(hostId).count > 0
+      if (isMiscounted) await this.enqueue(() => this.correctTotals(hostId))
       if (keys.length > 0 || first === undefined) return keys
-      await this.lose(hostId, first.key)
-      rest = behind(all, first.key)
+      await this.dropCorruptHint(hostId, first.key)
+      rest = spanAfter(all, first.key)
     }
   }
 
@@ -201,40 +206,44 @@ export class Hints {
    * Recounts the hints and replaces totals that differ, as they do if the disk lost a write of
    * hints but kept later totals.
    */
-  private async correct(hostId: HostId): Promise<void> {
-    const found = await this.counted(hostId)
-    const { count, bytes } = this.heapOf(hostId)
-    if (found.count !== count || found.bytes > bytes) await this.store([found], [])
+  private async correctTotals(hostId: HostId): Promise<void> {
+    const found = await this.countStoredHints(hostId)
+    const { count, bytes } = this.getTotals(hostId)
+    if (found.count !== count || found.bytes > bytes) await this.commit([found], [])
   }
 
   /** Deletes a hint whose row key is unreadable, and records an unhinted miss instead. */
-  private lose(hostId: HostId, key: Uint8Array): Promise<void> {
-    return this.inTurn(() => {
-      const heap = this.heapOf(hostId)
-      const left = { ...heap, count: Math.max(0, heap.count - 1), more: this.options.time() }
-      return this.store([left], [{ key, value: null }])
+  private dropCorruptHint(hostId: HostId, key: Uint8Array): Promise<void> {
+    return this.enqueue(() => {
+      const totals = this.getTotals(hostId)
+      const left = { ...totals, count: Math.max(0, totals.count - 1), more: this.options.time() }
+      return this.commit([left], [{ key, value: null }])
     })
   }
 
   /** Deletes the hints of delivered rows, except for rows that the replica has missed again. */
-  played(hostId: HostId, keys: readonly Uint8Array[]): Promise<void> {
-    return this.inTurn(async () => {
-      const playing = this.playing.get(hostId)
-      const over: Uint8Array[] = []
+  markDelivered(hostId: HostId, keys: readonly Uint8Array[]): Promise<void> {
+    return this.enqueue(async () => {
+      const replaying = this.replaying.get(hostId)
+      const deliveredKeys: Uint8Array[] = []
       const changes: Change[] = []
       for (const key of keys) {
-        const name = nameOf({ hostId, key })
-        const stored = playing?.get(name)
+        const hintId = toHintId({ hostId, key })
+        const stored = replaying?.get(hintId)
         if (stored === undefined) continue
-        playing?.delete(name)
-        over.push(key)
+        replaying?.delete(hintId)
+        deliveredKeys.push(key)
         changes.push({ key: stored, value: null })
       }
-      const held = this.heapOf(hostId)
-      if (held.count < over.length || held.bytes < sizeOf(over)) await this.correct(hostId)
-      const { count, bytes, more } = this.heapOf(hostId)
-      const left = { count: count - over.length, bytes: bytes - sizeOf(over) }
-      await this.store([{ hostId, more, ...left }], changes)
+      const existing = this.getTotals(hostId)
+      if (existing.count < deliveredKeys.length || existing.bytes < countKeyBytes(deliveredKeys))
+        await this.correctTotals(hostId)
+      const { count, bytes, more } = this.getTotals(hostId)
+      const left = {
+        count: count - deliveredKeys.length,
+        bytes: bytes - countKeyBytes(deliveredKeys),
+      }
+      await this.commit([{ hostId, more, ...left }], changes)
     })
   }
 
@@ -242,70 +251,75 @@ export class Hints {
    * Records that repair has given the replica all writes up to a time, including those without
    * hints.
    */
-  proved(hostId: HostId, upTo: Millis): Promise<void> {
-    return this.inTurn(async () => {
+  markRepaired(hostId: HostId, upTo: Millis): Promise<void> {
+    return this.enqueue(async () => {
       // Retry a failed flush now. Otherwise it would wait for the next miss, and the replica would
       // stay behind until then.
-      if (!this.isStored) await this.write()
+      if (!this.isFlushed) await this.flush()
       // Read inside the queue, because a preceding mutation may have recorded a later miss.
-      const heap = this.heapOf(hostId)
+      const totals = this.getTotals(hostId)
       const now = this.options.time()
       // A clock far in the future may have recorded a time that no repair round reaches. The miss
       // really happened before now.
-      const isWrong = isTooFarAhead({ millis: heap.more, counter: 0 }, now)
-      const more = isWrong ? now : heap.more
+      const isWrong = isTooFarAhead({ millis: totals.more, counter: 0 }, now)
+      const more = isWrong ? now : totals.more
       const left = more <= upTo ? 0 : more
-      if (left !== heap.more) await this.store([{ ...heap, more: left }], [])
+      if (left !== totals.more) await this.commit([{ ...totals, more: left }], [])
     })
   }
 
   /** Deletes all hints for a replica that has left the ring. */
   forget(hostId: HostId): Promise<void> {
-    return this.inTurn(async () => {
-      for (const [name, hint] of this.waiting) if (hint.hostId === hostId) this.waiting.delete(name)
-      await this.storage.drop(hintsOf(hostId))
-      await this.store([{ hostId, ...NONE }], [])
+    return this.enqueue(async () => {
+      for (const [hintId, hint] of this.buffered)
+        if (hint.hostId === hostId) this.buffered.delete(hintId)
+      await this.storage.drop(getHintSpan(hostId))
+      await this.commit([{ hostId, ...ZERO_TOTALS }], [])
     })
   }
 
   close(): Promise<void> {
-    return this.inTurn(() => this.write())
+    return this.enqueue(() => this.flush())
   }
 
-  private async writeSoon(): Promise<void> {
-    this.pausing = true
+  private async scheduleFlush(): Promise<void> {
+    this.isFlushScheduled = true
     await this.options.pause()
-    this.pausing = false
-    await this.inTurn(() => this.write())
+    this.isFlushScheduled = false
+    await this.enqueue(() => this.flush())
   }
 
   /**
    * Runs a mutation after all earlier ones. Errors are swallowed, because hints must never make a
    * write fail.
    */
-  private inTurn(step: () => Promise<void>): Promise<void> {
-    this.work = this.work
-      .then(() => (this.unsure.size === 0 ? step() : this.countAnew().catch(nothing).then(step)))
+  private enqueue(step: () => Promise<void>): Promise<void> {
+    this.lastMutation = this.lastMutation
+      .then(() =>
+        this.needsRecount.size === 0 ? step() : this.recount().catch(ignoreError).then(step),
+      )
       .catch(() => undefined)
-    return this.work
+    return this.lastMutation
   }
 
-  private async countAnew(): Promise<void> {
+  private async recount(): Promise<void> {
     // A failed write may still become visible. A successful no-op write settles that before the
     // recount.
-    await this.storage.write([NO_CHANGE])
-    for (const hostId of this.unsure) {
-      const found = await this.counted(hostId).catch(() => undefined)
+    await this.storage.write([NO_OP_CHANGE])
+    for (const hostId of this.needsRecount) {
+      const found = await this.countStoredHints(hostId).catch(() => undefined)
       if (found === undefined) continue
-      this.keep({ ...found, more: this.heapOf(hostId).more })
-      this.unsure.delete(hostId)
+      this.cacheTotals({ ...found, more: this.getTotals(hostId).more })
+      this.needsRecount.delete(hostId)
     }
   }
 
   /** Reads the first hints in a span. A corrupt hint is returned alone, without its value. */
-  private async first(span: Span): Promise<readonly (Pick<Entry, 'key'> & Partial<Entry>)[]> {
+  private async readFirstHints(
+    span: Span,
+  ): Promise<readonly (Pick<Entry, 'key'> & Partial<Entry>)[]> {
     try {
-      for await (const batch of this.storage.scan(span)) return batch.slice(0, BATCH)
+      for await (const batch of this.storage.scan(span)) return batch.slice(0, MAX_BATCH_HINTS)
       return []
     } catch (error) {
       if (error instanceof DamagedRow) return [{ key: error.key }]
@@ -313,43 +327,44 @@ export class Hints {
     }
   }
 
-  private stored({ hostId, key }: Hint): Entry {
-    return hintEntry(hostId, key, this.storage.takesAnyRow === true)
+  private toEntry({ hostId, key }: Hint): Entry {
+    return encodeHint(hostId, key, this.storage.takesAnyRow === true)
   }
 
-  private async write(): Promise<void> {
-    const { time, most = HINT_BYTES } = this.options
-    const hints = [...this.waiting.values()]
-    const fresh = await this.notHeld(hints)
-    const heaps = new Map(hints.map(({ hostId }) => [hostId, this.heapOf(hostId)]))
-    for (const hostId of this.overflows) heaps.set(hostId, { ...this.heapOf(hostId), more: time() })
+  private async flush(): Promise<void> {
+    const { time, maxBytes = MAX_HINT_BYTES_PER_REPLICA } = this.options
+    const hints = [...this.buffered.values()]
+    const fresh = await this.filterNew(hints)
+    const allTotals = new Map(hints.map(({ hostId }) => [hostId, this.getTotals(hostId)]))
+    for (const hostId of this.overflows)
+      allTotals.set(hostId, { ...this.getTotals(hostId), more: time() })
     this.overflows.clear()
     const changes: Change[] = []
     for (const { hostId, key } of fresh) {
-      const heap = heaps.get(hostId) ?? this.heapOf(hostId)
-      const bytes = heap.bytes + key.length
-      const isFull = bytes > most
-      heaps.set(
+      const totals = allTotals.get(hostId) ?? this.getTotals(hostId)
+      const bytes = totals.bytes + key.length
+      const isFull = bytes > maxBytes
+      allTotals.set(
         hostId,
-        isFull ? { ...heap, more: time() } : { ...heap, bytes, count: heap.count + 1 },
+        isFull ? { ...totals, more: time() } : { ...totals, bytes, count: totals.count + 1 },
       )
-      if (!isFull) changes.push(this.stored({ hostId, key }))
+      if (!isFull) changes.push(this.toEntry({ hostId, key }))
     }
-    await this.store([...heaps.values()], changes).catch(() => {
-      for (const hostId of heaps.keys()) this.overflows.add(hostId)
+    await this.commit([...allTotals.values()], changes).catch(() => {
+      for (const hostId of allTotals.keys()) this.overflows.add(hostId)
     })
-    for (const hint of hints) this.waiting.delete(nameOf(hint))
-    this.waitingBytes = sizeOf([...this.waiting.values()].map(({ key }) => key))
-    this.written()
+    for (const hint of hints) this.buffered.delete(toHintId(hint))
+    this.bufferedBytes = countKeyBytes([...this.buffered.values()].map(({ key }) => key))
+    this.onWritten()
   }
 
   /** Returns the hints that are not in the store yet. */
-  private async notHeld(hints: readonly Hint[]): Promise<Hint[]> {
+  private async filterNew(hints: readonly Hint[]): Promise<Hint[]> {
     const fresh: Hint[] = []
-    for (let from = 0; from < hints.length; from += LOOK_UPS) {
-      const some = hints.slice(from, from + LOOK_UPS)
-      const isNew = await Promise.all(some.map((hint) => this.isNew(hint)))
-      fresh.push(...some.filter((_, i) => isNew[i]))
+    for (let from = 0; from < hints.length; from += MAX_CONCURRENT_LOOKUPS) {
+      const batch = hints.slice(from, from + MAX_CONCURRENT_LOOKUPS)
+      const isNew = await Promise.all(batch.map((hint) => this.isNew(hint)))
+      fresh.push(...batch.filter((_, i) => isNew[i]))
     }
     return fresh
   }
@@ -359,8 +374,8 @@ export class Hints {
    * recorded as an unhinted miss.
    */
   private isNew(hint: Hint): Promise<boolean> {
-    return this.storage.get(this.stored(hint).key).then(
-      (held) => held === undefined,
+    return this.storage.get(this.toEntry(hint).key).then(
+      (existing) => existing === undefined,
       (error: unknown) => {
         if (!(error instanceof DamagedRow)) this.overflows.add(hint.hostId)
         return false
@@ -368,42 +383,45 @@ export class Hints {
     )
   }
 
-  private async store(heaps: readonly HintHeap[], changes: readonly Change[]): Promise<void> {
-    const entries = heaps.map((heap) => {
-      const { key, value } = heapEntry(heap)
-      return { key, value: isEmpty(heap) ? null : value }
+  private async commit(
+    allTotals: readonly HintTotals[],
+    changes: readonly Change[],
+  ): Promise<void> {
+    const entries = allTotals.map((totals) => {
+      const { key, value } = encodeHintTotals(totals)
+      return { key, value: isEmpty(totals) ? null : value }
     })
     try {
       await this.storage.write([...entries, ...changes])
     } catch (error) {
-      for (const { hostId } of heaps) this.unsure.add(hostId)
+      for (const { hostId } of allTotals) this.needsRecount.add(hostId)
       throw error
     }
-    for (const heap of heaps) this.keep(heap)
+    for (const totals of allTotals) this.cacheTotals(totals)
   }
 
-  private keep(heap: HintHeap): void {
-    if (isEmpty(heap)) this.heaps.delete(heap.hostId)
-    else this.heaps.set(heap.hostId, heap)
+  private cacheTotals(totals: HintTotals): void {
+    if (isEmpty(totals)) this.totals.delete(totals.hostId)
+    else this.totals.set(totals.hostId, totals)
   }
 
-  private heapOf(hostId: HostId): HintHeap {
-    return this.heaps.get(hostId) ?? { hostId, ...NONE }
+  private getTotals(hostId: HostId): HintTotals {
+    return this.totals.get(hostId) ?? { hostId, ...ZERO_TOTALS }
   }
 }
 
-const NOTHING = new Uint8Array()
-const nothing = (): void => undefined
-const NONE = { count: 0, bytes: 0, more: 0 }
+const EMPTY = new Uint8Array()
+const ignoreError = (): void => undefined
+const ZERO_TOTALS = { count: 0, bytes: 0, more: 0 }
 
-function isEmpty({ count, more }: HintHeap): boolean {
+function isEmpty({ count, more }: HintTotals): boolean {
   return count === 0 && more === 0
 }
 
-function sizeOf(keys: readonly Uint8Array[]): number {
+function countKeyBytes(keys: readonly Uint8Array[]): number {
   return keys.reduce((sum, { length }) => sum + length, 0)
 }
 
-function nameOf({ hostId, key }: Hint): string {
+function toHintId({ hostId, key }: Hint): string {
   return `${hostId} ${key.join()}`
 }

@@ -1,46 +1,46 @@
 /**
  * Anti-entropy repair: compares this node's rows with the other replicas, segment by segment, and
- * sends each replica the rows that it lacks. `RepairSchedule` picks the next segment, and `Leader`
+ * sends each replica the rows that it lacks. `RepairSchedule` picks the next segment, and `RepairLeader`
  * runs the round.
  */
 import type { Address, Millis } from '../../base/machine.js'
 import type { VersionedStore } from '../store/versioned-store.js'
-import { rowPlace, spansOf } from '../row.js'
-import type { NodeSight } from '../node-sight.js'
+import { decodeRowLocation, getRangeSpans } from '../row.js'
+import type { NodeSight } from '../cluster-view.js'
 import type { Rpc } from '../../base/rpc.js'
-import { BoundsMap } from '../store/bounds.js'
-import { CLEANED_FACT, uncleaned } from './cleaned-fact.js'
+import { WatermarkMap } from '../store/repair-watermarks.js'
+import { CLEANED_METADATA_KEY, findMembersPendingCleanup } from './cleanup-metadata.js'
 import { hasFeature } from '../../cluster/record/features.js'
-import type { RepairPiece } from './piece.js'
-import type { Proof, Proving } from '../../cluster/reports/proof.js'
-import type { Question, RepairAnswer } from './question.js'
-import { questionBytes, readRepairAnswer } from './question.js'
+import type { RepairSegment } from './segment.js'
+import type { RepairProgress, RepairControl } from '../../cluster/reports/repair-progress.js'
+import type { RepairRoundRequest, RepairResponse } from './repair-messages.js'
+import { encodeRepairRequest, decodeRepairResponse } from './repair-messages.js'
 import { RepairSchedule } from './schedule.js'
-import { Leader } from './round.js'
+import { RepairLeader } from './round.js'
 import type { Range } from '../../ring/range.js'
 import type { HostId } from '../../gossip/identity.js'
-import { REPAIR, type Answering } from './repair-service.js'
-import { Stop, type WorkerClock } from '../../base/timers.js'
+import { REPAIR_METHOD, type RepairResponder } from './repair-service.js'
+import { StopSignal, type WorkerClock } from '../../base/timers.js'
 
-const PIECE_BYTES = 32 * 1024 * 1024
+const TARGET_SEGMENT_BYTES = 32 * 1024 * 1024
 /** How long to stay idle after finding no segment due, unless an event intervenes. */
-const REST: Millis = 30_000
+const IDLE_PAUSE_MS: Millis = 30_000
 /** How long a replica may take to read a segment, which is slow while it serves clients. */
-const PATIENCE: Millis = 120_000
+const REPLICA_TIMEOUT_MS: Millis = 120_000
 /**
  * The rounds run when a replica returns do not cover its last minute of downtime. If it is still
  * behind after this delay it is repaired again, and the delay doubles each time.
  */
-const STILL_BEHIND: Millis = 120_000
+const LAGGING_RETRY_DELAY_MS: Millis = 120_000
 
 /** Repair timings, which simulations shorten. */
 export interface RepairTimes {
   /** The interval between checks for a due segment. */
-  readonly look: Millis
+  readonly pollInterval: Millis
   /**
    * The wait after a node comes up, during which nodes may disagree on who leads a segment's round.
    */
-  readonly settling: Millis
+  readonly startupGrace: Millis
   /**
    * The pause between rounds while clients are being served, because each round costs two disk
    * syncs on every replica. A node can still compare 32 MiB per second.
@@ -50,33 +50,38 @@ export interface RepairTimes {
    * How far a round's write barrier lags behind the current time. New writes are above the barrier
    * unless a clock is wrong, in which case the write gets a new timestamp.
    */
-  readonly behind: Millis
+  readonly barrierLag: Millis
 }
 
-const TIMES: RepairTimes = { look: 1000, settling: 1500, pause: 1000, behind: 60_000 }
+const DEFAULT_TIMES: RepairTimes = {
+  pollInterval: 1000,
+  startupGrace: 1500,
+  pause: 1000,
+  barrierLag: 60_000,
+}
 
-export interface RepairerParts {
+export interface RepairerDeps {
   readonly sight: NodeSight
   readonly versions: Pick<VersionedStore, 'boundsNow'>
   readonly rpc: Rpc
-  readonly answers: Answering
+  readonly answers: RepairResponder
   readonly size: () => number
   readonly isBusy: () => boolean
   readonly time: WorkerClock
   readonly times?: RepairTimes
 }
 
-export class Repairer implements Proving {
+export class Repairer implements RepairControl {
   /** Totals since the start: rounds led, and rows sent to replicas that lacked them. */
   readonly counts = { rounds: 0, given: 0 }
-  private readonly parts: RepairerParts
-  private readonly rota: RepairSchedule
-  private bounds = BoundsMap.of([])
+  private readonly deps: RepairerDeps
+  private readonly schedule: RepairSchedule
+  private watermarks = WatermarkMap.fromEntries([])
   /**
    * Since when each keyspace has had a segment that was never fully repaired; bounded by the
    * keyspaces.
    */
-  private unproved = new Map<string, Millis>()
+  private unrepairedSince = new Map<string, Millis>()
   /**
    * Live members that are behind, with the time since when and the delay before their next repair.
    * Bounded by the members.
@@ -84,38 +89,38 @@ export class Repairer implements Proving {
   private lagging = new Map<HostId, { readonly since: Millis; wait: Millis }>()
   private readonly time: WorkerClock
   private readonly times: RepairTimes
-  private readonly ending = new Stop()
+  private readonly shutdown = new StopSignal()
   private working = false
   /**
    * The pause after all due segments are done. It is shortened after a failed round, whose segment
    * is soon due again.
    */
-  private rest: Millis = REST
+  private idlePauseMs: Millis = IDLE_PAUSE_MS
   /** As far as this node knows, no segment is due before this time. */
-  private restUntil: Millis = 0
-  private quietUntil: Millis = 0
+  private idleUntil: Millis = 0
+  private graceUntil: Millis = 0
   private epoch = 0
 
-  constructor(parts: RepairerParts) {
-    this.parts = parts
+  constructor(parts: RepairerDeps) {
+    this.deps = parts
     this.time = parts.time
-    this.times = parts.times ?? TIMES
+    this.times = parts.times ?? DEFAULT_TIMES
     const { sight } = parts
-    this.rota = new RepairSchedule({
+    this.schedule = new RepairSchedule({
       self: sight.self,
       isPresent: (hostId) => sight.isPresent(hostId),
-      floorOf: (piece) => this.floorOf(piece),
+      getPurgeWatermark: (segment) => this.getPurgeWatermark(segment),
     })
   }
 
-  begin(): void {
-    this.quietUntil = this.time.now() + this.times.settling
-    void this.watch()
+  start(): void {
+    this.graceUntil = this.time.now() + this.times.startupGrace
+    void this.runPollLoop()
   }
 
   /** The repair segments of this node's ranges. */
-  get pieces(): readonly RepairPiece[] {
-    return this.rota.pieces
+  get segments(): readonly RepairSegment[] {
+    return this.schedule.segments
   }
 
   /**
@@ -123,31 +128,36 @@ export class Repairer implements Proving {
    * may omit ranges.
    */
   get isOutdated(): boolean {
-    return this.rota.isOutdatedAt(this.parts.sight.epoch)
+    return this.schedule.isOutdatedAt(this.deps.sight.epoch)
   }
 
-  get proofs(): readonly Proof[] {
-    const { sight } = this.parts
-    const labels = [...new Set(this.rota.pieces.map(({ keyspace }) => keyspace))].sort()
-    const isAway = (hostId: HostId): boolean => hostId !== sight.self && !sight.isPresent(hostId)
-    const { unclean } = this
-    const hinders = unclean.some(isAway) ? unclean.filter(isAway) : unclean
+  get proofs(): readonly RepairProgress[] {
+    const { sight } = this.deps
+    const labels = [...new Set(this.schedule.segments.map(({ keyspace }) => keyspace))].sort()
+    const isDown = (hostId: HostId): boolean => hostId !== sight.self && !sight.isPresent(hostId)
+    const { membersPendingCleanup } = this
+    const blockers = membersPendingCleanup.some(isDown)
+      ? membersPendingCleanup.filter(isDown)
+      : membersPendingCleanup
     return labels.map((keyspace) => {
-      const floors = this.rota.pieces
-        .filter((piece) => piece.keyspace === keyspace)
-        .map((piece) => ({ floor: this.floorOf(piece), away: piece.replicas.filter(isAway) }))
+      const floors = this.schedule.segments
+        .filter((segment) => segment.keyspace === keyspace)
+        .map((segment) => ({
+          floor: this.getPurgeWatermark(segment),
+          away: segment.replicas.filter(isDown),
+        }))
       const least = Math.min(...floors.map(({ floor }) => floor))
       const away = floors.flatMap((each) => (each.floor === least ? each.away : []))
-      const waitsFor = [...new Set([...away, ...hinders])].sort()
-      const since = this.unproved.get(keyspace) ?? sight.time(this.time.now())
-      const marks = this.parts.answers.marks.of(keyspace)
+      const waitsFor = [...new Set([...away, ...blockers])].sort()
+      const since = this.unrepairedSince.get(keyspace) ?? sight.time(this.time.now())
+      const marks = this.deps.answers.tombstones.getTotal(keyspace)
       return { keyspace, upTo: least === 0 ? null : least, since, marks, waitsFor }
     })
   }
 
   hasten(keyspace?: string, range?: Range): void {
-    this.rota.hasten(keyspace, range)
-    this.restUntil = 0
+    this.schedule.expedite(keyspace, range)
+    this.idleUntil = 0
   }
 
   /**
@@ -155,158 +165,180 @@ export class Repairer implements Proving {
    * it was deleted.
    */
   dispute(key: Uint8Array): void {
-    const place = rowPlace(key)
+    const place = decodeRowLocation(key)
     if (place === undefined) return
-    this.rota.dispute(place.keyspace, place.token)
-    this.restUntil = 0
+    this.schedule.dispute(place.keyspace, place.token)
+    this.idleUntil = 0
   }
 
   /**
    * Schedules prompt repair of the segments shared with a replica that was down and may lack recent
    * writes.
    */
-  returned(hostId: HostId): void {
-    this.rota.returned(hostId)
-    this.restUntil = 0
-    this.quietUntil = this.time.now() + this.times.settling
+  onReplicaReturned(hostId: HostId): void {
+    this.schedule.onReplicaReturned(hostId)
+    this.idleUntil = 0
+    this.graceUntil = this.time.now() + this.times.startupGrace
   }
 
-  end(): void {
-    this.ending.end()
+  stop(): void {
+    this.shutdown.stop()
   }
 
   private get closed(): boolean {
-    return this.ending.isOver
+    return this.shutdown.isStopped
   }
 
-  private async watch(): Promise<void> {
+  private async runPollLoop(): Promise<void> {
     for (;;) {
-      await this.time.sleep(this.times.look, this.ending)
+      await this.time.sleep(this.times.pollInterval, this.shutdown)
       if (this.closed) return
-      this.lookForLagging()
-      void this.refresh()
-      void this.work()
+      this.checkLaggingReplicas()
+      void this.refreshWatermarks()
+      void this.repairDueSegments()
     }
   }
 
-  private lookForLagging(): void {
-    const { sight } = this.parts
+  private checkLaggingReplicas(): void {
+    const { sight } = this.deps
     const now = this.time.now()
     const behind = (sight.record?.members ?? [])
       .map(({ hostId }) => hostId)
       .filter((hostId) => sight.isPresent(hostId) && sight.isBehind(hostId))
-    const fresh = { since: now, wait: STILL_BEHIND }
+    const fresh = { since: now, wait: LAGGING_RETRY_DELAY_MS }
     this.lagging = new Map(behind.map((id) => [id, this.lagging.get(id) ?? { ...fresh }]))
     for (const [hostId, lag] of this.lagging) {
       if (now - lag.since < lag.wait) continue
       lag.wait *= 2
-      this.returned(hostId)
+      this.onReplicaReturned(hostId)
     }
   }
 
   /** Members that may still have rows of ranges that they no longer own. */
-  private get unclean(): readonly HostId[] {
-    const { sight } = this.parts
-    return sight.record === undefined ? [] : uncleaned(sight.record, sight.said(CLEANED_FACT))
+  private get membersPendingCleanup(): readonly HostId[] {
+    const { sight } = this.deps
+    return sight.record === undefined
+      ? []
+      : findMembersPendingCleanup(sight.record, sight.said(CLEANED_METADATA_KEY))
   }
 
-  private floorOf({ keyspace, range }: RepairPiece): Millis {
-    return Math.min(...spansOf(keyspace, range).map((span) => this.bounds.least(span).floor))
-  }
-
-  /** Reloads the watermarks from the store, since rounds led by other nodes raise them too. */
-  async refresh(): Promise<void> {
-    // Store failures are reported by `RowsHealth`.
-    this.bounds = await this.parts.versions.boundsNow().catch(() => this.bounds)
-  }
-
-  private async work(): Promise<void> {
-    const { epoch } = this.parts.sight
-    if (this.rota.isHeld && this.unclean.length === 0) {
-      this.rota.free()
-      this.restUntil = 0
-    }
-    const isResting = this.time.now() < this.restUntil && epoch === this.epoch
-    if (this.working || isResting || this.time.now() < this.quietUntil) return
-    this.working = true
-    this.epoch = epoch
-    this.restUntil = this.time.now() + REST
-    this.rest = REST
-    try {
-      for (let piece = await this.next(); piece !== undefined; piece = await this.next()) {
-        await this.lead(piece)
-        if (this.parts.isBusy()) await this.time.sleep(this.times.pause, this.ending)
-      }
-      this.lookForUnproved()
-    } catch {
-      // The store failed, which `RowsHealth` reports. A later poll retries.
-    } finally {
-      this.working = false
-      this.restUntil = Math.min(this.restUntil, this.time.now() + this.rest)
-    }
-  }
-
-  private lookForUnproved(): void {
-    const now = this.parts.sight.time(this.time.now())
-    const bare = this.rota.pieces.filter((piece) => this.floorOf(piece) === 0)
-    this.unproved = new Map(
-      bare.map(({ keyspace }) => [keyspace, this.unproved.get(keyspace) ?? now]),
+  private getPurgeWatermark({ keyspace, range }: RepairSegment): Millis {
+    return Math.min(
+      ...getRangeSpans(keyspace, range).map((span) => this.watermarks.least(span).floor),
     )
   }
 
-  private async next(): Promise<RepairPiece | undefined> {
-    const { sight, versions, size } = this.parts
-    const { record } = sight
-    if (this.time.now() < this.quietUntil) this.restUntil = 0
-    if (this.closed || this.restUntil === 0 || !sight.trusted) return undefined
-    if (record === undefined || !hasFeature(record.features, 'repair')) return undefined
-    const now = sight.time(this.time.now())
-    this.rota.under(record, size() / PIECE_BYTES, now)
-    this.bounds = await versions.boundsNow()
-    return this.rota.next(now)
+  /** Reloads the watermarks from the store, since rounds led by other nodes raise them too. */
+  async refreshWatermarks(): Promise<void> {
+    // Store failures are reported by `StorageHealth`.
+    this.watermarks = await this.deps.versions.boundsNow().catch(() => this.watermarks)
   }
 
-  private async lead(piece: RepairPiece): Promise<void> {
-    const { sight } = this.parts
-    const now = Math.floor(sight.time(this.time.now()))
-    const { keyspace, range } = piece
-    const round = { epoch: sight.epoch, by: sight.self, keyspace, range }
-    const times = { promise: now - this.times.behind, upTo: now, floor: this.floorOf(piece) }
-    const steps = new Leader({ ...round, ...times }, piece).run(() => this.unclean.length === 0)
-    const begun = this.time.now()
-    let step = steps.next()
-    while (step.done !== true)
-      step = steps.next(await Promise.all(step.value.map((question) => this.ask(question))))
-    const result = step.value
-    this.counts.rounds++
-    this.counts.given += result.given
-    const isThere = (hostId: HostId): boolean => hostId === sight.self || sight.isPresent(hostId)
-    const isWhole = result.compared.length === piece.replicas.length
-    if (isWhole) this.rota.answered(piece.replicas, now)
-    const refused = result.refused.filter(isThere)
-    // An external store sends no response at all while any replica is down. In that case the round
-    // counts as failed only if a replica responded at first and then stopped.
-    const hasStopped = (hostId: HostId): boolean =>
-      isThere(hostId) && !result.compared.includes(hostId) && !refused.includes(hostId)
-    if (!isWhole && (piece.replicas.every(isThere) || piece.replicas.some(hasStopped))) {
-      this.rest = this.times.look
-      const isSlow = this.time.now() - begun >= PATIENCE / 2
-      this.rota.failed(piece, now, isSlow ? [] : refused)
-    } else {
-      const isHeld = isWhole && this.unclean.length > 0
-      this.rota.ended(piece, { isWhole, isEqual: result.equal, isHeld }, now)
+  private async repairDueSegments(): Promise<void> {
+    const { epoch } = this.deps.sight
+    if (this.schedule.awaitsCleanup && this.membersPendingCleanup.length === 0) {
+      this.schedule.onCleanupDone()
+      this.idleUntil = 0
+    }
+    const isIdle = this.time.now() < this.idleUntil && epoch === this.epoch
+    if (this.working || isIdle || this.time.now() < this.graceUntil) return
+    this.working = true
+    this.epoch = epoch
+    this.idleUntil = this.time.now() + IDLE_PAUSE_MS
+    this.idlePauseMs = IDLE_PAUSE_MS
+    try {
+      for (
+        let segment = await this.selectNextSegment();
+        segment !== undefined;
+        segment = await this.selectNextSegment()
+      ) {
+        await this.leadRound(segment)
+        if (this.deps.isBusy()) await this.time.sleep(this.times.pause, this.shutdown)
+      }
+      this.trackUnrepairedKeyspaces()
+    } catch {
+      // The store failed, which `StorageHealth` reports. A later poll retries.
+    } finally {
+      this.working = false
+      this.idleUntil = Math.min(this.idleUntil, this.time.now() + this.idlePauseMs)
     }
   }
 
-  private async ask(question: Question): Promise<RepairAnswer | undefined> {
-    const { sight, answers, rpc } = this.parts
+  private trackUnrepairedKeyspaces(): void {
+    const now = this.deps.sight.time(this.time.now())
+    const unrepaired = this.schedule.segments.filter(
+      (segment) => this.getPurgeWatermark(segment) === 0,
+    )
+    this.unrepairedSince = new Map(
+      unrepaired.map(({ keyspace }) => [keyspace, this.unrepairedSince.get(keyspace) ?? now]),
+    )
+  }
+
+  private async selectNextSegment(): Promise<RepairSegment | undefined> {
+    const { sight, versions, size } = this.deps
+    const { record } = sight
+    if (this.time.now() < this.graceUntil) this.idleUntil = 0
+    if (this.closed || this.idleUntil === 0 || !sight.trusted) return undefined
+    if (record === undefined || !hasFeature(record.features, 'repair')) return undefined
+    const now = sight.time(this.time.now())
+    this.schedule.updateRing(record, size() / TARGET_SEGMENT_BYTES, now)
+    this.watermarks = await versions.boundsNow()
+    return this.schedule.next(now)
+  }
+
+  private async leadRound(segment: RepairSegment): Promise<void> {
+    const { sight } = this.deps
+    const now = Math.floor(sight.time(this.time.now()))
+    const { keyspace, range } = segment
+    const round = { epoch: sight.epoch, by: sight.self, keyspace, range }
+    const times = {
+      promise: now - this.times.barrierLag,
+      upTo: now,
+      floor: this.getPurgeWatermark(segment),
+    }
+    const steps = new RepairLeader({ ...round, ...times }, segment).run(
+      () => this.membersPendingCleanup.length === 0,
+    )
+    const startedAt = this.time.now()
+    let step = steps.next()
+    while (step.done !== true)
+      step = steps.next(await Promise.all(step.value.map((request) => this.sendRequest(request))))
+    const result = step.value
+    this.counts.rounds++
+    this.counts.given += result.given
+    const isUp = (hostId: HostId): boolean => hostId === sight.self || sight.isPresent(hostId)
+    const allParticipated = result.compared.length === segment.replicas.length
+    if (allParticipated) this.schedule.recordParticipation(segment.replicas, now)
+    const rejected = result.refused.filter(isUp)
+    // An external store sends no response at all while any replica is down. In that case the round
+    // counts as failed only if a replica responded at first and then stopped.
+    const hasStopped = (hostId: HostId): boolean =>
+      isUp(hostId) && !result.compared.includes(hostId) && !rejected.includes(hostId)
+    if (!allParticipated && (segment.replicas.every(isUp) || segment.replicas.some(hasStopped))) {
+      this.idlePauseMs = this.times.pollInterval
+      const isSlow = this.time.now() - startedAt >= REPLICA_TIMEOUT_MS / 2
+      this.schedule.onRoundFailed(segment, now, isSlow ? [] : rejected)
+    } else {
+      const isHeld = allParticipated && this.membersPendingCleanup.length > 0
+      this.schedule.onRoundEnded(
+        segment,
+        { allParticipated, isEqual: result.equal, awaitsCleanup: isHeld },
+        now,
+      )
+    }
+  }
+
+  private async sendRequest(request: RepairRoundRequest): Promise<RepairResponse | undefined> {
+    const { sight, answers, rpc } = this.deps
     if (this.closed) return undefined
-    if (question.to === sight.self) return answers.said(question).catch(() => undefined)
-    const address: Address | undefined = sight.addressOf(question.to)
-    const body = questionBytes(question)
-    if (address === undefined || body === undefined || !sight.isPresent(question.to))
+    if (request.to === sight.self) return answers.handleRequest(request).catch(() => undefined)
+    const address: Address | undefined = sight.addressOf(request.to)
+    const body = encodeRepairRequest(request)
+    if (address === undefined || body === undefined || !sight.isPresent(request.to))
       return undefined
-    const bytes = await rpc.ask(address, REPAIR, body, { timeout: PATIENCE }).catch(() => undefined)
-    return bytes && readRepairAnswer(bytes)
+    const bytes = await rpc
+      .ask(address, REPAIR_METHOD, body, { timeout: REPLICA_TIMEOUT_MS })
+      .catch(() => undefined)
+    return bytes && decodeRepairResponse(bytes)
   }
 }

@@ -16,18 +16,27 @@ import { compareBytes } from '../../base/byte-order.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Range } from '../../ring/range.js'
 import { distinctTokens, previousToken, sameToken, type Token } from '../../ring/token.js'
-import { endOf, millisIn } from '../version.js'
+import { toTombstone, decodeVersionMillis } from '../version.js'
 import { majority } from '../../cluster/record/record.js'
 import type { Entry } from '../storage.js'
-import { cellsFor, Filter } from './filter.js'
-import { joined, partOf, type RepairPiece } from './piece.js'
-import type { Question, Round, RepairAnswer, RepairRequest } from './question.js'
-import type { Outline, Sketch } from './sketch.js'
+import { estimateFilterCells, InvertibleBloomFilter } from './invertible-bloom-filter.js'
+import { mergeAdjacentRanges, getSubrange, type RepairSegment } from './segment.js'
+import type {
+  RepairRoundRequest,
+  RepairRoundParams,
+  RepairResponse,
+  RepairOperation,
+} from './repair-messages.js'
+import type { RowSummary, BucketSketch } from './sketch.js'
 
 /** A complete round. A response is undefined if the replica is down or not taking part. */
-export type Rounds = Generator<readonly Question[], Result, readonly (RepairAnswer | undefined)[]>
+export type RepairRoundSteps = Generator<
+  readonly RepairRoundRequest[],
+  RepairRoundResult,
+  readonly (RepairResponse | undefined)[]
+>
 
-export interface Result {
+export interface RepairRoundResult {
   /** The replicas that took part to the end. */
   readonly compared: readonly HostId[]
   /**
@@ -42,19 +51,19 @@ export interface Result {
 }
 
 /** Each replica returns one sketch per bucket. */
-const PARTS = 256
+const BUCKETS_PER_SEGMENT = 256
 /** A cell takes 20 bytes, and the filter must fit in one response. */
-const CELLS = 40_000
+const MAX_FILTER_CELLS = 40_000
 /**
  * The size of a row summary, measured in filter cells. Beyond this many cells per row, summaries
  * are cheaper than a filter.
  */
-const CELLS_AN_OUTLINE = 2
-const OUTLINES = 4096
-const KEYS = 256
+const CELLS_PER_ROW_SUMMARY = 2
+const MAX_SUMMARIES_PER_REQUEST = 4096
+const MAX_KEYS_PER_FETCH = 256
 
 /** A row whose newest version some replicas lack. */
-interface Lack {
+interface MissingRow {
   readonly key: Uint8Array
   readonly from: HostId
   readonly to: readonly HostId[]
@@ -62,85 +71,91 @@ interface Lack {
    * Whether no replica has a different version with the same time, such as one with a fencing
    * token.
    */
-  readonly isSole: boolean
+  readonly isOnlyVariant: boolean
 }
 
 /** A fetched row, with the replicas that lack it. */
-interface Brought {
+interface FetchedRow {
   readonly entry: Entry
-  readonly lack: Lack
+  readonly lack: MissingRow
 }
 
 /** A row that a replica knows to be deleted. */
-interface Gone {
+interface DeletionReport {
   readonly by: HostId
   readonly key: Uint8Array
 }
 
 /** A row that the `holders` have, but that the replicas in `by` know to be deleted. */
-interface Disputed {
+interface DisputedRow {
   readonly entry: Entry
   readonly by: readonly HostId[]
   readonly holders: readonly HostId[]
 }
 
 /** A subrange of the segment in which the replicas differ. */
-interface Part {
+interface DifferingRange {
   readonly range: Range
   /** The largest number of rows that any replica has in the subrange. */
   readonly entries: number
 }
 
 /** Leads a single repair round. Use a new instance for each round. */
-export class Leader {
-  private readonly round: Round
+export class RepairLeader {
+  private readonly round: RepairRoundParams
   /** Bounded by the keyspace's replication factor. */
-  private readonly all: readonly HostId[]
+  private readonly replicas: readonly HostId[]
   /** Replicas that have responded to every request so far; bounded by the replicas. */
-  private there: readonly HostId[]
+  private participants: readonly HostId[]
   /** The session ID in each replica's first response; bounded by the replicas. */
-  private readonly lives = new Map<HostId, number>()
+  private readonly sessionIds = new Map<HostId, number>()
   /** Replicas that failed when sent rows, for example with a full disk; bounded by the replicas. */
-  private readonly unable = new Set<HostId>()
+  private readonly failedToStore = new Set<HostId>()
   /** The number of rows that replicas have accepted. */
-  private given = 0
+  private rowsSent = 0
   /** The number of rows that replicas have rejected as deleted. */
-  private disputed = 0
+  private disputedRows = 0
 
-  constructor(round: Round, { replicas }: Pick<RepairPiece, 'replicas'>) {
+  constructor(round: RepairRoundParams, { replicas }: Pick<RepairSegment, 'replicas'>) {
     this.round = round
-    this.all = replicas
-    this.there = replicas
+    this.replicas = replicas
+    this.participants = replicas
   }
 
   /**
    * Runs the round.
    * @param mayRaise whether the purge watermark may advance; false while a former owner may still
-   *   hold rows of the segment (see `cleaned-fact.ts`)
+   *   hold rows of the segment (see `cleanup-metadata.ts`)
    */
-  *run(mayRaise: () => boolean): Rounds {
+  *run(mayRaise: () => boolean): RepairRoundSteps {
     const { range } = this.round
-    const said = yield* this.askSketches()
-    const different = differing(range, said)
-    for (const parts of batched(yield* this.narrow(different))) yield* this.mend(parts)
-    const equal = this.disputed === 0
-    const refused = this.all.filter((hostId) => !this.lives.has(hostId) || this.unable.has(hostId))
-    const result = { compared: this.there, refused, equal, given: this.given }
-    if (!equal || !this.isWhole || !mayRaise()) return result
-    yield* this.ask(() => ({ kind: 'raise' }))
+    const responses = yield* this.requestSketches()
+    const different = findDifferingBuckets(range, responses)
+    for (const differences of groupIntoBatches(yield* this.narrowDifferences(different)))
+      yield* this.syncRanges(differences)
+    const equal = this.disputedRows === 0
+    const refused = this.replicas.filter(
+      (hostId) => !this.sessionIds.has(hostId) || this.failedToStore.has(hostId),
+    )
+    const result = { compared: this.participants, refused, equal, given: this.rowsSent }
+    if (!equal || !this.allParticipating || !mayRaise()) return result
+    yield* this.requestFromReplicas(() => ({ kind: 'raise' }))
     return result
   }
 
-  private get isWhole(): boolean {
-    return this.there.length === this.all.length
+  private get allParticipating(): boolean {
+    return this.participants.length === this.replicas.length
   }
 
-  private *askSketches(): Asking<readonly Told<readonly Sketch[]>[]> {
-    const said = yield* this.ask(() => ({ kind: 'promise', parts: PARTS }))
-    return said.map(([by, answer]) => {
-      if (answer.kind !== 'sketches') return [by, []]
-      this.lives.set(by, answer.life)
-      return [by, answer.sketches]
+  private *requestSketches(): RoundStep<readonly FromReplica<readonly BucketSketch[]>[]> {
+    const responses = yield* this.requestFromReplicas(() => ({
+      kind: 'promise',
+      parts: BUCKETS_PER_SEGMENT,
+    }))
+    return responses.map(([by, response]) => {
+      if (response.kind !== 'sketches') return [by, []]
+      this.sessionIds.set(by, response.life)
+      return [by, response.sketches]
     })
   }
 
@@ -148,15 +163,21 @@ export class Leader {
    * Narrows differing buckets down to single-token ranges for the rows that differ. Returns the
    * buckets unchanged if filters would be larger than summaries of all their rows.
    */
-  private *narrow(parts: readonly Part[]): Asking<readonly Part[]> {
-    const rows = parts.reduce((sum, { entries }) => sum + entries, 0)
-    const most = Math.min(CELLS, rows * CELLS_AN_OUTLINE)
-    for (let cells = cellsFor(parts.length, PARTS); cells < most; cells *= 2) {
-      const tokens = yield* this.compareFilters(parts, cells)
+  private *narrowDifferences(
+    differences: readonly DifferingRange[],
+  ): RoundStep<readonly DifferingRange[]> {
+    const rows = differences.reduce((sum, { entries }) => sum + entries, 0)
+    const maxCells = Math.min(MAX_FILTER_CELLS, rows * CELLS_PER_ROW_SUMMARY)
+    for (
+      let cells = estimateFilterCells(differences.length, BUCKETS_PER_SEGMENT);
+      cells < maxCells;
+      cells *= 2
+    ) {
+      const tokens = yield* this.compareFilters(differences, cells)
       if (tokens !== undefined)
         return tokens.map((right) => ({ range: { left: previousToken(right), right }, entries: 1 }))
     }
-    return parts
+    return differences
   }
 
   /**
@@ -167,36 +188,39 @@ export class Leader {
    * @returns the tokens of the differing rows, or undefined if more cells are needed
    */
   private *compareFilters(
-    parts: readonly Part[],
+    differences: readonly DifferingRange[],
     cells: number,
-  ): Asking<readonly Token[] | undefined> {
-    const ranges = joined(parts.map(({ range }) => range))
-    const said = yield* this.ask(() => ({ kind: 'filter', ranges, cells }))
-    const [first, ...others] = said.map(([, answer]) => {
-      return Filter.of(answer.kind === 'filter' ? answer.filter : NOTHING)
+  ): RoundStep<readonly Token[] | undefined> {
+    const ranges = mergeAdjacentRanges(differences.map(({ range }) => range))
+    const responses = yield* this.requestFromReplicas(() => ({ kind: 'filter', ranges, cells }))
+    const [first, ...others] = responses.map(([, response]) => {
+      return InvertibleBloomFilter.decode(response.kind === 'filter' ? response.filter : EMPTY)
     })
-    const found = others.map((other) => first?.tokensUnlike(other))
+    const found = others.map((other) => first?.findDifferingTokens(other))
     return found.includes(undefined)
       ? undefined
       : distinctTokens(found.flatMap((tokens) => tokens ?? []))
   }
 
   /** Sends each replica the rows that it lacks in these ranges. */
-  private *mend(parts: readonly Part[]): Asking<void> {
-    if (this.there.length < 2) return
-    const ranges = joined(parts.map(({ range }) => range))
-    const said = yield* this.ask(() => ({ kind: 'outline', ranges }))
-    const lacks = lacksOf(
-      said.map(([by, answer]) => [by, answer.kind === 'outlines' ? answer.outlines : []]),
+  private *syncRanges(differences: readonly DifferingRange[]): RoundStep<void> {
+    if (this.participants.length < 2) return
+    const ranges = mergeAdjacentRanges(differences.map(({ range }) => range))
+    const responses = yield* this.requestFromReplicas(() => ({ kind: 'outline', ranges }))
+    const missingRows = findMissingRows(
+      responses.map(([by, response]) => [
+        by,
+        response.kind === 'outlines' ? response.outlines : [],
+      ]),
       this.round.by,
     )
-    for (const [by] of said) {
-      const held = lacks.filter(({ from }) => from === by)
-      for (let from = 0; from < held.length; from += KEYS) {
-        let left: readonly Lack[] = held.slice(from, from + KEYS)
+    for (const [by] of responses) {
+      const held = missingRows.filter(({ from }) => from === by)
+      for (let from = 0; from < held.length; from += MAX_KEYS_PER_FETCH) {
+        let left: readonly MissingRow[] = held.slice(from, from + MAX_KEYS_PER_FETCH)
         // A response may contain fewer rows than requested, so fetch the rest with further
         // requests.
-        while (left.length > 0) left = yield* this.bring(by, left)
+        while (left.length > 0) left = yield* this.transferRows(by, left)
       }
     }
   }
@@ -206,37 +230,41 @@ export class Leader {
    *
    * @returns the rows that did not fit in the response
    */
-  private *bring(by: HostId, lacks: readonly Lack[]): Asking<readonly Lack[]> {
-    const keys = lacks.map(({ key }) => key)
-    const entries = yield* this.fetch(by, keys)
+  private *transferRows(
+    by: HostId,
+    missingRows: readonly MissingRow[],
+  ): RoundStep<readonly MissingRow[]> {
+    const keys = missingRows.map(({ key }) => key)
+    const entries = yield* this.fetchRows(by, keys)
     const last = entries.at(-1)
     if (last === undefined) return []
     // Rows missing from the response are tombstones that were purged since, which all replicas had
     // received.
     const rows = entries.flatMap((entry) => {
-      const lack = lacks.find(({ key }) => compareBytes(key, entry.key) === 0)
-      return lack === undefined ? [] : [{ entry, lack }]
+      const missing = missingRows.find(({ key }) => compareBytes(key, entry.key) === 0)
+      return missing === undefined ? [] : [{ entry, lack: missing }]
     })
-    yield* this.give(rows)
-    return lacks.filter(({ key }) => compareBytes(key, last.key) > 0)
+    yield* this.sendRows(rows)
+    return missingRows.filter(({ key }) => compareBytes(key, last.key) > 0)
   }
 
-  private *give(rows: readonly Brought[]): Asking<void> {
+  private *sendRows(rows: readonly FetchedRow[]): RoundStep<void> {
     const entriesFor = (to: HostId): readonly Entry[] =>
-      rows.flatMap(({ entry, lack }) => (lack.to.includes(to) ? [entry] : []))
-    const before = this.there
-    const said = yield* this.ask((to) => {
+      rows.flatMap(({ entry, lack: missing }) => (missing.to.includes(to) ? [entry] : []))
+    const before = this.participants
+    const responses = yield* this.requestFromReplicas((to) => {
       const entries = entriesFor(to)
       return entries.length === 0 ? undefined : { kind: 'give', entries }
     })
-    for (const hostId of before) if (!this.there.includes(hostId)) this.unable.add(hostId)
-    const gone = said.flatMap(([by, answer]) =>
-      answer.kind === 'taken' ? answer.gone.map((key) => ({ by, key })) : [],
+    for (const hostId of before)
+      if (!this.participants.includes(hostId)) this.failedToStore.add(hostId)
+    const gone = responses.flatMap(([by, response]) =>
+      response.kind === 'taken' ? response.gone.map((key) => ({ by, key })) : [],
     )
-    this.given += said.reduce((sum, [to]) => sum + entriesFor(to).length, -gone.length)
-    this.disputed += gone.length
+    this.rowsSent += responses.reduce((sum, [to]) => sum + entriesFor(to).length, -gone.length)
+    this.disputedRows += gone.length
     // Disputes are decided by counting holders, so all replicas must be present.
-    if (gone.length > 0 && this.isWhole) yield* this.settleDeletions(rows, gone)
+    if (gone.length > 0 && this.allParticipating) yield* this.resolveDeletionDisputes(rows, gone)
   }
 
   /**
@@ -244,25 +272,36 @@ export class Leader {
    * the other replicas' disks have lost it. Otherwise a stale disk has resurrected it. If the
    * holders' versions differ, this round makes them equal and the next one decides.
    */
-  private *settleDeletions(rows: readonly Brought[], gone: readonly Gone[]): Asking<void> {
-    const disputed = rows.flatMap(({ entry, lack }) => {
+  private *resolveDeletionDisputes(
+    rows: readonly FetchedRow[],
+    gone: readonly DeletionReport[],
+  ): RoundStep<void> {
+    const disputed = rows.flatMap(({ entry, lack: missing }) => {
       const by = gone.filter(({ key }) => compareBytes(key, entry.key) === 0).map((each) => each.by)
-      const holders = this.there.filter((hostId) => !lack.to.includes(hostId))
-      const isHeld = holders.length >= majority(this.all.length)
-      return by.length === 0 || !lack.isSole ? [] : [{ entry, by, holders, isHeld }]
+      const holders = this.participants.filter((hostId) => !missing.to.includes(hostId))
+      const isOnMajority = holders.length >= majority(this.replicas.length)
+      return by.length === 0 || !missing.isOnlyVariant
+        ? []
+        : [{ entry, by, holders, isHeld: isOnMajority }]
     })
     // Replicas that lost rows reset their purge watermark, so that they accept the missing rows in
     // the next round.
-    const losers = disputed.flatMap(({ by, isHeld }) => (isHeld ? by : []))
-    yield* this.ask((to) => (losers.includes(to) ? { kind: 'doubt' } : undefined))
-    const few = disputed.filter(({ isHeld }) => !isHeld)
-    const overwritten = yield* this.overwritten(few)
+    const replicasWithLoss = disputed.flatMap(({ by, isHeld: isOnMajority }) =>
+      isOnMajority ? by : [],
+    )
+    yield* this.requestFromReplicas((to) =>
+      replicasWithLoss.includes(to) ? { kind: 'doubt' } : undefined,
+    )
+    const minorityRows = disputed.filter(({ isHeld: isOnMajority }) => !isOnMajority)
+    const overwritten = yield* this.findOverwrittenKeys(minorityRows)
     // A replica that did not respond may have overwritten any of these rows.
-    if (!this.isWhole) return
+    if (!this.allParticipating) return
     // Delete resurrected rows again, using a tombstone with the row's own timestamp.
-    yield* this.ask((to) => {
-      const entries = few.flatMap(({ entry: { key, value }, holders }) =>
-        overwritten.has(key.join()) || !holders.includes(to) ? [] : [{ key, value: endOf(value) }],
+    yield* this.requestFromReplicas((to) => {
+      const entries = minorityRows.flatMap(({ entry: { key, value }, holders }) =>
+        overwritten.has(key.join()) || !holders.includes(to)
+          ? []
+          : [{ key, value: toTombstone(value) }],
       )
       return entries.length === 0 ? undefined : { kind: 'give', entries }
     })
@@ -273,14 +312,14 @@ export class Leader {
    * replica reported nothing about the row, and may have been one of its holders. A later round
    * spreads the new version.
    */
-  private *overwritten(rows: readonly Disputed[]): Asking<ReadonlySet<string>> {
+  private *findOverwrittenKeys(rows: readonly DisputedRow[]): RoundStep<ReadonlySet<string>> {
     const newer = new Set<string>()
-    for (const hostId of this.there) {
+    for (const hostId of this.participants) {
       const unsure = rows.filter(({ by, holders }) => ![...by, ...holders].includes(hostId))
       for (let keys = unsure.map(({ entry }) => entry.key); keys.length > 0;) {
-        const entries = yield* this.fetch(hostId, keys)
+        const entries = yield* this.fetchRows(hostId, keys)
         for (const { key, value } of entries)
-          if (millisIn(value) > this.round.upTo) newer.add(key.join())
+          if (decodeVersionMillis(value) > this.round.upTo) newer.add(key.join())
         const last = entries.at(-1)
         keys = last === undefined ? [] : keys.filter((key) => compareBytes(key, last.key) > 0)
       }
@@ -292,10 +331,12 @@ export class Leader {
    * Fetches as many of these rows as fit in one response. Returns none if the replica does not
    * respond.
    */
-  private *fetch(from: HostId, keys: readonly Uint8Array[]): Asking<readonly Entry[]> {
-    const said = yield* this.ask((to) => (to === from ? { kind: 'fetch', keys } : undefined))
-    const [, answer] = said[0] ?? []
-    return answer?.kind === 'rows' ? answer.entries : []
+  private *fetchRows(from: HostId, keys: readonly Uint8Array[]): RoundStep<readonly Entry[]> {
+    const responses = yield* this.requestFromReplicas((to) =>
+      to === from ? { kind: 'fetch', keys } : undefined,
+    )
+    const [, response] = responses[0] ?? []
+    return response?.kind === 'rows' ? response.entries : []
   }
 
   /**
@@ -303,42 +344,49 @@ export class Leader {
    *
    * @param requestFor returns undefined to skip a replica
    */
-  private *ask(
-    requestFor: (to: HostId) => RepairRequest | undefined,
-  ): Asking<readonly Told<RepairAnswer>[]> {
-    const questions = this.there.flatMap((to): Question[] => {
+  private *requestFromReplicas(
+    requestFor: (to: HostId) => RepairOperation | undefined,
+  ): RoundStep<readonly FromReplica<RepairResponse>[]> {
+    const requests = this.participants.flatMap((to): RepairRoundRequest[] => {
       const request = requestFor(to)
-      const life = this.lives.get(to) ?? 0
+      const life = this.sessionIds.get(to) ?? 0
       return request === undefined ? [] : [{ ...this.round, to, life, request }]
     })
-    if (questions.length === 0) return []
-    const answers = yield questions
-    return questions.flatMap(({ to }, i): Told<RepairAnswer>[] => {
-      const answer = answers[i]
-      if (answer !== undefined) return [[to, answer]]
-      this.there = this.there.filter((other) => other !== to)
+    if (requests.length === 0) return []
+    const replies = yield requests
+    return requests.flatMap(({ to }, i): FromReplica<RepairResponse>[] => {
+      const response = replies[i]
+      if (response !== undefined) return [[to, response]]
+      this.participants = this.participants.filter((other) => other !== to)
       return []
     })
   }
 }
 
-type Told<T> = readonly [HostId, T]
+type FromReplica<T> = readonly [HostId, T]
 /** A step of a round, which yields requests and returns a result. */
-type Asking<T> = Generator<readonly Question[], T, readonly (RepairAnswer | undefined)[]>
+type RoundStep<T> = Generator<
+  readonly RepairRoundRequest[],
+  T,
+  readonly (RepairResponse | undefined)[]
+>
 
-const NOTHING = new Uint8Array()
+const EMPTY = new Uint8Array()
 
 /**
  * Returns the buckets in which the replicas differ.
  *
- * @param said each replica's sketches, one per bucket
+ * @param responses each replica's sketches, one per bucket
  */
-function differing(range: Range, said: readonly Told<readonly Sketch[]>[]): Part[] {
-  const different: Part[] = []
-  for (let i = 0; i < PARTS; i++) {
-    if (areAlike(said, i)) continue
-    const entries = Math.max(...said.map(([, sketches]) => sketches[i]?.entries ?? 0))
-    different.push({ range: partOf(range, PARTS, i), entries })
+function findDifferingBuckets(
+  range: Range,
+  responses: readonly FromReplica<readonly BucketSketch[]>[],
+): DifferingRange[] {
+  const different: DifferingRange[] = []
+  for (let i = 0; i < BUCKETS_PER_SEGMENT; i++) {
+    if (isBucketEqual(responses, i)) continue
+    const entries = Math.max(...responses.map(([, sketches]) => sketches[i]?.entries ?? 0))
+    different.push({ range: getSubrange(range, BUCKETS_PER_SEGMENT, i), entries })
   }
   return different
 }
@@ -347,9 +395,12 @@ function differing(range: Range, said: readonly Told<readonly Sketch[]>[]): Part
  * Whether all replicas that sent sketches agree on a bucket. Written as a plain loop because it
  * runs for every bucket of every round.
  */
-function areAlike(said: readonly Told<readonly Sketch[]>[], part: number): boolean {
-  let first: Sketch | undefined
-  for (const [, sketches] of said) {
+function isBucketEqual(
+  responses: readonly FromReplica<readonly BucketSketch[]>[],
+  part: number,
+): boolean {
+  let first: BucketSketch | undefined
+  for (const [, sketches] of responses) {
     const sketch = sketches[part]
     first ??= sketch
     if (sketch === undefined || first === undefined || sketch === first) continue
@@ -359,16 +410,18 @@ function areAlike(said: readonly Told<readonly Sketch[]>[], part: number): boole
 }
 
 /**
- * Groups consecutive ranges into batches of at most `OUTLINES` rows. A larger range forms its own
+ * Groups consecutive ranges into batches of at most `MAX_SUMMARIES_PER_REQUEST` rows. A larger range forms its own
  * batch.
  */
-function batched(parts: readonly Part[]): readonly (readonly Part[])[] {
-  const batches: Part[][] = []
+function groupIntoBatches(
+  differences: readonly DifferingRange[],
+): readonly (readonly DifferingRange[])[] {
+  const batches: DifferingRange[][] = []
   let rows = Infinity
-  for (const part of parts) {
+  for (const part of differences) {
     rows += part.entries
-    if (rows > OUTLINES) batches.push([])
-    if (rows > OUTLINES) rows = part.entries
+    if (rows > MAX_SUMMARIES_PER_REQUEST) batches.push([])
+    if (rows > MAX_SUMMARIES_PER_REQUEST) rows = part.entries
     at(batches, batches.length - 1).push(part)
   }
   return batches
@@ -377,28 +430,39 @@ function batched(parts: readonly Part[]): readonly (readonly Part[])[] {
 /**
  * Determines which replicas lack the newest version of each row, sorted by key.
  *
- * @param starter the leader, which is the preferred source for rows that it has
+ * @param leader the leader, which is the preferred source for rows that it has
  */
-function lacksOf(said: readonly Told<readonly Outline[]>[], starter: HostId): readonly Lack[] {
-  const rows = new Map<string, Map<HostId, Outline>>()
-  for (const [by, outlines] of said)
-    for (const outline of outlines) {
-      const name = outline.key.join()
-      rows.set(name, (rows.get(name) ?? new Map<HostId, Outline>()).set(by, outline))
+function findMissingRows(
+  responses: readonly FromReplica<readonly RowSummary[]>[],
+  leader: HostId,
+): readonly MissingRow[] {
+  const rows = new Map<string, Map<HostId, RowSummary>>()
+  for (const [by, summaries] of responses)
+    for (const summary of summaries) {
+      const name = summary.key.join()
+      rows.set(name, (rows.get(name) ?? new Map<HostId, RowSummary>()).set(by, summary))
     }
-  const all = said.map(([by]) => by)
-  const lacks = [...rows.values()].flatMap((held) => {
-    const newest = [...held.values()].reduce((a, b) => (compareBytes(b.rank, a.rank) > 0 ? b : a))
-    const tops = [...held].filter(([, { rank }]) => compareBytes(rank, newest.rank) === 0)
+  const all = responses.map(([by]) => by)
+  const missingRows = [...rows.values()].flatMap((byReplica) => {
+    const newest = [...byReplica.values()].reduce((a, b) =>
+      compareBytes(b.rank, a.rank) > 0 ? b : a,
+    )
+    const newestVersions = [...byReplica].filter(
+      ([, { rank }]) => compareBytes(rank, newest.rank) === 0,
+    )
     // Versions with the same timestamp may still differ, for example in a fencing token. Every
     // replica receives all of them and merges them.
-    const different = new Map(tops.map(([by, outline]) => [outline.hash.join(), { by, outline }]))
-    return [...different].flatMap(([hash, { by, outline }]): Lack[] => {
-      const has = (other: HostId): boolean => held.get(other)?.hash.join() === hash
+    const different = new Map(
+      newestVersions.map(([by, summary]) => [summary.hash.join(), { by, outline: summary }]),
+    )
+    return [...different].flatMap(([hash, { by, outline: summary }]): MissingRow[] => {
+      const has = (other: HostId): boolean => byReplica.get(other)?.hash.join() === hash
       const to = all.filter((other) => !has(other))
-      const from = has(starter) ? starter : by
-      return to.length === 0 ? [] : [{ key: outline.key, from, to, isSole: different.size === 1 }]
+      const from = has(leader) ? leader : by
+      return to.length === 0
+        ? []
+        : [{ key: summary.key, from, to, isOnlyVariant: different.size === 1 }]
     })
   })
-  return lacks.sort((a, b) => compareBytes(a.key, b.key))
+  return missingRows.sort((a, b) => compareBytes(a.key, b.key))
 }

@@ -7,16 +7,16 @@
  */
 import type { HostId } from '../../gossip/identity.js'
 import type { Member } from '../../ring/member.js'
-import { placeOf } from '../../ring/placement.js'
-import type { Copies } from '../../cluster/plan/places.js'
+import { getEffectiveLocation } from '../../ring/placement.js'
+import type { ReplicaSet } from '../../cluster/plan/replica-plan.js'
 import { majority } from '../../cluster/record/record.js'
-import type { Level } from '../../base/level.js'
+import type { ConsistencyLevel } from '../../base/consistency-level.js'
 
 /**
  * Requires `count` acknowledgements from the replicas in `from`. It cannot be met if `count`
  * exceeds their number.
  */
-export interface Need {
+export interface AckRequirement {
   readonly count: number
   readonly from: readonly HostId[]
 }
@@ -25,8 +25,12 @@ export interface Need {
  * Returns how many acknowledgements a consistency level needs, and from which replicas.
  * @param dc the coordinator's datacenter
  */
-export function needsOf(level: Level, copies: Copies, dc: string): Need[] {
-  const all = idsOf(copies.members)
+export function getAckRequirements(
+  level: ConsistencyLevel,
+  replicaSet: ReplicaSet,
+  dc: string,
+): AckRequirement[] {
+  const all = toHostIds(replicaSet.members)
   switch (level) {
     case 'ONE':
       return [{ count: 1, from: all }]
@@ -35,12 +39,18 @@ export function needsOf(level: Level, copies: Copies, dc: string): Need[] {
     case 'ALL':
       return [{ count: Math.max(1, all.length), from: all }]
     case 'QUORUM':
-      return [majorityOf(all)]
+      return [requireMajority(all)]
     case 'LOCAL_QUORUM':
       // SimpleStrategy ignores datacenters, so all replicas count as local, as in Cassandra.
-      return [majorityOf(copies.replication.kind === 'simple' ? all : within(copies, dc))]
+      return [
+        requireMajority(
+          replicaSet.replication.kind === 'simple' ? all : getReplicasInDc(replicaSet, dc),
+        ),
+      ]
     case 'EACH_QUORUM':
-      return placesOf(copies).map((place) => majorityOf(within(copies, place)))
+      return listDatacenters(replicaSet).map((datacenter) =>
+        requireMajority(getReplicasInDc(replicaSet, datacenter)),
+      )
   }
 }
 
@@ -48,17 +58,26 @@ export function needsOf(level: Level, copies: Copies, dc: string): Need[] {
  * Also requires a majority of all replicas, unless a requirement in `needs` already ranges over all
  * of them.
  */
-export function addGlobalQuorum(needs: Need[], { members }: Copies): Need[] {
+export function addGlobalQuorum(
+  needs: AckRequirement[],
+  { members }: ReplicaSet,
+): AckRequirement[] {
   const isGlobal = needs.some(({ from }) => from.length === members.length)
-  return isGlobal ? needs : [...needs, majorityOf(idsOf(members))]
+  return isGlobal ? needs : [...needs, requireMajority(toHostIds(members))]
 }
 
 /**
  * Whether a write accepted by all of a row's replicas meets the level. It does not if the row has
  * too few replicas.
  */
-export function isMetByAll(level: Level, copies: Copies, dc: string): boolean {
-  return needsOf(level, copies, dc).every(({ count, from }) => count > 0 && from.length >= count)
+export function isLevelAchievable(
+  level: ConsistencyLevel,
+  replicaSet: ReplicaSet,
+  dc: string,
+): boolean {
+  return getAckRequirements(level, replicaSet, dc).every(
+    ({ count, from }) => count > 0 && from.length >= count,
+  )
 }
 
 /**
@@ -68,9 +87,13 @@ export function isMetByAll(level: Level, copies: Copies, dc: string): boolean {
  * block reads. Requirements are capped at the size of their set: if it is too small for the level,
  * no later read at that level can succeed there either.
  */
-export function lastingNeedsOf(level: Level, copies: Copies, dc: string): Need[] {
+export function getPendingSetRequirements(
+  level: ConsistencyLevel,
+  replicaSet: ReplicaSet,
+  dc: string,
+): AckRequirement[] {
   if (level === 'ONE') return []
-  return needsOf(level === 'ALL' ? 'QUORUM' : level, copies, dc)
+  return getAckRequirements(level === 'ALL' ? 'QUORUM' : level, replicaSet, dc)
     .map(({ count, from }) => ({ count: Math.min(count, from.length), from }))
     .filter(({ count }) => count > 0)
 }
@@ -84,9 +107,16 @@ export function lastingNeedsOf(level: Level, copies: Copies, dc: string): Need[]
  * @param self the replica that lost the row
  * @param dc that replica's datacenter; undefined to disregard writes at LOCAL_QUORUM
  */
-export function needsToMend(copies: Copies, self: HostId, dc: string | undefined): Need[] {
-  const sets = copies.replication.kind === 'simple' || dc === undefined ? [] : [within(copies, dc)]
-  return [idsOf(copies.members), ...sets]
+export function getRowRecoveryRequirements(
+  replicaSet: ReplicaSet,
+  self: HostId,
+  dc: string | undefined,
+): AckRequirement[] {
+  const sets =
+    replicaSet.replication.kind === 'simple' || dc === undefined
+      ? []
+      : [getReplicasInDc(replicaSet, dc)]
+  return [toHostIds(replicaSet.members), ...sets]
     .filter((set) => set.length > 0)
     .map((set) => ({
       count: set.length - majority(set.length) + 1,
@@ -94,27 +124,27 @@ export function needsToMend(copies: Copies, self: HostId, dc: string | undefined
     }))
 }
 
-function majorityOf(from: readonly HostId[]): Need {
+function requireMajority(from: readonly HostId[]): AckRequirement {
   return { count: majority(from.length), from }
 }
 
-function placesOf({ members, replication }: Copies): string[] {
-  const places = new Set(members.map((member) => placeOf(member, replication).dc))
+function listDatacenters({ members, replication }: ReplicaSet): string[] {
+  const datacenters = new Set(members.map((member) => getEffectiveLocation(member, replication).dc))
   // Without replicas, produce an unsatisfiable requirement, because an empty list would count as
   // met.
-  return places.size === 0 ? [''] : [...places].sort()
+  return datacenters.size === 0 ? [''] : [...datacenters].sort()
 }
 
-function within({ members, replication }: Copies, dc: string): HostId[] {
-  return idsOf(members.filter((member) => placeOf(member, replication).dc === dc))
+function getReplicasInDc({ members, replication }: ReplicaSet, dc: string): HostId[] {
+  return toHostIds(members.filter((member) => getEffectiveLocation(member, replication).dc === dc))
 }
 
-function idsOf(members: readonly Member[]): HostId[] {
+function toHostIds(members: readonly Member[]): HostId[] {
   return members.map(({ id }) => id)
 }
 
 /** A requirement that was not met when the operation failed. */
-export interface Shortfall {
+export interface AckShortfall {
   readonly needed: number
   readonly got: number
   /** Replicas of the set that did not accept. */
@@ -124,21 +154,21 @@ export interface Shortfall {
 }
 
 /** Counts replica responses against the requirements of a consistency level. */
-export class Tally {
+export class AckTally {
   /** Bounded by the old and new replicas of one key. */
-  private readonly needs: readonly Need[]
+  private readonly needs: readonly AckRequirement[]
   /** Bounded by the replicas of one key. */
-  private readonly yes = new Set<HostId>()
+  private readonly accepted = new Set<HostId>()
   /** Replicas that rejected the request or are down; bounded by the replicas of one key. */
-  private readonly no = new Set<HostId>()
+  private readonly failed = new Set<HostId>()
 
-  constructor(needs: readonly Need[]) {
+  constructor(needs: readonly AckRequirement[]) {
     this.needs = needs
   }
 
   accept(hostId: HostId): void {
-    this.yes.add(hostId)
-    this.no.delete(hostId)
+    this.accepted.add(hostId)
+    this.failed.delete(hostId)
   }
 
   /**
@@ -146,7 +176,7 @@ export class Tally {
    * takes precedence.
    */
   refuse(hostId: HostId): void {
-    if (!this.yes.has(hostId)) this.no.add(hostId)
+    if (!this.accepted.has(hostId)) this.failed.add(hostId)
   }
 
   /** Stops waiting, and counts all replicas that have not responded as failed. */
@@ -156,7 +186,7 @@ export class Tally {
 
   /** Replicas that rejected the request or are down, sorted by host ID. */
   get refused(): readonly HostId[] {
-    return [...this.no].sort()
+    return [...this.failed].sort()
   }
 
   /**
@@ -167,27 +197,29 @@ export class Tally {
     return this.needs.every((need) => this.meets(need))
   }
 
-  meets({ count, from }: Need): boolean {
-    return this.among(from, this.yes) >= count
+  meets({ count, from }: AckRequirement): boolean {
+    return this.countAmong(from, this.accepted) >= count
   }
 
   /** Whether some requirement can no longer be met. */
   get hopeless(): boolean {
-    return this.needs.some(({ count, from }) => from.length - this.among(from, this.no) < count)
+    return this.needs.some(
+      ({ count, from }) => from.length - this.countAmong(from, this.failed) < count,
+    )
   }
 
-  get short(): Shortfall[] {
+  get short(): AckShortfall[] {
     return this.needs
       .map(({ count, from }) => ({
         needed: count,
-        got: this.among(from, this.yes),
-        missing: from.filter((hostId) => !this.yes.has(hostId)),
-        refused: from.filter((hostId) => this.no.has(hostId)),
+        got: this.countAmong(from, this.accepted),
+        missing: from.filter((hostId) => !this.accepted.has(hostId)),
+        refused: from.filter((hostId) => this.failed.has(hostId)),
       }))
       .filter(({ needed, got }) => got < needed)
   }
 
-  private among(from: readonly HostId[], some: ReadonlySet<HostId>): number {
-    return from.reduce((sum, hostId) => sum + (some.has(hostId) ? 1 : 0), 0)
+  private countAmong(from: readonly HostId[], subset: ReadonlySet<HostId>): number {
+    return from.reduce((sum, hostId) => sum + (subset.has(hostId) ? 1 : 0), 0)
   }
 }

@@ -8,57 +8,57 @@
  * Each attempt runs under one record, and decides which replicas to contact and when their
  * responses suffice:
  *
- * - `lookAttempt` reads the replicas' latest timestamp or their version of the row before a write,
+ * - `createQueryAttempt` reads the replicas' latest timestamp or their version of the row before a write,
  *   or presents a fencing token to them.
- * - `writeAttempt` sends a version to all replicas.
+ * - `createWriteAttempt` sends a version to all replicas.
  * - `ReadAttempt` reads from as many replicas as the consistency level needs, and repairs outdated
  *   ones.
- * - `MendAttempt` reads a row that is corrupt on this node from the other replicas.
+ * - `RestoreAttempt` reads a row that is corrupt on this node from the other replicas.
  */
 import { assert } from '../../base/assert.js'
-import type { Level } from '../../base/level.js'
+import type { ConsistencyLevel } from '../../base/consistency-level.js'
 import { NEVER, type Millis } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import type { Member } from '../../ring/member.js'
 import { majority, type RingRecord } from '../../cluster/record/record.js'
 import {
   addGlobalQuorum,
-  lastingNeedsOf,
-  needsOf,
-  needsToMend,
-  Tally,
-  type Need,
-  type Shortfall,
+  getPendingSetRequirements,
+  getAckRequirements,
+  getRowRecoveryRequirements,
+  AckTally,
+  type AckRequirement,
+  type AckShortfall,
 } from './consistency.js'
 import {
-  keeps,
-  placesOf,
-  samePlaces,
-  type Copies,
-  type Places,
-  type RowPlace,
-} from '../../cluster/plan/places.js'
+  includesReplica,
+  getReplicaPlan,
+  isSameReplicaPlan,
+  type ReplicaSet,
+  type ReplicaPlan,
+  type RowLocation,
+} from '../../cluster/plan/replica-plan.js'
 import { hasFeature } from '../../cluster/record/features.js'
-import { rowPlace } from '../row.js'
+import { decodeRowLocation } from '../row.js'
 import {
-  DAMAGED,
+  ROW_CORRUPT_REASON,
   describeRejection,
-  keyOf,
-  type Answer,
-  type Ask,
-  type Behind,
-  type Request,
+  getCommandKey,
+  type ReplicaResponse,
+  type ReplicaCommand,
+  type FetchRecordEffect,
+  type ReplicaRowRequest,
 } from './request.js'
-import { compareVersions, endOf, type Guard } from '../version.js'
-import { isSameWrite, joined } from '../store/guard.js'
-import { later, NO_MOMENT, type Moment } from '../hybrid-clock.js'
+import { compareVersions, toTombstone, type RowGuard } from '../version.js'
+import { isSameWrite, mergeVersions } from '../store/row-fence.js'
+import { maxHlcTime, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 
 /** A command for the replicas of a row, with its consistency level. */
-export interface Operation {
-  readonly level: Level
+export interface ReplicaOperation {
+  readonly level: ConsistencyLevel
   /** With LOCAL_QUORUM: a majority of all replicas must respond too. */
   readonly alsoGlobal?: true
-  readonly ask: Ask
+  readonly ask: ReplicaCommand
   /** For a read: the local row is corrupt, and is to be restored from the other replicas. */
   readonly mends?: boolean
   /**
@@ -85,7 +85,7 @@ export interface RingReader {
   /** undefined before the node belongs to a cluster. */
   readonly record: RingRecord | undefined
   /** Overrides how a row's replicas are derived from the ring record. */
-  placesOf?(place: RowPlace): Places | undefined
+  placesOf?(place: RowLocation): ReplicaPlan | undefined
   isPresent(hostId: HostId): boolean
   /**
    * Whether a replica may be missing writes, so that reads contact it last. If absent, no replica
@@ -95,7 +95,7 @@ export interface RingReader {
 }
 
 /** Why a read or a write failed. */
-export type Trouble =
+export type RowErrorCode =
   /** Too few replicas are up for the consistency level, so no request was sent. */
   | 'unavailable'
   /** Too many replicas rejected the request or were unreachable. */
@@ -119,22 +119,22 @@ export type Trouble =
   | 'level'
 
 /** A read or write that did not meet its consistency level. */
-export interface Failure {
+export interface RowOperationFailure {
   readonly kind: 'failed'
-  readonly trouble: Trouble
+  readonly trouble: RowErrorCode
   /** The epoch of the last attempt's ring record; 0 if there was none. */
   readonly epoch: number
   /**
    * For each replica set with too few acknowledgements: how many were needed, and which replicas
    * did not send one.
    */
-  readonly short: readonly Shortfall[]
+  readonly short: readonly AckShortfall[]
   /**
    * The replicas' reasons for rejecting the request, at most one each, prefixed with the host ID.
    */
   readonly said: readonly string[]
   /** The lock that guards the row, if a replica rejected the client because of it. */
-  readonly guard?: Guard
+  readonly guard?: RowGuard
   /**
    * The write barrier that rejected the write: replicas accept no new write up to this time (epoch
    * ms).
@@ -150,9 +150,9 @@ export interface Failure {
 }
 
 /** The result of a read or write. */
-export type Outcome = (Success & Reached) | Failure
+export type RowOperationOutcome = (Success & SuccessInfo) | RowOperationFailure
 
-interface Reached {
+interface SuccessInfo {
   readonly epoch: number
   /** How many attempts it took. */
   readonly attempts: number
@@ -165,126 +165,131 @@ export type CoordinatorEffect =
        * Must be passed back with the response, because responses to earlier attempts are ignored.
        */
       readonly attempt: number
-      readonly request: Request
+      readonly request: ReplicaRowRequest
     }
-  | Behind
-  | { readonly kind: 'done'; readonly outcome: Outcome }
+  | FetchRecordEffect
+  | { readonly kind: 'done'; readonly outcome: RowOperationOutcome }
 
 /**
  * How long a read waits for its first replicas before contacting the rest (speculative retry). Also
  * how long a request rejected by a row fence waits for the remaining replicas. Longer than a
  * healthy replica takes, but short compared with a client's timeout.
  */
-const HEDGE_AFTER: Millis = 50
+const HEDGE_DELAY_MS: Millis = 50
 
-interface Current {
+interface ActiveAttempt {
   readonly attempt: Attempt
-  readonly places: Places
+  readonly replicaPlan: ReplicaPlan
   readonly epoch: number
   /** When the attempt stops waiting for slow replicas. */
   readonly hedgeAt: Millis
 }
 
 export class Coordinator {
-  private readonly operation: Operation
+  private readonly operation: ReplicaOperation
   private readonly ring: RingReader
-  private readonly until: Millis
-  private current: Current | undefined
+  private readonly deadline: Millis
+  private current: ActiveAttempt | undefined
   /** The number of attempts started, which also identifies the current one. */
   private attempts = 0
   /**
    * The highest epoch reported in a stale-ring rejection. The next attempt waits until this node
    * has reached it.
    */
-  private goal = 0
-  private over = false
+  private requiredEpoch = 0
+  private finished = false
   /** Each replica's last reason for rejection; bounded by the replicas contacted. */
-  private readonly said = new Map<HostId, string>()
-  private guard: Guard | undefined
+  private readonly rejectionReasons = new Map<HostId, string>()
+  private rejectingFence: RowGuard | undefined
   /**
    * After a rejection by a row fence, the time at which the attempt stops waiting for the remaining
    * replicas.
    */
-  private refusedAt: Millis = NEVER
-  private late: Millis | undefined
+  private fenceTimeoutAt: Millis = NEVER
+  private writeBarrier: Millis | undefined
   /**
    * The number of replicas that were sent the write and have not confirmed that they did not store
    * it.
    */
-  private doubts = 0
+  private possiblyStoredCount = 0
   /** The number of replicas that were sent the write and have not responded yet. */
-  private unheard = 0
+  private pendingWriteCount = 0
   /** Bounded by the effects of one step. */
   private effects: CoordinatorEffect[] = []
 
-  constructor(operation: Operation, ring: RingReader, until: Millis) {
+  constructor(operation: ReplicaOperation, ring: RingReader, deadline: Millis) {
     this.operation = operation
     this.ring = ring
-    this.until = until
+    this.deadline = deadline
   }
 
   get wakeAt(): Millis {
-    if (this.over) return NEVER
-    return Math.min(this.until, this.refusedAt, this.current?.attempt.wakeAt ?? NEVER)
+    if (this.finished) return NEVER
+    return Math.min(this.deadline, this.fenceTimeoutAt, this.current?.attempt.wakeAt ?? NEVER)
   }
 
   begin(now: Millis): readonly CoordinatorEffect[] {
     assert(this.attempts === 0, 'an operation begins once')
-    this.attempt(now)
+    this.startAttempt(now)
     return this.drain()
   }
 
   /**
    * Handles a replica's response.
-   * @param answer undefined if the replica was unreachable or the connection broke
+   * @param response undefined if the replica was unreachable or the connection broke
    */
-  answered(
+  handleResponse(
     by: HostId,
     attempt: number,
-    answer: Answer | undefined,
+    response: ReplicaResponse | undefined,
     now: Millis,
   ): readonly CoordinatorEffect[] {
     const { current } = this
-    if (answer !== undefined && NOT_TAKEN.has(answer.kind)) this.doubts--
-    this.unheard--
-    if (this.over || current === undefined || attempt !== this.attempts) return []
-    if (answer === undefined) this.said.set(by, 'unreachable')
-    else if (answer.kind === 'stale') this.lag(answer.epoch, by)
-    else if (answer.kind === 'refused') this.said.set(by, describeRejection(answer.why))
-    else if (answer.kind === 'guarded') this.refusedBy(answer.guard, current.hedgeAt)
-    else if (answer.kind === 'late') this.late = Math.max(this.late ?? 0, answer.upTo)
-    this.send(current.attempt.heard(by, answer))
-    return this.settle(now)
+    if (response !== undefined && NOT_STORED_RESPONSES.has(response.kind))
+      this.possiblyStoredCount--
+    this.pendingWriteCount--
+    if (this.finished || current === undefined || attempt !== this.attempts) return []
+    if (response === undefined) this.rejectionReasons.set(by, 'unreachable')
+    else if (response.kind === 'stale') this.handleStaleEpoch(response.epoch, by)
+    else if (response.kind === 'refused')
+      this.rejectionReasons.set(by, describeRejection(response.why))
+    else if (response.kind === 'guarded') this.handleFenceRejection(response.guard, current.hedgeAt)
+    else if (response.kind === 'late')
+      this.writeBarrier = Math.max(this.writeBarrier ?? 0, response.upTo)
+    this.send(current.attempt.handleResponse(by, response))
+    return this.advance(now)
   }
 
   /** Advances the operation after a ring change or when a timer is due. */
-  work(now: Millis): readonly CoordinatorEffect[] {
+  tick(now: Millis): readonly CoordinatorEffect[] {
     const { current } = this
-    if (this.over) return []
-    if (now >= this.until) {
+    if (this.finished) return []
+    if (now >= this.deadline) {
       this.fail('timeout', current)
       return this.drain()
     }
     if (current !== undefined && now >= current.attempt.wakeAt)
       this.send(current.attempt.hedge?.() ?? [])
-    if (now >= this.refusedAt) {
-      this.refusedAt = NEVER
+    if (now >= this.fenceTimeoutAt) {
+      this.fenceTimeoutAt = NEVER
       current?.attempt.tally.refuseRest()
     }
-    return this.settle(now)
+    return this.advance(now)
   }
 
   /** Finishes the operation, starts another attempt, or keeps waiting. */
-  private settle(now: Millis): readonly CoordinatorEffect[] {
+  private advance(now: Millis): readonly CoordinatorEffect[] {
     const { current, ring } = this
     if (current === undefined) return this.drain()
     const { tally } = current.attempt
     const epoch = ring.record?.epoch ?? 0
-    const outdated = this.goal > current.epoch
-    if (outdated ? epoch >= this.goal : !this.stands(current)) this.attempt(now)
+    const outdated = this.requiredEpoch > current.epoch
+    if (outdated ? epoch >= this.requiredEpoch : !this.isPlanCurrent(current))
+      this.startAttempt(now)
     else if (tally.met)
-      this.end({ ...current.attempt.success(), epoch: current.epoch, attempts: this.attempts })
-    else if (tally.hopeless && !outdated && !this.mayGoOn) this.giveUp('refused', current)
+      this.finish({ ...current.attempt.success(), epoch: current.epoch, attempts: this.attempts })
+    else if (tally.hopeless && !outdated && !this.mayRetryWithLaterTimestamp)
+      this.giveUp('refused', current)
     return this.drain()
   }
 
@@ -292,143 +297,155 @@ export class Coordinator {
    * Whether to wait for the pending replicas, because the write can be retried with a later
    * timestamp if none of them stores it.
    */
-  private get mayGoOn(): boolean {
-    return this.late !== undefined && this.unheard > 0 && this.doubts === this.unheard
+  private get mayRetryWithLaterTimestamp(): boolean {
+    return (
+      this.writeBarrier !== undefined &&
+      this.pendingWriteCount > 0 &&
+      this.possiblyStoredCount === this.pendingWriteCount
+    )
   }
 
   /** Whether the current ring record still gives the row the same replicas as this attempt. */
-  private stands({ places, epoch }: Current): boolean {
+  private isPlanCurrent({ replicaPlan, epoch }: ActiveAttempt): boolean {
     const { record } = this.ring
-    return record?.epoch === epoch || samePlaces(places, this.placesNow())
+    return record?.epoch === epoch || isSameReplicaPlan(replicaPlan, this.getCurrentPlan())
   }
 
-  private attempt(now: Millis): void {
+  private startAttempt(now: Millis): void {
     const { ring } = this
-    const places = this.placesNow()
+    const replicaPlan = this.getCurrentPlan()
     this.attempts++
     this.current = undefined
-    this.refusedAt = NEVER
-    if (ring.record === undefined || places === undefined) return this.fail('no keyspace')
+    this.fenceTimeoutAt = NEVER
+    if (ring.record === undefined || replicaPlan === undefined) return this.fail('no keyspace')
     const { epoch } = ring.record
-    const hedgeAt = now + HEDGE_AFTER
-    const attempt = this.attemptAt(places, hedgeAt)
-    this.current = { attempt, places, epoch, hedgeAt }
-    const errands = attempt.begin()
+    const hedgeAt = now + HEDGE_DELAY_MS
+    const attempt = this.createAttempt(replicaPlan, hedgeAt)
+    this.current = { attempt, replicaPlan, epoch, hedgeAt }
+    const requests = attempt.begin()
     if (attempt.tally.hopeless) this.giveUp('unavailable', this.current)
-    else this.send(errands)
+    else this.send(requests)
   }
 
-  private attemptAt(places: Places, hedgeAt: Millis): Attempt {
+  private createAttempt(replicaPlan: ReplicaPlan, hedgeAt: Millis): Attempt {
     const { ask, level, looks = false, alsoGlobal = false } = this.operation
     const { dc } = this.ring
-    const { writes, reads } = places
-    const needsIn = (copies: Copies): Need[] => {
-      const needs = needsOf(level, copies, dc)
+    const { writes, reads } = replicaPlan
+    const getRequirements = (copies: ReplicaSet): AckRequirement[] => {
+      const needs = getAckRequirements(level, copies, dc)
       return alsoGlobal ? addGlobalQuorum(needs, copies) : needs
     }
-    const audienceOf = (order: readonly Member[]): Replicas => ({
+    const createTargets = (order: readonly Member[]): AttemptTargets => ({
       order: order.map(({ id }) => id),
       isPresent: (hostId) => this.ring.isPresent(hostId),
       hedgeAt,
     })
     if (ask.kind === 'moment' || (ask.kind === 'read' && looks))
-      return lookAttempt(ask, needsIn(reads), audienceOf(reads.members), looks)
+      return createQueryAttempt(ask, getRequirements(reads), createTargets(reads.members), looks)
     if (ask.kind !== 'read') {
-      const needs = writes.flatMap(needsIn)
-      const audience = audienceOf(nearFirst(everybodyIn(writes), dc))
+      const needs = writes.flatMap(getRequirements)
+      const targets = createTargets(preferLocalDc(unionMembers(writes), dc))
       return ask.kind === 'write'
-        ? writeAttempt(ask, needs, audience)
-        : lookAttempt(ask, needs, audience, looks)
+        ? createWriteAttempt(ask, needs, targets)
+        : createQueryAttempt(ask, needs, targets, looks)
     }
     if (this.operation.mends === true) {
       const { self } = this.ring
       const rest = reads.members.filter(({ id }) => id !== self)
-      const needs = needsToMend(reads, self, this.operation.ofMajority ? undefined : dc)
-      return new MendAttempt(ask, needs, audienceOf(rest))
+      const needs = getRowRecoveryRequirements(
+        reads,
+        self,
+        this.operation.ofMajority ? undefined : dc,
+      )
+      return new RestoreAttempt(ask, needs, createTargets(rest))
     }
     const others = writes.filter((copies) => copies !== reads)
     const { fills } = this.operation
     const needs = {
-      answers: [...needsIn(reads), ...this.holdersOf(reads)],
-      elsewhere: [
-        ...others.flatMap((copies) => lastingNeedsOf(level, copies, dc)),
-        ...filling(fills, others),
+      readSet: [...getRequirements(reads), ...this.getHintReplayRequirements(reads)],
+      movingSet: [
+        ...others.flatMap((copies) => getPendingSetRequirements(level, copies, dc)),
+        ...requireHintTarget(fills, others),
       ],
     }
     // A replica that keeps the range counts towards both the old and the new set. Reading those
     // first means that the read rarely has to push its version to other replicas.
-    const stay = reads.members.filter(({ id }) => others.every((copies) => keeps(copies, id)))
-    const go = reads.members.filter((member) => !stay.includes(member))
-    const near = nearFirst([...stay, ...go], dc)
+    const staying = reads.members.filter(({ id }) =>
+      others.every((copies) => includesReplica(copies, id)),
+    )
+    const leaving = reads.members.filter((member) => !staying.includes(member))
+    const near = preferLocalDc([...staying, ...leaving], dc)
     const isBehind = ({ id }: Member): boolean => this.ring.isBehind?.(id) ?? false
-    const order = firstThose(near, (member) => !isBehind(member))
-    return new ReadAttempt(ask, needs, audienceOf(order))
+    const order = moveToFront(near, (member) => !isBehind(member))
+    return new ReadAttempt(ask, needs, createTargets(order))
   }
 
   /**
    * Hint replay needs a response from the hinted replica and from every live replica, because a
    * write at ONE may exist on a single replica that a quorum could miss.
    */
-  private holdersOf({ members }: Copies): Need[] {
+  private getHintReplayRequirements({ members }: ReplicaSet): AckRequirement[] {
     const { fills } = this.operation
     if (fills === undefined) return []
     const needed = members.filter(({ id }) => id === fills || this.ring.isPresent(id))
     return needed.map(({ id }) => ({ count: 1, from: [id] }))
   }
 
-  private placesNow(): Places | undefined {
-    return findPlaces(this.ring, keyOf(this.operation.ask))
+  private getCurrentPlan(): ReplicaPlan | undefined {
+    return findReplicaPlan(this.ring, getCommandKey(this.operation.ask))
   }
 
-  private lag(epoch: number, by: HostId): void {
-    this.goal = Math.max(this.goal, epoch)
+  private handleStaleEpoch(epoch: number, by: HostId): void {
+    this.requiredEpoch = Math.max(this.requiredEpoch, epoch)
     if ((this.ring.record?.epoch ?? 0) < epoch) this.effects.push({ kind: 'behind', epoch, by })
   }
 
-  private send(errands: readonly ReplicaRequest[]): void {
+  private send(requests: readonly ReplicaRequest[]): void {
     const { current, attempts, ring } = this
     if (current === undefined) return
     const { epoch } = current
     const by = ring.self
-    const isOld = !hasFeature(ring.record?.features ?? 0, 'rowFencing')
-    for (const { to, ask: wanted } of errands) {
+    const isLevel1 = !hasFeature(ring.record?.features ?? 0, 'rowFencing')
+    for (const { to, ask: wanted } of requests) {
       if (wanted.kind === 'write' && wanted.repairs !== true) {
-        this.doubts++
-        this.unheard++
+        this.possiblyStoredCount++
+        this.pendingWriteCount++
       }
-      const ask = isOld ? asReleased(wanted) : wanted
+      const ask = isLevel1 ? toLevel1Request(wanted) : wanted
       this.effects.push({ kind: 'call', attempt: attempts, request: { epoch, by, to, ask } })
     }
   }
 
-  private giveUp(trouble: Trouble, current: Current): void {
-    if (trouble === 'refused' && this.guard !== undefined) return this.fail('guarded', current)
+  private giveUp(trouble: RowErrorCode, current: ActiveAttempt): void {
+    if (trouble === 'refused' && this.rejectingFence !== undefined)
+      return this.fail('guarded', current)
     this.fail(current.attempt.isLost === true ? 'lost' : trouble, current)
   }
 
-  private fail(trouble: Trouble, current?: Current): void {
+  private fail(trouble: RowErrorCode, current?: ActiveAttempt): void {
     const epoch = current?.epoch ?? this.ring.record?.epoch ?? 0
     const short = current?.attempt.tally.short ?? []
-    const said = [...this.said].sort().map(([hostId, why]) => `${hostId}: ${why}`)
-    const { guard, late, doubts } = this
+    const said = [...this.rejectionReasons].sort().map(([hostId, why]) => `${hostId}: ${why}`)
+    const { rejectingFence, writeBarrier, possiblyStoredCount } = this
     const more = {
-      ...(guard && { guard }),
-      ...(late !== undefined && { late }),
-      ...(doubts > 0 && { doubt: true as const }),
+      ...(rejectingFence && { guard: rejectingFence }),
+      ...(writeBarrier !== undefined && { late: writeBarrier }),
+      ...(possiblyStoredCount > 0 && { doubt: true as const }),
     }
-    this.end({ kind: 'failed', trouble, epoch, short, said, ...more })
+    this.finish({ kind: 'failed', trouble, epoch, short, said, ...more })
   }
 
   /**
    * Records a rejection by a row fence, keeping the highest token because that one eventually wins.
    */
-  private refusedBy(guard: Guard, hedgeAt: Millis): void {
-    this.refusedAt = hedgeAt
-    if (this.guard === undefined || guard.token > this.guard.token) this.guard = guard
+  private handleFenceRejection(guard: RowGuard, hedgeAt: Millis): void {
+    this.fenceTimeoutAt = hedgeAt
+    if (this.rejectingFence === undefined || guard.token > this.rejectingFence.token)
+      this.rejectingFence = guard
   }
 
-  private end(outcome: Outcome): void {
-    this.over = true
+  private finish(outcome: RowOperationOutcome): void {
+    this.finished = true
     this.effects.push({ kind: 'done', outcome })
   }
 
@@ -440,31 +457,38 @@ export class Coordinator {
 }
 
 /** The current replicas of a row; undefined if the ring has no such keyspace. */
-export function findPlaces(ring: RingReader, key: Uint8Array): Places | undefined {
-  const place = rowPlace(key)
+export function findReplicaPlan(ring: RingReader, key: Uint8Array): ReplicaPlan | undefined {
+  const place = decodeRowLocation(key)
   if (ring.record === undefined || place === undefined) return undefined
-  return ring.placesOf ? ring.placesOf(place) : placesOf(ring.record, place)
+  return ring.placesOf ? ring.placesOf(place) : getReplicaPlan(ring.record, place)
 }
 
 /** Responses that prove that the replica did not store the write. */
-const NOT_TAKEN: ReadonlySet<Answer['kind']> = new Set(['late', 'guarded', 'open'])
+const NOT_STORED_RESPONSES: ReadonlySet<ReplicaResponse['kind']> = new Set([
+  'late',
+  'guarded',
+  'open',
+])
 
 /**
  * Converts a command for agents at feature level 1, which do not distinguish repairs from client
  * writes. They need not, because no row is fenced at that level.
  */
-function asReleased(ask: Ask): Ask {
+function toLevel1Request(ask: ReplicaCommand): ReplicaCommand {
   const isRepair = ask.kind === 'write' && ask.repairs === true
   return isRepair ? { kind: 'write', entry: ask.entry } : ask
 }
 
 /** Requires a hinted replica to hold the version, if it belongs to one of these replica sets. */
-function filling(hostId: HostId | undefined, sets: readonly Copies[]): Need[] {
-  const isKeeper = hostId !== undefined && sets.some((copies) => keeps(copies, hostId))
-  return isKeeper ? [{ count: 1, from: [hostId] }] : []
+function requireHintTarget(
+  hostId: HostId | undefined,
+  sets: readonly ReplicaSet[],
+): AckRequirement[] {
+  const isReplica = hostId !== undefined && sets.some((copies) => includesReplica(copies, hostId))
+  return isReplica ? [{ count: 1, from: [hostId] }] : []
 }
 
-function everybodyIn(sets: readonly Copies[]): readonly Member[] {
+function unionMembers(sets: readonly ReplicaSet[]): readonly Member[] {
   const [first, ...others] = sets
   if (first !== undefined && others.length === 0) return first.members
   const members = new Map<HostId, Member>()
@@ -473,11 +497,11 @@ function everybodyIn(sets: readonly Copies[]): readonly Member[] {
 }
 
 /** Members in the coordinator's datacenter first, otherwise in the order given. */
-function nearFirst(members: readonly Member[], dc: string): readonly Member[] {
-  return firstThose(members, (member) => member.dc === dc)
+function preferLocalDc(members: readonly Member[], dc: string): readonly Member[] {
+  return moveToFront(members, (member) => member.dc === dc)
 }
 
-function firstThose(
+function moveToFront(
   members: readonly Member[],
   isFirst: (member: Member) => boolean,
 ): readonly Member[] {
@@ -489,10 +513,10 @@ function firstThose(
 
 interface ReplicaRequest {
   readonly to: HostId
-  readonly ask: Ask
+  readonly ask: ReplicaCommand
 }
 
-interface Replicas {
+interface AttemptTargets {
   /** All replicas of the row, in the order in which a read prefers them. */
   readonly order: readonly HostId[]
   isPresent(hostId: HostId): boolean
@@ -528,19 +552,19 @@ type Success =
       readonly isDamaged?: true
     }
   /** At least as late as every timestamp acknowledged or read before the operation began. */
-  | { readonly kind: 'moment'; readonly latest: Moment }
+  | { readonly kind: 'moment'; readonly latest: HlcTime }
 
 interface Attempt {
   /** The responses so far. The attempt succeeds once the tally's requirements are met. */
-  readonly tally: Tally
+  readonly tally: AckTally
   /** When to call `hedge`; `NEVER` if no replicas are left to contact. */
   readonly wakeAt: Millis
   begin(): readonly ReplicaRequest[]
   /**
    * Handles a response, and returns any follow-up requests.
-   * @param answer undefined if the replica did not respond
+   * @param response undefined if the replica did not respond
    */
-  heard(by: HostId, answer: Answer | undefined): readonly ReplicaRequest[]
+  handleResponse(by: HostId, response: ReplicaResponse | undefined): readonly ReplicaRequest[]
   /**
    * Called when the replicas contacted first are slow, so that the attempt can proceed without
    * them.
@@ -551,21 +575,25 @@ interface Attempt {
   readonly isLost?: boolean
 }
 
-type WriteAsk = Extract<Ask, { kind: 'write' }>
-type LookAsk = Exclude<Ask, { kind: 'write' }>
-type ReadAsk = Extract<Ask, { kind: 'read' }>
+type WriteCommand = Extract<ReplicaCommand, { kind: 'write' }>
+type QueryCommand = Exclude<ReplicaCommand, { kind: 'write' }>
+type ReadCommand = Extract<ReplicaCommand, { kind: 'read' }>
 
 /** Sends a write to all replicas, and counts those that have stored it durably. */
-function writeAttempt(ask: WriteAsk, needs: readonly Need[], audience: Replicas): Attempt {
-  const tally = new Tally(needs)
+function createWriteAttempt(
+  ask: WriteCommand,
+  needs: readonly AckRequirement[],
+  targets: AttemptTargets,
+): Attempt {
+  const tally = new AckTally(needs)
   let isOpen = false
   return {
     tally,
     wakeAt: NEVER,
-    begin: () => askPresent(ask, audience, (hostId) => tally.refuse(hostId)),
-    heard: (by, answer) => {
-      isOpen ||= answer?.kind === 'open'
-      if (answer?.kind === 'written' || answer?.kind === 'open') tally.accept(by)
+    begin: () => requestFromLiveReplicas(ask, targets, (hostId) => tally.refuse(hostId)),
+    handleResponse: (by, response) => {
+      isOpen ||= response?.kind === 'open'
+      if (response?.kind === 'written' || response?.kind === 'open') tally.accept(by)
       else tally.refuse(by)
       return []
     },
@@ -581,67 +609,68 @@ function writeAttempt(ask: WriteAsk, needs: readonly Need[], audience: Replicas)
  * reflects every acknowledged write. If the query presents a fencing token, the replicas reject
  * lower tokens from then on.
  */
-function lookAttempt(
-  ask: LookAsk,
-  needs: readonly Need[],
-  audience: Replicas,
-  countsDamaged: boolean,
+function createQueryAttempt(
+  ask: QueryCommand,
+  needs: readonly AckRequirement[],
+  targets: AttemptTargets,
+  acceptsCorrupt: boolean,
 ): Attempt {
-  const tally = new Tally(needs)
+  const tally = new AckTally(needs)
   let newest: Uint8Array | null = null
-  let latest = NO_MOMENT
-  let hasDamaged = false
+  let latest = MIN_HLC_TIME
+  let sawCorrupt = false
   return {
     tally,
     wakeAt: NEVER,
-    begin: () => askPresent(ask, audience, (hostId) => tally.refuse(hostId)),
-    heard: (by, answer) => {
-      if (answer?.kind === 'moment') latest = later(latest, answer.latest)
-      if (answer?.kind === 'row' && answer.value !== null)
-        newest = newest === null ? answer.value : joined(newest, answer.value)
+    begin: () => requestFromLiveReplicas(ask, targets, (hostId) => tally.refuse(hostId)),
+    handleResponse: (by, response) => {
+      if (response?.kind === 'moment') latest = maxHlcTime(latest, response.latest)
+      if (response?.kind === 'row' && response.value !== null)
+        newest = newest === null ? response.value : mergeVersions(newest, response.value)
       // Counting a corrupt replica is safe: it accepts only writes later than any version that the
       // corrupt row could have had.
-      const isDamaged = answer?.kind === 'refused' && answer.why === DAMAGED && countsDamaged
-      hasDamaged ||= isDamaged
-      const isTold = isDamaged || answer?.kind === 'row' || answer?.kind === 'moment'
-      if (isTold) tally.accept(by)
+      const isDamaged =
+        response?.kind === 'refused' && response.why === ROW_CORRUPT_REASON && acceptsCorrupt
+      sawCorrupt ||= isDamaged
+      const hasResponded = isDamaged || response?.kind === 'row' || response?.kind === 'moment'
+      if (hasResponded) tally.accept(by)
       else tally.refuse(by)
       return []
     },
     success: () =>
       ask.kind === 'moment'
         ? { kind: 'moment', latest }
-        : { kind: 'row', value: newest, repaired: [], ...(hasDamaged && { isDamaged: true }) },
+        : { kind: 'row', value: newest, repaired: [], ...(sawCorrupt && { isDamaged: true }) },
   }
 }
 
 /**
  * Creates a request for each live replica.
- * @param absent called for each replica that is down
+ * @param onDown called for each replica that is down
  */
-function askPresent(
-  ask: Ask,
-  audience: Replicas,
-  absent: (hostId: HostId) => void,
+function requestFromLiveReplicas(
+  ask: ReplicaCommand,
+  targets: AttemptTargets,
+  onDown: (hostId: HostId) => void,
 ): readonly ReplicaRequest[] {
-  const errands: ReplicaRequest[] = []
-  for (const to of audience.order)
-    if (audience.isPresent(to)) errands.push({ to, ask })
-    else absent(to)
-  return errands
+  const requests: ReplicaRequest[] = []
+  for (const to of targets.order)
+    if (targets.isPresent(to)) requests.push({ to, ask })
+    else onDown(to)
+  return requests
 }
 
 /**
  * How many replicas must respond to a read, and how many must then hold the version that it
  * returns.
  */
-interface ReadNeeds {
+interface ReadRequirements {
   /** For the replicas that are read from, which must respond and end up holding the version. */
-  readonly answers: readonly Need[]
+  readonly readSet: readonly AckRequirement[]
   /**
    * For the replicas on the other side of a range movement, which must end up holding the version.
    */
-  readonly elsewhere: readonly Need[]
+  readonly movingSet: readonly AckRequirement[]
 }
 
 /**
@@ -654,17 +683,17 @@ interface ReadNeeds {
  * old ones if the movement is cancelled.
  */
 class ReadAttempt implements Attempt {
-  tally: Tally
+  tally: AckTally
   wakeAt: Millis
-  private readonly ask: ReadAsk
-  private readonly needs: ReadNeeds // bounded by the datacenters
-  private readonly audience: Replicas
+  private readonly command: ReadCommand
+  private readonly needs: ReadRequirements // bounded by the datacenters
+  private readonly targets: AttemptTargets
   /** The newest version received so far. */
   private newest: Uint8Array | null = null
   /** Replicas that were sent the read; bounded by the replicas. */
-  private readonly asked = new Set<HostId>()
+  private readonly requested = new Set<HostId>()
   /** Replicas that are down, did not respond, or rejected the request; bounded by the replicas. */
-  private readonly silent = new Set<HostId>()
+  private readonly failed = new Set<HostId>()
   /**
    * The newest version that each replica is known to hold, or null if it lacks the row; bounded by
    * the replicas.
@@ -681,19 +710,19 @@ class ReadAttempt implements Attempt {
    * The last version that a replica rejected as a read repair because it knows the row to be
    * deleted.
    */
-  private deleted: Uint8Array | null = null
+  private rejectedAsDeleted: Uint8Array | null = null
   /**
    * Set once enough replicas have responded. From then on, only replicas that hold the newest
    * version count.
    */
   private repairing = false
 
-  constructor(ask: ReadAsk, needs: ReadNeeds, audience: Replicas) {
-    this.ask = ask
+  constructor(ask: ReadCommand, needs: ReadRequirements, targets: AttemptTargets) {
+    this.command = ask
     this.needs = needs
-    this.audience = audience
-    this.wakeAt = audience.hedgeAt
-    this.tally = new Tally(needs.answers)
+    this.targets = targets
+    this.wakeAt = targets.hedgeAt
+    this.tally = new AckTally(needs.readSet)
   }
 
   success(): Success {
@@ -701,31 +730,31 @@ class ReadAttempt implements Attempt {
   }
 
   begin(): readonly ReplicaRequest[] {
-    const { needs, audience } = this
-    const keepers = needs.elsewhere.flatMap(({ from }) => from)
-    for (const hostId of [...audience.order, ...keepers])
-      if (!audience.isPresent(hostId)) this.silent.add(hostId)
-    this.count()
-    const present = audience.order.filter((hostId) => audience.isPresent(hostId))
+    const { needs, targets } = this
+    const movingReplicas = needs.movingSet.flatMap(({ from }) => from)
+    for (const hostId of [...targets.order, ...movingReplicas])
+      if (!targets.isPresent(hostId)) this.failed.add(hostId)
+    this.recount()
+    const present = targets.order.filter((hostId) => targets.isPresent(hostId))
     const wanted = new Set(
-      needs.answers.flatMap(({ count, from }) =>
+      needs.readSet.flatMap(({ count, from }) =>
         present.filter((hostId) => from.includes(hostId)).slice(0, count),
       ),
     )
-    return this.askOnce(present.filter((hostId) => wanted.has(hostId)))
+    return this.requestOnce(present.filter((hostId) => wanted.has(hostId)))
   }
 
-  heard(by: HostId, answer: Answer | undefined): readonly ReplicaRequest[] {
-    switch (answer?.kind) {
+  handleResponse(by: HostId, response: ReplicaResponse | undefined): readonly ReplicaRequest[] {
+    switch (response?.kind) {
       case 'row':
-        return this.holds(by, answer.value)
+        return this.recordVersion(by, response.value)
       case 'written': {
         const repair = this.repairs.get(by) ?? null
         this.repairs.delete(by)
-        return this.holds(by, repair)
+        return this.recordVersion(by, repair)
       }
       case 'gone':
-        return this.saysDeleted(by)
+        return this.handleRepairRejected(by)
       case 'stale':
       case 'refused':
       case 'guarded':
@@ -733,50 +762,50 @@ class ReadAttempt implements Attempt {
       case 'open':
       case 'moment':
       case undefined:
-        return this.without(by)
+        return this.handleReplicaFailure(by)
     }
   }
 
   hedge(): readonly ReplicaRequest[] {
     this.wakeAt = NEVER
-    const { order } = this.audience
-    return this.askOnce(order.filter((hostId) => this.audience.isPresent(hostId)))
+    const { order } = this.targets
+    return this.requestOnce(order.filter((hostId) => this.targets.isPresent(hostId)))
   }
 
   /**
    * Records that a replica holds a version, which it either returned or acknowledged as a read
    * repair.
    */
-  private holds(by: HostId, version: Uint8Array | null): readonly ReplicaRequest[] {
+  private recordVersion(by: HostId, version: Uint8Array | null): readonly ReplicaRequest[] {
     // The response to the read may arrive after the acknowledgement of the repair, so keep the
     // newer version.
-    const held = this.versions.get(by) ?? null
-    this.versions.set(by, compareVersions(version, held) > 0 ? version : held)
+    const knownVersion = this.versions.get(by) ?? null
+    this.versions.set(by, compareVersions(version, knownVersion) > 0 ? version : knownVersion)
     if (compareVersions(version, this.newest) > 0) this.newest = version
-    if (this.isDeleted) return this.deleteAgain()
-    this.count()
+    if (this.isNewestResurrected) return this.deleteAgain()
+    this.recount()
     if (!this.repairing && !this.tally.met) return []
     this.repairing = true
-    this.count()
-    return this.repair()
+    this.recount()
+    return this.sendReadRepairs()
   }
 
   /** Handles a replica that rejected a read repair because it knows the row to be deleted. */
-  private saysDeleted(by: HostId): readonly ReplicaRequest[] {
-    this.deleted = this.repairs.get(by) ?? null
-    if (compareVersions(this.deleted, this.newest) < 0) {
+  private handleRepairRejected(by: HostId): readonly ReplicaRequest[] {
+    this.rejectedAsDeleted = this.repairs.get(by) ?? null
+    if (compareVersions(this.rejectedAsDeleted, this.newest) < 0) {
       // Another replica has returned a newer version meanwhile, so send that one instead.
       this.repairs.delete(by)
-      return this.repair()
+      return this.sendReadRepairs()
     }
-    this.silent.add(by)
-    return this.isDeleted ? this.deleteAgain() : this.without(by)
+    this.failed.add(by)
+    return this.isNewestResurrected ? this.deleteAgain() : this.handleReplicaFailure(by)
   }
 
   /** Continues without a replica, and contacts all remaining replicas immediately. */
-  private without(hostId: HostId): readonly ReplicaRequest[] {
-    this.silent.add(hostId)
-    this.count()
+  private handleReplicaFailure(hostId: HostId): readonly ReplicaRequest[] {
+    this.failed.add(hostId)
+    this.recount()
     return this.hedge()
   }
 
@@ -785,13 +814,16 @@ class ReadAttempt implements Attempt {
    * report of the deletion is trusted as long as fewer than a majority can hold the version. If a
    * majority does, that replica's disk has lost the row instead.
    */
-  private get isDeleted(): boolean {
-    const { newest, deleted, versions } = this
-    if (deleted === null || compareVersions(deleted, newest) !== 0) return false
-    const { order } = this.audience
+  private get isNewestResurrected(): boolean {
+    const { newest, rejectedAsDeleted, versions } = this
+    if (rejectedAsDeleted === null || compareVersions(rejectedAsDeleted, newest) !== 0) return false
+    const { order } = this.targets
     const holders = order.filter((hostId) => {
-      const held = versions.get(hostId)
-      return held === undefined || (held !== null && isSameWrite(held, deleted))
+      const knownVersion = versions.get(hostId)
+      return (
+        knownVersion === undefined ||
+        (knownVersion !== null && isSameWrite(knownVersion, rejectedAsDeleted))
+      )
     })
     return holders.length < majority(order.length)
   }
@@ -801,55 +833,55 @@ class ReadAttempt implements Attempt {
    * supersedes it.
    */
   private deleteAgain(): readonly ReplicaRequest[] {
-    if (this.newest !== null) this.newest = endOf(this.newest)
-    this.deleted = null
+    if (this.newest !== null) this.newest = toTombstone(this.newest)
+    this.rejectedAsDeleted = null
     // Replicas that rejected the version will accept its tombstone, so they count again.
     for (const hostId of this.versions.keys())
-      if (this.silent.delete(hostId)) this.repairs.delete(hostId)
+      if (this.failed.delete(hostId)) this.repairs.delete(hostId)
     this.repairing = true
-    this.count()
-    return this.repair()
+    this.recount()
+    return this.sendReadRepairs()
   }
 
   /**
    * Rebuilds the tally from the replicas that have responded or, during read repair, those that
    * hold the newest version.
    */
-  private count(): void {
+  private recount(): void {
     const { needs, repairing, newest } = this
     // If no replica has the row, no later read can return an older version.
-    const isKept = repairing && newest !== null
-    this.tally = new Tally(isKept ? [...needs.answers, ...needs.elsewhere] : needs.answers)
+    const mustPersist = repairing && newest !== null
+    this.tally = new AckTally(mustPersist ? [...needs.readSet, ...needs.movingSet] : needs.readSet)
     for (const [hostId, version] of this.versions)
       if (!repairing || compareVersions(version, newest) === 0) this.tally.accept(hostId)
-    for (const hostId of this.silent) this.tally.refuse(hostId)
+    for (const hostId of this.failed) this.tally.refuse(hostId)
   }
 
   /**
    * Sends the newest version to all outdated replicas, and to those on the other side of a range
    * movement until enough of them hold it.
    */
-  private repair(): ReplicaRequest[] {
-    const { newest, ask, versions, repairs, silent, tally } = this
+  private sendReadRepairs(): ReplicaRequest[] {
+    const { newest, command, versions, repairs, failed, tally } = this
     if (newest === null) return []
     const outdated = [...versions.keys()].filter(
       (hostId) => compareVersions(versions.get(hostId) ?? null, newest) < 0,
     )
     for (const hostId of outdated) this.outdated.add(hostId)
-    const lacking = this.needs.elsewhere.filter((need) => !tally.meets(need))
+    const lacking = this.needs.movingSet.filter((need) => !tally.meets(need))
     const unheard = lacking.flatMap(({ from }) =>
-      from.filter((hostId) => !versions.has(hostId) && !silent.has(hostId)),
+      from.filter((hostId) => !versions.has(hostId) && !failed.has(hostId)),
     )
     const idle = [...new Set([...outdated, ...unheard])].filter((hostId) => !repairs.has(hostId))
     for (const hostId of idle) repairs.set(hostId, newest)
-    const entry = { key: ask.key, value: newest }
+    const entry = { key: command.key, value: newest }
     return idle.map((to) => ({ to, ask: { kind: 'write', entry, repairs: true } }))
   }
 
-  private askOnce(hostIds: readonly HostId[]): ReplicaRequest[] {
-    const fresh = hostIds.filter((hostId) => !this.asked.has(hostId))
-    for (const hostId of fresh) this.asked.add(hostId)
-    return fresh.map((to) => ({ to, ask: this.ask }))
+  private requestOnce(hostIds: readonly HostId[]): ReplicaRequest[] {
+    const fresh = hostIds.filter((hostId) => !this.requested.has(hostId))
+    for (const hostId of fresh) this.requested.add(hostId)
+    return fresh.map((to) => ({ to, ask: this.command }))
   }
 }
 
@@ -858,12 +890,12 @@ class ReadAttempt implements Attempt {
  * `hedgeAt`. Returns the newest version once enough replicas have responded to cover every write
  * acknowledged by a majority.
  */
-class MendAttempt implements Attempt {
-  tally: Tally
+class RestoreAttempt implements Attempt {
+  tally: AckTally
   wakeAt: Millis
-  private readonly ask: ReadAsk
-  private readonly needs: readonly Need[] // at most two, see `needsToMend`
-  private readonly audience: Replicas
+  private readonly command: ReadCommand
+  private readonly needs: readonly AckRequirement[] // at most two, see `getRowRecoveryRequirements`
+  private readonly targets: AttemptTargets
   /**
    * The newest version received, with the highest presented token; null if no replica has returned
    * the row.
@@ -873,25 +905,25 @@ class MendAttempt implements Attempt {
    * The state of the row on each replica; `away` if the replica is down or did not respond. Bounded
    * by the replicas.
    */
-  private readonly copies = new Map<HostId, 'whole' | 'damaged' | 'away'>()
+  private readonly replicaStates = new Map<HostId, 'whole' | 'damaged' | 'away'>()
   /**
    * Whether the attempt still waits for more replicas than it needs, because they may have a newer
    * version.
    */
   private waitsForAll = true
 
-  /** @param audience the other replicas */
-  constructor(ask: ReadAsk, needs: readonly Need[], audience: Replicas) {
-    this.ask = ask
+  /** @param targets the other replicas */
+  constructor(ask: ReadCommand, needs: readonly AckRequirement[], targets: AttemptTargets) {
+    this.command = ask
     this.needs = needs
-    this.audience = audience
-    this.wakeAt = audience.hedgeAt
-    this.tally = new Tally(needs)
+    this.targets = targets
+    this.wakeAt = targets.hedgeAt
+    this.tally = new AckTally(needs)
   }
 
   get isLost(): boolean {
-    const isWhole = (hostId: HostId): boolean => this.copies.get(hostId) !== 'damaged'
-    return this.needs.some(({ count, from }) => from.filter(isWhole).length < count)
+    const isIntact = (hostId: HostId): boolean => this.replicaStates.get(hostId) !== 'damaged'
+    return this.needs.some(({ count, from }) => from.filter(isIntact).length < count)
   }
 
   success(): Success {
@@ -899,37 +931,42 @@ class MendAttempt implements Attempt {
   }
 
   begin(): readonly ReplicaRequest[] {
-    const errands = askPresent(this.ask, this.audience, (hostId) => this.copies.set(hostId, 'away'))
-    this.count()
-    return errands
+    const requests = requestFromLiveReplicas(this.command, this.targets, (hostId) =>
+      this.replicaStates.set(hostId, 'away'),
+    )
+    this.recount()
+    return requests
   }
 
-  heard(by: HostId, answer: Answer | undefined): readonly ReplicaRequest[] {
-    if (answer?.kind === 'row') {
-      this.copies.set(by, 'whole')
-      const { value } = answer
-      if (value !== null) this.newest = this.newest === null ? value : joined(this.newest, value)
+  handleResponse(by: HostId, response: ReplicaResponse | undefined): readonly ReplicaRequest[] {
+    if (response?.kind === 'row') {
+      this.replicaStates.set(by, 'whole')
+      const { value } = response
+      if (value !== null)
+        this.newest = this.newest === null ? value : mergeVersions(this.newest, value)
     } else {
-      const isDamaged = answer?.kind === 'refused' && answer.why === DAMAGED
-      this.copies.set(by, isDamaged ? 'damaged' : 'away')
+      const isDamaged = response?.kind === 'refused' && response.why === ROW_CORRUPT_REASON
+      this.replicaStates.set(by, isDamaged ? 'damaged' : 'away')
     }
-    this.count()
+    this.recount()
     return []
   }
 
   hedge(): readonly ReplicaRequest[] {
     this.wakeAt = NEVER
     this.waitsForAll = false
-    this.count()
+    this.recount()
     return []
   }
 
-  private count(): void {
-    const { needs, audience, copies } = this
-    const from = audience.order.filter((hostId) => (copies.get(hostId) ?? 'whole') === 'whole')
+  private recount(): void {
+    const { needs, targets, replicaStates } = this
+    const from = targets.order.filter(
+      (hostId) => (replicaStates.get(hostId) ?? 'whole') === 'whole',
+    )
     const all = { count: from.length, from }
-    this.tally = new Tally(this.waitsForAll ? [...needs, all] : needs)
-    for (const [hostId, copy] of copies)
+    this.tally = new AckTally(this.waitsForAll ? [...needs, all] : needs)
+    for (const [hostId, copy] of replicaStates)
       if (copy === 'whole') this.tally.accept(hostId)
       else this.tally.refuse(hostId)
   }

@@ -4,22 +4,48 @@
  * the calls to other nodes and to the store, and reports their results. The agent and the simulator
  * both host this class.
  */
-import { known } from '../../base/assert.js'
+import { assertDefined } from '../../base/assert.js'
 import type { Millis, Ticket } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import { Coordinator } from './coordinator.js'
-import type { CoordinatorEffect, Operation, Outcome, RingReader, Trouble } from './coordinator.js'
+import type {
+  CoordinatorEffect,
+  ReplicaOperation,
+  RowOperationOutcome,
+  RingReader,
+  RowErrorCode,
+} from './coordinator.js'
 import { FEATURE_LEVELS, hasFeature } from '../../cluster/record/features.js'
-import { HybridClock, isTooFarAhead, NO_MOMENT, type Moment } from '../hybrid-clock.js'
-import { asking, createTarget, reading, writing, type Stamps, type RequestSteps } from './steps.js'
+import { HybridClock, isTooFarAhead, MIN_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
+import {
+  singleStep,
+  createTarget,
+  readRowSteps,
+  writeRowSteps,
+  type TimestampSource,
+  type RequestSteps,
+} from './steps.js'
 import { Replica } from './replica.js'
-import type { Found, ReplicaEffect, RingAccess, StoreQuestion, StoreWrite } from './replica.js'
-import { keyOf, type Answer, type Ask, type Behind, type Reply, type Request } from './request.js'
-import { labelOf } from '../../cluster/record/record.js'
+import type {
+  StoreReadResult,
+  ReplicaEffect,
+  RingAccess,
+  StoreQuery,
+  StoreWrite,
+} from './replica.js'
+import {
+  getCommandKey,
+  type ReplicaResponse,
+  type ReplicaCommand,
+  type FetchRecordEffect,
+  type ReplicaReply,
+  type ReplicaRowRequest,
+} from './request.js'
+import { getKeyspaceLabel } from '../../cluster/record/record.js'
 import type { WriteResult } from '../store/write-rules.js'
-import { rowKey, stampIn } from '../row.js'
-import { versionBytes, type Fence, type Stamp } from '../version.js'
-import type { Level } from '../../base/level.js'
+import { encodeRowKey, decodeVersionTimestamp } from '../row.js'
+import { encodeRowVersion, type Fence, type RowTimestamp } from '../version.js'
+import type { ConsistencyLevel } from '../../base/consistency-level.js'
 import type { Entry } from '../storage.js'
 
 /**
@@ -35,17 +61,17 @@ export type PlaneEffect<Caller> =
       readonly call: Serial
       readonly operation: Serial
       readonly to: HostId
-      readonly request: Request
+      readonly request: ReplicaRowRequest
     }
-  | { readonly kind: 'reply'; readonly to: Caller; readonly reply: Reply }
+  | { readonly kind: 'reply'; readonly to: Caller; readonly reply: ReplicaReply }
   /** `operation` is set if the write belongs to an operation that this node coordinates. */
   | (StoreWrite & { readonly operation?: Serial })
-  | StoreQuestion
-  | Behind
+  | StoreQuery
+  | FetchRecordEffect
   | {
       readonly kind: 'done'
       readonly operation: Serial
-      readonly outcome: Outcome
+      readonly outcome: RowOperationOutcome
       /** The client's write, if any replica has or may have stored it. */
       readonly tried?: Entry
     }
@@ -56,15 +82,15 @@ export type PlaneEffect<Caller> =
   | { readonly kind: 'missed'; readonly by: HostId; readonly key: Uint8Array }
 
 /** A client's request to write or delete a row. */
-export interface Put {
+export interface PutRequest {
   /** The name of the keyspace. */
   readonly keyspace: string
   readonly key: Uint8Array
   /** null deletes the row. */
   readonly value: Uint8Array | null
-  readonly level: Level
+  readonly level: ConsistencyLevel
   /** The latest timestamp that the client has seen. The write gets a later one. */
-  readonly seen: Moment
+  readonly seen: HlcTime
   /**
    * The lock that guards the row from now on, with the client's fencing token. Requires feature
    * level 2.
@@ -74,7 +100,7 @@ export interface Put {
    * The timestamp of an earlier attempt with an unknown outcome. The retry reuses it, so that it
    * cannot undo later writes.
    */
-  readonly again?: Stamp
+  readonly again?: RowTimestamp
 }
 
 /**
@@ -86,31 +112,31 @@ export interface StartedRequest<Effect> {
 }
 
 /**
- * The client's timestamp is more than `AHEAD_MAX` in the future, so the clock must not follow it.
+ * The client's timestamp is more than `MAX_CLOCK_AHEAD_MS` in the future, so the clock must not follow it.
  */
 export interface TooFarAhead {
   readonly kind: 'too far ahead'
 }
 
 /** Translates monotonic time to epoch milliseconds. */
-export interface Wall {
+export interface WallClock {
   at(now: Millis): Millis
 }
 
 /** The state of a client's request that lasts across its steps. */
-interface Client {
+interface ClientRequest {
   /** Monotonic time. */
-  readonly until: Millis
-  readonly writes: boolean
+  readonly deadline: Millis
+  readonly isWrite: boolean
   /** The write, once some replica may have stored it. */
-  tried?: Entry
+  attemptedEntry?: Entry
 }
 
-interface Running {
+interface RunningOperation {
   readonly steps: RequestSteps
-  readonly client: Client
+  readonly client: ClientRequest
   /** The command that the current step sends to the replicas. */
-  readonly ask: Ask
+  readonly command: ReplicaCommand
   readonly coordinator: Coordinator
   /**
    * All calls made for this step, including completed ones; bounded by the replicas and the
@@ -119,15 +145,15 @@ interface Running {
   readonly calls: Serial[]
 }
 
-interface Call {
+interface PendingCall {
   readonly operation: Serial
   readonly attempt: number
   readonly to: HostId
-  readonly ask: Ask
+  readonly command: ReplicaCommand
 }
 
 /** The origin of a request to the local replica: another node, or a coordinator on this node. */
-type Asker<Caller> =
+type Requester<Caller> =
   | { readonly kind: 'caller'; readonly caller: Caller }
   | { readonly kind: 'own'; readonly call: Serial }
 
@@ -137,25 +163,25 @@ type Asker<Caller> =
  */
 export abstract class Plane<Caller, Effect> {
   private readonly ring: RingReader & RingAccess
-  private readonly wall: Wall
+  private readonly wall: WallClock
   private readonly clock: HybridClock
-  private readonly replica: Replica<Asker<Caller>>
+  private readonly replica: Replica<Requester<Caller>>
   /** In-flight operations; bounded by the host, which starts them. */
-  private readonly operations = new Map<Serial, Running>()
+  private readonly operations = new Map<Serial, RunningOperation>()
   /** Calls awaiting a response; bounded by the operations and by the host's timeout. */
-  private readonly calls = new Map<Serial, Call>()
+  private readonly calls = new Map<Serial, PendingCall>()
   /**
    * Pending calls whose write has already been acknowledged to the client. If such a call fails,
    * its replica is reported as having missed the write. Bounded by the pending calls.
    */
-  private readonly late = new Set<Serial>()
+  private readonly trailingCalls = new Set<Serial>()
   private serial: Serial = 0
   /** The time of the host's latest call. */
   protected now: Millis = 0
   /** Bounded by the effects of one step. */
   private effects: PlaneEffect<Caller>[] = []
 
-  constructor(ring: RingReader & RingAccess, wall: Wall) {
+  constructor(ring: RingReader & RingAccess, wall: WallClock) {
     this.ring = ring
     this.wall = wall
     this.clock = new HybridClock(ring.self)
@@ -174,16 +200,16 @@ export abstract class Plane<Caller, Effect> {
    * new record.
    */
   get waits(): boolean {
-    return this.replica.waits
+    return this.replica.hasHeldRequests
   }
 
   /** The latest time that the clock has issued or observed. */
-  get moment(): Moment {
+  get moment(): HlcTime {
     return this.clock.moment
   }
 
   /** Returns the current time of the clock that timestamps writes. */
-  present(now: Millis): Moment {
+  present(now: Millis): HlcTime {
     return this.clock.present(this.wall.at(now))
   }
 
@@ -199,15 +225,15 @@ export abstract class Plane<Caller, Effect> {
   }
 
   /** Whether the local replica would pass a request to its store right now. */
-  serves(request: Request): boolean {
-    return this.replica.serves(request)
+  serves(request: ReplicaRowRequest): boolean {
+    return this.replica.canServe(request)
   }
 
   /**
    * Advances the clock to a timestamp from a row or another node.
    * @returns false if the timestamp is too far ahead and was ignored
    */
-  saw(moment: Moment, now: Millis): boolean {
+  saw(moment: HlcTime, now: Millis): boolean {
     return this.clock.saw(moment, this.wall.at(now))
   }
 
@@ -215,9 +241,12 @@ export abstract class Plane<Caller, Effect> {
    * Returns a row's storage key. A keyspace that is dropped and recreated gets a new label, so
    * operations never reach the rows of its predecessor.
    */
-  keyOf({ keyspace, key }: Pick<Put, 'keyspace' | 'key'>): Uint8Array {
-    const held = this.ring.record?.keyspaces.find(({ name }) => name === keyspace)
-    return rowKey(held === undefined ? keyspace : labelOf(held), key)
+  keyOf({ keyspace, key }: Pick<PutRequest, 'keyspace' | 'key'>): Uint8Array {
+    const keyspaceRecord = this.ring.record?.keyspaces.find(({ name }) => name === keyspace)
+    return encodeRowKey(
+      keyspaceRecord === undefined ? keyspace : getKeyspaceLabel(keyspaceRecord),
+      key,
+    )
   }
 
   /**
@@ -226,10 +255,15 @@ export abstract class Plane<Caller, Effect> {
    * @param after a time that the timestamp must exceed, even if it is too far ahead for the clock
    *   to follow
    */
-  stamped(what: Put, key: Uint8Array, now: Millis, after = NO_MOMENT): Entry | undefined {
+  stamped(
+    request: PutRequest,
+    key: Uint8Array,
+    now: Millis,
+    after = MIN_HLC_TIME,
+  ): Entry | undefined {
     const wall = this.wall.at(now)
     const stamp = this.clock.saw(after, wall) ? this.clock.next(wall) : this.clock.beyond(after)
-    return stamp && entryOf(what, key, stamp)
+    return stamp && encodePut(request, key, stamp)
   }
 
   // ---- Operations started by clients or by this node ----
@@ -238,68 +272,78 @@ export abstract class Plane<Caller, Effect> {
    * Starts a write.
    * @param tried the already timestamped write, if replicas may have stored it
    */
-  put(what: Put, until: Millis, now: Millis, tried?: Entry): StartedRequest<Effect> | TooFarAhead {
-    const { level, fence = null, seen, again } = what
+  put(
+    request: PutRequest,
+    deadline: Millis,
+    now: Millis,
+    tried?: Entry,
+  ): StartedRequest<Effect> | TooFarAhead {
+    const { level, fence = null, seen, again } = request
     // "Too far ahead" guarantees that nothing was written, so it cannot be returned once the write
     // has been attempted.
     const isAhead = !this.saw(seen, now) || !this.saw(again ?? seen, now)
     if (isAhead && tried === undefined) return { kind: 'too far ahead' }
-    const key = tried?.key ?? this.keyOf(what)
-    const entry = tried ?? (again && entryOf(what, key, again))
-    const stamped: Stamps['stamped'] = (after, isOfRow) =>
+    const key = tried?.key ?? this.keyOf(request)
+    const entry = tried ?? (again && encodePut(request, key, again))
+    const stamped: TimestampSource['timestampWrite'] = (after, isOfRow) =>
       isOfRow || !isTooFarAhead(after, this.wall.at(this.now))
-        ? this.stamped(what, key, this.now, after)
+        ? this.stamped(request, key, this.now, after)
         : undefined
-    const stamps = { stamped, next: () => this.nextStamp() }
+    const stamps = { timestampWrite: stamped, next: () => this.nextTimestamp() }
     const target = createTarget(this.ring, level, key, fence)
     // A replica with an unconfirmed disk cannot report in time that it stored only the token, and
     // would miss the write. In that case a lock holder reads the row first.
-    const isBlind = this.knowsMoments && (fence === null || this.ring.trusted)
-    const steps = writing(target, stamps, isBlind, entry, again !== undefined)
-    return this.begin(steps, { until, writes: true, ...(entry && { tried: entry }) }, now, fence)
+    const canSkipRowRead = this.knowsMoments && (fence === null || this.ring.trusted)
+    const steps = writeRowSteps(target, stamps, canSkipRowRead, entry, again !== undefined)
+    return this.startOperation(
+      steps,
+      { deadline, isWrite: true, ...(entry && { attemptedEntry: entry }) },
+      now,
+      fence,
+    )
   }
 
   get(
-    row: Pick<Put, 'keyspace' | 'key' | 'level' | 'fence'>,
-    until: Millis,
+    row: Pick<PutRequest, 'keyspace' | 'key' | 'level' | 'fence'>,
+    deadline: Millis,
     now: Millis,
   ): StartedRequest<Effect> {
     const { level, fence = null } = row
     const target = createTarget(this.ring, level, this.keyOf(row), fence)
-    const steps = reading(target, { next: () => this.nextStamp() })
-    return this.begin(steps, { until, writes: false }, now, fence)
+    const steps = readRowSteps(target, { next: () => this.nextTimestamp() })
+    return this.startOperation(steps, { deadline, isWrite: false }, now, fence)
   }
 
   /**
    * Starts an internal operation of this node. The result of a timestamp query applies to all rows
    * with the same replicas.
    */
-  ask(operation: Operation, until: Millis, now: Millis): StartedRequest<Effect> {
-    return this.begin(asking(operation), { until, writes: false }, now, null)
+  ask(operation: ReplicaOperation, deadline: Millis, now: Millis): StartedRequest<Effect> {
+    return this.startOperation(singleStep(operation), { deadline, isWrite: false }, now, null)
   }
 
   // ---- Requests and responses from other nodes ----
 
   /** Handles a request that another node sent to this replica. */
-  called(caller: Caller, request: Request, now: Millis): readonly Effect[] {
+  called(caller: Caller, request: ReplicaRowRequest, now: Millis): readonly Effect[] {
     this.now = now
-    const stamp = stampOf(request.ask)
+    const stamp = getCommandTimestamp(request.ask)
     if (stamp !== undefined) this.saw(stamp, now)
-    this.fromReplica(this.replica.asked({ kind: 'caller', caller }, request, now))
+    this.applyReplicaEffects(this.replica.handleRequest({ kind: 'caller', caller }, request, now))
     return this.drain()
   }
 
-  replied(call: Serial, { answer, moment }: Reply, now: Millis): readonly Effect[] {
+  replied(call: Serial, { answer, moment }: ReplicaReply, now: Millis): readonly Effect[] {
     this.now = now
     this.saw(moment, now)
-    this.answered(call, answer)
+    this.handleResponse(call, answer)
     return this.drain()
   }
 
   /** Reports that a call did not reach its replica, or that no response will arrive. */
   lost(call: Serial, now: Millis): readonly Effect[] {
     this.now = now
-    this.answered(call, undefined)
+    this.handleResponse(call, undefined)
     return this.drain()
   }
 
@@ -308,21 +352,26 @@ export abstract class Plane<Caller, Effect> {
   /**
    * Reports the result of a store write.
    *
-   * @param why the reason for a failure, if more is known than a generic storage error
-   * @param taken the result of `VersionedStore.put`
+   * @param reason the reason for a failure, if more is known than a generic storage error
+   * @param result the result of `VersionedStore.put`
    */
   stored(
     ticket: Ticket,
     ok: boolean,
     now: Millis,
-    why?: string,
-    taken: WriteResult = { kind: 'written' },
+    reason?: string,
+    result: WriteResult = { kind: 'written' },
   ): readonly Effect[] {
     this.now = now
-    const stamp = taken.kind === 'written' && taken.instead ? stampIn(taken.instead) : undefined
+    const stamp =
+      result.kind === 'written' && result.instead
+        ? decodeVersionTimestamp(result.instead)
+        : undefined
     const ahead = stamp && isTooFarAhead(stamp, this.wall.at(now)) ? stamp : undefined
     const { replica } = this
-    this.fromReplica(ok ? replica.written(ticket, taken, ahead) : replica.failed(ticket, why))
+    this.applyReplicaEffects(
+      ok ? replica.onWriteDone(ticket, result, ahead) : replica.onWriteFailed(ticket, reason),
+    )
     return this.drain()
   }
 
@@ -330,145 +379,156 @@ export abstract class Plane<Caller, Effect> {
    * Reports the result of a store read or token presentation.
    * @param value null if the row does not exist; undefined if the store failed
    */
-  found(ticket: Ticket, value: Found, now: Millis): readonly Effect[] {
+  found(ticket: Ticket, value: StoreReadResult, now: Millis): readonly Effect[] {
     this.now = now
-    this.fromReplica(this.replica.found(ticket, value))
+    this.applyReplicaEffects(this.replica.onReadDone(ticket, value))
     return this.drain()
   }
 
   /** Reports the store's latest timestamp. */
-  timed(ticket: Ticket, latest: Moment, now: Millis): readonly Effect[] {
+  timed(ticket: Ticket, latest: HlcTime, now: Millis): readonly Effect[] {
     this.now = now
-    this.fromReplica(this.replica.timed(ticket, latest))
+    this.applyReplicaEffects(this.replica.onTimestampRead(ticket, latest))
     return this.drain()
   }
 
   /** Advances all operations. Call it after a ring change, or when `wakeAt` is due. */
   work(now: Millis): readonly Effect[] {
     this.now = now
-    this.fromReplica(this.replica.work(now))
+    this.applyReplicaEffects(this.replica.tick(now))
     for (const [serial, { coordinator }] of [...this.operations])
-      this.fromCoordinator(serial, coordinator.work(now))
-    for (const call of this.late)
-      if (!this.ring.isPresent(known(this.calls.get(call), 'a pending call').to))
-        this.answered(call, undefined)
+      this.applyCoordinatorEffects(serial, coordinator.tick(now))
+    for (const call of this.trailingCalls)
+      if (!this.ring.isPresent(assertDefined(this.calls.get(call), 'a pending call').to))
+        this.handleResponse(call, undefined)
     return this.drain()
   }
 
   /** Translates effects into those that this plane's host understands. */
   protected abstract given(effects: readonly PlaneEffect<Caller>[]): readonly Effect[]
 
-  private nextStamp(): Stamp {
+  private nextTimestamp(): RowTimestamp {
     return this.clock.next(this.wall.at(this.now))
   }
 
-  private begin(
+  private startOperation(
     steps: RequestSteps,
-    client: Client,
+    client: ClientRequest,
     now: Millis,
     fence: Fence | null,
   ): StartedRequest<Effect> {
     this.now = now
     const operation = ++this.serial
-    const isKnown =
+    const isSupported =
       fence === null ||
       hasFeature(this.ring.record?.features ?? FEATURE_LEVELS.rowFencing, 'rowFencing')
-    if (isKnown) this.go(operation, steps, client, steps.next())
-    else this.effects.push({ kind: 'done', operation, outcome: this.failed('level') })
+    if (isSupported) this.runNextStep(operation, steps, client, steps.next())
+    else this.effects.push({ kind: 'done', operation, outcome: this.createFailure('level') })
     return { operation, effects: this.drain() }
   }
 
   /** Starts the request's next step, or reports its outcome. */
-  private go(
+  private runNextStep(
     operation: Serial,
     steps: RequestSteps,
-    client: Client,
-    next: IteratorResult<Operation, Outcome>,
+    client: ClientRequest,
+    next: IteratorResult<ReplicaOperation, RowOperationOutcome>,
   ): void {
     // Start no step after the deadline: the client has given up, and a write could supersede what
     // it has written since.
-    if (next.done === true || this.now >= client.until) {
-      const outcome = next.done === true ? next.value : this.failed('timeout')
-      const { tried } = client
-      this.effects.push({ kind: 'done', operation, outcome, ...(tried && { tried }) })
+    if (next.done === true || this.now >= client.deadline) {
+      const outcome = next.done === true ? next.value : this.createFailure('timeout')
+      const { attemptedEntry } = client
+      this.effects.push({
+        kind: 'done',
+        operation,
+        outcome,
+        ...(attemptedEntry && { tried: attemptedEntry }),
+      })
       return
     }
     const { ask } = next.value
-    const coordinator = new Coordinator(next.value, this.ring, client.until)
-    this.operations.set(operation, { steps, client, ask, coordinator, calls: [] })
-    this.fromCoordinator(operation, coordinator.begin(this.now))
+    const coordinator = new Coordinator(next.value, this.ring, client.deadline)
+    this.operations.set(operation, { steps, client, command: ask, coordinator, calls: [] })
+    this.applyCoordinatorEffects(operation, coordinator.begin(this.now))
   }
 
-  private failed(trouble: Trouble): Outcome {
+  private createFailure(trouble: RowErrorCode): RowOperationOutcome {
     return { kind: 'failed', trouble, epoch: this.ring.record?.epoch ?? 0, short: [], said: [] }
   }
 
   /** @param answer undefined if no response will arrive */
-  private answered(call: Serial, answer: Answer | undefined): void {
+  private handleResponse(call: Serial, answer: ReplicaResponse | undefined): void {
     const found = this.calls.get(call)
     this.calls.delete(call)
     // The operation may have moved on to another step, so a trailing response must not reach its
     // coordinator.
-    const isLate = this.late.delete(call)
+    const isTrailing = this.trailingCalls.delete(call)
     if (found === undefined) return
-    const { attempt, operation, to, ask } = found
-    const coordinator = isLate ? undefined : this.operations.get(operation)?.coordinator
+    const { attempt, operation, to, command } = found
+    const coordinator = isTrailing ? undefined : this.operations.get(operation)?.coordinator
     if (coordinator !== undefined)
-      this.fromCoordinator(operation, coordinator.answered(to, attempt, answer, this.now))
-    else if (answer?.kind === 'open' && ask.kind === 'write') {
+      this.applyCoordinatorEffects(
+        operation,
+        coordinator.handleResponse(to, attempt, answer, this.now),
+      )
+    else if (answer?.kind === 'open' && command.kind === 'write') {
       // The other replicas accepted the write, so the lock now guards the row. Resend it to this
       // replica as a repair.
       const epoch = this.ring.record?.epoch ?? 0
-      const copy = { kind: 'write', entry: ask.entry, repairs: true } as const
-      this.call(operation, attempt, { epoch, by: this.ring.self, to, ask: copy })
+      const repair = { kind: 'write', entry: command.entry, repairs: true } as const
+      this.sendCall(operation, attempt, { epoch, by: this.ring.self, to, ask: repair })
     } else if (answer?.kind !== 'written')
-      this.effects.push({ kind: 'missed', by: to, key: keyOf(ask) })
+      this.effects.push({ kind: 'missed', by: to, key: getCommandKey(command) })
   }
 
-  private fromCoordinator(operation: Serial, effects: readonly CoordinatorEffect[]): void {
+  private applyCoordinatorEffects(operation: Serial, effects: readonly CoordinatorEffect[]): void {
     for (const effect of effects)
-      if (effect.kind === 'call') this.call(operation, effect.attempt, effect.request)
-      else if (effect.kind === 'done') this.end(operation, effect.outcome)
+      if (effect.kind === 'call') this.sendCall(operation, effect.attempt, effect.request)
+      else if (effect.kind === 'done') this.finishStep(operation, effect.outcome)
       else this.effects.push(effect)
   }
 
-  private end(operation: Serial, outcome: Outcome): void {
-    const running = known(this.operations.get(operation), 'a running operation')
-    const { steps, client, ask } = running
+  private finishStep(operation: Serial, outcome: RowOperationOutcome): void {
+    const running = assertDefined(this.operations.get(operation), 'a running operation')
+    const { steps, client, command } = running
     for (const call of running.calls) {
-      const isLate =
+      const isTrailing =
         outcome.kind === 'written' && this.calls.get(call)?.attempt === outcome.attempts
-      if (isLate) this.late.add(call)
+      if (isTrailing) this.trailingCalls.add(call)
       else this.calls.delete(call)
     }
     if (outcome.kind === 'written')
-      for (const by of outcome.missed) this.effects.push({ kind: 'missed', by, key: keyOf(ask) })
+      for (const by of outcome.missed)
+        this.effects.push({ kind: 'missed', by, key: getCommandKey(command) })
     this.operations.delete(operation)
-    const isTaken = outcome.kind === 'written' || outcome.kind === 'open'
-    const mayHave = isTaken || (outcome.kind === 'failed' && outcome.doubt === true)
-    if (client.writes && mayHave && ask.kind === 'write' && !ask.repairs) client.tried = ask.entry
-    this.go(operation, steps, client, steps.next(outcome))
+    const isAccepted = outcome.kind === 'written' || outcome.kind === 'open'
+    const mayBeStored = isAccepted || (outcome.kind === 'failed' && outcome.doubt === true)
+    if (client.isWrite && mayBeStored && command.kind === 'write' && !command.repairs)
+      client.attemptedEntry = command.entry
+    this.runNextStep(operation, steps, client, steps.next(outcome))
   }
 
-  private call(operation: Serial, attempt: number, request: Request): void {
+  private sendCall(operation: Serial, attempt: number, request: ReplicaRowRequest): void {
     const call = ++this.serial
     const { to, ask } = request
-    this.calls.set(call, { operation, attempt, to, ask })
+    this.calls.set(call, { operation, attempt, to, command: ask })
     const running = this.operations.get(operation)
-    if (running === undefined) this.late.add(call)
+    if (running === undefined) this.trailingCalls.add(call)
     else running.calls.push(call)
     if (to !== this.ring.self) this.effects.push({ kind: 'call', call, operation, to, request })
-    else this.fromReplica(this.replica.asked({ kind: 'own', call }, request, this.now))
+    else
+      this.applyReplicaEffects(this.replica.handleRequest({ kind: 'own', call }, request, this.now))
   }
 
-  private fromReplica(effects: readonly ReplicaEffect<Asker<Caller>>[]): void {
+  private applyReplicaEffects(effects: readonly ReplicaEffect<Requester<Caller>>[]): void {
     for (const effect of effects)
       if (effect.kind === 'write') {
         const { by, ...write } = effect
         const operation = by.kind === 'own' ? this.calls.get(by.call)?.operation : undefined
         this.effects.push(operation === undefined ? write : { ...write, operation })
       } else if (effect.kind !== 'reply') this.effects.push(effect)
-      else if (effect.to.kind === 'own') this.answered(effect.to.call, effect.answer)
+      else if (effect.to.kind === 'own') this.handleResponse(effect.to.call, effect.answer)
       else {
         const { answer, to } = effect
         const ahead = answer.kind === 'written' ? answer.ahead : undefined
@@ -495,21 +555,24 @@ export class DataPlane<Caller> extends Plane<Caller, PlaneEffect<Caller>> {
  * Returns the outcome to report to the client. "unavailable" guarantees that nothing was written,
  * so it becomes "refused" if replicas may have stored an earlier attempt.
  */
-export function toldOf({ outcome, tried }: Extract<PlaneEffect<never>, { kind: 'done' }>): Outcome {
-  const isAlone = outcome.kind === 'failed' && outcome.trouble === 'unavailable'
-  if (!isAlone || tried === undefined) return outcome
+export function toClientOutcome({
+  outcome,
+  tried,
+}: Extract<PlaneEffect<never>, { kind: 'done' }>): RowOperationOutcome {
+  const isUnavailable = outcome.kind === 'failed' && outcome.trouble === 'unavailable'
+  if (!isUnavailable || tried === undefined) return outcome
   // The last step sent no request, so replica sets with enough live nodes are not to blame.
   const short = outcome.short.filter((set) => set.missing.length - set.refused.length < set.needed)
   return { ...outcome, trouble: 'refused', short }
 }
 
-function entryOf({ value, fence }: Put, key: Uint8Array, stamp: Stamp): Entry {
+function encodePut({ value, fence }: PutRequest, key: Uint8Array, stamp: RowTimestamp): Entry {
   const guard = fence && { ...fence, own: true, free: value === null }
-  return { key, value: versionBytes({ stamp, value, ...(guard && { guard }) }) }
+  return { key, value: encodeRowVersion({ stamp, value, ...(guard && { guard }) }) }
 }
 
 /** Returns the timestamp in a command, which the clock must observe. */
-function stampOf(ask: Ask): Stamp | undefined {
+function getCommandTimestamp(ask: ReplicaCommand): RowTimestamp | undefined {
   if (ask.kind === 'bid') return ask.bid.stamp
-  return ask.kind === 'write' ? stampIn(ask.entry.value) : undefined
+  return ask.kind === 'write' ? decodeVersionTimestamp(ask.entry.value) : undefined
 }

@@ -14,15 +14,15 @@
  *
  * `steps.ts` applies rules 1 and 2. `test/cluster/fencing-model.test.ts` checks all three.
  */
-import type { Places } from '../../cluster/plan/places.js'
+import type { ReplicaPlan } from '../../cluster/plan/replica-plan.js'
 import { hasFeature } from '../../cluster/record/features.js'
-import { placeOf } from '../../ring/placement.js'
-import { hasGuard, readVersion } from '../version.js'
+import { getEffectiveLocation } from '../../ring/placement.js'
+import { hasGuardOrToken, decodeRowVersion } from '../version.js'
 
 /** Whether the replicas of a row, old and new, are in more than one datacenter. */
-export function spansDatacenters(places: Places | undefined): boolean {
-  const datacenters = (places?.writes ?? []).flatMap(({ members, replication }) =>
-    members.map((member) => placeOf(member, replication).dc),
+export function spansDatacenters(replicaPlan: ReplicaPlan | undefined): boolean {
+  const datacenters = (replicaPlan?.writes ?? []).flatMap(({ members, replication }) =>
+    members.map((member) => getEffectiveLocation(member, replication).dc),
   )
   return new Set(datacenters).size > 1
 }
@@ -35,6 +35,6 @@ export function spansDatacenters(places: Places | undefined): boolean {
  */
 export function isRestorableRemotely(version: Uint8Array | null, featureLevel: number): boolean {
   if (version === null) return false
-  if (hasFeature(featureLevel, 'datacenterFencing')) return hasGuard(version)
-  return readVersion(version)?.guard?.free === false
+  if (hasFeature(featureLevel, 'datacenterFencing')) return hasGuardOrToken(version)
+  return decodeRowVersion(version)?.guard?.free === false
 }

@@ -2,18 +2,22 @@
  * Persists which replicas missed writes from this agent, and publishes that as node metadata. The
  * entries change when a replica goes down or comes back, not on every write.
  */
-import { Misses } from './misses.js'
-import { MISSED_FACT, missedFactBytes, type Missed } from '../../cluster/reports/missed-fact.js'
+import { MissedWriteTracker } from './missed-write-tracker.js'
+import {
+  MISSED_WRITES_METADATA_KEY,
+  encodeMissedWrites,
+  type MissedWrites,
+} from '../../cluster/reports/missed-writes-metadata.js'
 import type { NodeCommand, NodeEvent } from '../../cluster/node.js'
 import type { RingRecord } from '../../cluster/record/record.js'
 import type { HostId } from '../../gossip/identity.js'
-import type { After } from '../../base/timers.js'
+import type { ScheduleTimer } from '../../base/timers.js'
 
-const AGAIN = 10_000
+const RETRY_DELAY_MS = 10_000
 
 /** The log as stored on disk. */
 export interface StoredMisses {
-  readonly missed: readonly Missed[]
+  readonly missed: readonly MissedWrites[]
   /**
    * Set by a clean shutdown. If it is absent, the process may have lost hints that were not yet
    * flushed.
@@ -21,10 +25,10 @@ export interface StoredMisses {
   readonly stopped?: boolean
 }
 
-export interface MissedParts {
+export interface MissedLogDeps {
   /** Replaces the stored log. Rejects if the write fails. */
   readonly write: (stored: StoredMisses) => Promise<void>
-  readonly after: After
+  readonly after: ScheduleTimer
   /** Returns the time in epoch milliseconds. */
   readonly wall: () => number
 }
@@ -34,87 +38,87 @@ export class MissedLog {
    * Replicas whose hints may have been lost when the previous process ended; bounded by the
    * members.
    */
-  readonly unsure: readonly HostId[]
-  private readonly parts: MissedParts
-  private readonly misses: Misses
+  readonly replicasWithLostHints: readonly HostId[]
+  private readonly deps: MissedLogDeps
+  private readonly misses: MissedWriteTracker
   private command: (command: NodeCommand) => void = () => undefined
   private writing: Promise<void> | undefined
   /** Whether the entries have changed since the current write began. */
-  private stale = false
-  private disarm: () => void = () => undefined
+  private isDirty = false
+  private cancelRetry: () => void = () => undefined
 
-  constructor({ missed, stopped = false }: StoredMisses, parts: MissedParts) {
-    this.parts = parts
-    this.misses = new Misses(missed)
-    this.unsure = stopped ? [] : [...new Set(missed.map(({ hostId }) => hostId))]
+  constructor({ missed, stopped = false }: StoredMisses, parts: MissedLogDeps) {
+    this.deps = parts
+    this.misses = new MissedWriteTracker(missed)
+    this.replicasWithLostHints = stopped ? [] : [...new Set(missed.map(({ hostId }) => hostId))]
     // Clear the clean-shutdown flag on disk, because this process may lose hints again.
     if (stopped && missed.length > 0) this.store()
   }
 
   /** Resolves when the pending write, if any, has succeeded or failed. */
-  async written(): Promise<void> {
+  async waitForWrite(): Promise<void> {
     await this.writing
   }
 
   connect(command: (command: NodeCommand) => void): void {
     this.command = command
-    if (this.misses.all.length > 0) this.tell()
+    if (this.misses.all.length > 0) this.publish()
   }
 
   missedWhileDown(hostId: HostId, keyspace: string): void {
-    if (this.misses.missedWhileDown(hostId, keyspace, this.parts.wall())) this.changed()
+    if (this.misses.missedWhileDown(hostId, keyspace, this.deps.wall())) this.publishAndStore()
   }
 
   missedWhileUp(hostId: HostId, keyspace: string): void {
-    if (this.misses.missedWhileUp(hostId, keyspace, this.parts.wall())) this.changed()
+    if (this.misses.missedWhileUp(hostId, keyspace, this.deps.wall())) this.publishAndStore()
   }
 
-  took(hostId: HostId): void {
-    if (this.misses.back(hostId, this.parts.wall())) this.changed()
+  onWriteAccepted(hostId: HostId): void {
+    if (this.misses.onReplicaUp(hostId, this.deps.wall())) this.publishAndStore()
   }
 
-  filled(hostId: HostId): void {
-    if (this.misses.filled(hostId)) this.changed()
+  onCaughtUp(hostId: HostId): void {
+    if (this.misses.onCaughtUp(hostId)) this.publishAndStore()
   }
 
-  hear(event: NodeEvent, record: RingRecord | undefined): void {
-    if (this.misses.hear(event, record, this.parts.wall())) this.changed()
+  handleEvent(event: NodeEvent, record: RingRecord | undefined): void {
+    if (this.misses.handleEvent(event, record, this.deps.wall())) this.publishAndStore()
   }
 
-  /** @param isSure whether all hints are on disk, so that a clean shutdown can be recorded */
-  async close(isSure = false): Promise<void> {
+  /** @param hintsFlushed whether all hints are on disk, so that a clean shutdown can be recorded */
+  async close(hintsFlushed = false): Promise<void> {
     await this.writing
-    this.disarm()
+    this.cancelRetry()
     const missed = this.misses.all
-    if (isSure && missed.length > 0)
-      await this.parts.write({ missed, stopped: true }).catch(() => undefined)
+    if (hintsFlushed && missed.length > 0)
+      await this.deps.write({ missed, stopped: true }).catch(() => undefined)
   }
 
-  private changed(): void {
-    this.tell()
+  private publishAndStore(): void {
+    this.publish()
     this.store()
   }
 
   private store(): void {
-    this.stale = true
+    this.isDirty = true
     this.writing ??= this.write()
   }
 
-  private tell(): void {
-    const value = missedFactBytes(this.misses.all)
-    this.command({ kind: 'publish', key: MISSED_FACT, value })
+  private publish(): void {
+    const value = encodeMissedWrites(this.misses.all)
+    this.command({ kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value })
   }
 
   private async write(): Promise<void> {
-    this.disarm()
-    while (this.stale) {
-      this.stale = false
-      const ok = await this.parts.write({ missed: this.misses.all }).then(
+    this.cancelRetry()
+    while (this.isDirty) {
+      this.isDirty = false
+      const ok = await this.deps.write({ missed: this.misses.all }).then(
         () => true,
         () => false,
       )
       if (!ok) {
-        this.disarm = this.parts.after(AGAIN, () => this.store())
+        this.cancelRetry = this.deps.after(RETRY_DELAY_MS, () => this.store())
         break
       }
     }

@@ -14,13 +14,19 @@ import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
 import type { HostId } from '../../gossip/identity.js'
 import { hasFeature } from '../../cluster/record/features.js'
 import type { RingRecord } from '../../cluster/record/record.js'
-import type { Origin, WriteResult } from '../store/write-rules.js'
-import { rule, type Ruling } from './fence.js'
-import { refusal, shownBy } from '../store/guard.js'
-import type { Moment } from '../hybrid-clock.js'
-import { DAMAGED, type Answer, type Ask, type Behind, type Request } from './request.js'
+import type { WriteOrigin, WriteResult } from '../store/write-rules.js'
+import { checkEpochFence, type EpochFenceDecision } from './epoch-fence.js'
+import { findRejectingFence, getWriteFence } from '../store/row-fence.js'
+import type { HlcTime } from '../hybrid-clock.js'
+import {
+  ROW_CORRUPT_REASON,
+  type ReplicaResponse,
+  type ReplicaCommand,
+  type FetchRecordEffect,
+  type ReplicaRowRequest,
+} from './request.js'
 import type { Entry } from '../storage.js'
-import { hasGuard, millisIn, type FenceToken, type Guard } from '../version.js'
+import { hasGuardOrToken, decodeVersionMillis, type FenceToken, type RowGuard } from '../version.js'
 
 /** The replica's view of the ring. */
 export interface RingAccess {
@@ -32,29 +38,29 @@ export interface RingAccess {
    */
   readonly trusted: boolean
   /** Overrides the epoch fence. */
-  rule?(request: Request): Ruling
+  rule?(request: ReplicaRowRequest): EpochFenceDecision
 }
 
 /**
  * The result of a store read: the encoded version, null if the row does not exist, `damaged` if it
  * is corrupt, `full` if the disk is full, or undefined for any other failure.
  */
-export type Found = Uint8Array | null | 'damaged' | 'full' | undefined
+export type StoreReadResult = Uint8Array | null | 'damaged' | 'full' | undefined
 
 /** The host must merge the entry into the store like `VersionedStore.put`, then call `stored`. */
 export interface StoreWrite {
   readonly kind: 'write'
   readonly ticket: Ticket
   readonly entry: Entry
-  readonly origin: Origin
+  readonly origin: WriteOrigin
 }
 
 /** A store operation other than a write. */
-export type StoreQuestion =
-  /** The host must read the row, then call `found`. */
+export type StoreQuery =
+  /** The host must read the row, then call `onReadDone`. */
   | { readonly kind: 'read'; readonly ticket: Ticket; readonly key: Uint8Array }
   /**
-   * The host must record the fencing token like `VersionedStore.bid`, then call `found` with the
+   * The host must record the fencing token like `VersionedStore.bid`, then call `onReadDone` with the
    * resulting row.
    */
   | {
@@ -63,54 +69,54 @@ export type StoreQuestion =
       readonly key: Uint8Array
       readonly bid: FenceToken
     }
-  /** The host must read the store's latest timestamp, then call `timed`. */
+  /** The host must read the store's latest timestamp, then call `onTimestampRead`. */
   | { readonly kind: 'moment'; readonly ticket: Ticket }
 
 export type ReplicaEffect<Caller> =
   | (StoreWrite & { readonly by: Caller })
-  | StoreQuestion
-  | { readonly kind: 'reply'; readonly to: Caller; readonly answer: Answer }
-  | Behind
+  | StoreQuery
+  | { readonly kind: 'reply'; readonly to: Caller; readonly answer: ReplicaResponse }
+  | FetchRecordEffect
 
 /**
  * Limits the requests waiting for a ring record or disk confirmation. Further ones are rejected, to
  * bound memory.
  */
-const HELD_MAX = 4096
+const MAX_HELD_REQUESTS = 4096
 /** Limits the requests in flight in the store. Further ones are rejected, to bound memory. */
-const BUSY_MAX = 16_384
+const MAX_STORE_REQUESTS = 16_384
 /** How long a request may be held. Fetching a ring record from its coordinator takes far less. */
-const HELD_FOR: Millis = 2000
+const HOLD_TIMEOUT_MS: Millis = 2000
 
 /**
  * No write stays in flight this long. A stored version that is later than the write by more than
  * this was not written concurrently: it came from a fast clock that the coordinator has not
  * observed.
  */
-const LONGEST: Millis = 60_000
+const MAX_WRITE_DURATION_MS: Millis = 60_000
 
-interface Waiting<Caller> {
+interface PendingRequest<Caller> {
   readonly caller: Caller
-  readonly request: Request
-  readonly until: Millis
+  readonly request: ReplicaRowRequest
+  readonly deadline: Millis
   /** The write was stored while the disk was still unconfirmed. */
   readonly isStored?: true
 }
 
 /** A request that has passed the epoch fence and is in the store. */
-interface Working<Caller> extends Waiting<Caller> {
+interface AdmittedRequest<Caller> extends PendingRequest<Caller> {
   /** The newest ring record when the request was admitted. */
-  readonly under: RingRecord | undefined
+  readonly admittedRecord: RingRecord | undefined
 }
 
 export class Replica<Caller> {
   private readonly self: HostId
   private readonly ring: RingAccess
-  /** Requests waiting for a ring record or for disk confirmation; bounded by `HELD_MAX`. */
-  private held: Waiting<Caller>[] = []
-  /** Bounded by `BUSY_MAX`. */
-  private readonly busy = new Map<Ticket, Working<Caller>>()
-  private tickets: Ticket = 0
+  /** Requests waiting for a ring record or for disk confirmation; bounded by `MAX_HELD_REQUESTS`. */
+  private held: PendingRequest<Caller>[] = []
+  /** Bounded by `MAX_STORE_REQUESTS`. */
+  private readonly inStore = new Map<Ticket, AdmittedRequest<Caller>>()
+  private lastTicket: Ticket = 0
   /** Bounded by the effects of one step. */
   private effects: ReplicaEffect<Caller>[] = []
 
@@ -120,21 +126,25 @@ export class Replica<Caller> {
   }
 
   get wakeAt(): Millis {
-    return this.held.reduce((earliest, { until }) => Math.min(earliest, until), NEVER)
+    return this.held.reduce((earliest, { deadline }) => Math.min(earliest, deadline), NEVER)
   }
 
-  /** If true, the caller must call `work` for each new ring record. */
-  get waits(): boolean {
+  /** If true, the caller must call `tick` for each new ring record. */
+  get hasHeldRequests(): boolean {
     return this.held.length > 0
   }
 
   /** Whether the disk is confirmed and the request passes the epoch fence. */
-  serves(request: Request): boolean {
-    return this.ring.trusted && this.rule(request).kind === 'serve'
+  canServe(request: ReplicaRowRequest): boolean {
+    return this.ring.trusted && this.checkFence(request).kind === 'serve'
   }
 
-  asked(caller: Caller, request: Request, now: Millis): readonly ReplicaEffect<Caller>[] {
-    this.take({ caller, request, until: now + HELD_FOR })
+  handleRequest(
+    caller: Caller,
+    request: ReplicaRowRequest,
+    now: Millis,
+  ): readonly ReplicaEffect<Caller>[] {
+    this.admit({ caller, request, deadline: now + HOLD_TIMEOUT_MS })
     return this.drain()
   }
 
@@ -144,79 +154,88 @@ export class Replica<Caller> {
    * @param ahead the timestamp of the newer version that the store kept instead, if it is too far
    *   ahead for clocks to follow
    */
-  written(ticket: Ticket, taken: WriteResult, ahead?: Moment): readonly ReplicaEffect<Caller>[] {
-    if (taken.kind !== 'written') return this.done(ticket, taken)
-    const { instead } = taken
-    const refusal =
+  onWriteDone(
+    ticket: Ticket,
+    result: WriteResult,
+    ahead?: HlcTime,
+  ): readonly ReplicaEffect<Caller>[] {
+    if (result.kind !== 'written') return this.complete(ticket, result)
+    const { instead } = result
+    const rejection =
       instead &&
-      (this.guarded(ticket, instead) ?? (ahead ? undefined : this.hidden(ticket, instead)))
-    return this.done(ticket, refusal ?? { kind: 'written', ...(ahead && { ahead }) })
+      (this.checkRowFence(ticket, instead) ??
+        (ahead ? undefined : this.checkHiddenByFastClock(ticket, instead)))
+    return this.complete(ticket, rejection ?? { kind: 'written', ...(ahead && { ahead }) })
   }
 
   /**
    * Handles a failed store write.
    * @param why the reason shown to the client
    */
-  failed(ticket: Ticket, why = STORE_FAILED): readonly ReplicaEffect<Caller>[] {
-    return this.done(ticket, refused(why))
+  onWriteFailed(ticket: Ticket, why = STORE_FAILED): readonly ReplicaEffect<Caller>[] {
+    return this.complete(ticket, createRejection(why))
   }
 
-  found(ticket: Ticket, value: Found): readonly ReplicaEffect<Caller>[] {
-    if (value === undefined) return this.done(ticket, refused(STORE_FAILED))
-    if (value === 'full') return this.done(ticket, refused('disk is full'))
-    if (value === 'damaged') return this.done(ticket, refused(DAMAGED))
-    const guarded = value === null ? undefined : this.guarded(ticket, value)
+  onReadDone(ticket: Ticket, value: StoreReadResult): readonly ReplicaEffect<Caller>[] {
+    if (value === undefined) return this.complete(ticket, createRejection(STORE_FAILED))
+    if (value === 'full') return this.complete(ticket, createRejection('disk is full'))
+    if (value === 'damaged') return this.complete(ticket, createRejection(ROW_CORRUPT_REASON))
+    const guarded = value === null ? undefined : this.checkRowFence(ticket, value)
     // A library host handles a lock holder's write as a token presentation, so its result arrives
     // here.
-    const isWrite = this.busy.get(ticket)?.request.ask.kind === 'write'
-    return this.done(ticket, guarded ?? (isWrite ? { kind: 'open' } : { kind: 'row', value }))
+    const isWrite = this.inStore.get(ticket)?.request.ask.kind === 'write'
+    return this.complete(ticket, guarded ?? (isWrite ? { kind: 'open' } : { kind: 'row', value }))
   }
 
-  timed(ticket: Ticket, latest: Moment): readonly ReplicaEffect<Caller>[] {
-    return this.done(ticket, { kind: 'moment', latest })
+  onTimestampRead(ticket: Ticket, latest: HlcTime): readonly ReplicaEffect<Caller>[] {
+    return this.complete(ticket, { kind: 'moment', latest })
   }
 
-  work(now: Millis): readonly ReplicaEffect<Caller>[] {
+  tick(now: Millis): readonly ReplicaEffect<Caller>[] {
     const { held } = this
     this.held = []
-    for (const waiting of held) {
-      if (waiting.until > now) this.take(waiting)
+    for (const pending of held) {
+      if (pending.deadline > now) this.admit(pending)
       else
-        this.answer(
-          waiting,
-          refused(this.ring.trusted ? 'timed out waiting for a newer ring epoch' : DISTRUST),
+        this.reply(
+          pending,
+          createRejection(
+            this.ring.trusted
+              ? 'timed out waiting for a newer ring epoch'
+              : DISK_UNCONFIRMED_REASON,
+          ),
         )
     }
     return this.drain()
   }
 
-  private take(waiting: Waiting<Caller>): void {
-    const { caller, request, until, isStored = request.ask.kind !== 'write' } = waiting
+  private admit(pending: PendingRequest<Caller>): void {
+    const { caller, request, deadline, isStored = request.ask.kind !== 'write' } = pending
     const { trusted } = this.ring
-    const ruling = this.rule(request)
-    if (ruling.kind === 'behind') this.catchUp(request)
-    if (ruling.kind === 'behind' || (!trusted && isStored)) return this.hold(waiting)
-    if (ruling.kind !== 'serve') return this.answer(waiting, answerOf(ruling))
-    if (this.busy.size >= BUSY_MAX)
-      return this.answer(waiting, refused('too many requests in flight'))
-    const ticket = ++this.tickets
-    this.busy.set(ticket, { caller, request, until, under: this.newest })
-    this.effects.push(taskOf(request.ask, ticket, caller))
+    const decision = this.checkFence(request)
+    if (decision.kind === 'behind') this.requestNewerRecord(request)
+    if (decision.kind === 'behind' || (!trusted && isStored)) return this.hold(pending)
+    if (decision.kind !== 'serve') return this.reply(pending, toFenceResponse(decision))
+    if (this.inStore.size >= MAX_STORE_REQUESTS)
+      return this.reply(pending, createRejection('too many requests in flight'))
+    const ticket = ++this.lastTicket
+    this.inStore.set(ticket, { caller, request, deadline, admittedRecord: this.newest })
+    this.effects.push(createStoreEffect(request.ask, ticket, caller))
   }
 
   private get newest(): RingRecord | undefined {
     return this.ring.history.at(-1)
   }
 
-  private rule(request: Request): Ruling {
+  private checkFence(request: ReplicaRowRequest): EpochFenceDecision {
     const { ring } = this
-    return ring.rule ? ring.rule(request) : rule(request, this.self, ring.history)
+    return ring.rule ? ring.rule(request) : checkEpochFence(request, this.self, ring.history)
   }
 
   /** Returns the rejection if the row's fence blocks the request, and undefined otherwise. */
-  private guarded(ticket: Ticket, held: Uint8Array): Answer | undefined {
-    const ask = this.busy.get(ticket)?.request.ask
-    const guard = ask && refusalOf(ask, held)
+  private checkRowFence(ticket: Ticket, held: Uint8Array): ReplicaResponse | undefined {
+    const ask = this.inStore.get(ticket)?.request.ask
+    const guard = ask && findFenceRejection(ask, held)
     return guard && { kind: 'guarded', guard }
   }
 
@@ -225,41 +244,41 @@ export class Replica<Caller> {
    * later timestamp. Returns undefined if the stored version is merely newer. From feature level 4
    * that is always so, because coordinators read the latest timestamp first.
    */
-  private hidden(ticket: Ticket, held: Uint8Array): Answer | undefined {
-    const { request, under } = this.busy.get(ticket) ?? {}
+  private checkHiddenByFastClock(ticket: Ticket, held: Uint8Array): ReplicaResponse | undefined {
+    const { request, admittedRecord } = this.inStore.get(ticket) ?? {}
     const ask = request?.ask
-    if (ask?.kind !== 'write' || ask.repairs === true || hasGuard(held)) return undefined
-    const upTo = millisIn(held)
-    const isNewer = upTo <= millisIn(ask.entry.value) + LONGEST
-    const level = under?.features ?? 0
-    const isJudged = hasFeature(level, 'repair') && !hasFeature(level, 'timestampReads')
-    return isNewer || !isJudged ? undefined : { kind: 'late', upTo }
+    if (ask?.kind !== 'write' || ask.repairs === true || hasGuardOrToken(held)) return undefined
+    const upTo = decodeVersionMillis(held)
+    const isNewer = upTo <= decodeVersionMillis(ask.entry.value) + MAX_WRITE_DURATION_MS
+    const level = admittedRecord?.features ?? 0
+    const isCheckNeeded = hasFeature(level, 'repair') && !hasFeature(level, 'timestampReads')
+    return isNewer || !isCheckNeeded ? undefined : { kind: 'late', upTo }
   }
 
-  private done(ticket: Ticket, answer: Answer): readonly ReplicaEffect<Caller>[] {
-    const waiting = this.busy.get(ticket)
-    if (waiting === undefined) return []
-    this.busy.delete(ticket)
+  private complete(ticket: Ticket, answer: ReplicaResponse): readonly ReplicaEffect<Caller>[] {
+    const pending = this.inStore.get(ticket)
+    if (pending === undefined) return []
+    this.inStore.delete(ticket)
     // Recheck the epoch fence: a newer ring record may have moved the range or banned the
     // coordinator.
-    const isSame = this.ring.rule === undefined && waiting.under === this.newest
-    const ruling = isSame ? SERVE : this.rule(waiting.request)
-    const isServed = ruling.kind === 'serve' || ruling.kind === 'behind'
-    if (isServed && !this.ring.trusted) this.hold({ ...waiting, isStored: true })
-    else this.answer(waiting, isServed ? answer : answerOf(ruling))
+    const isSameRecord = this.ring.rule === undefined && pending.admittedRecord === this.newest
+    const decision = isSameRecord ? SERVE : this.checkFence(pending.request)
+    const isServed = decision.kind === 'serve' || decision.kind === 'behind'
+    if (isServed && !this.ring.trusted) this.hold({ ...pending, isStored: true })
+    else this.reply(pending, isServed ? answer : toFenceResponse(decision))
     return this.drain()
   }
 
-  private hold(waiting: Waiting<Caller>): void {
-    if (this.held.length < HELD_MAX) this.held.push(waiting)
-    else this.answer(waiting, refused('too many requests are waiting for it to catch up'))
+  private hold(pending: PendingRequest<Caller>): void {
+    if (this.held.length < MAX_HELD_REQUESTS) this.held.push(pending)
+    else this.reply(pending, createRejection('too many requests are waiting for it to catch up'))
   }
 
-  private catchUp({ epoch, by }: Request): void {
+  private requestNewerRecord({ epoch, by }: ReplicaRowRequest): void {
     this.effects.push({ kind: 'behind', epoch, by })
   }
 
-  private answer({ caller }: Waiting<Caller>, answer: Answer): void {
+  private reply({ caller }: PendingRequest<Caller>, answer: ReplicaResponse): void {
     this.effects.push({ kind: 'reply', to: caller, answer })
   }
 
@@ -270,21 +289,24 @@ export class Replica<Caller> {
   }
 }
 
-const SERVE: Ruling = { kind: 'serve' }
+const SERVE: EpochFenceDecision = { kind: 'serve' }
 
 /** Creates the store effect for a command. Avoids object spread, which would dominate the cost. */
-function taskOf<Caller>(
-  ask: Ask,
+function createStoreEffect<Caller>(
+  ask: ReplicaCommand,
   ticket: Ticket,
   by: Caller,
 ): Extract<ReplicaEffect<Caller>, { readonly ticket: Ticket }> {
   if (ask.kind === 'read') return { kind: 'read', ticket, key: ask.key }
   if (ask.kind === 'bid') return { kind: 'bid', ticket, key: ask.key, bid: ask.bid }
   if (ask.kind === 'moment') return { kind: 'moment', ticket }
-  return { kind: 'write', ticket, entry: ask.entry, origin: originOf(ask), by }
+  return { kind: 'write', ticket, entry: ask.entry, origin: getWriteOrigin(ask), by }
 }
 
-function originOf({ repairs, follows }: Extract<Ask, { kind: 'write' }>): Origin {
+function getWriteOrigin({
+  repairs,
+  follows,
+}: Extract<ReplicaCommand, { kind: 'write' }>): WriteOrigin {
   if (repairs === true) return 'copy'
   return follows === true ? 'holder' : 'client'
 }
@@ -293,19 +315,22 @@ function originOf({ repairs, follows }: Extract<Ask, { kind: 'write' }>): Origin
  * Does not blame the disk, because an engine can also be unreachable or out of file descriptors.
  */
 const STORE_FAILED = 'storage error'
-const DISTRUST = 'a majority of the ring voters has not yet confirmed that its disk is current'
+const DISK_UNCONFIRMED_REASON =
+  'a majority of the ring voters has not yet confirmed that its disk is current'
 
 /** Returns the row fence that rejects a command, if any. Reads and repairs always pass. */
-function refusalOf(ask: Ask, held: Uint8Array): Guard | undefined {
-  if (ask.kind === 'bid') return refusal(held, ask.bid)
-  const isFree = ask.kind !== 'write' || ask.repairs === true
-  return isFree ? undefined : refusal(held, shownBy(ask.entry.value))
+function findFenceRejection(ask: ReplicaCommand, held: Uint8Array): RowGuard | undefined {
+  if (ask.kind === 'bid') return findRejectingFence(held, ask.bid)
+  const bypassesFence = ask.kind !== 'write' || ask.repairs === true
+  return bypassesFence ? undefined : findRejectingFence(held, getWriteFence(ask.entry.value))
 }
 
-function refused(why: string): Answer {
+function createRejection(why: string): ReplicaResponse {
   return { kind: 'refused', why }
 }
 
-function answerOf(ruling: Exclude<Ruling, { kind: 'serve' | 'behind' }>): Answer {
-  return ruling.kind === 'stale' ? ruling : refused(ruling.why)
+function toFenceResponse(
+  decision: Exclude<EpochFenceDecision, { kind: 'serve' | 'behind' }>,
+): ReplicaResponse {
+  return decision.kind === 'stale' ? decision : createRejection(decision.why)
 }

@@ -7,70 +7,75 @@
  * their own write. Batches of client rows alternate with batches from streaming and repair, so
  * neither kind waits for more than one batch of the other.
  */
-import { at, known } from '../../base/assert.js'
+import { at, assertDefined } from '../../base/assert.js'
 import { compareBytes } from '../../base/byte-order.js'
-import { fitting } from '../../base/fitting.js'
-import { countFirst } from '../../base/place.js'
-import { BOUNDS_SPAN, BoundsMap, type Bounds } from './bounds.js'
+import { countItemsThatFit } from '../../base/batch-size.js'
+import { partitionPoint } from '../../base/binary-search.js'
+import { WATERMARK_KEYS_SPAN, WatermarkMap, type RepairWatermarks } from './repair-watermarks.js'
 import {
   decideWrite,
   HOLDER_OF_LOST_ROW,
-  settled,
-  type Origin,
+  purgeIfBelowWatermark,
+  type WriteOrigin,
   type WriteResult,
   type WriteDecision,
 } from './write-rules.js'
-import { joined, refusal, withBid } from './guard.js'
+import { mergeVersions, findRejectingFence, withPresentedToken } from './row-fence.js'
 import {
   DamagedRow,
-  mayBeOneRow,
-  NO_CHANGE,
+  mayBeSingleRowFailure,
+  NO_OP_CHANGE,
   StorageError,
-  behind,
-  sizeOf,
-  successor,
+  spanAfter,
+  countEntryBytes,
+  successorKey,
   type Change,
   type Entry,
   type Span,
   type Storage,
 } from '../storage.js'
-import { LAST_MOMENT, type Moment } from '../hybrid-clock.js'
+import { MAX_HLC_TIME, type HlcTime } from '../hybrid-clock.js'
 import { ALL_ROWS } from '../row.js'
-import { hasGuard, momentIn, readVersion, type FenceToken } from '../version.js'
-import { LATEST_KEY, LatestStamp } from './latest.js'
+import {
+  hasGuardOrToken,
+  decodeVersionTime,
+  decodeRowVersion,
+  type FenceToken,
+} from '../version.js'
+import { TIMESTAMP_BOUND_KEY, LatestTimestampTracker } from './latest-timestamp.js'
 
-const NOTHING = new Uint8Array()
+const EMPTY = new Uint8Array()
 /** `!g`, which sorts before all row keys. It is written with the store's first fenced row. */
-const GUARDS: Entry = { key: Uint8Array.of(0x21, 0x67), value: Uint8Array.of(1) }
+const HAS_FENCED_ROWS_MARKER: Entry = { key: Uint8Array.of(0x21, 0x67), value: Uint8Array.of(1) }
 
 /**
  * Limits the keys and values in one batch, unless a single call has more. The store copies the
  * whole batch, so this bounds its memory.
  */
-export const GROUP_BYTES = 4 * 1024 * 1024
+export const MAX_GROUP_COMMIT_BYTES = 4 * 1024 * 1024
 /**
- * Bounds memory: each stored value may be as large as `VALUE_BYTES`, even if the incoming versions
+ * Bounds memory: each stored value may be as large as `MAX_STORAGE_VALUE_BYTES`, even if the incoming versions
  * are small.
  */
-const LOOK_UPS = 16
+const MAX_CONCURRENT_LOOKUPS = 16
 /**
  * The higher limit that applies while the stored rows turn out to be small or absent, as in an
  * import.
  */
-const LOOK_UPS_MOST = 256
+const MAX_SMALL_ROW_LOOKUPS = 256
 /** A group of lookups counts as small if its values total at most this much. */
-const SHORT_ROWS = 256 * 1024
+const SMALL_LOOKUP_BYTES = 256 * 1024
 /**
  * A scan falls back to lookups after skipping this many unrelated rows per wanted entry, but no
- * fewer than `PASSED_LEAST` in total.
+ * fewer than `MIN_SKIP_BUDGET` in total.
  */
-const PASSED = 4
-const PASSED_LEAST = 1000
+const MAX_SKIPPED_PER_ENTRY = 4
+const MIN_SKIP_BUDGET = 1000
 /**
  * After this many tasks in a row have failed, the store is assumed to be at fault, and batches are
  * no longer bisected.
  */
-const REFUSED_MAX = 8
+const MAX_CONSECUTIVE_FAILURES = 8
 
 /** An entry to delete, with the value that the store is expected to hold. */
 export interface Removal extends Entry {
@@ -89,14 +94,14 @@ interface Task {
   /** Reads the store and returns the changes to make, synchronously if the rows are cached. */
   readonly changes: () => readonly Change[] | Promise<readonly Change[]>
   /** The task needs its own batch, because its changes depend on those of all earlier tasks. */
-  readonly alone?: true
+  readonly isExclusive?: true
   /** Updates one row after all other tasks in the batch, based on their combined result. */
-  readonly last?: Last
+  readonly finalUpdate?: FinalUpdate
   /** Called once the batch is durable, before the next batch reads the store. */
-  readonly stored?: () => void
+  readonly onStored?: () => void
 }
 
-interface Last {
+interface FinalUpdate {
   readonly key: Uint8Array
   /**
    * @param pending the batch's change to the row, if any
@@ -105,58 +110,58 @@ interface Last {
   readonly value: (pending: Change | undefined) => Uint8Array | undefined
 }
 
-interface Waiting {
+interface QueuedTask {
   readonly task: Task
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
 
-interface Failed {
-  readonly able: readonly Waiting[]
+interface BatchFailure {
+  readonly tasks: readonly QueuedTask[]
   readonly error: unknown
 }
 
 /**
  * Restores a corrupt row from other replicas, and rejects on a temporary failure. Resolves to
- * `lost` if too many replicas are corrupt to recover the row, in which case the next write replaces
+ * `lostKeys` if too many replicas are corrupt to recover the row, in which case the next write replaces
  * it.
  */
-export type Mend = (key: Uint8Array) => Promise<'mended' | 'lost'>
+export type RestoreRow = (key: Uint8Array) => Promise<'mended' | 'lost'>
 
 /**
  * Beyond this limit the oldest key is forgotten. Its next write then queries the replicas again,
  * and rediscovers that the row is lost.
  */
-const LOST_MAX = 1000
+const MAX_TRACKED_LOST_ROWS = 1000
 
 /** Writes rows to a store so that the newer version wins and deleted rows are not resurrected. */
 export class VersionedStore {
   /**
    * Restores a corrupt row that a write needs; only that write waits. If absent, the write fails.
    */
-  mend: Mend | undefined
+  mend: RestoreRow | undefined
   /** Called for each unrecoverable row that has been overwritten. */
   overwritten: ((key: Uint8Array) => void) | undefined
   private readonly storage: Storage
   private readonly gather: (() => Promise<unknown>) | undefined
   /** Tasks not yet assigned to a batch; bounded by the waiting callers. */
-  private readonly lanes: Record<Task['lane'], Waiting[]> = { rows: [], ranges: [] }
+  private readonly lanes: Record<Task['lane'], QueuedTask[]> = { rows: [], ranges: [] }
   private writing = false
-  /** Whether `GUARDS` is known to be in the store. */
-  private hasGuards = false
+  /** Whether `HAS_FENCED_ROWS_MARKER` is known to be in the store. */
+  private hasFencedRows = false
   /** Undefined until loaded from the store. */
-  private bounds: BoundsMap | undefined
+  private watermarks: WatermarkMap | undefined
   /**
    * A watermark write failed, but may still become visible with the next successful write. Until
    * then the watermarks are reloaded on every use.
    */
-  private inDoubt = false
-  private readonly latest = new LatestStamp()
-  private measuring = false
+  private areWatermarksInDoubt = false
+  private readonly latest = new LatestTimestampTracker()
+  private isScanningTimestamps = false
   /** The in-flight load of the watermarks. */
-  private loading: Promise<BoundsMap> | undefined
-  /** Keys of corrupt rows that no replica could restore; bounded by `LOST_MAX`. */
-  private readonly lost = new Set<string>()
+  private loading: Promise<WatermarkMap> | undefined
+  /** Keys of corrupt rows that no replica could restore; bounded by `MAX_TRACKED_LOST_ROWS`. */
+  private readonly lostKeys = new Set<string>()
 
   /** @param gather waits briefly for more rows, so that they share a batch */
   constructor(storage: Storage, gather?: () => Promise<unknown>) {
@@ -169,8 +174,9 @@ export class VersionedStore {
    * known to have been deleted are skipped.
    */
   merge(entries: readonly Entry[]): Promise<void> {
-    const changes: Task['changes'] = () => this.changesOf((each) => this.lookUp(entries, each))
-    return this.enter({ lane: 'ranges', bytes: sizeOf(entries), changes })
+    const changes: Task['changes'] = () =>
+      this.computeMergeChanges((each) => this.visitByLookup(entries, each))
+    return this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(entries), changes })
   }
 
   /**
@@ -179,31 +185,31 @@ export class VersionedStore {
    * @param origin a client's write is subject to the write barrier and the row's fence; a row from
    *   another replica is not
    */
-  put(entry: Entry, origin: Origin = 'copy'): Promise<WriteResult> {
-    if (this.lost.size === 0) return this.putRow(entry, origin)
+  put(entry: Entry, origin: WriteOrigin = 'copy'): Promise<WriteResult> {
+    if (this.lostKeys.size === 0) return this.putRow(entry, origin)
     return this.retryRestore([entry]).then(() => this.putRow(entry, origin))
   }
 
-  private putRow({ key, value }: Entry, origin: Origin): Promise<WriteResult> {
-    let taken: WriteResult = { kind: 'written' }
-    const judged = (held: Uint8Array | undefined): readonly Change[] => {
-      const isLost = origin === 'holder' && this.lost.has(key.join())
-      const verdict = isLost
+  private putRow({ key, value }: Entry, origin: WriteOrigin): Promise<WriteResult> {
+    let result: WriteResult = { kind: 'written' }
+    const decide = (current: Uint8Array | undefined): readonly Change[] => {
+      const isLost = origin === 'holder' && this.lostKeys.has(key.join())
+      const decision = isLost
         ? HOLDER_OF_LOST_ROW
-        : decideWrite(value, held, this.boundsAt(key), origin)
-      taken = verdict.result
-      return changeOf(key, verdict)
+        : decideWrite(value, current, this.getWatermarks(key), origin)
+      result = decision.result
+      return toChanges(key, decision)
     }
     const changes: Task['changes'] = () => {
       const recent = this.storage.recent?.(key)
-      return recent === undefined ? this.held(key).then(judged) : judged(recent ?? undefined)
+      return recent === undefined ? this.readStored(key).then(decide) : decide(recent ?? undefined)
     }
     const task: Task = { lane: 'rows', bytes: key.length + value.length, changes }
     return new Promise((resolve, fail) => {
-      const done = (): void => resolve(taken)
+      const done = (): void => resolve(result)
       const reject = (error: unknown): void => {
         // Returns no promise, so that the batch does not wait for the retry.
-        void this.again(task, error).then(done, fail)
+        void this.restoreAndRetry(task, error).then(done, fail)
       }
       this.add({ task, resolve: done, reject })
     })
@@ -214,36 +220,37 @@ export class VersionedStore {
    * restored.
    */
   async putAll(entries: readonly Entry[]): Promise<readonly WriteResult[]> {
-    if (this.lost.size > 0) await this.retryRestore(entries)
-    const taken: WriteResult[] = []
+    if (this.lostKeys.size > 0) await this.retryRestore(entries)
+    const result: WriteResult[] = []
     const changes = async (): Promise<readonly Change[]> => {
-      const wanted: Change[] = []
-      await this.lookUp(entries, ({ key, value }, held, place) => {
-        const verdict = decideWrite(value, held, this.boundsAt(key), 'client')
-        taken[place] = verdict.result
-        wanted.push(...changeOf(key, verdict))
+      const planned: Change[] = []
+      await this.visitByLookup(entries, ({ key, value }, current, index) => {
+        const decision = decideWrite(value, current, this.getWatermarks(key), 'client')
+        result[index] = decision.result
+        planned.push(...toChanges(key, decision))
       })
-      return wanted
+      return planned
     }
-    await this.enter({ lane: 'rows', bytes: sizeOf(entries), changes })
-    return taken
+    await this.enqueueWithRestore({ lane: 'rows', bytes: countEntryBytes(entries), changes })
+    return result
   }
 
-  boundsNow(): Promise<BoundsMap> {
-    return this.loaded()
+  boundsNow(): Promise<WatermarkMap> {
+    return this.ensureWatermarksLoaded()
   }
 
   /**
    * Returns a time at least as late as every stored timestamp and write barrier. Returns
-   * `LAST_MOMENT` while that is unknown, as with a store from an older version, which is then
+   * `MAX_HLC_TIME` while that is unknown, as with a store from an older version, which is then
    * scanned once in the background.
    */
-  moment(): Moment | Promise<Moment> {
-    const { moment } = this.latest
-    if (moment !== undefined) return moment
-    return this.loaded().then(() => {
-      if (this.latest.moment === undefined && !this.measuring) void this.measure()
-      return this.latest.moment ?? LAST_MOMENT
+  moment(): HlcTime | Promise<HlcTime> {
+    const { latest } = this.latest
+    if (latest !== undefined) return latest
+    return this.ensureWatermarksLoaded().then(() => {
+      if (this.latest.latest === undefined && !this.isScanningTimestamps)
+        void this.scanAllTimestamps()
+      return this.latest.latest ?? MAX_HLC_TIME
     })
   }
 
@@ -251,23 +258,26 @@ export class VersionedStore {
    * Updates the repair watermarks of some spans. When this resolves, every row checked against the
    * old watermarks is durable, and all queued and later rows are checked against the new ones.
    */
-  bind(spans: readonly Span[], change: (held: Bounds) => Bounds): Promise<void> {
-    let next: BoundsMap | undefined
+  bind(
+    spans: readonly Span[],
+    change: (current: RepairWatermarks) => RepairWatermarks,
+  ): Promise<void> {
+    let next: WatermarkMap | undefined
     const changes = async (): Promise<readonly Change[]> => {
-      const held = await this.loaded()
-      next = spans.reduce((map, span) => map.with(span, change), held)
-      return next.changesFrom(held)
+      const current = await this.ensureWatermarksLoaded()
+      next = spans.reduce((map, span) => map.with(span, change), current)
+      return next.changesFrom(current)
     }
     const stored = (): void => {
-      if (next !== undefined) this.hold(next)
+      if (next !== undefined) this.setWatermarks(next)
     }
-    return this.queue({ lane: 'ranges', bytes: 0, changes, alone: true, stored })
+    return this.enqueue({ lane: 'ranges', bytes: 0, changes, isExclusive: true, onStored: stored })
   }
 
   /** Resolves when all currently queued row writes are durable or have failed. */
   flush(): Promise<void> {
     const last: Task = { lane: 'rows', bytes: 0, changes: () => [] }
-    return this.queue(last).catch(() => undefined)
+    return this.enqueue(last).catch(() => undefined)
   }
 
   /**
@@ -276,8 +286,8 @@ export class VersionedStore {
    */
   async knowsGuards(): Promise<boolean> {
     try {
-      this.hasGuards ||= (await this.storage.get(GUARDS.key)) !== undefined
-      return this.hasGuards
+      this.hasFencedRows ||= (await this.storage.get(HAS_FENCED_ROWS_MARKER.key)) !== undefined
+      return this.hasFencedRows
     } catch (error) {
       // A corrupt marker still proves that it was written. The next fenced row rewrites it.
       if (error instanceof DamagedRow) return true
@@ -293,7 +303,7 @@ export class VersionedStore {
    * @returns the stored version afterwards
    */
   async bid(key: Uint8Array, bid: FenceToken): Promise<Uint8Array> {
-    let value: Uint8Array = NOTHING
+    let value: Uint8Array = EMPTY
     let stored: Uint8Array | undefined
     const changes = async (): Promise<readonly Change[]> => {
       stored = await this.storage.get(key)
@@ -301,19 +311,19 @@ export class VersionedStore {
     }
     // Presenting a token also reads the row, and the result must include any write acknowledged in
     // the same batch.
-    const shown: Last['value'] = (pending) => {
-      const held = pending === undefined ? stored : (pending.value ?? undefined)
-      const isRefused = held !== undefined && refusal(held, bid) !== undefined
-      value = isRefused ? held : withBid(held ?? null, bid)
-      return value === held ? undefined : value
+    const applyToken: FinalUpdate['value'] = (pending) => {
+      const current = pending === undefined ? stored : (pending.value ?? undefined)
+      const isRejected = current !== undefined && findRejectingFence(current, bid) !== undefined
+      value = isRejected ? current : withPresentedToken(current ?? null, bid)
+      return value === current ? undefined : value
     }
-    const last = { key, value: shown }
-    const task: Task = { lane: 'rows', bytes: key.length, changes, last }
-    await this.queue(task).catch(async (error: unknown) => {
+    const last = { key, value: applyToken }
+    const task: Task = { lane: 'rows', bytes: key.length, changes, finalUpdate: last }
+    await this.enqueue(task).catch(async (error: unknown) => {
       // The token cannot be stored with a corrupt row. The marker makes this replica consult a
       // global quorum, which has the token, before it lets any write replace the row.
-      if (error instanceof DamagedRow) await this.noteGuards()
-      return this.again(task, error)
+      if (error instanceof DamagedRow) await this.writeFencedRowsMarker()
+      return this.restoreAndRetry(task, error)
     })
     return value
   }
@@ -322,17 +332,17 @@ export class VersionedStore {
    * Like `merge`, for entries in key order. Uses one scan instead of individual lookups if few
    * other rows lie between them.
    *
-   * @param areFormer whether the entries come from a former owner. They then do not replace
+   * @param fromFormerOwner whether the entries come from a former owner. They then do not replace
    *   unrecoverable rows, which may have been written or deleted since
    */
-  mergeRun(entries: readonly Entry[], areFormer = false): Promise<void> {
+  mergeRun(entries: readonly Entry[], fromFormerOwner = false): Promise<void> {
     if (entries.length === 0) return Promise.resolve()
     const changes = async (): Promise<readonly Change[]> => {
-      const all = await this.changesOf((each) => this.scan(entries, each))
-      const spares = areFormer && this.lost.size > 0
-      return spares ? all.filter(({ key }) => !this.lost.has(key.join())) : all
+      const all = await this.computeMergeChanges((each) => this.visitSorted(entries, each))
+      const skipLost = fromFormerOwner && this.lostKeys.size > 0
+      return skipLost ? all.filter(({ key }) => !this.lostKeys.has(key.join())) : all
     }
-    return this.enter({ lane: 'ranges', bytes: sizeOf(entries), changes })
+    return this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(entries), changes })
   }
 
   /**
@@ -345,15 +355,15 @@ export class VersionedStore {
   async replace(
     key: Uint8Array,
     value: Uint8Array | null,
-    origin: Origin = 'copy',
+    origin: WriteOrigin = 'copy',
   ): Promise<WriteResult> {
-    let taken: WriteResult = { kind: 'written' }
+    let result: WriteResult = { kind: 'written' }
     const changes = async (): Promise<readonly Change[]> => {
-      const bounds = this.boundsAt(key)
-      let held: Uint8Array | undefined
+      const bounds = this.getWatermarks(key)
+      let current: Uint8Array | undefined
       let isCorrupt = false
       try {
-        held = await this.storage.get(key)
+        current = await this.storage.get(key)
         if (value === null) return []
       } catch (error) {
         if (!(error instanceof DamagedRow)) throw error
@@ -363,32 +373,35 @@ export class VersionedStore {
         isCorrupt = true
       }
       const isLost = isCorrupt && origin === 'holder'
-      const verdict = isLost ? HOLDER_OF_LOST_ROW : decideWrite(value, held, bounds, origin)
-      taken = verdict.result
-      return changeOf(key, verdict)
+      const decision = isLost ? HOLDER_OF_LOST_ROW : decideWrite(value, current, bounds, origin)
+      result = decision.result
+      return toChanges(key, decision)
     }
-    await this.queue({ lane: 'rows', bytes: sizeOf([{ key, value }]), changes })
-    return taken
+    await this.enqueue({ lane: 'rows', bytes: countEntryBytes([{ key, value }]), changes })
+    return result
   }
 
   /**
    * Deletes the entries whose stored value is unchanged. Rows written since are kept.
    *
    * @param entries in key order
-   * @param may checked when the task runs, while no other write is in progress
-   * @returns the result of `may`; if false, nothing was deleted
+   * @param isAllowed checked when the task runs, while no other write is in progress
+   * @returns the result of `isAllowed`; if false, nothing was deleted
    */
-  async remove(entries: readonly Removal[], may: () => boolean): Promise<boolean> {
+  async remove(entries: readonly Removal[], isAllowed: () => boolean): Promise<boolean> {
     let allowed = false
     const removed = entries.map(({ key, left = null }) => ({ key, value: left }))
     const changes = async (): Promise<readonly Change[]> => {
-      allowed = may()
+      allowed = isAllowed()
       if (!allowed || entries.length === 0) return []
-      const isHeld: boolean[] = []
-      await this.scan(entries, (entry, held, place) => (isHeld[place] = isSame(entry, held)))
-      return removed.filter((_, i) => isHeld[i])
+      const isCurrent: boolean[] = []
+      await this.visitSorted(
+        entries,
+        (entry, current, index) => (isCurrent[index] = isUnchanged(entry, current)),
+      )
+      return removed.filter((_, i) => isCurrent[i])
     }
-    await this.enter({ lane: 'ranges', bytes: sizeOf(removed), changes })
+    await this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(removed), changes })
     return allowed
   }
 
@@ -397,20 +410,20 @@ export class VersionedStore {
    *
    * @returns the number purged
    */
-  async settle(marks: readonly Entry[]): Promise<number> {
-    let forgotten: Change[] = []
+  async settle(tombstones: readonly Entry[]): Promise<number> {
+    let purges: Change[] = []
     const changes = async (): Promise<readonly Change[]> => {
       // Use lookups, because a scan would read all the rows between the tombstones.
-      forgotten = []
-      await this.lookUp(marks, (mark, held) => {
-        const { key, value } = mark
-        const left = settled(value, this.boundsAt(key).floor)
-        if (isSame(mark, held) && left !== value) forgotten.push({ key, value: left })
+      purges = []
+      await this.visitByLookup(tombstones, (tombstone, current) => {
+        const { key, value } = tombstone
+        const left = purgeIfBelowWatermark(value, this.getWatermarks(key).floor)
+        if (isUnchanged(tombstone, current) && left !== value) purges.push({ key, value: left })
       })
-      return forgotten
+      return purges
     }
-    await this.enter({ lane: 'ranges', bytes: sizeOf(marks), changes })
-    return forgotten.length
+    await this.enqueueWithRestore({ lane: 'ranges', bytes: countEntryBytes(tombstones), changes })
+    return purges.length
   }
 
   /**
@@ -420,8 +433,8 @@ export class VersionedStore {
    * @param entries at least one, in key order
    */
   async holds(entries: readonly Entry[]): Promise<boolean> {
-    await this.loaded()
-    const lacking = await this.changesOf((each) => this.scan(entries, each))
+    await this.ensureWatermarksLoaded()
+    const lacking = await this.computeMergeChanges((each) => this.visitSorted(entries, each))
     return lacking.length === 0
   }
 
@@ -429,22 +442,26 @@ export class VersionedStore {
    * Queues a task, and retries it after restoring each corrupt row that it hits. If it fails on the
    * same row twice, the caller gets the error.
    */
-  private enter(task: Task): Promise<void> {
-    return this.queue(task).catch((error: unknown) => this.again(task, error))
+  private enqueueWithRestore(task: Task): Promise<void> {
+    return this.enqueue(task).catch((error: unknown) => this.restoreAndRetry(task, error))
   }
 
   /** @param last the error with which the task failed */
-  private async again(task: Task, last: unknown, before?: Uint8Array): Promise<void> {
+  private async restoreAndRetry(task: Task, last: unknown, before?: Uint8Array): Promise<void> {
     const isNew = last instanceof DamagedRow && (!before || compareBytes(before, last.key) !== 0)
     if (this.mend === undefined || !isNew) throw last
-    if ((await this.mend(last.key)) === 'lost') this.giveUp(last.key)
-    await this.queue(task).catch((error: unknown) => this.again(task, error, last.key))
+    if ((await this.mend(last.key)) === 'lost') this.markLost(last.key)
+    await this.enqueue(task).catch((error: unknown) => this.restoreAndRetry(task, error, last.key))
   }
 
-  private async noteGuards(): Promise<void> {
-    if (this.hasGuards) return
-    await this.queue({ lane: 'rows', bytes: sizeOf([GUARDS]), changes: () => [GUARDS] })
-    this.hasGuards = true
+  private async writeFencedRowsMarker(): Promise<void> {
+    if (this.hasFencedRows) return
+    await this.enqueue({
+      lane: 'rows',
+      bytes: countEntryBytes([HAS_FENCED_ROWS_MARKER]),
+      changes: () => [HAS_FENCED_ROWS_MARKER],
+    })
+    this.hasFencedRows = true
   }
 
   /**
@@ -452,44 +469,45 @@ export class VersionedStore {
    * one since, and a write must not replace it without being checked against that token.
    */
   private async retryRestore(entries: readonly Entry[]): Promise<void> {
-    for (const { key } of entries) if (this.lost.has(key.join())) await this.mend?.(key)
+    for (const { key } of entries) if (this.lostKeys.has(key.join())) await this.mend?.(key)
   }
 
-  private giveUp(key: Uint8Array): void {
-    const [oldest] = this.lost
-    if (oldest !== undefined && this.lost.size >= LOST_MAX) this.lost.delete(oldest)
-    this.lost.add(key.join())
+  private markLost(key: Uint8Array): void {
+    const [oldest] = this.lostKeys
+    if (oldest !== undefined && this.lostKeys.size >= MAX_TRACKED_LOST_ROWS)
+      this.lostKeys.delete(oldest)
+    this.lostKeys.add(key.join())
   }
 
   /** Returns the stored version of a row, or undefined if it is absent or unrecoverable. */
-  private async held(key: Uint8Array): Promise<Uint8Array | undefined> {
+  private async readStored(key: Uint8Array): Promise<Uint8Array | undefined> {
     const recent = this.storage.recent?.(key)
     if (recent !== undefined) return recent ?? undefined
     try {
       return await this.storage.get(key)
     } catch (error) {
-      if (error instanceof DamagedRow && this.lost.has(key.join())) return undefined
+      if (error instanceof DamagedRow && this.lostKeys.has(key.join())) return undefined
       throw error
     }
   }
 
-  private queue(task: Task): Promise<void> {
+  private enqueue(task: Task): Promise<void> {
     return new Promise((resolve, reject) => this.add({ task, resolve, reject }))
   }
 
-  private add(waiting: Waiting): void {
-    this.lanes[waiting.task.lane].push(waiting)
-    if (!this.writing) void this.work()
+  private add(queued: QueuedTask): void {
+    this.lanes[queued.task.lane].push(queued)
+    if (!this.writing) void this.runCommitLoop()
   }
 
-  private async work(): Promise<void> {
+  private async runCommitLoop(): Promise<void> {
     const { rows, ranges } = this.lanes
     this.writing = true
     while (rows.length + ranges.length > 0) {
-      if (ranges.length > 0) await this.write(takeBatch(ranges))
+      if (ranges.length > 0) await this.commitWithBisection(takeBatch(ranges))
       if (rows.length === 0) continue
       if (this.gather !== undefined) await this.gather()
-      await this.write(takeBatch(rows))
+      await this.commitWithBisection(takeBatch(rows))
     }
     this.writing = false
   }
@@ -498,22 +516,26 @@ export class VersionedStore {
    * Commits a group of tasks, in one batch if possible. An engine may reject a batch because of one
    * row, such as an oversized key. The batch is then bisected until only the offending tasks fail.
    */
-  private async write(group: readonly Waiting[]): Promise<void> {
+  private async commitWithBisection(group: readonly QueuedTask[]): Promise<void> {
     const parts = [group]
-    let refused = 0
+    let failures = 0
     for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
-      const failed = await this.store(part)
+      const failed = await this.commitBatch(part)
       if (failed === undefined) {
-        refused = 0
+        failures = 0
         continue
       }
-      const { able, error } = failed
-      const half = able.length >> 1
-      if (half > 0 && refused < REFUSED_MAX && mayBeOneRow(this.storage, error))
-        parts.push(able.slice(half), able.slice(0, half))
+      const { tasks, error } = failed
+      const half = tasks.length >> 1
+      if (
+        half > 0 &&
+        failures < MAX_CONSECUTIVE_FAILURES &&
+        mayBeSingleRowFailure(this.storage, error)
+      )
+        parts.push(tasks.slice(half), tasks.slice(0, half))
       else {
-        refused++
-        for (const { reject } of able) reject(error)
+        failures++
+        for (const { reject } of tasks) reject(error)
       }
     }
   }
@@ -522,35 +544,37 @@ export class VersionedStore {
    * Commits some tasks in one batch.
    * @returns the tasks and the error, if the store's write failed
    */
-  private async store(group: readonly Waiting[]): Promise<Failed | undefined> {
+  private async commitBatch(group: readonly QueuedTask[]): Promise<BatchFailure | undefined> {
     try {
-      await this.settleDoubt()
-      await this.loaded()
+      await this.resolveWatermarkDoubt()
+      await this.ensureWatermarksLoaded()
     } catch (error) {
       for (const { reject } of group) reject(error)
       return undefined
     }
-    const [able, wanted] = await this.wanted(group)
+    const [tasks, planned] = await this.collectChanges(group)
     try {
-      const changes = combined(wanted)
-      for (const { task } of able) if (task.last !== undefined) changeLast(changes, task.last)
-      const isFirst = !this.hasGuards && changes.some(isGuarded)
-      const latest = this.latest.take(changes)
-      if (isFirst && !changes.includes(GUARDS)) changes.unshift(GUARDS)
+      const changes = coalesceChanges(planned)
+      for (const { task } of tasks)
+        if (task.finalUpdate !== undefined) applyFinalUpdate(changes, task.finalUpdate)
+      const isFirst = !this.hasFencedRows && changes.some(isGuarded)
+      const latest = this.latest.prepareWrite(changes)
+      if (isFirst && !changes.includes(HAS_FENCED_ROWS_MARKER))
+        changes.unshift(HAS_FENCED_ROWS_MARKER)
       if (latest !== undefined) changes.unshift(latest)
       if (changes.length > 0) await this.storage.write(changes)
-      this.hasGuards ||= isFirst
-      if (latest !== undefined) this.latest.wrote(latest)
+      this.hasFencedRows ||= isFirst
+      if (latest !== undefined) this.latest.commitBound(latest)
       // Overwritten rows are no longer lost, so any new corruption is restored normally.
-      if (this.lost.size > 0)
-        for (const { key } of changes) if (this.lost.delete(key.join())) this.overwritten?.(key)
+      if (this.lostKeys.size > 0)
+        for (const { key } of changes) if (this.lostKeys.delete(key.join())) this.overwritten?.(key)
     } catch (error) {
-      this.inDoubt ||= able.some(({ task }) => task.stored !== undefined)
-      return { able, error }
+      this.areWatermarksInDoubt ||= tasks.some(({ task }) => task.onStored !== undefined)
+      return { tasks, error }
     }
-    for (const { task, resolve, reject } of able) {
+    for (const { task, resolve, reject } of tasks) {
       try {
-        task.stored?.()
+        task.onStored?.()
         resolve()
       } catch (error) {
         reject(error)
@@ -563,53 +587,56 @@ export class VersionedStore {
    * Writes a no-op, so that a failed watermark write becomes visible now if it ever will. Later
    * rows are then checked against the watermarks on disk.
    */
-  private async settleDoubt(): Promise<void> {
-    if (!this.inDoubt) return
-    await this.storage.write([NO_CHANGE])
-    this.bounds = undefined
-    this.inDoubt = false
+  private async resolveWatermarkDoubt(): Promise<void> {
+    if (!this.areWatermarksInDoubt) return
+    await this.storage.write([NO_OP_CHANGE])
+    this.watermarks = undefined
+    this.areWatermarksInDoubt = false
   }
 
   /**
    * Computes the changes of a batch's tasks, and returns them with the tasks that succeeded. A
    * corrupt row fails only its own task.
    */
-  private async wanted(
-    group: readonly Waiting[],
-  ): Promise<readonly [readonly Waiting[], readonly Change[]]> {
-    const able: Waiting[] = []
-    const wanted: Change[] = []
-    let lookUps: Promise<void>[] = [] // at most LOOK_UPS
-    const take = (waiting: Waiting, changes: readonly Change[]): void => {
-      able.push(waiting)
-      for (const change of changes) wanted.push(change)
+  private async collectChanges(
+    group: readonly QueuedTask[],
+  ): Promise<readonly [readonly QueuedTask[], readonly Change[]]> {
+    const tasks: QueuedTask[] = []
+    const planned: Change[] = []
+    let lookups: Promise<void>[] = [] // at most MAX_CONCURRENT_LOOKUPS
+    const collect = (queued: QueuedTask, changes: readonly Change[]): void => {
+      tasks.push(queued)
+      for (const change of changes) planned.push(change)
     }
-    for (const waiting of group) {
+    for (const queued of group) {
       try {
-        const changes = waiting.task.changes()
-        if (!(changes instanceof Promise)) take(waiting, changes)
-        else lookUps.push(changes.then((found) => take(waiting, found), waiting.reject))
+        const changes = queued.task.changes()
+        if (!(changes instanceof Promise)) collect(queued, changes)
+        else lookups.push(changes.then((found) => collect(queued, found), queued.reject))
       } catch (error) {
-        waiting.reject(error)
+        queued.reject(error)
       }
-      if (lookUps.length < LOOK_UPS) continue
-      await Promise.all(lookUps)
-      lookUps = []
+      if (lookups.length < MAX_CONCURRENT_LOOKUPS) continue
+      await Promise.all(lookups)
+      lookups = []
     }
-    await Promise.all(lookUps)
-    return [able, wanted]
+    await Promise.all(lookups)
+    return [tasks, planned]
   }
 
-  private boundsAt(key: Uint8Array): Bounds {
-    return known(this.bounds, 'the repair watermarks, which are loaded before any write').at(key)
+  private getWatermarks(key: Uint8Array): RepairWatermarks {
+    return assertDefined(
+      this.watermarks,
+      'the repair watermarks, which are loaded before any write',
+    ).at(key)
   }
 
   /** Returns the watermarks, loading them from the store if necessary. */
-  private async loaded(): Promise<BoundsMap> {
-    if (this.bounds !== undefined && !this.inDoubt) return this.bounds
+  private async ensureWatermarksLoaded(): Promise<WatermarkMap> {
+    if (this.watermarks !== undefined && !this.areWatermarksInDoubt) return this.watermarks
     // Callers share one load, because a second one could discard or miss watermarks written after
     // the first.
-    this.loading ??= this.load().finally(() => (this.loading = undefined))
+    this.loading ??= this.loadWatermarks().finally(() => (this.loading = undefined))
     return this.loading
   }
 
@@ -617,27 +644,27 @@ export class VersionedStore {
    * Loads the watermarks and the timestamp bound. Corrupt watermarks are discarded; until the next
    * repair round, the store then accepts rows that other replicas reject as late or deleted.
    */
-  private async load(): Promise<BoundsMap> {
+  private async loadWatermarks(): Promise<WatermarkMap> {
     const entries: Entry[] = []
     try {
-      for await (const batch of this.storage.scan(BOUNDS_SPAN)) entries.push(...batch)
+      for await (const batch of this.storage.scan(WATERMARK_KEYS_SPAN)) entries.push(...batch)
     } catch (error) {
       if (!(error instanceof DamagedRow)) throw error
-      await this.storage.drop(BOUNDS_SPAN)
+      await this.storage.drop(WATERMARK_KEYS_SPAN)
       entries.length = 0
     }
-    const latest = await this.storage.get(LATEST_KEY).catch((error: unknown) => {
+    const latest = await this.storage.get(TIMESTAMP_BOUND_KEY).catch((error: unknown) => {
       if (!(error instanceof DamagedRow)) throw error
       return undefined
     })
     // On a reload after a failed write, the bound in memory is at least as late as the stored one.
-    if (this.bounds === undefined) this.latest.read(latest)
-    return this.hold(BoundsMap.of(entries))
+    if (this.watermarks === undefined) this.latest.loadBound(latest)
+    return this.setWatermarks(WatermarkMap.fromEntries(entries))
   }
 
-  private hold(bounds: BoundsMap): BoundsMap {
-    this.latest.saw({ millis: bounds.latest, counter: LAST_MOMENT.counter })
-    this.bounds = bounds
+  private setWatermarks(bounds: WatermarkMap): WatermarkMap {
+    this.latest.observe({ millis: bounds.latest, counter: MAX_HLC_TIME.counter })
+    this.watermarks = bounds
     return bounds
   }
 
@@ -645,43 +672,45 @@ export class VersionedStore {
    * Scans the timestamps of all rows. If the store fails or a corrupt row cannot be restored, the
    * next timestamp query starts over.
    */
-  private async measure(): Promise<void> {
-    this.measuring = true
+  private async scanAllTimestamps(): Promise<void> {
+    this.isScanningTimestamps = true
     try {
       let rest: Span | undefined = ALL_ROWS
-      while (rest !== undefined) rest = await this.measured(rest)
-      this.latest.sawAll()
+      while (rest !== undefined) rest = await this.scanTimestamps(rest)
+      this.latest.markAllObserved()
       // This empty batch persists the timestamp bound.
       await this.flush()
     } catch {
       // Until a scan succeeds, coordinators keep reading individual rows instead.
     } finally {
-      this.measuring = false
+      this.isScanningTimestamps = false
     }
   }
 
   /** @returns the rest of the span, if a corrupt row interrupted the scan */
-  private async measured(span: Span): Promise<Span | undefined> {
+  private async scanTimestamps(span: Span): Promise<Span | undefined> {
     try {
       for await (const batch of this.storage.scan(span))
-        for (const { value } of batch) this.latest.saw(momentIn(value))
+        for (const { value } of batch) this.latest.observe(decodeVersionTime(value))
       return undefined
     } catch (error) {
       if (!(error instanceof DamagedRow) || this.mend === undefined) throw error
       await this.mend(error.key)
-      return behind(span, error.key)
+      return spanAfter(span, error.key)
     }
   }
 
   /**
    * Computes the changes that merging rows from other replicas would make.
    *
-   * @param compare calls its visitor with each entry and its stored version
+   * @param visitAll calls its visitor with each entry and its stored version
    */
-  private async changesOf(compare: (each: Compare) => Promise<void>): Promise<readonly Change[]> {
+  private async computeMergeChanges(
+    visitAll: (each: EntryVisitor) => Promise<void>,
+  ): Promise<readonly Change[]> {
     const changes: (readonly Change[])[] = []
-    await compare(({ key, value }, held, place) => {
-      changes[place] = changeOf(key, decideWrite(value, held, this.boundsAt(key), 'copy'))
+    await visitAll(({ key, value }, current, index) => {
+      changes[index] = toChanges(key, decideWrite(value, current, this.getWatermarks(key), 'copy'))
     })
     return changes.flat()
   }
@@ -691,47 +720,53 @@ export class VersionedStore {
    *
    * @param entries at least one, in key order
    */
-  private async scan(entries: readonly Entry[], each: Compare): Promise<void> {
+  private async visitSorted(entries: readonly Entry[], each: EntryVisitor): Promise<void> {
     try {
-      if (entries.length > LOOK_UPS && (await this.scanWhole(entries, each))) return
+      if (entries.length > MAX_CONCURRENT_LOOKUPS && (await this.tryVisitByScan(entries, each)))
+        return
     } catch (error) {
       if (!(error instanceof StorageError) || error.trouble !== 'damaged') throw error
     }
     // Lookups also work around a corrupt row that merely lies between these entries.
-    await this.lookUp(entries, each)
+    await this.visitByLookup(entries, each)
   }
 
   /** Visits each entry with its stored version, using point lookups. */
-  private async lookUp(entries: readonly Entry[], each: Compare): Promise<void> {
-    let size = LOOK_UPS
+  private async visitByLookup(entries: readonly Entry[], each: EntryVisitor): Promise<void> {
+    let size = MAX_CONCURRENT_LOOKUPS
     for (let from = 0; from < entries.length;) {
-      const some = entries.slice(from, from + size)
-      const held = await this.heldEach(some.map(({ key }) => key))
+      const chunk = entries.slice(from, from + size)
+      const current = await this.readManyStored(chunk.map(({ key }) => key))
       let bytes = 0
-      some.forEach((entry, i) => {
-        bytes += held[i]?.length ?? 0
-        each(entry, held[i], from + i)
+      chunk.forEach((entry, i) => {
+        bytes += current[i]?.length ?? 0
+        each(entry, current[i], from + i)
       })
-      from += some.length
-      size = bytes > SHORT_ROWS ? LOOK_UPS : Math.min(2 * size, LOOK_UPS_MOST)
+      from += chunk.length
+      size =
+        bytes > SMALL_LOOKUP_BYTES
+          ? MAX_CONCURRENT_LOOKUPS
+          : Math.min(2 * size, MAX_SMALL_ROW_LOOKUPS)
     }
   }
 
   /**
    * Returns the stored version of each row, or undefined for one that is absent or unrecoverable.
    */
-  private async heldEach(
+  private async readManyStored(
     keys: readonly Uint8Array[],
   ): Promise<readonly (Uint8Array | undefined)[]> {
-    if (keys.length >= LOOK_UPS) {
+    if (keys.length >= MAX_CONCURRENT_LOOKUPS) {
       // If a corrupt row fails the batched read, the individual lookups below identify it.
-      const held = await this.storage.getEach?.(keys).catch(() => undefined)
-      if (held !== undefined) return held
+      const current = await this.storage.getEach?.(keys).catch(() => undefined)
+      if (current !== undefined) return current
     }
     const found: (Uint8Array | undefined)[] = []
-    for (let from = 0; from < keys.length; from += LOOK_UPS) {
-      const some = keys.slice(from, from + LOOK_UPS).map((key) => this.held(key))
-      found.push(...(await Promise.all(some)))
+    for (let from = 0; from < keys.length; from += MAX_CONCURRENT_LOOKUPS) {
+      const chunk = keys
+        .slice(from, from + MAX_CONCURRENT_LOOKUPS)
+        .map((key) => this.readStored(key))
+      found.push(...(await Promise.all(chunk)))
     }
     return found
   }
@@ -742,29 +777,29 @@ export class VersionedStore {
    *
    * @returns false if it gave up because of too many unrelated rows
    */
-  private async scanWhole(entries: readonly Entry[], each: Compare): Promise<boolean> {
-    let left = Math.max(PASSED * entries.length, PASSED_LEAST)
+  private async tryVisitByScan(entries: readonly Entry[], each: EntryVisitor): Promise<boolean> {
+    let left = Math.max(MAX_SKIPPED_PER_ENTRY * entries.length, MIN_SKIP_BUDGET)
     const from = at(entries, 0).key
-    const to = successor(at(entries, entries.length - 1).key)
-    let place = 0
+    const to = successorKey(at(entries, entries.length - 1).key)
+    let index = 0
     for await (const batch of this.storage.scan({ from, to })) {
       for (const { key, value } of batch) {
-        for (; compareBytes(at(entries, place).key, key) < 0; place++)
-          each(at(entries, place), undefined, place)
-        if (compareBytes(at(entries, place).key, key) !== 0) left--
-        else each(at(entries, place), value, place++)
+        for (; compareBytes(at(entries, index).key, key) < 0; index++)
+          each(at(entries, index), undefined, index)
+        if (compareBytes(at(entries, index).key, key) !== 0) left--
+        else each(at(entries, index), value, index++)
       }
       if (left < 0) return false
     }
-    entries.slice(place).forEach((entry, i) => each(entry, undefined, place + i))
+    entries.slice(index).forEach((entry, i) => each(entry, undefined, index + i))
     return true
   }
 }
 
 /** Removes the tasks of the next batch from a lane. */
-function takeBatch(lane: Waiting[]): readonly Waiting[] {
-  const size = fitting(lane, GROUP_BYTES, ({ task }) => task.bytes)
-  const alone = lane.findIndex(({ task }, i) => task.alone === true || i >= size)
+function takeBatch(lane: QueuedTask[]): readonly QueuedTask[] {
+  const size = countItemsThatFit(lane, MAX_GROUP_COMMIT_BYTES, ({ task }) => task.bytes)
+  const alone = lane.findIndex(({ task }, i) => task.isExclusive === true || i >= size)
   return lane.splice(0, alone < 0 ? size : Math.max(1, alone))
 }
 
@@ -772,43 +807,43 @@ function takeBatch(lane: Waiting[]): readonly Waiting[] {
  * Receives an entry, its stored version (undefined if absent) and its index. It may be called twice
  * for the same entry.
  */
-type Compare = (entry: Entry, held: Uint8Array | undefined, place: number) => void
+type EntryVisitor = (entry: Entry, current: Uint8Array | undefined, index: number) => void
 
-function isSame({ value }: Entry, held: Uint8Array | undefined): boolean {
-  return held !== undefined && compareBytes(value, held) === 0
+function isUnchanged({ value }: Entry, current: Uint8Array | undefined): boolean {
+  return current !== undefined && compareBytes(value, current) === 0
 }
 
-function changeOf(key: Uint8Array, { value }: WriteDecision): readonly Change[] {
+function toChanges(key: Uint8Array, { value }: WriteDecision): readonly Change[] {
   return value === undefined ? [] : [{ key, value }]
 }
 
 function isGuarded({ value }: Change): boolean {
-  return value !== null && hasGuard(value) && readVersion(value) !== undefined
+  return value !== null && hasGuardOrToken(value) && decodeRowVersion(value) !== undefined
 }
 
 /** @param changes sorted by key, and updated in place so that they stay sorted */
-function changeLast(changes: Change[], { key, value }: Last): void {
-  const place = countFirst(changes, (change) => compareBytes(change.key, key) < 0)
-  const found = changes[place]
+function applyFinalUpdate(changes: Change[], { key, value }: FinalUpdate): void {
+  const index = partitionPoint(changes, (change) => compareBytes(change.key, key) < 0)
+  const found = changes[index]
   const pending = found && compareBytes(found.key, key) === 0 ? found : undefined
   const next = value(pending)
-  if (next !== undefined) changes.splice(place, pending ? 1 : 0, { key, value: next })
+  if (next !== undefined) changes.splice(index, pending ? 1 : 0, { key, value: next })
 }
 
 /**
  * Sorts the changes of several tasks, and keeps the newest version of each key. A write beats a
  * deletion, which targeted an older version.
  */
-function combined(changes: readonly Change[]): Change[] {
+function coalesceChanges(changes: readonly Change[]): Change[] {
   const sorted = [...changes].sort(
-    (a, b) => compareBytes(a.key, b.key) || compareBytes(b.value ?? NOTHING, a.value ?? NOTHING),
+    (a, b) => compareBytes(a.key, b.key) || compareBytes(b.value ?? EMPTY, a.value ?? EMPTY),
   )
   const kept: Change[] = []
   for (const change of sorted) {
     const last = kept.at(-1)
     if (last === undefined || compareBytes(last.key, change.key) !== 0) kept.push(change)
-    else if (last.value !== null && change.value !== null && hasGuard(change.value))
-      kept[kept.length - 1] = { key: last.key, value: joined(last.value, change.value) }
+    else if (last.value !== null && change.value !== null && hasGuardOrToken(change.value))
+      kept[kept.length - 1] = { key: last.key, value: mergeVersions(last.value, change.value) }
   }
   return kept
 }

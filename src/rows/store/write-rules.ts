@@ -1,6 +1,6 @@
 /**
  * Decides what a replica does with an incoming version, by comparing its timestamp with the row's
- * repair watermarks (see `Bounds`):
+ * repair watermarks (see `RepairWatermarks`):
  *
  * - A client's write at or below the write barrier is rejected as late, so that repair's comparison
  *   up to that time stays valid.
@@ -15,23 +15,31 @@
  */
 import { compareBytes } from '../../base/byte-order.js'
 import type { Millis } from '../../base/machine.js'
-import { bidIn, bidOf, isWritten, joined, refusal, shownBy, withBid } from './guard.js'
+import {
+  getPresentedToken,
+  getWriterToken,
+  isWritten,
+  mergeVersions,
+  findRejectingFence,
+  getWriteFence,
+  withPresentedToken,
+} from './row-fence.js'
 import {
   compareVersions,
-  isPlain,
-  isPlainMark,
-  millisIn,
+  isPlainVersion,
+  isUnguardedTombstone,
+  decodeVersionMillis,
   isUnderLock,
-  readVersion,
+  decodeRowVersion,
   type FenceToken,
 } from '../version.js'
-import type { Bounds } from './bounds.js'
+import type { RepairWatermarks } from './repair-watermarks.js'
 
 /**
  * The source of an incoming version: `client` for a new write, `copy` for a version from another
  * replica, or `holder` for a client's write that applies only if its lock already guards the row.
  */
-export type Origin = 'client' | 'holder' | 'copy'
+export type WriteOrigin = 'client' | 'holder' | 'copy'
 
 /** A replica's response to an incoming version. */
 export type WriteResult =
@@ -65,51 +73,56 @@ export interface WriteDecision {
 export const HOLDER_OF_LOST_ROW: WriteDecision = { result: { kind: 'open' } }
 
 /** The time that a fenced version has when compared with watermarks. */
-const ABOVE: Millis = Infinity
+const ABOVE_ALL_WATERMARKS: Millis = Infinity
 
 // ANCHOR: judge
 /**
  * Decides whether to store an incoming version.
- * @param held the stored version; undefined if the replica lacks the row
+ * @param stored the stored version; undefined if the replica lacks the row
  */
 export function decideWrite(
   value: Uint8Array,
-  held: Uint8Array | undefined,
-  bounds: Bounds,
-  origin: Origin,
+  stored: Uint8Array | undefined,
+  watermarks: RepairWatermarks,
+  origin: WriteOrigin,
 ): WriteDecision {
   // The row's fence rejects the client's token. Returning the stored version lets the caller report
   // the fence.
-  if (held !== undefined && origin !== 'copy' && refusal(held, shownBy(value)) !== undefined)
-    return { result: { kind: 'written', instead: held } }
-  if (origin === 'holder' && (held === undefined || !isUnderLock(held)))
-    return { result: { kind: 'open' }, ...changeBy(bidOf(value), held) }
+  if (
+    stored !== undefined &&
+    origin !== 'copy' &&
+    findRejectingFence(stored, getWriteFence(value)) !== undefined
+  )
+    return { result: { kind: 'written', instead: stored } }
+  if (origin === 'holder' && (stored === undefined || !isUnderLock(stored)))
+    return { result: { kind: 'open' }, ...recordTokenOnly(getWriterToken(value), stored) }
   // The newer of the two versions, with the highest token presented for the row.
-  const both = held === undefined ? value : joined(held, value)
-  const isOlder = held !== undefined && compareBytes(held, value) > 0
-  const taken: WriteResult = { kind: 'written', ...(isOlder && { instead: held }) }
-  if (compareVersions(both, held ?? null) === 0) return { result: taken }
-  const limit = origin === 'copy' ? bounds.floor : bounds.promise
-  if (isOlder || limit === 0 || placeOf(value) > limit) return { result: taken, value: both }
+  const merged = stored === undefined ? value : mergeVersions(stored, value)
+  const isOlder = stored !== undefined && compareBytes(stored, value) > 0
+  const accepted: WriteResult = { kind: 'written', ...(isOlder && { instead: stored }) }
+  if (compareVersions(merged, stored ?? null) === 0) return { result: accepted }
+  const limit = origin === 'copy' ? watermarks.floor : watermarks.promise
+  if (isOlder || limit === 0 || getWatermarkTime(value) > limit)
+    return { result: accepted, value: merged }
   if (origin !== 'copy') return { result: { kind: 'late', upTo: limit } }
-  const isMark = readVersion(value)?.value === null
+  const isTombstone = decodeRowVersion(value)?.value === null
   // If this version had been deleted, the older one stored here would be gone too. It is therefore
   // a write that reached only some replicas, and is accepted.
-  const older = isMark || held === undefined ? undefined : readVersion(held)
-  if (older !== undefined && isWritten(older)) return { result: taken, value: both }
-  const left = isMark ? forgotten(both) : withBidOf(value, held)
-  const change = compareVersions(left, held ?? null) === 0 ? {} : { value: left }
-  return { result: isMark ? taken : { kind: 'gone' }, ...change }
+  const older = isTombstone || stored === undefined ? undefined : decodeRowVersion(stored)
+  if (older !== undefined && isWritten(older)) return { result: accepted, value: merged }
+  const remainder = isTombstone ? getPurgeRemainder(merged) : withTokenFrom(value, stored)
+  const change = compareVersions(remainder, stored ?? null) === 0 ? {} : { value: remainder }
+  return { result: isTombstone ? accepted : { kind: 'gone' }, ...change }
 }
 // ANCHOR_END: judge
 
 /** Records a presented token, leaving the row's value unchanged. */
-function changeBy(
+function recordTokenOnly(
   bid: FenceToken | undefined,
-  held: Uint8Array | undefined,
+  stored: Uint8Array | undefined,
 ): Pick<WriteDecision, 'value'> {
-  const left = bid && withBid(held ?? null, bid)
-  return left === held || left === undefined ? {} : { value: left }
+  const remainder = bid && withPresentedToken(stored ?? null, bid)
+  return remainder === stored || remainder === undefined ? {} : { value: remainder }
 }
 
 /**
@@ -117,31 +130,41 @@ function changeBy(
  * replicas have had, leaves only its presented token, or null. Any other version is returned
  * unchanged.
  */
-export function settled(value: Uint8Array, floor: Millis): Uint8Array | null {
-  if (floor === 0 || !isPlainMark(value) || placeOf(value) > floor) return value
-  return forgotten(value)
+export function purgeIfBelowWatermark(
+  value: Uint8Array,
+  purgeWatermark: Millis,
+): Uint8Array | null {
+  if (
+    purgeWatermark === 0 ||
+    !isUnguardedTombstone(value) ||
+    getWatermarkTime(value) > purgeWatermark
+  )
+    return value
+  return getPurgeRemainder(value)
 }
 
 /**
- * Returns the time to compare with watermarks: the version's epoch milliseconds, or `ABOVE` if it
+ * Returns the time to compare with watermarks: the version's epoch milliseconds, or `ABOVE_ALL_WATERMARKS` if it
  * is fenced or malformed.
  */
-export function placeOf(value: Uint8Array): Millis {
-  if (isPlain(value)) return millisIn(value)
-  const version = readVersion(value)
-  return version === undefined || version.guard !== undefined ? ABOVE : version.stamp.millis
+export function getWatermarkTime(value: Uint8Array): Millis {
+  if (isPlainVersion(value)) return decodeVersionMillis(value)
+  const version = decodeRowVersion(value)
+  return version === undefined || version.guard !== undefined
+    ? ABOVE_ALL_WATERMARKS
+    : version.stamp.millis
 }
 
 /** Returns what remains after a deleted row is purged: its presented token, or null. */
-export function forgotten(value: Uint8Array): Uint8Array | null {
-  const bid = bidIn(value)
+export function getPurgeRemainder(value: Uint8Array): Uint8Array | null {
+  const bid = getPresentedToken(value)
   if (bid === undefined) return null
-  const left = withBid(null, bid)
-  return compareBytes(left, value) === 0 ? value : left
+  const remainder = withPresentedToken(null, bid)
+  return compareBytes(remainder, value) === 0 ? value : remainder
 }
 
 /** Returns the stored version, with the presented token of a version that is itself rejected. */
-function withBidOf(value: Uint8Array, held: Uint8Array | undefined): Uint8Array | null {
-  const bid = bidIn(value)
-  return bid === undefined ? (held ?? null) : withBid(held ?? null, bid)
+function withTokenFrom(value: Uint8Array, stored: Uint8Array | undefined): Uint8Array | null {
+  const bid = getPresentedToken(value)
+  return bid === undefined ? (stored ?? null) : withPresentedToken(stored ?? null, bid)
 }

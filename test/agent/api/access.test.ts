@@ -8,13 +8,13 @@ import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
-import { grantProblem, newGrant, readGrants } from '../../../src/agent/api/grants.js'
+import { validateGrant, createGrant, parseGrants } from '../../../src/agent/api/grants.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
-import type { Announcement } from '../../../src/agent/events/saying.js'
-import { apiHeaders } from '../../../src/agent/api/own-token.js'
-import type { Agent } from '../../../src/agent/running.js'
-import { run } from '../../../src/cli/run.js'
+import type { Announcement } from '../../../src/agent/events/event-types.js'
+import { apiHeaders } from '../../../src/agent/api/user-token.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
+import { runCli } from '../../../src/cli/run.js'
 import { FakeWorld } from '../../cli/fake-world.js'
 import { until } from '../../until.js'
 
@@ -23,21 +23,21 @@ const ROLES = ['read', 'rows', 'operate'] as const
 let base = ''
 let tokensFile = ''
 let agent: Agent
-let said: Announcement[] = []
-let words: string[] = []
+let events: Announcement[] = []
+let logLines: string[] = []
 /** The API token of each role. */
 const tokens: Record<string, string> = {}
 
 beforeEach(async () => {
   base = await mkdtemp(join(tmpdir(), 'murmur-access-'))
   tokensFile = join(base, 'tokens')
-  const made = ROLES.map((role) => ({ role, ...newGrant(`some-${role}`, role) }))
+  const made = ROLES.map((role) => ({ role, ...createGrant(`some-${role}`, role) }))
   for (const { role, token } of made) tokens[role] = token
   await writeFile(tokensFile, `# who may what\n${made.map(({ line }) => line).join('\n')}\n`)
-  said = []
-  words = []
-  agent = await start({})
-  agent.subscribe((each) => said.push(each))
+  events = []
+  logLines = []
+  agent = await startAgent({})
+  agent.subscribe((each) => events.push(each))
 })
 
 afterEach(async () => {
@@ -46,21 +46,31 @@ afterEach(async () => {
   await rm(base, { recursive: true, force: true })
 })
 
-async function start(given: Readonly<Record<string, unknown>>): Promise<Agent> {
-  const own = { name: 'a', bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, 'data') }
-  const log = { ...silentLog, say: (_: unknown, text: string) => void words.push(text) }
-  const started = await runAgent(configurationOf({ ...own, tokensFile, ...given }), { log })
+async function startAgent(given: Readonly<Record<string, unknown>>): Promise<Agent> {
+  const defaults = {
+    name: 'a',
+    bind: '127.0.0.1:0',
+    api: '127.0.0.1:0',
+    dataDir: join(base, 'data'),
+  }
+  const log = { ...silentLog, say: (_: unknown, text: string) => void logLines.push(text) }
+  const started = await runAgent(configurationOf({ ...defaults, tokensFile, ...given }), { log })
   await started.ready
   return started
 }
 
-interface Said {
+interface AuthResult {
   readonly status: number
   readonly message: string
 }
 
 /** @param role the role whose token is sent, or a literal token */
-async function ask(method: string, path: string, role?: string, body?: string): Promise<Said> {
+async function sendRequest(
+  method: string,
+  path: string,
+  role?: string,
+  body?: string,
+): Promise<AuthResult> {
   const headers = role === undefined ? {} : { authorization: `Bearer ${tokens[role] ?? role}` }
   const stop = new AbortController()
   const init = { method, headers, signal: stop.signal, ...(body !== undefined && { body }) }
@@ -72,7 +82,7 @@ async function ask(method: string, path: string, role?: string, body?: string): 
 }
 
 /** Returns the method, path and role of every route in docs/api.md. */
-function documented(): readonly (readonly [string, string, string])[] {
+function readDocumentedRoutes(): readonly (readonly [string, string, string])[] {
   const page = readFileSync(new URL('../../../docs/api.md', import.meta.url), 'utf8')
   return page.split('\n').flatMap((line) => {
     const [, route = '', role = ''] = /^\| ([^|]*) \| (none|read|rows|operate) \|/.exec(line) ?? []
@@ -85,27 +95,32 @@ function documented(): readonly (readonly [string, string, string])[] {
 
 describe('route authorization', () => {
   test('enforces the role documented in docs/api.md and names the missing role', async () => {
-    const routes = documented()
+    const routes = readDocumentedRoutes()
     expect(routes.length).toBeGreaterThan(30)
     for (const [method, path, role] of routes) {
       const route = `${method} ${path}`
       const expected = { status: 401, message: expect.stringContaining(`role ${role}`) }
-      if (role === 'none') expect([route, (await ask(method, path)).status]).toEqual([route, 200])
+      if (role === 'none')
+        expect([route, (await sendRequest(method, path)).status]).toEqual([route, 200])
       else {
-        expect([route, await ask(method, path)]).toEqual([route, expected])
-        expect([route, await ask(method, path, 'murmur_wrong')]).toEqual([route, expected])
+        expect([route, await sendRequest(method, path)]).toEqual([route, expected])
+        expect([route, await sendRequest(method, path, 'murmur_wrong')]).toEqual([route, expected])
       }
       for (const other of ROLES.filter(
         (each) => role !== 'none' && role !== 'read' && each !== role,
       )) {
         const lacking = { status: 403, message: expect.stringContaining(`role ${role}`) }
-        expect([route, other, await ask(method, path, other)]).toEqual([route, other, lacking])
+        expect([route, other, await sendRequest(method, path, other)]).toEqual([
+          route,
+          other,
+          lacking,
+        ])
       }
     }
     // None of the rejected requests took effect: the agent is still running.
-    expect((await ask('GET', '/v1/status', 'rows')).status).toBe(200)
-    expect((await ask('HEAD', '/v1/events', 'read')).status).toBe(200)
-    expect((await ask('PUT', '/v1/facts/tag.role', 'operate', 'db')).status).toBe(204)
+    expect((await sendRequest('GET', '/v1/status', 'rows')).status).toBe(200)
+    expect((await sendRequest('HEAD', '/v1/events', 'read')).status).toBe(200)
+    expect((await sendRequest('PUT', '/v1/facts/tag.role', 'operate', 'db')).status).toBe(204)
   })
 })
 
@@ -131,23 +146,23 @@ test('removing a token from the file revokes it and closes its streams', async (
   const left = text.split('\n').filter((line) => !/some-(read|rows)/.test(line))
   await writeFile(tokensFile, left.join('\n'))
   await until(() => events() && session())
-  expect((await ask('GET', '/v1/status', 'read')).status).toBe(401)
-  expect((await ask('GET', '/v1/status', 'operate')).status).toBe(200)
+  expect((await sendRequest('GET', '/v1/status', 'read')).status).toBe(401)
+  expect((await sendRequest('GET', '/v1/status', 'operate')).status).toBe(200)
   // An unreadable tokens file revokes nothing.
   await rm(tokensFile)
-  await until(() => words.some((each) => each.includes('tokens remain valid')))
-  expect((await ask('GET', '/v1/status', 'operate')).status).toBe(200)
+  await until(() => logLines.some((each) => each.includes('tokens remain valid')))
+  expect((await sendRequest('GET', '/v1/status', 'operate')).status).toBe(200)
 })
 
 test('operator changes are logged with the name of the token', async () => {
   const requestId = expect.stringMatching(/^[0-9a-f]{16}$/)
-  const deeds = () => said.filter(({ event }) => event === 'operator.acted')
-  await ask('POST', '/v1/changes', 'operate', '{"kind":"found","x":1}')
-  await ask('POST', '/v1/join', 'operate', '{"seeds":["127.0.0.1:9"]}')
-  await ask('POST', '/v1/changes', 'read', '{"kind":"found"}')
-  await ask('GET', '/v1/status', 'operate')
+  const auditEvents = () => events.filter(({ event }) => event === 'operator.acted')
+  await sendRequest('POST', '/v1/changes', 'operate', '{"kind":"found","x":1}')
+  await sendRequest('POST', '/v1/join', 'operate', '{"seeds":["127.0.0.1:9"]}')
+  await sendRequest('POST', '/v1/changes', 'read', '{"kind":"found"}')
+  await sendRequest('GET', '/v1/status', 'operate')
   const by = 'some-operate'
-  expect(deeds().map(({ details }) => details)).toEqual([
+  expect(auditEvents().map(({ details }) => details)).toEqual([
     { by, request: 'POST /v1/changes', requestId, wish: '{"kind":"found","x":1}', status: 400 },
     { by, request: 'POST /v1/join', requestId, wish: '{"seeds":["127.0.0.1:9"]}', status: 202 },
   ])
@@ -158,7 +173,7 @@ test('murmur access new creates a token that the CLI and applications can use', 
   const path = join(base, 'home', 'token')
   world.env = { MURMUR_TOKEN_FILE: path }
   process.env['MURMUR_TOKEN_FILE'] = path
-  const call = (line: string): Promise<number> => run(line.split(' '), world)
+  const call = (line: string): Promise<number> => runCli(line.split(' '), world)
   expect(await call(`access new ${tokensFile} alice --role rows,operate --save`)).toBe(0)
   expect(((await stat(path)).mode & 0o777).toString(8)).toBe('600')
   expect(world.out.text).toBe('')
@@ -177,17 +192,17 @@ test('murmur access new creates a token that the CLI and applications can use', 
 test('with a tokens file, a new node may bind its API to all interfaces', async () => {
   await agent.stop('now')
   await rm(join(base, 'data'), { recursive: true })
-  agent = await start({ api: '0.0.0.0:0' })
+  agent = await startAgent({ api: '0.0.0.0:0' })
   const { port } = new URL(`http://${agent.api}`)
   const response = await fetch(`http://127.0.0.1:${port}/v1/status`)
   expect([response.status, response.headers.get('www-authenticate')]).toEqual([401, 'Bearer'])
-  expect(words).toEqual([expect.stringMatching(/`apiCert`.*`apiKey`/)])
+  expect(logLines).toEqual([expect.stringMatching(/`apiCert`.*`apiKey`/)])
 })
 
 test('an invalid tokens file reports the bad lines and prevents startup', async () => {
-  const { line } = newGrant('bob', 'read')
+  const { line } = createGrant('bob', 'read')
   const bad = ['bob', `bob reads ${'0'.repeat(64)}`, `b/b read ${'0'.repeat(64)}`, `${line}0`]
-  const { grants, problems } = readGrants(`${bad.join('\n')}\n${line} # his\r\n\n`)
+  const { grants, problems } = parseGrants(`${bad.join('\n')}\n${line} # his\r\n\n`)
   expect(grants).toHaveLength(1)
   expect(problems.map((each) => each.slice(0, 7))).toEqual([
     'line 1:',
@@ -195,11 +210,11 @@ test('an invalid tokens file reports the bad lines and prevents startup', async 
     'line 3:',
     'line 4:',
   ])
-  expect(grantProblem('bob', 'read,rows')).toBeUndefined()
+  expect(validateGrant('bob', 'read,rows')).toBeUndefined()
   await agent.stop('now')
   await writeFile(tokensFile, bad.join('\n'))
-  await expect(start({})).rejects.toMatchObject({ code: 'tokens.damaged' })
-  await expect(start({ tokensFile: `${tokensFile}.none` })).rejects.toMatchObject({
+  await expect(startAgent({})).rejects.toMatchObject({ code: 'tokens.damaged' })
+  await expect(startAgent({ tokensFile: `${tokensFile}.none` })).rejects.toMatchObject({
     code: 'tokens.unreadable',
   })
 })

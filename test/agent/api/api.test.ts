@@ -10,15 +10,19 @@ import * as v from 'valibot'
 import { noServices } from '../services/no-services.js'
 import { openApi, type Api } from '../../../src/agent/api/server.js'
 import { monotonic } from '../../../src/agent/system/clock.js'
-import type { MovesAnswer } from '../../../src/client/change-answers.js'
-import { wishes } from '../../../src/client/wishes.js'
-import { scrapeTargets } from '../../../src/agent/api/scrape-targets.js'
+import type { MovesResponse } from '../../../src/client/change-schemas.js'
+import { requestSchemas } from '../../../src/client/request-schemas.js'
+import { listScrapeTargets } from '../../../src/agent/api/scrape-targets.js'
 import type { ApiSources } from '../../../src/agent/api/sources.js'
-import { known } from '../../../src/base/assert.js'
-import { copiesIn, copyFactBytes, COPY_FACT } from '../../../src/cluster/changes/copy-fact.js'
-import { LOAD_FACT, loadFactBytes } from '../../../src/cluster/changes/load-fact.js'
-import type { CopyTask } from '../../../src/cluster/ring-event.js'
-import { piecesOf } from '../../../src/rows/repair/piece.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import {
+  listStreamProgress,
+  encodeStreamProgress,
+  STREAMING_METADATA_KEY,
+} from '../../../src/cluster/changes/streaming-metadata.js'
+import { LOAD_METADATA_KEY, encodeLoad } from '../../../src/cluster/changes/load-metadata.js'
+import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
+import { computeRepairSegments } from '../../../src/rows/repair/segment.js'
 import { StoreReplica } from '../../../src/rows/repair/store-replica.js'
 import type { Range } from '../../../src/ring/range.js'
 import { MIN_TOKEN } from '../../../src/ring/token.js'
@@ -28,16 +32,20 @@ import { AgentLocks } from '../../../src/agent/locks/locks.js'
 import { LiveSettings } from '../../../src/agent/configuration/live-settings.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
 import type { RingView } from '../../../src/cluster/reports/ring-view.js'
-import { statusOf } from '../../../src/cluster/reports/status.js'
-import type { FactView, GossipView, MemberView } from '../../../src/gossip/view.js'
+import { createClusterStatus } from '../../../src/cluster/reports/status.js'
+import type { MetadataEntryView, GossipView, MemberView } from '../../../src/gossip/view.js'
 import { founders, idOf, withKeyspace } from '../../cluster/fixture.js'
 import { FakeVoters } from '../locks/fake-voters.js'
 import { until } from '../../until.js'
-import { STATES } from '../../../src/cluster/changes/request-texts.js'
+import { REQUEST_STATE_TEXTS } from '../../../src/cluster/changes/request-texts.js'
 
-const START = Date.UTC(2026, 10, 23, 12, 0, 0)
+const START_TIME_MS = Date.UTC(2026, 10, 23, 12, 0, 0)
 
-function member(number: number, name: string, parts: Partial<MemberView> = {}): MemberView {
+function createMember(
+  number: number,
+  name: string,
+  overrides: Partial<MemberView> = {},
+): MemberView {
   return {
     hostId: `00000000-0000-4000-8000-00000000000${number}`,
     name,
@@ -51,7 +59,7 @@ function member(number: number, name: string, parts: Partial<MemberView> = {}): 
     tokenCount: 16,
     phi: null,
     rtt: null,
-    since: START,
+    since: START_TIME_MS,
     version: 2,
     facts: [
       { key: 'text', version: 1, value: Buffer.from('grüße') },
@@ -59,21 +67,21 @@ function member(number: number, name: string, parts: Partial<MemberView> = {}): 
     ],
     observers: [],
     self: number === 1,
-    ...parts,
+    ...overrides,
   }
 }
 
 const view: GossipView = {
   cluster: 'blue',
-  self: member(1, 'n1').hostId,
+  self: createMember(1, 'n1').hostId,
   started: true,
   members: [
-    member(1, 'n1'),
-    member(2, 'n2', { liveness: 'down' }),
-    member(3, 'twin'),
-    member(4, 'twin'),
-    member(5, 'old', { gone: 'left', liveness: 'down' }),
-    member(6, 'old'),
+    createMember(1, 'n1'),
+    createMember(2, 'n2', { liveness: 'down' }),
+    createMember(3, 'twin'),
+    createMember(4, 'twin'),
+    createMember(5, 'old', { gone: 'left', liveness: 'down' }),
+    createMember(6, 'old'),
   ],
   digest: 0xbeef,
   differing: [],
@@ -112,7 +120,7 @@ const noRing: RingView = {
 
 let api: Api
 /** The gossip view that the fake agent returns. */
-let seen = view
+let currentView = view
 let ring: RingView = noRing
 let record: ReturnType<ApiSources['record']>
 let journal: Journal
@@ -122,10 +130,10 @@ let ready = true
 let refusal: string | undefined
 let ownStore: StoreReplica | undefined
 let voters: FakeVoters
-let hasten: ApiSources['hasten']
+let hasten: ApiSources['triggerRepair']
 
 beforeEach(async () => {
-  journal = new Journal({ name: 'n1', hostId: view.self }, () => START, 4)
+  journal = new Journal({ name: 'n1', hostId: view.self }, () => START_TIME_MS, 4)
   commands = []
   stops = []
   ready = true
@@ -135,12 +143,14 @@ beforeEach(async () => {
   voters = new FakeVoters()
   hasten = undefined
   const sources: ApiSources = {
-    view: () => seen,
+    view: () => currentView,
     record: () => record,
     ring: () => ring,
-    knock: () => undefined,
+    getConnectResult: () => undefined,
     lockTtl: 5000,
-    evidence: () => [{ time: START, kind: 'suspect', by: 'n3', phi: 8.25, detail: 'silent' }],
+    evidence: () => [
+      { time: START_TIME_MS, kind: 'suspect', by: 'n3', phi: 8.25, detail: 'silent' },
+    ],
     groups: () => [],
     services: noServices,
     readiness: () => ({
@@ -157,11 +167,11 @@ beforeEach(async () => {
     ),
     locks: new AgentLocks(voters),
     streams: 2,
-    cleaned: () => 3,
+    cleanedEpoch: () => 3,
     get ownStore() {
       return ownStore
     },
-    get hasten() {
+    get triggerRepair() {
       return hasten
     },
     traffic: () => [{ name: 'datagrams_sent', value: 7 }],
@@ -169,22 +179,22 @@ beforeEach(async () => {
       commands.push(command)
       return refusal === undefined ? undefined : { reason: refusal }
     },
-    meet: () => undefined,
+    addSeeds: () => undefined,
     primaries: () => Promise.resolve([]),
-    succeeded: () => undefined,
-    filled: () => undefined,
-    operated: () => undefined,
+    reportNewPrimary: () => undefined,
+    reportPatroniStoreFull: () => undefined,
+    auditOperatorAction: () => undefined,
     stop: (how) => stops.push(how),
     release: '1.2.3',
     uptime: () => 1.5,
   }
-  voters.hear = (event) => sources.locks.hear(event)
+  voters.onEvent = (event) => sources.locks.handleEvent(event)
   api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))
 })
 
 afterEach(() => api.close())
 
-async function ask(
+async function sendRequest(
   path: string,
   init: RequestInit = {},
 ): Promise<{ status: number; body: unknown }> {
@@ -198,7 +208,7 @@ async function ask(
  * Returns the raw text of an event stream once `events` events have arrived.
  * @param then called when the first chunk arrives
  */
-async function listen(
+async function readEventStream(
   path: string,
   headers: Record<string, string>,
   events: number,
@@ -218,18 +228,18 @@ async function listen(
   return text
 }
 
-function announce(...events: string[]): void {
-  for (const event of events) journal.announce({ level: 'info', event, details: {} })
+function emitEvents(...events: string[]): void {
+  for (const event of events) journal.emit({ level: 'info', event, details: {} })
 }
 
 test('/v1/status, /v1/gossip and /v1/info return the expected fields', async () => {
-  const status = statusOf(view)
-  const more = { since: new Date(START).toISOString(), api: null }
-  expect((await ask('/v1/status')).body).toEqual({
+  const status = createClusterStatus(view)
+  const more = { since: new Date(START_TIME_MS).toISOString(), api: null }
+  expect((await sendRequest('/v1/status')).body).toEqual({
     ...{ ...status, next: null, steps: [], grave: 0 },
     nodes: status.nodes.map((node) => ({ ...node, ...more })),
   })
-  expect((await ask('/v1/gossip')).body).toMatchObject({
+  expect((await sendRequest('/v1/gossip')).body).toMatchObject({
     cluster: 'blue',
     digest: '0000beef',
     members: expect.arrayContaining([
@@ -243,7 +253,7 @@ test('/v1/status, /v1/gossip and /v1/info return the expected fields', async () 
       }),
     ]),
   })
-  expect((await ask('/v1/info')).body).toMatchObject({
+  expect((await sendRequest('/v1/info')).body).toMatchObject({
     hostId: view.self,
     name: 'n1',
     cluster: 'blue',
@@ -259,12 +269,12 @@ test('/v1/status, /v1/gossip and /v1/info return the expected fields', async () 
 })
 
 test('/v1/explain finds a node by name, host ID or address and returns the evidence', async () => {
-  for (const called of ['n2', member(2, '').hostId, '127.0.0.1:7002']) {
-    expect(await ask(`/v1/explain/${encodeURIComponent(called)}`)).toEqual({
+  for (const called of ['n2', createMember(2, '').hostId, '127.0.0.1:7002']) {
+    expect(await sendRequest(`/v1/explain/${encodeURIComponent(called)}`)).toEqual({
       status: 200,
       body: {
         node: 'n2',
-        hostId: member(2, '').hostId,
+        hostId: createMember(2, '').hostId,
         next: null,
         steps: [],
         verdict: 'down',
@@ -286,7 +296,7 @@ test('/v1/explain finds a node by name, host ID or address and returns the evide
 test('/v1/explain reports a ring member unknown to gossip as down', async () => {
   record = founders('n7')
   for (const called of ['n7', idOf('n7'), '10.0.0.7:7946'])
-    expect(await ask(`/v1/explain/${encodeURIComponent(called)}`)).toMatchObject({
+    expect(await sendRequest(`/v1/explain/${encodeURIComponent(called)}`)).toMatchObject({
       status: 200,
       body: {
         node: 'n7',
@@ -299,31 +309,36 @@ test('/v1/explain reports a ring member unknown to gossip as down', async () => 
 })
 
 test('/v1/explain prefers a live node to a departed node with the same name', async () => {
-  expect((await ask('/v1/explain/old')).body).toMatchObject({ hostId: member(6, '').hostId })
+  expect((await sendRequest('/v1/explain/old')).body).toMatchObject({
+    hostId: createMember(6, '').hostId,
+  })
 })
 
 test('an ambiguous node name gives 409, and an unknown node or route gives 404', async () => {
-  expect(await ask('/v1/explain/twin')).toMatchObject({
+  expect(await sendRequest('/v1/explain/twin')).toMatchObject({
     status: 409,
     body: {
-      error: { code: 'node.ambiguous', message: expect.stringContaining(member(4, '').hostId) },
+      error: {
+        code: 'node.ambiguous',
+        message: expect.stringContaining(createMember(4, '').hostId),
+      },
     },
   })
-  expect(await ask('/v1/explain/nobody')).toMatchObject({
+  expect(await sendRequest('/v1/explain/nobody')).toMatchObject({
     status: 404,
     body: { error: { code: 'node.unknown', next: expect.any(String) } },
   })
-  expect(await ask('/v1/nothing')).toMatchObject({
+  expect(await sendRequest('/v1/nothing')).toMatchObject({
     status: 404,
     body: { error: { code: 'route.unknown' } },
   })
 })
 
 test('/livez returns 200, and /readyz returns 503 with reasons when not ready', async () => {
-  expect((await ask('/livez')).status).toBe(200)
-  expect((await ask('/readyz')).status).toBe(200)
+  expect((await sendRequest('/livez')).status).toBe(200)
+  expect((await sendRequest('/readyz')).status).toBe(200)
   ready = false
-  expect(await ask('/readyz')).toEqual({
+  expect(await sendRequest('/readyz')).toEqual({
     status: 503,
     body: {
       ready: false,
@@ -333,9 +348,9 @@ test('/livez returns 200, and /readyz returns 503 with reasons when not ready', 
 })
 
 test('/metrics reports members, counters, traffic and events without double counting', async () => {
-  announce('member.up', 'member.up')
-  await ask('/metrics')
-  const { body } = await ask('/metrics')
+  emitEvents('member.up', 'member.up')
+  await sendRequest('/metrics')
+  const { body } = await sendRequest('/metrics')
   for (const line of [
     'murmur_members{liveness="up"} 4',
     'murmur_members{liveness="gone"} 1',
@@ -350,14 +365,14 @@ test('/metrics reports members, counters, traffic and events without double coun
 })
 
 test('/v1/facts sets and deletes metadata, and returns the reason for a rejection', async () => {
-  expect((await ask('/v1/facts/load', { method: 'PUT', body: 'x y' })).status).toBe(204)
-  expect((await ask('/v1/facts/load', { method: 'DELETE' })).status).toBe(204)
+  expect((await sendRequest('/v1/facts/load', { method: 'PUT', body: 'x y' })).status).toBe(204)
+  expect((await sendRequest('/v1/facts/load', { method: 'DELETE' })).status).toBe(204)
   expect(commands).toEqual([
     { kind: 'publish', key: 'load', value: Buffer.from('x y') },
     { kind: 'publish', key: 'load', value: null },
   ])
   refusal = 'the facts of this node would take 70000 bytes, its quota is 65536'
-  expect(await ask('/v1/facts/load', { method: 'PUT', body: 'x' })).toMatchObject({
+  expect(await sendRequest('/v1/facts/load', { method: 'PUT', body: 'x' })).toMatchObject({
     status: 413,
     body: { error: { code: 'fact.refused', message: refusal } },
   })
@@ -365,23 +380,23 @@ test('/v1/facts sets and deletes metadata, and returns the reason for a rejectio
 
 test('/v1/facts rejects reserved keys and accepts other keys', async () => {
   for (const key of ['tokens', 'ring', 'keeps'])
-    expect(await ask(`/v1/facts/${key}`, { method: 'PUT', body: 'x' })).toMatchObject({
+    expect(await sendRequest(`/v1/facts/${key}`, { method: 'PUT', body: 'x' })).toMatchObject({
       status: 409,
       body: { error: { code: 'fact.refused', message: expect.stringContaining(key) } },
     })
-  expect((await ask('/v1/facts/ring', { method: 'DELETE' })).status).toBe(409)
+  expect((await sendRequest('/v1/facts/ring', { method: 'DELETE' })).status).toBe(409)
   expect(commands).toEqual([])
-  expect((await ask('/v1/facts/current', { method: 'PUT', body: 'x' })).status).toBe(204)
+  expect((await sendRequest('/v1/facts/current', { method: 'PUT', body: 'x' })).status).toBe(204)
 })
 
 test('a body over the size limit gives 413 and runs no command', async () => {
   const body = Buffer.alloc(1024 * 1024 + 1)
-  expect((await ask('/v1/facts/load', { method: 'PUT', body })).status).toBe(413)
+  expect((await sendRequest('/v1/facts/load', { method: 'PUT', body })).status).toBe(413)
   expect(commands).toEqual([])
 })
 
 test('a key that is too long for the URL gets a hint to use POST', async () => {
-  const { body } = await ask(`/v1/kv/shop/${'x'.repeat(20_000)}`)
+  const { body } = await sendRequest(`/v1/kv/shop/${'x'.repeat(20_000)}`)
   expect(body).toMatchObject({ error: { next: expect.stringContaining('POST /v1/kv/KEYSPACE') } })
 })
 
@@ -397,10 +412,10 @@ test.each([
     void answer.then(told)
     await until(() => lease.mock.calls.length > 2)
     expect(told).not.toHaveBeenCalled()
-    if (fate === 'lost') voters.lose('a')
+    if (fate === 'lost') voters.expireLease('a')
     else lease.mockRestore()
     expect((await answer).status).toBe(status)
-    await ask('/v1/locks/a?token=1', { method: 'DELETE' })
+    await sendRequest('/v1/locks/a?token=1', { method: 'DELETE' })
     await (await answer).text()
   },
 )
@@ -410,23 +425,23 @@ test('a waiter keeps waiting if the lock is lost before the grant was sent', asy
   const answer = await fetch(`http://${api.address}/v1/locks/a`, { method: 'POST' })
   await until(() => lease.mock.calls.length > 2)
   lease.mockRestore()
-  voters.lose('a')
-  await until(() => voters.open === 1)
-  await ask('/v1/locks/a?token=2', { method: 'DELETE' })
+  voters.expireLease('a')
+  await until(() => voters.openRequestCount === 1)
+  await sendRequest('/v1/locks/a?token=2', { method: 'DELETE' })
   expect(await answer.text()).toContain('"granted"')
 })
 
 test('a lock whose lease is always about to expire is released with lock.majority', async () => {
   jest.spyOn(voters, 'heldUntil').mockImplementation(() => monotonic() + 500)
-  const { body } = await ask('/v1/locks/a?wait=0', { method: 'POST' })
+  const { body } = await sendRequest('/v1/locks/a?wait=0', { method: 'POST' })
   expect(body).toMatchObject({ error: { code: 'lock.majority' } })
-  expect(voters.open).toBe(0)
+  expect(voters.openRequestCount).toBe(0)
 })
 
 test('/v1/repair gives ring.none if the agent has no ring', async () => {
   hasten = () => Promise.resolve({ told: [], silent: [] })
   for (const body of ['{}', '{"keyspace":"shop"}'])
-    expect(await ask('/v1/repair', { method: 'POST', body })).toMatchObject({
+    expect(await sendRequest('/v1/repair', { method: 'POST', body })).toMatchObject({
       status: 409,
       body: { error: { code: 'ring.none' } },
     })
@@ -436,17 +451,18 @@ test.each(['prototype', 'constructor'])(
   '"%s" is a valid datacenter name in a replication setting',
   (name) => {
     const change = { kind: 'create', keyspace: 'shop', replication: { dc1: 1, [name]: 1 } }
-    expect(v.parse(wishes.change, change)).toMatchObject(change)
-    expect(v.is(wishes.change, { ...change, replication: { [name]: null } })).toBe(false)
+    expect(v.parse(requestSchemas.change, change)).toMatchObject(change)
+    expect(v.is(requestSchemas.change, { ...change, replication: { [name]: null } })).toBe(false)
   },
 )
 
 test('loopback agents are scrape targets only for a local requester', () => {
   const members = [1, 2].map((i) => {
     const facts = [{ key: 'apiAddress', version: 1, value: Buffer.from(`127.0.0.${i}:7980`) }]
-    return member(i, `n${i}`, { address: `127.0.0.${i}:7946`, facts })
+    return createMember(i, `n${i}`, { address: `127.0.0.${i}:7946`, facts })
   })
-  const from = (isNear: boolean) => scrapeTargets({ ...view, members }, { isNear, isSecure: false })
+  const from = (isNear: boolean) =>
+    listScrapeTargets({ ...view, members }, { isNear, isSecure: false })
   expect([from(true).length, from(false).length]).toEqual([2, 0])
 })
 
@@ -455,8 +471,8 @@ test('an HTTPS agent is listed as an HTTPS scrape target, even over plain HTTP',
     { key: 'apiScheme', version: 1, value: Buffer.from('https') },
     { key: 'apiAddress', version: 2, value: Buffer.from('10.0.0.1:7980') },
   ]
-  const members = [member(1, 'n1', { facts })]
-  expect(scrapeTargets({ ...view, members }, { isNear: true, isSecure: false })).toMatchObject([
+  const members = [createMember(1, 'n1', { facts })]
+  expect(listScrapeTargets({ ...view, members }, { isNear: true, isSecure: false })).toMatchObject([
     { labels: { __scheme__: 'https' } },
   ])
 })
@@ -466,41 +482,41 @@ test.each([
   ['2001:db8::1', true],
   ['10.0.0.7:8080', false],
 ])('the service host %s is accepted: %s', (host, isTaken) => {
-  expect(v.is(wishes.service, { name: 'web', port: 80, host })).toBe(isTaken)
+  expect(v.is(requestSchemas.service, { name: 'web', port: 80, host })).toBe(isTaken)
 })
 
 test('a 1 MiB name in the URL gives request.too-long with the limit', async () => {
   const path = `/v1/locks/${'x'.repeat(1024 * 1024)}`
-  expect(await ask(path, { method: 'POST' })).toMatchObject({
+  expect(await sendRequest(path, { method: 'POST' })).toMatchObject({
     status: 400,
     body: { error: { code: 'request.too-long', message: expect.stringContaining('16384 bytes') } },
   })
 })
 
 test('/v1/leave and /v1/drain start the shutdown of the agent', async () => {
-  expect((await ask('/v1/leave', { method: 'POST' })).status).toBe(202)
-  expect((await ask('/v1/drain', { method: 'POST' })).status).toBe(202)
+  expect((await sendRequest('/v1/leave', { method: 'POST' })).status).toBe(202)
+  expect((await sendRequest('/v1/drain', { method: 'POST' })).status).toBe(202)
   expect(stops).toEqual(['leave', 'drain'])
 })
 
 test('/v1/events sends an event immediately, with its ID and one data line', async () => {
-  const heard = await listen('/v1/events', {}, 1, () => announce('member.up'))
-  expect(heard).toBe(
-    `id: ${START}-0\n: events of murmuration\n\nid: ${START}-1\nevent: member.up\ndata: ` +
+  const received = await readEventStream('/v1/events', {}, 1, () => emitEvents('member.up'))
+  expect(received).toBe(
+    `id: ${START_TIME_MS}-0\n: events of murmuration\n\nid: ${START_TIME_MS}-1\nevent: member.up\ndata: ` +
       `{"time":"2026-11-23T12:00:00.000Z","level":"info","event":"member.up","node":"n1",` +
-      `"hostId":"${view.self}","agent":"n1","id":"${START}-1"}\n\n`,
+      `"hostId":"${view.self}","agent":"n1","id":"${START_TIME_MS}-1"}\n\n`,
   )
 })
 
 test('/v1/events replays the events after Last-Event-ID', async () => {
-  announce('a', 'b', 'c')
-  const text = await listen('/v1/events', { 'last-event-id': `${START}-1` }, 2)
+  emitEvents('a', 'b', 'c')
+  const text = await readEventStream('/v1/events', { 'last-event-id': `${START_TIME_MS}-1` }, 2)
   expect(text.match(/^event: .*$/gm)).toEqual(['event: b', 'event: c'])
 })
 
 test('/v1/events sends a gap event first if missed events were evicted', async () => {
-  announce('a', 'b', 'c', 'd', 'e', 'f')
-  const text = await listen('/v1/events', { 'last-event-id': `${START}-1` }, 5)
+  emitEvents('a', 'b', 'c', 'd', 'e', 'f')
+  const text = await readEventStream('/v1/events', { 'last-event-id': `${START_TIME_MS}-1` }, 5)
   expect(text.match(/^event: .*$/gm)).toEqual([
     'event: gap',
     'event: c',
@@ -508,14 +524,14 @@ test('/v1/events sends a gap event first if missed events were evicted', async (
     'event: e',
     'event: f',
   ])
-  expect(text).toContain(`"after":"${START}-1","from":"${START}-2"`)
+  expect(text).toContain(`"after":"${START_TIME_MS}-1","from":"${START_TIME_MS}-2"`)
 })
 
 test('/v1/events filters by the types parameter', async () => {
-  announce('z', 'member.up', 'view.changed', 'seed.joined')
-  const text = await listen(
+  emitEvents('z', 'member.up', 'view.changed', 'seed.joined')
+  const text = await readEventStream(
     '/v1/events?types=member.*,seed.joined',
-    { 'last-event-id': `${START}-0` },
+    { 'last-event-id': `${START_TIME_MS}-0` },
     2,
   )
   expect(text.match(/^event: .*$/gm)).toEqual(['event: member.up', 'event: seed.joined'])
@@ -530,7 +546,7 @@ test('/v1/events disconnects a client whose unread data exceeds the limit', asyn
   const closed = new Promise((resolve) => response.on('close', resolve))
   const filler = 'x'.repeat(60_000)
   for (let i = 0; i < 400; i++) {
-    journal.announce({ level: 'info', event: 'big', details: { filler } })
+    journal.emit({ level: 'info', event: 'big', details: { filler } })
     if (i % 10 === 0) await sleep(1)
   }
   let size = 0
@@ -540,7 +556,7 @@ test('/v1/events disconnects a client whose unread data exceeds the limit', asyn
   expect(size).toBeLessThan(400 * filler.length)
 })
 
-function statusWith(
+function fetchStatusCode(
   method: string,
   path: string,
   headers: Record<string, string>,
@@ -558,19 +574,19 @@ function statusWith(
 
 test('requests with a foreign Origin or Host header are rejected', async () => {
   const evil = { origin: 'http://evil.example' }
-  expect(await statusWith('POST', '/v1/leave', evil)).toBe(403)
-  expect(await statusWith('GET', '/v1/status', { host: 'evil.example' })).toBe(403)
-  expect(await statusWith('POST', '/v1/leave', { origin: `http://${api.address}` })).toBe(202)
-  expect(await statusWith('GET', '/v1/status', { host: 'localhost:7980' })).toBe(200)
+  expect(await fetchStatusCode('POST', '/v1/leave', evil)).toBe(403)
+  expect(await fetchStatusCode('GET', '/v1/status', { host: 'evil.example' })).toBe(403)
+  expect(await fetchStatusCode('POST', '/v1/leave', { origin: `http://${api.address}` })).toBe(202)
+  expect(await fetchStatusCode('GET', '/v1/status', { host: 'localhost:7980' })).toBe(200)
 })
 
 describe('forgetting a dead node', () => {
   const forget = (node: string) =>
-    ask('/v1/changes', { method: 'POST', body: JSON.stringify({ kind: 'forget', node }) })
+    sendRequest('/v1/changes', { method: 'POST', body: JSON.stringify({ kind: 'forget', node }) })
 
   test('marks the node as left in gossip', async () => {
     expect((await forget('n2')).status).toBe(202)
-    const { hostId } = member(2, 'n2')
+    const { hostId } = createMember(2, 'n2')
     expect(commands).toEqual([{ kind: 'ban', hostId, as: 'left' }])
   })
 
@@ -586,27 +602,27 @@ describe('forgetting a dead node', () => {
 })
 
 test('metadata keys with the prefix "tag." appear as node tags', async () => {
-  const fact = (key: string, value: string): FactView => ({
+  const fact = (key: string, value: string): MetadataEntryView => ({
     ...{ key, version: 1 },
     value: Buffer.from(value),
   })
   const facts = [fact('tag.zone', 'a=b'), fact('load', '7'), fact('tag.role', 'db')]
-  seen = { ...view, members: [member(1, 'n1', { facts }), member(2, 'n2')] }
+  currentView = { ...view, members: [createMember(1, 'n1', { facts }), createMember(2, 'n2')] }
   const nodes = [{ tags: { role: 'db', zone: 'a=b' } }, { tags: {} }]
-  expect((await ask('/v1/status')).body).toMatchObject({ nodes })
-  seen = view
+  expect((await sendRequest('/v1/status')).body).toMatchObject({ nodes })
+  currentView = view
 })
 
 test('/v1/info returns the load that the node gossips', async () => {
-  expect((await ask('/v1/info')).body).toMatchObject({ load: null })
-  const facts = [{ key: LOAD_FACT, version: 1, value: loadFactBytes(4711) }]
-  seen = { ...view, members: [member(1, 'n1', { facts })] }
-  expect((await ask('/v1/info')).body).toMatchObject({ load: 4711 })
-  seen = view
+  expect((await sendRequest('/v1/info')).body).toMatchObject({ load: null })
+  const facts = [{ key: LOAD_METADATA_KEY, version: 1, value: encodeLoad(4711) }]
+  currentView = { ...view, members: [createMember(1, 'n1', { facts })] }
+  expect((await sendRequest('/v1/info')).body).toMatchObject({ load: 4711 })
+  currentView = view
 })
 
 describe('ring and endpoints', () => {
-  const tokens = (...list: bigint[]): FactView => {
+  const tokens = (...list: bigint[]): MetadataEntryView => {
     const value = new Uint8Array(list.length * 8)
     list.forEach((token, i) => new DataView(value.buffer).setBigInt64(i * 8, token))
     return { key: 'tokens', version: 1, value }
@@ -614,16 +630,16 @@ describe('ring and endpoints', () => {
   const owning: GossipView = {
     ...view,
     members: [
-      member(1, 'n1', { tokenCount: 1, facts: [tokens(-(2n ** 62n))] }),
-      member(2, 'n2', { tokenCount: 1, facts: [tokens(2n ** 62n)], liveness: 'down' }),
+      createMember(1, 'n1', { tokenCount: 1, facts: [tokens(-(2n ** 62n))] }),
+      createMember(2, 'n2', { tokenCount: 1, facts: [tokens(2n ** 62n)], liveness: 'down' }),
     ],
   }
 
-  beforeEach(() => void (seen = owning))
-  afterEach(() => void (seen = view))
+  beforeEach(() => void (currentView = owning))
+  afterEach(() => void (currentView = view))
 
   test('return the expected fields, and ownership counts the replicas of a keyspace', async () => {
-    const { body } = await ask('/v1/ring')
+    const { body } = await sendRequest('/v1/ring')
     expect(body).toMatchObject({
       cluster: 'blue',
       epoch: null,
@@ -635,11 +651,13 @@ describe('ring and endpoints', () => {
       clashes: [],
     })
     const copies = { nodes: [{ owns: 1 }, { owns: 1 }] }
-    expect((await ask('/v1/ring?keyspace=ks&replication=dc1%3D2')).body).toMatchObject(copies)
-    expect((await ask('/v1/status?keyspace=ks')).body).toMatchObject(copies)
+    expect((await sendRequest('/v1/ring?keyspace=ks&replication=dc1%3D2')).body).toMatchObject(
+      copies,
+    )
+    expect((await sendRequest('/v1/status?keyspace=ks')).body).toMatchObject(copies)
     // The published token of the key "123" is -7468325962851647638.
     for (const key of ['key=123', 'hex=313233']) {
-      expect((await ask(`/v1/endpoints?keyspace=ks&${key}`)).body).toMatchObject({
+      expect((await sendRequest(`/v1/endpoints?keyspace=ks&${key}`)).body).toMatchObject({
         keyspace: 'ks',
         replication: 'NetworkTopologyStrategy {dc1=3}',
         replicationFrom: 'default',
@@ -653,9 +671,9 @@ describe('ring and endpoints', () => {
   })
 
   test('/v1/ranges lists all replicas of each range, including those that are down', async () => {
-    const [one, two] = [member(1, 'n1').hostId, member(2, 'n2').hostId]
+    const [one, two] = [createMember(1, 'n1').hostId, createMember(2, 'n2').hostId]
     const [low, high] = ['-4611686018427387904', '4611686018427387904']
-    expect((await ask('/v1/ranges?keyspace=ks&replication=dc1%3D2')).body).toEqual({
+    expect((await sendRequest('/v1/ranges?keyspace=ks&replication=dc1%3D2')).body).toEqual({
       keyspace: 'ks',
       replication: 'NetworkTopologyStrategy {dc1=2}',
       replicationFrom: 'asked',
@@ -674,7 +692,7 @@ describe('ring and endpoints', () => {
       ...{ label: null, writers: [], served: [] },
     })
     const single = { ranges: [{ replicas: [one] }, { replicas: [two] }] }
-    expect((await ask('/v1/ranges?keyspace=ks&replication=1')).body).toMatchObject(single)
+    expect((await sendRequest('/v1/ranges?keyspace=ks&replication=1')).body).toMatchObject(single)
   })
 
   test.each([
@@ -688,7 +706,7 @@ describe('ring and endpoints', () => {
     ['/v1/endpoints?keyspace=ks&hex=abc', 'key.refused', /\bkey\b/],
     ['/v1/endpoints?keyspace=ks&hex=ab&key=a', 'key.refused', /\bkey\b/],
   ])('%s gives 400', async (path, code, message) => {
-    const { status, body } = await ask(path)
+    const { status, body } = await sendRequest(path)
     expect(status).toBe(400)
     expect(body).toMatchObject({ error: { code, message: expect.stringMatching(message) } })
   })
@@ -696,27 +714,27 @@ describe('ring and endpoints', () => {
 
 describe('API for an external data plane', () => {
   const half: Range = { left: MIN_TOKEN, right: { hi: 0, lo: 0 } }
-  const task: CopyTask = {
+  const task: RangeStreamTask = {
     keyspace: 'shop',
     range: half,
-    source: member(2, 'n2').hostId,
-    others: [member(3, 'twin').hostId],
-    quorums: [{ of: [member(2, 'n2').hostId, member(3, 'twin').hostId], needed: 2 }],
+    source: createMember(2, 'n2').hostId,
+    others: [createMember(3, 'twin').hostId],
+    quorums: [{ of: [createMember(2, 'n2').hostId, createMember(3, 'twin').hostId], needed: 2 }],
     share: 0.5,
   }
   const pending = { move: 'm1', epoch: 7, tasks: [task] }
   const bounds = ['-9223372036854775808', '0']
-  const from = { name: 'n2', address: member(2, 'n2').address, liveness: 'down' }
+  const from = { name: 'n2', address: createMember(2, 'n2').address, liveness: 'down' }
   const told = { ...pending, tasks: [{ keyspace: 'shop', range: bounds, source: from }] }
 
   const { record } = withKeyspace(founders('n1', 'n2'), 2)
 
-  function storeDoor(cleaned: number[]): StoreReplica {
+  function createStoreReplica(cleaned: number[]): StoreReplica {
     return new StoreReplica({
       sight: { self: idOf('n1'), dc: 'dc1', record: { ...record, features: 2 }, trusted: true },
-      ...{ lived: () => undefined, compared: () => undefined },
-      cleaned: (epoch) => cleaned.push(epoch),
-      ...{ wall: () => START, after: () => () => undefined },
+      ...{ onSessionChange: () => undefined, onCompared: () => undefined },
+      onCleaned: (epoch) => cleaned.push(epoch),
+      ...{ wall: () => START_TIME_MS, after: () => () => undefined },
     })
   }
 
@@ -725,21 +743,21 @@ describe('API for an external data plane', () => {
     ring = { ...noRing, intents: [{ id: 'c0ffee', author: view.self, base: 1, stamp: 1, wish }] }
     const since = monotonic() - 5000
     const standings = [{ id: 'c0ffee', state: 'asked', since }] as const
-    expect((await ask('/v1/moves')).body).toMatchObject({ intents: [{ id: 'c0ffee' }] })
+    expect((await sendRequest('/v1/moves')).body).toMatchObject({ intents: [{ id: 'c0ffee' }] })
     ring = {
       ...ring,
       standings,
       ended: [{ id: 'f00d', code: 'cancelled', why: 'it was cancelled', at: since }],
     }
-    const { intents, ended } = (await ask('/v1/moves')).body as MovesAnswer
-    expect(intents).toMatchObject([{ state: 'asked', why: STATES.asked }])
+    const { intents, ended } = (await sendRequest('/v1/moves')).body as MovesResponse
+    expect(intents).toMatchObject([{ state: 'asked', why: REQUEST_STATE_TEXTS.asked }])
     const times = [intents[0]?.stateSince, ended?.[0]?.at].map((time) => Date.parse(time ?? ''))
     for (const time of times) expect(Math.abs(Date.now() - 5000 - time)).toBeLessThan(3000)
   })
 
   test('/v1/moves lists the ranges to stream to this node, with their sources', async () => {
     ring = { ...noRing, copies: [pending] }
-    expect((await ask('/v1/moves')).body).toMatchObject({
+    expect((await sendRequest('/v1/moves')).body).toMatchObject({
       moves: [],
       mine: [told],
       drop: null,
@@ -749,11 +767,11 @@ describe('API for an external data plane', () => {
 
   test('/v1/moves/events sends the current state on connect, then changes', async () => {
     ring = { ...noRing, copies: [pending] }
-    const spare = { keyspace: 'shop', range: half, owners: [member(1, 'n1').hostId] }
-    const text = await listen('/v1/moves/events', {}, 3, () => {
+    const spare = { keyspace: 'shop', range: half, owners: [createMember(1, 'n1').hostId] }
+    const text = await readEventStream('/v1/moves/events', {}, 3, () => {
       ring = { ...noRing, drop: { epoch: 9, spares: [spare], keyspaces: ['shop'] } }
-      announce('member.up', 'ring.changed')
-      announce('ring.changed')
+      emitEvents('member.up', 'ring.changed')
+      emitEvents('ring.changed')
     })
     const events = [...text.matchAll(/^event: (.*)\ndata: (.*)$/gm)].map(
       ([, event, data]): unknown => [event, JSON.parse(data ?? '')],
@@ -767,14 +785,14 @@ describe('API for an external data plane', () => {
 
   test('accepts an acknowledgement only for a pending move', async () => {
     ring = { ...noRing, copies: [pending] }
-    ownStore = storeDoor([])
+    ownStore = createStoreReplica([])
     const post = { method: 'POST' }
-    expect(await ask('/v1/moves/m1/copied', post)).toEqual({
+    expect(await sendRequest('/v1/moves/m1/copied', post)).toEqual({
       status: 202,
       body: { acknowledged: 'm1' },
     })
     expect(commands).toEqual([{ kind: 'copied', move: 'm1' }])
-    expect(await ask('/v1/moves/m2/copied', post)).toMatchObject({
+    expect(await sendRequest('/v1/moves/m2/copied', post)).toMatchObject({
       status: 404,
       body: { error: { code: 'move.unknown', next: expect.stringContaining('--external-data') } },
     })
@@ -784,7 +802,7 @@ describe('API for an external data plane', () => {
   test('rejects an acknowledgement if the agent streams its own rows', async () => {
     ring = { ...noRing, copies: [pending] }
     ownStore = undefined
-    expect(await ask('/v1/moves/m1/copied', { method: 'POST' })).toMatchObject({
+    expect(await sendRequest('/v1/moves/m1/copied', { method: 'POST' })).toMatchObject({
       status: 409,
       body: { error: { code: 'store.none' } },
     })
@@ -792,14 +810,15 @@ describe('API for an external data plane', () => {
   })
 
   describe('PUT /v1/store with the served epoch', () => {
-    const put = (body: object) => ask('/v1/store', { method: 'PUT', body: JSON.stringify(body) })
+    const put = (body: object) =>
+      sendRequest('/v1/store', { method: 'PUT', body: JSON.stringify(body) })
     const refused = (status: number, code: string, more: object = {}) => ({
       status,
       body: { error: expect.objectContaining({ code, ...more }) },
     })
 
     beforeEach(() => {
-      ownStore = storeDoor([])
+      ownStore = createStoreReplica([])
     })
     afterEach(() => {
       jest.useRealTimers()
@@ -810,7 +829,7 @@ describe('API for an external data plane', () => {
       await until(() => commands.length > 0)
       expect(commands).toEqual([{ kind: 'served', epoch: 7 }])
       ring = { ...noRing, served: 7 }
-      announce('ring.served')
+      emitEvents('ring.served')
       expect((await answer).status).toBe(204)
     })
 
@@ -839,33 +858,40 @@ describe('API for an external data plane', () => {
   })
 
   test('an external store can take part in repair and acknowledge dropped ranges', async () => {
-    const [piece] = piecesOf({ ...record, features: 2 }, idOf('n1'), 1)
-    const { keyspace, range } = known(piece, 'a repair segment')
+    const [piece] = computeRepairSegments({ ...record, features: 2 }, idOf('n1'), 1)
+    const { keyspace, range } = assertDefined(piece, 'a repair segment')
     const cleaned: number[] = []
-    const door = storeDoor(cleaned)
+    const door = createStoreReplica(cleaned)
     ownStore = door
-    const round = { epoch: record.epoch, keyspace, range, promise: START, upTo: START, floor: 0 }
+    const round = {
+      epoch: record.epoch,
+      keyspace,
+      range,
+      promise: START_TIME_MS,
+      upTo: START_TIME_MS,
+      floor: 0,
+    }
     const asked = { ...round, by: idOf('n2'), to: idOf('n1'), life: 0 }
     ring = { ...noRing, drop: { epoch: 9, spares: [], keyspaces: ['shop'] } }
-    let said: Promise<unknown> | undefined
-    const text = await listen('/v1/moves/events?repair=true', {}, 2, () => {
+    let reply: Promise<unknown> | undefined
+    const text = await readEventStream('/v1/moves/events?repair=true', {}, 2, () => {
       const question = { ...asked, request: { kind: 'promise', parts: 1 } } as const
-      said = new Promise((resolve) => door.answer(question, resolve))
+      reply = new Promise((resolve) => door.handleRequest(question, resolve))
     })
     const told: unknown = JSON.parse(/^event: promise\ndata: (.*)$/m.exec(text)?.[1] ?? '{}')
-    const upTo = new Date(START).toISOString()
+    const upTo = new Date(START_TIME_MS).toISOString()
     expect(told).toMatchObject({ keyspace, upTo, replicas: [{ hostId: idOf('n2') }] })
     // The round ends because the event stream was closed.
-    expect(await said).toBe(undefined)
+    expect(await reply).toBe(undefined)
     const late = { method: 'POST', body: '{ "reached": [] }' }
-    expect(await ask('/v1/repair/1-1/compared', late)).toMatchObject({
+    expect(await sendRequest('/v1/repair/1-1/compared', late)).toMatchObject({
       status: 404,
       body: { error: { code: 'repair.unknown' } },
     })
     const post = { method: 'POST' }
-    expect((await ask('/v1/repair/1-1/compared', post)).status).toBe(400)
-    expect((await ask('/v1/drops/8/dropped', post)).status).toBe(404)
-    expect((await ask('/v1/drops/9/dropped', post)).status).toBe(202)
+    expect((await sendRequest('/v1/repair/1-1/compared', post)).status).toBe(400)
+    expect((await sendRequest('/v1/drops/8/dropped', post)).status).toBe(404)
+    expect((await sendRequest('/v1/drops/9/dropped', post)).status).toBe(202)
     expect(cleaned).toEqual([9])
   })
 
@@ -874,13 +900,17 @@ describe('API for an external data plane', () => {
       ...{ move: 'm1', ranges: 4, rangesDone: 1, fraction: 0.25, bytes: 1000 },
       ...{ bytesLeft: 3000, secondsLeft: 12, waitsFor: ['n2 to come back'] },
     }
-    const value = known(copyFactBytes([progress]), 'the encoded progress')
-    const copying = member(6, 'n6', { facts: [{ key: COPY_FACT, version: 1, value }] })
-    expect(copiesIn({ ...view, members: [copying] })).toEqual([
+    const value = assertDefined(encodeStreamProgress([progress]), 'the encoded progress')
+    const copying = createMember(6, 'n6', {
+      facts: [{ key: STREAMING_METADATA_KEY, version: 1, value }],
+    })
+    expect(listStreamProgress({ ...view, members: [copying] })).toEqual([
       { name: 'n6', hostId: copying.hostId, ...progress, causes: [] },
     ])
-    const junk = { key: COPY_FACT, version: 1, value: Uint8Array.of(255, 1) }
-    expect(copiesIn({ ...view, members: [member(6, 'n6', { facts: [junk] })] })).toEqual([])
+    const junk = { key: STREAMING_METADATA_KEY, version: 1, value: Uint8Array.of(255, 1) }
+    expect(
+      listStreamProgress({ ...view, members: [createMember(6, 'n6', { facts: [junk] })] }),
+    ).toEqual([])
   })
 })
 
@@ -891,12 +921,12 @@ test('/v1/events gives events.full beyond the configured number of streams', asy
     const [answer] = (await once(asked.end(), 'response')) as IncomingMessage[]
     expect(answer?.statusCode).toBe(200)
   }
-  expect(await ask('/v1/events')).toMatchObject({
+  expect(await sendRequest('/v1/events')).toMatchObject({
     status: 503,
     body: { error: { code: 'events.full', message: expect.stringMatching(/\b2\b/) } },
   })
 })
 
 test('/v1/status ignores the epoch parameter', async () => {
-  expect((await ask('/v1/status?epoch=99')).status).toBe(200)
+  expect((await sendRequest('/v1/status?epoch=99')).status).toBe(200)
 })

@@ -12,25 +12,25 @@ import { openCertificate } from '../../../src/agent/api/certificate.js'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
-import { metricsText } from '../../../src/agent/api/metrics.js'
-import { doctorOf } from '../../../src/agent/api/ring-reports.js'
-import { RunningAgent, type Agent } from '../../../src/agent/running.js'
+import { renderMetrics } from '../../../src/agent/api/metrics.js'
+import { createDoctorReport } from '../../../src/agent/api/ring-reports.js'
+import { RunningAgent, type Agent } from '../../../src/agent/running-agent.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
-import { newGrant } from '../../../src/agent/api/grants.js'
+import { createGrant } from '../../../src/agent/api/grants.js'
 import { buildCommand } from '../../cli/live-cluster.js'
 import { until } from '../../until.js'
-import { ended, first, renewed, type Pem } from './certificates.js'
+import { expiredPem, initialPem, renewedPem, type Pem } from './certificates.js'
 
 const root = new URL('../../../', import.meta.url).pathname
 
 let base = ''
 let agent: Agent | undefined
-let words: string[] = []
+let logLines: string[] = []
 
 beforeEach(async () => {
   base = await mkdtemp(join(tmpdir(), 'murmur-https-'))
-  words = []
-  await keep(first)
+  logLines = []
+  await writePemFiles(initialPem)
 })
 
 afterEach(async () => {
@@ -39,24 +39,29 @@ afterEach(async () => {
   await rm(base, { recursive: true, force: true })
 })
 
-async function keep({ cert, key }: Pem): Promise<void> {
+async function writePemFiles({ cert, key }: Pem): Promise<void> {
   await writeFile(join(base, 'key.pem'), key)
   await writeFile(join(base, 'cert.pem'), cert)
 }
 
-async function start(given: Readonly<Record<string, unknown>> = {}): Promise<Agent> {
-  const own = { name: 'a', bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, 'data') }
+async function startAgent(given: Readonly<Record<string, unknown>> = {}): Promise<Agent> {
+  const defaults = {
+    name: 'a',
+    bind: '127.0.0.1:0',
+    api: '127.0.0.1:0',
+    dataDir: join(base, 'data'),
+  }
   const files = { apiCert: join(base, 'cert.pem'), apiKey: join(base, 'key.pem') }
-  const log = { ...silentLog, say: (_: unknown, text: string) => void words.push(text) }
-  agent = await runAgent(configurationOf({ ...own, ...files, expect: 1, ...given }), { log })
+  const log = { ...silentLog, say: (_: unknown, text: string) => void logLines.push(text) }
+  agent = await runAgent(configurationOf({ ...defaults, ...files, expect: 1, ...given }), { log })
   await agent.ready
   return agent
 }
 
 /** Returns the common name of the certificate that the agent presents. */
-async function shownBy({ api }: Agent): Promise<string> {
+async function fetchCommonName({ api }: Agent): Promise<string> {
   const { port } = new URL(`http://${api}`)
-  const ca = [first.cert, renewed.cert]
+  const ca = [initialPem.cert, renewedPem.cert]
   const socket: TLSSocket = connect({ host: '127.0.0.1', port: Number(port), ca })
   await once(socket, 'secureConnect')
   const { CN } = socket.getPeerCertificate().subject
@@ -65,23 +70,23 @@ async function shownBy({ api }: Agent): Promise<string> {
 }
 
 test('a renewed certificate is served without a restart, once its key is also in place', async () => {
-  const started = await start()
-  expect(await shownBy(started)).toBe('murmur.test')
-  await writeFile(join(base, 'cert.pem'), renewed.cert)
-  await until(() => words.some((each) => each.includes('keeps its previous certificate')))
-  expect(await shownBy(started)).toBe('murmur.test')
-  await keep(renewed)
-  await until(() => words.some((each) => each.startsWith('Reloaded')))
-  expect(await shownBy(started)).toBe('murmur.renewed')
+  const started = await startAgent()
+  expect(await fetchCommonName(started)).toBe('murmur.test')
+  await writeFile(join(base, 'cert.pem'), renewedPem.cert)
+  await until(() => logLines.some((each) => each.includes('keeps its previous certificate')))
+  expect(await fetchCommonName(started)).toBe('murmur.test')
+  await writePemFiles(renewedPem)
+  await until(() => logLines.some((each) => each.startsWith('Reloaded')))
+  expect(await fetchCommonName(started)).toBe('murmur.renewed')
 })
 
 test('the doctor, a metric and the log report an expired certificate until it is renewed', async () => {
-  await keep(ended)
-  const started = await start()
+  await writePemFiles(expiredPem)
+  const started = await startAgent()
   if (!(started instanceof RunningAgent)) throw new TypeError('not run here')
   const { sources } = started
   const found = (): Finding<string>[] =>
-    doctorOf(sources).findings.filter(({ code }) => code.startsWith('certificate.'))
+    createDoctorReport(sources).findings.filter(({ code }) => code.startsWith('certificate.'))
   await until(() => found().length === 1)
   expect(found()).toMatchObject([
     {
@@ -92,39 +97,39 @@ test('the doctor, a metric and the log report an expired certificate until it is
     },
   ])
   const end = 'murmur_api_certificate_end_timestamp_seconds'
-  expect(await metricsText(sources)).toContain(`\n${end} ${Date.UTC(2025, 0, 1) / 1000}\n`)
-  expect(words.filter((each) => each.includes('2025-01-01'))).toHaveLength(1)
+  expect(await renderMetrics(sources)).toContain(`\n${end} ${Date.UTC(2025, 0, 1) / 1000}\n`)
+  expect(logLines.filter((each) => each.includes('2025-01-01'))).toHaveLength(1)
   await writeFile(join(base, 'key.pem'), 'no key')
   await until(() => found().some(({ code }) => code === 'certificate.refused'))
-  await keep(renewed)
+  await writePemFiles(renewedPem)
   await until(() => found().length === 0)
 })
 
 test('the expiry warning starts 14 days ahead and becomes critical after expiry', async () => {
   const files = { apiCert: join(base, 'cert.pem'), apiKey: join(base, 'key.pem') }
   const DAY = 86_400_000
-  const saidAt = async (end: number, days: number): Promise<unknown> => {
+  const findingAt = async (end: number, days: number): Promise<unknown> => {
     let finding: Finding | undefined
     const certificate = await openCertificate(
       files,
       () => undefined,
       () => end - days * DAY,
     )
-    certificate.begin({ tell: (found) => (finding = found), over: () => (finding = undefined) })
+    certificate.begin({ report: (found) => (finding = found), clear: () => (finding = undefined) })
     certificate.close()
     return finding && [finding.grave, finding.evidence]
   }
   const end = Date.parse('2126-11-26T02:13:33Z')
-  expect(await saidAt(end, 14.1)).toBeUndefined()
-  expect(await saidAt(end, 13.9)).toEqual([false, expect.objectContaining({ daysLeft: 13 })])
-  expect(await saidAt(end, 0.1)).toEqual([false, expect.objectContaining({ daysLeft: 0 })])
-  expect(await saidAt(end, -0.1)).toEqual([true, expect.objectContaining({ daysLeft: -1 })])
+  expect(await findingAt(end, 14.1)).toBeUndefined()
+  expect(await findingAt(end, 13.9)).toEqual([false, expect.objectContaining({ daysLeft: 13 })])
+  expect(await findingAt(end, 0.1)).toEqual([false, expect.objectContaining({ daysLeft: 0 })])
+  expect(await findingAt(end, -0.1)).toEqual([true, expect.objectContaining({ daysLeft: -1 })])
 })
 
 test('startup fails if the key is missing or does not match the certificate', async () => {
-  await writeFile(join(base, 'cert.pem'), renewed.cert)
-  await expect(start()).rejects.toMatchObject({ code: 'certificate.refused' })
-  await expect(start({ apiKey: '' })).rejects.toMatchObject({
+  await writeFile(join(base, 'cert.pem'), renewedPem.cert)
+  await expect(startAgent()).rejects.toMatchObject({ code: 'certificate.refused' })
+  await expect(startAgent({ apiKey: '' })).rejects.toMatchObject({
     code: 'certificate.refused',
     message: expect.stringContaining('no private key'),
   })
@@ -132,35 +137,38 @@ test('startup fails if the key is missing or does not match the certificate', as
 
 test('a key of the wrong algorithm is logged and does not replace a working pair', async () => {
   const { privateKey } = generateKeyPairSync('ed25519')
-  const half = { ...first, key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })) }
-  const isSaid = (text: string) => () => words.some((each) => each.includes(text))
-  await keep(half)
+  const mismatched = {
+    ...initialPem,
+    key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })),
+  }
+  const wasLogged = (text: string) => () => logLines.some((each) => each.includes(text))
+  await writePemFiles(mismatched)
   // Released versions start with such a pair, so startup must not fail.
-  const started = await start()
-  await until(isSaid('cannot accept connections'))
-  await keep(first)
-  await until(isSaid('Reloaded'))
-  await keep(half)
-  await until(isSaid('keeps its previous certificate'))
-  expect(await shownBy(started)).toBe('murmur.test')
+  const started = await startAgent()
+  await until(wasLogged('cannot accept connections'))
+  await writePemFiles(initialPem)
+  await until(wasLogged('Reloaded'))
+  await writePemFiles(mismatched)
+  await until(wasLogged('keeps its previous certificate'))
+  expect(await fetchCommonName(started)).toBe('murmur.test')
 })
 
 test('an agent gossips its HTTPS scheme unless the API is on a Unix socket', async () => {
-  const told = (of: Agent): string[] =>
+  const metadataKeys = (of: Agent): string[] =>
     of.node.view(of.now()).members.flatMap(({ facts }) => facts.map(({ key }) => key))
-  const secure = await start()
-  expect(told(secure)).toContain('apiScheme')
+  const secure = await startAgent()
+  expect(metadataKeys(secure)).toContain('apiScheme')
   await secure.stop('now')
-  const local = await start({ api: `unix:${join(base, 'api.sock')}` })
-  expect(told(local)).not.toContain('apiScheme')
+  const local = await startAgent({ api: `unix:${join(base, 'api.sock')}` })
+  expect(metadataKeys(local)).not.toContain('apiScheme')
 })
 
 test('the CLI reads status and holds locks over HTTPS with an API token', async () => {
   await buildCommand()
-  const { token, line } = newGrant('alice', 'rows')
+  const { token, line } = createGrant('alice', 'rows')
   await writeFile(join(base, 'tokens'), line)
   await writeFile(join(base, 'token'), token)
-  const started = await start({ tokensFile: join(base, 'tokens') })
+  const started = await startAgent({ tokensFile: join(base, 'tokens') })
   await until(() => started.node.status(started.now()).epoch !== null)
   const call = async (...args: readonly string[]): Promise<string> => {
     const env = {

@@ -8,7 +8,7 @@ export interface Pem {
   readonly key: string
 }
 
-export const first: Pem = {
+export const initialPem: Pem = {
   cert: `-----BEGIN CERTIFICATE-----
 MIIBnzCCAUWgAwIBAgIUOQccvSpsjl4IjZQo3vn3PV0OwxYwCgYIKoZIzj0EAwIw
 FjEUMBIGA1UEAwwLbXVybXVyLnRlc3QwIBcNMjYxMjIwMDIxMzMzWhgPMjEyNjEx
@@ -27,7 +27,7 @@ j1vBsYlKOrRYPr8oX9Paokzcso6PVmrmATcbu6a84YbeyVEk42fBWVud
 -----END PRIVATE KEY-----`,
 }
 
-export const renewed: Pem = {
+export const renewedPem: Pem = {
   cert: `-----BEGIN CERTIFICATE-----
 MIIBpTCCAUugAwIBAgIUCkYcOA/jaBQByh9wzQn68TRHSwEwCgYIKoZIzj0EAwIw
 GTEXMBUGA1UEAwwObXVybXVyLnJlbmV3ZWQwIBcNMjYxMjIwMDIxMzMzWhgPMjEy
@@ -46,7 +46,7 @@ mxZlUR1mmnkyHteWfLJCNgbqhr94F1dDNp5iXixt5cybKbU9eKsozOuS
 -----END PRIVATE KEY-----`,
 }
 
-export const ended: Pem = {
+export const expiredPem: Pem = {
   cert: `-----BEGIN CERTIFICATE-----
 MIIBWzCCAQCgAwIBAgIBATAKBggqhkjOPQQDAjAXMRUwEwYDVQQDDAxtdXJtdXIu
 ZW5kZWQwHhcNMjQwMTAxMDAwMDAwWhcNMjUwMTAxMDAwMDAwWjAXMRUwEwYDVQQD

@@ -13,497 +13,513 @@ import { chromium, type Browser, type BrowserContextOptions } from 'playwright-c
 import type { Page, Route } from 'playwright-core'
 import { runAgent } from '../../../src/agent/agent.js'
 import { openApi } from '../../../src/agent/api/server.js'
-import { newGrant } from '../../../src/agent/api/grants.js'
+import { createGrant } from '../../../src/agent/api/grants.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import { browserPath } from '../../browser.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../../cli/live-cluster.js'
 import { PATIENCE, until } from '../../until.js'
-import { largeRing } from '../large-ring.js'
+import { createLargeRingSources } from '../large-ring.js'
 
 /** Size budget of the page after compression. */
-const MOST = 80 * 1024
+const MAX_GZIPPED_PAGE_BYTES = 80 * 1024
 const axe = readFileSync('node_modules/axe-core/axe.min.js', 'utf8')
 const PHONE = { viewport: { width: 390, height: 844 } }
 
-const here = browserPath === undefined ? describe.skip : describe
-here(`the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
-  const cluster = new LiveCluster()
-  let browser: Browser
-  let page: Page
-  /** Every URL that the page requested. */
-  const asked: string[] = []
+const describeWithBrowser = browserPath === undefined ? describe.skip : describe
+describeWithBrowser(
+  `the dashboard${browserPath === undefined ? ': Chromium is missing' : ''}`,
+  () => {
+    const cluster = new LiveCluster()
+    let browser: Browser
+    let page: Page
+    /** Every URL that the page requested. */
+    const requestedUrls: string[] = []
 
-  beforeAll(async () => {
-    await buildCommand()
-    const base = String(await freeBasePort())
-    const up = ['up', '-n', '5', '--detach', '--expect', '5', '--base-port', base, '--', '--kv']
-    const { code, err } = await cluster.murmur('local', ...up)
-    expect({ code, err }).toEqual({ code: 0, err: '' })
-    const create = ['create', 'shop', '--replication', 'dc1=3', '--wait', '--api', 'n1']
-    expect((await cluster.ask('keyspace', ...create)).code).toBe(0)
-    const executablePath = known(browserPath, 'a browser')
-    browser = await chromium.launch({ executablePath, args: ['--no-sandbox'], timeout: PATIENCE })
-    page = await open(cluster.url('n1'))
-    page.on('request', (request) => asked.push(request.url()))
-    await page.reload()
-  })
+    beforeAll(async () => {
+      await buildCommand()
+      const base = String(await freeBasePort())
+      const up = ['up', '-n', '5', '--detach', '--expect', '5', '--base-port', base, '--', '--kv']
+      const { code, err } = await cluster.murmur('local', ...up)
+      expect({ code, err }).toEqual({ code: 0, err: '' })
+      const create = ['create', 'shop', '--replication', 'dc1=3', '--wait', '--api', 'n1']
+      expect((await cluster.ask('keyspace', ...create)).code).toBe(0)
+      const executablePath = assertDefined(browserPath, 'a browser')
+      browser = await chromium.launch({ executablePath, args: ['--no-sandbox'], timeout: PATIENCE })
+      page = await openPage(cluster.url('n1'))
+      page.on('request', (request) => requestedUrls.push(request.url()))
+      await page.reload()
+    })
 
-  afterAll(async () => {
-    await browser.close()
-    await cluster.close()
-  })
+    afterAll(async () => {
+      await browser.close()
+      await cluster.close()
+    })
 
-  async function open(url: string, look: BrowserContextOptions = {}): Promise<Page> {
-    const opened = await browser.newPage(look)
-    opened.setDefaultTimeout(PATIENCE)
-    await opened.goto(url)
-    return opened
-  }
-
-  const says = (text: string | RegExp, on = page): Promise<void> =>
-    on.getByText(text).first().waitFor()
-  const press = (name: string | RegExp, on = page): Promise<void> =>
-    on.getByRole('button', { name, exact: true }).click()
-
-  /** Waits until `count` rows of the node table show `answer` in the last column (safe to stop). */
-  const canStop = (on: Page, answer: 'yes' | 'no', count: number): Promise<void> =>
-    on
-      .getByRole('row', { name: new RegExp(`^n\\d .* ${answer}$`) })
-      .nth(count - 1)
-      .waitFor()
-  const showsFigure = (title: string, value: RegExp): Promise<void> =>
-    page.locator('.figure', { hasText: title }).locator('.value', { hasText: value }).waitFor()
-
-  /** Returns a key that has a replica on the node. */
-  async function keyOn(node: string): Promise<string> {
-    for (let i = 0; ; i++) {
-      const answer = await fetch(`${cluster.url('n1')}/v1/endpoints?keyspace=shop&key=row${i}`)
-      if ((await answer.text()).includes(`"${node}"`)) return `row${i}`
+    async function openPage(
+      url: string,
+      contextOptions: BrowserContextOptions = {},
+    ): Promise<Page> {
+      const opened = await browser.newPage(contextOptions)
+      opened.setDefaultTimeout(PATIENCE)
+      await opened.goto(url)
+      return opened
     }
-  }
 
-  test('shows a healthy cluster and which nodes can stop, and contacts only its own agent', async () => {
-    await canStop(page, 'yes', 5)
-    await showsFigure('Under-replicated ranges', /^0 of 80$/)
-    expect(await page.getByRole('region', { name: 'State' }).textContent()).not.toContain('`')
-    await page.getByRole('row', { name: /^n2 up .* 127\.0\.0\.1:\d+ \d+\.\d+\.\d+ / }).waitFor()
-    await page.getByRole('searchbox', { name: 'Key' }).fill('user:17')
-    await press('Find')
-    await says(/^Replicas of user:17: n\d, n\d, n\d\.$/)
-    const origin = new URL(cluster.url('n1')).origin
-    expect(asked.length).toBeGreaterThan(5)
-    expect(asked.filter((url) => !url.startsWith(origin) && !url.startsWith('data:'))).toEqual([])
-    const file = await (await fetch(cluster.url('n1'))).text()
-    expect(gzipSync(file).length).toBeLessThan(MOST)
-  })
+    const waitForText = (text: string | RegExp, on = page): Promise<void> =>
+      on.getByText(text).first().waitFor()
+    const clickButton = (name: string | RegExp, on = page): Promise<void> =>
+      on.getByRole('button', { name, exact: true }).click()
 
-  test('lists registered services with their state and the reason for it', async () => {
-    expect((await cluster.ask('service', 'add', 'web:9', '--api', 'n2')).err).toBe('')
-    await page.getByRole('row', { name: /^web starting .* n2 .*port 9$/ }).waitFor()
-    await cluster.ask('service', 'remove', 'web:9', '--api', 'n2')
-    // Events are shown as readable text, not as event codes.
-    await page.locator('.events').getByText('Ring changed').first().waitFor()
-  })
+    /** Waits until `count` rows of the node table show `answer` in the last column (safe to stop). */
+    const waitForCanStop = (on: Page, answer: 'yes' | 'no', count: number): Promise<void> =>
+      on
+        .getByRole('row', { name: new RegExp(`^n\\d .* ${answer}$`) })
+        .nth(count - 1)
+        .waitFor()
+    const waitForFigure = (title: string, value: RegExp): Promise<void> =>
+      page.locator('.figure', { hasText: title }).locator('.value', { hasText: value }).waitFor()
 
-  test('writes a row and shows the version on each replica', async () => {
-    const versions = (pattern: RegExp) => page.getByRole('row', { name: pattern })
-    await versions(/^n\d, n\d, n\d \D+$/).waitFor()
-    await press('Write user:17')
-    const dialog = page.getByRole('dialog')
-    await dialog.getByLabel('Value').fill('Ada')
-    await dialog.getByText('murmur kv put shop user:17 Ada').waitFor()
-    const put = deferred<Route>()
-    await page.route(/kv\/shop\/user%3A17$/, (route) => put.resolve(route), { times: 1 })
-    await dialog.getByRole('button', { name: 'Write user:17' }).click()
-    // A keystroke while the write is in flight must not discard the response.
-    await dialog.getByLabel('Value').press('m')
-    await (await put.promise).continue()
-    await says('Row written.')
-    await press('Close')
-    await versions(/^n\d, n\d, n\d .*, written [\d:]+ Ada$/).waitFor()
-    // Writes by other clients appear too.
-    await fetch(`${cluster.url('n2')}/v1/kv/shop/user:17`, { method: 'PUT', body: 'Grace' })
-    await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
-    await versions(/ Grace$/).waitFor()
-  })
+    /** Returns a key that has a replica on the node. */
+    async function findKeyReplicatedOn(node: string): Promise<string> {
+      for (let i = 0; ; i++) {
+        const answer = await fetch(`${cluster.url('n1')}/v1/endpoints?keyspace=shop&key=row${i}`)
+        if ((await answer.text()).includes(`"${node}"`)) return `row${i}`
+      }
+    }
 
-  test('edits a multi-line setting without corrupting it', async () => {
-    const value = async (): Promise<unknown> =>
-      JSON.parse((await cluster.ask('config', 'get', 'app.flags', '--json', '--api', 'n1')).out)
-    const flags = '{\n  "beta": true, "who": "👩‍🚀"\n}'
-    await cluster.ask('config', 'set', 'app.flags', flags, '--wait', '--api', 'n1')
-    const own = await open(cluster.url('n1'))
-    await own.getByText('Cluster settings', { exact: true }).click()
-    await own.getByRole('rowheader', { name: 'app.flags' }).waitFor()
-    expect(await own.getByText(/^\(default: \)$/).count()).toBe(0)
-    await press('Set app.flags', own)
-    const dialog = own.getByRole('dialog')
-    const field = dialog.getByRole('textbox')
-    await field.fill((await field.inputValue()).replace('true', 'false'))
-    await press('Preview', own)
-    await dialog.getByRole('button', { name: 'Set app.flags' }).click()
-    await press('Close', own)
-    const wanted = flags.replace('true', 'false')
-    await until(async () => JSON.stringify(await value()).includes('false'), 'the new value')
-    expect(await value()).toMatchObject({ value: wanted })
-    await own.close()
-  })
-
-  test('retries the ranges request after api.full', async () => {
-    const own = await browser.newPage()
-    let refusals = 0
-    await own.route(/v1\/ranges/, async (route) => {
-      if (++refusals > 1) return route.continue()
-      const error = { code: 'api.full', message: 'The agent has no room.', next: 'Ask again.' }
-      await route.fulfill({ status: 503, json: { error } })
+    test('shows a healthy cluster and which nodes can stop, and contacts only its own agent', async () => {
+      await waitForCanStop(page, 'yes', 5)
+      await waitForFigure('Under-replicated ranges', /^0 of 80$/)
+      expect(await page.getByRole('region', { name: 'State' }).textContent()).not.toContain('`')
+      await page.getByRole('row', { name: /^n2 up .* 127\.0\.0\.1:\d+ \d+\.\d+\.\d+ / }).waitFor()
+      await page.getByRole('searchbox', { name: 'Key' }).fill('user:17')
+      await clickButton('Find')
+      await waitForText(/^Replicas of user:17: n\d, n\d, n\d\.$/)
+      const origin = new URL(cluster.url('n1')).origin
+      expect(requestedUrls.length).toBeGreaterThan(5)
+      expect(
+        requestedUrls.filter((url) => !url.startsWith(origin) && !url.startsWith('data:')),
+      ).toEqual([])
+      const file = await (await fetch(cluster.url('n1'))).text()
+      expect(gzipSync(file).length).toBeLessThan(MAX_GZIPPED_PAGE_BYTES)
     })
-    await own.goto(cluster.url('n1'))
-    await own.locator('svg.ring[aria-label*=" ranges"]:not([aria-label*=" 0 ranges"])').waitFor()
-    expect(refusals).toBeGreaterThan(1)
-    await own.close()
-  })
 
-  test('refreshes again if an event arrives during a refresh, even if the clock jumps back', async () => {
-    const own = await browser.newPage()
-    await own.clock.install({ time: 0 })
-    await own.clock.pauseAt(60_000)
-    const held: Route[] = []
-    await own.route(/v1\/access/, (route) => void held.push(route))
-    // The end of the event stream triggers a refresh, as an event does.
-    const stream = new Promise<Route>((resolve) => void own.route(/v1\/events/, resolve))
-    await own.goto(cluster.url('n1'))
-    await until(async () => (await own.clock.runFor(50), held.length === 1))
-    await own.clock.setSystemTime(0)
-    await Promise.all([
-      own.waitForEvent('requestfinished', (it) => it.url().includes('v1/events')),
-      (await stream).fulfill({ body: '' }),
-    ])
-    await held[0]?.continue()
-    await canStop(own, 'yes', 5)
-    await own.clock.runFor(500)
-    await until(() => held.length === 2)
-    await own.close()
-  })
-
-  test('reports missing responses as unknown, shows old dates in full, and tolerates a wrong browser clock', async () => {
-    const silent = { hostId: 'n9', name: 'n9', why: 'down', newest: false, stamp: null }
-    const replicas = [{ ...silent, found: false, value: null, encoding: 'utf8' }]
-    const intents = [{ id: 'c3', what: 'drop cart', why: 'no', stateSince: '2020-03-15T12:00:00Z' }]
-    const own = await browser.newPage()
-    await own.clock.setSystemTime(Date.now() + 3 * 86_400_000)
-    await own.route(/kv\/shop\/a$/, (route) => route.abort())
-    await own.route(/replicas/, (route) =>
-      route.fulfill({ json: { keyspace: 'shop', key: 'a', replicas } }),
-    )
-    await own.route(/v1\/moves/, (route) =>
-      route.fulfill({ json: { epoch: 2, frozen: false, moves: [], intents } }),
-    )
-    await own.goto(cluster.url('n1'))
-    const since = await own.getByText(/^Since /).textContent()
-    await own.getByRole('searchbox', { name: 'Key' }).fill('a')
-    await press('Find', own)
-    await press('Write a', own)
-    const said = await own.getByRole('dialog').locator('.words').textContent()
-    await own.getByRole('dialog').getByRole('button', { name: 'Write a' }).click()
-    const outcome = await own.getByRole('dialog').locator('.grave').textContent()
-    const node = await own.locator('tr.up').first().textContent()
-    await own.close()
-    expect([outcome, node, said, since]).toEqual([
-      expect.stringContaining('may have been applied'),
-      expect.stringMatching(/for \d+ (s|min)/),
-      expect.stringMatching(/^No replica responded/),
-      expect.stringMatching(/^Since 2020-03-1/),
-    ])
-  })
-
-  test('does not stop a different agent that now has the same address', async () => {
-    const own = await open(cluster.url('n1'))
-    await press('n1', own)
-    await press('Stop n1 for a restart', own)
-    await own.locator('input[name=confirm]').fill('n1')
-    const other = cluster.url('n2')
-    await own.route(/v1\/drain/, async (route) => {
-      const { pathname, search } = new URL(route.request().url())
-      const headers = { ...(await route.request().allHeaders()), origin: other }
-      const response = await route.fetch({ url: `${other}${pathname}${search}`, headers })
-      await route.fulfill({ response })
+    test('lists registered services with their state and the reason for it', async () => {
+      expect((await cluster.ask('service', 'add', 'web:9', '--api', 'n2')).err).toBe('')
+      await page.getByRole('row', { name: /^web starting .* n2 .*port 9$/ }).waitFor()
+      await cluster.ask('service', 'remove', 'web:9', '--api', 'n2')
+      // Events are shown as readable text, not as event codes.
+      await page.locator('.events').getByText('Ring changed').first().waitFor()
     })
-    await own.getByRole('dialog').locator('button[type=submit]').click()
-    await says(/another agent.* n2\./, own)
-    await own.close()
-  })
 
-  test('updates the tab title with the state while the tab is hidden', async () => {
-    const own = await browser.newPage()
-    await own.clock.install()
-    await own.goto(cluster.url('n1'))
-    const heading = known(await own.getByRole('heading', { level: 1 }).textContent(), 'a heading')
-    await until(async () => (await own.title()).startsWith(heading), 'the state in the tab')
-    // Simulates a background tab.
-    await own.evaluate(`Object.defineProperty(document, 'hidden', { value: true })
+    test('writes a row and shows the version on each replica', async () => {
+      const versions = (pattern: RegExp) => page.getByRole('row', { name: pattern })
+      await versions(/^n\d, n\d, n\d \D+$/).waitFor()
+      await clickButton('Write user:17')
+      const dialog = page.getByRole('dialog')
+      await dialog.getByLabel('Value').fill('Ada')
+      await dialog.getByText('murmur kv put shop user:17 Ada').waitFor()
+      const put = deferred<Route>()
+      await page.route(/kv\/shop\/user%3A17$/, (route) => put.resolve(route), { times: 1 })
+      await dialog.getByRole('button', { name: 'Write user:17' }).click()
+      // A keystroke while the write is in flight must not discard the response.
+      await dialog.getByLabel('Value').press('m')
+      await (await put.promise).continue()
+      await waitForText('Row written.')
+      await clickButton('Close')
+      await versions(/^n\d, n\d, n\d .*, written [\d:]+ Ada$/).waitFor()
+      // Writes by other clients appear too.
+      await fetch(`${cluster.url('n2')}/v1/kv/shop/user:17`, { method: 'PUT', body: 'Grace' })
+      await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+      await versions(/ Grace$/).waitFor()
+    })
+
+    test('edits a multi-line setting without corrupting it', async () => {
+      const value = async (): Promise<unknown> =>
+        JSON.parse((await cluster.ask('config', 'get', 'app.flags', '--json', '--api', 'n1')).out)
+      const flags = '{\n  "beta": true, "who": "👩‍🚀"\n}'
+      await cluster.ask('config', 'set', 'app.flags', flags, '--wait', '--api', 'n1')
+      const tab = await openPage(cluster.url('n1'))
+      await tab.getByText('Cluster settings', { exact: true }).click()
+      await tab.getByRole('rowheader', { name: 'app.flags' }).waitFor()
+      expect(await tab.getByText(/^\(default: \)$/).count()).toBe(0)
+      await clickButton('Set app.flags', tab)
+      const dialog = tab.getByRole('dialog')
+      const field = dialog.getByRole('textbox')
+      await field.fill((await field.inputValue()).replace('true', 'false'))
+      await clickButton('Preview', tab)
+      await dialog.getByRole('button', { name: 'Set app.flags' }).click()
+      await clickButton('Close', tab)
+      const wanted = flags.replace('true', 'false')
+      await until(async () => JSON.stringify(await value()).includes('false'), 'the new value')
+      expect(await value()).toMatchObject({ value: wanted })
+      await tab.close()
+    })
+
+    test('retries the ranges request after api.full', async () => {
+      const tab = await browser.newPage()
+      let refusals = 0
+      await tab.route(/v1\/ranges/, async (route) => {
+        if (++refusals > 1) return route.continue()
+        const error = { code: 'api.full', message: 'The agent has no room.', next: 'Ask again.' }
+        await route.fulfill({ status: 503, json: { error } })
+      })
+      await tab.goto(cluster.url('n1'))
+      await tab.locator('svg.ring[aria-label*=" ranges"]:not([aria-label*=" 0 ranges"])').waitFor()
+      expect(refusals).toBeGreaterThan(1)
+      await tab.close()
+    })
+
+    test('refreshes again if an event arrives during a refresh, even if the clock jumps back', async () => {
+      const tab = await browser.newPage()
+      await tab.clock.install({ time: 0 })
+      await tab.clock.pauseAt(60_000)
+      const pendingRoutes: Route[] = []
+      await tab.route(/v1\/access/, (route) => void pendingRoutes.push(route))
+      // The end of the event stream triggers a refresh, as an event does.
+      const stream = new Promise<Route>((resolve) => void tab.route(/v1\/events/, resolve))
+      await tab.goto(cluster.url('n1'))
+      await until(async () => (await tab.clock.runFor(50), pendingRoutes.length === 1))
+      await tab.clock.setSystemTime(0)
+      await Promise.all([
+        tab.waitForEvent('requestfinished', (it) => it.url().includes('v1/events')),
+        (await stream).fulfill({ body: '' }),
+      ])
+      await pendingRoutes[0]?.continue()
+      await waitForCanStop(tab, 'yes', 5)
+      await tab.clock.runFor(500)
+      await until(() => pendingRoutes.length === 2)
+      await tab.close()
+    })
+
+    test('reports missing responses as unknown, shows old dates in full, and tolerates a wrong browser clock', async () => {
+      const silent = { hostId: 'n9', name: 'n9', why: 'down', newest: false, stamp: null }
+      const replicas = [{ ...silent, found: false, value: null, encoding: 'utf8' }]
+      const intents = [
+        { id: 'c3', what: 'drop cart', why: 'no', stateSince: '2020-03-15T12:00:00Z' },
+      ]
+      const tab = await browser.newPage()
+      await tab.clock.setSystemTime(Date.now() + 3 * 86_400_000)
+      await tab.route(/kv\/shop\/a$/, (route) => route.abort())
+      await tab.route(/replicas/, (route) =>
+        route.fulfill({ json: { keyspace: 'shop', key: 'a', replicas } }),
+      )
+      await tab.route(/v1\/moves/, (route) =>
+        route.fulfill({ json: { epoch: 2, frozen: false, moves: [], intents } }),
+      )
+      await tab.goto(cluster.url('n1'))
+      const since = await tab.getByText(/^Since /).textContent()
+      await tab.getByRole('searchbox', { name: 'Key' }).fill('a')
+      await clickButton('Find', tab)
+      await clickButton('Write a', tab)
+      const said = await tab.getByRole('dialog').locator('.words').textContent()
+      await tab.getByRole('dialog').getByRole('button', { name: 'Write a' }).click()
+      const outcome = await tab.getByRole('dialog').locator('.grave').textContent()
+      const node = await tab.locator('tr.up').first().textContent()
+      await tab.close()
+      expect([outcome, node, said, since]).toEqual([
+        expect.stringContaining('may have been applied'),
+        expect.stringMatching(/for \d+ (s|min)/),
+        expect.stringMatching(/^No replica responded/),
+        expect.stringMatching(/^Since 2020-03-1/),
+      ])
+    })
+
+    test('does not stop a different agent that now has the same address', async () => {
+      const tab = await openPage(cluster.url('n1'))
+      await clickButton('n1', tab)
+      await clickButton('Stop n1 for a restart', tab)
+      await tab.locator('input[name=confirm]').fill('n1')
+      const other = cluster.url('n2')
+      await tab.route(/v1\/drain/, async (route) => {
+        const { pathname, search } = new URL(route.request().url())
+        const headers = { ...(await route.request().allHeaders()), origin: other }
+        const response = await route.fetch({ url: `${other}${pathname}${search}`, headers })
+        await route.fulfill({ response })
+      })
+      await tab.getByRole('dialog').locator('button[type=submit]').click()
+      await waitForText(/another agent.* n2\./, tab)
+      await tab.close()
+    })
+
+    test('updates the tab title with the state while the tab is hidden', async () => {
+      const tab = await browser.newPage()
+      await tab.clock.install()
+      await tab.goto(cluster.url('n1'))
+      const heading = assertDefined(
+        await tab.getByRole('heading', { level: 1 }).textContent(),
+        'a heading',
+      )
+      await until(async () => (await tab.title()).startsWith(heading), 'the state in the tab')
+      // Simulates a background tab.
+      await tab.evaluate(`Object.defineProperty(document, 'hidden', { value: true })
       document.dispatchEvent(new Event('visibilitychange'))`)
-    await own.route(/v1\//, (route) => route.abort())
-    await own.clock.runFor(31_000)
-    const isSilent = async () => (await own.title()).startsWith('n1 has not responded since')
-    await until(isSilent, 'the silence of the agent in the tab')
-    await own.close()
-  })
+      await tab.route(/v1\//, (route) => route.abort())
+      await tab.clock.runFor(31_000)
+      const isSilent = async () => (await tab.title()).startsWith('n1 has not responded since')
+      await until(isSilent, 'the silence of the agent in the tab')
+      await tab.close()
+    })
 
-  test('submits a change only once, and only after its preview was shown', async () => {
-    const sent: string[] = []
-    const hold = async (route: Route): Promise<void> => {
-      const request = route.request()
-      if (request.method() !== 'GET') sent.push(`${request.method()} ${request.postData() ?? ''}`)
-      // Keeps the request in flight long enough for a second key press.
-      if (request.method() === 'DELETE') await sleep(500)
-      await route.continue()
-    }
-    await page.route('**/v1/**', hold)
-    await press('Create a keyspace')
-    const dialog = page.getByRole('dialog')
-    await dialog.getByLabel('Name').fill('unwanted')
-    // The preview arrives before the second click.
-    await dialog.getByRole('button', { name: 'Preview' }).dblclick({ delay: 200 })
-    await dialog.getByRole('button', { name: 'Create a keyspace' }).waitFor()
-    // On a busy page, a keystroke and Enter can arrive with no render between them.
-    await page.evaluate(`(async () => {
+    test('submits a change only once, and only after its preview was shown', async () => {
+      const sent: string[] = []
+      const hold = async (route: Route): Promise<void> => {
+        const request = route.request()
+        if (request.method() !== 'GET') sent.push(`${request.method()} ${request.postData() ?? ''}`)
+        // Keeps the request in flight long enough for a second key press.
+        if (request.method() === 'DELETE') await sleep(500)
+        await route.continue()
+      }
+      await page.route('**/v1/**', hold)
+      await clickButton('Create a keyspace')
+      const dialog = page.getByRole('dialog')
+      await dialog.getByLabel('Name').fill('unwanted')
+      // The preview arrives before the second click.
+      await dialog.getByRole('button', { name: 'Preview' }).dblclick({ delay: 200 })
+      await dialog.getByRole('button', { name: 'Create a keyspace' }).waitFor()
+      // On a busy page, a keystroke and Enter can arrive with no render between them.
+      await page.evaluate(`(async () => {
       const field = document.querySelector('dialog [name=name]')
       field.value = 'unseen'
       field.dispatchEvent(new Event('input'))
       for (let i = 0; i < 20; i++) await null
       field.form.requestSubmit()
     })()`)
-    await dialog.getByRole('status').getByText('unseen').waitFor()
-    await press('Cancel')
-    expect(sent.length).toBeGreaterThan(0)
-    expect(sent.filter((body) => !body.includes('"dry":true'))).toEqual([])
+      await dialog.getByRole('status').getByText('unseen').waitFor()
+      await clickButton('Cancel')
+      expect(sent.length).toBeGreaterThan(0)
+      expect(sent.filter((body) => !body.includes('"dry":true'))).toEqual([])
 
-    sent.length = 0
-    await press('Delete user:17')
-    await dialog.getByLabel('To confirm').fill('user:17')
-    await page.keyboard.press('Enter')
-    await page.keyboard.press('Enter')
-    await dialog.getByText('Row deleted.').waitFor()
-    await press('Close')
-    expect(sent).toEqual(['DELETE '])
-    await page.unroute('**/v1/**', hold)
-  })
-
-  test('shows which nodes are unsafe to restart during an outage, and its cause afterwards', async () => {
-    const key = await keyOn('n3')
-    await page.getByRole('searchbox', { name: 'Key' }).fill(key)
-    await press('Find')
-    await cluster.ask('local', 'kill', 'n3')
-    await page.getByRole('heading', { name: 'n3 is down.' }).waitFor()
-    await says(new RegExp(`^Replicas of ${key}: .*n3 \\(down\\)`))
-    await showsFigure('Under-replicated ranges', /^[1-9]\d* of 80$/)
-    await showsFigure('Unavailable ranges', /^0 of 80$/)
-    // The banner shows the impact and the harmless step. Destructive steps stay collapsed.
-    const banner = page.getByRole('region', { name: 'State' })
-    expect(await banner.locator('.impact').textContent()).toContain('QUORUM')
-    expect(await banner.locator('.action').textContent()).toContain('n3')
-    expect(await banner.innerText()).not.toMatch(/--replace|murmur remove/)
-    await banner.locator('summary').click()
-    await banner.locator('code', { hasText: '--replace n3' }).waitFor()
-    await banner.locator('code', { hasText: 'murmur remove n3' }).waitFor()
-    const phone = await open(cluster.url('n1'), PHONE)
-    const nodes = await phone.getByRole('heading', { name: 'Nodes' }).boundingBox()
-    expect(nodes?.y).toBeLessThan(PHONE.viewport.height / 2)
-    await phone.close()
-    const removal = page.getByRole('button', { name: /^Remove/ })
-    expect(await removal.count()).toBe(0)
-    await press('n3')
-    // Every range still has a quorum, so the node's detail view offers removal.
-    await removal.waitFor()
-    await press('n3')
-    await canStop(page, 'no', 4)
-    await cluster.murmur('local', 'restart', 'n3')
-    await canStop(page, 'yes', 5)
-    await says(new RegExp(`^Replicas of ${key}: n\\d, n\\d, n\\d\\.$`))
-    await press('n3')
-    await says(/^n3 was unavailable from [\d:]+ to [\d:]+, for .*: .*process/)
-    await press('n3')
-  })
-
-  test('shows the holder of a lock and updates when the holder changes', async () => {
-    const row = (holder: string) =>
-      page.getByRole('row', { name: new RegExp(`^report ${holder} `) })
-    const first = cluster.start('lock', 'report', '--api', 'n1', 'sleep', '600')
-    await row('n1').waitFor()
-    // Simulates unresponsive lock voters: the page polls every second, and /v1/locks takes longer
-    // than that.
-    const unsettled = async (route: Route): Promise<void> => {
-      const response = await route.fetch()
-      const json: unknown = await response.json()
-      await route.fulfill({ response, json: Object.assign({}, json, { settled: false }) })
-    }
-    const slow = (route: Route): Promise<void> => sleep(1500).then(() => route.continue())
-    await page.route('**/v1/status*', unsettled)
-    await page.route('**/v1/locks', slow)
-    const second = cluster.start('lock', 'report', '--api', 'n2', 'sleep', '600')
-    first.kill()
-    await row('n2').waitFor()
-    second.kill()
-    await page.unrouteAll({ behavior: 'ignoreErrors' })
-  })
-
-  test('decommissions a node and shows when that is complete', async () => {
-    await press('n5')
-    await press('Decommission n5')
-    const dialog = page.getByRole('dialog')
-    await dialog.getByText('murmur decommission n5').waitFor()
-    await dialog.getByRole('cell', { name: 'shop' }).first().waitFor()
-    await dialog.getByRole('button', { name: 'Decommission n5' }).click()
-    await says(/remaining|streaming is complete/)
-    await press('Close')
-    await page.getByRole('button', { name: 'n5', exact: true }).waitFor({ state: 'detached' })
-  })
-
-  test('the timeline goes back to when n3 was down and n5 was still a member', async () => {
-    const picture = page.getByRole('img', { name: /^Ring of 5 nodes .* n3 down/ })
-    await page.getByRole('slider').focus()
-    await until(async () => {
-      await page.keyboard.press('ArrowLeft')
-      // Each key press goes one step back. Wait for that ring to load before the next press.
-      await page.locator('[aria-busy=false] > [role=img]').waitFor()
-      return (await picture.count()) === 1
+      sent.length = 0
+      await clickButton('Delete user:17')
+      await dialog.getByLabel('To confirm').fill('user:17')
+      await page.keyboard.press('Enter')
+      await page.keyboard.press('Enter')
+      await dialog.getByText('Row deleted.').waitFor()
+      await clickButton('Close')
+      expect(sent).toEqual(['DELETE '])
+      await page.unroute('**/v1/**', hold)
     })
-    await says(/Showing the ring at [\d:]+, epoch \d+\./)
-    await page.keyboard.press('End')
-    await picture.waitFor({ state: 'detached' })
-  })
 
-  test('the timeline stays at the selected time when the ring changes', async () => {
-    const own = await browser.newPage()
-    const streams: Route[] = []
-    await own.route(/v1\/events/, (route) => void streams.push(route))
-    const tell = async (number: number, said: object): Promise<void> => {
-      await until(() => streams.length === number)
-      const id = `1-${number}`
-      const data = JSON.stringify({ id, time: new Date().toISOString(), agent: 'n1', ...said })
-      await streams.at(-1)?.fulfill({ body: `id: ${id}\ndata: ${data}\n\n` })
-    }
-    await own.goto(cluster.url('n1'))
-    await tell(1, { event: 'agent.ready' })
-    await own.getByRole('slider').press('Home')
-    await tell(2, { event: 'ring.changed', epoch: 2 })
-    await says(/Showing the ring at [\d:]+, epoch 1\./, own)
-    await own.close()
-  })
-
-  test('the timeline shows the error if the agent has trimmed that history', async () => {
-    const own = await browser.newPage()
-    await own.route(/v1\/ranges.*epoch=/, async (route) => {
-      const error = { code: 'history.trimmed', message: 'It has no such record.', next: 'Later.' }
-      await route.fulfill({ status: 410, json: { error } })
+    test('shows which nodes are unsafe to restart during an outage, and its cause afterwards', async () => {
+      const key = await findKeyReplicatedOn('n3')
+      await page.getByRole('searchbox', { name: 'Key' }).fill(key)
+      await clickButton('Find')
+      await cluster.ask('local', 'kill', 'n3')
+      await page.getByRole('heading', { name: 'n3 is down.' }).waitFor()
+      await waitForText(new RegExp(`^Replicas of ${key}: .*n3 \\(down\\)`))
+      await waitForFigure('Under-replicated ranges', /^[1-9]\d* of 80$/)
+      await waitForFigure('Unavailable ranges', /^0 of 80$/)
+      // The banner shows the impact and the harmless step. Destructive steps stay collapsed.
+      const banner = page.getByRole('region', { name: 'State' })
+      expect(await banner.locator('.impact').textContent()).toContain('QUORUM')
+      expect(await banner.locator('.action').textContent()).toContain('n3')
+      expect(await banner.innerText()).not.toMatch(/--replace|murmur remove/)
+      await banner.locator('summary').click()
+      await banner.locator('code', { hasText: '--replace n3' }).waitFor()
+      await banner.locator('code', { hasText: 'murmur remove n3' }).waitFor()
+      const phone = await openPage(cluster.url('n1'), PHONE)
+      const nodes = await phone.getByRole('heading', { name: 'Nodes' }).boundingBox()
+      expect(nodes?.y).toBeLessThan(PHONE.viewport.height / 2)
+      await phone.close()
+      const removal = page.getByRole('button', { name: /^Remove/ })
+      expect(await removal.count()).toBe(0)
+      await clickButton('n3')
+      // Every range still has a quorum, so the node's detail view offers removal.
+      await removal.waitFor()
+      await clickButton('n3')
+      await waitForCanStop(page, 'no', 4)
+      await cluster.murmur('local', 'restart', 'n3')
+      await waitForCanStop(page, 'yes', 5)
+      await waitForText(new RegExp(`^Replicas of ${key}: n\\d, n\\d, n\\d\\.$`))
+      await clickButton('n3')
+      await waitForText(/^n3 was unavailable from [\d:]+ to [\d:]+, for .*: .*process/)
+      await clickButton('n3')
     })
-    await own.goto(cluster.url('n1'))
-    await own.getByRole('slider').focus()
-    await until(async () => {
-      await own.keyboard.press('ArrowLeft')
-      return (await own.getByText('It has no such record. Later.').count()) === 1
-    })
-    await own.close()
-  })
 
-  test.each([
-    ['on a phone', PHONE],
-    ['in dark mode', { colorScheme: 'dark' as const }],
-  ])('has no accessibility violations and no horizontal overflow %s', async (_, look) => {
-    const other = await open(cluster.url('n2'), look)
-    await press('n1', other)
-    await says('n1 has been up since n2 first saw it.', other)
-    await other.evaluate(axe)
-    const found = await other.evaluate(`axe.run().then(({ violations }) =>
+    test('shows the holder of a lock and updates when the holder changes', async () => {
+      const row = (holder: string) =>
+        page.getByRole('row', { name: new RegExp(`^report ${holder} `) })
+      const first = cluster.start('lock', 'report', '--api', 'n1', 'sleep', '600')
+      await row('n1').waitFor()
+      // Simulates unresponsive lock voters: the page polls every second, and /v1/locks takes longer
+      // than that.
+      const unsettled = async (route: Route): Promise<void> => {
+        const response = await route.fetch()
+        const json: unknown = await response.json()
+        await route.fulfill({ response, json: Object.assign({}, json, { settled: false }) })
+      }
+      const slow = (route: Route): Promise<void> => sleep(1500).then(() => route.continue())
+      await page.route('**/v1/status*', unsettled)
+      await page.route('**/v1/locks', slow)
+      const second = cluster.start('lock', 'report', '--api', 'n2', 'sleep', '600')
+      first.kill()
+      await row('n2').waitFor()
+      second.kill()
+      await page.unrouteAll({ behavior: 'ignoreErrors' })
+    })
+
+    test('decommissions a node and shows when that is complete', async () => {
+      await clickButton('n5')
+      await clickButton('Decommission n5')
+      const dialog = page.getByRole('dialog')
+      await dialog.getByText('murmur decommission n5').waitFor()
+      await dialog.getByRole('cell', { name: 'shop' }).first().waitFor()
+      await dialog.getByRole('button', { name: 'Decommission n5' }).click()
+      await waitForText(/remaining|streaming is complete/)
+      await clickButton('Close')
+      await page.getByRole('button', { name: 'n5', exact: true }).waitFor({ state: 'detached' })
+    })
+
+    test('the timeline goes back to when n3 was down and n5 was still a member', async () => {
+      const picture = page.getByRole('img', { name: /^Ring of 5 nodes .* n3 down/ })
+      await page.getByRole('slider').focus()
+      await until(async () => {
+        await page.keyboard.press('ArrowLeft')
+        // Each key press goes one step back. Wait for that ring to load before the next press.
+        await page.locator('[aria-busy=false] > [role=img]').waitFor()
+        return (await picture.count()) === 1
+      })
+      await waitForText(/Showing the ring at [\d:]+, epoch \d+\./)
+      await page.keyboard.press('End')
+      await picture.waitFor({ state: 'detached' })
+    })
+
+    test('the timeline stays at the selected time when the ring changes', async () => {
+      const tab = await browser.newPage()
+      const streams: Route[] = []
+      await tab.route(/v1\/events/, (route) => void streams.push(route))
+      const sendEvent = async (number: number, said: object): Promise<void> => {
+        await until(() => streams.length === number)
+        const id = `1-${number}`
+        const data = JSON.stringify({ id, time: new Date().toISOString(), agent: 'n1', ...said })
+        await streams.at(-1)?.fulfill({ body: `id: ${id}\ndata: ${data}\n\n` })
+      }
+      await tab.goto(cluster.url('n1'))
+      await sendEvent(1, { event: 'agent.ready' })
+      await tab.getByRole('slider').press('Home')
+      await sendEvent(2, { event: 'ring.changed', epoch: 2 })
+      await waitForText(/Showing the ring at [\d:]+, epoch 1\./, tab)
+      await tab.close()
+    })
+
+    test('the timeline shows the error if the agent has trimmed that history', async () => {
+      const tab = await browser.newPage()
+      await tab.route(/v1\/ranges.*epoch=/, async (route) => {
+        const error = { code: 'history.trimmed', message: 'It has no such record.', next: 'Later.' }
+        await route.fulfill({ status: 410, json: { error } })
+      })
+      await tab.goto(cluster.url('n1'))
+      await tab.getByRole('slider').focus()
+      await until(async () => {
+        await tab.keyboard.press('ArrowLeft')
+        return (await tab.getByText('It has no such record. Later.').count()) === 1
+      })
+      await tab.close()
+    })
+
+    test.each([
+      ['on a phone', PHONE],
+      ['in dark mode', { colorScheme: 'dark' as const }],
+    ])(
+      'has no accessibility violations and no horizontal overflow %s',
+      async (_, contextOptions) => {
+        const other = await openPage(cluster.url('n2'), contextOptions)
+        await clickButton('n1', other)
+        await waitForText('n1 has been up since n2 first saw it.', other)
+        await other.evaluate(axe)
+        const found = await other.evaluate(`axe.run().then(({ violations }) =>
       violations.map(({ id, nodes }) => id + ': ' + nodes.map(({ html }) => html.slice(0, 120)).join()))`)
-    expect(found).toEqual([])
-    expect(await other.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
-    await other.close()
-  })
+        expect(found).toEqual([])
+        expect(await other.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
+        await other.close()
+      },
+    )
 
-  test('shows when its agent is isolated or dead, and links to the other agents', async () => {
-    await page.getByText('Other agents').click()
-    const others = page.getByRole('banner').getByRole('link')
-    expect(await others.allTextContents()).toEqual(['n2', 'n3', 'n4'])
-    for (const name of ['n2', 'n3', 'n4']) await cluster.ask('local', 'kill', name)
-    await showsFigure('Unavailable ranges', /^[1-9]\d* of \d+$/)
-    await canStop(page, 'no', 1)
-    await press('n3')
-    await says(/^n3 has been unavailable since/)
-    expect(await page.getByRole('button', { name: /^Remove/ }).count()).toBe(0)
-    await cluster.ask('local', 'kill', 'n1')
-    await page.getByRole('heading', { name: /^n1 has not responded since/ }).waitFor()
-  })
+    test('shows when its agent is isolated or dead, and links to the other agents', async () => {
+      await page.getByText('Other agents').click()
+      const others = page.getByRole('banner').getByRole('link')
+      expect(await others.allTextContents()).toEqual(['n2', 'n3', 'n4'])
+      for (const name of ['n2', 'n3', 'n4']) await cluster.ask('local', 'kill', name)
+      await waitForFigure('Unavailable ranges', /^[1-9]\d* of \d+$/)
+      await waitForCanStop(page, 'no', 1)
+      await clickButton('n3')
+      await waitForText(/^n3 has been unavailable since/)
+      expect(await page.getByRole('button', { name: /^Remove/ }).count()).toBe(0)
+      await cluster.ask('local', 'kill', 'n1')
+      await page.getByRole('heading', { name: /^n1 has not responded since/ }).waitFor()
+    })
 
-  test('groups 300 nodes by rack and lists those that are down by name', async () => {
-    const ring = largeRing(300, ['n7', 'n44'])
-    const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(ring))
-    const other = await open(`http://${api.address}/`, PHONE)
-    await other.getByRole('heading', { name: 'n7 and n44 are down.' }).waitFor()
-    const nodes = other.getByRole('row', { name: /^n\d+ / })
-    const names = async (): Promise<string[]> =>
-      (await nodes.allTextContents()).map((text) => /^n\d+/.exec(text)?.[0] ?? '')
-    expect(await names()).toEqual(['n7', 'n44'])
-    await other.getByRole('searchbox', { name: 'Find nodes' }).fill('n217')
-    await until(async () => (await names()).join() === 'n217')
-    await press('n217', other)
-    await other.getByRole('searchbox', { name: 'Find nodes' }).fill('')
-    // The URL restores the selected node.
-    const sent = await open(other.url(), PHONE)
-    await sent.getByRole('button', { name: 'n217', expanded: true }).waitFor()
-    await sent.close()
-    await press('n217', other)
-    await press('dc1 / rack1', other)
-    await nodes.nth(34).waitFor()
-    expect(await other.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
-    await other.close()
-    await api.close()
-  })
+    test('groups 300 nodes by rack and lists those that are down by name', async () => {
+      const ring = createLargeRingSources(300, ['n7', 'n44'])
+      const api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(ring))
+      const other = await openPage(`http://${api.address}/`, PHONE)
+      await other.getByRole('heading', { name: 'n7 and n44 are down.' }).waitFor()
+      const nodes = other.getByRole('row', { name: /^n\d+ / })
+      const names = async (): Promise<string[]> =>
+        (await nodes.allTextContents()).map((text) => /^n\d+/.exec(text)?.[0] ?? '')
+      expect(await names()).toEqual(['n7', 'n44'])
+      await other.getByRole('searchbox', { name: 'Find nodes' }).fill('n217')
+      await until(async () => (await names()).join() === 'n217')
+      await clickButton('n217', other)
+      await other.getByRole('searchbox', { name: 'Find nodes' }).fill('')
+      // The URL restores the selected node.
+      const sent = await openPage(other.url(), PHONE)
+      await sent.getByRole('button', { name: 'n217', expanded: true }).waitFor()
+      await sent.close()
+      await clickButton('n217', other)
+      await clickButton('dc1 / rack1', other)
+      await nodes.nth(34).waitFor()
+      expect(await other.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0)
+      await other.close()
+      await api.close()
+    })
 
-  test('prompts for an API token and shows actions only to the operate role', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'murmur-page-'))
-    const [reader, operator] = [newGrant('ann', 'read'), newGrant('bob', 'operate')]
-    const tokensFile = join(folder, 'tokens')
-    await writeFile(tokensFile, `${reader.line}\n${operator.line}\n`)
-    const own = { name: 'a', bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: folder, expect: 1 }
-    const agent = await runAgent(configurationOf({ ...own, tokensFile }), { log: silentLog })
-    const other = await open(`http://${agent.api}/`)
-    const signIn = async (token: string): Promise<void> => {
-      await other.getByLabel('Token').fill(token)
-      await press('Sign in', other)
-    }
-    await says('requires an API token.', other)
-    const waiting = await browser.newPage()
-    await waiting.clock.install()
-    await waiting.goto(`http://${agent.api}/`)
-    await says('requires an API token.', waiting)
-    let requests = 0
-    waiting.on('request', () => requests++)
-    await waiting.clock.runFor(20_000)
-    // The event stream may retry once if it was rejected before the page learned that it needs a
-    // token.
-    expect(requests).toBeLessThanOrEqual(1)
-    await waiting.close()
-    // A token pasted from a chat may end in a zero-width space, which is invalid in a header.
-    await signIn('wrong\u200b')
-    await says(/does not recognize/, other)
-    await signIn(reader.token)
-    await says(/^ann \(/, other)
-    const rebalance = other.getByRole('button', { name: 'Rebalance the ring' })
-    expect(await rebalance.count()).toBe(0)
-    await press('Sign out', other)
-    await until(async () => (await other.title()).startsWith('Sign in'))
-    await signIn(operator.token)
-    await rebalance.waitFor()
-    // This cluster has no data store, keyspaces or locks, so the page leaves them out.
-    const titles = await other.locator('h2, dt').allTextContents()
-    expect(titles).toEqual(['Nodes up', 'Gossip traffic (a)', 'Nodes', 'Ring', 'Events'])
-    await until(async () => !(await other.title()).startsWith('Sign in'))
-    await other.close()
-    await agent.stop('now')
-    await rm(folder, { recursive: true, force: true })
-  })
-})
+    test('prompts for an API token and shows actions only to the operate role', async () => {
+      const folder = await mkdtemp(join(tmpdir(), 'murmur-page-'))
+      const [reader, operator] = [createGrant('ann', 'read'), createGrant('bob', 'operate')]
+      const tokensFile = join(folder, 'tokens')
+      await writeFile(tokensFile, `${reader.line}\n${operator.line}\n`)
+      const tab = { name: 'a', bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: folder, expect: 1 }
+      const agent = await runAgent(configurationOf({ ...tab, tokensFile }), { log: silentLog })
+      const other = await openPage(`http://${agent.api}/`)
+      const signIn = async (token: string): Promise<void> => {
+        await other.getByLabel('Token').fill(token)
+        await clickButton('Sign in', other)
+      }
+      await waitForText('requires an API token.', other)
+      const waiting = await browser.newPage()
+      await waiting.clock.install()
+      await waiting.goto(`http://${agent.api}/`)
+      await waitForText('requires an API token.', waiting)
+      let requests = 0
+      waiting.on('request', () => requests++)
+      await waiting.clock.runFor(20_000)
+      // The event stream may retry once if it was rejected before the page learned that it needs a
+      // token.
+      expect(requests).toBeLessThanOrEqual(1)
+      await waiting.close()
+      // A token pasted from a chat may end in a zero-width space, which is invalid in a header.
+      await signIn('wrong\u200b')
+      await waitForText(/does not recognize/, other)
+      await signIn(reader.token)
+      await waitForText(/^ann \(/, other)
+      const rebalance = other.getByRole('button', { name: 'Rebalance the ring' })
+      expect(await rebalance.count()).toBe(0)
+      await clickButton('Sign out', other)
+      await until(async () => (await other.title()).startsWith('Sign in'))
+      await signIn(operator.token)
+      await rebalance.waitFor()
+      // This cluster has no data store, keyspaces or locks, so the page leaves them out.
+      const titles = await other.locator('h2, dt').allTextContents()
+      expect(titles).toEqual(['Nodes up', 'Gossip traffic (a)', 'Nodes', 'Ring', 'Events'])
+      await until(async () => !(await other.title()).startsWith('Sign in'))
+      await other.close()
+      await agent.stop('now')
+      await rm(folder, { recursive: true, force: true })
+    })
+  },
+)

@@ -1,25 +1,27 @@
 /** Tests backpressure on streaming HTTP responses. */
 import { expect, test } from '@jest/globals'
 import { createServer, request, type IncomingMessage, type ServerResponse } from 'node:http'
-import { known } from '../../../src/base/assert.js'
-import { Listeners } from '../../../src/agent/api/listeners.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { StreamSet } from '../../../src/agent/api/stream-set.js'
 import { until } from '../../until.js'
 
 test('a persistent stream stays open, with a bounded buffer, while its client does not read', async () => {
   const beat = 'x'.repeat(1 << 16)
-  const listeners = new Listeners(1 << 20, 1, { type: 'text/plain', beat, every: 1, held: true })
+  const listeners = new StreamSet(1 << 20, 1, { type: 'text/plain', beat, every: 1, held: true })
   let stream: ServerResponse | undefined
   let gone = false
   const server = createServer((_, response) => {
     stream = response
-    listeners.begin(response, '', () => (gone = true))
+    listeners.openStream(response, '', () => (gone = true))
   })
   server.setTimeout(50)
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const place = server.address()
-  const port = typeof place === 'object' && place !== null ? place.port : 0
-  const asked = request({ port, agent: false }).end()
-  const answer = await new Promise<IncomingMessage>((resolve) => asked.on('response', resolve))
+  const address = server.address()
+  const port = typeof address === 'object' && address !== null ? address.port : 0
+  const clientRequest = request({ port, agent: false }).end()
+  const answer = await new Promise<IncomingMessage>((resolve) =>
+    clientRequest.on('response', resolve),
+  )
   await until(() => stream?.writableNeedDrain === true)
   // Waits for many heartbeats, and past the server's idle timeout.
   await new Promise((resolve) => setTimeout(resolve, 200))
@@ -32,27 +34,29 @@ test('a persistent stream stays open, with a bounded buffer, while its client do
 })
 
 /** Opens a stream and returns its server side and its client side. */
-async function opened(listeners: Listeners) {
+async function openStream(listeners: StreamSet) {
   let stream: ServerResponse | undefined
   const server = createServer((_, response) => {
     stream = response
-    listeners.begin(response, ': begin', () => undefined)
+    listeners.openStream(response, ': begin', () => undefined)
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const place = server.address()
-  const port = typeof place === 'object' && place !== null ? place.port : 0
-  const asked = request({ port, agent: false }).end()
-  const answer = await new Promise<IncomingMessage>((resolve) => asked.on('response', resolve))
+  const address = server.address()
+  const port = typeof address === 'object' && address !== null ? address.port : 0
+  const clientRequest = request({ port, agent: false }).end()
+  const answer = await new Promise<IncomingMessage>((resolve) =>
+    clientRequest.on('response', resolve),
+  )
   answer.on('error', () => undefined)
   const close = (): void => {
     server.close().closeAllConnections()
   }
-  return { stream: known(stream, 'a stream'), answer, close }
+  return { stream: assertDefined(stream, 'a stream'), answer, close }
 }
 
 test('a client that reads survives repeated bursts above the buffer limit', async () => {
-  const listeners = new Listeners(1000)
-  const { stream, answer, close } = await opened(listeners)
+  const listeners = new StreamSet(1000)
+  const { stream, answer, close } = await openStream(listeners)
   let size = 0
   answer.on('data', (piece: Uint8Array) => (size += piece.length))
   for (let turn = 1; turn <= 3; turn++) {
@@ -65,8 +69,8 @@ test('a client that reads survives repeated bursts above the buffer limit', asyn
 })
 
 test('a client that does not read is disconnected, even if the data comes in bursts', async () => {
-  const listeners = new Listeners(1000)
-  const { stream, close } = await opened(listeners)
+  const listeners = new StreamSet(1000)
+  const { stream, close } = await openStream(listeners)
   for (let turn = 0; turn < 100 && !stream.destroyed; turn++) {
     for (let i = 0; i < 10; i++) listeners.write(stream, 'x'.repeat(100_000))
     await new Promise((resolve) => setTimeout(resolve, 5))

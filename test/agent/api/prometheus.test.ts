@@ -12,33 +12,33 @@ import * as v from 'valibot'
 import { onPath } from '../../../scripts/mdbook.mjs'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import type { Agent } from '../../../src/agent/running.js'
-import { known } from '../../../src/base/assert.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import { FINDINGS } from '../../../src/cluster/reports/finding.js'
 import { until } from '../../until.js'
 
 const deploy = new URL('../../../deploy/', import.meta.url).pathname
 const path = process.env['PATH'] ?? ''
 const [prometheus, promtool] = [onPath('prometheus', path), onPath('promtool', path)]
-const isHere = prometheus !== null && promtool !== null
+const isInstalled = prometheus !== null && promtool !== null
 
 /** Longer than the `for` duration of any alert. */
 const EVAL_TIME = '25h'
 
 const target = v.looseObject({ labels: v.record(v.string(), v.string()), health: v.string() })
 const targets = v.looseObject({ data: v.looseObject({ activeTargets: v.array(target) }) })
-const found = v.looseObject({ data: v.looseObject({ result: v.array(v.unknown()) }) })
-const board = v.looseObject({
+const queryResult = v.looseObject({ data: v.looseObject({ result: v.array(v.unknown()) }) })
+const grafanaDashboard = v.looseObject({
   panels: v.array(
     v.looseObject({ title: v.string(), targets: v.array(v.looseObject({ expr: v.string() })) }),
   ),
 })
 
-const here = isHere ? describe : describe.skip
-here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
+const describeWithPrometheus = isInstalled ? describe : describe.skip
+describeWithPrometheus(`Prometheus${isInstalled ? '' : ' is missing'}`, () => {
   let folder = ''
   let agents: Agent[] = []
-  let program: ChildProcess
+  let prometheusProcess: ChildProcess
   let url = ''
 
   beforeAll(async () => {
@@ -49,17 +49,17 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
     }
     const first = await start('n1', { rack: 'r1' })
     agents = [first, await start('n2', { rack: 'r2', seeds: [first.address] })]
-    const given = readFileSync(join(deploy, 'prometheus/prometheus.yml'), 'utf8')
-    const entry = / *- url: .*\n/.exec(given)?.[0] ?? ''
+    const template = readFileSync(join(deploy, 'prometheus/prometheus.yml'), 'utf8')
+    const entry = / *- url: .*\n/.exec(template)?.[0] ?? ''
     // Both agents list both targets. Neither may be scraped twice.
     const entries = agents.map(({ api }) => entry.replace('127.0.0.1:7980', api))
-    const config = given.replace(entry, entries.join('')).replace('15s', '1s')
+    const config = template.replace(entry, entries.join('')).replace('15s', '1s')
     writeFileSync(join(folder, 'rules.yaml'), readFileSync(join(deploy, 'prometheus/rules.yaml')))
     writeFileSync(join(folder, 'prometheus.yml'), config)
-    const port = await freePort()
+    const port = await findFreePort()
     url = `http://127.0.0.1:${port}`
-    program = spawn(
-      known(prometheus, 'prometheus'),
+    prometheusProcess = spawn(
+      assertDefined(prometheus, 'prometheus'),
       [
         `--config.file=${join(folder, 'prometheus.yml')}`,
         `--storage.tsdb.path=${join(folder, 'series')}`,
@@ -70,26 +70,27 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
   })
 
   afterAll(async () => {
-    program.kill()
+    prometheusProcess.kill()
     await Promise.all(agents.map((agent) => agent.stop('now')))
     rmSync(folder, { recursive: true, force: true })
   })
 
   /** Returns undefined if Prometheus is not up yet or the request fails. */
-  const ask = async <S extends v.GenericSchema>(
-    question: string,
+  const callPrometheus = async <S extends v.GenericSchema>(
+    apiPath: string,
     schema: S,
   ): Promise<v.InferOutput<S> | undefined> => {
-    const response = await fetch(`${url}/api/v1/${question}`).catch(() => undefined)
+    const response = await fetch(`${url}/api/v1/${apiPath}`).catch(() => undefined)
     return response?.ok === true ? v.parse(schema, await response.json()) : undefined
   }
 
   const query = async (expression: string): Promise<readonly unknown[] | undefined> =>
-    (await ask(`query?query=${encodeURIComponent(expression)}`, found))?.data.result
+    (await callPrometheus(`query?query=${encodeURIComponent(expression)}`, queryResult))?.data
+      .result
 
   test('discovers all agents and scrapes each once', async () => {
     const seen = async (): Promise<unknown[]> => {
-      const all = (await ask('targets?state=active', targets))?.data.activeTargets ?? []
+      const all = (await callPrometheus('targets?state=active', targets))?.data.activeTargets ?? []
       const up = all.filter(({ health }) => health === 'up').map(({ labels }) => labels)
       return up.sort((a, b) => ((a['agent'] ?? '') < (b['agent'] ?? '') ? -1 : 1))
     }
@@ -118,7 +119,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
 
   test('accepts every query of the Grafana dashboard, and its metrics exist', async () => {
     const text = readFileSync(join(deploy, 'grafana/murmuration.json'), 'utf8')
-    const { panels } = v.parse(board, JSON.parse(text))
+    const { panels } = v.parse(grafanaDashboard, JSON.parse(text))
     const metrics = await (await fetch(`http://${agents[0]?.api ?? ''}/metrics`)).text()
     expect(panels.length).toBeGreaterThan(5)
     for (const { targets: asked } of panels) {
@@ -133,10 +134,12 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
 
   test('the Grafana events query shows the first member.down event', async () => {
     const text = readFileSync(join(deploy, 'grafana/murmuration.json'), 'utf8')
-    const { panels } = v.parse(board, JSON.parse(text))
+    const { panels } = v.parse(grafanaDashboard, JSON.parse(text))
     const queries = panels.flatMap((panel) => panel.targets)
-    const heard = queries.find(({ expr }) => expr.includes('murmur_events_total'))
-    const asked = heard?.expr.replaceAll('$cluster', 'blue').replaceAll('$__rate_interval', '5m')
+    const eventsQuery = queries.find(({ expr }) => expr.includes('murmur_events_total'))
+    const asked = eventsQuery?.expr
+      .replaceAll('$cluster', 'blue')
+      .replaceAll('$__rate_interval', '5m')
     expect(JSON.stringify(await query(`${asked} >= 1`))).toContain('"event":"member.down"')
   })
 
@@ -161,10 +164,10 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
                   severity: 'critical',
                   grave: 'true',
                   cluster: 'blue',
-                  ...whoseOf(code),
+                  ...expectedSubjectLabels(code),
                 },
                 exp_annotations: {
-                  summary: `${Object.values(whoseOf(code)).join()}: ${summary}`,
+                  summary: `${Object.values(expectedSubjectLabels(code)).join()}: ${summary}`,
                   runbook: `docs/runbook.md#${code.replaceAll('.', '')}`,
                   agents: '1',
                 },
@@ -174,7 +177,7 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
         },
       ],
     }
-    expect(tried(suite)).toContain('SUCCESS')
+    expect(runRuleTests(suite)).toContain('SUCCESS')
   })
 
   test.each([
@@ -202,19 +205,19 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
         },
       ],
     }
-    expect(tried(suite)).toContain('SUCCESS')
+    expect(runRuleTests(suite)).toContain('SUCCESS')
   })
 
   /**
    * Runs `promtool test rules` and returns its output.
    * @throws if a test fails
    */
-  function tried(suite: object): string {
+  function runRuleTests(suite: object): string {
     const file = join(folder, 'suite.yaml')
     // JSON is YAML.
     writeFileSync(file, JSON.stringify(suite))
     const args = ['test', 'rules', file]
-    return execFileSync(known(promtool, 'promtool'), args, { encoding: 'utf8' })
+    return execFileSync(assertDefined(promtool, 'promtool'), args, { encoding: 'utf8' })
   }
 })
 
@@ -222,14 +225,14 @@ here(`Prometheus${isHere ? '' : ' is missing'}`, () => {
  * Returns the label that names the subject of an alert: the database, the reporting agent for local
  * findings, or else the affected node.
  */
-function whoseOf(code: string): Readonly<Record<string, string>> {
+function expectedSubjectLabels(code: string): Readonly<Record<string, string>> {
   if (code === 'database.unwritable') return { database: 'shop' }
   const isOwn = /^(seed\.foreign|program\.too-old|ring\.(none|several|founding|too-large))$/
   return isOwn.test(code) ? { agent: 'n1' } : { node: 'n3' }
 }
 
 /** Picks a port in advance, because Prometheus does not report an ephemeral port that it chose. */
-function freePort(): Promise<number> {
+function findFreePort(): Promise<number> {
   const server = createServer()
   return new Promise((resolve) => {
     server.listen(0, '127.0.0.1', () => {

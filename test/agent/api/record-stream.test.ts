@@ -4,26 +4,34 @@
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { createServer, type Server } from 'node:http'
-import { known } from '../../../src/base/assert.js'
-import { placeOf, RecordStream } from '../../../src/agent/api/record-stream.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { parseWatchPosition, RecordStream } from '../../../src/agent/api/record-stream.js'
 import { Journal } from '../../../src/agent/events/journal.js'
-import { textOf } from '../../../src/client/open-text.js'
+import { streamText } from '../../../src/client/response-stream.js'
 import { recoverRing } from '../../../src/cluster/changes/recovery.js'
-import type { EncodedRecord } from '../../../src/cluster/record/record-bytes.js'
-import { network } from '../../../src/ring/replication.js'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { after, founders, idOf, withKeyspace } from '../../cluster/fixture.js'
 
-function next(held: EncodedRecord, name: string): EncodedRecord {
-  return after(held, [{ kind: 'create', name, replication: network({ dc1: 1 }) }])
+function withNewKeyspace(record: EncodedRecord, name: string): EncodedRecord {
+  return after(record, [{ kind: 'create', name, replication: networkTopologyStrategy({ dc1: 1 }) }])
 }
 
 // Three of five nodes reached epoch 5 and were lost. The other two were at epoch 3, and recovery
 // gives them a new epoch 4.
 const second = withKeyspace(founders('n1', 'n2', 'n3', 'n4', 'n5'))
-const third = next(second, 'a')
-const made = recoverRing(third, ['n1', 'n2'].map(idOf))
-const fourth = known(made.kind === 'recovered' ? made.sealed : undefined, 'a recovered record')
-const lost = [second, third, next(third, 'b'), next(next(third, 'b'), 'c')]
+const third = withNewKeyspace(second, 'a')
+const recovery = recoverRing(third, ['n1', 'n2'].map(idOf))
+const fourth = assertDefined(
+  recovery.kind === 'recovered' ? recovery.sealed : undefined,
+  'a recovered record',
+)
+const lostHistory = [
+  second,
+  third,
+  withNewKeyspace(third, 'b'),
+  withNewKeyspace(withNewKeyspace(third, 'b'), 'c'),
+]
 
 let history: readonly EncodedRecord[] = []
 let recalls = false
@@ -37,12 +45,15 @@ beforeAll(async () => {
     const last = headers['last-event-id']
     const from = new URL(path, 'http://n1').searchParams.get('from')
     const wanted = from === null ? undefined : Number(from)
-    const oldest = stream.serve(response, typeof last === 'string' ? placeOf(last) : wanted)
+    const oldest = stream.serve(
+      response,
+      typeof last === 'string' ? parseWatchPosition(last) : wanted,
+    )
     if (oldest !== undefined) response.writeHead(410).end()
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const place = server.address()
-  url = `http://127.0.0.1:${typeof place === 'object' ? place?.port : 0}/`
+  const address = server.address()
+  url = `http://127.0.0.1:${typeof address === 'object' ? address?.port : 0}/`
 })
 
 afterAll(() => {
@@ -51,78 +62,81 @@ afterAll(() => {
 })
 
 /** Returns the event IDs in the first chunk of the stream, or ['trimmed'] on 410. */
-async function told(query: string, last?: string): Promise<readonly string[]> {
+async function fetchEventIds(query: string, last?: string): Promise<readonly string[]> {
   const headers: Record<string, string> = last === undefined ? {} : { 'last-event-id': last }
   const answer = await fetch(url + query, { headers })
   if (answer.status === 410) return ['trimmed']
-  for await (const text of textOf(answer, 5000))
+  for await (const text of streamText(answer, 5000))
     return (text.match(/^id: \d+$/gm) ?? []).map((line) => line.slice(4))
   return []
 }
 
 test('a watcher that saw lost epochs receives the records that reuse their numbers', async () => {
-  history = lost
-  expect(await told('?from=2')).toEqual(['1', '2', '3', '4', '5'])
+  history = lostHistory
+  expect(await fetchEventIds('?from=2')).toEqual(['1', '2', '3', '4', '5'])
   history = [second, third, fourth]
-  expect(await told('', '5')).toEqual(['3', '04'])
-  expect(await told('', '3')).toEqual(['3', '04'])
+  expect(await fetchEventIds('', '5')).toEqual(['3', '04'])
+  expect(await fetchEventIds('', '3')).toEqual(['3', '04'])
   // These watchers have already seen the recovery, or start from the current history.
-  expect(await told('', '04')).toEqual(['04'])
-  expect(await told('?from=4')).toEqual(['3', '04'])
-  expect(await told('?from=5')).toEqual(['04'])
-  expect(await told('')).toEqual(['3', '04'])
+  expect(await fetchEventIds('', '04')).toEqual(['04'])
+  expect(await fetchEventIds('?from=4')).toEqual(['3', '04'])
+  expect(await fetchEventIds('?from=5')).toEqual(['04'])
+  expect(await fetchEventIds('')).toEqual(['3', '04'])
 })
 
 test('an agent unaware of a recovery sends no old records to a watcher that saw it', async () => {
-  history = lost
-  expect(await told('', '04')).toEqual(['04'])
+  history = lostHistory
+  expect(await fetchEventIds('', '04')).toEqual(['04'])
 })
 
 test('if the history starts at the recovery, a watcher receives all records since then', async () => {
   history = [fourth]
-  expect(await told('', '3')).toEqual(['3', '04'])
-  expect(await told('', '5')).toEqual(['3', '04'])
-  expect(await told('', '2')).toEqual(['trimmed'])
-  expect(await told('?from=5')).toEqual(['04'])
+  expect(await fetchEventIds('', '3')).toEqual(['3', '04'])
+  expect(await fetchEventIds('', '5')).toEqual(['3', '04'])
+  expect(await fetchEventIds('', '2')).toEqual(['trimmed'])
+  expect(await fetchEventIds('?from=5')).toEqual(['04'])
 })
 
 test('a watcher waits while the agent fetches history, and misses no record after the recovery', async () => {
-  const [fifth, sixth] = [next(fourth, 'd'), next(next(fourth, 'd'), 'e')]
+  const [fifth, sixth] = [
+    withNewKeyspace(fourth, 'd'),
+    withNewKeyspace(withNewKeyspace(fourth, 'd'), 'e'),
+  ]
   recalls = true
   history = [fifth]
-  expect(await told('', '2')).toEqual(['2'])
+  expect(await fetchEventIds('', '2')).toEqual(['2'])
   const answer = await fetch(url, { headers: { 'last-event-id': '5' } })
   const ids: string[] = []
-  for await (const text of textOf(answer, 5000)) {
+  for await (const text of streamText(answer, 5000)) {
     ids.push(...(text.match(/^id: \d+$/gm) ?? []).map((line) => line.slice(4)))
     if (ids.includes('06')) break
     history = [fifth, sixth]
-    journal.announce({ level: 'info', event: 'ring.changed', details: {} })
+    journal.emit({ level: 'info', event: 'ring.changed', details: {} })
     recalls = false
     history = [second, third, fourth, fifth, sixth]
-    journal.announce({ level: 'info', event: 'ring.recalled', details: {} })
+    journal.emit({ level: 'info', event: 'ring.recalled', details: {} })
   }
   expect(ids).toEqual(['4', '04', '05', '06'])
 })
 
 test('a watcher of an epoch that is still being fetched starts there, not at the recovery', async () => {
-  const fifth = next(fourth, 'd')
+  const fifth = withNewKeyspace(fourth, 'd')
   recalls = true
-  history = [next(fifth, 'e')]
+  history = [withNewKeyspace(fifth, 'e')]
   const answer = await fetch(`${url}?from=5`)
   const ids: string[] = []
-  for await (const text of textOf(answer, 5000)) {
+  for await (const text of streamText(answer, 5000)) {
     ids.push(...(text.match(/^id: \d+$/gm) ?? []).map((line) => line.slice(4)))
     if (ids.includes('06')) break
     recalls = false
     history = [second, third, fourth, fifth, ...history]
-    journal.announce({ level: 'info', event: 'ring.recalled', details: {} })
+    journal.emit({ level: 'info', event: 'ring.recalled', details: {} })
   }
   expect(ids).toEqual(['4', '05', '06'])
 })
 
 test('an event ID encodes the recovery generation and still parses as the epoch number', () => {
-  expect(['-1', '0', '00', '12', '012', '0010'].map(placeOf)).toEqual([
+  expect(['-1', '0', '00', '12', '012', '0010'].map(parseWatchPosition)).toEqual([
     { epoch: -1, generation: 0 },
     { epoch: 0, generation: 0 },
     { epoch: 0, generation: 1 },
@@ -130,6 +144,6 @@ test('an event ID encodes the recovery generation and still parses as the epoch 
     { epoch: 12, generation: 1 },
     { epoch: 10, generation: 2 },
   ])
-  expect(['x', '1.5', '1e99'].map(placeOf)).toEqual([undefined, undefined, undefined])
+  expect(['x', '1.5', '1e99'].map(parseWatchPosition)).toEqual([undefined, undefined, undefined])
   expect(Number('012') + 1).toBe(13)
 })

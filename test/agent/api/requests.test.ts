@@ -8,24 +8,24 @@ import { request, type IncomingMessage } from 'node:http'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib'
-import { suspicious } from '../../../src/agent/api/guard.js'
-import { errorBody } from '../../../src/agent/api/refusal.js'
+import { checkHostAndOrigin } from '../../../src/agent/api/origin-check.js'
+import { createErrorBody } from '../../../src/agent/api/error-response.js'
 import { openApi, type Api } from '../../../src/agent/api/server.js'
 import type { ApiSources } from '../../../src/agent/api/sources.js'
-import type { EncodedRecord } from '../../../src/cluster/record/record-bytes.js'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { Journal } from '../../../src/agent/events/journal.js'
 
 import { founders, withKeyspace } from '../../cluster/fixture.js'
 
 let api: Api
 /** The actions that reached the fake agent. */
-let done: string[] = []
-let held: EncodedRecord | undefined
+let actions: string[] = []
+let currentRecord: EncodedRecord | undefined
 /** The values of the rows that were written. */
 let values: string[] = []
 
-function did(what: string): undefined {
-  done.push(what)
+function recordAction(what: string): undefined {
+  actions.push(what)
 }
 
 const busy = Promise.resolve({ kind: 'busy' })
@@ -34,10 +34,10 @@ let logged: string[] = []
 const LOG = { say: (_: string, text: string) => void logged.push(text), writes: () => false }
 
 beforeEach(async () => {
-  done = []
+  actions = []
   values = []
   logged = []
-  held = undefined
+  currentRecord = undefined
   const view = { self: 'a', members: [], counters: {}, cluster: 'blue', seeds: [], clocks: [] }
   const sources = {
     view: () => view,
@@ -54,25 +54,25 @@ beforeEach(async () => {
       bootstrap: null,
       foreigners: [],
     }),
-    record: () => held,
-    command: ({ kind }: { kind: string }) => did(kind),
-    meet: () => did('meet'),
-    stop: (how: string) => did(how),
+    record: () => currentRecord,
+    command: ({ kind }: { kind: string }) => recordAction(kind),
+    meet: () => recordAction('meet'),
+    stop: (how: string) => recordAction(how),
     journal: new Journal({ name: 'n1', hostId: 'a' }, () => 0, 4),
     log: LOG,
     locks: { size: 0, namesHeld: () => [] },
     kv: {
       put: ({ value }: { value: Uint8Array | null }) => {
         if (value !== null) values.push(Buffer.from(value).toString())
-        did(value === null ? 'delete' : 'put')
+        recordAction(value === null ? 'delete' : 'put')
         return busy
       },
       putAll: (rows: readonly { value: Uint8Array | null }[]) => {
         for (const { value } of rows) values.push(Buffer.from(value ?? []).toString())
-        did('put')
+        recordAction('put')
         return Promise.all(rows.map(() => busy))
       },
-      get: () => (did('get'), busy),
+      get: () => (recordAction('get'), busy),
       present: { millis: 1, counter: 0 },
     },
   }
@@ -84,7 +84,7 @@ beforeEach(async () => {
 
 afterEach(() => api.close())
 
-interface Said {
+interface RawResponse {
   readonly status: number
   readonly text: string
 }
@@ -94,7 +94,7 @@ function send(
   path: string,
   body: string | Buffer = '',
   headers: Readonly<Record<string, string>> = {},
-): Promise<Said> {
+): Promise<RawResponse> {
   const [host, port] = api.address.split(':')
   return new Promise((resolve, reject) => {
     const asked = request({ host, port, path, method, headers }, (response) => {
@@ -171,9 +171,9 @@ describe('unsupported input gives a 400 that names it, and has no effect', () =>
     ['PUT', '/v1/kv/shop/%ff', {}, '1', '%ff'],
     ['DELETE', '/v1/kv/shop/%ff', {}, '', '%ff'],
   ] as const)('%s %s %j %s', async (method, path, headers, body, named) => {
-    const said = await send(method, path, body, headers)
-    expect(said).toMatchObject({ status: 400, text: expect.stringContaining(named) })
-    expect(done).toEqual([])
+    const response = await send(method, path, body, headers)
+    expect(response).toMatchObject({ status: 400, text: expect.stringContaining(named) })
+    expect(actions).toEqual([])
   })
 })
 
@@ -217,7 +217,7 @@ test('an unknown path gives 404 and a malformed URL gives 400', async () => {
 test('HEAD returns no body and only reads', async () => {
   expect(await send('HEAD', '/livez')).toEqual({ status: 200, text: '' })
   expect((await send('HEAD', '/v1/kv/shop/a')).status).toBe(503)
-  expect(done).toEqual(['get'])
+  expect(actions).toEqual(['get'])
   for (const path of ['/v1/events', '/v1/watch', '/v1/moves/events'])
     expect(await send('HEAD', path)).toEqual({ status: 200, text: '' })
 })
@@ -234,10 +234,10 @@ test('a body over the limit is 413 on every route that takes one, every time', a
   ] as const
   for (const [method, path] of [...routes, ...routes])
     expect({ path, ...(await send(method, path, body)) }).toMatchObject({ path, status: 413 })
-  expect(done).toEqual([])
+  expect(actions).toEqual([])
 })
 
-const TAKING = [
+const ROUTES_WITH_BODY = [
   ['POST', '/v1/changes'],
   ['POST', '/v1/join'],
   ['POST', '/v1/repair'],
@@ -266,31 +266,34 @@ describe('a body with a Content-Encoding', () => {
     expect(values).toEqual([body.length === 0 ? '' : text])
   })
 
-  test.each(TAKING)('%s %s gives 415 for an unsupported encoding', async (method, path) => {
-    for (const coding of ['zstd', 'gzip, br', 'constructor']) {
-      const said = await send(method, path, 'x', { 'content-encoding': coding })
-      expect(said).toMatchObject({
-        status: 415,
-        text: expect.stringContaining('gzip, deflate, br'),
-      })
-    }
-    expect(done).toEqual([])
-  })
+  test.each(ROUTES_WITH_BODY)(
+    '%s %s gives 415 for an unsupported encoding',
+    async (method, path) => {
+      for (const coding of ['zstd', 'gzip, br', 'constructor']) {
+        const response = await send(method, path, 'x', { 'content-encoding': coding })
+        expect(response).toMatchObject({
+          status: 415,
+          text: expect.stringContaining('gzip, deflate, br'),
+        })
+      }
+      expect(actions).toEqual([])
+    },
+  )
 
   /** About 20 KB that inflate to 16 MiB. */
-  const folded = gzipSync(Buffer.alloc(16 * 1024 * 1024))
-  test.each(TAKING)(
+  const gzipBomb = gzipSync(Buffer.alloc(16 * 1024 * 1024))
+  test.each(ROUTES_WITH_BODY)(
     '%s %s rejects a body that inflates beyond the limit or is truncated',
     async (method, path) => {
       const headers = { 'content-encoding': 'gzip' }
-      expect((await send(method, path, folded, headers)).status).toBe(413)
+      expect((await send(method, path, gzipBomb, headers)).status).toBe(413)
       expect((await send(method, path, gzipSync('{}').subarray(0, 9), headers)).status).toBe(400)
-      expect(done).toEqual([])
+      expect(actions).toEqual([])
     },
   )
 })
 
-test.each(TAKING)('%s %s gives 413 from Content-Length alone', async (method, path) => {
+test.each(ROUTES_WITH_BODY)('%s %s gives 413 from Content-Length alone', async (method, path) => {
   const [host, port] = api.address.split(':')
   const headers = { 'content-length': 2 ** 40 }
   const asked = request({ host, port, path, method, headers }).on('error', () => undefined)
@@ -306,15 +309,15 @@ test('Expect: 100-continue gets 413 for an oversized body and 100 otherwise', as
     const headers = { expect: '100-continue', 'content-length': size }
     const place = { host, port, path: '/v1/kv/shop/a', method: 'PUT', headers }
     const asked = request(place)
-    let isTold = false
+    let gotContinue = false
     asked.on('continue', () => {
-      isTold = true
+      gotContinue = true
       asked.end(Buffer.alloc(size))
     })
     asked.flushHeaders()
     const [answer] = (await once(asked, 'response')) as IncomingMessage[]
     asked.destroy()
-    return [isTold, answer?.statusCode]
+    return [gotContinue, answer?.statusCode]
   }
   expect(await sent(2_000_000)).toEqual([false, 413])
   expect(await sent(2000)).toEqual([true, 503])
@@ -348,30 +351,37 @@ test('error responses truncate long input', async () => {
     expect([path, text.length]).toEqual([path, expect.any(Number)])
     expect(text.length).toBeLessThan(1000)
   }
-  const { error } = errorBody('x', `The name ${JSON.stringify(long)} is taken.`, 'Take another.')
+  const { error } = createErrorBody(
+    'x',
+    `The name ${JSON.stringify(long)} is taken.`,
+    'Take another.',
+  )
   expect(error.message).toMatch(/^The name "a+ … a+" is taken\.$/)
 })
 
 describe('keyspace validation', () => {
   const routes = ['endpoints?key=a&', 'status?', 'ring?']
   test.each(routes)('/v1/%s rejects a keyspace that is not in the ring record', async (route) => {
-    held = withKeyspace(founders('n1', 'n2', 'n3'))
-    const said = await send('GET', `/v1/${route}keyspace=shap`)
-    expect(said).toMatchObject({ status: 400, text: expect.stringContaining('Did you mean shop?') })
+    currentRecord = withKeyspace(founders('n1', 'n2', 'n3'))
+    const response = await send('GET', `/v1/${route}keyspace=shap`)
+    expect(response).toMatchObject({
+      status: 400,
+      text: expect.stringContaining('Did you mean shop?'),
+    })
     const asked = [`keyspace=shop`, `keyspace=shap&replication=2`]
     for (const each of asked) expect((await send('GET', `/v1/${route}${each}`)).status).toBe(200)
-    held = founders('n1', 'n2', 'n3')
+    currentRecord = founders('n1', 'n2', 'n3')
     expect((await send('GET', `/v1/${route}keyspace=shap`)).status).toBe(200)
   })
 
   test.each(['create', 'alter'])('%s rejects transient replicas', async (kind) => {
-    held = withKeyspace(founders('n1', 'n2', 'n3'))
+    currentRecord = withKeyspace(founders('n1', 'n2', 'n3'))
     for (const replication of [{ dc1: '3/1' }, { replication_factor: '3/1' }]) {
       const change = JSON.stringify({ kind, keyspace: 'shop', replication })
-      const said = await send('POST', '/v1/changes', change)
-      expect(said).toMatchObject({ status: 400, text: expect.stringContaining('3/1') })
+      const response = await send('POST', '/v1/changes', change)
+      expect(response).toMatchObject({ status: 400, text: expect.stringContaining('3/1') })
     }
-    expect(done).toEqual([])
+    expect(actions).toEqual([])
     const change = JSON.stringify({ kind, keyspace: 'shop', replication: { dc1: '3' } })
     expect((await send('POST', '/v1/changes', change)).status).toBe(202)
   })
@@ -379,47 +389,51 @@ describe('keyspace validation', () => {
 
 describe('Host and Origin checks', () => {
   const open = { boundToLoopback: false, names: ['db1', 'murmur.example'], anyName: true }
-  const ask = (host: string, origin?: string, method = 'POST', doors = open): boolean =>
-    suspicious({ method, host, origin }, doors) === undefined
+  const isAllowed = (host: string, origin?: string, method = 'POST', policy = open): boolean =>
+    checkHostAndOrigin({ method, host, origin }, policy) === undefined
 
   test('reject a page that uses DNS rebinding', () => {
-    expect(ask('evil.example:7980', 'http://evil.example:7980')).toBe(false)
-    expect(ask('evil.example:7980', 'http://evil.example:7980', 'GET')).toBe(false)
-    expect(ask('127.0.0.1.evil.example', 'http://127.0.0.1.evil.example')).toBe(false)
-    expect(ask('db1.evil.example', 'http://db1.evil.example')).toBe(false)
+    expect(isAllowed('evil.example:7980', 'http://evil.example:7980')).toBe(false)
+    expect(isAllowed('evil.example:7980', 'http://evil.example:7980', 'GET')).toBe(false)
+    expect(isAllowed('127.0.0.1.evil.example', 'http://127.0.0.1.evil.example')).toBe(false)
+    expect(isAllowed('db1.evil.example', 'http://db1.evil.example')).toBe(false)
   })
 
   test('allow same-origin requests by IP address, localhost, host name or --api-hosts', () => {
     for (const host of ['10.0.0.5:7980', '[fd00::5]:7980', 'localhost', 'db1', 'murmur.example'])
-      expect([host, ask(host, `http://${host}`)]).toEqual([host, true])
-    expect(ask('10.0.0.5:7980', 'http://evil.example')).toBe(false)
-    expect(ask('10.0.0.5:7980', 'null')).toBe(false)
+      expect([host, isAllowed(host, `http://${host}`)]).toEqual([host, true])
+    expect(isAllowed('10.0.0.5:7980', 'http://evil.example')).toBe(false)
+    expect(isAllowed('10.0.0.5:7980', 'null')).toBe(false)
   })
 
   test('allow an --api-hosts name with a trailing dot', () => {
-    const doors = { ...open, names: ['murmur.example.'] }
-    expect(ask('murmur.example.', 'http://murmur.example.', 'POST', doors)).toBe(true)
+    const policy = { ...open, names: ['murmur.example.'] }
+    expect(isAllowed('murmur.example.', 'http://murmur.example.', 'POST', policy)).toBe(true)
   })
 
   test('reject a read by an unknown host name even without an Origin header', () => {
     const closed = { ...open, anyName: false }
-    expect(ask('evil.example:7980', undefined, 'GET', closed)).toBe(false)
+    expect(isAllowed('evil.example:7980', undefined, 'GET', closed)).toBe(false)
     for (const host of ['10.0.0.5:7980', '[fd00::5]', 'localhost', 'db1', 'murmur.example'])
-      expect([host, ask(host, undefined, 'GET', closed)]).toEqual([host, true])
+      expect([host, isAllowed(host, undefined, 'GET', closed)]).toEqual([host, true])
   })
 
   test('allow any host name without Origin on a legacy open API, unless it is bound to loopback', () => {
-    expect(ask('any.example:7980')).toBe(true)
-    const doors = { boundToLoopback: true, names: ['murmur.example'], anyName: true }
-    expect(ask('any.example:7980', undefined, 'GET', doors)).toBe(false)
-    expect(ask('127.evil.example', undefined, 'GET', doors)).toBe(false)
-    expect(ask('murmur.example', undefined, 'GET', doors)).toBe(true)
+    expect(isAllowed('any.example:7980')).toBe(true)
+    const policy = { boundToLoopback: true, names: ['murmur.example'], anyName: true }
+    expect(isAllowed('any.example:7980', undefined, 'GET', policy)).toBe(false)
+    expect(isAllowed('127.evil.example', undefined, 'GET', policy)).toBe(false)
+    expect(isAllowed('murmur.example', undefined, 'GET', policy)).toBe(true)
   })
 
   test('apply to an agent that listens on all addresses', async () => {
     await api.close()
     const journal = new Journal({ name: 'n1', hostId: 'a' }, () => 0, 4)
-    const sources = Promise.resolve({ stop: did, log: LOG, journal } as unknown as ApiSources)
+    const sources = Promise.resolve({
+      stop: recordAction,
+      log: LOG,
+      journal,
+    } as unknown as ApiSources)
     api = await openApi({ host: '0.0.0.0', port: 0 }, sources, { names: ['ok.example'] })
     const asked = async (host: string): Promise<number> =>
       (await send('POST', '/v1/leave?dry=1', '', { host, origin: `http://${host}` })).status
@@ -441,7 +455,7 @@ test.each([
   asked.destroy()
   await sleep(100)
   expect(logged).toEqual([])
-  expect(done).toEqual([])
+  expect(actions).toEqual([])
 })
 
 test.each([
@@ -449,8 +463,8 @@ test.each([
   ['POST', '/v1/changes', '{"kind":"configure","name":"app.place","value":"caf\xe9"}'],
   ['PUT', '/v1/settings/logLevel', 'caf\xe9'],
 ])('%s %s rejects a body that is not UTF-8', async (method, path, text) => {
-  held = withKeyspace(founders('n1', 'n2', 'n3'))
-  const said = await send(method, path, Buffer.from(text, 'latin1'))
-  expect(said).toMatchObject({ status: 400, text: expect.stringContaining('UTF-8') })
-  expect([done, values]).toEqual([[], []])
+  currentRecord = withKeyspace(founders('n1', 'n2', 'n3'))
+  const response = await send(method, path, Buffer.from(text, 'latin1'))
+  expect(response).toMatchObject({ status: 400, text: expect.stringContaining('UTF-8') })
+  expect([actions, values]).toEqual([[], []])
 })

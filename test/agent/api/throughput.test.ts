@@ -4,11 +4,11 @@ import { Throughput } from '../../../src/agent/api/throughput.js'
 test('Throughput counts requests in 10 s buckets for 10 minutes, and keeps cumulative totals', () => {
   let now = 1_000_000
   const throughput = new Throughput(() => now)
-  for (let i = 0; i < 100; i++) throughput.answered('read', now - (i < 98 ? 2.5 : 700))
+  for (let i = 0; i < 100; i++) throughput.recordRequest('read', now - (i < 98 ? 2.5 : 700))
   now += 20_000
-  throughput.answered('write', now - 10)
+  throughput.recordRequest('write', now - 10)
 
-  const { reads, writes } = throughput.recent()
+  const { reads, writes } = throughput.getRecent()
   expect(reads.counts).toEqual([...Array.from({ length: 57 }, () => 0), 100, 0, 0])
   expect(writes.counts.at(-1)).toBe(1)
   expect(reads.medianMs).toBeGreaterThan(2)
@@ -17,12 +17,12 @@ test('Throughput counts requests in 10 s buckets for 10 minutes, and keeps cumul
   expect(reads.p99Ms).toBeLessThan(768)
 
   now += 10 * 60_000
-  expect(throughput.recent().reads).toEqual({
+  expect(throughput.getRecent().reads).toEqual({
     counts: Array.from({ length: 60 }, () => 0),
     medianMs: null,
     p99Ms: null,
   })
-  const [read] = throughput.totals()
+  const [read] = throughput.getTotals()
   expect(read).toMatchObject({ kind: 'read', count: 100 })
   expect(read?.seconds).toBeCloseTo(98 * 0.0025 + 2 * 0.7)
   // Histogram buckets are cumulative, so the counts never decrease.

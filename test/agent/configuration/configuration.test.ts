@@ -12,15 +12,15 @@ import {
   type Loaded,
 } from '../../../src/agent/configuration/configuration.js'
 import { agentSettings } from '../../../src/agent/configuration/settings.js'
-import { variableOf, type Setting } from '../../../src/base/settings.js'
+import { getEnvironmentVariable, type Setting } from '../../../src/base/settings.js'
 
-interface Given {
+interface ConfigSources {
   readonly flags?: Record<string, unknown>
   readonly env?: Record<string, string>
   readonly file?: string
 }
 
-async function load({ flags = {}, env = {}, file }: Given): Promise<Loaded> {
+async function load({ flags = {}, env = {}, file }: ConfigSources): Promise<Loaded> {
   return loadConfiguration({
     flags,
     env,
@@ -29,8 +29,8 @@ async function load({ flags = {}, env = {}, file }: Given): Promise<Loaded> {
   })
 }
 
-async function problems(given: Given): Promise<readonly string[]> {
-  const loaded = await load(given)
+async function loadProblems(sources: ConfigSources): Promise<readonly string[]> {
+  const loaded = await load(sources)
   return loaded.kind === 'refused' ? loaded.problems : []
 }
 
@@ -80,7 +80,7 @@ test('a profile does not override explicit settings', () => {
 
 test('all errors are reported together, each with its origin and the valid values', async () => {
   expect(
-    await problems({
+    await loadProblems({
       file: 'tokns: 3\nprofile: fast\n',
       env: {
         MURMUR_TOKENS: '0',
@@ -109,22 +109,24 @@ test('a variable that released builds ignored gives only a warning if it resembl
     warnings: ['MURMUR_NS: unknown variable, did you mean MURMUR_DNS?'],
   })
   // Released builds had 93 settings. A near miss of a newer setting must not prevent startup.
-  const likes = Object.entries<Setting>(agentSettings).map(([key, setting]): [string, string] => [
-    variableOf(key, setting).replace(/.$/, '9'),
-    '1',
-  ])
-  const found = await problems({ env: Object.fromEntries(likes) })
+  const nearMisses = Object.entries<Setting>(agentSettings).map(
+    ([key, setting]): [string, string] => [
+      getEnvironmentVariable(key, setting).replace(/.$/, '9'),
+      '1',
+    ],
+  )
+  const found = await loadProblems({ env: Object.fromEntries(nearMisses) })
   expect(found).toHaveLength(93)
 })
 
 test('an unknown flag is rejected with a suggestion', async () => {
-  expect(await problems({ flags: { seds: 'a:1' } })).toEqual([
+  expect(await loadProblems({ flags: { seds: 'a:1' } })).toEqual([
     '--seds: unknown setting, did you mean seeds?',
   ])
 })
 
 test('an empty environment variable counts as unset', async () => {
-  expect(await problems({ env: { MURMUR_TOKENS: '', MURMUR_BIND: '' } })).toEqual([])
+  expect(await loadProblems({ env: { MURMUR_TOKENS: '', MURMUR_BIND: '' } })).toEqual([])
 })
 
 test.each([
@@ -133,11 +135,11 @@ test.each([
   ['conf.yaml', 'a: [', /^conf\.yaml: /],
   ['conf.yaml', '- a', 'conf.yaml: expected a mapping of setting names to values'],
   ['conf.yaml', 'config: other.yaml', /^conf\.yaml: config \(in a file\): unknown setting/],
-])('the file %s containing %j is rejected with one error', async (config, file, says) => {
-  const told = await problems({ file, flags: { config } })
-  expect(told).toHaveLength(1)
-  if (typeof says === 'string') expect(told[0]).toBe(says)
-  else expect(told[0]).toMatch(says)
+])('the file %s containing %j is rejected with one error', async (config, file, expected) => {
+  const reported = await loadProblems({ file, flags: { config } })
+  expect(reported).toHaveLength(1)
+  if (typeof expected === 'string') expect(reported[0]).toBe(expected)
+  else expect(reported[0]).toMatch(expected)
 })
 
 test('a missing configuration file is reported', async () => {
@@ -184,7 +186,7 @@ test.each([
 
 test.each(['a.yaml', 'a.json'])('a duplicate key in %s is rejected', async (config) => {
   const file = '{ "rack": "r1", "rack": "r2" }'
-  expect(await problems({ file, flags: { config } })).toEqual([expect.stringMatching(/unique/)])
+  expect(await loadProblems({ file, flags: { config } })).toEqual([expect.stringMatching(/unique/)])
 })
 
 test('advertising a wildcard address gives a warning', async () => {
@@ -196,8 +198,10 @@ test('advertising a wildcard address gives a warning', async () => {
 })
 
 test('a Unix socket for the API must be a path with a slash', async () => {
-  const says = /unix:x\.sock" is not valid; expected a path with a slash/
-  expect(await problems({ flags: { api: 'unix:x.sock' } })).toEqual([expect.stringMatching(says)])
+  const expected = /unix:x\.sock" is not valid; expected a path with a slash/
+  expect(await loadProblems({ flags: { api: 'unix:x.sock' } })).toEqual([
+    expect.stringMatching(expected),
+  ])
 })
 
 test('spaces in lists and quotes around variable values are stripped', async () => {
@@ -257,21 +261,21 @@ test('service variables injected by an orchestrator are ignored', async () => {
     'MURMUR_NAMES',
     'MURMUR_EXPECT',
   ].flatMap(set)
-  expect(await problems({ env: Object.fromEntries(services) })).toEqual([])
-  expect(await problems({ env: { MURMUR_SEED: 'n1:7' } })).toHaveLength(1)
+  expect(await loadProblems({ env: Object.fromEntries(services) })).toEqual([])
+  expect(await loadProblems({ env: { MURMUR_SEED: 'n1:7' } })).toHaveLength(1)
 })
 
 test.each(['srv:_murmur._udp.example.com', 'n1:7946', '[::1]:7946', '10.0.0.1:1'])(
   'the seed %s is accepted',
   async (seed) => {
-    expect(await problems({ flags: { seeds: seed } })).toEqual([])
+    expect(await loadProblems({ flags: { seeds: seed } })).toEqual([])
   },
 )
 
 test.each(['srv:example.com', 'n1', 'n1:0', '::1:7946', 'a b:1x'])(
   'the seed %s is rejected',
   async (seed) => {
-    expect(await problems({ flags: { seeds: seed } })).toHaveLength(1)
+    expect(await loadProblems({ flags: { seeds: seed } })).toHaveLength(1)
   },
 )
 
@@ -281,5 +285,5 @@ test('protocol tuning settings are hidden from the short help', () => {
 })
 
 test.each(['off', '127.0.0.1:0', 'http://127.0.0.1:7980'])('api may be %s', async (api) => {
-  expect(await problems({ env: { MURMUR_API: api } })).toEqual([])
+  expect(await loadProblems({ env: { MURMUR_API: api } })).toEqual([])
 })

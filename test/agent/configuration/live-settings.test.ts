@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { openLog } from '../../../src/agent/events/own-log.js'
-import type { Agent } from '../../../src/agent/running.js'
-import { run } from '../../../src/cli/run.js'
+import { openLog } from '../../../src/agent/events/agent-log.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
+import { runCli as run } from '../../../src/cli/run.js'
 import { FakeWorld } from '../../cli/fake-world.js'
 import { until } from '../../until.js'
 
@@ -24,9 +24,9 @@ beforeAll(async () => {
       done()
     },
   })
-  const places = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, 'n1') }
+  const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, 'n1') }
   const log = openLog({ format: 'text', level: 'info', out, err: out })
-  agent = await runAgent(configurationOf({ name: 'n1', ...places }), { log })
+  agent = await runAgent(configurationOf({ name: 'n1', ...addresses }), { log })
   await agent.ready
 })
 
@@ -35,7 +35,7 @@ afterAll(async () => {
   rmSync(base, { recursive: true, force: true })
 })
 
-async function murmur(line: string): Promise<string> {
+async function runCli(line: string): Promise<string> {
   const world = new FakeWorld()
   world.env = { MURMUR_API: agent.api }
   await run(line.split(' '), world)
@@ -43,25 +43,25 @@ async function murmur(line: string): Promise<string> {
 }
 
 test('logLevel debug logs requests with their IDs until the setting is reset', async () => {
-  const ask = (id: string) =>
+  const sendRequest = (id: string) =>
     fetch(`http://${agent.api}/livez`, { headers: { 'x-request-id': id } })
-  await ask('unheard')
-  expect(await murmur('config set log-level debug --node n1')).toBe(
+  await sendRequest('unheard')
+  expect(await runCli('config set log-level debug --node n1')).toBe(
     'logLevel on n1 is debug until the agent restarts.\n',
   )
-  expect((await ask('of-mine')).headers.get('x-request-id')).toBe('of-mine')
-  expect((await ask('no id')).headers.get('x-request-id')).toMatch(/^[0-9a-f]{16}$/)
+  expect((await sendRequest('of-mine')).headers.get('x-request-id')).toBe('of-mine')
+  expect((await sendRequest('no id')).headers.get('x-request-id')).toMatch(/^[0-9a-f]{16}$/)
   await until(() => /debug Request of-mine: GET \/livez, 200 after \d+ ms/.test(logged), 'the line')
-  expect(await murmur('config reset logLevel --node n1')).toBe(
+  expect(await runCli('config reset logLevel --node n1')).toBe(
     'logLevel on n1 is info again, its value at startup.\n',
   )
-  await ask('unheard')
+  await sendRequest('unheard')
   expect(logged).not.toContain('unheard')
 })
 
 test('an invalid setting or value is rejected with the valid choices', async () => {
-  expect(await murmur('config set logLevel loud --node n1')).toContain('one of error, warn, info')
-  expect(await murmur('config set copyRate 5 --node n1')).toContain('only logLevel')
-  expect(await murmur('config set copyRate 5')).toContain('--node NODE')
-  expect(await murmur('config get --node n1')).toContain('logLevel is info (one of')
+  expect(await runCli('config set logLevel loud --node n1')).toContain('one of error, warn, info')
+  expect(await runCli('config set copyRate 5 --node n1')).toContain('only logLevel')
+  expect(await runCli('config set copyRate 5')).toContain('--node NODE')
+  expect(await runCli('config get --node n1')).toContain('logLevel is info (one of')
 })

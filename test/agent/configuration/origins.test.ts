@@ -3,11 +3,11 @@
  * option.
  */
 import { expect, test } from '@jest/globals'
-import { inWordsOf, type Origins } from '../../../src/agent/configuration/origins.js'
+import { renderForOrigins, type Origins } from '../../../src/agent/configuration/origins.js'
 import { command, msg, setting } from '../../../src/base/message.js'
 
-const typed: Origins = { usual: 'flag', of: { kv: { variable: 'MURMUR_KV' } } }
-const given: Origins = { usual: 'program', of: {} }
+const cliOrigins: Origins = { usual: 'flag', of: { kv: { variable: 'MURMUR_KV' } } }
+const libraryOrigins: Origins = { usual: 'program', of: {} }
 
 test.each([
   [setting('kv'), 'MURMUR_KV', '`kv`'],
@@ -23,9 +23,9 @@ test.each([
     '`murmur remove n1 --accept-data-loss`',
   ],
   [msg`/srv/shop --kv (${setting('kv')})`, '/srv/shop --kv (MURMUR_KV)', '/srv/shop --kv (`kv`)'],
-])('%s is spelled for a command line and for an application', (message, onHost, inProgram) => {
-  expect(inWordsOf(typed, message)).toBe(onHost)
-  expect(inWordsOf(given, message)).toBe(inProgram)
+])('%s is spelled for a command line and for an application', (message, forCli, forLibrary) => {
+  expect(renderForOrigins(cliOrigins, message)).toBe(forCli)
+  expect(renderForOrigins(libraryOrigins, message)).toBe(forLibrary)
 })
 
 test.each([
@@ -37,5 +37,5 @@ test.each([
   [setting('dc'), '`dc` in a.yaml'],
 ])('the value of %s is quoted as its origin requires', (message, expected) => {
   const of = { dc: { file: 'a.yaml' }, tokens: { variable: 'MURMUR_TOKENS' } }
-  expect(inWordsOf({ usual: 'flag', of }, message)).toBe(expected)
+  expect(renderForOrigins({ usual: 'flag', of }, message)).toBe(expected)
 })

@@ -9,114 +9,121 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { membersOf, missing, primaryOf, threeHosts } from '../../../examples/postgresql/hosts.js'
 import type { Host } from '../../../examples/postgresql/hosts.js'
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import { buildCommand, freeBasePort } from '../../cli/live-cluster.js'
 import { soaking } from '../../soak.js'
 import { until } from '../../until.js'
-import { nth } from '../../world/story.js'
+import { nth } from '../../world/cluster-helpers.js'
 import { Writers } from './writers.js'
 
 /** The number of faults in the soak test: a mix of crashes and 10 s pauses. */
-const TROUBLES = 50
+const FAULT_COUNT = 50
 
-const lacks = missing()
-const here = lacks === '' ? describe : describe.skip
+const missingProgram = missing()
+const describeWithPostgres = missingProgram === '' ? describe : describe.skip
 
-here(`three PostgreSQL servers with Patroni${lacks === '' ? '' : `: ${lacks} is missing`}`, () => {
-  let folder = ''
-  let hosts: readonly Host[] = []
-  let writers: Writers
+describeWithPostgres(
+  `three PostgreSQL servers with Patroni${missingProgram === '' ? '' : `: ${missingProgram} is missing`}`,
+  () => {
+    let folder = ''
+    let hosts: readonly Host[] = []
+    let writers: Writers
 
-  beforeAll(async () => {
-    await buildCommand()
-    folder = mkdtempSync(join(tmpdir(), 'murmur-postgresql-'))
-    hosts = threeHosts({ folder, port: await freeBasePort(), loopWait: 2 })
-    writers = new Writers(hosts)
-    for (const host of hosts) host.start()
-    await until(async () => (await roles()).join() === 'leader,replica,sync_standby')
-    writers.begin()
-  })
+    beforeAll(async () => {
+      await buildCommand()
+      folder = mkdtempSync(join(tmpdir(), 'murmur-postgresql-'))
+      hosts = threeHosts({ folder, port: await freeBasePort(), loopWait: 2 })
+      writers = new Writers(hosts)
+      for (const host of hosts) host.start()
+      await until(async () => (await fetchRoles()).join() === 'leader,replica,sync_standby')
+      writers.start()
+    })
 
-  afterAll(async () => {
-    writers.stop()
-    await Promise.all(hosts.map((host) => host.stop()))
-    rmSync(folder, { recursive: true, force: true })
-  })
+    afterAll(async () => {
+      writers.stop()
+      await Promise.all(hosts.map((host) => host.stop()))
+      rmSync(folder, { recursive: true, force: true })
+    })
 
-  /** Returns the sorted roles of the running servers. */
-  async function roles(): Promise<readonly string[]> {
-    const running = (await membersOf(hosts)).filter(({ state }) => /running|streaming/.test(state))
-    return running.map(({ role }) => role).sort()
-  }
+    /** Returns the sorted roles of the running servers. */
+    async function fetchRoles(): Promise<readonly string[]> {
+      const running = (await membersOf(hosts)).filter(({ state }) =>
+        /running|streaming/.test(state),
+      )
+      return running.map(({ role }) => role).sort()
+    }
 
-  async function primary(): Promise<Host> {
-    let name: string | undefined
-    await until(async () => (name = primaryOf(await membersOf(hosts))) !== undefined)
-    return known(
-      hosts.find((host) => host.name === name),
-      'the primary',
-    )
-  }
+    async function waitForPrimary(): Promise<Host> {
+      let name: string | undefined
+      await until(async () => (name = primaryOf(await membersOf(hosts))) !== undefined)
+      return assertDefined(
+        hosts.find((host) => host.name === name),
+        'the primary',
+      )
+    }
 
-  /**
-   * Waits until the host's agent, Patroni and database are healthy again. Other hosts may notice
-   * later.
-   */
-  async function back({ api, rest }: Host): Promise<void> {
-    const urls = [`http://${api}/readyz`, `http://127.0.0.1:${rest}/health`]
-    for (const url of urls)
-      await until(async () => (await fetch(url).catch(() => undefined))?.ok === true, url)
-    // A restarted lock voter has a grace period before it votes.
-    await sleep(5000)
-  }
+    /**
+     * Waits until the host's agent, Patroni and database are healthy again. Other hosts may notice
+     * later.
+     */
+    async function waitForRecovery({ api, rest }: Host): Promise<void> {
+      const urls = [`http://${api}/readyz`, `http://127.0.0.1:${rest}/health`]
+      for (const url of urls)
+        await until(async () => (await fetch(url).catch(() => undefined))?.ok === true, url)
+      // A restarted lock voter has a grace period before it votes.
+      await sleep(5000)
+    }
 
-  /** Returns the servers that accepted writes, in order, with consecutive repeats removed. */
-  function turns(): readonly string[] {
-    const names = writers.written.map(({ by }) => by)
-    return names.filter((name, at) => name !== names[at - 1])
-  }
+    /** Returns the servers that accepted writes, in order, with consecutive repeats removed. */
+    function primarySequence(): readonly string[] {
+      const names = writers.written.map(({ by }) => by)
+      return names.filter((name, at) => name !== names[at - 1])
+    }
 
-  const whole = soaking ? [`agents restart, and other hosts have ${TROUBLES} troubles`] : []
-  for (const name of whole)
-    test(
-      `the primary does not change when ${name}`,
-      async () => {
-        const first = await primary()
-        for (const host of hosts) {
-          await host.restartAgent()
-          await back(host)
-        }
-        const server = first.server()
-        const others = hosts.filter((host) => host !== first)
-        for (let i = 0; i < TROUBLES; i++) {
-          const other = nth(others, i % 2)
-          if (i % 4 < 2) {
-            other.freeze(true)
-            await sleep(10_000)
-            other.freeze(false)
-          } else {
-            other.kill()
-            await sleep(2000)
-            other.start()
+    const soakScenarios = soaking
+      ? [`agents restart, and other hosts have ${FAULT_COUNT} troubles`]
+      : []
+    for (const name of soakScenarios)
+      test(
+        `the primary does not change when ${name}`,
+        async () => {
+          const first = await waitForPrimary()
+          for (const host of hosts) {
+            await host.restartAgent()
+            await waitForRecovery(host)
           }
-          await back(other)
-          expect([turns(), first.server()]).toEqual([[first.name], server])
-        }
-      },
-      TROUBLES * 60_000,
-    )
+          const server = first.server()
+          const others = hosts.filter((host) => host !== first)
+          for (let i = 0; i < FAULT_COUNT; i++) {
+            const other = nth(others, i % 2)
+            if (i % 4 < 2) {
+              other.freeze(true)
+              await sleep(10_000)
+              other.freeze(false)
+            } else {
+              other.kill()
+              await sleep(2000)
+              other.start()
+            }
+            await waitForRecovery(other)
+            expect([primarySequence(), first.server()]).toEqual([[first.name], server])
+          }
+        },
+        FAULT_COUNT * 60_000,
+      )
 
-  test("a standby takes over with all acknowledged rows when the primary's host dies", async () => {
-    const first = await primary()
-    await until(() => writers.written.length > 20)
-    first.kill()
-    await until(() => turns().length > 1)
-    const second = await primary()
-    const count = writers.written.length
-    await until(() => writers.written.length > count + 20)
-    expect(turns()).toEqual([first.name, second.name])
-    const acknowledged = writers.written.map(({ row }) => row)
-    const kept = new Set(await writers.rowsAt(second))
-    expect(acknowledged.filter((row) => !kept.has(row))).toEqual([])
-  })
-})
+    test("a standby takes over with all acknowledged rows when the primary's host dies", async () => {
+      const first = await waitForPrimary()
+      await until(() => writers.written.length > 20)
+      first.kill()
+      await until(() => primarySequence().length > 1)
+      const second = await waitForPrimary()
+      const count = writers.written.length
+      await until(() => writers.written.length > count + 20)
+      expect(primarySequence()).toEqual([first.name, second.name])
+      const acknowledged = writers.written.map(({ row }) => row)
+      const stored = new Set(await writers.selectRows(second))
+      expect(acknowledged.filter((row) => !stored.has(row))).toEqual([])
+    })
+  },
+)

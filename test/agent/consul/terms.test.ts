@@ -1,32 +1,37 @@
 /** Tests the history of primary terms, including hosts with skewed clocks. */
 import { expect, test } from '@jest/globals'
-import { EMPTY, textOf } from '../../../src/agent/consul/document.js'
-import type { Document, ConsulEntry } from '../../../src/agent/consul/document.js'
-import { ROOM } from '../../../src/agent/consul/room.js'
-import { withTerms } from '../../../src/agent/consul/terms.js'
+import { EMPTY_DOCUMENT, serializeDocument } from '../../../src/agent/consul/document.js'
+import type { ConsulDocument, ConsulEntry } from '../../../src/agent/consul/document.js'
+import { UNRESERVED_BYTES } from '../../../src/agent/consul/capacity.js'
+import { updateTerms } from '../../../src/agent/consul/terms.js'
 
 const MINUTE = 60_000
 
 /**
  * Returns the document after a host has recorded a new primary, or none, at its local time `now`.
  */
-function led(before: Document, primary: string | undefined, now: number, heard?: number): Document {
+function withPrimary(
+  before: ConsulDocument,
+  primary: string | undefined,
+  now: number,
+  heard?: number,
+): ConsulDocument {
   const value = Buffer.from(primary ?? '').toString('base64')
   const entry = { value, session: 's', flags: 0, created: 1, modified: 1, locks: 1 }
   const keys = new Map(primary === undefined ? [] : [['service/shop/leader', entry]])
-  return withTerms(before, { ...before, keys }, { host: 'h', now, heard: heard ?? null })
+  return updateTerms(before, { ...before, keys }, { host: 'h', now, heard: heard ?? null })
 }
 
 test('a term ended by a host with a slow clock does not end before it began', () => {
-  const begun = led(EMPTY, 'pg1', 10 * MINUTE)
-  const { terms } = led(begun, undefined, 8 * MINUTE, 7 * MINUTE)
+  const begun = withPrimary(EMPTY_DOCUMENT, 'pg1', 10 * MINUTE)
+  const { terms } = withPrimary(begun, undefined, 8 * MINUTE, 7 * MINUTE)
   // The gap between last renewal and end was measured on one clock, so its length is preserved.
   expect(terms).toMatchObject([{ since: 10 * MINUTE, until: 10 * MINUTE, heard: 9 * MINUTE }])
 })
 
 test('a term begun by a host with a slow clock does not overlap the previous term', () => {
-  const ended = led(led(EMPTY, 'pg1', MINUTE), undefined, 10 * MINUTE)
-  const { terms } = led(ended, 'pg2', 8 * MINUTE)
+  const ended = withPrimary(withPrimary(EMPTY_DOCUMENT, 'pg1', MINUTE), undefined, 10 * MINUTE)
+  const { terms } = withPrimary(ended, 'pg2', 8 * MINUTE)
   expect(terms).toMatchObject([
     { primary: 'pg2', since: 10 * MINUTE, until: null },
     { primary: 'pg1', since: MINUTE, until: 10 * MINUTE },
@@ -43,8 +48,8 @@ test('the same scope in different namespaces counts as different databases', () 
     ['staging/shop/leader', leader('pg7')],
     ['shop/leader', leader('pg9')],
   ])
-  const maker = { host: 'h', now: MINUTE, heard: null }
-  const { terms } = withTerms(EMPTY, { ...EMPTY, keys }, maker)
+  const observer = { host: 'h', now: MINUTE, heard: null }
+  const { terms } = updateTerms(EMPTY_DOCUMENT, { ...EMPTY_DOCUMENT, keys }, observer)
   expect(terms).toMatchObject([
     { namespace: '', database: 'shop', primary: 'pg9' },
     { namespace: 'staging', database: 'shop', primary: 'pg7' },
@@ -53,9 +58,9 @@ test('the same scope in different namespaces counts as different databases', () 
 })
 
 test('a term stored without a namespace by an earlier release is ended by the next term', () => {
-  const begun = led(EMPTY, 'pg1', MINUTE)
+  const begun = withPrimary(EMPTY_DOCUMENT, 'pg1', MINUTE)
   const stored = begun.terms.map(({ namespace: _, ...term }) => term)
-  const { terms } = led({ ...begun, terms: stored }, 'pg2', 2 * MINUTE)
+  const { terms } = withPrimary({ ...begun, terms: stored }, 'pg2', 2 * MINUTE)
   expect(terms).toMatchObject([
     { namespace: 'service', primary: 'pg2', until: null },
     { namespace: 'service', primary: 'pg1', until: 2 * MINUTE },
@@ -66,27 +71,31 @@ test('a term stored without a namespace by an earlier release is ended by the ne
  * Returns the document after Patroni has written a key with its session, or deleted it if `text` is
  * omitted.
  */
-function held(before: Document, key: string, text?: string): Document {
+function withSessionKey(before: ConsulDocument, key: string, text?: string): ConsulDocument {
   const keys = new Map(before.keys)
   const entry = { session: 's', flags: 0, created: 1, modified: 1, locks: 1 }
   if (text === undefined) keys.delete(key)
   else keys.set(key, { ...entry, value: btoa(text) })
-  return withTerms(before, { ...before, keys }, { host: 'h'.repeat(36), now: MINUTE, heard: null })
+  return updateTerms(
+    before,
+    { ...before, keys },
+    { host: 'h'.repeat(36), now: MINUTE, heard: null },
+  )
 }
 
 test('the terms of removed databases do not fill the store', () => {
-  let document = led(led(EMPTY, 'pg1', 1), 'pg2', 2)
+  let document = withPrimary(withPrimary(EMPTY_DOCUMENT, 'pg1', 1), 'pg2', 2)
   for (let run = 0; run < 1500; run++) {
     const key = `service/trial-${run}/leader`
-    document = held(held(document, key, 'pg1'), key)
+    document = withSessionKey(withSessionKey(document, key, 'pg1'), key)
   }
-  expect(textOf(document).length).toBeLessThan(ROOM / 10)
+  expect(serializeDocument(document).length).toBeLessThan(UNRESERVED_BYTES / 10)
   expect(document.terms[0]).toMatchObject({ database: 'trial-1499' })
   expect(document.terms.filter(({ database }) => database === 'shop')).toHaveLength(2)
 })
 
 test('a member named "leader" and a database named "members" are parsed correctly', () => {
-  const member = held(EMPTY, 'service/shop/members/leader', '{"role":"replica"}')
-  const { terms } = held(member, 'service/members/leader', 'pg1')
+  const member = withSessionKey(EMPTY_DOCUMENT, 'service/shop/members/leader', '{"role":"replica"}')
+  const { terms } = withSessionKey(member, 'service/members/leader', 'pg1')
   expect(terms).toMatchObject([{ database: 'members', primary: 'pg1' }])
 })

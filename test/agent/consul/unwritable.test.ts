@@ -3,35 +3,45 @@
  * servers.
  */
 import { expect, test } from '@jest/globals'
-import { EMPTY, putKey, type Document } from '../../../src/agent/consul/document.js'
-import { unwritable } from '../../../src/agent/consul/unwritable.js'
+import { EMPTY_DOCUMENT, putKey, type ConsulDocument } from '../../../src/agent/consul/document.js'
+import { findUnwritableDatabases } from '../../../src/agent/consul/unwritable.js'
 import { createFinding } from '../../../src/cluster/reports/finding.js'
 
-const FROZEN = createFinding(
+const NO_QUORUM_FINDING = createFinding(
   'locks.frozen',
   { voters: 1, unavailable: ['db2'], arePrevious: false },
   ['Start db2 again.'],
 )
 
-function store(keys: Readonly<Record<string, string>>, folder = 'service/shop/'): Document {
+function createDocument(
+  keys: Readonly<Record<string, string>>,
+  folder = 'service/shop/',
+): ConsulDocument {
   return Object.entries({ initialize: '7', ...keys }).reduce(
     (document, [key, value]) => putKey(document, folder + key, { value: btoa(value) })[0],
-    EMPTY,
+    EMPTY_DOCUMENT,
   )
 }
 
-const led = (config: object): Document =>
-  store({ leader: 'pg1', 'members/pg1': '{}', config: JSON.stringify(config) })
-const found = (document: Document, seconds = 0, outage?: typeof FROZEN) =>
-  unwritable({ document, silence: seconds * 1000, asked: ['service/asked/'] }, outage)
+const documentWithLeader = (config: object): ConsulDocument =>
+  createDocument({ leader: 'pg1', 'members/pg1': '{}', config: JSON.stringify(config) })
+const findUnwritable = (document: ConsulDocument, seconds = 0, outage?: typeof NO_QUORUM_FINDING) =>
+  findUnwritableDatabases({ document, silence: seconds * 1000, asked: ['service/asked/'] }, outage)
 
 test("without a lock quorum, a database is unwritable after Patroni's timeout, with the quorum advice", () => {
-  expect(found(led({}), 60)).toEqual([])
-  expect(found(led({}), 19, FROZEN)).toEqual([])
-  expect(found(led({ loop_wait: 2, retry_timeout: 5 }), 7, FROZEN)).toHaveLength(1)
-  expect(found(led({}), 20, FROZEN)).toMatchObject([
+  expect(findUnwritable(documentWithLeader({}), 60)).toEqual([])
+  expect(findUnwritable(documentWithLeader({}), 19, NO_QUORUM_FINDING)).toEqual([])
+  expect(
+    findUnwritable(documentWithLeader({ loop_wait: 2, retry_timeout: 5 }), 7, NO_QUORUM_FINDING),
+  ).toHaveLength(1)
+  expect(findUnwritable(documentWithLeader({}), 20, NO_QUORUM_FINDING)).toMatchObject([
     {
-      ...{ code: 'database.unwritable', database: 'shop', grave: true, next: FROZEN.next },
+      ...{
+        code: 'database.unwritable',
+        database: 'shop',
+        grave: true,
+        next: NO_QUORUM_FINDING.next,
+      },
       evidence: { reason: 'no-store' },
     },
   ])
@@ -40,26 +50,31 @@ test("without a lock quorum, a database is unwritable after Patroni's timeout, w
 test.each([{ pause: true }, { failsafe_mode: true }])(
   'a database with %j stays writable without a lock quorum',
   (config) => {
-    expect(found(led(config), 60, FROZEN)).toEqual([])
+    expect(findUnwritable(documentWithLeader(config), 60, NO_QUORUM_FINDING)).toEqual([])
   },
 )
 
 test('an agent that never read the store reports the databases that Patroni requested', () => {
-  expect(found(EMPTY, 20, FROZEN)).toMatchObject([{ database: 'asked' }])
-  expect(found(EMPTY, 20)).toEqual([])
+  expect(findUnwritable(EMPTY_DOCUMENT, 20, NO_QUORUM_FINDING)).toMatchObject([
+    { database: 'asked' },
+  ])
+  expect(findUnwritable(EMPTY_DOCUMENT, 20)).toEqual([])
 })
 
 test('a database without a primary is critical unless all its members are shut down', () => {
-  expect(found(store({ 'members/pg2': '{}', config: 'junk' }, 'staging/shop/'))).toMatchObject([
+  expect(
+    findUnwritable(createDocument({ 'members/pg2': '{}', config: 'junk' }, 'staging/shop/')),
+  ).toMatchObject([
     { database: 'staging/shop', grave: true, next: expect.stringContaining('failover shop`') },
   ])
-  expect(found(store({}))).toMatchObject([
+  expect(findUnwritable(createDocument({}))).toMatchObject([
     { grave: false, next: expect.stringContaining('remove shop`') },
   ])
 })
 
 test('advice for a custom namespace does not use the default Patroni configuration file', () => {
-  const advice = (folder: string, keys = {}) => found(store(keys, folder))[0]?.next
+  const advice = (folder: string, keys = {}) =>
+    findUnwritable(createDocument(keys, folder))[0]?.next
   expect(advice('service/shop/')).toContain('-c /etc/patroni/config.yml remove shop`')
   expect(advice('staging/shop/')).toContain('-c FILE remove shop` (FILE has the settings')
   expect(advice('staging/shop/', { 'members/pg2': '{}' })).toContain('-c FILE failover shop`')
@@ -72,5 +87,5 @@ test.each([
   ['service/17/', '-c /etc/patroni/config.yml remove 17`'],
   ['shop/', '-c FILE remove shop`'],
 ])('advice for %s names the scope in patronictl syntax', (folder, advice) => {
-  expect(found(store({}, folder))[0]?.next).toContain(advice)
+  expect(findUnwritable(createDocument({}, folder))[0]?.next).toContain(advice)
 })

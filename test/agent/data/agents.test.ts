@@ -10,24 +10,24 @@ import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
 import { silentLog } from '../../../src/agent/events/log.js'
-import type { Agent } from '../../../src/agent/running.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
 import { MemoryStorage } from '../../../src/rows/memory-storage.js'
-import { tokenIn } from '../../../src/rows/row.js'
+import { decodeRowToken } from '../../../src/rows/row.js'
 import { Placement } from '../../../src/ring/placement.js'
-import { network } from '../../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { parseToken } from '../../../src/ring/token.js'
 import { until } from '../../until.js'
-import { hex, rows, the } from './rig.js'
+import { toHex, createRows, mustExist } from './streaming-fixtures.js'
 
 let base = ''
 /** The agents to stop after each test. */
 const agents: Agent[] = []
 /** The log output of all agents. */
-let words: string[] = []
+let logLines: string[] = []
 
 beforeEach(async () => {
-  words = []
+  logLines = []
   base = await mkdtemp(join(tmpdir(), 'murmur-rows-'))
 })
 
@@ -40,13 +40,13 @@ async function stopAll(): Promise<void> {
   await Promise.all(agents.splice(0).map((agent) => agent.stop('now')))
 }
 
-async function start(name: string, kv = true): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
+async function startAgent(name: string, kv = true): Promise<Agent> {
+  const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
-  const pace = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100, dropGrace: 300 }
+  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100, dropGrace: 300 }
   const data = { kv, dataReserve: 1, expect: 3 }
-  const log = { ...silentLog, say: (_: unknown, text: string) => void words.push(text) }
-  const agent = await runAgent(configurationOf({ ...own, ...pace, ...data, seeds }), { log })
+  const log = { ...silentLog, say: (_: unknown, text: string) => void logLines.push(text) }
+  const agent = await runAgent(configurationOf({ ...settings, ...timing, ...data, seeds }), { log })
   agents.push(agent)
   await agent.ready
   return agent
@@ -64,7 +64,7 @@ function allNormal(count: number): boolean {
   })
 }
 
-async function ask(agent: Agent, path: string, body?: unknown): Promise<unknown> {
+async function requestJson(agent: Agent, path: string, body?: unknown): Promise<unknown> {
   const init = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
   return (await fetch(`http://${agent.api}${path}`, init)).json()
 }
@@ -84,20 +84,26 @@ function isRing(answer: unknown): answer is RingAnswer {
 }
 
 /** Returns a function from key to replica names, computed independently from /v1/ring. */
-async function placementBy(agent: Agent) {
-  const answer = await ask(agent, '/v1/ring')
+async function fetchPlacement(agent: Agent) {
+  const answer = await requestJson(agent, '/v1/ring')
   if (!isRing(answer)) throw new Error('no ring')
   const names = new Map(answer.nodes.map(({ hostId, name }) => [hostId, name]))
   const claims = answer.nodes.map(({ hostId, dc, rack, tokens }) => {
-    return { id: hostId, dc, rack, weight: 1, tokens: tokens.map((each) => the(parseToken(each))) }
+    return {
+      id: hostId,
+      dc,
+      rack,
+      weight: 1,
+      tokens: tokens.map((each) => mustExist(parseToken(each))),
+    }
   })
-  const placement = new Placement(Ring.of(claims), network({ dc1: 2 }))
+  const placement = new Placement(Ring.of(claims), networkTopologyStrategy({ dc1: 2 }))
   return (key: Uint8Array): string[] =>
-    placement.replicasOf(the(tokenIn(key))).map(({ id }) => the(names.get(id)))
+    placement.replicasOf(mustExist(decodeRowToken(key))).map(({ id }) => mustExist(names.get(id)))
 }
 
 /** Sums the dropped-rows metric of all agents. */
-async function dropped(): Promise<number> {
+async function countDroppedRows(): Promise<number> {
   const texts = await Promise.all(
     agents.map(async ({ api }) => (await fetch(`http://${api}/metrics`)).text()),
   )
@@ -105,87 +111,87 @@ async function dropped(): Promise<number> {
   return found.reduce((sum, count) => sum + count, 0)
 }
 
-async function keysOf(name: string): Promise<string[]> {
+async function readStoredKeys(name: string): Promise<string[]> {
   const storage = await LevelStorage.open(join(base, name, 'rows'))
   const keys: string[] = []
   // Keys below '0' hold repair watermarks, not rows.
   for await (const batch of storage.scan({ from: Buffer.from('0'), to: null }))
-    keys.push(...batch.map(({ key }) => hex(key)))
+    keys.push(...batch.map(({ key }) => toHex(key)))
   await storage.close()
   return keys
 }
 
 test('a joining agent receives all rows of its ranges, and the old replicas drop them', async () => {
   const names = ['n1', 'n2', 'n3']
-  for (const name of names) await start(name)
+  for (const name of names) await startAgent(name)
   await until(() => allNormal(3), 'founded')
   const keyspace = { kind: 'create', keyspace: 'shop', replication: { dc1: 2 } }
-  await ask(the(agents[0]), '/v1/changes', keyspace)
+  await requestJson(mustExist(agents[0]), '/v1/changes', keyspace)
   await until(() => epochs().every((epoch) => epoch === 2), 'a keyspace')
-  const before = await placementBy(the(agents[0]))
+  const before = await fetchPlacement(mustExist(agents[0]))
   await stopAll()
 
-  const all = rows(4000, 100, 1, 'shop@2')
+  const all = createRows(4000, 100, 1, 'shop@2')
   for (const name of names) {
     const storage = await LevelStorage.open(join(base, name, 'rows'))
     await storage.write(all.filter(({ key }) => before(key).includes(name)))
     await storage.close()
   }
-  for (const name of names) await start(name)
+  for (const name of names) await startAgent(name)
   await until(() => allNormal(3), 'together again')
   const moves: unknown[] = []
-  the(agents[0]).on('ring.changed', ({ details }) => moves.push(...(details.moves ?? [])))
-  await start('n4')
+  mustExist(agents[0]).on('ring.changed', ({ details }) => moves.push(...(details.moves ?? [])))
+  await startAgent('n4')
   await until(() => allNormal(4), 'joined')
   // The move goes through three stages under one ID, which also appears in the streaming log.
   expect([moves.length, new Set(moves).size]).toEqual([3, 1])
-  expect(words).toContain(
+  expect(logLines).toContain(
     `Streaming for range movement ${String(moves[0])} is complete on this node.`,
   )
   // Each agent gossips its load, and every status shows it.
-  const shown = (): (number | null)[] =>
+  const reportedLoads = (): (number | null)[] =>
     agents.flatMap((agent) => agent.node.status(agent.now()).nodes.map(({ load }) => load))
-  await until(() => shown().every((load) => load !== null && load > 100), 'loads')
-  const after = await placementBy(the(agents[3]))
+  await until(() => reportedLoads().every((load) => load !== null && load > 100), 'loads')
+  const after = await fetchPlacement(mustExist(agents[3]))
   const wanted = (name: string): string[] =>
-    all.flatMap(({ key }) => (after(key).includes(name) ? [hex(key)] : [])).sort()
+    all.flatMap(({ key }) => (after(key).includes(name) ? [toHex(key)] : [])).sort()
   // The old replicas drop the moved rows once all nodes have confirmed and the grace period is
   // over.
   const moved = wanted('n4').length
-  await until(async () => (await dropped()) >= moved, 'dropped')
+  await until(async () => (await countDroppedRows()) >= moved, 'dropped')
   await stopAll()
-  for (const name of [...names, 'n4']) expect(await keysOf(name)).toEqual(wanted(name))
+  for (const name of [...names, 'n4']) expect(await readStoredKeys(name)).toEqual(wanted(name))
   expect(wanted('n4').length).toBeGreaterThan(1000)
 })
 
 test('a node without storage cannot replace a node that stores rows', async () => {
-  for (const name of ['n1', 'n2', 'n3']) await start(name)
+  for (const name of ['n1', 'n2', 'n3']) await startAgent(name)
   await until(() => allNormal(3), 'founded')
-  await start('n4', false)
+  await startAgent('n4', false)
   const refused = {
     error: { code: 'change.refused', next: expect.stringContaining('same storage mode') },
   }
   await until(async () => {
     const change = { kind: 'replace', node: 'n3', by: 'n4', dry: true }
-    const said = await ask(the(agents[0]), '/v1/changes', change)
-    return JSON.stringify(said).includes('storage modes')
+    const response = await requestJson(mustExist(agents[0]), '/v1/changes', change)
+    return JSON.stringify(response).includes('storage modes')
   }, 'refused')
   const change = { kind: 'replace', node: 'n3', by: 'n4' }
-  expect(await ask(the(agents[0]), '/v1/changes', change)).toMatchObject(refused)
+  expect(await requestJson(mustExist(agents[0]), '/v1/changes', change)).toMatchObject(refused)
 })
 
 test('startup fails if both kv and an external data plane are enabled', async () => {
-  const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1') }
-  const both = runAgent(configurationOf({ ...own, kv: true, ownData: true }))
+  const settings = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1') }
+  const both = runAgent(configurationOf({ ...settings, kv: true, ownData: true }))
   await expect(both).rejects.toMatchObject({ code: 'data.twice' })
 })
 
 test('startup without kv fails if the data directory contains rows', async () => {
-  const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1') }
-  const keeper = await runAgent(configurationOf({ ...own, kv: true }))
-  await keeper.ready
-  await keeper.stop('now')
-  await expect(runAgent(configurationOf(own))).rejects.toMatchObject({
+  const settings = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1') }
+  const agent = await runAgent(configurationOf({ ...settings, kv: true }))
+  await agent.ready
+  await agent.stop('now')
+  await expect(runAgent(configurationOf(settings))).rejects.toMatchObject({
     code: 'data.forgotten',
     next: expect.stringMatching(/`kv`.*\/n1\/rows/),
   })
@@ -194,48 +200,58 @@ test('startup without kv fails if the data directory contains rows', async () =>
 test('a start that failed in the storage engine does not prevent a start without kv', async () => {
   const dataDir = join(base, 'tried')
   await mkdir(dataDir)
-  const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir }
+  const settings = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir }
   const storage = () => Promise.reject(new Error('no server'))
-  const tried = runAgent(configurationOf({ ...own, kv: true }), { storage })
-  await expect(tried).rejects.toMatchObject({ code: 'rows.failed' })
-  await (await runAgent(configurationOf(own))).stop('now')
+  const starting = runAgent(configurationOf({ ...settings, kv: true }), { storage })
+  await expect(starting).rejects.toMatchObject({ code: 'rows.failed' })
+  await (await runAgent(configurationOf(settings))).stop('now')
 })
 
 test.each([undefined, () => new MemoryStorage()])(
   'an unreadable rows directory gives rows.failed (engine: %p)',
   async (storage) => {
     const dataDir = join(base, 'unread')
-    const own = configurationOf({ bind: '127.0.0.1:0', api: 'off', dataDir, kv: true })
-    const keeper = await runAgent(own, { storage })
-    await keeper.ready
-    await keeper.stop('now')
+    const settings = configurationOf({ bind: '127.0.0.1:0', api: 'off', dataDir, kv: true })
+    const agent = await runAgent(settings, { storage })
+    await agent.ready
+    await agent.stop('now')
     // Uses a file in place of the directory, because permissions would not stop root.
     await rm(join(dataDir, 'rows'), { recursive: true })
     await writeFile(join(dataDir, 'rows'), '')
-    await expect(runAgent(own, { storage })).rejects.toMatchObject({ code: 'rows.failed' })
+    await expect(runAgent(settings, { storage })).rejects.toMatchObject({ code: 'rows.failed' })
   },
 )
 
 test('an empty or missing rows directory gives rows.missing', async () => {
-  const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'n1'), kv: true }
-  const keeper = await runAgent(configurationOf(own))
-  await keeper.ready
-  await keeper.stop('now')
-  const lies = join(own.dataDir, 'rows')
-  await rename(lies, join(base, 'elsewhere'))
-  const missed = {
+  const settings = {
+    name: 'n1',
+    bind: '127.0.0.1:0',
+    api: 'off',
+    dataDir: join(base, 'n1'),
+    kv: true,
+  }
+  const agent = await runAgent(configurationOf(settings))
+  await agent.ready
+  await agent.stop('now')
+  const rowsDir = join(settings.dataDir, 'rows')
+  await rename(rowsDir, join(base, 'elsewhere'))
+  const expectedError = {
     code: 'rows.missing',
     // The node was in no ring, so the advice has no rejoin step.
-    steps: [{ do: 'mend' }, { argv: ['mv', own.dataDir, `${own.dataDir}.away`] }, { do: 'mend' }],
+    steps: [
+      { do: 'mend' },
+      { argv: ['mv', settings.dataDir, `${settings.dataDir}.away`] },
+      { do: 'mend' },
+    ],
   }
-  await expect(runAgent(configurationOf(own))).rejects.toMatchObject(missed)
-  await mkdir(lies)
-  await expect(runAgent(configurationOf(own))).rejects.toMatchObject(missed)
+  await expect(runAgent(configurationOf(settings))).rejects.toMatchObject(expectedError)
+  await mkdir(rowsDir)
+  await expect(runAgent(configurationOf(settings))).rejects.toMatchObject(expectedError)
   // Simulates a new, empty disk mounted at that path.
-  await mkdir(join(lies, 'lost+found'))
-  await expect(runAgent(configurationOf(own))).rejects.toMatchObject(missed)
-  await rm(join(lies, 'lost+found'), { recursive: true })
-  await rename(join(base, 'elsewhere'), lies)
-  const again = await runAgent(configurationOf(own))
+  await mkdir(join(rowsDir, 'lost+found'))
+  await expect(runAgent(configurationOf(settings))).rejects.toMatchObject(expectedError)
+  await rm(join(rowsDir, 'lost+found'), { recursive: true })
+  await rename(join(base, 'elsewhere'), rowsDir)
+  const again = await runAgent(configurationOf(settings))
   await again.stop('now')
 })

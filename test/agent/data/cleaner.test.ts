@@ -5,12 +5,12 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../../src/agent/system/clock.js'
-import type { Spare } from '../../../src/cluster/ring-event.js'
-import { Cleaner } from '../../../src/rows/copying/cleaner.js'
+import type { ObsoleteRange } from '../../../src/cluster/ring-event.js'
+import { RangeCleaner } from '../../../src/rows/copying/range-cleaner.js'
 import { MemoryStorage } from '../../../src/rows/memory-storage.js'
-import { Pace } from '../../../src/rows/pace.js'
-import { spanOfKeyspace } from '../../../src/rows/row.js'
-import { raised } from '../../../src/rows/store/bounds.js'
+import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
+import { getKeyspaceSpan } from '../../../src/rows/row.js'
+import { raiseWatermarksTo } from '../../../src/rows/store/repair-watermarks.js'
 import {
   ALL_KEYS,
   DamagedRow,
@@ -20,42 +20,53 @@ import {
 } from '../../../src/rows/storage.js'
 import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
 import { token } from '../../ring/arbitrary.js'
-import { hex, row, rows, Stage, the } from './rig.js'
+import {
+  toHex,
+  createRow,
+  createRows,
+  StreamingTestCluster,
+  mustExist,
+} from './streaming-fixtures.js'
 import { until } from '../../until.js'
 import { idOf } from '../../cluster/fixture.js'
 
-let stage = new Stage()
+let stage = new StreamingTestCluster()
 
 beforeEach(() => {
-  stage = new Stage()
+  stage = new StreamingTestCluster()
 })
 
-afterEach(() => stage.end())
+afterEach(() => stage.close())
 
-const HALF = { left: token(-(2n ** 63n)), right: token(0) }
-const spare: Spare = { keyspace: 'shop', range: HALF, owners: ['a', 'b'] }
-const drop = (spares: readonly Spare[], keyspaces = ['shop']) => {
+const HALF_RING = { left: token(-(2n ** 63n)), right: token(0) }
+const obsoleteRange: ObsoleteRange = { keyspace: 'shop', range: HALF_RING, owners: ['a', 'b'] }
+const dropEffect = (spares: readonly ObsoleteRange[], keyspaces = ['shop']) => {
   return { kind: 'ring.drop', epoch: 5, spares, keyspaces } as const
 }
 
 test('rows that an owner lacks are handed off before they are deleted', async () => {
   const old = await stage.add('c')
   const [a, b] = [await stage.add('a'), await stage.add('b')]
-  const all = rows(2000)
-  const orphan = row('key 7', 9, 'acknowledged at ONE by c alone')
-  await old.keep([...all, orphan])
-  await a.keep(all)
-  await b.keep([...all, row('key 8', 9, 'newer at b')])
-  old.cleaner.begin(drop([spare, { ...spare, range: { left: HALF.right, right: HALF.left } }]))
+  const all = createRows(2000)
+  const orphan = createRow('key 7', 9, 'acknowledged at ONE by c alone')
+  await old.writeRows([...all, orphan])
+  await a.writeRows(all)
+  await b.writeRows([...all, createRow('key 8', 9, 'newer at b')])
+  old.cleaner.enqueue(
+    dropEffect([
+      obsoleteRange,
+      { ...obsoleteRange, range: { left: HALF_RING.right, right: HALF_RING.left } },
+    ]),
+  )
   await until(() => old.cleaner.counts.dropped === all.length, 'dropped')
-  expect(await old.rows()).toEqual(new Map())
+  expect(await old.readAllRows()).toEqual(new Map())
   for (const owner of [a, b]) {
-    const found = await owner.rows()
+    const found = await owner.readAllRows()
     expect(found.size).toBe(all.length)
-    expect(found.get(hex(orphan.key))).toBe(hex(orphan.value))
+    expect(found.get(toHex(orphan.key))).toBe(toHex(orphan.value))
   }
-  const newer = row('key 8', 9, 'newer at b')
-  expect((await b.rows()).get(hex(newer.key))).toBe(hex(newer.value))
+  const newer = createRow('key 8', 9, 'newer at b')
+  expect((await b.readAllRows()).get(toHex(newer.key))).toBe(toHex(newer.value))
 })
 
 test('writes that were in flight when the range moved are cleaned up too', async () => {
@@ -64,15 +75,20 @@ test('writes that were in flight when the range moved are cleaned up too', async
   await stage.add('b')
   const bid = { lock: 'till', token: 1, stamp: { millis: 1, counter: 0, hostId: idOf('n1') } }
   // The store handles fencing tokens one at a time, so these writes take many event-loop ticks.
-  const writes = rows(20).flatMap((entry) => [
+  const writes = createRows(20).flatMap((entry) => [
     old.versions.bid(entry.key, bid),
     old.versions.put(entry),
   ])
-  old.cleaner.begin(drop([spare, { ...spare, range: { left: HALF.right, right: HALF.left } }]))
-  await until(() => old.cleaner.cleaned === 5, 'cleaned')
+  old.cleaner.enqueue(
+    dropEffect([
+      obsoleteRange,
+      { ...obsoleteRange, range: { left: HALF_RING.right, right: HALF_RING.left } },
+    ]),
+  )
+  await until(() => old.cleaner.cleanedEpoch === 5, 'cleaned')
   await Promise.all(writes)
   // Only the flag that says that this store has fenced rows remains.
-  expect([...(await old.rows()).keys()]).toEqual([hex(Buffer.from('!g'))])
+  expect([...(await old.readAllRows()).keys()]).toEqual([toHex(Buffer.from('!g'))])
 })
 
 test('a large span is deleted in chunks, with a compaction after each', async () => {
@@ -80,14 +96,14 @@ test('a large span is deleted in chunks, with a compaction after each', async ()
   const compact = (): Promise<void> => Promise.resolve(void left.push(70 - cleaner.counts.dropped))
   const { cleaner, storage } = await stage.add('c', Object.assign(new MemoryStorage(), { compact }))
   const value = new Uint8Array(1024 * 1024)
-  await storage.write(rows(70).map(({ key }) => ({ key, value })))
-  cleaner.begin(drop([], []))
-  await until(() => cleaner.cleaned === 5, 'cleaned')
+  await storage.write(createRows(70).map(({ key }) => ({ key, value })))
+  cleaner.enqueue(dropEffect([], []))
+  await until(() => cleaner.cleanedEpoch === 5, 'cleaned')
   expect(left).toEqual([38, 6, 0])
 })
 
 /** Counts the rows read by scans and digests. */
-class Counting extends MemoryStorage {
+class ReadCountingStorage extends MemoryStorage {
   read = 0
 
   override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
@@ -112,29 +128,31 @@ test.each([
   'handing off $strays stray rows does not make the owner read its whole range',
   async ({ strays, most }) => {
     const old = await stage.add('c')
-    const storage = new Counting()
+    const storage = new ReadCountingStorage()
     const owner = await stage.add('a', storage)
-    await owner.keep(rows(20_000))
-    const left = Array.from({ length: strays }, (_, i) => row(`stray ${i}`, 9, 'x'.repeat(100)))
-    await old.keep(left)
-    const whole = { left: HALF.left, right: HALF.left }
-    old.cleaner.begin(drop([{ ...spare, range: whole, owners: ['a'] }]))
-    await until(() => old.cleaner.cleaned === 5, 'cleaned')
+    await owner.writeRows(createRows(20_000))
+    const left = Array.from({ length: strays }, (_, i) =>
+      createRow(`stray ${i}`, 9, 'x'.repeat(100)),
+    )
+    await old.writeRows(left)
+    const fullRing = { left: HALF_RING.left, right: HALF_RING.left }
+    old.cleaner.enqueue(dropEffect([{ ...obsoleteRange, range: fullRing, owners: ['a'] }]))
+    await until(() => old.cleaner.cleanedEpoch === 5, 'cleaned')
     expect(storage.read).toBeLessThanOrEqual(most)
-    expect((await old.rows()).size).toBe(0)
-    const found = await owner.rows()
-    expect(left.every(({ key, value }) => found.get(hex(key)) === hex(value))).toBe(true)
+    expect((await old.readAllRows()).size).toBe(0)
+    const found = await owner.readAllRows()
+    expect(left.every(({ key, value }) => found.get(toHex(key)) === toHex(value))).toBe(true)
   },
 )
 
 test('nothing is sent to owners that already have all rows', async () => {
   const old = await stage.add('c')
   const owners = [await stage.add('a'), await stage.add('b')]
-  for (const each of [old, ...owners]) await each.keep(rows(1000))
-  old.cleaner.begin(drop([spare]))
+  for (const each of [old, ...owners]) await each.writeRows(createRows(1000))
+  old.cleaner.enqueue(dropEffect([obsoleteRange]))
   await until(() => old.cleaner.counts.dropped > 0, 'dropped')
   expect(old.cleaner.counts.handed).toBe(0)
-  const left = (await old.rows()).size
+  const left = (await old.readAllRows()).size
   expect(left).toBe(1000 - old.cleaner.counts.dropped)
   expect(left).toBeGreaterThan(300)
 })
@@ -144,60 +162,60 @@ test("nothing is deleted if another node has taken over an owner's address", asy
   await stage.add('a')
   // If d accepted the rows, b would never get them.
   stage.nodes.set('b', await stage.add('d'))
-  await old.keep(rows(100))
-  old.cleaner.begin(drop([{ ...spare, owners: ['b'] }]))
+  await old.writeRows(createRows(100))
+  old.cleaner.enqueue(dropEffect([{ ...obsoleteRange, owners: ['b'] }]))
   await until(() => old.rpc.traffic.bytesIn > 0, 'somebody answered')
   await old.cleaner.close()
-  expect((await old.rows()).size).toBe(100)
-  expect((await the(stage.nodes.get('d')).rows()).size).toBe(0)
+  expect((await old.readAllRows()).size).toBe(100)
+  expect((await mustExist(stage.nodes.get('d')).readAllRows()).size).toBe(0)
 })
 
 test('a handoff carries its epoch, and rows stay if the owner is at a later epoch', async () => {
   const old = await stage.add('c')
   const owner = await stage.add('a')
-  owner.knows = 6
-  await old.keep(rows(100))
-  old.cleaner.begin(drop([{ ...spare, owners: ['a'] }]))
-  await until(() => owner.handedBy.length > 0, 'handed over')
+  owner.minHandoffEpoch = 6
+  await old.writeRows(createRows(100))
+  old.cleaner.enqueue(dropEffect([{ ...obsoleteRange, owners: ['a'] }]))
+  await until(() => owner.handoffEpochs.length > 0, 'handed over')
   await old.cleaner.close()
-  expect(owner.handedBy).toEqual([5])
-  expect((await owner.rows()).size).toBe(0)
-  expect((await old.rows()).size).toBe(100)
+  expect(owner.handoffEpochs).toEqual([5])
+  expect((await owner.readAllRows()).size).toBe(0)
+  expect((await old.readAllRows()).size).toBe(100)
 })
 
 test('rows can be handed off to an owner that runs a released build', async () => {
   const old = await stage.add('c')
   const owner = await stage.add('a')
-  owner.isReleased = true
-  await old.keep(rows(100))
-  old.cleaner.begin(drop([{ ...spare, owners: ['a'] }]))
+  owner.isOldVersion = true
+  await old.writeRows(createRows(100))
+  old.cleaner.enqueue(dropEffect([{ ...obsoleteRange, owners: ['a'] }]))
   await until(() => old.cleaner.counts.dropped > 0, 'dropped')
-  expect((await owner.rows()).size).toBe(old.cleaner.counts.dropped)
+  expect((await owner.readAllRows()).size).toBe(old.cleaner.counts.dropped)
 })
 
 test('nothing is deleted while an owner is down or after the epoch has changed', async () => {
   const old = await stage.add('c')
   await stage.add('a')
-  await old.keep(rows(100))
-  old.cleaner.begin(drop([spare]))
+  await old.writeRows(createRows(100))
+  old.cleaner.enqueue(dropEffect([obsoleteRange]))
   await until(() => old.rpc.traffic.bytesIn > 0, 'one owner answered')
-  expect((await old.rows()).size).toBe(100)
+  expect((await old.readAllRows()).size).toBe(100)
   stage.epoch = 6
   await stage.add('b')
   await old.cleaner.close()
-  expect((await old.rows()).size).toBe(100)
+  expect((await old.readAllRows()).size).toBe(100)
 })
 
 test('only rows of keyspaces that are not in the ring record are deleted', async () => {
   const old = await stage.add('c')
-  const kept = [...rows(20), row('key', 1, 'x', 'zoo')]
-  const gone = ['a', 'shoe', 'shop2', 'zebra'].map((keyspace) => row('key', 1, 'x', keyspace))
+  const kept = [...createRows(20), createRow('key', 1, 'x', 'zoo')]
+  const gone = ['a', 'shoe', 'shop2', 'zebra'].map((keyspace) => createRow('key', 1, 'x', keyspace))
   const other = { key: Buffer.from('\x01hint'), value: Buffer.from('no row') }
-  await old.keep([...kept, ...gone, other])
-  old.cleaner.begin(drop([], ['shop', 'zoo']))
+  await old.writeRows([...kept, ...gone, other])
+  old.cleaner.enqueue(dropEffect([], ['shop', 'zoo']))
   await until(() => old.cleaner.counts.dropped === gone.length, 'dropped')
-  const left = [...kept, other].map(({ key }) => hex(key)).sort()
-  expect([...(await old.rows()).keys()].sort()).toEqual(left)
+  const left = [...kept, other].map(({ key }) => toHex(key)).sort()
+  expect([...(await old.readAllRows()).keys()].sort()).toEqual(left)
 })
 
 test('cleanup completes after a transient storage failure', async () => {
@@ -211,75 +229,75 @@ test('cleanup completes after a transient storage failure', async () => {
     return scan(span)
   }
   const cleaned: number[] = []
-  const cleaner = new Cleaner({
+  const cleaner = new RangeCleaner({
     ...{ storage, versions: new VersionedStore(storage), rpc, sight: node },
-    pace: new Pace(0, machineClock),
+    pace: new AdaptiveRateLimiter(0, machineClock),
     time: { now: () => 0, sleep: () => Promise.resolve() },
     onCleaned: (epoch) => cleaned.push(epoch),
   })
-  cleaner.begin(drop([]))
+  cleaner.enqueue(dropEffect([]))
   for (let turns = 0; turns < 100; turns++) await turn()
   await cleaner.close()
   expect(cleaned).toEqual([5])
 })
 
 test('cleanup completes although the first row of a keyspace is corrupt beyond repair', async () => {
-  const lost = row('key', 1, 'x')
-  class Damaged extends MemoryStorage {
+  const lost = createRow('key', 1, 'x')
+  class CorruptStorage extends MemoryStorage {
     override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
       for await (const batch of super.scan(span)) {
-        if (batch.some(({ key }) => hex(key) === hex(lost.key)))
+        if (batch.some(({ key }) => toHex(key) === toHex(lost.key)))
           throw new DamagedRow(lost.key, 'lost')
         yield batch
       }
     }
   }
-  const node = await stage.add('c', new Damaged())
-  await node.keep([lost, row('key', 1, 'x', 'zebra')])
-  node.cleaner.begin(drop([]))
-  await until(() => node.cleaner.cleaned === 5, 'cleaned')
+  const node = await stage.add('c', new CorruptStorage())
+  await node.writeRows([lost, createRow('key', 1, 'x', 'zebra')])
+  node.cleaner.enqueue(dropEffect([]))
+  await until(() => node.cleaner.cleanedEpoch === 5, 'cleaned')
   expect(node.cleaner.counts.dropped).toBe(1)
 })
 
 test('the repair watermarks of a dropped keyspace are deleted even if it has no local rows', async () => {
   const node = await stage.add('c')
-  const proved = raised({ promise: 7, floor: 7 })
-  await node.versions.bind(['a', 'shop', 'zebra'].map(spanOfKeyspace), proved)
-  node.cleaner.begin(drop([]))
-  await until(() => node.cleaner.cleaned === 5, 'cleaned')
+  const watermarks = raiseWatermarksTo({ promise: 7, floor: 7 })
+  await node.versions.bind(['a', 'shop', 'zebra'].map(getKeyspaceSpan), watermarks)
+  node.cleaner.enqueue(dropEffect([]))
+  await until(() => node.cleaner.cleanedEpoch === 5, 'cleaned')
   const left = (await node.versions.boundsNow()).within(ALL_KEYS)
-  expect(left.filter(({ bounds }) => bounds.floor > 0)).toMatchObject([spanOfKeyspace('shop')])
+  expect(left.filter(({ bounds }) => bounds.floor > 0)).toMatchObject([getKeyspaceSpan('shop')])
 })
 
 test.each([1, 500])(
   'a handoff of %i rows does not overwrite a row that the owner has lost',
   async (count) => {
-    const old = rows(count)
-    const { key } = the(old[0])
+    const old = createRows(count)
+    const { key } = mustExist(old[0])
     const damage = new DamagedRow(key, 'lost')
-    class Damaged extends MemoryStorage {
-      override get(asked: Uint8Array): Promise<Uint8Array | undefined> {
-        return hex(asked) === hex(key) ? Promise.reject(damage) : super.get(asked)
+    class CorruptStorage extends MemoryStorage {
+      override get(requestedKey: Uint8Array): Promise<Uint8Array | undefined> {
+        return toHex(requestedKey) === toHex(key) ? Promise.reject(damage) : super.get(requestedKey)
       }
 
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         for await (const batch of super.scan(span)) {
-          if (batch.some((each) => hex(each.key) === hex(key))) throw damage
+          if (batch.some((each) => toHex(each.key) === toHex(key))) throw damage
           yield batch
         }
       }
     }
-    const storage = new Damaged()
+    const storage = new CorruptStorage()
     const [former, owner] = [await stage.add('c'), await stage.add('a', storage)]
-    await former.keep(old)
+    await former.writeRows(old)
     await storage.write([{ key, value: Uint8Array.of(0) }])
     owner.versions.mend = () => Promise.resolve('lost')
     const written = jest.spyOn(storage, 'write')
-    const range = { left: HALF.right, right: HALF.right }
-    former.cleaner.begin(drop([{ ...spare, range, owners: ['a'] }]))
-    await until(() => former.cleaner.cleaned === 5, 'cleaned')
-    const taken = written.mock.calls.flat(2).map((change) => hex(change.key))
-    expect(taken).toHaveLength(count - 1)
-    expect(taken).not.toContain(hex(key))
+    const range = { left: HALF_RING.right, right: HALF_RING.right }
+    former.cleaner.enqueue(dropEffect([{ ...obsoleteRange, range, owners: ['a'] }]))
+    await until(() => former.cleaner.cleanedEpoch === 5, 'cleaned')
+    const writtenKeys = written.mock.calls.flat(2).map((change) => toHex(change.key))
+    expect(writtenKeys).toHaveLength(count - 1)
+    expect(writtenKeys).not.toContain(toHex(key))
   },
 )

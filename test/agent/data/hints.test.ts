@@ -9,13 +9,13 @@ import { join } from 'node:path'
 import { runAgent } from '../../../src/agent/agent.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
-import type { Agent } from '../../../src/agent/running.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
 import { ALL_ROWS } from '../../../src/rows/row.js'
 import { until } from '../../until.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
 type Name = (typeof NAMES)[number]
-const ROWS = 100
+const ROW_COUNT = 100
 
 let base = ''
 /** The running agents. */
@@ -23,9 +23,9 @@ const agents = new Map<Name, Agent>()
 
 beforeAll(async () => {
   base = await mkdtemp(join(tmpdir(), 'murmur-hints-'))
-  for (const name of NAMES) await start(name)
+  for (const name of NAMES) await startAgent(name)
   await until(() => epochs().every((epoch) => epoch === 1), 'founded')
-  await ask('n1', '/v1/changes', 'POST', {
+  await sendRequest('n1', '/v1/changes', 'POST', {
     kind: 'create',
     keyspace: 'shop',
     replication: { dc1: 3 },
@@ -34,21 +34,21 @@ beforeAll(async () => {
 })
 
 afterAll(async () => {
-  for (const name of [...agents.keys()]) await stop(name)
+  for (const name of [...agents.keys()]) await stopAgent(name)
   await rm(base, { recursive: true, force: true })
 })
 
-async function start(name: Name): Promise<void> {
-  const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
-  const pace = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
+async function startAgent(name: Name): Promise<void> {
+  const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
+  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
   const seeds = [...agents.values()].slice(0, 1).map(({ address }) => address)
   const data = { kv: true, dataReserve: 1, expect: 3 }
-  const agent = await runAgent(configurationOf({ ...own, ...pace, ...data, seeds }))
+  const agent = await runAgent(configurationOf({ ...settings, ...timing, ...data, seeds }))
   agents.set(name, agent)
   await agent.ready
 }
 
-async function stop(name: Name): Promise<void> {
+async function stopAgent(name: Name): Promise<void> {
   await agents.get(name)?.stop('now')
   agents.delete(name)
 }
@@ -57,7 +57,12 @@ function epochs(): (number | null)[] {
   return [...agents.values()].map((agent) => agent.node.status(agent.now()).epoch)
 }
 
-async function ask(name: Name, path: string, method = 'GET', body?: unknown): Promise<string> {
+async function sendRequest(
+  name: Name,
+  path: string,
+  method = 'GET',
+  body?: unknown,
+): Promise<string> {
   const init = { method, ...(body === undefined ? {} : { body: JSON.stringify(body) }) }
   const response = await fetch(`http://${agents.get(name)?.api}${path}`, init)
   const text = await response.text()
@@ -66,12 +71,12 @@ async function ask(name: Name, path: string, method = 'GET', body?: unknown): Pr
 }
 
 /** Returns the number of hinted rows that the agent has delivered since it started. */
-async function given(name: Name): Promise<number> {
-  const metrics = await ask(name, '/metrics')
+async function countDeliveredHints(name: Name): Promise<number> {
+  const metrics = await sendRequest(name, '/metrics')
   return Number(/^murmur_rows_given\w* (\d+)$/m.exec(metrics)?.[1])
 }
 
-async function rowsOn(name: Name): Promise<number> {
+async function countStoredRows(name: Name): Promise<number> {
   const storage = await LevelStorage.open(join(base, name, 'rows'))
   const { entries } = await storage.digest(ALL_ROWS)
   await storage.close()
@@ -79,23 +84,28 @@ async function rowsOn(name: Name): Promise<number> {
 }
 
 test('a returning replica receives all missed rows, and replica.behind clears', async () => {
-  await stop('n3')
-  for (let row = 0; row < ROWS; row++) await ask('n1', `/v1/kv/shop/row${row}`, 'PUT', row)
-  expect(await rowsOn('n3')).toBe(0)
-  await start('n3')
-  await until(async () => (await given('n1')) >= ROWS, 'rows given')
-  await until(async () => !(await ask('n2', '/v1/doctor')).includes('replica.behind'), 'no finding')
-  await stop('n3')
-  expect(await rowsOn('n3')).toBe(ROWS)
+  await stopAgent('n3')
+  for (let row = 0; row < ROW_COUNT; row++)
+    await sendRequest('n1', `/v1/kv/shop/row${row}`, 'PUT', row)
+  expect(await countStoredRows('n3')).toBe(0)
+  await startAgent('n3')
+  await until(async () => (await countDeliveredHints('n1')) >= ROW_COUNT, 'rows given')
+  await until(
+    async () => !(await sendRequest('n2', '/v1/doctor')).includes('replica.behind'),
+    'no finding',
+  )
+  await stopAgent('n3')
+  expect(await countStoredRows('n3')).toBe(ROW_COUNT)
 })
 
 test('hints outlive a restart of the coordinator', async () => {
-  await stop('n3')
-  for (let row = 0; row < ROWS; row++) await ask('n1', `/v1/kv/shop/later${row}`, 'PUT', row)
-  await stop('n1')
-  await start('n1')
-  await start('n3')
-  await until(async () => (await given('n1')) >= ROWS, 'rows given')
-  await stop('n3')
-  expect(await rowsOn('n3')).toBe(2 * ROWS)
+  await stopAgent('n3')
+  for (let row = 0; row < ROW_COUNT; row++)
+    await sendRequest('n1', `/v1/kv/shop/later${row}`, 'PUT', row)
+  await stopAgent('n1')
+  await startAgent('n1')
+  await startAgent('n3')
+  await until(async () => (await countDeliveredHints('n1')) >= ROW_COUNT, 'rows given')
+  await stopAgent('n3')
+  expect(await countStoredRows('n3')).toBe(2 * ROW_COUNT)
 })

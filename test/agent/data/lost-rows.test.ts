@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
 import { openStorage } from '../../../src/agent/data/open-storage.js'
-import { BLOCK } from '../../../src/agent/disk/log-check.js'
+import { LOG_BLOCK_BYTES } from '../../../src/agent/disk/log-check.js'
 import { MemoryStorage } from '../../../src/rows/memory-storage.js'
 import { ALL_ROWS } from '../../../src/rows/row.js'
 import { ALL_KEYS } from '../../../src/rows/storage.js'
 import { until } from '../../until.js'
-import { entriesOf, zero } from './zeroed-log.js'
+import { readEntries, zeroLogSector } from './zeroed-log.js'
 
 let base = ''
 
@@ -20,14 +20,19 @@ beforeEach(() => {
 
 afterEach(() => rmSync(base, { recursive: true }))
 
-const lastBlock = (length: number): number => length - (length % BLOCK)
+const lastBlock = (length: number): number => length - (length % LOG_BLOCK_BYTES)
 
 test.each([
   ['the first block', 1000, () => 0, 1],
   ['the last block', 1000, lastBlock, 1],
   // Not a loss: a power failure may leave any page of the last write unwritten, and that write was
   // never acknowledged.
-  ['the last write', 3 * BLOCK, (length: number) => lastBlock(length) - BLOCK, 0],
+  [
+    'the last write',
+    3 * LOG_BLOCK_BYTES,
+    (length: number) => lastBlock(length) - LOG_BLOCK_BYTES,
+    0,
+  ],
 ])(
   'loss detection with zeros in %s of the log and a last row of %d bytes',
   async (_, last, at, times) => {
@@ -35,10 +40,10 @@ test.each([
     for (let i = 0; i < 50; i++)
       await storage.write([{ key: Uint8Array.of(i), value: Buffer.alloc(i < 49 ? 1000 : last, 1) }])
     await storage.close()
-    zero(base, at)
+    zeroLogSector(base, at)
     const onLoss = jest.fn(() => Promise.resolve())
     const again = await LevelStorage.open(base, { onLoss })
-    expect((await entriesOf(again, ALL_KEYS)).length).toBeLessThan(50)
+    expect((await readEntries(again, ALL_KEYS)).length).toBeLessThan(50)
     await again.close()
     expect(onLoss).toHaveBeenCalledTimes(times)
   },
@@ -46,29 +51,29 @@ test.each([
 
 test('an engine emptied at run time rejects reads and writes until it is restored', async () => {
   const engine = new MemoryStorage()
-  const [heard, onBack] = [jest.fn(), jest.fn()]
+  const [onError, onBack] = [jest.fn(), jest.fn()]
   const storage = await openStorage(
-    { directory: base, reserve: 0, heard, onBack, anew: [] },
+    { directory: base, reserve: 0, heard: onError, onBack, rebuildSteps: [] },
     { name: './own.mjs', open: () => engine },
   )
   const row = { key: Uint8Array.of(0x30), value: Uint8Array.of(1) }
   await storage.write([row])
-  const backup = await entriesOf(engine, ALL_KEYS)
+  const backup = await readEntries(engine, ALL_KEYS)
   const later = { key: Uint8Array.of(0x32), value: Uint8Array.of(2) }
   await storage.write([later])
   await engine.drop(ALL_KEYS)
   const empty = { trouble: 'damaged', message: expect.stringContaining('now is empty') }
-  await expect(entriesOf(storage, ALL_ROWS)).rejects.toMatchObject(empty)
+  await expect(readEntries(storage, ALL_ROWS)).rejects.toMatchObject(empty)
   await expect(storage.get(Uint8Array.of(0x31))).rejects.toMatchObject(empty)
   await expect(storage.write([row])).rejects.toMatchObject(empty)
   await storage.probe()
-  expect(heard).toHaveBeenLastCalledWith(expect.objectContaining(empty))
-  expect(await entriesOf(engine, ALL_KEYS)).toEqual([])
+  expect(onError).toHaveBeenLastCalledWith(expect.objectContaining(empty))
+  expect(await readEntries(engine, ALL_KEYS)).toEqual([])
 
   expect(onBack).not.toHaveBeenCalled()
   await engine.write(backup)
   await storage.probe()
-  expect(heard).toHaveBeenLastCalledWith(undefined)
+  expect(onError).toHaveBeenLastCalledWith(undefined)
   expect(await storage.get(row.key)).toEqual(row.value)
   // The backup lacks this row, so the cache must not return it.
   expect(storage.recent(later.key)).toBeUndefined()
@@ -78,7 +83,7 @@ test('an engine emptied at run time rejects reads and writes until it is restore
   await engine.drop(ALL_KEYS)
   await until(async () => {
     await storage.probe()
-    return heard.mock.lastCall?.[0] !== undefined
+    return onError.mock.lastCall?.[0] !== undefined
   })
   await storage.close()
 })

@@ -10,10 +10,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { LevelFile } from '../../../src/agent/disk/level-file.js'
 import { LevelStorage } from '../../../src/agent/data/level-storage.js'
-import { isWholeLog, KEEP_OUT } from '../../../src/agent/disk/log-check.js'
-import { ALL_ROWS, readRow } from '../../../src/rows/row.js'
+import { isIntactLog, DOWNGRADE_BLOCKER_FILE } from '../../../src/agent/disk/log-check.js'
+import { ALL_ROWS, decodeRowEntry } from '../../../src/rows/row.js'
 import { DamagedRow, type Storage } from '../../../src/rows/storage.js'
-import { rows, the } from './rig.js'
+import { createRows, mustExist } from './streaming-fixtures.js'
 
 let directory = ''
 
@@ -23,11 +23,11 @@ beforeEach(() => {
 
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-async function textsIn(storage: Storage): Promise<Map<string, string | null>> {
+async function readAllRows(storage: Storage): Promise<Map<string, string | null>> {
   const found = new Map<string, string | null>()
   for await (const batch of storage.scan(ALL_ROWS))
     for (const entry of batch) {
-      const { key, value } = the(readRow(entry))
+      const { key, value } = mustExist(decodeRowEntry(entry))
       found.set(Buffer.from(key).toString(), value && Buffer.from(value).toString())
     }
   return found
@@ -40,10 +40,10 @@ test.each(['data-da68b56.tgz'])(
     const lines = readFileSync(join(directory, 'rows.csv'), 'utf8').trim().split('\n')
     const deleted = ['key-1', 'key-2', 'key-3', 'key-4', 'key-5']
     for (const name of ['n1', 'n3', 'n4']) {
-      const place = join(directory, '.murmur', name, 'data/rows')
-      const storage = await LevelStorage.open(place)
+      const rowsDir = join(directory, '.murmur', name, 'data/rows')
+      const storage = await LevelStorage.open(rowsDir)
       const before = await storage.digest(ALL_ROWS)
-      const found = await textsIn(storage)
+      const found = await readAllRows(storage)
       for (const line of lines) {
         const [key = '', value = ''] = line.split(',')
         expect([key, found.get(key)]).toEqual([key, deleted.includes(key) ? null : value])
@@ -52,13 +52,13 @@ test.each(['data-da68b56.tgz'])(
       expect(await storage.addChecksums()).toBe(before.entries)
       expect(await storage.digest(ALL_ROWS)).toEqual(before)
       await storage.close()
-      const again = await LevelStorage.open(place)
+      const again = await LevelStorage.open(rowsDir)
       expect(await again.digest(ALL_ROWS)).toEqual(before)
       expect(await again.addChecksums()).toBe(0)
       await again.close()
       // A released build validates every log file before it opens a store, so this invalid one
       // locks it out.
-      expect(isWholeLog(readFileSync(join(place, KEEP_OUT)))).toBe(false)
+      expect(isIntactLog(readFileSync(join(rowsDir, DOWNGRADE_BLOCKER_FILE)))).toBe(false)
     }
   },
 )
@@ -76,12 +76,12 @@ test('the file that locks out older builds is synced before the first row is wri
     sync.mockRestore()
     await handle.close()
   }
-  for (const path of [directory, join(directory, KEEP_OUT)])
+  for (const path of [directory, join(directory, DOWNGRADE_BLOCKER_FILE)])
     expect(synced).toContain(statSync(path).ino)
 })
 
 test('adding checksums can be interrupted and resumed, with concurrent writes', async () => {
-  const all = rows(3000, 100)
+  const all = createRows(3000, 100)
   const older = await LevelFile.open(directory)
   await older.write(0, (level) =>
     level.batch(all.map(({ key, value }) => ({ type: 'put', key, value }) as const)),
@@ -95,7 +95,7 @@ test('adding checksums can be interrupted and resumed, with concurrent writes', 
   expect(await first.digest(ALL_ROWS)).toEqual(wanted)
   await first.close()
   const second = await LevelStorage.open(directory)
-  const changed = { key: the(all[2999]).key, value: Buffer.from('written meanwhile') }
+  const changed = { key: mustExist(all[2999]).key, value: Buffer.from('written meanwhile') }
   const summing = second.addChecksums()
   await second.write([changed])
   expect(await summing).toBeGreaterThanOrEqual(all.length - some - 1)
@@ -105,7 +105,7 @@ test('adding checksums can be interrupted and resumed, with concurrent writes', 
 })
 
 test('a scan that started before checksums were added reports no false corruption', async () => {
-  const all = rows(3000, 1000)
+  const all = createRows(3000, 1000)
   const older = await LevelFile.open(directory)
   await older.write(0, (level) =>
     level.batch(all.map(({ key, value }) => ({ type: 'put', key, value }) as const)),
@@ -122,7 +122,7 @@ test('a scan that started before checksums were added reports no false corruptio
 })
 
 test('bit flips in a table file never yield a wrong value', async () => {
-  const all = rows(400, 2000)
+  const all = createRows(400, 2000)
   const storage = await LevelStorage.open(directory)
   await storage.write(all)
   await storage.close()

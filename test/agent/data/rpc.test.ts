@@ -8,13 +8,18 @@ import { once } from 'node:events'
 import { Duplex } from 'node:stream'
 import { setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check'
-import { FrameCutter, framed, HEADER, type Frame } from '../../../src/agent/data/rpc-frame.js'
 import {
-  INTRODUCTION_BYTES,
-  introductionBytes,
+  RpcFrameDecoder,
+  encodeRpcFrame,
+  RPC_HEADER_BYTES,
+  type Frame,
+} from '../../../src/agent/data/rpc-frame.js'
+import {
+  MAX_HANDSHAKE_BYTES,
+  encodeRpcHandshake,
   MAGIC,
-  type Introduction,
-} from '../../../src/agent/data/rpc-hello.js'
+  type RpcHandshake,
+} from '../../../src/agent/data/rpc-handshake.js'
 import { ClientConnection } from '../../../src/agent/data/rpc-client.js'
 import { ServerConnection } from '../../../src/agent/data/rpc-server.js'
 import { TcpRpc } from '../../../src/agent/data/tcp-rpc.js'
@@ -23,21 +28,24 @@ import { rpcContract, type RpcPair } from '../../../src/rows/contract/rpc-contra
 import { RpcError, type Service } from '../../../src/base/rpc.js'
 import { until } from '../../until.js'
 
-const undo: (() => unknown)[] = []
+const cleanups: (() => unknown)[] = []
 
 afterEach(async () => {
-  for (const step of undo.splice(0)) await step()
+  for (const step of cleanups.splice(0)) await step()
 })
 
-const known = { cluster: 'blue', clusterId: '', address: '127.0.0.1:1' }
+const DEFAULT_HANDSHAKE = { cluster: 'blue', clusterId: '', address: '127.0.0.1:1' }
 
-interface End {
+interface Endpoint {
   readonly rpc: TcpRpc
   readonly address: string
   readonly sockets: Set<Socket>
 }
 
-async function end(introduction: Introduction = known, most?: number): Promise<End> {
+async function startEndpoint(
+  introduction: RpcHandshake = DEFAULT_HANDSHAKE,
+  most?: number,
+): Promise<Endpoint> {
   const sockets = new Set<Socket>()
   const rpc = new TcpRpc({
     ...(most === undefined ? {} : { most }),
@@ -53,41 +61,41 @@ async function end(introduction: Introduction = known, most?: number): Promise<E
   })
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
-  undo.push(
+  cleanups.push(
     () => rpc.close(),
     () => new Promise((resolve) => server.close(resolve)),
   )
-  return { rpc, address: `127.0.0.1:${portOf(server.address())}`, sockets }
+  return { rpc, address: `127.0.0.1:${getPort(server.address())}`, sockets }
 }
 
-function portOf(address: AddressInfo | string | null): number {
+function getPort(address: AddressInfo | string | null): number {
   return typeof address === 'object' && address !== null ? address.port : 0
 }
 
-async function pair(): Promise<RpcPair> {
-  const [asker, answerer] = [await end(), await end()]
+async function createPair(): Promise<RpcPair> {
+  const [asker, answerer] = [await startEndpoint(), await startEndpoint()]
   const cut = (): void => {
     for (const socket of answerer.sockets) socket.destroy()
     answerer.sockets.clear()
   }
-  const nobody = createServer().listen(0, '127.0.0.1')
-  await once(nobody, 'listening')
-  const nowhere = `127.0.0.1:${portOf(nobody.address())}`
-  await new Promise((resolve) => nobody.close(resolve))
+  const placeholder = createServer().listen(0, '127.0.0.1')
+  await once(placeholder, 'listening')
+  const nowhere = `127.0.0.1:${getPort(placeholder.address())}`
+  await new Promise((resolve) => placeholder.close(resolve))
   return { asker: asker.rpc, answerer: answerer.rpc, there: answerer.address, nowhere, cut }
 }
 
 describe('framed TCP', () => {
-  const make = async () => ({ subject: await pair(), end: () => Promise.resolve() })
+  const make = async () => ({ subject: await createPair(), end: () => Promise.resolve() })
   for (const { name, run } of rpcContract(make)) test(name, run)
 })
 
 test.each([
-  [{ ...known, cluster: 'red' }, /blue.*red/],
-  [{ ...known, clusterId: 'b'.repeat(64) }, /a{12} .*blue.* bbbb/],
+  [{ ...DEFAULT_HANDSHAKE, cluster: 'red' }, /blue.*red/],
+  [{ ...DEFAULT_HANDSHAKE, clusterId: 'b'.repeat(64) }, /a{12} .*blue.* bbbb/],
 ])('a peer from another cluster is rejected with both names: %j', async (introduction, why) => {
-  const ours = await end({ ...known, clusterId: 'a'.repeat(64) })
-  const theirs = await end(introduction)
+  const ours = await startEndpoint({ ...DEFAULT_HANDSHAKE, clusterId: 'a'.repeat(64) })
+  const theirs = await startEndpoint(introduction)
   const attempt = theirs.rpc.ask(ours.address, 'any', new Uint8Array(), { timeout: 5000 })
   await expect(attempt).rejects.toThrow(why)
   const trouble = await attempt.catch(
@@ -99,14 +107,18 @@ test.each([
 test.each([
   ['a wrong magic number', Buffer.from('GET / HTTP/1.1\r\n\r\n')],
   ['an invalid frame', Buffer.concat([MAGIC, Buffer.alloc(64, 0xff)])],
-  ['a frame before the handshake', Buffer.concat([MAGIC, ...framed('ask', 1)])],
-  ['an invalid handshake', Buffer.concat([MAGIC, ...framed('hello', 0)])],
+  ['a frame before the handshake', Buffer.concat([MAGIC, ...encodeRpcFrame('ask', 1)])],
+  ['an invalid handshake', Buffer.concat([MAGIC, ...encodeRpcFrame('hello', 0)])],
   [
     'a corrupt frame',
-    Buffer.concat([MAGIC, ...framed('hello', 0)]).fill(9, MAGIC.length + 8, MAGIC.length + 9),
+    Buffer.concat([MAGIC, ...encodeRpcFrame('hello', 0)]).fill(
+      9,
+      MAGIC.length + 8,
+      MAGIC.length + 9,
+    ),
   ],
 ])('%s closes the connection and is counted as malformed', async (_, bytes) => {
-  const { rpc, address } = await end()
+  const { rpc, address } = await startEndpoint()
   const socket = connect({ host: '127.0.0.1', port: Number(address.split(':')[1]) })
   socket.on('error', () => undefined)
   socket.write(bytes)
@@ -114,84 +126,89 @@ test.each([
   expect(rpc.traffic.junk).toBe(1)
 })
 
-const echo: Service = {
+const echoService: Service = {
   answer: (_method, body) => Promise.resolve(body),
   stream: () => {
     throw new Error('nothing is streamed')
   },
 }
 
-function raw({ address }: End): Socket {
+function connectRaw({ address }: Endpoint): Socket {
   const socket = connect({ host: '127.0.0.1', port: Number(address.split(':')[1]) })
   socket.on('error', () => undefined)
-  undo.push(() => socket.destroy())
+  cleanups.push(() => socket.destroy())
   return socket
 }
 
 test('slow requests in one lane do not block another lane', async () => {
-  const { asker, answerer, there } = await pair()
+  const { asker, answerer, there } = await createPair()
   const slow = deferred<Uint8Array>()
-  let begun = 0
+  let started = 0
   answerer.serve({
     answer: (method) => {
       if (method === 'quick') return Promise.resolve(Uint8Array.of(1))
-      begun++
+      started++
       return slow.promise
     },
     stream: () => {
       throw new Error('nothing is streamed')
     },
   })
-  const patient = { timeout: 20_000 }
+  const longTimeout = { timeout: 20_000 }
   const rows = Array.from({ length: 1000 }, () =>
-    asker.ask(there, 'row', new Uint8Array(10), { ...patient, lane: 'rows' }),
+    asker.ask(there, 'row', new Uint8Array(10), { ...longTimeout, lane: 'rows' }),
   )
-  await until(() => begun >= 256)
-  expect(await asker.ask(there, 'quick', new Uint8Array(), patient)).toEqual(Buffer.of(1))
+  await until(() => started >= 256)
+  expect(await asker.ask(there, 'quick', new Uint8Array(), longTimeout)).toEqual(Buffer.of(1))
   slow.resolve(new Uint8Array())
   await Promise.all(rows)
-  expect(begun).toBe(1000)
+  expect(started).toBe(1000)
 })
 
 /**
  * Creates a server connection over a fake socket. `hear` feeds it bytes, and `take` completes that
  * many of its writes.
  */
-function slowReader(service: Service) {
-  const untaken: (() => void)[] = []
+function createSlowReader(service: Service) {
+  const pendingWrites: (() => void)[] = []
   const socket = new Duplex({
     read: () => undefined,
-    write: (_bytes, _encoding, taken) => untaken.push(taken),
+    write: (_bytes, _encoding, taken) => pendingWrites.push(taken),
   })
   const host = {
-    ...{ introduce: () => known, service: () => service },
+    ...{ introduce: () => DEFAULT_HANDSHAKE, service: () => service },
     ...{ traffic: { bytesIn: 0, bytesOut: 0, junk: 0 } },
-    ...{ introduced: () => undefined, ended: () => undefined },
+    ...{ onHandshake: () => undefined, ended: () => undefined },
   }
   const timers = { setTimeout: () => socket, setKeepAlive: () => socket }
   const timed = Object.assign(socket, timers) as unknown as Socket
   const server = new ServerConnection(timed, host)
   return {
-    hear: (bytes: Uint8Array) => server.take(Buffer.from(bytes)),
+    hear: (bytes: Uint8Array) => server.receive(Buffer.from(bytes)),
     take: async (pieces: number): Promise<void> => {
       for (let left = pieces; left > 0; left--) {
-        await until(() => untaken.length > 0)
-        untaken.shift()?.()
+        await until(() => pendingWrites.length > 0)
+        pendingWrites.shift()?.()
       }
     },
   }
 }
 
 test('requests start in order even if the client reads responses slowly', async () => {
-  const begun: number[] = []
+  const started: number[] = []
   const answer = (_: string, body: Uint8Array): Promise<Uint8Array> => {
-    begun.push(...body)
+    started.push(...body)
     return Promise.resolve(new Uint8Array(700_000))
   }
-  const reader = slowReader({ ...echo, answer })
+  const reader = createSlowReader({ ...echoService, answer })
   const ask = (number: number): void =>
-    reader.hear(Buffer.concat(framed('ask', number, undefined, Uint8Array.of(number))))
-  reader.hear(Buffer.concat([MAGIC, ...framed('hello', 0, undefined, introductionBytes(known))]))
+    reader.hear(Buffer.concat(encodeRpcFrame('ask', number, undefined, Uint8Array.of(number))))
+  reader.hear(
+    Buffer.concat([
+      MAGIC,
+      ...encodeRpcFrame('hello', 0, undefined, encodeRpcHandshake(DEFAULT_HANDSHAKE)),
+    ]),
+  )
   await reader.take(1)
   for (const number of [1, 2]) ask(number)
   await turn()
@@ -201,59 +218,69 @@ test('requests start in order even if the client reads responses slowly', async 
   await turn()
   ask(4)
   await reader.take(6)
-  expect(begun).toEqual([1, 2, 3, 4])
+  expect(started).toEqual([1, 2, 3, 4])
 })
 
 test('the timeout of one request does not fail another on the same connection', async () => {
-  const { asker, answerer, there } = await pair()
+  const { asker, answerer, there } = await createPair()
   const slow = deferred<Uint8Array>()
-  answerer.serve({ ...echo, answer: () => slow.promise })
+  answerer.serve({ ...echoService, answer: () => slow.promise })
   const nothing = new Uint8Array()
-  const patient = asker.ask(there, 'row', nothing, { timeout: 20_000, lane: 'rows' })
-  const hasty = asker.ask(there, 'batch', nothing, { timeout: 50, lane: 'rows' })
-  await expect(hasty).rejects.toMatchObject({ trouble: 'timeout' })
+  const longTimeout = asker.ask(there, 'row', nothing, { timeout: 20_000, lane: 'rows' })
+  const shortTimeout = asker.ask(there, 'batch', nothing, { timeout: 50, lane: 'rows' })
+  await expect(shortTimeout).rejects.toMatchObject({ trouble: 'timeout' })
   slow.resolve(Uint8Array.of(7))
-  expect(await patient).toEqual(Buffer.of(7))
+  expect(await longTimeout).toEqual(Buffer.of(7))
 })
 
 test('TCP keepalive is enabled after the handshake', async () => {
-  const server = await end()
-  server.rpc.serve(echo)
-  const peer = raw(server)
+  const server = await startEndpoint()
+  server.rpc.serve(echoService)
+  const peer = connectRaw(server)
   await until(() => server.sockets.size === 1)
   const [probed] = [...server.sockets].map((socket) => jest.spyOn(socket, 'setKeepAlive'))
-  peer.write(Buffer.concat([MAGIC, ...framed('hello', 0, undefined, introductionBytes(known))]))
+  peer.write(
+    Buffer.concat([
+      MAGIC,
+      ...encodeRpcFrame('hello', 0, undefined, encodeRpcHandshake(DEFAULT_HANDSHAKE)),
+    ]),
+  )
   await until(() => server.rpc.traffic.bytesOut > 0)
   expect(probed).toHaveBeenCalledWith(true, 30_000)
 })
 
 test('a connection keeps working when its request IDs wrap around', async () => {
-  const server = await end()
-  server.rpc.serve(echo)
+  const server = await startEndpoint()
+  server.rpc.serve(echoService)
   const listener = { silent: () => undefined, ended: () => undefined }
-  const client = new ClientConnection(raw(server), known, { ...server.rpc.traffic }, listener)
-  Reflect.set(client, 'last', 2 ** 32 - 2)
+  const client = new ClientConnection(
+    connectRaw(server),
+    DEFAULT_HANDSHAKE,
+    { ...server.rpc.traffic },
+    listener,
+  )
+  Reflect.set(client, 'lastCallId', 2 ** 32 - 2)
   for (const byte of [1, 2, 3])
     expect(await client.ask('any', Buffer.of(byte), 20_000)).toEqual(Buffer.of(byte))
 })
 
 test('connections that never complete the handshake do not lock out a peer', async () => {
-  const server = await end(known, 4)
-  server.rpc.serve(echo)
-  const crowd = Array.from({ length: 40 }, () => raw(server))
-  for (const stranger of crowd) stranger.write(MAGIC)
-  const ended = crowd.slice(0, 36).map((stranger) => once(stranger, 'close'))
+  const server = await startEndpoint(DEFAULT_HANDSHAKE, 4)
+  server.rpc.serve(echoService)
+  const idleSockets = Array.from({ length: 40 }, () => connectRaw(server))
+  for (const anonymous of idleSockets) anonymous.write(MAGIC)
+  const ended = idleSockets.slice(0, 36).map((anonymous) => once(anonymous, 'close'))
   await Promise.all(ended)
-  const peer = await end()
+  const peer = await startEndpoint()
   const answer = await peer.rpc.ask(server.address, 'any', Buffer.from('x'), { timeout: 5000 })
   expect(Buffer.from(answer).toString()).toBe('x')
 })
 
 test('a peer beyond the connection limit is rejected immediately', async () => {
-  const server = await end(known, 2)
-  server.rpc.serve(echo)
+  const server = await startEndpoint(DEFAULT_HANDSHAKE, 2)
+  server.rpc.serve(echoService)
   const ask = async (): Promise<unknown> => {
-    const { rpc } = await end()
+    const { rpc } = await startEndpoint()
     return rpc.ask(server.address, 'any', new Uint8Array(), { timeout: 5000 })
   }
   for (let peers = 0; peers < 2; peers++) await ask()
@@ -262,12 +289,12 @@ test('a peer beyond the connection limit is rejected immediately', async () => {
 })
 
 test('an oversized handshake frame closes the connection', async () => {
-  const server = await end()
-  const stranger = raw(server)
-  const claim = Buffer.alloc(HEADER)
-  claim.writeUInt32BE(INTRODUCTION_BYTES + 1, 4)
-  stranger.write(Buffer.concat([MAGIC, claim]))
-  await once(stranger, 'close')
+  const server = await startEndpoint()
+  const anonymous = connectRaw(server)
+  const header = Buffer.alloc(RPC_HEADER_BYTES)
+  header.writeUInt32BE(MAX_HANDSHAKE_BYTES + 1, 4)
+  anonymous.write(Buffer.concat([MAGIC, header]))
+  await once(anonymous, 'close')
   expect(server.rpc.traffic.junk).toBe(1)
 })
 
@@ -283,31 +310,41 @@ test('frames decode correctly under any chunking, and a flipped bit is always de
   fc.assert(
     fc.property(fc.array(anyFrame, { maxLength: 6 }), cuts, fc.nat(), (frames, sizes, flip) => {
       const bytes = Buffer.concat(
-        frames.flatMap(({ kind, call, head, body }) => framed(kind, call, head, body)),
+        frames.flatMap(({ kind, call, head, body }) => encodeRpcFrame(kind, call, head, body)),
       )
-      expect(cut(bytes, sizes)).toEqual({ frames: frames.map(plain), junk: undefined })
+      expect(decodeInChunks(bytes, sizes)).toEqual({
+        frames: frames.map(toComparable),
+        junk: undefined,
+      })
       if (bytes.length === 0) return
-      const place = flip % bytes.length
-      bytes.writeUInt8(bytes.readUInt8(place) ^ (1 << (flip % 8)), place)
-      const spoilt = cut(bytes, sizes)
-      expect(spoilt.frames).toEqual(frames.map(plain).slice(0, spoilt.frames.length))
-      expect(spoilt.frames.length).toBeLessThan(frames.length)
+      const offset = flip % bytes.length
+      bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << (flip % 8)), offset)
+      const corrupted = decodeInChunks(bytes, sizes)
+      expect(corrupted.frames).toEqual(frames.map(toComparable).slice(0, corrupted.frames.length))
+      expect(corrupted.frames.length).toBeLessThan(frames.length)
     }),
   )
 })
 
-function cut(bytes: Buffer, sizes: readonly number[]) {
-  const cutter = new FrameCutter()
-  const frames: ReturnType<typeof plain>[] = []
+function decodeInChunks(bytes: Buffer, sizes: readonly number[]) {
+  const cutter = new RpcFrameDecoder()
+  const frames: ReturnType<typeof toComparable>[] = []
   let junk: string | undefined
   for (let from = 0, i = 0; from < bytes.length && junk === undefined; i++) {
     const size = sizes[i % sizes.length] ?? 1
-    junk = cutter.push(bytes.subarray(from, from + size), (frame) => frames.push(plain(frame)))
+    junk = cutter.push(bytes.subarray(from, from + size), (frame) =>
+      frames.push(toComparable(frame)),
+    )
     from += size
   }
   return { frames, junk }
 }
 
-function plain({ kind, call, head, body }: Omit<Frame, 'head'> & { readonly head: Uint8Array }) {
+function toComparable({
+  kind,
+  call,
+  head,
+  body,
+}: Omit<Frame, 'head'> & { readonly head: Uint8Array }) {
   return { kind, call, head: [...head], body: [...body] }
 }

@@ -8,30 +8,34 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fieldsIn, MESSAGE_BYTES, messageBytes } from '../../../src/agent/data/socket-engine.js'
+import {
+  decodeEngineMessage,
+  MAX_ENGINE_MESSAGE_BYTES,
+  encodeEngineMessage,
+} from '../../../src/agent/data/socket-engine.js'
 import { SocketEngine } from '../../../src/agent/data/socket-engine.js'
 import { coming, until } from '../../until.js'
 
 let directory = ''
 let server: Server
-let asked: string[] = []
+let requestsHex: string[] = []
 /** The fake engine's handler for the next message. */
-let answer: (socket: Socket) => void
+let respond: (socket: Socket) => void
 
-const path = (): string => join(directory, 'engine.sock')
+const socketPath = (): string => join(directory, 'engine.sock')
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'murmur-socket-'))
-  asked = []
-  answer = (socket) => socket.write(messageBytes([Buffer.from('ok')]))
+  requestsHex = []
+  respond = (socket) => socket.write(encodeEngineMessage([Buffer.from('ok')]))
   server = createServer((socket) => {
     socket.on('error', () => undefined)
-    socket.on('data', (piece: Buffer) => {
-      asked.push(piece.toString('hex'))
-      answer(socket)
+    socket.on('data', (chunk: Buffer) => {
+      requestsHex.push(chunk.toString('hex'))
+      respond(socket)
     })
   })
-  server.listen(path())
+  server.listen(socketPath())
   await once(server, 'listening')
 })
 
@@ -41,12 +45,12 @@ afterEach(async () => {
 })
 
 test('the wire format matches the documentation', async () => {
-  const engine = await SocketEngine.open(path())
-  answer = (socket) => socket.write(Buffer.from('0000000b000000026f6b0000000131', 'hex'))
+  const engine = await SocketEngine.open(socketPath())
+  respond = (socket) => socket.write(Buffer.from('0000000b000000026f6b0000000131', 'hex'))
   expect(await engine.get(Buffer.from('a'))).toEqual(Buffer.from('1'))
-  answer = (socket) => socket.write(Buffer.from('0000000a000000026f6bffffffff', 'hex'))
+  respond = (socket) => socket.write(Buffer.from('0000000a000000026f6bffffffff', 'hex'))
   expect(await engine.get(Buffer.from('a'))).toBeNull()
-  expect(asked[0]).toBe('0000000c00000003676574' + '0000000161')
+  expect(requestsHex[0]).toBe('0000000c00000003676574' + '0000000161')
   await engine.close()
 })
 
@@ -56,20 +60,20 @@ test('closing does not wait for an engine that hangs', async () => {
     socket.allowHalfOpen = true
     accepted.push(socket)
   })
-  answer = () => undefined
-  const engine = await SocketEngine.open(path())
-  const asking = engine.get(Buffer.from('a')).catch(() => 'ended')
-  await until(() => asked.length > 0)
+  respond = () => undefined
+  const engine = await SocketEngine.open(socketPath())
+  const pending = engine.get(Buffer.from('a')).catch(() => 'ended')
+  await until(() => requestsHex.length > 0)
   await engine.close()
-  expect(await coming(asking, 'the end of the connection')).toBe('ended')
+  expect(await coming(pending, 'the end of the connection')).toBe('ended')
   for (const socket of accepted) socket.destroy()
 })
 
 test('a write of 90,000 changes does not exceed the argument limit', async () => {
-  const engine = await SocketEngine.open(path())
-  answer = (socket) => {
-    answer = () => undefined
-    socket.write(messageBytes([Buffer.from('ok')]))
+  const engine = await SocketEngine.open(socketPath())
+  respond = (socket) => {
+    respond = () => undefined
+    socket.write(encodeEngineMessage([Buffer.from('ok')]))
   }
   const change = { key: Uint8Array.of(1), value: null }
   await expect(engine.write(Array.from({ length: 90_000 }, () => change))).resolves.toBeUndefined()
@@ -77,39 +81,44 @@ test('a write of 90,000 changes does not exceed the argument limit', async () =>
 })
 
 test('pending calls fail when the engine dies, and the next call reconnects', async () => {
-  const engine = await SocketEngine.open(path())
+  const engine = await SocketEngine.open(socketPath())
   const write = (): Promise<void> => engine.write([{ key: Buffer.from('a'), value: null }])
-  answer = (socket) => socket.destroy()
+  respond = (socket) => socket.destroy()
   await expect(Promise.allSettled([write(), write()])).resolves.toMatchObject([
     { status: 'rejected' },
     { status: 'rejected' },
   ])
-  answer = (socket) => socket.write(messageBytes([Buffer.from('ok')]))
+  respond = (socket) => socket.write(encodeEngineMessage([Buffer.from('ok')]))
   await write()
-  answer = (socket) => socket.write(messageBytes([Buffer.from('full'), Buffer.from('no pages')]))
+  respond = (socket) =>
+    socket.write(encodeEngineMessage([Buffer.from('full'), Buffer.from('no pages')]))
   await expect(write()).rejects.toMatchObject({ trouble: 'full', message: 'no pages' })
   server.close()
   await engine.close()
 })
 
 test.each([
-  ['too many bytes', Buffer.from('ffffffff', 'hex'), `exceeds ${2 * MESSAGE_BYTES} bytes`],
+  [
+    'too many bytes',
+    Buffer.from('ffffffff', 'hex'),
+    `exceeds ${2 * MAX_ENGINE_MESSAGE_BYTES} bytes`,
+  ],
   ['no fields', Buffer.from('0000000400000009', 'hex'), 'malformed'],
   [
     'an entry without a value',
-    messageBytes([Buffer.from('ok'), Buffer.from('a')]),
+    encodeEngineMessage([Buffer.from('ok'), Buffer.from('a')]),
     'without a key or value',
   ],
-])('a response with %s is rejected with the reason', async (_, junk, said) => {
-  const engine = await SocketEngine.open(path())
-  answer = (socket) => socket.write(junk)
+])('a response with %s is rejected with the reason', async (_, malformed, expected) => {
+  const engine = await SocketEngine.open(socketPath())
+  respond = (socket) => socket.write(malformed)
   const scan = engine.scan({ from: Buffer.from('a'), to: null })[Symbol.asyncIterator]()
-  await expect(scan.next()).rejects.toThrow(said)
+  await expect(scan.next()).rejects.toThrow(expected)
   await engine.close()
 })
 
 test('fields round-trip, and opening a missing socket fails with ENOENT', async () => {
   const fields = [Buffer.from('a'), null, Buffer.alloc(0)]
-  expect(fieldsIn(messageBytes(fields).subarray(4))).toEqual(fields)
+  expect(decodeEngineMessage(encodeEngineMessage(fields).subarray(4))).toEqual(fields)
   await expect(SocketEngine.open(join(directory, 'none'), 0)).rejects.toThrow('ENOENT')
 })

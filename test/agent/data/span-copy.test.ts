@@ -1,24 +1,24 @@
 /** Tests streaming one key span: write failures, purged rows, throttling and cancellation. */
 import { expect, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
-import { ROWS } from '../../../src/rows/copying/copy-answers.js'
-import { digestBytes, packed } from '../../../src/rows/copying/copy-bytes.js'
-import { CopyJournal } from '../../../src/rows/copying/copy-journal.js'
-import { Pace } from '../../../src/rows/pace.js'
-import { copySpan } from '../../../src/rows/copying/mover.js'
+import { STREAM_ROWS_METHOD } from '../../../src/rows/copying/streaming-source.js'
+import { encodeSpanDigest, encodeRowBatch } from '../../../src/rows/copying/streaming-codec.js'
+import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
+import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
+import { streamSpan } from '../../../src/rows/copying/range-streamer.js'
 import { Digester } from '../../../src/rows/digester.js'
 import { MemoryStorage } from '../../../src/rows/memory-storage.js'
-import { withBid } from '../../../src/rows/store/guard.js'
+import { withPresentedToken } from '../../../src/rows/store/row-fence.js'
 import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
 import { ALL_ROWS } from '../../../src/rows/row.js'
-import type { Piece, Rpc } from '../../../src/base/rpc.js'
+import type { StreamChunk, Rpc } from '../../../src/base/rpc.js'
 import { StorageError } from '../../../src/rows/storage.js'
 import { idOf } from '../../cluster/fixture.js'
-import { MemoryWal, row } from './rig.js'
+import { MemoryWal, createRow } from './streaming-fixtures.js'
 
-const SILENT_TURNS = 20
+const IDLE_TICKS = 20
 
-class Full extends MemoryStorage {
+class FullDiskStorage extends MemoryStorage {
   override write(): Promise<void> {
     return Promise.reject(new StorageError('full', 'There is no room left.', 'Free some.'))
   }
@@ -29,77 +29,80 @@ const source: Rpc = {
   serve: () => undefined,
   ask: () => Promise.reject(new Error('nothing is asked')),
   close: () => Promise.resolve(),
-  async *open(): AsyncIterable<Piece> {
-    const entry = row('key', 1, 'value')
-    yield { position: entry.key, bytes: packed([entry]) }
-    for (let left = SILENT_TURNS; left > 0; left--) await turn()
+  async *open(): AsyncIterable<StreamChunk> {
+    const entry = createRow('key', 1, 'value')
+    yield { position: entry.key, bytes: encodeRowBatch([entry]) }
+    for (let left = IDLE_TICKS; left > 0; left--) await turn()
   },
 }
 
 test('a write that fails while the source is idle fails the stream without an unhandled rejection', async () => {
-  const unheard: unknown[] = []
-  const hear = (error: unknown): unknown => unheard.push(error)
-  process.on('unhandledRejection', hear)
-  const storage = new Full()
-  const parts = {
+  const unhandled: unknown[] = []
+  const onUnhandled = (error: unknown): unknown => unhandled.push(error)
+  process.on('unhandledRejection', onUnhandled)
+  const storage = new FullDiskStorage()
+  const deps = {
     ...{ storage, versions: new VersionedStore(storage), rpc: source, paces: [] },
-    ...{ journal: await CopyJournal.open(new MemoryWal()), onRows: () => undefined },
-    isWanted: () => true,
+    ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
+    isMoveActive: () => true,
   }
   const span = { from: new Uint8Array(), to: null }
   const request = { of: 'c', move: 'm1', epoch: 5, ...span }
-  const copied = copySpan('c', request, { move: 'm1', part: 'all', source: 'c' }, parts)
+  const copied = streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
   await expect(copied).rejects.toMatchObject({ trouble: 'full' })
-  expect(unheard).toEqual([])
-  process.off('unhandledRejection', hear)
+  expect(unhandled).toEqual([])
+  process.off('unhandledRejection', onUnhandled)
 })
 
 test("old local rows below the source's purge watermark are deleted", async () => {
-  const [kept, written] = [row('kept', 5, 'as there'), row('written', 20, 'meanwhile')]
-  const deleted = Array.from({ length: 9 }, (_, i) => row(`deleted ${i}`, 5, 'long ago'))
+  const [kept, written] = [createRow('kept', 5, 'as there'), createRow('written', 20, 'meanwhile')]
+  const deleted = Array.from({ length: 9 }, (_, i) => createRow(`deleted ${i}`, 5, 'long ago'))
   const digester = new Digester()
   digester.add(kept)
-  const digest = digestBytes(digester.digest())
-  const alone: Rpc = {
+  const digest = encodeSpanDigest(digester.digest())
+  const singleRowSource: Rpc = {
     ...source,
-    async *open(_, method): AsyncIterable<Piece> {
+    async *open(_, method): AsyncIterable<StreamChunk> {
       await turn()
-      yield { position: kept.key, bytes: method === ROWS ? packed([kept]) : digest }
+      yield {
+        position: kept.key,
+        bytes: method === STREAM_ROWS_METHOD ? encodeRowBatch([kept]) : digest,
+      }
     },
   }
   const storage = new MemoryStorage()
   const versions = new VersionedStore(storage)
   await versions.merge([...deleted, written])
-  const guarded = row('guarded', 5, 'long ago')
+  const fenced = createRow('guarded', 5, 'long ago')
   const stamp = { millis: 6, counter: 0, hostId: idOf('n1') }
   const bid = { lock: 'a', token: 2, stamp }
-  await versions.merge([guarded])
-  await versions.bid(guarded.key, bid)
+  await versions.merge([fenced])
+  await versions.bid(fenced.key, bid)
   const span = { from: ALL_ROWS.from, to: null }
   const bounds = [{ ...span, bounds: { promise: 10, floor: 10 } }]
-  const parts = {
-    ...{ storage, versions, rpc: alone, paces: [], bounds },
-    ...{ journal: await CopyJournal.open(new MemoryWal()), onRows: () => undefined },
-    isWanted: () => true,
+  const deps = {
+    ...{ storage, versions, rpc: singleRowSource, paces: [], bounds },
+    ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
+    isMoveActive: () => true,
   }
   const request = { of: 'c', move: 'm1', epoch: 5, ...span }
-  await copySpan('c', request, { move: 'm1', part: 'all', source: 'c' }, parts)
+  await streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
   expect(await versions.holds([kept])).toBe(true)
   expect((await storage.digest(ALL_ROWS)).entries).toBe(3)
   expect(await storage.get(written.key)).toEqual(written.value)
   // The row's fence stays, so lower fencing tokens are still rejected.
-  expect(await storage.get(guarded.key)).toEqual(withBid(null, bid))
+  expect(await storage.get(fenced.key)).toEqual(withPresentedToken(null, bid))
 })
 
 test('rows that are fetched again are throttled too', async () => {
-  const large = row('large', 5, 'x'.repeat(10_000))
-  const bytes = packed([large])
+  const large = createRow('large', 5, 'x'.repeat(10_000))
+  const bytes = encodeRowBatch([large])
   const changing: Rpc = {
     ...source,
-    async *open(_, method): AsyncIterable<Piece> {
+    async *open(_, method): AsyncIterable<StreamChunk> {
       await turn()
-      const other = digestBytes(new Digester().digest())
-      yield { position: large.key, bytes: method === ROWS ? bytes : other }
+      const other = encodeSpanDigest(new Digester().digest())
+      yield { position: large.key, bytes: method === STREAM_ROWS_METHOD ? bytes : other }
     },
   }
   let now = 0
@@ -108,15 +111,15 @@ test('rows that are fetched again are throttled too', async () => {
     return Promise.resolve()
   }
   const storage = new MemoryStorage()
-  const parts = {
+  const deps = {
     ...{ storage, versions: new VersionedStore(storage), rpc: changing },
     // One byte a millisecond.
-    paces: [new Pace(1000, { now: () => now, sleep })],
-    ...{ journal: await CopyJournal.open(new MemoryWal()), onRows: () => undefined },
-    isWanted: () => true,
+    paces: [new AdaptiveRateLimiter(1000, { now: () => now, sleep })],
+    ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
+    isMoveActive: () => true,
   }
   const request = { of: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
-  await copySpan('c', request, { move: 'm1', part: 'all', source: 'c' }, parts)
+  await streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
   // The second pass waits until the limiter has charged for the first.
   expect(now).toBeGreaterThanOrEqual(bytes.length)
 })
@@ -127,22 +130,22 @@ test('throttled rows are not stored if the move is cancelled while they wait', a
     isWanted = false
     return Promise.resolve()
   }
-  const large = row('large', 5, 'x'.repeat(10_000))
+  const large = createRow('large', 5, 'x'.repeat(10_000))
   const slow: Rpc = {
     ...source,
-    async *open(): AsyncIterable<Piece> {
-      yield await Promise.resolve({ position: large.key, bytes: packed([large]) })
+    async *open(): AsyncIterable<StreamChunk> {
+      yield await Promise.resolve({ position: large.key, bytes: encodeRowBatch([large]) })
     },
   }
   const storage = new MemoryStorage()
-  const parts = {
+  const deps = {
     ...{ storage, versions: new VersionedStore(storage), rpc: slow },
-    paces: [new Pace(1000, { now: () => 0, sleep })],
-    ...{ journal: await CopyJournal.open(new MemoryWal()), onRows: () => undefined },
-    isWanted: () => isWanted,
+    paces: [new AdaptiveRateLimiter(1000, { now: () => 0, sleep })],
+    ...{ journal: await StreamingJournal.open(new MemoryWal()), onRows: () => undefined },
+    isMoveActive: () => isWanted,
   }
   const request = { of: 'c', move: 'm1', epoch: 5, from: ALL_ROWS.from, to: null }
-  const copied = copySpan('c', request, { move: 'm1', part: 'all', source: 'c' }, parts)
+  const copied = streamSpan('c', request, { move: 'm1', part: 'all', source: 'c' }, deps)
   await expect(copied).rejects.toThrow('movement has ended')
   expect((await storage.digest(ALL_ROWS)).entries).toBe(0)
 })

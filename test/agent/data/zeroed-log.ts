@@ -1,22 +1,22 @@
 /** Helpers for corrupting a LevelDB log and reading the entries that remain. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import type { Entry, Span, Storage } from '../../../src/rows/storage.js'
 
 /**
  * Overwrites one 512-byte sector of the store's log with zeros.
  * @param at returns the offset, given the length of the log
  */
-export function zero(directory: string, at: (length: number) => number): void {
+export function zeroLogSector(directory: string, at: (length: number) => number): void {
   const name = readdirSync(directory).find((each) => /^\d+\.log$/.test(each))
-  const path = join(directory, known(name, 'a log'))
+  const path = join(directory, assertDefined(name, 'a log'))
   const log = readFileSync(path)
   const from = at(log.length)
   writeFileSync(path, log.fill(0, from, from + 512))
 }
 
-export async function entriesOf(storage: Storage, span: Span): Promise<Entry[]> {
+export async function readEntries(storage: Storage, span: Span): Promise<Entry[]> {
   const all: Entry[] = []
   for await (const batch of storage.scan(span)) all.push(...batch)
   return all

@@ -7,22 +7,26 @@ import { createHash } from 'node:crypto'
 import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { cureFor, openDataDirectory } from '../../../src/agent/disk/data-directory.js'
+import { describeDataDirRemedy, openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { DISK_FAULTS } from '../../../src/agent/disk/disk-fault.js'
 import { OperatorError } from '../../../src/agent/failure.js'
-import { crc32c, isWholeLog } from '../../../src/agent/disk/log-check.js'
-import { Store } from '../../../src/agent/disk/store.js'
-import { writeWitness } from '../../../src/agent/disk/witness.js'
-import { known } from '../../../src/base/assert.js'
+import { crc32c, isIntactLog } from '../../../src/agent/disk/log-check.js'
+import { StateStore } from '../../../src/agent/disk/state-store.js'
+import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import { Writer } from '../../../src/base/bytes.js'
 import { ringKeys } from '../../../src/cluster/durable-ring.js'
-import { FEATURES } from '../../../src/cluster/record/features.js'
-import { firstRecord } from '../../../src/cluster/plan/first.js'
-import { encodeRecord } from '../../../src/cluster/record/record-bytes.js'
-import { keys, nodeBytes, numberBytes } from '../../../src/gossip/table/durable.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
+import { encodeRecord } from '../../../src/cluster/record/record-codec.js'
+import {
+  GOSSIP_STORAGE_KEYS,
+  encodeNodeHeader,
+  encodeStoredNumber,
+} from '../../../src/gossip/table/persisted-state.js'
 import { newcomer } from '../../cluster/fixture.js'
 
-const HOST = '01234567-89ab-4cde-8f01-23456789abcd'
+const HOST_ID = '01234567-89ab-4cde-8f01-23456789abcd'
 
 let base = ''
 let directory = ''
@@ -38,14 +42,19 @@ afterEach(() => rm(base, { recursive: true, force: true }))
  * Simulates one run of an agent: opens the directory, stores a generation and some entries, and
  * closes it.
  */
-async function live(generation: number, entries = 0): Promise<void> {
+async function simulateRun(generation: number, entries = 0): Promise<void> {
   const opened = await openDataDirectory(directory, 'blue')
-  const store = new Store(opened.database, () => undefined)
-  store.persist(1, keys.node, nodeBytes('blue', HOST))
-  store.persist(2, keys.generation, numberBytes(generation))
+  const store = new StateStore(opened.database, () => undefined)
+  store.persist(1, GOSSIP_STORAGE_KEYS.node, encodeNodeHeader('blue', HOST_ID))
+  store.persist(2, GOSSIP_STORAGE_KEYS.generation, encodeStoredNumber(generation))
   for (let i = 0; i < entries; i++) store.persist(3 + i, `x/${i}`, Buffer.alloc(500, i))
   await store.flush()
-  await writeWitness(directory, { cluster: 'blue', hostId: HOST, generation, keepsRows: false })
+  await writeNodeManifest(directory, {
+    cluster: 'blue',
+    hostId: HOST_ID,
+    generation,
+    keepsRows: false,
+  })
   await store.close()
 }
 
@@ -53,8 +62,8 @@ async function live(generation: number, entries = 0): Promise<void> {
  * @param untouched also checks that no data file changed. Only valid for errors found before
  *   LevelDB opens, because opening rearranges its files.
  */
-async function failure(cluster = 'blue', untouched = false): Promise<OperatorError> {
-  const before = untouched ? await fingerprint() : {}
+async function expectOpenFailure(cluster = 'blue', untouched = false): Promise<OperatorError> {
+  const before = untouched ? await hashDataFiles() : {}
   try {
     const opened = await openDataDirectory(directory, cluster)
     await opened.database.close()
@@ -62,14 +71,14 @@ async function failure(cluster = 'blue', untouched = false): Promise<OperatorErr
     if (!(error instanceof OperatorError)) throw error
     expect(error.message.startsWith('The data directory ')).toBe(true)
     expect(error.message).toContain(directory)
-    if (untouched) expect(await fingerprint()).toEqual(before)
+    if (untouched) expect(await hashDataFiles()).toEqual(before)
     return error
   }
   throw new Error('the directory opened')
 }
 
 /** Hashes the table and log files. LevelDB's diagnostic LOG file is excluded. */
-async function fingerprint(): Promise<Record<string, string>> {
+async function hashDataFiles(): Promise<Record<string, string>> {
   const names = await readdir(join(directory, 'state')).catch(() => [])
   const files = names.filter((name) => /\.(ldb|log)$/.test(name))
   const hashes = files.map(async (name): Promise<[string, string]> => {
@@ -79,52 +88,52 @@ async function fingerprint(): Promise<Record<string, string>> {
   return Object.fromEntries<string>(await Promise.all(hashes))
 }
 
-async function stateFile(pattern: RegExp): Promise<string> {
+async function findStateFile(pattern: RegExp): Promise<string> {
   const name = (await readdir(join(directory, 'state'))).sort().find((one) => pattern.test(one))
   return join(directory, 'state', name ?? 'none')
 }
 
-async function flip(path: string, offset: number): Promise<void> {
+async function flipBit(path: string, offset: number): Promise<void> {
   const bytes = await readFile(path)
   bytes.writeUInt8(bytes.readUInt8(offset) ^ 0x40, offset)
   await writeFile(path, bytes)
 }
 
 test('the host ID and generation are restored', async () => {
-  await live(41)
-  await live(42)
+  await simulateRun(41)
+  await simulateRun(42)
   const { restored, database } = await openDataDirectory(directory, 'blue')
   await database.close()
-  expect(restored).toMatchObject({ hostId: HOST, generation: 42 })
+  expect(restored).toMatchObject({ hostId: HOST_ID, generation: 42 })
 })
 
 test('the directory of another cluster is rejected with both cluster names', async () => {
-  await live(1)
-  const error = await failure('green', true)
+  await simulateRun(1)
+  const error = await expectOpenFailure('green', true)
   expect(error.code).toBe('data.foreign')
   expect(error.message).toMatch(/blue.*green/)
 })
 
 test('a directory in use is rejected with the PID of its holder', async () => {
   const { database } = await openDataDirectory(directory, 'blue')
-  const error = await failure()
+  const error = await expectOpenFailure()
   await database.close()
   expect(error.code).toBe('data.locked')
   expect(error.message).toContain(`process ${process.pid}`)
 })
 
 test('the directory of another cluster is rejected even without the node manifest', async () => {
-  await live(1)
+  await simulateRun(1)
   await rm(join(directory, 'witness.json'))
-  expect((await failure('green')).code).toBe('data.foreign')
+  expect((await expectOpenFailure('green')).code).toBe('data.foreign')
   const { restored, database } = await openDataDirectory(directory, 'blue')
   await database.close()
-  expect(restored).toMatchObject({ hostId: HOST, generation: 1 })
+  expect(restored).toMatchObject({ hostId: HOST_ID, generation: 1 })
 })
 
 test('a file at the path of the directory gives data.unwritable', async () => {
   await writeFile(directory, 'in the way')
-  expect((await failure()).code).toBe('data.unwritable')
+  expect((await expectOpenFailure()).code).toBe('data.unwritable')
   expect(await readFile(directory, 'utf8')).toBe('in the way')
 })
 
@@ -135,30 +144,35 @@ test.each([
   ['EROFS', DISK_FAULTS['read-only'].remedy],
 ])('the error %s comes with matching advice', (code, next) => {
   const cause = Object.assign(new Error('it failed'), { code })
-  expect(cureFor(new Error('the store cannot be used', { cause }), '/tmp')).toMatch(next)
+  expect(describeDataDirRemedy(new Error('the store cannot be used', { cause }), '/tmp')).toMatch(
+    next,
+  )
 })
 
 test('a directory with a newer format is rejected', async () => {
   const newer = new Writer(8)
   newer.varint(99)
   const opened = await openDataDirectory(directory, 'blue')
-  const store = new Store(opened.database, () => undefined)
-  store.persist(1, keys.node, newer.take())
+  const store = new StateStore(opened.database, () => undefined)
+  store.persist(1, GOSSIP_STORAGE_KEYS.node, newer.take())
   await store.close()
-  expect((await failure()).code).toBe('data.newer')
+  expect((await expectOpenFailure()).code).toBe('data.newer')
 })
 
 test('a ring at an unsupported feature level is rejected', async () => {
-  await live(1)
-  const { record } = firstRecord([newcomer('n1')], 0)
-  const sealed = known(encodeRecord({ ...record, features: FEATURES + 1 }), 'a record that fits')
+  await simulateRun(1)
+  const { record } = createFirstRecord([newcomer('n1')], 0)
+  const sealed = assertDefined(
+    encodeRecord({ ...record, features: MAX_FEATURE_LEVEL + 1 }),
+    'a record that fits',
+  )
   const opened = await openDataDirectory(directory, 'blue')
-  const store = new Store(opened.database, () => undefined)
+  const store = new StateStore(opened.database, () => undefined)
   store.persist(1, ringKeys.record, sealed.bytes)
   await store.close()
-  const { code, message, next } = await failure()
+  const { code, message, next } = await expectOpenFailure()
   expect(code).toBe('data.newer')
-  expect(message).toContain(`feature level ${FEATURES + 1}`)
+  expect(message).toContain(`feature level ${MAX_FEATURE_LEVEL + 1}`)
   expect(next).toBe('Run that version or a later one.')
 })
 
@@ -167,37 +181,37 @@ test.each([
   ['a flipped bit in a record header', /\.log$/, 2],
   ['a flipped bit in the manifest', /^MANIFEST/, 10],
 ])('%s is reported as corruption', async (_what, file, offset) => {
-  await live(1, 40)
-  await flip(await stateFile(file), offset)
-  expect((await failure('blue', true)).code).toBe('data.damaged')
+  await simulateRun(1, 40)
+  await flipBit(await findStateFile(file), offset)
+  expect((await expectOpenFailure('blue', true)).code).toBe('data.damaged')
 })
 
 test.each([0, 1])(
   'a record length beyond the end of the log is corruption, with %i records after it',
   async (more) => {
-    await live(1)
+    await simulateRun(1)
     const opened = await openDataDirectory(directory, 'blue')
     for (let i = 0; i <= more; i++)
       await opened.database.write([{ key: `x/${i}`, bytes: Buffer.of(1) }])
     await opened.database.close()
-    const bytes = await readFile(await stateFile(/\.log$/))
+    const bytes = await readFile(await findStateFile(/\.log$/))
     // The upper byte of the length of the first record.
     bytes.writeUInt8(bytes.readUInt8(5) ^ 0x10, 5)
-    await writeFile(await stateFile(/\.log$/), bytes)
-    expect((await failure('blue', true)).code).toBe('data.damaged')
+    await writeFile(await findStateFile(/\.log$/), bytes)
+    expect((await expectOpenFailure('blue', true)).code).toBe('data.damaged')
   },
 )
 
 test('a flipped bit in a table file is either reported as corruption or harmless', async () => {
-  await live(1, 300)
-  await live(2)
-  const table = await stateFile(/\.ldb$/)
+  await simulateRun(1, 300)
+  await simulateRun(2)
+  const table = await findStateFile(/\.ldb$/)
   const size = (await readFile(table)).length
   for (let offset = 3; offset < size; offset += Math.ceil(size / 40)) {
-    await flip(table, offset)
-    const error = await failure().catch(() => undefined)
+    await flipBit(table, offset)
+    const error = await expectOpenFailure().catch(() => undefined)
     if (error !== undefined) expect(error.code).toBe('data.damaged')
-    await flip(table, offset)
+    await flipBit(table, offset)
   }
 })
 
@@ -206,51 +220,51 @@ test.each([
   ['CURRENT', /^CURRENT$/],
   ['manifest', /^MANIFEST/],
 ])('an empty %s file is reported as corruption', async (_what, file) => {
-  await live(1)
-  await truncate(await stateFile(file), 0)
-  expect((await failure()).code).toBe('data.damaged')
+  await simulateRun(1)
+  await truncate(await findStateFile(file), 0)
+  expect((await expectOpenFailure()).code).toBe('data.damaged')
 })
 
 test.each([/^CURRENT$/, /^MANIFEST/, /\.log$/])(
   'a missing file %s is reported as corruption',
   async (file) => {
-    await live(1)
-    await rm(await stateFile(file))
-    expect((await failure()).code).toBe('data.damaged')
+    await simulateRun(1)
+    await rm(await findStateFile(file))
+    expect((await expectOpenFailure()).code).toBe('data.damaged')
   },
 )
 
 test('a truncated table file is reported as corruption', async () => {
-  await live(1, 300)
-  await live(2)
-  const table = await stateFile(/\.ldb$/)
+  await simulateRun(1, 300)
+  await simulateRun(2)
+  const table = await findStateFile(/\.ldb$/)
   await truncate(table, Math.floor((await readFile(table)).length / 2))
-  expect((await failure()).code).toBe('data.damaged')
+  expect((await expectOpenFailure()).code).toBe('data.damaged')
 })
 
 test('a log truncated in its last record opens with the earlier records', async () => {
-  await live(1)
+  await simulateRun(1)
   const backup = join(base, 'backup')
   await cp(directory, backup, { recursive: true })
   const opened = await openDataDirectory(directory, 'blue')
-  const store = new Store(opened.database, () => undefined)
+  const store = new StateStore(opened.database, () => undefined)
   store.persist(1, 'x/1', Buffer.alloc(3000, 1))
   await store.close()
-  const log = await stateFile(/\.log$/)
+  const log = await findStateFile(/\.log$/)
   await truncate(log, (await readFile(log)).length - 1000)
   const again = await openDataDirectory(directory, 'blue')
   await again.database.close()
-  expect(again.restored).toMatchObject({ hostId: HOST, generation: 1 })
+  expect(again.restored).toMatchObject({ hostId: HOST_ID, generation: 1 })
 })
 
 test('a database restored from an older backup is detected', async () => {
-  await live(1)
+  await simulateRun(1)
   const backup = join(base, 'backup')
   await cp(join(directory, 'state'), backup, { recursive: true })
-  await live(2)
+  await simulateRun(2)
   await rm(join(directory, 'state'), { recursive: true })
   await cp(backup, join(directory, 'state'), { recursive: true })
-  const error = await failure()
+  const error = await expectOpenFailure()
   expect(error).toMatchObject({
     code: 'data.damaged',
     message: expect.stringContaining('generation 2'),
@@ -262,11 +276,11 @@ test('crc32c matches the published test vector', () => {
 })
 
 test('a log truncated at any position is still valid', async () => {
-  await live(1, 100)
-  const log = await readFile(await stateFile(/\.log$/))
+  await simulateRun(1, 100)
+  const log = await readFile(await findStateFile(/\.log$/))
   expect(log.length).toBeGreaterThan(40_000)
   for (let size = 0; size < log.length; size += 97) {
-    expect(isWholeLog(log.subarray(0, size))).toBe(true)
+    expect(isIntactLog(log.subarray(0, size))).toBe(true)
   }
-  expect(isWholeLog(Buffer.alloc(100))).toBe(true)
+  expect(isIntactLog(Buffer.alloc(100))).toBe(true)
 })

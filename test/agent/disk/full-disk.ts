@@ -7,19 +7,19 @@ import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { StateDatabase } from '../../../src/agent/disk/state-database.js'
-import { Store } from '../../../src/agent/disk/store.js'
+import { StateStore } from '../../../src/agent/disk/state-store.js'
 
-function limitFiles(soft: string): void {
+function limitFileSize(soft: string): void {
   execFileSync('prlimit', ['--pid', String(process.pid), `--fsize=${soft}:`])
 }
 
 export async function writeOnFullDisk(directory: string): Promise<void> {
   // Without a handler the signal would end the process.
   process.on('SIGXFSZ', () => undefined)
-  const taken: string[] = []
+  const storedKeys: string[] = []
   const { database } = await StateDatabase.open(directory)
   let key = ''
-  const store = new Store(database, (_, ok) => (ok ? taken.push(key) : 0))
+  const store = new StateStore(database, (_, ok) => (ok ? storedKeys.push(key) : 0))
   const persist = async (next: string, size = 10): Promise<void> => {
     key = next
     store.persist(1, key, Buffer.alloc(size, key))
@@ -27,11 +27,11 @@ export async function writeOnFullDisk(directory: string): Promise<void> {
   }
   await persist('before')
   const { size } = await stat(join(directory, '000003.log'))
-  limitFiles(String(size + 100))
+  limitFileSize(String(size + 100))
   for (const each of ['refused', 'refused too']) await persist(each, 5000)
-  limitFiles('unlimited')
+  limitFileSize('unlimited')
   for (const each of ['after', 'later']) await persist(each)
-  process.stdout.write(`${JSON.stringify(taken)}\n`)
+  process.stdout.write(`${JSON.stringify(storedKeys)}\n`)
   await once(process.stdin.resume(), 'end')
   await store.close()
 }

@@ -10,42 +10,43 @@ import { bundled } from '../../bundled.js'
 import { until } from '../../until.js'
 import type { writeForever } from './write-forever.js'
 
-const HOST = '01234567-89ab-4cde-8f01-23456789abcd'
+const HOST_ID = '01234567-89ab-4cde-8f01-23456789abcd'
 const program = await bundled('test/agent/disk/write-forever.ts')
 
 /**
  * Kills the writer after it has printed `count` generations, and returns the last one that it
  * reported as stored.
  */
-async function writeAndDie(directory: string, count: number): Promise<number> {
-  const given: Parameters<typeof writeForever> = [directory, HOST]
-  const call = `await writeForever(...${JSON.stringify(given)})`
+async function runWriterAndKill(directory: string, count: number): Promise<number> {
+  const args: Parameters<typeof writeForever> = [directory, HOST_ID]
+  const call = `await writeForever(...${JSON.stringify(args)})`
   const code = `import { writeForever } from '${program}'\n${call}`
   const child = spawn(process.execPath, ['--input-type=module', '--eval', code])
   const exited = once(child, 'exit')
-  let said = ''
-  let complaint = ''
-  child.stderr.on('data', (piece: Buffer) => (complaint += piece.toString()))
-  child.stdout.on('data', (piece: Buffer) => (said += piece.toString()))
-  const isThere = (): boolean => said.split('\n').length > count || child.exitCode !== null
-  await until(isThere, `${count} generations`)
+  let stdout = ''
+  let stderr = ''
+  child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
+  child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()))
+  const hasEnoughOutput = (): boolean =>
+    stdout.split('\n').length > count || child.exitCode !== null
+  await until(hasEnoughOutput, `${count} generations`)
   child.kill('SIGKILL')
   await exited
-  expect(complaint).toBe('')
+  expect(stderr).toBe('')
   // The last line may be cut short by the kill.
-  return Number(said.split('\n').at(-2))
+  return Number(stdout.split('\n').at(-2))
 }
 
 test('a data directory opens after kill -9 with all acknowledged writes', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'murmur-kill-'))
   try {
     for (const count of [1, 2, 8, 25, 60, 140]) {
-      const promised = await writeAndDie(directory, count)
-      expect(promised).toBeGreaterThan(0)
+      const acknowledged = await runWriterAndKill(directory, count)
+      expect(acknowledged).toBeGreaterThan(0)
       const { restored, database } = await openDataDirectory(directory, 'blue')
       await database.close()
-      expect(restored?.hostId).toBe(HOST)
-      expect(restored?.generation).toBeGreaterThanOrEqual(promised)
+      expect(restored?.hostId).toBe(HOST_ID)
+      expect(restored?.generation).toBeGreaterThanOrEqual(acknowledged)
     }
   } finally {
     await rm(directory, { recursive: true, force: true })

@@ -9,12 +9,24 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { COMMIT_COUNTER_FILE } from '../../../src/agent/disk/commit-counter.js'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { BLOCK, findZeroedTail, HEADER } from '../../../src/agent/disk/log-check.js'
-import { Checksum, StateDatabase, SUM_KEY } from '../../../src/agent/disk/state-database.js'
-import { writeWitness } from '../../../src/agent/disk/witness.js'
-import { at, known } from '../../../src/base/assert.js'
+import {
+  LOG_BLOCK_BYTES,
+  findZeroedTail,
+  LOG_HEADER_BYTES,
+} from '../../../src/agent/disk/log-check.js'
+import {
+  StateChecksum,
+  StateDatabase,
+  STATE_CHECKSUM_KEY,
+} from '../../../src/agent/disk/state-database.js'
+import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
+import { at, assertDefined } from '../../../src/base/assert.js'
 import { ringKeys } from '../../../src/cluster/durable-ring.js'
-import { keys, nodeBytes, numberBytes } from '../../../src/gossip/table/durable.js'
+import {
+  GOSSIP_STORAGE_KEYS,
+  encodeNodeHeader,
+  encodeStoredNumber,
+} from '../../../src/gossip/table/persisted-state.js'
 import { founders, idOf } from '../../cluster/fixture.js'
 import { soaking } from '../../soak.js'
 
@@ -24,7 +36,7 @@ const base = mkdtempSync(join(tmpdir(), 'murmur-tail-'))
 const original = join(base, 'original')
 const copy = join(base, 'copy')
 /** The third batch spans two blocks of the log. */
-const VALUE_SIZES = [20, BLOCK, 20, 20]
+const VALUE_SIZES = [20, LOG_BLOCK_BYTES, 20, 20]
 
 let log = Buffer.alloc(0)
 /** The length of the log, and the counter file, after each batch of the second run. */
@@ -32,7 +44,7 @@ const commits: { readonly logLength: number; readonly counter: Buffer }[] = []
 
 function findLog(directory: string): string {
   const name = readdirSync(join(directory, 'state')).find((each) => each.endsWith('.log'))
-  return join(directory, 'state', known(name, 'a log'))
+  return join(directory, 'state', assertDefined(name, 'a log'))
 }
 
 const getCounterPath = (directory: string): string => join(directory, 'state', COMMIT_COUNTER_FILE)
@@ -41,21 +53,24 @@ const getCounterPath = (directory: string): string => join(directory, 'state', C
 beforeAll(async () => {
   const first = await openDataDirectory(original, CLUSTER)
   await first.database.write([
-    { key: keys.node, bytes: nodeBytes(CLUSTER, HOST_ID) },
-    { key: keys.generation, bytes: numberBytes(1) },
+    { key: GOSSIP_STORAGE_KEYS.node, bytes: encodeNodeHeader(CLUSTER, HOST_ID) },
+    { key: GOSSIP_STORAGE_KEYS.generation, bytes: encodeStoredNumber(1) },
     { key: ringKeys.record, bytes: founders('n1', 'n2', 'n3').bytes },
   ])
   await first.database.close()
   const { database } = await openDataDirectory(original, CLUSTER)
   const entries = VALUE_SIZES.map((size, i) => ({ key: `x/${i}`, bytes: Buffer.alloc(size, 1) }))
-  for (const entry of [{ key: keys.generation, bytes: numberBytes(2) }, ...entries]) {
+  for (const entry of [
+    { key: GOSSIP_STORAGE_KEYS.generation, bytes: encodeStoredNumber(2) },
+    ...entries,
+  ]) {
     await database.write([entry])
     log = readFileSync(findLog(original))
     commits.push({ logLength: log.length, counter: readFileSync(getCounterPath(original)) })
   }
   await database.close()
   const witness = { cluster: CLUSTER, hostId: HOST_ID, generation: 2, keepsRows: false }
-  await writeWitness(original, witness)
+  await writeNodeManifest(original, witness)
 })
 
 afterAll(() => rmSync(base, { recursive: true, force: true }))
@@ -65,14 +80,14 @@ const cutAt = (position: number): Buffer => log.subarray(0, position)
 
 /** Every position, except deep inside the long value. */
 function listAllPositions(): number[] {
-  return [...log.keys()].filter((i) => i < 300 || i > BLOCK - 50 || i % 1024 === 0)
+  return [...log.keys()].filter((i) => i < 300 || i > LOG_BLOCK_BYTES - 50 || i % 1024 === 0)
 }
 
 /** The positions at which the outcome can change: around the header of each record. */
 function listBoundaryPositions(): number[] {
-  const starts = [0, BLOCK, ...commits.map(({ logLength }) => logLength)]
+  const starts = [0, LOG_BLOCK_BYTES, ...commits.map(({ logLength }) => logLength)]
   return starts
-    .flatMap((start) => [start - 1, start, start + 5, start + HEADER])
+    .flatMap((start) => [start - 1, start, start + 5, start + LOG_HEADER_BYTES])
     .filter((position) => position >= 0 && position < log.length)
 }
 
@@ -92,7 +107,7 @@ async function reopen() {
   await opened.database.close()
   return {
     warnings,
-    isReported: opened.hasLost || opened.hasZeroedTail,
+    isReported: opened.hasLostWrites || opened.hasZeroedTail,
     isVoting: !opened.restoredRing.muted,
     generation: opened.restored?.generation,
   }
@@ -130,7 +145,7 @@ describe.each([
 describe('a crash during the last write, which was not acknowledged,', () => {
   const listPositions = (): number[] => {
     const start = at(commits, commits.length - 2).logLength
-    return [start, start + 5, start + HEADER, log.length - 1]
+    return [start, start + 5, start + LOG_HEADER_BYTES, log.length - 1]
   }
   const getCounter = (): Buffer => at(commits, commits.length - 2).counter
 
@@ -147,13 +162,13 @@ describe('a crash during the last write, which was not acknowledged,', () => {
 
 test('zeros that cover several batches stop the voting even if the counter is behind', async () => {
   const { logLength, counter } = at(commits, 2)
-  expect(await openWith(zeroFrom(logLength + HEADER), counter)).toEqual(MUTED)
+  expect(await openWith(zeroFrom(logLength + LOG_HEADER_BYTES), counter)).toEqual(MUTED)
 })
 
 test('without a commit counter, as older versions leave it, zeros are still reported', async () => {
   const { logLength } = at(commits, commits.length - 2)
   expect(await openWith(zeroFrom(logLength), null)).toEqual(WARNED)
-  expect(await openWith(zeroFrom(logLength + HEADER), null)).toEqual(MUTED)
+  expect(await openWith(zeroFrom(logLength + LOG_HEADER_BYTES), null)).toEqual(MUTED)
 })
 
 test('a corrupt commit counter is ignored', async () => {
@@ -171,7 +186,10 @@ describe('after a batch of an older version, which has no number,', () => {
       valueEncoding: 'view',
     })
     await level.put('x/older', value)
-    await level.put(SUM_KEY, Checksum.over(new Map([...stored, ['x/older', value]])).bytes())
+    await level.put(
+      STATE_CHECKSUM_KEY,
+      StateChecksum.fromEntries(new Map([...stored, ['x/older', value]])).encode(),
+    )
     await level.close()
   }
 

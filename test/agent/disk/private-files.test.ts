@@ -10,7 +10,7 @@ import { MAGIC } from '../../../src/agent/recording/segment.js'
 import { tornState, writeTornState } from './torn-state.js'
 
 /** Lists the files and directories under `directory` whose mode is not 600 or 700. */
-function openIn(directory: string): string[] {
+function listNonPrivate(directory: string): string[] {
   const names = ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })]
   return names.flatMap((name) => {
     const found = statSync(join(directory, name))
@@ -22,7 +22,7 @@ function openIn(directory: string): string[] {
 test('data directories and recordings of released builds are made private at the next start', async () => {
   const base = mkdtempSync(join(tmpdir(), 'murmur-private-'))
   // The umask of released builds. `murmur agent` now uses 077.
-  const former = process.umask(0o022)
+  const previousUmask = process.umask(0o022)
   try {
     const data = join(base, 'data')
     await writeTornState(data)
@@ -30,15 +30,15 @@ test('data directories and recordings of released builds are made private at the
     await rows.close()
     for (const name of ['record', 'record.1']) writeFileSync(join(base, name), MAGIC)
     chmodSync(data, 0o755)
-    expect(openIn(base).length).toBeGreaterThan(8)
+    expect(listNonPrivate(base).length).toBeGreaterThan(8)
     process.umask(0o077)
     const { database } = await openDataDirectory(data, tornState.cluster)
     const files = await RecordingFiles.open(join(base, 'record'), 4, () => undefined)
     await files.close()
-    expect(openIn(base)).toEqual([])
+    expect(listNonPrivate(base)).toEqual([])
     await database.close()
   } finally {
-    process.umask(former)
+    process.umask(previousUmask)
     rmSync(base, { recursive: true })
   }
 })

@@ -12,7 +12,7 @@ import {
   loadConfiguration,
 } from '../../../src/agent/configuration/configuration.js'
 import { silentLog } from '../../../src/agent/events/log.js'
-import type { Agent } from '../../../src/agent/running.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
 import { until } from '../../until.js'
 
 let dataDir = ''
@@ -21,35 +21,37 @@ beforeEach(async () => {
 })
 afterEach(() => rm(dataDir, { recursive: true }))
 
-const BARE = { bind: '127.0.0.1:0', api: 'off' }
+const BASE_SETTINGS = { bind: '127.0.0.1:0', api: 'off' }
 
-async function again(file: string): Promise<{ agent: Agent; said: string[] }> {
+async function startWithConfigFile(file: string): Promise<{ agent: Agent; said: string[] }> {
   const loaded = await loadConfiguration({
-    flags: { ...BARE, dataDir, config: 'agent.yaml' },
+    flags: { ...BASE_SETTINGS, dataDir, config: 'agent.yaml' },
     env: {},
     readFile: () => Promise.resolve(file),
   })
   if (loaded.kind === 'refused') throw new Error(loaded.problems.join())
-  const said: string[] = []
-  const log = { ...silentLog, say: (_: string, text: string) => void said.push(text) }
+  const logLines: string[] = []
+  const log = { ...silentLog, say: (_: string, text: string) => void logLines.push(text) }
   const agent = await runAgent(loaded.configuration, { log, misread: loaded.misread })
   await agent.ready
-  return { agent, said }
+  return { agent, said: logLines }
 }
 
 test('an existing node keeps its misparsed names and warns about each', async () => {
   // These are the names that da68b56 derived from `cluster: 007`, `rack: 1.10` and `dc: 1e3`.
   const names = { cluster: '7', name: 'n1', dc: '1000', rack: '1.1', expect: 1 }
-  const first = await runAgent(configurationOf({ ...BARE, ...names, dataDir }))
+  const first = await runAgent(configurationOf({ ...BASE_SETTINGS, ...names, dataDir }))
   await until(() => first.node.status(first.now()).epoch !== null)
   await first.stop('drain')
 
-  const { agent, said } = await again('cluster: 007\nname: n1\nrack: 1.10\ndc: 1e3\n')
+  const { agent, said: logLines } = await startWithConfigFile(
+    'cluster: 007\nname: n1\nrack: 1.10\ndc: 1e3\n',
+  )
   try {
     const { cluster, members } = agent.node.view(agent.now())
     const [self] = members
     expect([cluster, self?.rack, self?.dc]).toEqual(['7', '1.1', '1000'])
-    expect(said).toEqual([
+    expect(logLines).toEqual([
       expect.stringContaining('write cluster: "7"'),
       expect.stringContaining('write dc: "1000"'),
       expect.stringContaining('write rack: "1.1"'),
@@ -60,11 +62,13 @@ test('an existing node keeps its misparsed names and warns about each', async ()
 })
 
 test('a new node uses the names exactly as written', async () => {
-  const { agent, said } = await again('cluster: 007\nname: n1\nrack: 1.10\n')
+  const { agent, said: logLines } = await startWithConfigFile(
+    'cluster: 007\nname: n1\nrack: 1.10\n',
+  )
   expect(agent.node.view(agent.now())).toMatchObject({
     cluster: '007',
     members: [{ rack: '1.10' }],
   })
   await agent.stop('now')
-  expect(said).toEqual([])
+  expect(logLines).toEqual([])
 })

@@ -8,9 +8,9 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { readWitness, writeWitness } from '../../../src/agent/disk/witness.js'
-import { known } from '../../../src/base/assert.js'
-import { encodeRecord } from '../../../src/cluster/record/record-bytes.js'
+import { readNodeManifest, writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { encodeRecord } from '../../../src/cluster/record/record-codec.js'
 import { after } from '../../cluster/fixture.js'
 
 let directory = ''
@@ -25,20 +25,20 @@ test('a data directory of da68b56 opens, and new ring records keep its format', 
   const stored = join(process.cwd(), 'test/released/data-da68b56.tgz')
   execFileSync('tar', ['xzf', stored, '-C', directory])
   const data = join(directory, '.murmur/n3/data')
-  const { cluster } = known(await readWitness(data), 'a node manifest')
+  const { cluster } = assertDefined(await readNodeManifest(data), 'a node manifest')
   const opened = await openDataDirectory(data, cluster)
   await opened.database.close()
-  const held = known(opened.restoredRing.record ?? undefined, 'a record')
-  expect(held.record).toMatchObject({ features: 1, locks: null })
-  expect(encodeRecord(held.record)).toEqual(held)
-  const next = after(held, [{ kind: 'configure', name: 'autoReplaceAfter', value: '1801' }])
-  expect([held.bytes[0], next.bytes[0]]).toEqual([3, 3])
+  const encoded = assertDefined(opened.restoredRing.record ?? undefined, 'a record')
+  expect(encoded.record).toMatchObject({ features: 1, locks: null })
+  expect(encodeRecord(encoded.record)).toEqual(encoded)
+  const next = after(encoded, [{ kind: 'configure', name: 'autoReplaceAfter', value: '1801' }])
+  expect([encoded.bytes[0], next.bytes[0]]).toEqual([3, 3])
 })
 
 test('the node manifest locks out older versions only from feature level 2', async () => {
-  const witness = { cluster: 'blue', hostId: 'x', generation: 1, keepsRows: false }
+  const manifest = { cluster: 'blue', hostId: 'x', generation: 1, keepsRows: false }
   const formatAt = async (features: number): Promise<unknown> => {
-    await writeWitness(directory, witness, features)
+    await writeNodeManifest(directory, manifest, features)
     return JSON.parse(readFileSync(join(directory, 'witness.json'), 'utf8'))
   }
   expect(await formatAt(1)).toMatchObject({ format: 1 })

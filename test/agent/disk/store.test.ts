@@ -4,19 +4,23 @@
  */
 import { expect, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
-import { Checksum } from '../../../src/agent/disk/state-database.js'
-import { BATCH_BYTES, Store, type StateEntry } from '../../../src/agent/disk/store.js'
+import { StateChecksum } from '../../../src/agent/disk/state-database.js'
+import {
+  MAX_STATE_BATCH_BYTES,
+  StateStore,
+  type StateEntry,
+} from '../../../src/agent/disk/state-store.js'
 import { until } from '../../until.js'
 
 class FakeDatabase {
   readonly batches: (readonly StateEntry[])[] = []
   closed = false
-  private settle: ((ok: boolean) => void) | undefined
+  private completeWrite: ((ok: boolean) => void) | undefined
 
   write(entries: readonly StateEntry[]): Promise<void> {
     this.batches.push(entries)
     return new Promise((resolve, reject) => {
-      this.settle = (ok) => (ok ? resolve() : reject(new Error('disk full')))
+      this.completeWrite = (ok) => (ok ? resolve() : reject(new Error('disk full')))
     })
   }
 
@@ -27,7 +31,7 @@ class FakeDatabase {
 
   /** Completes the write in flight, with success or failure. */
   async finish(ok: boolean): Promise<void> {
-    this.settle?.(ok)
+    this.completeWrite?.(ok)
     await turn()
   }
 
@@ -36,32 +40,32 @@ class FakeDatabase {
   }
 }
 
-function scene() {
+function createStore() {
   const database = new FakeDatabase()
-  const answers: (readonly [number, boolean])[] = []
-  const store = new Store(database, (ticket, ok) => answers.push([ticket, ok]))
-  return { database, answers, store }
+  const results: (readonly [number, boolean])[] = []
+  const store = new StateStore(database, (ticket, ok) => results.push([ticket, ok]))
+  return { database, answers: results, store }
 }
 
 const bytes = new Uint8Array([1, 2, 3])
 
 test('writes in one tick form one batch and are acknowledged in order', async () => {
-  const { database, answers, store } = scene()
+  const { database, answers: results, store } = createStore()
   store.persist(1, 'a', bytes)
   store.persist(2, 'b', null)
   expect(database.batches).toHaveLength(0)
   await turn()
   expect(database.keys(0)).toEqual(['a', 'b'])
-  expect(answers).toEqual([])
+  expect(results).toEqual([])
   await database.finish(true)
-  expect(answers).toEqual([
+  expect(results).toEqual([
     [1, true],
     [2, true],
   ])
 })
 
 test('writes that arrive during a batch form the next batch', async () => {
-  const { database, answers, store } = scene()
+  const { database, answers: results, store } = createStore()
   store.persist(1, 'a', bytes)
   await turn()
   store.persist(2, 'b', bytes)
@@ -73,13 +77,13 @@ test('writes that arrive during a batch form the next batch', async () => {
   await turn()
   expect(database.keys(1)).toEqual(['b', 'c'])
   await database.finish(true)
-  expect(answers.map(([ticket]) => ticket)).toEqual([1, 2, 3])
+  expect(results.map(([ticket]) => ticket)).toEqual([1, 2, 3])
 })
 
 test('large writes in one tick are split into several batches, in order', async () => {
-  const { database, answers, store } = scene()
-  const half = new Uint8Array(BATCH_BYTES / 2 - 1)
-  const sizes = [half, half, half, new Uint8Array(2 * BATCH_BYTES), null, half]
+  const { database, answers: results, store } = createStore()
+  const half = new Uint8Array(MAX_STATE_BATCH_BYTES / 2 - 1)
+  const sizes = [half, half, half, new Uint8Array(2 * MAX_STATE_BATCH_BYTES), null, half]
   sizes.forEach((each, i) => store.persist(i, String(i), each))
   for (let batch = 0; batch < 4; batch++) {
     await turn()
@@ -87,18 +91,18 @@ test('large writes in one tick are split into several batches, in order', async 
   }
   await store.flush()
   expect(database.batches.map((_, i) => database.keys(i))).toEqual([['0', '1'], ['2'], ['3'], ['4', '5']]) // prettier-ignore
-  expect(answers.map(([ticket, ok]) => [ticket, ok])).toEqual(sizes.map((_, i) => [i, true]))
+  expect(results.map(([ticket, ok]) => [ticket, ok])).toEqual(sizes.map((_, i) => [i, true]))
 })
 
 test('a failed batch is reported, and the next batch is still written', async () => {
-  const { database, answers, store } = scene()
+  const { database, answers: results, store } = createStore()
   store.persist(1, 'a', bytes)
   await turn()
   await database.finish(false)
   store.persist(2, 'b', bytes)
   await turn()
   await database.finish(true)
-  expect(answers).toEqual([
+  expect(results).toEqual([
     [1, false],
     [2, true],
   ])
@@ -106,7 +110,7 @@ test('a failed batch is reported, and the next batch is still written', async ()
 })
 
 test('a write that overflows the queue of a hung disk fails in order', async () => {
-  const { database, answers, store } = scene()
+  const { database, answers: results, store } = createStore()
   store.persist(1, 'a', bytes)
   await turn()
   store.persist(2, 'b', new Uint8Array(16 * 1024 * 1024))
@@ -114,7 +118,7 @@ test('a write that overflows the queue of a hung disk fails in order', async () 
   await database.finish(true)
   await turn()
   await database.finish(true)
-  expect(answers).toEqual([
+  expect(results).toEqual([
     [1, true],
     [2, false],
     [3, true],
@@ -122,7 +126,7 @@ test('a write that overflows the queue of a hung disk fails in order', async () 
 })
 
 test('a write that overflowed during a failed batch can be retried', async () => {
-  const { database, answers, store } = scene()
+  const { database, answers: results, store } = createStore()
   store.persist(1, 'a', bytes)
   store.persist(2, 'b', new Uint8Array(16 * 1024 * 1024))
   await turn()
@@ -132,7 +136,7 @@ test('a write that overflowed during a failed batch can be retried', async () =>
   await turn()
   expect(database.keys(1)).toEqual(['b'])
   await database.finish(true)
-  expect(answers).toEqual([
+  expect(results).toEqual([
     [1, false],
     [2, false],
     [2, true],
@@ -140,7 +144,7 @@ test('a write that overflowed during a failed batch can be retried', async () =>
 })
 
 test('closing waits until everything is written', async () => {
-  const { database, store } = scene()
+  const { database, store } = createStore()
   store.persist(1, 'a', bytes)
   const closing = store.close()
   await turn()
@@ -151,19 +155,21 @@ test('closing waits until everything is written', async () => {
 })
 
 test('an incrementally updated checksum equals a freshly computed one', () => {
-  const grown = Checksum.over(new Map([['a', bytes]]))
+  const grown = StateChecksum.fromEntries(new Map([['a', bytes]]))
   grown.set('b', new Uint8Array([9]))
   grown.set('a', null)
-  expect(grown.bytes()).toEqual(Checksum.over(new Map([['b', new Uint8Array([9])]])).bytes())
+  expect(grown.encode()).toEqual(
+    StateChecksum.fromEntries(new Map([['b', new Uint8Array([9])]])).encode(),
+  )
 })
 
 test('the checksum detects a changed value, a lost entry and swapped values', () => {
-  const whole = new Map([
+  const entries = new Map([
     ['a', new Uint8Array([1])],
     ['b', new Uint8Array([2])],
   ])
-  const sum = Checksum.over(whole).bytes()
-  expect(Checksum.over(whole).matches(sum)).toBe(true)
+  const checksum = StateChecksum.fromEntries(entries).encode()
+  expect(StateChecksum.fromEntries(entries).matches(checksum)).toBe(true)
   for (const other of [
     [['a', [1]]],
     [
@@ -176,29 +182,32 @@ test('the checksum detects a changed value, a lost entry and swapped values', ()
     ],
   ] as const) {
     const changed = new Map(other.map(([key, value]) => [key, new Uint8Array(value)]))
-    expect(Checksum.over(changed).matches(sum)).toBe(false)
+    expect(StateChecksum.fromEntries(changed).matches(checksum)).toBe(false)
   }
 })
 
 test('a hung disk is reported once, and its late acknowledgement still counts', async () => {
   const database = new FakeDatabase()
-  const answers: boolean[] = []
+  const results: boolean[] = []
   let hung = 0
-  const store = new Store(
+  const store = new StateStore(
     database,
-    (_, ok) => answers.push(ok),
+    (_, ok) => results.push(ok),
     () => hung++,
     5,
   )
   store.persist(1, 'a', bytes)
   await until(() => hung > 0, 'told')
-  expect(answers).toEqual([])
+  expect(results).toEqual([])
   await database.finish(true)
-  expect(answers).toEqual([true])
+  expect(results).toEqual([true])
   expect(hung).toBe(1)
 })
 
 test('the checksum of an empty value does not depend on its backing buffer', () => {
-  const sumOf = (bytes: Uint8Array) => Checksum.over(new Map([['a', bytes]])).bytes()
-  expect(sumOf(new Uint8Array(new ArrayBuffer(0)))).toEqual(sumOf(new Uint8Array(4).subarray(4)))
+  const checksumOf = (bytes: Uint8Array) =>
+    StateChecksum.fromEntries(new Map([['a', bytes]])).encode()
+  expect(checksumOf(new Uint8Array(new ArrayBuffer(0)))).toEqual(
+    checksumOf(new Uint8Array(4).subarray(4)),
+  )
 })

@@ -3,23 +3,27 @@
  * durable.
  */
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { Store } from '../../../src/agent/disk/store.js'
-import { writeWitness } from '../../../src/agent/disk/witness.js'
-import { keys, nodeBytes, numberBytes } from '../../../src/gossip/table/durable.js'
+import { StateStore } from '../../../src/agent/disk/state-store.js'
+import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
+import {
+  GOSSIP_STORAGE_KEYS,
+  encodeNodeHeader,
+  encodeStoredNumber,
+} from '../../../src/gossip/table/persisted-state.js'
 
 export async function writeForever(directory: string, hostId: string): Promise<void> {
   const { database, restored } = await openDataDirectory(directory, 'blue')
   let generation = restored?.generation ?? 0
-  const store = new Store(database, (ticket, ok) => {
+  const store = new StateStore(database, (ticket, ok) => {
     if (ok && ticket > 0) process.stdout.write(`${ticket}\n`)
   })
-  store.persist(0, keys.node, nodeBytes('blue', hostId))
+  store.persist(0, GOSSIP_STORAGE_KEYS.node, encodeNodeHeader('blue', hostId))
   for (;;) {
     generation++
-    store.persist(generation, keys.generation, numberBytes(generation))
+    store.persist(generation, GOSSIP_STORAGE_KEYS.generation, encodeStoredNumber(generation))
     store.persist(0, `x/${generation % 50}`, Buffer.alloc((generation * 37) % 5000, generation))
     await store.flush()
     if (generation % 10 === 0)
-      await writeWitness(directory, { cluster: 'blue', hostId, generation, keepsRows: false })
+      await writeNodeManifest(directory, { cluster: 'blue', hostId, generation, keepsRows: false })
   }
 }

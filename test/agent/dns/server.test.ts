@@ -5,7 +5,7 @@ import { createSocket } from 'node:dgram'
 import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import type { NamesHost } from '../../../src/agent/dns/answer.js'
+import type { DnsZoneData } from '../../../src/agent/dns/responder.js'
 import { openDns, type DnsServer } from '../../../src/agent/dns/server.js'
 import { deferred } from '../../../src/agent/system/deferred.js'
 import { splitAddress } from '../../../src/base/address.js'
@@ -15,10 +15,10 @@ let server: DnsServer
 let port = 0
 const resolver = new Resolver()
 
-const names: NamesHost = {
+const names: DnsZoneData = {
   zone: 'murmur.internal',
-  named: () => [],
-  hostOf: (name) => (name === 'n1' ? '10.0.0.1' : undefined),
+  getInstances: () => [],
+  getNodeHost: (name) => (name === 'n1' ? '10.0.0.1' : undefined),
 }
 
 beforeAll(async () => {
@@ -27,45 +27,45 @@ beforeAll(async () => {
   resolver.setServers([server.address])
 })
 
-function question(name: string): Buffer {
+function encodeQuery(name: string): Buffer {
   return encode({ type: 'query', id: 1, questions: [{ name, type: 'A' }] })
 }
 
 test('a TCP client that half-closes after its query gets the response, even during startup', async () => {
-  const known = deferred<NamesHost>()
-  const starting = await openDns({ host: '127.0.0.1', port: 0 }, known.promise)
+  const namesReady = deferred<DnsZoneData>()
+  const starting = await openDns({ host: '127.0.0.1', port: 0 }, namesReady.promise)
   const socket = connect(splitAddress(starting.address)?.port ?? 0, '127.0.0.1')
   const closed = once(socket, 'close')
-  const asked = question('n1.node.murmur.internal')
-  await once(socket.resume().end(Buffer.concat([Uint8Array.of(0, asked.length), asked])), 'finish')
+  const query = encodeQuery('n1.node.murmur.internal')
+  await once(socket.resume().end(Buffer.concat([Uint8Array.of(0, query.length), query])), 'finish')
   // A round trip to the other server gives this one time to see the half-close.
   await resolver.resolve4('n1.node.murmur.internal')
-  known.resolve(names)
+  namesReady.resolve(names)
   await closed
   starting.close()
-  expect(socket.bytesRead).toBeGreaterThan(asked.length)
+  expect(socket.bytesRead).toBeGreaterThan(query.length)
 })
 
 test('a query during startup waits until the names are known', async () => {
-  const known = deferred<NamesHost>()
-  const starting = await openDns({ host: '127.0.0.1', port: 0 }, known.promise)
+  const namesReady = deferred<DnsZoneData>()
+  const starting = await openDns({ host: '127.0.0.1', port: 0 }, namesReady.promise)
   const client = createSocket('udp4')
   const answered = new Promise<Buffer>((resolve) => client.once('message', resolve))
   client.send(
-    question('n1.node.murmur.internal'),
+    encodeQuery('n1.node.murmur.internal'),
     splitAddress(starting.address)?.port,
     '127.0.0.1',
   )
   // A round trip to the other server gives this one time to receive the query.
   await resolver.resolve4('n1.node.murmur.internal')
-  known.resolve(names)
+  namesReady.resolve(names)
   expect(decode(await answered).answers).toMatchObject([{ data: '10.0.0.1' }])
   client.close()
   starting.close()
 })
 
 test('malformed queries are ignored and do not affect valid ones', async () => {
-  const good = question('n1.node.murmur.internal')
+  const good = encodeQuery('n1.node.murmur.internal')
   const [many, notText, dotted] = [Buffer.from(good), Buffer.from(good), Buffer.from(good)]
   many.writeUInt16BE(65_535, 4)
   notText.fill(0xff, 13, 15)
@@ -74,7 +74,7 @@ test('malformed queries are ignored and do not affect valid ones', async () => {
   const answers: Buffer[] = []
   client.on('message', (answer) => answers.push(answer))
   const long = Buffer.concat([good, Buffer.alloc(9000)])
-  for (const junk of [
+  for (const malformed of [
     Buffer.alloc(0),
     Buffer.alloc(5),
     good.subarray(0, 20),
@@ -83,7 +83,7 @@ test('malformed queries are ignored and do not affect valid ones', async () => {
     dotted,
     long,
   ])
-    client.send(junk, port, '127.0.0.1')
+    client.send(malformed, port, '127.0.0.1')
   client.send(good, port, '127.0.0.1')
   await until(() => answers.length > 0)
   expect(await resolver.resolve4('n1.node.murmur.internal')).toEqual(['10.0.0.1'])
@@ -93,17 +93,17 @@ test('malformed queries are ignored and do not affect valid ones', async () => {
 
 test('TCP queries may be fragmented and pipelined, and close ends the connection', async () => {
   const socket = connect(port, '127.0.0.1')
-  const asked = question('n1.node.murmur.internal')
+  const query = encodeQuery('n1.node.murmur.internal')
   const size = Buffer.alloc(2)
-  size.writeUInt16BE(asked.length)
-  const whole = Buffer.concat([size, asked, size, asked])
+  size.writeUInt16BE(query.length)
+  const twoQueries = Buffer.concat([size, query, size, query])
   let got = 0
   socket.on('data', (piece) => (got += piece.length))
-  socket.write(whole.subarray(0, 7))
+  socket.write(twoQueries.subarray(0, 7))
   await once(socket, 'connect')
-  socket.write(whole.subarray(7))
+  socket.write(twoQueries.subarray(7))
   // Each response has a length prefix, the query, and one A record with its name.
-  const expected = 2 * (2 + asked.length + (asked.length - 12 - 4) + 10 + 4)
+  const expected = 2 * (2 + query.length + (query.length - 12 - 4) + 10 + 4)
   await until(() => got === expected)
   server.close()
   await once(socket, 'close')

@@ -4,19 +4,19 @@
  */
 import { randomBytes } from 'node:crypto'
 import { expect, test } from '@jest/globals'
-import { open, seal } from '../../../src/agent/encryption/cipher.js'
+import { aeadOpen, aeadSeal } from '../../../src/agent/encryption/cipher.js'
 
-const bytes = (hex: string): Buffer => Buffer.from(hex.replace(/\s/g, ''), 'hex')
+const fromHex = (hex: string): Buffer => Buffer.from(hex.replace(/\s/g, ''), 'hex')
 
 /** RFC 8439, 2.8.2. */
-const published = {
+const rfcVector = {
   key: Buffer.from(Array.from({ length: 32 }, (_, i) => 0x80 + i)),
-  nonce: bytes('07000000 4041424344454647'),
-  head: bytes('50515253 c0c1c2c3 c4c5c6c7'),
+  nonce: fromHex('07000000 4041424344454647'),
+  head: fromHex('50515253 c0c1c2c3 c4c5c6c7'),
   content: Buffer.from(
     "Ladies and Gentlemen of the class of '99: If I could offer you only one tip for the future, sunscreen would be it.",
   ),
-  sealed: bytes(`50515253 c0c1c2c3 c4c5c6c7
+  sealed: fromHex(`50515253 c0c1c2c3 c4c5c6c7
     d31a8d34648e60db7b86afbc53ef7ec2 a4aded51296e08fea9e2b5a736ee62d6
     3dbea45e8ca9671282fafb69da92728b 1a71de0a9e060b2905d6a5b67ecd3b36
     92ddbd7f2d778b8c9803aee328091b58 fab324e4fad675945585808b4831d7bc
@@ -24,10 +24,10 @@ const published = {
     1ae10b594f09e26a7e902ecbd0600691`),
 }
 
-const key = bytes('00112233445566778899aabbccddeeff'.repeat(2))
-const head = bytes('e101c0ffee0123456789abcdef00000000000000')
+const key = fromHex('00112233445566778899aabbccddeeff'.repeat(2))
+const head = fromHex('e101c0ffee0123456789abcdef00000000000000')
 /** Encrypted with HACL*, the implementation that released agents use. */
-const released = [
+const releasedVectors = [
   { content: '', rest: '6e8f99b77ceb0cdf50535e0226a08b6e' },
   { content: 'ping', rest: 'c0433073 bda15deb93e392f5b8716b5742238d33' },
   {
@@ -40,14 +40,18 @@ const released = [
   },
 ].map(({ content, rest }) => ({
   ...{ key, head, nonce: head.subarray(8), content: Buffer.from(content) },
-  sealed: Buffer.concat([head, bytes(rest)]),
+  sealed: Buffer.concat([head, fromHex(rest)]),
 }))
 
-test.each([published, ...released])(
+test.each([rfcVector, ...releasedVectors])(
   'test vector %# encrypts and decrypts correctly, and fails with a wrong key',
-  (known) => {
-    expect(seal(known.key, known.nonce, known.head, known.content)).toEqual(known.sealed)
-    expect(open(known.key, known.nonce, known.head.length, known.sealed)).toEqual(known.content)
-    expect(open(randomBytes(32), known.nonce, known.head.length, known.sealed)).toBeUndefined()
+  (vector) => {
+    expect(aeadSeal(vector.key, vector.nonce, vector.head, vector.content)).toEqual(vector.sealed)
+    expect(aeadOpen(vector.key, vector.nonce, vector.head.length, vector.sealed)).toEqual(
+      vector.content,
+    )
+    expect(
+      aeadOpen(randomBytes(32), vector.nonce, vector.head.length, vector.sealed),
+    ).toBeUndefined()
   },
 )

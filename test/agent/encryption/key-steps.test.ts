@@ -1,7 +1,7 @@
 /** Tests with fake timers that one agent runs its key rotation steps sequentially. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
-import { KeyExchange } from '../../../src/agent/encryption/key-exchange.js'
-import { newKey, type Keyring } from '../../../src/agent/keys/keyring.js'
+import { KeyRotation } from '../../../src/agent/encryption/key-rotation.js'
+import { generateKey, type Keyring } from '../../../src/agent/keys/keyring.js'
 
 beforeEach(() => {
   jest.useFakeTimers()
@@ -12,9 +12,9 @@ afterEach(() => {
 })
 
 test('a single agent finishes the rotation although it is triggered again during a keyring write', async () => {
-  const first = newKey([])
-  let keyring: Keyring = { keys: [first, newKey([first.id])], mode: undefined }
-  const exchange = new KeyExchange({
+  const first = generateKey([])
+  let keyring: Keyring = { keys: [first, generateKey([first.id])], mode: undefined }
+  const exchange = new KeyRotation({
     keyring: () => keyring,
     view: () => ({ members: [], self: 'a' }) as never,
     ring: () => ['a'],
@@ -22,20 +22,20 @@ test('a single agent finishes the rotation although it is triggered again during
     write: async (keys) => {
       await Promise.resolve()
       keyring = { ...keyring, keys }
-      exchange.lookSoon()
+      exchange.scheduleStep()
     },
   })
-  exchange.lookSoon()
+  exchange.scheduleStep()
   await jest.advanceTimersByTimeAsync(5000)
   expect(keyring.keys.map(({ id }) => id)).toEqual([2])
   exchange.close()
 })
 
 test('a queued rotation step does not run after close', async () => {
-  const first = newKey([])
+  const first = generateKey([])
   const written: number[] = []
-  const exchange = new KeyExchange({
-    keyring: () => ({ keys: [first, newKey([first.id])], mode: undefined }),
+  const exchange = new KeyRotation({
+    keyring: () => ({ keys: [first, generateKey([first.id])], mode: undefined }),
     view: () => ({ members: [], self: 'a' }) as never,
     ring: () => ['a'],
     publish: () => undefined,
@@ -44,9 +44,9 @@ test('a queued rotation step does not run after close', async () => {
       return new Promise((resolve) => setTimeout(resolve, 2000))
     },
   })
-  exchange.lookSoon()
+  exchange.scheduleStep()
   await jest.advanceTimersByTimeAsync(1000)
-  exchange.lookSoon()
+  exchange.scheduleStep()
   await jest.advanceTimersByTimeAsync(1000)
   exchange.close()
   await jest.advanceTimersByTimeAsync(5000)

@@ -14,9 +14,9 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { KeyringWatch, openKeyring } from '../../../src/agent/encryption/keyring-file.js'
-import { readKeyring } from '../../../src/agent/keys/keyring.js'
-import { keyringIn } from '../../../src/cli/key/keyring-work.js'
-import { run } from '../../../src/cli/run.js'
+import { parseKeyring } from '../../../src/agent/keys/keyring.js'
+import { ensureKeyring } from '../../../src/cli/key/keyring-commands.js'
+import { runCli as run } from '../../../src/cli/run.js'
 import { FakeWorld } from '../../cli/fake-world.js'
 import { until } from '../../until.js'
 
@@ -32,45 +32,47 @@ afterEach(() => {
   rmSync(directory, { recursive: true })
 })
 
-async function murmur(...words: string[]): Promise<{ code: number; out: string; err: string }> {
+async function runCli(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const world = new FakeWorld()
-  const code = await run(words, world)
+  const code = await run(args, world)
   return { code, out: world.out.text, err: world.err.text }
 }
 
-const [A, B] = ['a'.repeat(64), 'b'.repeat(64)]
+const [KEY_A, KEY_B] = ['a'.repeat(64), 'b'.repeat(64)]
 
 test('readKeyring keeps the key order, skips comments and reads the encryption mode', () => {
-  const { keys, mode } = readKeyring(`# ours\n\n7 ${A} # of March\nencryption accept\n2 ${B}\n`)
+  const { keys, mode } = parseKeyring(
+    `# ours\n\n7 ${KEY_A} # of March\nencryption accept\n2 ${KEY_B}\n`,
+  )
   expect(keys.map(({ id }) => id)).toEqual([7, 2])
   expect(mode).toBe('accept')
-  expect(readKeyring(`7 ${B}`).keys[0].mark).toBe(keys[1]?.mark)
+  expect(parseKeyring(`7 ${KEY_B}`).keys[0].mark).toBe(keys[1]?.mark)
 })
 
 test.each([
   ['', 'no keys'],
-  [`0 ${A}`, 'line 1 must have the form ID KEY'],
-  [`256 ${A}`, 'line 1 must have the form ID KEY'],
-  [`1 ${A}00`, 'line 1 must have the form ID KEY'],
-  [`1 ${A} old`, 'line 1 must have the form ID KEY'],
-  [`1 ${A}\n1 ${B}`, 'line 2 reuses the key ID 1'],
-  [`1 ${A}\n2 ${A}`, 'line 2 duplicates key 1'],
-  [`encryption on\n1 ${A}`, 'line 1 must have the form: encryption off|accept|prefer|require'],
-  [`encryption off\nencryption off\n1 ${A}`, 'line 2 sets the encryption mode a second time'],
-])('the keyring %j is rejected without echoing key material', (text, complaint) => {
-  expect(() => readKeyring(text)).toThrow(complaint)
-  expect(() => readKeyring(text)).not.toThrow(/aaaa|bbbb/)
+  [`0 ${KEY_A}`, 'line 1 must have the form ID KEY'],
+  [`256 ${KEY_A}`, 'line 1 must have the form ID KEY'],
+  [`1 ${KEY_A}00`, 'line 1 must have the form ID KEY'],
+  [`1 ${KEY_A} old`, 'line 1 must have the form ID KEY'],
+  [`1 ${KEY_A}\n1 ${KEY_B}`, 'line 2 reuses the key ID 1'],
+  [`1 ${KEY_A}\n2 ${KEY_A}`, 'line 2 duplicates key 1'],
+  [`encryption on\n1 ${KEY_A}`, 'line 1 must have the form: encryption off|accept|prefer|require'],
+  [`encryption off\nencryption off\n1 ${KEY_A}`, 'line 2 sets the encryption mode a second time'],
+])('the keyring %j is rejected without echoing key material', (text, expectedError) => {
+  expect(() => parseKeyring(text)).toThrow(expectedError)
+  expect(() => parseKeyring(text)).not.toThrow(/aaaa|bbbb/)
 })
 
 test('key new creates a private file, then adds keys that are not primary', async () => {
-  expect(await murmur('key', 'new', file)).toMatchObject({ code: 0, err: '' })
+  expect(await runCli('key', 'new', file)).toMatchObject({ code: 0, err: '' })
   expect(statSync(file).mode & 0o777).toBe(0o600)
   const [first] = (await openKeyring(file)).keys
-  expect(await murmur('key', 'new', file, '--json')).toMatchObject({ code: 0 })
+  expect(await runCli('key', 'new', file, '--json')).toMatchObject({ code: 0 })
   const { keys } = await openKeyring(file)
   expect(keys.map(({ id }) => id)).toEqual([1, 2])
   expect(keys[0]).toEqual(first)
-  const { out } = await murmur('key', 'check', file, '--json')
+  const { out } = await runCli('key', 'check', file, '--json')
   expect(JSON.parse(out)).toEqual({
     file,
     encryption: null,
@@ -81,9 +83,9 @@ test('key new creates a private file, then adds keys that are not primary', asyn
 
 test('local up --secure creates one keyring for all agents and reuses it', async () => {
   const dir = join(directory, 'local')
-  expect(await keyringIn(dir)).toBe(join(dir, 'keyring'))
+  expect(await ensureKeyring(dir)).toBe(join(dir, 'keyring'))
   const { keys } = await openKeyring(join(dir, 'keyring'))
-  expect(await keyringIn(dir)).toBe(join(dir, 'keyring'))
+  expect(await ensureKeyring(dir)).toBe(join(dir, 'keyring'))
   expect((await openKeyring(join(dir, 'keyring'))).keys).toEqual(keys)
 })
 
@@ -93,7 +95,7 @@ test('a directory at the keyring path is reported as a directory, not as a permi
 })
 
 test('a keyring that other users can access is rejected by agents and the CLI', async () => {
-  writeFileSync(file, `1 ${A}\n`)
+  writeFileSync(file, `1 ${KEY_A}\n`)
   for (const mode of [0o640, 0o604, 0o620]) {
     chmodSync(file, mode)
     await expect(openKeyring(file)).rejects.toMatchObject({ code: 'keyring.open' })
@@ -103,12 +105,12 @@ test('a keyring that other users can access is rejected by agents and the CLI', 
   chmodSync(spaced, 0o640)
   const next = expect.stringContaining(`chmod 600 '${spaced}'`)
   await expect(openKeyring(spaced)).rejects.toMatchObject({ next })
-  expect(await murmur('key', 'check', file)).toMatchObject({
+  expect(await runCli('key', 'check', file)).toMatchObject({
     code: 1,
     err: expect.stringContaining(`chmod 600 ${file}`),
   })
   const before = readFileSync(file, 'utf8')
-  expect(await murmur('key', 'new', file)).toMatchObject({ code: 1 })
+  expect(await runCli('key', 'new', file)).toMatchObject({ code: 1 })
   expect(readFileSync(file, 'utf8')).toBe(before)
   await expect(openKeyring(join(directory, 'none'))).rejects.toMatchObject({
     code: 'keyring.missing',
@@ -116,7 +118,7 @@ test('a keyring that other users can access is rejected by agents and the CLI', 
 })
 
 test('a root-owned keyring may be group-readable if the agent is not root', async () => {
-  writeFileSync(file, `1 ${A}\n`)
+  writeFileSync(file, `1 ${KEY_A}\n`)
   chmodSync(file, 0o440)
   const ownUser = jest.spyOn(process, 'getuid').mockReturnValue(7946)
   const opened = openKeyring(file)
@@ -126,20 +128,20 @@ test('a root-owned keyring may be group-readable if the agent is not root', asyn
 })
 
 test('the watcher sees in-place edits and renames, and reports an invalid file', async () => {
-  writeFileSync(file, `1 ${A}\n`, { mode: 0o600 })
-  const heard: string[] = []
+  writeFileSync(file, `1 ${KEY_A}\n`, { mode: 0o600 })
+  const notifications: string[] = []
   const watch = new KeyringWatch(file, {
-    read: ({ keys }) => heard.push(keys.map(({ id }) => id).join()),
-    failed: ({ code }) => heard.push(code),
+    onRead: ({ keys }) => notifications.push(keys.map(({ id }) => id).join()),
+    onError: ({ code }) => notifications.push(code),
   })
   try {
-    writeFileSync(file, `1 ${A}\n2 ${B}\n`)
-    await until(() => heard.includes('1,2'))
-    writeFileSync(`${file}.new`, `2 ${B}\n`, { mode: 0o600 })
+    writeFileSync(file, `1 ${KEY_A}\n2 ${KEY_B}\n`)
+    await until(() => notifications.includes('1,2'))
+    writeFileSync(`${file}.new`, `2 ${KEY_B}\n`, { mode: 0o600 })
     renameSync(`${file}.new`, file)
-    await until(() => heard.includes('2'))
+    await until(() => notifications.includes('2'))
     writeFileSync(file, 'no key')
-    await until(() => heard.includes('keyring.damaged'))
+    await until(() => notifications.includes('keyring.damaged'))
   } finally {
     watch.close()
   }
@@ -148,27 +150,27 @@ test('the watcher sees in-place edits and renames, and reports an invalid file',
 test('the keyring is polled every 30 s in case no file event fires', async () => {
   // A write through a hard link in another directory triggers no event in the watched directory.
   const real = join(directory, 'real')
-  writeFileSync(real, `1 ${A}\n`, { mode: 0o600 })
+  writeFileSync(real, `1 ${KEY_A}\n`, { mode: 0o600 })
   mkdirSync(join(directory, 'seen'))
   const link = join(directory, 'seen', 'keyring')
   linkSync(real, link)
   jest.useFakeTimers()
-  const heard: string[] = []
+  const notifications: string[] = []
   const watch = new KeyringWatch(link, {
-    read: ({ keys }) => heard.push(keys.map(({ id }) => id).join()),
-    failed: ({ code }) => heard.push(code),
+    onRead: ({ keys }) => notifications.push(keys.map(({ id }) => id).join()),
+    onError: ({ code }) => notifications.push(code),
   })
   /** Advances to the next poll and returns notification number `count`. */
   const next = async (count: number): Promise<string | undefined> => {
     jest.advanceTimersByTime(30_000)
-    await until(() => heard.length >= count)
-    return heard[count - 1]
+    await until(() => notifications.length >= count)
+    return notifications[count - 1]
   }
   try {
     expect(await next(1)).toBe('1')
     writeFileSync(real, 'no key')
     expect(await next(2)).toBe('keyring.damaged')
-    writeFileSync(real, `2 ${B}\n`)
+    writeFileSync(real, `2 ${KEY_B}\n`)
     expect(await next(3)).toBe('2')
   } finally {
     watch.close()

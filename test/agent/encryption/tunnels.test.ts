@@ -3,27 +3,27 @@ import { expect, test } from '@jest/globals'
 import { createServer, type AddressInfo } from 'node:net'
 import { connect, type ConnectionOptions } from 'node:tls'
 import type { ClusterKey } from '../../../src/agent/encryption/session.js'
-import { Tunnels } from '../../../src/agent/encryption/tunnels.js'
+import { TunnelAcceptor } from '../../../src/agent/encryption/tunnels.js'
 
 test('a TLS session ticket is rejected after its key is removed', async () => {
   const key = { id: 7, tunnel: Buffer.alloc(32, 7) } as unknown as ClusterKey
   let keys = [key]
-  const arrivals: string[] = []
-  const tunnels = new Tunnels(() => keys)
+  const outcomes: string[] = []
+  const tunnels = new TunnelAcceptor(() => keys)
   const server = createServer((socket) => {
     socket.on('error', () => undefined)
     socket.once('data', (first) =>
-      tunnels.answer(socket, first, {
-        begun: (inner) => void inner.on('data', () => inner.end('heard')),
-        proved: () => void arrivals.push('proved'),
-        failed: (why) => void arrivals.push(why),
+      tunnels.accept(socket, first, {
+        onStarted: (inner) => void inner.on('data', () => inner.end('heard')),
+        onAuthenticated: () => void outcomes.push('proved'),
+        onFailed: (why) => void outcomes.push(why),
       }),
     )
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as AddressInfo
   /** @returns the last session ticket received, if any */
-  const visit = (more: ConnectionOptions): Promise<Buffer | undefined> =>
+  const connectOnce = (more: ConnectionOptions): Promise<Buffer | undefined> =>
     new Promise((resolve) => {
       let ticket: Buffer | undefined
       const socket = connect({
@@ -36,10 +36,10 @@ test('a TLS session ticket is rejected after its key is removed', async () => {
       socket.on('error', () => undefined).on('close', () => resolve(ticket))
       socket.resume()
     })
-  const session = await visit({ pskCallback: () => ({ psk: key.tunnel, identity: '7' }) })
-  expect([arrivals, session]).toEqual([['proved'], expect.anything()])
+  const session = await connectOnce({ pskCallback: () => ({ psk: key.tlsPsk, identity: '7' }) })
+  expect([outcomes, session]).toEqual([['proved'], expect.anything()])
   keys = []
-  await visit({ session })
-  expect(arrivals).toEqual(['proved', 'unknownKey'])
+  await connectOnce({ session })
+  expect(outcomes).toEqual(['proved', 'unknownKey'])
   server.close()
 })

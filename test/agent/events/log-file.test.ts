@@ -20,13 +20,13 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { fileOutlet, type LogFile } from '../../../src/agent/events/log-file.js'
-import type { Outlet } from '../../../src/agent/events/line-sink.js'
-import { openLog } from '../../../src/agent/events/own-log.js'
+import { createFileOutput, type LogFile } from '../../../src/agent/events/log-file.js'
+import type { LogOutput } from '../../../src/agent/events/line-sink.js'
+import { openLog } from '../../../src/agent/events/agent-log.js'
 
 let folder = ''
 let path = ''
-let outlet: Outlet | undefined
+let outlet: LogOutput | undefined
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'murmur-log-file-'))
@@ -39,13 +39,13 @@ afterEach(() => {
   rmSync(folder, { recursive: true })
 })
 
-function opened(given: Partial<LogFile>): (line: string) => void {
-  const file = (outlet = fileOutlet({ path, size: 0, days: 0, keep: 2, ...given }))
-  return (line) => expect(file.give(Buffer.from(`${line}\n`))).toBe(line.length + 1)
+function openLogFile(options: Partial<LogFile>): (line: string) => void {
+  const file = (outlet = createFileOutput({ path, size: 0, days: 0, keep: 2, ...options }))
+  return (line) => expect(file.write(Buffer.from(`${line}\n`))).toBe(line.length + 1)
 }
 
 /** Returns the contents of each file by name, with lines joined by spaces. */
-function files(): Record<string, string> {
+function readLogFiles(): Record<string, string> {
   const names = readdirSync(folder).sort()
   return Object.fromEntries(
     names.map((name) => [
@@ -56,10 +56,10 @@ function files(): Record<string, string> {
 }
 
 test('a full log file is rotated to FILE.1, and the oldest file is deleted', () => {
-  const write = opened({ size: 10 })
+  const write = openLogFile({ size: 10 })
   for (const line of ['one', 'two', 'three', 'four', 'much longer than a file', 'six', 'seven'])
     write(line)
-  expect(files()).toEqual({
+  expect(readLogFiles()).toEqual({
     log: 'six seven',
     'log.1': 'much longer than a file',
     'log.2': 'four',
@@ -73,31 +73,31 @@ test('a weekly log file is rotated at the first line of a new week', () => {
   const monday = midnight - ((new Date().getUTCDay() + 6) % 7) * DAY
   writeFileSync(path, 'this week\n')
   utimesSync(path, monday, monday)
-  const write = opened({ days: 7 })
+  const write = openLogFile({ days: 7 })
   write('today')
-  expect(files()).toEqual({ log: 'this week today' })
+  expect(readLogFiles()).toEqual({ log: 'this week today' })
   utimesSync(path, monday - 1, monday - 1)
   write('the next week')
-  expect(files()).toEqual({ log: 'the next week', 'log.1': 'this week today' })
+  expect(readLogFiles()).toEqual({ log: 'the next week', 'log.1': 'this week today' })
 })
 
 test('a lagging file system clock does not cause repeated rotation', () => {
-  const write = opened({ days: 1 })
+  const write = openLogFile({ days: 1 })
   for (const line of ['yesterday', 'at midnight', 'just after it']) {
     write(line)
     utimesSync(path, 0, 0)
   }
-  expect(files()).toEqual({ log: 'at midnight just after it', 'log.1': 'yesterday' })
+  expect(readLogFiles()).toEqual({ log: 'at midnight just after it', 'log.1': 'yesterday' })
 })
 
 test('a log file that is moved or deleted is recreated', () => {
-  const write = opened({})
+  const write = openLogFile({})
   write('before')
   renameSync(path, join(folder, 'archived'))
   write('after')
   rmSync(path)
   write('and later')
-  expect(files()).toEqual({ archived: 'before', log: 'and later' })
+  expect(readLogFiles()).toEqual({ archived: 'before', log: 'and later' })
 })
 
 test('events and messages are written in order, and errors also go to stderr', async () => {
@@ -129,10 +129,10 @@ test('the log file is complete even if stderr dropped lines', async () => {
     file: { path, size: 0, days: 0, keep: 1 },
   })
   for (let line = 0; line < 20; line++) log.say('error', 'x'.repeat(100_000))
-  const taken = 20 - log.dropped
-  expect(taken).toBeLessThan(20)
+  const accepted = 20 - log.dropped
+  expect(accepted).toBeLessThan(20)
   let seen = 0
-  await new Promise<void>((resolve) => err.on('data', () => ++seen === taken && resolve()))
+  await new Promise<void>((resolve) => err.on('data', () => ++seen === accepted && resolve()))
   await log.close()
   const lines = readFileSync(path, 'utf8').trim().split('\n')
   expect(lines.filter((line) => !line.endsWith('xxx'))).toEqual([])
@@ -140,14 +140,14 @@ test('the log file is complete even if stderr dropped lines', async () => {
 })
 
 test('an unwritable log path is rejected with the cause', () => {
-  expect(() => opened({ path: join(folder, 'none/log') })).toThrow(/none\/log: ENOENT/)
+  expect(() => openLogFile({ path: join(folder, 'none/log') })).toThrow(/none\/log: ENOENT/)
 })
 
 test('rotation renames the target of a symlink, not the link', () => {
   symlinkSync(path, join(folder, 'link'))
-  const write = opened({ path: join(folder, 'link'), size: 5 })
+  const write = openLogFile({ path: join(folder, 'link'), size: 5 })
   for (const line of ['one', 'two']) write(line)
-  expect(files()).toEqual({ link: 'two', log: 'two', 'log.1': 'one' })
+  expect(readLogFiles()).toEqual({ link: 'two', log: 'two', 'log.1': 'one' })
 })
 
 test('a log that is closed twice closes no other file', async () => {
@@ -156,7 +156,7 @@ test('a log that is closed twice closes no other file', async () => {
   const log = openLog({ format: 'text', level: 'info', out, err, file })
   await log.close()
   // This file reuses the log's file descriptor.
-  const write = opened({ path: join(folder, 'other') })
+  const write = openLogFile({ path: join(folder, 'other') })
   await log.close()
   write('still open')
 })
@@ -164,17 +164,17 @@ test('a log that is closed twice closes no other file', async () => {
 test('a pipe that is never read does not block the agent', () => {
   execFileSync('mkfifo', [path])
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
-  outlet = fileOutlet({ path, size: 0, days: 0, keep: 1 })
+  outlet = createFileOutput({ path, size: 0, days: 0, keep: 1 })
   const line = Buffer.alloc(4 * 1024 * 1024)
-  expect(outlet.give(line)).toBeGreaterThan(0)
-  expect(outlet.give(line)).toBe(0)
+  expect(outlet.write(line)).toBeGreaterThan(0)
+  expect(outlet.write(line)).toBe(0)
   closeSync(reader)
 })
 
 test('a socket as log file, like /dev/stdout under systemd, is rejected with specific advice', async () => {
   const server = createServer().listen(path)
   await once(server, 'listening')
-  expect(() => fileOutlet({ path, size: 0, days: 0, keep: 1 })).toThrow(
+  expect(() => createFileOutput({ path, size: 0, days: 0, keep: 1 })).toThrow(
     expect.objectContaining({ next: expect.stringContaining('socket') }),
   )
   await once(server.close(), 'close')
@@ -182,10 +182,10 @@ test('a socket as log file, like /dev/stdout under systemd, is rejected with spe
 
 test('a pipe without a reader does not block startup and gets its lines later', () => {
   execFileSync('mkfifo', [path])
-  outlet = fileOutlet({ path, size: 0, days: 0, keep: 1 })
+  outlet = createFileOutput({ path, size: 0, days: 0, keep: 1 })
   const line = Buffer.from('late')
-  expect(outlet.give(line)).toBe(0)
+  expect(outlet.write(line)).toBe(0)
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
-  expect(outlet.give(line)).toBe(line.length)
+  expect(outlet.write(line)).toBe(line.length)
   closeSync(reader)
 })

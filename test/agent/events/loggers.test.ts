@@ -4,16 +4,16 @@ import { Writable } from 'node:stream'
 import { pino } from 'pino'
 import winston from 'winston'
 import {
-  logOf,
+  adaptLogger,
   type Log,
   type PinoLogger,
-  type Speaker,
+  type LogIdentity,
   type WinstonLogger,
 } from '../../../src/agent/events/log.js'
-import { openLog } from '../../../src/agent/events/own-log.js'
-import type { Announcement } from '../../../src/agent/events/saying.js'
+import { openLog } from '../../../src/agent/events/agent-log.js'
+import type { Announcement } from '../../../src/agent/events/event-types.js'
 
-const DOWN: Announcement = {
+const DOWN_EVENT: Announcement = {
   id: '7-1',
   time: '2026-11-23T12:00:00.000Z',
   level: 'warn',
@@ -23,9 +23,12 @@ const DOWN: Announcement = {
   agent: 'n1',
   details: { address: '127.0.0.1:7002', by: [{ name: 'n3', hostId: null, phi: 8.5 }] },
 }
-const WORDS = 'member.down n2 (b) address=127.0.0.1:7002 by=n3(phi 8.5)'
+const DOWN_MESSAGE = 'member.down n2 (b) address=127.0.0.1:7002 by=n3(phi 8.5)'
 
-function written(): { readonly stream: Writable; readonly lines: () => Record<string, unknown>[] } {
+function captureJsonLines(): {
+  readonly stream: Writable
+  readonly lines: () => Record<string, unknown>[]
+} {
   let text = ''
   const stream = new Writable({
     write: (piece, _, done) => {
@@ -41,53 +44,56 @@ function written(): { readonly stream: Writable; readonly lines: () => Record<st
   return { stream, lines }
 }
 
-function byWinston(stream: Writable, options: winston.LoggerOptions = {}): winston.Logger {
+function createWinstonLogger(
+  stream: Writable,
+  options: winston.LoggerOptions = {},
+): winston.Logger {
   // Winston types its transports as interfaces.
   // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment
   const to: winston.transport = new winston.transports.Stream({ stream })
   return winston.createLogger({ ...options, format: winston.format.json(), transports: [to] })
 }
 
-async function tellAll(shared: Log): Promise<void> {
+async function writeSampleLog(shared: Log): Promise<void> {
   const log = shared.child?.({ name: 'n1', hostId: 'a' }) ?? shared
-  log.event(DOWN)
+  log.event(DOWN_EVENT)
   log.say('info', 'It is told.')
   log.say('debug', 'Nobody asked.')
   await new Promise(setImmediate)
 }
 
-const TOLD = [
+const EXPECTED_LINES = [
   {
     level: 'warn',
-    message: WORDS,
+    message: DOWN_MESSAGE,
     event: 'member.down',
     ...{ node: 'n2', hostId: 'b', agent: 'n1', id: '7-1' },
-    ...DOWN.details,
+    ...DOWN_EVENT.details,
   },
   { level: 'info', message: 'It is told.', node: 'n1', hostId: 'a', agent: 'n1' },
 ]
 
 test.each<readonly [string, (stream: Writable) => Log | WinstonLogger]>([
-  ['winston', byWinston],
+  ['winston', createWinstonLogger],
   [
     'the built-in log',
     (stream) => openLog({ format: 'json', level: 'info', out: stream, err: stream }),
   ],
 ])('JSON log lines have the standard fields with %s', async (_, make) => {
-  const { stream, lines } = written()
-  await tellAll(logOf(make(stream)))
+  const { stream, lines } = captureJsonLines()
+  await writeSampleLog(adaptLogger(make(stream)))
   const time = expect.stringMatching(/^\d{4}-\d\d-\d\dT.*Z$/)
-  expect(lines()).toEqual(TOLD.map((line) => ({ ...line, time })))
+  expect(lines()).toEqual(EXPECTED_LINES.map((line) => ({ ...line, time })))
 })
 
 test('agents that share a log each write under their own name', async () => {
-  const { stream, lines } = written()
+  const { stream, lines } = captureJsonLines()
   const shared = openLog({ format: 'json', level: 'info', out: stream, err: stream })
-  const newcomer: Speaker = { name: 'n2', hostId: null }
-  const [first, second] = [{ name: 'n1', hostId: 'a' }, newcomer].map((of) => shared.child?.(of))
+  const joiningNode: LogIdentity = { name: 'n2', hostId: null }
+  const [first, second] = [{ name: 'n1', hostId: 'a' }, joiningNode].map((of) => shared.child?.(of))
   first?.say('info', 'one')
   second?.say('info', 'two')
-  newcomer.hostId = 'b'
+  joiningNode.hostId = 'b'
   second?.say('info', 'three')
   first?.say('info', 'four')
   await new Promise(setImmediate)
@@ -100,38 +106,44 @@ test('agents that share a log each write under their own name', async () => {
 })
 
 test('pino adds its own time and level', async () => {
-  const { stream, lines } = written()
+  const { stream, lines } = captureJsonLines()
   const logger: PinoLogger = pino({ messageKey: 'message', base: null }, stream).child({})
-  await tellAll(logOf(logger))
+  await writeSampleLog(adaptLogger(logger))
   const levels = [40, 30]
-  const expected = TOLD.map((line, i) => ({ ...line, level: levels[i], time: expect.any(Number) }))
+  const expected = EXPECTED_LINES.map((line, i) => ({
+    ...line,
+    level: levels[i],
+    time: expect.any(Number),
+  }))
   expect(lines()).toEqual(expected)
 })
 
 test('a logger with syslog levels gets "warning" instead of "warn"', async () => {
-  const { stream, lines } = written()
-  const logger = byWinston(stream, { levels: winston.config.syslog.levels })
-  await tellAll(logOf(logger))
+  const { stream, lines } = captureJsonLines()
+  const logger = createWinstonLogger(stream, { levels: winston.config.syslog.levels })
+  await writeSampleLog(adaptLogger(logger))
   expect(lines().map(({ level }) => level)).toEqual(['warning', 'info'])
 })
 
 test("a logger's exception is rethrown later and does not interrupt the agent", () => {
-  const later: (() => void)[] = []
-  const spy = jest.spyOn(globalThis, 'queueMicrotask').mockImplementation((act) => later.push(act))
-  const log = logOf({
+  const deferredTasks: (() => void)[] = []
+  const spy = jest
+    .spyOn(globalThis, 'queueMicrotask')
+    .mockImplementation((act) => deferredTasks.push(act))
+  const log = adaptLogger({
     log: () => {
       throw new Error('full')
     },
   })
-  log.event(DOWN)
+  log.event(DOWN_EVENT)
   spy.mockRestore()
-  expect(later).toHaveLength(1)
-  expect(later[0]).toThrow('full')
+  expect(deferredTasks).toHaveLength(1)
+  expect(deferredTasks[0]).toThrow('full')
 })
 
 test.each([{}, 'text', null, { log: true }])(
   '%j is rejected as a logger, with the supported kinds',
   (given) => {
-    expect(() => logOf(given as unknown as Log)).toThrow(/winston.*pino/)
+    expect(() => adaptLogger(given as unknown as Log)).toThrow(/winston.*pino/)
   },
 )

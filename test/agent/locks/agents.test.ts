@@ -3,46 +3,46 @@ import { expect, test } from '@jest/globals'
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { schedule, type TaskContext } from 'node-cron'
 import { coordinatorOf, once } from '../../../examples/timers/once.js'
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import { until } from '../../until.js'
-import { clearAfterEach, startAgent, startRing } from './ring.js'
+import { setUpAgentCleanup, startAgent, startRing } from './ring.js'
 
-clearAfterEach()
+setUpAgentCleanup()
 
 test('one of three agents leads, and another takes over when it is drained', async () => {
   const agents = await startRing(3)
-  const story: string[] = []
+  const history: string[] = []
   let leading = 0
   for (const agent of agents) {
     void agent.lead('nightly', async ({ signal }) => {
-      story.push(`${agent.name} of ${++leading}`)
+      history.push(`${agent.name} of ${++leading}`)
       await new Promise((resolve) => signal.addEventListener('abort', resolve))
       leading--
     })
   }
-  await until(() => story.length === 1)
-  const first = known(
-    agents.find(({ name }) => story[0] === `${name} of 1`),
+  await until(() => history.length === 1)
+  const first = assertDefined(
+    agents.find(({ name }) => history[0] === `${name} of 1`),
     'a leader',
   )
   const stopping = first.stop('drain')
-  await until(() => story.length === 2)
+  await until(() => history.length === 2)
   await stopping
-  expect(story[1]).toMatch(/ of 1$/)
-  expect(story[1]).not.toBe(story[0])
+  expect(history[1]).toMatch(/ of 1$/)
+  expect(history[1]).not.toBe(history[0])
 })
 
 test("a dead holder's lock passes on with a higher token after its lease expires", async () => {
   const [n1, n2] = await startRing(3)
-  const held = await known(n1, 'n1').lock('doc:17', { note: 'editor' })
-  const refused = known(n2, 'n2').lock('doc:17', { wait: 0 })
+  const held = await assertDefined(n1, 'n1').lock('doc:17', { note: 'editor' })
+  const refused = assertDefined(n2, 'n2').lock('doc:17', { wait: 0 })
   await expect(refused).rejects.toMatchObject({
     code: 'lock.held',
     holder: { name: 'n1', note: 'editor' },
   })
   await n1?.stop('now')
   expect(held.signal.aborted).toBe(true)
-  const next = await known(n2, 'n2').lock('doc:17')
+  const next = await assertDefined(n2, 'n2').lock('doc:17')
   expect(next.token).toBeGreaterThan(held.token)
 })
 
@@ -71,35 +71,35 @@ test('a cron task scheduled on every agent runs on exactly one per tick', async 
   const tasks = agents.map((agent) => {
     const shared = { name: 'report', distributed: true, runCoordinator: coordinatorOf(agent) }
     const task = schedule('* * * * * *', () => undefined, shared)
-    const hear = (does: string) => (context: TaskContext) => {
+    const recordOutcome = (outcome: string) => (context: TaskContext) => {
       const second = context.date.toISOString()
-      seconds.set(second, [...(seconds.get(second) ?? []), does])
+      seconds.set(second, [...(seconds.get(second) ?? []), outcome])
     }
-    task.on('execution:finished', hear('runs'))
-    task.on('execution:skipped', hear('skips'))
+    task.on('execution:finished', recordOutcome('runs'))
+    task.on('execution:skipped', recordOutcome('skips'))
     return task
   })
   // A paused process may miss a tick, so count only ticks that all three agents handled.
   const decided = (): string[][] => [...seconds.values()].filter(({ length }) => length === 3)
   await until(() => decided().length === 3)
   for (const task of tasks) await task.destroy()
-  for (const does of decided()) expect(does.sort()).toEqual(['runs', 'skips', 'skips'])
+  for (const outcome of decided()) expect(outcome.sort()).toEqual(['runs', 'skips', 'skips'])
 })
 
 test('once runs a job on one agent, and on another after that agent stops', async () => {
   let agents = await startRing(3)
-  const done: string[] = []
+  const ranOn: string[] = []
   const call = (): Promise<unknown> =>
-    Promise.all(agents.map((agent) => once(agent, 'report', () => done.push(agent.name), 60_000)))
+    Promise.all(agents.map((agent) => once(agent, 'report', () => ranOn.push(agent.name), 60_000)))
   await call()
   // Late callers find that the job has already run.
   await call()
-  expect(done).toHaveLength(1)
-  const [ended] = agents.filter(({ name }) => name === done[0])
-  agents = agents.filter((agent) => agent !== ended)
-  await ended?.stop('drain')
+  expect(ranOn).toHaveLength(1)
+  const [runner] = agents.filter(({ name }) => name === ranOn[0])
+  agents = agents.filter((agent) => agent !== runner)
+  await runner?.stop('drain')
   await call()
-  expect(done).toHaveLength(2)
+  expect(ranOn).toHaveLength(2)
 })
 
 test('once releases its lock immediately if the job outlasts the interval', async () => {

@@ -1,25 +1,25 @@
 /** Tests the HTTP API for locks on a single-node ring. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import type { Agent } from '../../../src/index.js'
 import { until } from '../../until.js'
-import { clearAfterEach, startRing } from './ring.js'
+import { setUpAgentCleanup, startRing } from './ring.js'
 
-clearAfterEach()
+setUpAgentCleanup()
 
-interface Answer {
+interface JsonResponse {
   readonly status: number
   readonly body: unknown
 }
 
-async function ask({ api }: Agent, path: string, method = 'GET'): Promise<Answer> {
+async function sendRequest({ api }: Agent, path: string, method = 'GET'): Promise<JsonResponse> {
   const response = await fetch(`http://${api}${path}`, { method })
   const text = await response.text()
   return { status: response.status, body: text === '' ? null : JSON.parse(text) }
 }
 
 /** Collects the lines of an NDJSON response, without heartbeats. */
-class Lines {
+class JsonLineStream {
   readonly lines: unknown[] = []
   ended = false
   private readonly stop = new AbortController()
@@ -35,80 +35,80 @@ class Lines {
   }
 
   /** Drops the connection, as a crashed client would. */
-  cut(): void {
+  abort(): void {
     this.stop.abort()
   }
 
   private async read(url: string, method: string): Promise<void> {
     const response = await fetch(url, { method, signal: this.stop.signal })
-    const pieces: AsyncIterable<Uint8Array> = known(response.body, 'a body')
+    const chunks: AsyncIterable<Uint8Array> = assertDefined(response.body, 'a body')
     let rest = ''
-    for await (const piece of pieces) {
-      const lines = (rest + new TextDecoder().decode(piece)).split('\n')
+    for await (const chunk of chunks) {
+      const lines = (rest + new TextDecoder().decode(chunk)).split('\n')
       rest = lines.pop() ?? ''
-      const said = lines.map((line): unknown => JSON.parse(line))
-      this.lines.push(...said.filter((each) => JSON.stringify(each) !== '{"event":"beat"}'))
+      const parsed = lines.map((line): unknown => JSON.parse(line))
+      this.lines.push(...parsed.filter((each) => JSON.stringify(each) !== '{"event":"beat"}'))
     }
     this.ended = true
   }
 }
 
-async function alone(): Promise<Agent> {
+async function startSingleNodeRing(): Promise<Agent> {
   const [agent] = await startRing(1)
-  return known(agent, 'an agent')
+  return assertDefined(agent, 'an agent')
 }
 
 test('a stream holds a lock until it is released, and the next waiter gets it immediately', async () => {
-  const agent = await alone()
-  const first = new Lines(agent, '/v1/locks/doc%2F17?note=curl')
+  const agent = await startSingleNodeRing()
+  const first = new JsonLineStream(agent, '/v1/locks/doc%2F17?note=curl')
   const granted = { event: 'granted', name: 'doc/17', token: expect.any(Number), node: 'n1' }
   expect(await first.at(0)).toEqual(granted)
-  const second = new Lines(agent, '/v1/locks/doc%2F17')
+  const second = new JsonLineStream(agent, '/v1/locks/doc%2F17')
   expect(await second.at(0)).toMatchObject({
     event: 'waiting',
     why: 'held',
     holder: { name: 'n1', note: 'curl' },
   })
-  expect(await ask(agent, '/v1/locks/doc%2F17?wait=0', 'POST')).toMatchObject({
+  expect(await sendRequest(agent, '/v1/locks/doc%2F17?wait=0', 'POST')).toMatchObject({
     status: 409,
     body: { error: { code: 'lock.held', message: expect.stringContaining('n1 (curl)') } },
   })
   const row = { name: 'doc/17', holder: { name: 'n1' }, note: 'curl' }
-  expect(await ask(agent, '/v1/locks?prefix=doc&holder=n1')).toMatchObject({
+  expect(await sendRequest(agent, '/v1/locks?prefix=doc&holder=n1')).toMatchObject({
     body: { locks: [row], next: null },
   })
-  expect(await ask(agent, '/v1/locks/doc%2F17')).toMatchObject({
+  expect(await sendRequest(agent, '/v1/locks/doc%2F17')).toMatchObject({
     body: { state: 'held', holder: { note: 'curl' }, voters: [{ name: 'n1', answers: true }] },
   })
   const { token } = (await first.at(0)) as { token: number }
-  const giveBack = `/v1/locks/doc%2F17?token=${token}`
-  expect(await ask(agent, giveBack, 'DELETE')).toEqual({ status: 204, body: null })
+  const releasePath = `/v1/locks/doc%2F17?token=${token}`
+  expect(await sendRequest(agent, releasePath, 'DELETE')).toEqual({ status: 204, body: null })
   expect(await second.at(1)).toEqual(granted)
   await until(() => first.ended)
-  expect(await ask(agent, giveBack, 'DELETE')).toMatchObject({ status: 404 })
+  expect(await sendRequest(agent, releasePath, 'DELETE')).toMatchObject({ status: 404 })
 })
 
 test('the lock of a disconnected client is kept for a two-second grace period', async () => {
-  const agent = await alone()
-  const client = new Lines(agent, '/v1/locks/a')
+  const agent = await startSingleNodeRing()
+  const client = new JsonLineStream(agent, '/v1/locks/a')
   await client.at(0)
-  client.cut()
+  client.abort()
   const cutAt = performance.now()
-  expect(await ask(agent, '/v1/locks/a?wait=0', 'POST')).toMatchObject({ status: 409 })
+  expect(await sendRequest(agent, '/v1/locks/a?wait=0', 'POST')).toMatchObject({ status: 409 })
   await (await agent.lock('a')).release()
   expect(performance.now() - cutAt).toBeGreaterThan(1900)
 })
 
 test('a session holds several locks and is notified when the agent stops', async () => {
-  const agent = await alone()
-  const stream = new Lines(agent, '/v1/sessions')
+  const agent = await startSingleNodeRing()
+  const stream = new JsonLineStream(agent, '/v1/sessions')
   const { session } = (await stream.at(0)) as { session: string }
   const names = ['a', 'b', 'c']
   const taken = await Promise.all(
-    names.map((name) => ask(agent, `/v1/locks/${name}?session=${session}`, 'POST')),
+    names.map((name) => sendRequest(agent, `/v1/locks/${name}?session=${session}`, 'POST')),
   )
   expect(taken.map(({ body }) => body)).toMatchObject(names.map((name) => ({ name, node: 'n1' })))
-  expect(await ask(agent, '/v1/locks/d?session=other', 'POST')).toMatchObject({
+  expect(await sendRequest(agent, '/v1/locks/d?session=other', 'POST')).toMatchObject({
     status: 404,
     body: { error: { code: 'session.unknown' } },
   })
@@ -117,43 +117,43 @@ test('a session holds several locks and is notified when the agent stops', async
     event: 'lost',
     why: expect.stringMatching(/shutting down/),
   })
-  stream.cut()
+  stream.abort()
   await stopping
 })
 
 test('a watcher receives the held locks, then the changes', async () => {
-  const agent = await alone()
+  const agent = await startSingleNodeRing()
   const lock = await agent.lock('a')
-  const watch = new Lines(agent, '/v1/locks?watch=true', 'GET')
+  const watch = new JsonLineStream(agent, '/v1/locks?watch=true', 'GET')
   expect(await watch.at(0)).toMatchObject({ event: 'locks', held: [{ name: 'a' }], free: [] })
   await lock.release()
   expect(await watch.at(1)).toEqual({ event: 'locks', held: [], free: ['a'] })
-  watch.cut()
+  watch.abort()
 })
 
 test('a session beyond the limit gives lock.full, and locks still work', async () => {
-  const agent = await alone()
-  const forgotten = Array.from({ length: 256 }, () => new Lines(agent, '/v1/sessions'))
-  await Promise.all(forgotten.map((stream) => stream.at(0)))
-  expect(await ask(agent, '/v1/sessions', 'POST')).toMatchObject({
+  const agent = await startSingleNodeRing()
+  const leaked = Array.from({ length: 256 }, () => new JsonLineStream(agent, '/v1/sessions'))
+  await Promise.all(leaked.map((stream) => stream.at(0)))
+  expect(await sendRequest(agent, '/v1/sessions', 'POST')).toMatchObject({
     status: 503,
     body: { error: { code: 'lock.full', message: expect.stringContaining('256 sessions') } },
   })
-  const other = new Lines(agent, '/v1/locks/a')
+  const other = new JsonLineStream(agent, '/v1/locks/a')
   expect(await other.at(0)).toMatchObject({ event: 'granted' })
-  for (const stream of [...forgotten, other]) stream.cut()
+  for (const stream of [...leaked, other]) stream.abort()
 })
 
 test('invalid lock names and parameters give 400 and are not echoed', async () => {
-  const agent = await alone()
+  const agent = await startSingleNodeRing()
   const paths = ['', '%1b%5b2J', 'a%c2%9bb', 'x'.repeat(300), 'a?wait=soon', 'a?wait=-1']
   for (const path of paths) {
-    const { status, body } = await ask(agent, `/v1/locks/${path}`, 'POST')
+    const { status, body } = await sendRequest(agent, `/v1/locks/${path}`, 'POST')
     expect([path, status]).toEqual([path, 400])
     expect(JSON.stringify(body)).not.toMatch(/2J|xxx|soon/)
   }
-  expect(await ask(agent, '/v1/locks/a', 'DELETE')).toMatchObject({ status: 400 })
-  expect(await ask(agent, '/v1/locks/a?sesion=x', 'POST')).toMatchObject({
+  expect(await sendRequest(agent, '/v1/locks/a', 'DELETE')).toMatchObject({ status: 400 })
+  expect(await sendRequest(agent, '/v1/locks/a?sesion=x', 'POST')).toMatchObject({
     status: 400,
     body: { error: { next: expect.stringContaining('mean session?') } },
   })

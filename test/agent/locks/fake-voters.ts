@@ -1,11 +1,11 @@
 /**
  * A fake node that grants locks immediately, in request order, for testing the agent's lock layer.
  */
-import type { LockCommand, LockEvent, Obstacle } from '../../../src/cluster/locks/lock-event.js'
+import type { LockCommand, LockEvent, WaitReason } from '../../../src/cluster/locks/lock-event.js'
 import type { Holder } from '../../../src/cluster/locks/lock.js'
 import type { LockHost } from '../../../src/agent/locks/locks.js'
 
-export const holder: Holder = {
+export const fakeHolder: Holder = {
   session: { host: '00000000-0000-4000-8000-000000000001', generation: 1, number: 1, ttl: 10_000 },
   since: 0,
   note: 'pid 7',
@@ -15,25 +15,25 @@ export class FakeVoters implements LockHost {
   readonly commands: LockCommand[] = []
   readonly warnings: string[] = []
   /** If set, no lock is granted, for this reason. */
-  obstacle: Obstacle | undefined
+  obstacle: WaitReason | undefined
   /** If set, the reason why the agent cannot join an existing ring. */
-  trouble: { readonly what: string; readonly next: string } | undefined
-  hear: (event: LockEvent) => void = () => undefined
+  joinProblem: { readonly what: string; readonly next: string } | undefined
+  onEvent: (event: LockEvent) => void = () => undefined
   private token = 0
   /** The request IDs for each lock, with the holder first. */
-  private readonly lines = new Map<string, number[]>()
+  private readonly queues = new Map<string, number[]>()
 
   command(command: LockCommand): undefined {
     this.commands.push(command)
     if (command.kind === 'lock.acquire') {
       for (const { claim, name } of command.claims) {
-        const line = [...(this.lines.get(name) ?? []), claim]
-        this.lines.set(name, line)
-        if (this.obstacle !== undefined || line.length > 1) this.refuse(claim, name)
+        const queue = [...(this.queues.get(name) ?? []), claim]
+        this.queues.set(name, queue)
+        if (this.obstacle !== undefined || queue.length > 1) this.reportWaiting(claim, name)
         else this.grant(claim, name)
       }
     }
-    if (command.kind === 'lock.release') for (const claim of command.claims) this.end(claim)
+    if (command.kind === 'lock.release') for (const claim of command.claims) this.release(claim)
   }
 
   heldUntil(): number {
@@ -44,8 +44,8 @@ export class FakeVoters implements LockHost {
     return undefined
   }
 
-  outside(): typeof this.trouble {
-    return this.trouble
+  explainNotJoined(): typeof this.joinProblem {
+    return this.joinProblem
   }
 
   warn(text: string): void {
@@ -53,40 +53,40 @@ export class FakeVoters implements LockHost {
   }
 
   /** Expires the lease of the current holder. */
-  lose(name: string): void {
-    const [claim, ...others] = this.lines.get(name) ?? []
+  expireLease(name: string): void {
+    const [claim, ...others] = this.queues.get(name) ?? []
     if (claim === undefined) return
-    this.hear({ kind: 'lock.lost', claim, name, token: this.token, why: 'silence' })
-    this.next(name, others)
+    this.onEvent({ kind: 'lock.lost', claim, name, token: this.token, why: 'silence' })
+    this.advanceQueue(name, others)
   }
 
   /** The number of requests that hold or wait for a lock. */
-  get open(): number {
-    return [...this.lines.values()].flat().length
+  get openRequestCount(): number {
+    return [...this.queues.values()].flat().length
   }
 
-  private end(claim: number): void {
-    for (const [name, line] of this.lines) {
-      if (!line.includes(claim)) continue
-      const others = line.filter((each) => each !== claim)
-      this.hear({ kind: 'lock.released', claim })
-      if (line[0] === claim) this.next(name, others)
-      else this.lines.set(name, others)
+  private release(claim: number): void {
+    for (const [name, queue] of this.queues) {
+      if (!queue.includes(claim)) continue
+      const others = queue.filter((each) => each !== claim)
+      this.onEvent({ kind: 'lock.released', claim })
+      if (queue[0] === claim) this.advanceQueue(name, others)
+      else this.queues.set(name, others)
     }
   }
 
-  private next(name: string, line: number[]): void {
-    this.lines.set(name, line)
-    if (line[0] !== undefined && this.obstacle === undefined) this.grant(line[0], name)
+  private advanceQueue(name: string, queue: number[]): void {
+    this.queues.set(name, queue)
+    if (queue[0] !== undefined && this.obstacle === undefined) this.grant(queue[0], name)
   }
 
   private grant(claim: number, name: string): void {
-    this.hear({ kind: 'lock.granted', claim, name, token: ++this.token })
+    this.onEvent({ kind: 'lock.granted', claim, name, token: ++this.token })
   }
 
-  private refuse(claim: number, name: string): void {
+  private reportWaiting(claim: number, name: string): void {
     const why = this.obstacle ?? 'held'
-    const value = why === 'held' ? { token: this.token, holder } : null
-    this.hear({ kind: 'lock.waiting', claim, name, why, value })
+    const value = why === 'held' ? { token: this.token, holder: fakeHolder } : null
+    this.onEvent({ kind: 'lock.waiting', claim, name, why, value })
   }
 }

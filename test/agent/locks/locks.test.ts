@@ -5,7 +5,7 @@ import { lead } from '../../../src/agent/locks/lead.js'
 import type { LockError } from '../../../src/agent/locks/lock-error.js'
 import { AgentLocks } from '../../../src/agent/locks/locks.js'
 import { until } from '../../until.js'
-import { FakeVoters, holder } from './fake-voters.js'
+import { FakeVoters, fakeHolder } from './fake-voters.js'
 
 let voters = new FakeVoters()
 let locks = new AgentLocks(voters)
@@ -13,12 +13,12 @@ let locks = new AgentLocks(voters)
 beforeEach(() => {
   const host = new AgentLocks((voters = new FakeVoters()))
   // Bound to this instance, because releases from the previous test may still arrive.
-  voters.hear = (event) => host.hear(event)
+  voters.onEvent = (event) => host.handleEvent(event)
   locks = host
 })
 
 /** Returns the rejection reason, or 'granted' if the promise resolves. */
-async function refusal(promise: Promise<unknown>): Promise<unknown> {
+async function getRejection(promise: Promise<unknown>): Promise<unknown> {
   return promise.then(
     () => 'granted',
     (error: unknown) => error,
@@ -31,7 +31,7 @@ test('1,000 concurrent acquisitions are batched into one command, and so are the
   expect(held.map(({ name }) => name)).toEqual(names)
   await Promise.all(held.map((lock) => lock.release()))
   expect(voters.commands.map(({ kind }) => kind)).toEqual(['lock.acquire', 'lock.release'])
-  expect(voters.open).toBe(0)
+  expect(voters.openRequestCount).toBe(0)
 })
 
 test('more than 2,048 acquisitions are split, so that each command fits into a recording step', async () => {
@@ -54,26 +54,28 @@ test('await using releases the lock and aborts its signal', async () => {
 test('a request for a held lock fails with the holder, immediately or after its timeout', async () => {
   await locks.lock('a')
   const held = { code: 'lock.held', waiting: true, holder: { name: '00000000', note: 'pid 7' } }
-  expect(await refusal(locks.lock('a', { wait: 0 }))).toMatchObject(held)
+  expect(await getRejection(locks.lock('a', { wait: 0 }))).toMatchObject(held)
   const why: LockError[] = []
   const onWaiting = (error: LockError): unknown => why.push(error)
-  expect(await refusal(locks.lock('a', { wait: 20, onWaiting }))).toMatchObject(held)
+  expect(await getRejection(locks.lock('a', { wait: 20, onWaiting }))).toMatchObject(held)
   expect(why).toMatchObject([held])
-  await until(() => voters.open === 1)
+  await until(() => voters.openRequestCount === 1)
 })
 
 test('an exception from onWaiting is rethrown later and does not interrupt the node', async () => {
   await locks.lock('a')
-  const later: (() => void)[] = []
-  const spy = jest.spyOn(globalThis, 'queueMicrotask').mockImplementation((act) => later.push(act))
+  const deferredTasks: (() => void)[] = []
+  const spy = jest
+    .spyOn(globalThis, 'queueMicrotask')
+    .mockImplementation((act) => deferredTasks.push(act))
   const onWaiting = (): never => {
     throw new Error('no such window')
   }
   const next = locks.lock('a', { onWaiting })
-  await until(() => later.length === 1)
+  await until(() => deferredTasks.length === 1)
   spy.mockRestore()
-  expect(later[0]).toThrow(/no such window/)
-  voters.lose('a')
+  expect(deferredTasks[0]).toThrow(/no such window/)
+  voters.expireLease('a')
   expect((await next).token).toBe(2)
 })
 
@@ -81,13 +83,13 @@ test('a waiter that times out gets the current holder, regardless of its queue p
   await locks.lock('a')
   const next = locks.lock('a', { wait: 10_000 })
   const change = (): void => {
-    const value = { token: 2, holder: { ...holder, note: 'another' } }
-    voters.hear({ kind: 'lock.waiting', claim: 2, name: 'a', why: 'held', value })
+    const value = { token: 2, holder: { ...fakeHolder, note: 'another' } }
+    voters.onEvent({ kind: 'lock.waiting', claim: 2, name: 'a', why: 'held', value })
   }
   // The node reports a new holder only to the first waiter in the queue.
   const last = locks.lock('a', { wait: 100, onWaiting: change })
-  expect(await refusal(last)).toMatchObject({ code: 'lock.held', holder: { note: 'another' } })
-  voters.lose('a')
+  expect(await getRejection(last)).toMatchObject({ code: 'lock.held', holder: { note: 'another' } })
+  voters.expireLease('a')
   await next
 })
 
@@ -95,16 +97,16 @@ test('an abort signal cancels waiting but does not release a held lock', async (
   const stop = new AbortController()
   const { signal } = stop
   const lock = await locks.lock('a', { signal })
-  const waits = refusal(locks.lock('a', { signal }))
+  const waiter = getRejection(locks.lock('a', { signal }))
   stop.abort('enough')
-  expect(await waits).toBe('enough')
+  expect(await waiter).toBe('enough')
   expect(lock.signal.aborted).toBe(false)
-  expect(await refusal(locks.lock('b', { signal }))).toBe('enough')
+  expect(await getRejection(locks.lock('b', { signal }))).toBe('enough')
 })
 
 test('a lost lock aborts its signal, and releasing it sends no command', async () => {
   const lock = await locks.lock('a')
-  voters.lose('a')
+  voters.expireLease('a')
   expect(lock.signal.reason).toMatchObject({ code: 'lock.lost' })
   await lock.release()
   expect(voters.commands).toHaveLength(1)
@@ -112,7 +114,7 @@ test('a lost lock aborts its signal, and releasing it sends no command', async (
 
 test('without a ring, the error advises bootstrapping one', async () => {
   voters.obstacle = 'ring'
-  const error = await refusal(locks.lock('a', { wait: 0 }))
+  const error = await getRejection(locks.lock('a', { wait: 0 }))
   expect(error).toMatchObject({ code: 'lock.ring', waiting: false })
   expect(error).toMatchObject({ next: expect.stringContaining('murmur cluster bootstrap') })
 })
@@ -120,16 +122,16 @@ test('without a ring, the error advises bootstrapping one', async () => {
 test('if a ring exists but cannot be joined, the error does not advise bootstrapping', async () => {
   voters.obstacle = 'ring'
   const next = 'Start n2 again.'
-  voters.trouble = { what: 'n1 has a ring, and this agent cannot join it', next }
+  voters.joinProblem = { what: 'n1 has a ring, and this agent cannot join it', next }
   const message = expect.stringContaining('n1 has a ring, and this agent cannot join it')
   const wanted = { code: 'lock.ring', message, next }
-  expect(await refusal(locks.lock('a', { wait: 0 }))).toMatchObject(wanted)
+  expect(await getRejection(locks.lock('a', { wait: 0 }))).toMatchObject(wanted)
 })
 
 test.each(['', 'x'.repeat(1024 * 1024), '\u001b[2J', 'a\u009bb', '\ud800'])(
   'an invalid lock name is rejected without being echoed (%#)',
   async (name) => {
-    const error = await refusal(locks.lock(name))
+    const error = await getRejection(locks.lock(name))
     expect(error).toMatchObject({ code: 'lock.name' })
     expect(String(error)).toMatch(/^LockError: [\w ,:]{1,100}\.$/)
   },
@@ -143,32 +145,32 @@ test('notes are truncated and stripped of control characters', async () => {
 
 test('lead runs again after a lost lock, once the previous run has ended', async () => {
   const stop = new AbortController()
-  const story: string[] = []
-  const leads = lead(
+  const history: string[] = []
+  const leadership = lead(
     locks,
     'a',
     async ({ token, signal }) => {
-      story.push(`begin ${token}`)
+      history.push(`begin ${token}`)
       await new Promise((resolve) => signal.addEventListener('abort', resolve))
       await sleep(20)
-      story.push(`end ${token}`)
+      history.push(`end ${token}`)
       throw signal.reason
     },
     { signal: stop.signal },
   )
-  await until(() => story.length === 1)
-  voters.lose('a')
-  await until(() => story.length === 3)
+  await until(() => history.length === 1)
+  voters.expireLease('a')
+  await until(() => history.length === 3)
   stop.abort()
-  await leads
-  expect(story).toEqual(['begin 1', 'end 1', 'begin 2', 'end 2'])
-  expect(voters.open).toBe(0)
+  await leadership
+  expect(history).toEqual(['begin 1', 'end 1', 'begin 2', 'end 2'])
+  expect(voters.openRequestCount).toBe(0)
 })
 
 test('lead lets other waiters go first before it runs again', async () => {
   const stop = new AbortController()
   let times = 0
-  const leads = lead(
+  const leadership = lead(
     locks,
     'a',
     () => {
@@ -180,7 +182,7 @@ test('lead lets other waiters go first before it runs again', async () => {
   await next.release()
   await sleep(50)
   stop.abort()
-  await leads
+  await leadership
   expect(times).toBe(1)
 })
 
@@ -189,25 +191,25 @@ test('lead releases the lock and rethrows if the callback throws', async () => {
     throw new Error('no disk')
   })
   await expect(failed).rejects.toThrow('no disk')
-  expect(voters.open).toBe(0)
+  expect(voters.openRequestCount).toBe(0)
 })
 
 test("shutdown lets the leader's work end before the locks are released", async () => {
-  const story: string[] = []
-  const leads = lead(locks, 'a', async ({ signal }) => {
+  const history: string[] = []
+  const leadership = lead(locks, 'a', async ({ signal }) => {
     await new Promise((resolve) => signal.addEventListener('abort', resolve))
     await sleep(20)
-    story.push('ended')
+    history.push('ended')
   })
   const stuck = await locks.lock('b')
-  const waits = refusal(locks.lock('b'))
-  await until(() => voters.open === 3)
-  const ending = locks.end().then(() => story.push('others may begin'))
+  const waiter = getRejection(locks.lock('b'))
+  await until(() => voters.openRequestCount === 3)
+  const ending = locks.shutDown().then(() => history.push('others may begin'))
   expect(stuck.signal.reason).toMatchObject({ code: 'lock.closed' })
-  expect(await waits).toMatchObject({ code: 'lock.closed' })
+  expect(await waiter).toMatchObject({ code: 'lock.closed' })
   await ending
-  await leads
-  expect(story).toEqual(['ended', 'others may begin'])
+  await leadership
+  expect(history).toEqual(['ended', 'others may begin'])
   expect(voters.commands.at(-1)).toEqual({ kind: 'lock.end' })
   // Request 2, whose holder did not finish in time, is released explicitly too, so that the voters
   // acknowledge it.
@@ -215,22 +217,22 @@ test("shutdown lets the leader's work end before the locks are released", async 
     each.kind === 'lock.release' ? each.claims : [],
   )
   expect(released).toContain(2)
-  expect(await refusal(locks.lock('c'))).toMatchObject({ code: 'lock.closed' })
+  expect(await getRejection(locks.lock('c'))).toMatchObject({ code: 'lock.closed' })
 })
 
 test('a lock released at shutdown has no lease time left', async () => {
   const lock = await locks.lock('rooms/0')
   jest.useFakeTimers()
-  await Promise.all([locks.end(), jest.runAllTimersAsync()])
+  await Promise.all([locks.shutDown(), jest.runAllTimersAsync()])
   jest.useRealTimers()
-  expect(voters.open).toBe(0)
-  expect(lock.left()).toBeLessThanOrEqual(0)
+  expect(voters.openRequestCount).toBe(0)
+  expect(lock.remainingMs()).toBeLessThanOrEqual(0)
 })
 
 test('an infinite wait outlasts the maximum timer delay', async () => {
   const first = await locks.lock('a')
   jest.useFakeTimers()
-  const second = refusal(locks.lock('a', { wait: Infinity }))
+  const second = getRejection(locks.lock('a', { wait: Infinity }))
   await jest.advanceTimersByTimeAsync(30 * 86_400_000)
   jest.useRealTimers()
   await first.release()

@@ -3,9 +3,9 @@ import { expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { muteAfterLoss, noteLoss } from '../../../src/agent/disk/lost-state.js'
-import type { Database, StateEntry } from '../../../src/agent/disk/store.js'
-import type { Witness } from '../../../src/agent/disk/witness.js'
+import { stopVotingAfterLoss, writeStateLossMarker } from '../../../src/agent/disk/lost-state.js'
+import type { Database, StateEntry } from '../../../src/agent/disk/state-store.js'
+import type { NodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { NOTHING_RESTORED } from '../../../src/cluster/durable-ring.js'
 import { Stage } from '../../cluster/locks/stage.js'
 
@@ -17,9 +17,9 @@ async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {
     for (const { key, bytes } of entries) if (bytes !== null) disk.set(key, bytes)
     return Promise.resolve()
   }
-  const witness = { others: ['another member'] } as unknown as Witness
-  await noteLoss(directory, '000003.log')
-  await muteAfterLoss(directory, { write } as Database, NOTHING_RESTORED, hostId, witness)
+  const manifest = { others: ['another member'] } as unknown as NodeManifest
+  await writeStateLossMarker(directory, '000003.log')
+  await stopVotingAfterLoss(directory, { write } as Database, NOTHING_RESTORED, hostId, manifest)
   rmSync(directory, { recursive: true })
   return disk
 }
@@ -27,25 +27,25 @@ async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {
 test('after a loss of state, a node stays out of a configuration that it learns again', async () => {
   const stage = new Stage(4, 1)
   const { world } = stage
-  world.committees.change(world.idsOf(['n1', 'n2', 'n3']))
-  world.learnAll()
+  world.configurations.reconfigure(world.getHostIds(['n1', 'n2', 'n3']))
+  world.deliverRecordToAll()
   world.run(1000)
-  const standing = () => stage.host('n2').node?.locks.standing
-  expect(standing()).toEqual({ votes: true, muted: false })
+  const voterStatus = () => stage.host('n2').node?.locks.voterStatus
+  expect(voterStatus()).toEqual({ votes: true, muted: false })
   stage.restart('n2', { disk: await storeLoss(stage.host('n2').hostId), record: 0 })
   world.run(10_000)
-  expect(standing()).toEqual({ votes: false, muted: true })
+  expect(voterStatus()).toEqual({ votes: false, muted: true })
 })
 
 test('after a loss of state, a node that was no lock voter can become one', async () => {
   const stage = new Stage(4, 1)
   const { world } = stage
-  const standing = () => stage.host('n2').node?.locks.standing
+  const voterStatus = () => stage.host('n2').node?.locks.voterStatus
   stage.restart('n2', { disk: await storeLoss(stage.host('n2').hostId), record: 0 })
-  expect(standing()).toEqual({ votes: false, muted: false })
+  expect(voterStatus()).toEqual({ votes: false, muted: false })
   world.run(1000)
-  world.committees.change(world.idsOf(['n1', 'n2', 'n3']))
-  world.learnAll()
+  world.configurations.reconfigure(world.getHostIds(['n1', 'n2', 'n3']))
+  world.deliverRecordToAll()
   world.run(10_000)
-  expect(standing()).toEqual({ votes: true, muted: false })
+  expect(voterStatus()).toEqual({ votes: true, muted: false })
 })

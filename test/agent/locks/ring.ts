@@ -17,7 +17,7 @@ let base = ''
 let agents: Agent[] = []
 
 /** Registers hooks that give each test its own directory and stop its agents afterwards. */
-export function clearAfterEach(): void {
+export function setUpAgentCleanup(): void {
   beforeEach(async () => {
     base = await mkdtemp(join(tmpdir(), 'murmur-locks-'))
     agents = []
@@ -29,19 +29,22 @@ export function clearAfterEach(): void {
 }
 
 /** Returns the agents of the current test in start order. */
-export function started(): readonly Agent[] {
+export function getStartedAgents(): readonly Agent[] {
   return agents
 }
 
 export async function startAgent(
   name: string,
-  given: AgentSettings = {},
+  settings: AgentSettings = {},
   options: AgentOptions = {},
 ): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
+  const defaults = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
-  const pace = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100, lockTtl: 2000 }
-  const agent = await runAgent(configurationOf({ ...own, ...pace, seeds, ...given }), options)
+  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100, lockTtl: 2000 }
+  const agent = await runAgent(
+    configurationOf({ ...defaults, ...timing, seeds, ...settings }),
+    options,
+  )
   agents.push(agent)
   await agent.ready
   return agent

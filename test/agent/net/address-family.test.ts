@@ -1,15 +1,15 @@
 /** Clusters in which some hosts are dual-stack and others have only one IP version. */
 import { expect, test } from '@jest/globals'
 import { isIP } from 'node:net'
-import type { Findings } from '../../../src/agent/health/own-findings.js'
+import type { FindingReporter } from '../../../src/agent/health/local-findings.js'
 import { AddressFamilyCheck } from '../../../src/agent/health/address-family.js'
 import { EndpointParser } from '../../../src/agent/net/endpoints.js'
-import { ownAddress } from '../../../src/agent/net/own-address.js'
+import { chooseAdvertisedAddress } from '../../../src/agent/net/advertised-address.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
 import type { Identity } from '../../../src/gossip/identity.js'
-import { node } from '../../gossip/fixture.js'
+import { createTestIdentity } from '../../gossip/fixture.js'
 
-const OWN = { 4: '10.9.0.1:7946', 6: '[fd77::1]:7946' }
+const ADDRESS_BY_IP_VERSION = { 4: '10.9.0.1:7946', 6: '[fd77::1]:7946' }
 /** What the name of a seed resolves to, in the order of the name service. */
 const RECORDS: Readonly<Record<string, readonly string[]>> = {
   v4: ['10.9.0.2'],
@@ -21,14 +21,14 @@ const RECORDS: Readonly<Record<string, readonly string[]>> = {
 
 /** Returns the address that a dual-stack agent with these seeds advertises. */
 function advertise(names: readonly string[]): Promise<string> {
-  return ownAddress(
+  return chooseAdvertisedAddress(
     { host: '::', port: 7946, version: 6 },
     {
       interfaces: [],
       seeds: names.map((name) => `${name}:7946`),
       resolver: { addresses: (name) => Promise.resolve(RECORDS[name] ?? []) },
-      sourceOf: (host) => Promise.resolve(isIP(host) === 4 ? '10.9.0.1' : 'fd77::1'),
-      say: () => undefined,
+      findSourceAddress: (host) => Promise.resolve(isIP(host) === 4 ? '10.9.0.1' : 'fd77::1'),
+      log: () => undefined,
     },
   )
 }
@@ -39,35 +39,36 @@ test('a dual-stack agent advertises an IP version that all seeds have, if there 
   for (const seeds of lists.filter((list) => !(list.includes('v4') && list.includes('v6')))) {
     // With dual-stack seeds only, the order of the name service decides.
     const isIPv4 = seeds.includes('v4') || (!seeds.includes('v6') && seeds[0] === 'v4-first')
-    expect([seeds, await advertise(seeds)]).toEqual([seeds, OWN[isIPv4 ? 4 : 6]])
+    expect([seeds, await advertise(seeds)]).toEqual([seeds, ADDRESS_BY_IP_VERSION[isIPv4 ? 4 : 6]])
   }
 })
 
 test('seeds that resolve to loopback or to nothing do not affect the IP version', async () => {
-  expect(await advertise(['v6-first', 'self', 'unknown'])).toBe(OWN[6])
+  expect(await advertise(['v6-first', 'self', 'unknown'])).toBe(ADDRESS_BY_IP_VERSION[6])
 })
 
 test('an IPv4-only agent reports an IPv6 member with both addresses until it is reachable', () => {
   let current: Finding | undefined
-  const findings: Findings = {
-    tell: (finding) => (current = finding),
-    over: () => (current = undefined),
+  const findings: FindingReporter = {
+    report: (finding) => (current = finding),
+    clear: () => (current = undefined),
   }
   const parser = new EndpointParser(4)
-  const canSendTo = (address: string): boolean => parser.of(address) !== null
+  const canSendTo = (address: string): boolean => parser.getEndpoint(address) !== null
   const check = new AddressFamilyCheck({ address: '10.9.0.3:7946', canSendTo, findings })
   const up = (member: Identity): void =>
     check.handleEvent({ kind: 'member.up', member, incarnation: 0 })
-  const [a, b] = [node(1), node(2)]
+  const [a, b] = [createTestIdentity(1), createTestIdentity(2)]
 
-  up({ ...a, address: OWN[4] })
+  up({ ...a, address: ADDRESS_BY_IP_VERSION[4] })
   expect(current).toBeUndefined()
-  up({ ...a, address: OWN[6] })
+  up({ ...a, address: ADDRESS_BY_IP_VERSION[6] })
   expect(current).toMatchObject({ code: 'address.family', grave: true })
-  for (const value of ['10.9.0.3:7946', OWN[6], a.name]) expect(current?.what).toContain(value)
+  for (const value of ['10.9.0.3:7946', ADDRESS_BY_IP_VERSION[6], a.name])
+    expect(current?.what).toContain(value)
 
   up({ ...b, address: '[fd77::2]:7946' })
-  up({ ...a, address: OWN[4] })
+  up({ ...a, address: ADDRESS_BY_IP_VERSION[4] })
   expect(current?.what).toContain('[fd77::2]:7946')
   check.handleEvent({ kind: 'member.left', member: b })
   expect(current).toBeUndefined()

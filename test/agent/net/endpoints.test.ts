@@ -4,12 +4,15 @@
  */
 import { expect, test } from '@jest/globals'
 import {
-  addressFrom,
-  canonical,
+  formatPeerAddress,
+  canonicalAddress,
   EndpointParser,
   lookupNumeric,
 } from '../../../src/agent/net/endpoints.js'
-import { ownAddress, sourceOf } from '../../../src/agent/net/own-address.js'
+import {
+  chooseAdvertisedAddress,
+  findSourceAddress,
+} from '../../../src/agent/net/advertised-address.js'
 import { systemResolver } from '../../../src/agent/net/seeds.js'
 
 test.each([
@@ -19,22 +22,25 @@ test.each([
   ['::ffff:10.0.0.1', 1, '10.0.0.1:1'],
   ['10.0.0.1', 1, '10.0.0.1:1'],
 ])('host %s with port %i has the canonical form %s', (host, port, spelling) => {
-  expect(canonical(host, port)).toBe(spelling)
+  expect(canonicalAddress(host, port)).toBe(spelling)
 })
 
 test('an IPv4-mapped sender address is converted to IPv4', () => {
-  expect(addressFrom('::ffff:127.0.0.1', 9)).toBe('127.0.0.1:9')
+  expect(formatPeerAddress('::ffff:127.0.0.1', 9)).toBe('127.0.0.1:9')
 })
 
 test('an IPv6 socket reaches IPv4 by a mapped address, and an IPv4 socket cannot reach IPv6', () => {
-  expect(new EndpointParser(6).of('10.0.0.1:5')).toEqual({ host: '::ffff:10.0.0.1', port: 5 })
-  expect(new EndpointParser(4).of('[::1]:5')).toBeNull()
+  expect(new EndpointParser(6).getEndpoint('10.0.0.1:5')).toEqual({
+    host: '::ffff:10.0.0.1',
+    port: 5,
+  })
+  expect(new EndpointParser(4).getEndpoint('[::1]:5')).toBeNull()
 })
 
 test.each(['', 'name:1', '10.0.0.1:0', '10.0.0.1:99999', 'junk'])(
   '%j is not a valid endpoint',
   (address) => {
-    expect(new EndpointParser(4).of(address)).toBeNull()
+    expect(new EndpointParser(4).getEndpoint(address)).toBeNull()
   },
 )
 
@@ -44,7 +50,7 @@ test('lookupNumeric calls back synchronously', () => {
   expect(answers).toEqual([[null, '::1', 6]])
 })
 
-const NETS = [
+const INTERFACES = [
   { name: 'lo', address: '127.0.0.1', family: 'IPv4', internal: true },
   { name: 'docker0', address: '172.17.0.1', family: 'IPv4', internal: false },
   { name: 'eth0', address: 'fe80::1', family: 'IPv6', internal: false },
@@ -53,60 +59,72 @@ const NETS = [
 ]
 
 test('a wildcard bind is advertised as an address that other hosts can use', async () => {
-  const said: string[] = []
-  const reached = (host: string, version: 4 | 6, interfaces = NETS): Promise<string> =>
-    ownAddress(
+  const warnings: string[] = []
+  const advertise = (host: string, version: 4 | 6, interfaces = INTERFACES): Promise<string> =>
+    chooseAdvertisedAddress(
       { host, port: 7, version },
-      { interfaces, seeds: [], resolver: systemResolver, say: (text) => said.push(String(text)) },
+      {
+        interfaces,
+        seeds: [],
+        resolver: systemResolver,
+        log: (text) => warnings.push(String(text)),
+      },
     )
-  expect(await reached('::', 6)).toBe('[2001:db8::5]:7')
-  expect(await reached('0.0.0.0', 4, [])).toBe('127.0.0.1:7')
-  expect(await reached('10.9.9.9', 4)).toBe('10.9.9.9:7')
-  expect(said).toEqual([])
-  expect(await reached('0.0.0.0', 4)).toBe('10.1.2.3:7')
-  expect(said).toEqual([
+  expect(await advertise('::', 6)).toBe('[2001:db8::5]:7')
+  expect(await advertise('0.0.0.0', 4, [])).toBe('127.0.0.1:7')
+  expect(await advertise('10.9.9.9', 4)).toBe('10.9.9.9:7')
+  expect(warnings).toEqual([])
+  expect(await advertise('0.0.0.0', 4)).toBe('10.1.2.3:7')
+  expect(warnings).toEqual([
     expect.stringMatching(/172\.17\.0\.1, 10\.1\.2\.3.* 10\.1\.2\.3; .*--advertise/),
   ])
 })
 
 test('the advertised address is the one that routes to the seeds', async () => {
-  const said: string[] = []
+  const warnings: string[] = []
   const resolver = {
     addresses: (host: string) =>
       host === 'seed' ? Promise.resolve(['10.7.0.9']) : Promise.reject(new Error('ENOTFOUND')),
   }
   const source = (host: string): Promise<string | undefined> =>
     Promise.resolve(host === '10.7.0.9' ? '10.7.0.1' : undefined)
-  const around = {
-    interfaces: NETS,
+  const environment = {
+    interfaces: INTERFACES,
     resolver,
-    sourceOf: source,
-    say: (text: unknown) => said.push(String(text)),
+    findSourceAddress: source,
+    log: (text: unknown) => warnings.push(String(text)),
   }
   const bound = { host: '0.0.0.0', port: 7, version: 4 } as const
-  expect(await ownAddress(bound, { ...around, seeds: ['lost:1', 'seed:7946'] })).toBe('10.7.0.1:7')
-  expect(said).toEqual([])
+  expect(
+    await chooseAdvertisedAddress(bound, { ...environment, seeds: ['lost:1', 'seed:7946'] }),
+  ).toBe('10.7.0.1:7')
+  expect(warnings).toEqual([])
   // A seed on loopback gives no usable source address.
-  expect(await sourceOf('127.0.0.9', 7946)).toBe('127.0.0.1')
+  expect(await findSourceAddress('127.0.0.9', 7946)).toBe('127.0.0.1')
   const local = {
-    ...around,
-    sourceOf,
+    ...environment,
+    findSourceAddress,
     resolver: { addresses: () => Promise.resolve(['127.0.0.9']) },
   }
-  expect(await ownAddress(bound, { ...local, seeds: ['me:7946'] })).toBe('10.1.2.3:7')
+  expect(await chooseAdvertisedAddress(bound, { ...local, seeds: ['me:7946'] })).toBe('10.1.2.3:7')
 })
 
 test('an IPv4 socket is never advertised with an IPv6 address', async () => {
-  const around = {
-    interfaces: NETS,
+  const environment = {
+    interfaces: INTERFACES,
     seeds: ['seed:7946'],
     resolver: { addresses: () => Promise.resolve(['2001:db8::9', '10.1.2.9']) },
-    sourceOf: (host: string) => Promise.resolve(host.includes(':') ? '2001:db8::5' : '10.1.2.3'),
-    say: () => undefined,
+    findSourceAddress: (host: string) =>
+      Promise.resolve(host.includes(':') ? '2001:db8::5' : '10.1.2.3'),
+    log: () => undefined,
   }
-  expect(await ownAddress({ host: '::', port: 7, version: 6 }, around)).toBe('[2001:db8::5]:7')
+  expect(await chooseAdvertisedAddress({ host: '::', port: 7, version: 6 }, environment)).toBe(
+    '[2001:db8::5]:7',
+  )
   const bound = { host: '0.0.0.0', port: 7, version: 4 } as const
-  expect(await ownAddress(bound, around)).toBe('10.1.2.3:7')
-  const interfaces = NETS.filter(({ family }) => family === 'IPv6')
-  expect(await ownAddress(bound, { ...around, interfaces, seeds: [] })).toBe('127.0.0.1:7')
+  expect(await chooseAdvertisedAddress(bound, environment)).toBe('10.1.2.3:7')
+  const interfaces = INTERFACES.filter(({ family }) => family === 'IPv6')
+  expect(await chooseAdvertisedAddress(bound, { ...environment, interfaces, seeds: [] })).toBe(
+    '127.0.0.1:7',
+  )
 })

@@ -1,17 +1,17 @@
 /** Tests the startup check for another running agent with the same host ID. */
 import { expect, test } from '@jest/globals'
-import { heldBy } from '../../../src/agent/net/identity-check.js'
+import { queryPeersForIdentity } from '../../../src/agent/net/identity-check.js'
 import { bindSockets } from '../../../src/agent/net/sockets.js'
-import { Wires } from '../../../src/agent/net/wires.js'
+import { AgentTransport } from '../../../src/agent/net/transport.js'
 
 test('the identity check queries known members even if many seeds are host names', async () => {
   const [bound, member] = [await bindSockets('127.0.0.1', 0), await bindSockets('127.0.0.1', 0)]
-  const wires = new Wires(bound)
-  const other = new Wires(member)
+  const transport = new AgentTransport(bound)
+  const other = new AgentTransport(member)
   const names = Array.from({ length: 8 }, (_, i) => `murmur-${i}.example:7946`)
-  const asked = [...names, `127.0.0.1:${member.port}`]
+  const candidates = [...names, `127.0.0.1:${member.port}`]
   const node = { hostId: '00000000-0000-4000-8000-000000000001', name: 'a', address: '127.0.0.1:9' }
-  const held = await heldBy(asked, node, 'blue', wires)
-  expect([held, other.datagrams.received]).toEqual([undefined, 1])
-  for (const each of [wires, other]) each.close()
+  const holder = await queryPeersForIdentity(candidates, node, 'blue', transport)
+  expect([holder, other.datagrams.received]).toEqual([undefined, 1])
+  for (const each of [transport, other]) each.close()
 })

@@ -2,11 +2,11 @@
  * Prints the results of the source address lookup and the seed probe. `no-route.test.ts` runs this
  * in an empty network namespace.
  */
-import { whoLivesAt } from '../../../src/agent/net/identity-check.js'
-import { sourceOf } from '../../../src/agent/net/own-address.js'
-import { unshielded } from '../../../src/agent/net/shield.js'
+import { identifyNodeAt } from '../../../src/agent/net/identity-check.js'
+import { findSourceAddress } from '../../../src/agent/net/advertised-address.js'
+import { PLAINTEXT_CIPHER } from '../../../src/agent/net/transport-cipher.js'
 
 const SEED = '10.8.0.1'
-const source = await sourceOf(SEED, 7946)
-const who = await whoLivesAt(`${SEED}:7946`, 'cluster', '0.0.0.0', unshielded)
+const source = await findSourceAddress(SEED, 7946)
+const who = await identifyNodeAt(`${SEED}:7946`, 'cluster', '0.0.0.0', PLAINTEXT_CIPHER)
 console.log(JSON.stringify([source ?? null, who ?? null]))

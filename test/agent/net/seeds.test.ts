@@ -5,14 +5,18 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
-import { readiness, type Circumstances } from '../../../src/agent/health/readiness.js'
+import { computeReadiness, type ReadinessInputs } from '../../../src/agent/health/readiness.js'
 import { SeedLookup } from '../../../src/agent/net/seeds.js'
-import { bindSockets, type Bound } from '../../../src/agent/net/sockets.js'
-import { Wires } from '../../../src/agent/net/wires.js'
+import { bindSockets, type BoundSockets } from '../../../src/agent/net/sockets.js'
+import { AgentTransport } from '../../../src/agent/net/transport.js'
 
-type Names = Record<string, readonly string[] | undefined>
+type DnsRecords = Record<string, readonly string[] | undefined>
 
-function scene(seeds: readonly string[], names: Names, sendsTo = (_: string) => true) {
+function createSeedLookup(
+  seeds: readonly string[],
+  names: DnsRecords,
+  sendsTo = (_: string) => true,
+) {
   const told: (readonly string[])[] = []
   const rests: unknown[] = []
   const problems: string[] = []
@@ -20,10 +24,10 @@ function scene(seeds: readonly string[], names: Names, sendsTo = (_: string) => 
   const resolver = {
     addresses: (host: string) => {
       asked.push(host)
-      const found = /^[\d.]+$|:/.test(host) ? [host] : names[host]
-      return found === undefined
+      const checkLocal = /^[\d.]+$|:/.test(host) ? [host] : names[host]
+      return checkLocal === undefined
         ? Promise.reject(new Error(`getaddrinfo ENOTFOUND ${host}`))
-        : Promise.resolve(found)
+        : Promise.resolve(checkLocal)
     },
     services: (name: string) =>
       Promise.resolve((names[name] ?? []).map((target) => ({ name: target, port: 7000 }))),
@@ -31,7 +35,7 @@ function scene(seeds: readonly string[], names: Names, sendsTo = (_: string) => 
   const list = new SeedLookup({
     seeds,
     isSelf: (address) => address === '10.0.0.9:7946',
-    sendsTo,
+    canSendTo: sendsTo,
     resolver,
     onAddresses: (addresses, rest) => {
       told.push(addresses)
@@ -51,28 +55,28 @@ afterEach(() => {
 })
 
 test('numeric seeds are canonicalized and never resolved again', async () => {
-  const { list, told } = scene(['10.0.0.1:7946', '[0:0::1]:7946'], {})
+  const { list, told } = createSeedLookup(['10.0.0.1:7946', '[0:0::1]:7946'], {})
   await list.start()
   expect(told).toEqual([['10.0.0.1:7946', '[::1]:7946']])
   expect(jest.getTimerCount()).toBe(0)
 })
 
 test('an IPv4 agent uses the IPv6 addresses of a name only if it has no others', async () => {
-  const names: Names = {
+  const names: DnsRecords = {
     both: ['2001:db8::1', '10.0.0.1'],
     own: ['2001:db8::9', '10.0.0.9'],
     six: ['2001:db8::2'],
   }
-  const isFour = (address: string): boolean => !address.startsWith('[')
-  const { list, told } = scene(['both:7946', 'own:7946', 'six:7946'], names, isFour)
+  const isIPv4 = (address: string): boolean => !address.startsWith('[')
+  const { list, told } = createSeedLookup(['both:7946', 'own:7946', 'six:7946'], names, isIPv4)
   await list.start()
   list.stop()
   expect(told).toEqual([['10.0.0.1:7946', '[2001:db8::2]:7946']])
 })
 
 test("a name resolves to all its addresses except the agent's own, and is refreshed every 30 s", async () => {
-  const names: Names = { 'seed.example': ['10.0.0.1', '10.0.0.9', '2001:db8::1'] }
-  const { list, told, rests } = scene(['seed.example:7946'], names)
+  const names: DnsRecords = { 'seed.example': ['10.0.0.1', '10.0.0.9', '2001:db8::1'] }
+  const { list, told, rests } = createSeedLookup(['seed.example:7946'], names)
   await list.start()
   expect(told).toEqual([['10.0.0.1:7946', '[2001:db8::1]:7946']])
   expect(rests).toEqual([{ self: true, unresolved: false }])
@@ -89,36 +93,36 @@ test("a name resolves to all its addresses except the agent's own, and is refres
 test('a socket on all interfaces treats any loopback address with its port as itself', async () => {
   jest.useRealTimers()
   const [everywhere, here] = [await bindSockets('0.0.0.0', 0), await bindSockets('127.0.0.1', 0)]
-  const [all, one] = [new Wires(everywhere), new Wires(here)]
-  const places = ['127.0.1.1', '127.0.0.1', '192.0.2.1']
-  const found = ({ port }: Bound, wires: Wires): boolean[] =>
-    places.map((host) => wires.leadsHere(`${host}:${port}`))
-  expect([found(everywhere, all), found(here, one)]).toEqual([
+  const [all, one] = [new AgentTransport(everywhere), new AgentTransport(here)]
+  const hosts = ['127.0.1.1', '127.0.0.1', '192.0.2.1']
+  const checkLocal = ({ port }: BoundSockets, transport: AgentTransport): boolean[] =>
+    hosts.map((host) => transport.isOwnAddress(`${host}:${port}`))
+  expect([checkLocal(everywhere, all), checkLocal(here, one)]).toEqual([
     [true, true, false],
     [false, true, false],
   ])
-  expect(all.leadsHere(`127.0.1.1:${here.port}`)).toBe(false)
+  expect(all.isOwnAddress(`127.0.1.1:${here.port}`)).toBe(false)
   all.close()
   one.close()
 })
 
 test('a socket on one address treats a loopback address as itself only if it came from a name', () => {
   const nothing = { udp: createSocket('udp4'), tcp: createServer(), version: 4 } as const
-  const wires = new Wires({ ...nothing, host: '192.0.2.7', port: 7946 })
-  const found = ['127.0.1.1:7946', '127.0.1.1:7947', '192.0.2.7:7946', '192.0.2.8:7946'].map(
-    (address) => [wires.leadsHere(address, true), wires.leadsHere(address)],
+  const transport = new AgentTransport({ ...nothing, host: '192.0.2.7', port: 7946 })
+  const checkLocal = ['127.0.1.1:7946', '127.0.1.1:7947', '192.0.2.7:7946', '192.0.2.8:7946'].map(
+    (address) => [transport.isOwnAddress(address, true), transport.isOwnAddress(address)],
   )
-  expect(found).toEqual([
+  expect(checkLocal).toEqual([
     [true, false],
     [false, false],
     [true, true],
     [false, false],
   ])
-  wires.close()
+  transport.close()
 })
 
 test('SRV records give host and port', async () => {
-  const { list, told } = scene(['srv:_murmur._udp.example'], {
+  const { list, told } = createSeedLookup(['srv:_murmur._udp.example'], {
     '_murmur._udp.example': ['a.example', 'b.example'],
     'a.example': ['10.0.0.1'],
     'b.example': ['10.0.0.2'],
@@ -129,8 +133,8 @@ test('SRV records give host and port', async () => {
 })
 
 test('a failed lookup is retried quickly and reported once a minute', async () => {
-  const names: Names = {}
-  const { list, told, rests, problems, asked } = scene(['seed.example:7946'], names)
+  const names: DnsRecords = {}
+  const { list, told, rests, problems, asked } = createSeedLookup(['seed.example:7946'], names)
   await list.start()
   await jest.advanceTimersByTimeAsync(59_000)
   expect(problems).toEqual([
@@ -156,8 +160,8 @@ test('a failed lookup is retried quickly and reported once a minute', async () =
 })
 
 test('adding seeds during a lookup does not start a second refresh timer', async () => {
-  const names: Names = { 'one.example': ['10.0.0.1'], 'two.example': ['10.0.0.2'] }
-  const { list, told, asked } = scene(['one.example:7946'], names)
+  const names: DnsRecords = { 'one.example': ['10.0.0.1'], 'two.example': ['10.0.0.2'] }
+  const { list, told, asked } = createSeedLookup(['one.example:7946'], names)
   await Promise.all([list.start(), list.add(['two.example:7946'])])
   expect(told.at(-1)).toEqual(['10.0.0.1:7946', '10.0.0.2:7946'])
   expect(jest.getTimerCount()).toBe(1)
@@ -170,15 +174,15 @@ test('adding seeds during a lookup does not start a second refresh timer', async
 
 test('a seed added to a full list evicts the oldest', async () => {
   const seeds = Array.from({ length: 64 }, (_, i) => `10.0.1.${i}:7946`)
-  const { list, told } = scene(seeds, {})
+  const { list, told } = createSeedLookup(seeds, {})
   await list.start()
   await list.add(['10.0.0.2:7946'])
   expect(told.at(-1)).toEqual([...seeds.slice(1), '10.0.0.2:7946'])
 })
 
 test('a name that stops resolving keeps its last addresses', async () => {
-  const names: Names = { 'seed.example': ['10.0.0.1'] }
-  const { list, told } = scene(['seed.example:7946'], names)
+  const names: DnsRecords = { 'seed.example': ['10.0.0.1'] }
+  const { list, told } = createSeedLookup(['seed.example:7946'], names)
   await list.start()
   delete names['seed.example']
   await jest.advanceTimersByTimeAsync(30_000)
@@ -186,7 +190,7 @@ test('a name that stops resolving keeps its last addresses', async () => {
   list.stop()
 })
 
-const view: Circumstances['view'] = {
+const view: ReadinessInputs['view'] = {
   cluster: 'blue',
   self: '',
   started: true,
@@ -202,22 +206,28 @@ const view: Circumstances['view'] = {
   counters: {},
 }
 
-const calm: Circumstances = { stopping: false, view, seeds: [], joined: false, banned: undefined }
+const idleAgent: ReadinessInputs = {
+  stopping: false,
+  view,
+  seeds: [],
+  joined: false,
+  banned: undefined,
+}
 
 test('an agent without seeds is ready once it has started', () => {
-  expect(readiness(calm).ready).toBe(true)
-  expect(readiness({ ...calm, view: { ...view, started: false } }).reasons[0]?.code).toBe(
-    'starting',
-  )
+  expect(computeReadiness(idleAgent).ready).toBe(true)
+  expect(
+    computeReadiness({ ...idleAgent, view: { ...view, started: false } }).reasons[0]?.code,
+  ).toBe('starting')
 })
 
 test('an agent that is stopping is not ready', () => {
-  expect(readiness({ ...calm, stopping: true }).reasons[0]?.code).toBe('stopping')
+  expect(computeReadiness({ ...idleAgent, stopping: true }).reasons[0]?.code).toBe('stopping')
 })
 
 test('an agent whose only seed is itself is ready', () => {
   const seeds = [{ seed: 'self.example:1', addresses: [], problem: undefined }]
-  expect(readiness({ ...calm, seeds }).ready).toBe(true)
+  expect(computeReadiness({ ...idleAgent, seeds }).ready).toBe(true)
 })
 
 test('readiness lists each failing seed with its reason until the agent has joined', () => {
@@ -226,7 +236,7 @@ test('readiness lists each failing seed with its reason until the agent has join
     { seed: 'two.example:1', addresses: ['10.0.0.2:1'], problem: undefined },
     { seed: 'gone.example:1', addresses: [], problem: 'DNS lookup failed (ENOTFOUND)' },
   ]
-  expect(readiness({ ...calm, seeds })).toEqual({
+  expect(computeReadiness({ ...idleAgent, seeds })).toEqual({
     ready: false,
     reasons: [
       { code: 'seed.silent', message: 'Seed 10.0.0.1:1 does not respond (3 tries).' },
@@ -240,15 +250,15 @@ test('readiness lists each failing seed with its reason until the agent has join
       },
     ],
   })
-  expect(readiness({ ...calm, seeds, joined: true }).ready).toBe(true)
+  expect(computeReadiness({ ...idleAgent, seeds, joined: true }).ready).toBe(true)
 })
 
 test('an unresolvable SRV target does not affect the other targets', async () => {
-  const names: Names = {
+  const names: DnsRecords = {
     '_murmur._udp.example': ['gone.example', 'n2.example'],
     'n2.example': ['10.0.0.2'],
   }
-  const { list, told, problems } = scene(['srv:_murmur._udp.example'], names)
+  const { list, told, problems } = createSeedLookup(['srv:_murmur._udp.example'], names)
   await list.start()
   expect([told, problems]).toEqual([[['10.0.0.2:7000']], []])
   names['n2.example'] = undefined
@@ -261,7 +271,7 @@ test('a hung DNS lookup does not delay numeric seeds', async () => {
   const list = new SeedLookup({
     seeds: ['seed.example:7946', '10.0.0.9:7946', '10.0.0.1:7946'],
     isSelf: (address) => address === '10.0.0.9:7946',
-    sendsTo: () => true,
+    canSendTo: () => true,
     resolver: {
       addresses: (host) =>
         host === 'seed.example' ? new Promise(() => undefined) : Promise.resolve([host]),

@@ -3,228 +3,244 @@ import { afterEach, expect, test } from '@jest/globals'
 import { connect, createServer, type Socket } from 'node:net'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Datagrams } from '../../../src/agent/net/datagrams.js'
+import { DatagramTransport } from '../../../src/agent/net/datagrams.js'
 import { EndpointParser } from '../../../src/agent/net/endpoints.js'
-import { FRAME_LIMIT, frameHeader } from '../../../src/agent/net/frames.js'
+import { MAX_FRAME_BYTES, encodeFrameHeader } from '../../../src/agent/net/frames.js'
 import { bindSockets } from '../../../src/agent/net/sockets.js'
-import { Streams } from '../../../src/agent/net/streams.js'
+import { StreamTransport } from '../../../src/agent/net/streams.js'
 import { OperatorError } from '../../../src/agent/failure.js'
 import { until } from '../../until.js'
 
 interface Peer {
   readonly address: string
-  readonly streams: Streams
-  readonly datagrams: Datagrams
+  readonly streams: StreamTransport
+  readonly datagrams: DatagramTransport
   /** The received messages and close notifications, in order. */
-  readonly heard: string[]
-  readonly from: string[]
+  readonly received: string[]
+  readonly senders: string[]
 }
 
-const undo: (() => void)[] = []
+const cleanups: (() => void)[] = []
 
 afterEach(() => {
-  for (const step of undo.splice(0)) step()
+  for (const step of cleanups.splice(0)) step()
 })
 
-async function peer(
+async function startPeer(
   host = '127.0.0.1',
-  limits: { idle?: number; most?: number; unfinished?: number } = {},
+  limits: { idleTimeoutMs?: number; maxConnections?: number; maxPartialFrameBytes?: number } = {},
 ): Promise<Peer> {
   const bound = await bindSockets(host, 0)
   const endpoints = new EndpointParser(bound.version)
-  const heard: string[] = []
-  const from: string[] = []
-  const streams = new Streams(bound.tcp, endpoints, {
+  const received: string[] = []
+  const senders: string[] = []
+  const streams = new StreamTransport(bound.tcp, endpoints, {
     ...limits,
     onFrame: (sender, bytes) => {
-      from.push(sender)
-      heard.push(Buffer.from(bytes).toString().slice(0, 20))
+      senders.push(sender)
+      received.push(Buffer.from(bytes).toString().slice(0, 20))
     },
-    onClosed: (who, why) => heard.push(`closed ${who} ${why}`),
+    onClosed: (who, why) => received.push(`closed ${who} ${why}`),
   })
-  const datagrams = new Datagrams(bound.udp, endpoints, (sender, bytes) => {
-    from.push(sender)
-    heard.push(`datagram ${Buffer.from(bytes).toString()}`)
+  const datagrams = new DatagramTransport(bound.udp, endpoints, (sender, bytes) => {
+    senders.push(sender)
+    received.push(`datagram ${Buffer.from(bytes).toString()}`)
   })
-  undo.push(() => {
+  cleanups.push(() => {
     streams.close()
     datagrams.close()
   })
   const address = host.includes(':') ? `[${host}]:${bound.port}` : `${host}:${bound.port}`
-  return { address, streams, datagrams, heard, from }
+  return { address, streams, datagrams, received, senders }
 }
 
-function rawClient(address: string): Socket {
+function connectRaw(address: string): Socket {
   const port = Number(address.split(':').at(-1))
   const socket = connect({ port, host: '127.0.0.1' })
   socket.on('error', () => undefined)
-  undo.push(() => socket.destroy())
+  cleanups.push(() => socket.destroy())
   return socket
 }
 
 test.each(['127.0.0.1', '::1'])('UDP and TCP share one port number on %s', async (host) => {
-  const [a, b] = [await peer(host), await peer(host)]
+  const [a, b] = [await startPeer(host), await startPeer(host)]
   a.datagrams.send(b.address, Buffer.from('hello'))
-  await until(() => b.heard.includes('datagram hello'))
-  expect(b.from).toEqual([a.address])
+  await until(() => b.received.includes('datagram hello'))
+  expect(b.senders).toEqual([a.address])
   a.streams.send(b.address, Buffer.from('framed'))
-  await until(() => b.heard.includes('framed'))
+  await until(() => b.received.includes('framed'))
 })
 
 test('a reply reuses the inbound connection', async () => {
-  const [a, b] = [await peer(), await peer()]
+  const [a, b] = [await startPeer(), await startPeer()]
   a.streams.send(b.address, Buffer.from('question'))
-  await until(() => b.heard.length === 1)
-  b.streams.send(b.from[0] ?? '', Buffer.from('answer'))
-  await until(() => a.heard.includes('answer'))
+  await until(() => b.received.length === 1)
+  b.streams.send(b.senders[0] ?? '', Buffer.from('answer'))
+  await until(() => a.received.includes('answer'))
   expect([a.streams.opened, a.streams.accepted, b.streams.opened, b.streams.accepted]).toEqual([
     1, 0, 0, 1,
   ])
-  expect(a.from).toEqual([b.address])
+  expect(a.senders).toEqual([b.address])
 })
 
 test('a closed port is reported as refused, and an invalid address as lost', async () => {
-  const a = await peer()
+  const a = await startPeer()
   const gone = await bindSockets('127.0.0.1', 0)
   gone.udp.close()
   gone.tcp.close()
   await once(gone.tcp, 'close')
   a.streams.send(`127.0.0.1:${gone.port}`, Buffer.from('x'))
   a.streams.send('name.example:7', Buffer.from('x'))
-  await until(() => a.heard.length === 2)
-  expect(a.heard).toContain(`closed 127.0.0.1:${gone.port} refused`)
-  expect(a.heard).toContain('closed name.example:7 lost')
+  await until(() => a.received.length === 2)
+  expect(a.received).toContain(`closed 127.0.0.1:${gone.port} refused`)
+  expect(a.received).toContain('closed name.example:7 lost')
 })
 
 test('idle connections are closed without notification', async () => {
   // Long enough that a busy machine does not time out before the frame is read.
   const idle = 1000
-  const [a, b] = [await peer('127.0.0.1', { idle }), await peer('127.0.0.1', { idle })]
+  const [a, b] = [
+    await startPeer('127.0.0.1', { idleTimeoutMs: idle }),
+    await startPeer('127.0.0.1', { idleTimeoutMs: idle }),
+  ]
   a.streams.send(b.address, Buffer.from('x'))
-  await until(() => b.heard.length === 1)
-  await until(() => a.streams.open === 0 && b.streams.open === 0)
-  expect([...a.heard, ...b.heard]).toEqual(['x'])
+  await until(() => b.received.length === 1)
+  await until(() => a.streams.connectionCount === 0 && b.streams.connectionCount === 0)
+  expect([...a.received, ...b.received]).toEqual(['x'])
 })
 
 test('a persistent connection stays open when idle, and its end is reported', async () => {
   const idle = 300
-  const [a, b] = [await peer('127.0.0.1', { idle }), await peer('127.0.0.1', { idle })]
+  const [a, b] = [
+    await startPeer('127.0.0.1', { idleTimeoutMs: idle }),
+    await startPeer('127.0.0.1', { idleTimeoutMs: idle }),
+  ]
   a.streams.send(b.address, Buffer.from('question'), 'own')
-  await until(() => b.heard.length === 1)
-  b.streams.send(b.from[0] ?? '', Buffer.from('answer'), 'kept')
-  await until(() => a.heard.includes('answer'))
+  await until(() => b.received.length === 1)
+  b.streams.send(b.senders[0] ?? '', Buffer.from('answer'), 'kept')
+  await until(() => a.received.includes('answer'))
   a.streams.send(b.address, Buffer.from('other'))
-  await until(() => b.heard.includes('other'))
-  expect(a.streams.open).toBe(2)
-  await until(() => a.streams.open === 1 && b.streams.open === 1)
+  await until(() => b.received.includes('other'))
+  expect(a.streams.connectionCount).toBe(2)
+  await until(() => a.streams.connectionCount === 1 && b.streams.connectionCount === 1)
   await sleep(3 * idle)
-  expect([a.streams.open, b.streams.open, a.heard]).toEqual([1, 1, ['answer']])
+  expect([a.streams.connectionCount, b.streams.connectionCount, a.received]).toEqual([
+    1,
+    1,
+    ['answer'],
+  ])
   b.streams.close()
-  await until(() => a.heard.length === 2)
-  expect(a.heard[1]).toBe(`closed ${b.address} ended`)
+  await until(() => a.received.length === 2)
+  expect(a.received[1]).toBe(`closed ${b.address} ended`)
 })
 
 test('a persistent connection that never gets a reply is reported as lost', async () => {
-  const [a, b] = [await peer('127.0.0.1', { idle: 300 }), await peer()]
+  const [a, b] = [await startPeer('127.0.0.1', { idleTimeoutMs: 300 }), await startPeer()]
   a.streams.send(b.address, Buffer.from('question'), 'own')
-  await until(() => a.heard.length === 1)
-  expect(a.heard).toEqual([`closed ${b.address} lost`])
+  await until(() => a.received.length === 1)
+  expect(a.received).toEqual([`closed ${b.address} lost`])
 })
 
 test('a connection closed by the peer is reported as lost', async () => {
-  const [a, b] = [await peer(), await peer()]
+  const [a, b] = [await startPeer(), await startPeer()]
   a.streams.send(b.address, Buffer.from('x'))
-  await until(() => b.heard.length === 1)
+  await until(() => b.received.length === 1)
   b.streams.close()
-  await until(() => a.heard.length === 1)
-  expect(a.heard).toEqual([`closed ${b.address} lost`])
+  await until(() => a.received.length === 1)
+  expect(a.received).toEqual([`closed ${b.address} lost`])
 })
 
 test('an oversized frame closes the connection and is counted', async () => {
-  const a = await peer()
-  const client = rawClient(a.address)
-  client.write(frameHeader(FRAME_LIMIT + 1))
+  const a = await startPeer()
+  const client = connectRaw(a.address)
+  client.write(encodeFrameHeader(MAX_FRAME_BYTES + 1))
   await once(client, 'close')
   expect(a.streams.oversized).toBe(1)
-  await until(() => a.streams.open === 0)
+  await until(() => a.streams.connectionCount === 0)
 })
 
 test('a flood of malformed input does not affect other peers', async () => {
-  const [a, b] = [await peer(), await peer()]
+  const [a, b] = [await startPeer(), await startPeer()]
   for (let i = 0; i < 30; i++) {
-    const client = rawClient(a.address)
+    const client = connectRaw(a.address)
     client.write(Buffer.alloc(4000, 0x80 + i))
     a.datagrams.send(b.address, Buffer.alloc(100, i))
   }
   b.streams.send(a.address, Buffer.from('still'))
-  await until(() => a.heard.includes('still') && a.streams.oversized === 30)
+  await until(() => a.received.includes('still') && a.streams.oversized === 30)
   await until(() => b.datagrams.received > 0)
 })
 
 test('a connection beyond the limit evicts the one that has been idle longest', async () => {
-  const a = await peer('127.0.0.1', { most: 2 })
-  const [first, second] = [rawClient(a.address), rawClient(a.address)]
-  await until(() => a.streams.open === 2)
-  first.write(Buffer.concat([frameHeader(1), Buffer.from('1')]))
-  await until(() => a.heard.includes('1'))
-  rawClient(a.address)
+  const a = await startPeer('127.0.0.1', { maxConnections: 2 })
+  const [first, second] = [connectRaw(a.address), connectRaw(a.address)]
+  await until(() => a.streams.connectionCount === 2)
+  first.write(Buffer.concat([encodeFrameHeader(1), Buffer.from('1')]))
+  await until(() => a.received.includes('1'))
+  connectRaw(a.address)
   await once(second, 'close')
-  expect(a.streams.open).toBe(2)
+  expect(a.streams.connectionCount).toBe(2)
   expect(first.destroyed).toBe(false)
 })
 
 test('many silent or stalled connections do not lock out peers', async () => {
-  const a = await peer('127.0.0.1', { most: 8, unfinished: FRAME_LIMIT })
-  const friends = [rawClient(a.address), rawClient(a.address)]
-  friends.forEach((friend, i) =>
-    friend.write(Buffer.concat([frameHeader(1), Buffer.from([48 + i])])),
+  const a = await startPeer('127.0.0.1', {
+    maxConnections: 8,
+    maxPartialFrameBytes: MAX_FRAME_BYTES,
+  })
+  const establishedPeers = [connectRaw(a.address), connectRaw(a.address)]
+  establishedPeers.forEach((peerSocket, i) =>
+    peerSocket.write(Buffer.concat([encodeFrameHeader(1), Buffer.from([48 + i])])),
   )
-  await until(() => a.heard.length === 2)
-  const crowd = Array.from({ length: 80 }, () => rawClient(a.address))
-  const half = Buffer.concat([frameHeader(FRAME_LIMIT), Buffer.alloc(FRAME_LIMIT / 2)])
-  crowd.forEach((one, i) => i % 2 === 0 && one.write(half))
-  await until(() => a.streams.accepted === 82 && a.streams.open <= 8)
-  friends[0]?.write(Buffer.concat([frameHeader(1), Buffer.from('x')]))
-  await until(() => a.heard.includes('x'))
-  const late = rawClient(a.address)
-  late.write(Buffer.concat([frameHeader(1), Buffer.from('y')]))
-  await until(() => a.heard.includes('y'))
-  expect(a.streams.silent).toBeGreaterThan(70)
-  expect(friends.map(({ destroyed }) => destroyed)).toEqual([false, false])
+  await until(() => a.received.length === 2)
+  const stalledClients = Array.from({ length: 80 }, () => connectRaw(a.address))
+  const half = Buffer.concat([
+    encodeFrameHeader(MAX_FRAME_BYTES),
+    Buffer.alloc(MAX_FRAME_BYTES / 2),
+  ])
+  stalledClients.forEach((one, i) => i % 2 === 0 && one.write(half))
+  await until(() => a.streams.accepted === 82 && a.streams.connectionCount <= 8)
+  establishedPeers[0]?.write(Buffer.concat([encodeFrameHeader(1), Buffer.from('x')]))
+  await until(() => a.received.includes('x'))
+  const late = connectRaw(a.address)
+  late.write(Buffer.concat([encodeFrameHeader(1), Buffer.from('y')]))
+  await until(() => a.received.includes('y'))
+  expect(a.streams.anonymousEvictions).toBeGreaterThan(70)
+  expect(establishedPeers.map(({ destroyed }) => destroyed)).toEqual([false, false])
 })
 
 test('two frames of the maximum size can be sent in one tick', async () => {
-  const [a, b] = [await peer(), await peer()]
-  for (let i = 0; i < 2; i++) a.streams.send(b.address, Buffer.alloc(FRAME_LIMIT))
+  const [a, b] = [await startPeer(), await startPeer()]
+  for (let i = 0; i < 2; i++) a.streams.send(b.address, Buffer.alloc(MAX_FRAME_BYTES))
   expect(a.streams.overflowed).toBe(0)
   await until(() => b.streams.framesIn === 2)
 })
 
 test('a peer that does not read is disconnected when the send buffer overflows', async () => {
-  const deaf = createServer((socket) => {
+  const nonReadingServer = createServer((socket) => {
     socket.pause()
     socket.on('error', () => undefined)
-    undo.push(() => socket.destroy())
+    cleanups.push(() => socket.destroy())
   }).listen(0, '127.0.0.1')
-  undo.push(() => void deaf.close())
-  await once(deaf, 'listening')
-  const bound = deaf.address()
+  cleanups.push(() => void nonReadingServer.close())
+  await once(nonReadingServer, 'listening')
+  const bound = nonReadingServer.address()
   const address = `127.0.0.1:${typeof bound === 'object' && bound !== null ? bound.port : 0}`
-  const a = await peer()
+  const a = await startPeer()
   for (let i = 0; i < 40 && a.streams.overflowed === 0; i++) {
-    a.streams.send(address, Buffer.alloc(FRAME_LIMIT / 2))
+    a.streams.send(address, Buffer.alloc(MAX_FRAME_BYTES / 2))
     await sleep(5)
   }
   expect(a.streams.overflowed).toBe(1)
-  await until(() => a.heard.length === 1)
-  expect(a.heard).toEqual([`closed ${address} lost`])
+  await until(() => a.received.length === 1)
+  expect(a.received).toEqual([`closed ${address} lost`])
 })
 
 test('a datagram to an unusable address is dropped and counted', async () => {
-  const a = await peer()
+  const a = await startPeer()
   a.datagrams.send('name.example:7', Buffer.from('x'))
   a.datagrams.send('[::1]:7', Buffer.from('x'))
-  expect(a.datagrams.unsent).toBe(2)
+  expect(a.datagrams.sendFailures).toBe(2)
 })
 
 test.each(['TCP', 'UDP'])(

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 test('node:cluster workers that bind port 0 each get their own ports', async () => {
   const script = new URL('workers.ts', import.meta.url).pathname
   const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', script])
-  const places = (JSON.parse(stdout) as string[]).flatMap((said) => said.split(' '))
-  expect(places).toEqual(Array(4).fill(expect.stringMatching(/^127\.0\.0\.1:\d+$/)))
-  expect(new Set(places).size).toBe(4)
+  const addresses = (JSON.parse(stdout) as string[]).flatMap((line) => line.split(' '))
+  expect(addresses).toEqual(Array(4).fill(expect.stringMatching(/^127\.0\.0\.1:\d+$/)))
+  expect(new Set(addresses).size).toBe(4)
 }, 120_000)

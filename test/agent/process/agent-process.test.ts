@@ -7,8 +7,8 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { newGrant } from '../../../src/agent/api/grants.js'
-import { agentProcess } from '../../../src/agent/process/agent-process.js'
+import { createGrant } from '../../../src/agent/api/grants.js'
+import { runAgentProcess } from '../../../src/agent/process/agent-process.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
 import { STANDSTILL, until } from '../../until.js'
 
@@ -21,22 +21,22 @@ beforeEach(async () => {
 afterEach(() => rm(base, { recursive: true, force: true }))
 
 /** A stand-in for `process` that captures output and the exit code. Tests emit signals on it. */
-class FakeHost extends EventEmitter {
+class FakeProcess extends EventEmitter {
   readonly env: Record<string, string> = {}
   readonly stdout = new PassThrough()
   readonly stderr = new PassThrough()
-  exited: number | undefined
+  exitCode: number | undefined
   out = ''
   err = ''
 
   constructor() {
     super()
-    this.stdout.on('data', (piece: Buffer) => (this.out += piece.toString()))
-    this.stderr.on('data', (piece: Buffer) => (this.err += piece.toString()))
+    this.stdout.on('data', (chunk: Buffer) => (this.out += chunk.toString()))
+    this.stderr.on('data', (chunk: Buffer) => (this.err += chunk.toString()))
   }
 
   exit(code: number): void {
-    this.exited = code
+    this.exitCode = code
   }
 
   events(): readonly string[] {
@@ -45,19 +45,19 @@ class FakeHost extends EventEmitter {
   }
 }
 
-function begin(
-  given: Readonly<Record<string, unknown>>,
-  host = new FakeHost(),
-): { readonly host: FakeHost; readonly code: Promise<number> } {
-  const own = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'data') }
-  return { host, code: agentProcess(configurationOf({ ...own, ...given }), host) }
+function startProcess(
+  settings: Readonly<Record<string, unknown>>,
+  host = new FakeProcess(),
+): { readonly host: FakeProcess; readonly code: Promise<number> } {
+  const defaults = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir: join(base, 'data') }
+  return { host, code: runAgentProcess(configurationOf({ ...defaults, ...settings }), host) }
 }
 
 test.each([
   ['SIGTERM', '"drained":true'],
   ['SIGINT', '"drained":false'],
 ])('%s stops the agent cleanly, and each event is logged as a JSON line', async (signal, how) => {
-  const { host, code } = begin({ logFormat: 'json' })
+  const { host, code } = startProcess({ logFormat: 'json' })
   await until(() => host.events().includes('agent.ready'))
   host.emit(signal)
   expect(await code).toBe(0)
@@ -80,8 +80,8 @@ test.each([
 
 test('SIGHUP reloads files, and stops the agent only if it runs in a terminal', async () => {
   const tokensFile = join(base, 'tokens')
-  await writeFile(tokensFile, `${newGrant('ann', 'read').line}\n`)
-  const { host, code } = begin({ api: '127.0.0.1:0', tokensFile })
+  await writeFile(tokensFile, `${createGrant('ann', 'read').line}\n`)
+  const { host, code } = startProcess({ api: '127.0.0.1:0', tokensFile })
   await until(() => host.out.includes('agent.ready'))
   host.emit('SIGHUP')
   await until(() => host.err.includes('SIGHUP'))
@@ -95,24 +95,24 @@ test('a corrupt row store exits with code 5, so supervisors do not restart', asy
   const rows = join(base, 'data', 'rows')
   await mkdir(rows, { recursive: true })
   await writeFile(join(rows, '000005.ldb'), '')
-  const { host, code } = begin({ kv: true })
+  const { host, code } = startProcess({ kv: true })
   expect(await code).toBe(5)
   expect(host.err).toContain('(rows.damaged)')
 })
 
 test('a second signal exits at once', async () => {
-  const { host, code } = begin({ leaveWait: 800 })
+  const { host, code } = startProcess({ leaveWait: 800 })
   await until(() => host.out.includes('agent.ready'))
   host.emit('SIGINT')
   host.emit('SIGINT')
-  expect(host.exited).toBe(130)
+  expect(host.exitCode).toBe(130)
   host.emit('SIGTERM')
-  expect(host.exited).toBe(143)
+  expect(host.exitCode).toBe(143)
   await code
 })
 
 test('the text log format has one readable line per event', async () => {
-  const { host, code } = begin({})
+  const { host, code } = startProcess({})
   await until(() => host.out.includes('agent.ready'))
   host.emit('SIGTERM')
   await code
@@ -120,7 +120,7 @@ test('the text log format has one readable line per event', async () => {
 })
 
 test('nothing below the log level is written', async () => {
-  const { host, code } = begin({ logLevel: 'error' })
+  const { host, code } = startProcess({ logLevel: 'error' })
   // The node manifest is written at the first event, so the agent has started by then.
   await until(() => existsSync(join(base, 'data/witness.json')))
   host.emit('SIGTERM')
@@ -132,7 +132,7 @@ test.each(['text', 'json'])(
   'a startup failure is one line on stderr in %s format',
   async (logFormat) => {
     await writeFile(join(base, 'file'), '')
-    const { host, code } = begin({ dataDir: join(base, 'file'), logFormat })
+    const { host, code } = startProcess({ dataDir: join(base, 'file'), logFormat })
     expect(await code).toBe(1)
     expect(host.out).toBe('')
     expect(host.err.trim().split('\n')).toHaveLength(1)
@@ -141,27 +141,32 @@ test.each(['text', 'json'])(
 )
 
 test('startup warnings carry the node name, and the host ID once there is one', async () => {
-  const warned = async (): Promise<Record<string, unknown>> => {
-    const host = new FakeHost()
+  const firstWarning = async (): Promise<Record<string, unknown>> => {
+    const host = new FakeProcess()
     const dataDir = join(base, 'data')
-    const given = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir, logFormat: 'json' }
-    const code = agentProcess(configurationOf(given), host, { warnings: ['mind this'] })
+    const settings = { name: 'n1', bind: '127.0.0.1:0', api: 'off', dataDir, logFormat: 'json' }
+    const code = runAgentProcess(configurationOf(settings), host, { warnings: ['mind this'] })
     await until(() => host.out.includes('agent.ready'))
     host.emit('SIGTERM')
     await code
     return JSON.parse(host.err.split('\n')[0] ?? '') as Record<string, unknown>
   }
-  expect(await warned()).toMatchObject({ message: 'mind this', node: 'n1', hostId: null })
+  expect(await firstWarning()).toMatchObject({ message: 'mind this', node: 'n1', hostId: null })
   const hostId = expect.stringMatching(/^[\da-f-]{36}$/)
-  expect(await warned()).toMatchObject({ message: 'mind this', node: 'n1', agent: 'n1', hostId })
+  expect(await firstWarning()).toMatchObject({
+    message: 'mind this',
+    node: 'n1',
+    agent: 'n1',
+    hostId,
+  })
 })
 
 test('a data directory of another cluster exits with code 5', async () => {
-  const first = begin({})
+  const first = startProcess({})
   await until(() => first.host.out.includes('agent.ready'))
   first.host.emit('SIGTERM')
   expect(await first.code).toBe(0)
-  const { host, code } = begin({ cluster: 'other' })
+  const { host, code } = startProcess({ cluster: 'other' })
   expect(await code).toBe(5)
   expect(host.err).toContain('belongs to cluster murmuration')
 })
@@ -169,7 +174,7 @@ test('a data directory of another cluster exits with code 5', async () => {
 test('a --program that throws stops the agent with exit code 1', async () => {
   const program = join(base, 'inside.mjs')
   await writeFile(program, 'export default ({ name }) => { throw new Error(`${name} is full`) }')
-  const { host, code } = begin({ program, logFormat: 'json' })
+  const { host, code } = startProcess({ program, logFormat: 'json' })
   expect(await code).toBe(1)
   expect(host.err).toContain('failed: n1 is full.')
   expect(host.events()).toContain('self.left')
@@ -182,7 +187,7 @@ test('stopping the agent while its --program waits to join is not a failure', as
   const silent = createSocket('udp4').bind(0, '127.0.0.1')
   await once(silent, 'listening')
   const seeds = [`127.0.0.1:${silent.address().port}`]
-  const { host, code } = begin({ program, seeds, logFormat: 'json' })
+  const { host, code } = startProcess({ program, seeds, logFormat: 'json' })
   await until(() => host.events().includes('agent.ready'))
   host.emit('SIGTERM')
   const exit = await code
@@ -195,63 +200,63 @@ test('a --program that fails after the agent has stopped is reported', async () 
   const program = join(base, 'saving.mjs')
   const work = 'await agent.stop("now"); await new Promise(setImmediate); throw Error("not saved")'
   await writeFile(program, `export default async (agent) => { ${work} }`)
-  const { host, code } = begin({ program })
+  const { host, code } = startProcess({ program })
   expect(await code).toBe(0)
   await until(() => host.err.includes('had stopped: not saved.'))
 })
 
 test('a --program that cannot be loaded prevents startup', async () => {
-  const missing = begin({ program: join(base, 'none.mjs') })
+  const missing = startProcess({ program: join(base, 'none.mjs') })
   expect(await missing.code).toBe(1)
   expect(missing.host.err).toMatch(/none\.mjs: .* --program\. \(program\.missing\)/)
   await writeFile(join(base, 'empty.mjs'), '')
-  const empty = begin({ program: join(base, 'empty.mjs') })
+  const empty = startProcess({ program: join(base, 'empty.mjs') })
   expect(await empty.code).toBe(1)
   expect(empty.host.err).toContain('default export')
   expect(existsSync(join(base, 'data'))).toBe(false)
 })
 
 test('systemd gets the ready notification and watchdog pings', async () => {
-  const host = new FakeHost()
-  const heard = join(base, 'heard')
-  const teller = `#!/bin/sh\necho "$@" "$NOTIFY_SOCKET" >>'${heard}'\n`
-  await writeFile(join(base, 'systemd-notify'), teller, { mode: 0o755 })
+  const host = new FakeProcess()
+  const notifyLog = join(base, 'heard')
+  const notifyScript = `#!/bin/sh\necho "$@" "$NOTIFY_SOCKET" >>'${notifyLog}'\n`
+  await writeFile(join(base, 'systemd-notify'), notifyScript, { mode: 0o755 })
   Object.assign(host.env, { NOTIFY_SOCKET: '/run/it', WATCHDOG_USEC: '100000', PATH: base })
-  const { code } = begin({}, host)
+  const { code } = startProcess({}, host)
   const lines = (): readonly string[] =>
-    existsSync(heard) ? readFileSync(heard, 'utf8').trim().split('\n') : []
-  const turns = 'WATCHDOG=1 /run/it'
-  await until(() => lines().filter((line) => line === turns).length > 1)
+    existsSync(notifyLog) ? readFileSync(notifyLog, 'utf8').trim().split('\n') : []
+  const watchdogLine = 'WATCHDOG=1 /run/it'
+  await until(() => lines().filter((line) => line === watchdogLine).length > 1)
   await until(() => lines().includes('--ready /run/it'))
   host.emit('SIGTERM')
   expect([await code, host.err]).toEqual([0, ''])
 })
 
 test('systemd notifications continue after one fails', async () => {
-  const host = new FakeHost()
-  const heard = join(base, 'heard')
-  const teller = `#!/bin/sh\necho "$@" >>'${heard}'\nread n <'${heard}.n'\necho $((n + 1)) >'${heard}.n'
+  const host = new FakeProcess()
+  const notifyLog = join(base, 'heard')
+  const notifyScript = `#!/bin/sh\necho "$@" >>'${notifyLog}'\nread n <'${notifyLog}.n'\necho $((n + 1)) >'${notifyLog}.n'
     case $n in 0 | 3) echo 'no answer' >&2; exit 1 ;; esac\n`
-  await writeFile(`${heard}.n`, '0\n')
-  await writeFile(join(base, 'systemd-notify'), teller, { mode: 0o755 })
+  await writeFile(`${notifyLog}.n`, '0\n')
+  await writeFile(join(base, 'systemd-notify'), notifyScript, { mode: 0o755 })
   Object.assign(host.env, { NOTIFY_SOCKET: '/run/it', WATCHDOG_USEC: '100000', PATH: base })
-  const { code } = begin({}, host)
+  const { code } = startProcess({}, host)
   const lines = (): readonly string[] =>
-    existsSync(heard) ? readFileSync(heard, 'utf8').trim().split('\n') : []
+    existsSync(notifyLog) ? readFileSync(notifyLog, 'utf8').trim().split('\n') : []
   await until(() => lines().length > 5)
   host.emit('SIGTERM')
   expect(await code).toBe(0)
   const beat = 'WATCHDOG=1'
   expect(lines().slice(0, 6)).toEqual(['--ready', '--ready', beat, beat, beat, beat])
-  const said = host.err.trim().split('\n')
-  expect(said).toHaveLength(2)
-  expect(said).toEqual(said.map(() => expect.stringContaining('no answer')))
+  const errorLines = host.err.trim().split('\n')
+  expect(errorLines).toHaveLength(2)
+  expect(errorLines).toEqual(errorLines.map(() => expect.stringContaining('no answer')))
 })
 
 test('without systemd-notify the agent runs and warns once', async () => {
-  const host = new FakeHost()
+  const host = new FakeProcess()
   Object.assign(host.env, { NOTIFY_SOCKET: '/run/it', WATCHDOG_USEC: '10000', PATH: base })
-  const { code } = begin({}, host)
+  const { code } = startProcess({}, host)
   await until(() => host.err.includes('systemd'))
   host.emit('SIGTERM')
   expect(await code).toBe(0)

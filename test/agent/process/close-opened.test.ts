@@ -1,6 +1,6 @@
 /** Tests the cleanup after a failed startup. */
 import { expect, test } from '@jest/globals'
-import { closeOpened } from '../../../src/agent/process/close-opened.js'
+import { undoStartupSteps } from '../../../src/agent/process/close-opened.js'
 
 test('closeOpened closes in reverse order and continues after a failure', async () => {
   const [closed, warnings]: [string[], string[]] = [[], []]
@@ -9,7 +9,7 @@ test('closeOpened closes in reverse order and continues after a failure', async 
     () => Promise.reject(new Error('the disk is gone')),
     () => void closed.push('rows'),
   ]
-  await closeOpened(steps, (text) => warnings.push(text))
+  await undoStartupSteps(steps, (text) => warnings.push(text))
   expect(closed).toEqual(['rows', 'sockets'])
   expect(warnings).toEqual([expect.stringContaining('the disk is gone')])
   expect(steps).toHaveLength(3)

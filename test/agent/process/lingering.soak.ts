@@ -13,9 +13,9 @@ test('the process exits after a --program failure even if a timer is still runni
   const program = join(cluster.folder, 'program.mjs')
   const work = 'setInterval(() => undefined, 1000); throw new Error("broken")'
   writeFileSync(program, `export default () => { ${work} }`)
-  const places = ['--bind', '127.0.0.1:0', '--api', 'off', '--data-dir', 'data']
+  const flags = ['--bind', '127.0.0.1:0', '--api', 'off', '--data-dir', 'data']
   try {
-    const ended = await cluster.murmur('agent', ...places, '--program', program)
+    const ended = await cluster.murmur('agent', ...flags, '--program', program)
     expect(ended).toMatchObject({ code: 1, err: expect.stringContaining('program.failed') })
   } finally {
     await cluster.close()
@@ -28,9 +28,9 @@ test('a --program can finish its work after a requested stop', async () => {
   const program = join(cluster.folder, 'program.mjs')
   const work = 'await agent.stop(); setTimeout(() => console.log("saved"), 11_000)'
   writeFileSync(program, `export default async (agent) => { ${work} }`)
-  const places = ['--bind', '127.0.0.1:0', '--api', 'off', '--data-dir', 'data']
+  const flags = ['--bind', '127.0.0.1:0', '--api', 'off', '--data-dir', 'data']
   try {
-    const ended = await cluster.murmur('agent', ...places, '--program', program)
+    const ended = await cluster.murmur('agent', ...flags, '--program', program)
     expect(ended).toMatchObject({ code: 0, out: expect.stringContaining('saved') })
   } finally {
     await cluster.close()

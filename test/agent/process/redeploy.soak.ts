@@ -6,35 +6,39 @@ import http from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { at } from '../../../src/base/assert.js'
-import { errorText } from '../../../src/base/thrown.js'
+import { errorMessage } from '../../../src/base/error-details.js'
 import { bundled } from '../../bundled.js'
 import { freeBasePort } from '../../cli/live-cluster.js'
 
-const COPIES = [0, 1, 2]
-const REDEPLOYS = 3
+const INSTANCES = [0, 1, 2]
+const REDEPLOY_COUNT = 3
 /** Together the clients send about 200 requests per second. */
-const CLIENTS = 20
-const PAUSE = 100
+const CLIENT_COUNT = 20
+const REQUEST_INTERVAL_MS = 100
 
-const program = fileURLToPath(await bundled('test/agent/process/http-copy.ts'))
+const program = fileURLToPath(await bundled('test/agent/process/http-instance.ts'))
 
-async function start(base: number, number: number): Promise<ChildProcess> {
-  const seeds = COPIES.map((each) => `127.0.0.1:${base + 3 + each}`)
-  const words = [`${base + number}`, at(seeds, number), seeds.join()]
-  const copy = fork(program, words, { execArgv: [] })
-  await once(copy, 'message')
-  return copy
+async function startInstance(base: number, number: number): Promise<ChildProcess> {
+  const seeds = INSTANCES.map((each) => `127.0.0.1:${base + 3 + each}`)
+  const args = [`${base + number}`, at(seeds, number), seeds.join()]
+  const instance = fork(program, args, { execArgv: [] })
+  await once(instance, 'message')
+  return instance
 }
 
 /** Acts like a load balancer: tries the next instance only if the connection is refused. */
-async function ask(agent: http.Agent, base: number, first: number): Promise<string> {
-  for (let i = first; i < first + COPIES.length; i++) {
-    const request = http.get({ host: '127.0.0.1', port: base + (i % COPIES.length), agent })
+async function requestWithFailover(
+  agent: http.Agent,
+  base: number,
+  first: number,
+): Promise<string> {
+  for (let i = first; i < first + INSTANCES.length; i++) {
+    const request = http.get({ host: '127.0.0.1', port: base + (i % INSTANCES.length), agent })
     try {
       const [response] = (await once(request, 'response')) as [http.IncomingMessage]
       return Buffer.concat(await response.toArray()).toString()
     } catch (error) {
-      if (!errorText(error).includes('ECONNREFUSED')) return errorText(error)
+      if (!errorMessage(error).includes('ECONNREFUSED')) return errorMessage(error)
     }
   }
   return 'all refused'
@@ -42,31 +46,31 @@ async function ask(agent: http.Agent, base: number, first: number): Promise<stri
 
 test('no request is lost while each instance is restarted in turn', async () => {
   const base = await freeBasePort()
-  const copies = await Promise.all(COPIES.map((number) => start(base, number)))
+  const instances = await Promise.all(INSTANCES.map((number) => startInstance(base, number)))
   const agent = new http.Agent({ keepAlive: true })
   const answers = new Map<string, number>()
   let isOver = false
-  const clients = Array.from({ length: CLIENTS }, async (_, client) => {
+  const clients = Array.from({ length: CLIENT_COUNT }, async (_, client) => {
     for (let i = client; !isOver; i++) {
-      const answer = await ask(agent, base, i)
+      const answer = await requestWithFailover(agent, base, i)
       answers.set(answer, (answers.get(answer) ?? 0) + 1)
-      await sleep(PAUSE)
+      await sleep(REQUEST_INTERVAL_MS)
     }
   })
   try {
-    for (let i = 0; i < REDEPLOYS; i++) {
-      const number = i % COPIES.length
-      const copy = at(copies, number)
-      copy.kill('SIGTERM')
-      await once(copy, 'exit')
-      copies[number] = await start(base, number)
+    for (let i = 0; i < REDEPLOY_COUNT; i++) {
+      const number = i % INSTANCES.length
+      const instance = at(instances, number)
+      instance.kill('SIGTERM')
+      await once(instance, 'exit')
+      instances[number] = await startInstance(base, number)
     }
   } finally {
     isOver = true
     await Promise.all(clients)
-    for (const copy of copies) copy.kill('SIGKILL')
+    for (const instance of instances) instance.kill('SIGKILL')
     agent.destroy()
   }
   expect([...answers.keys()]).toEqual(['answered'])
-  expect(answers.get('answered')).toBeGreaterThan(REDEPLOYS * CLIENTS)
+  expect(answers.get('answered')).toBeGreaterThan(REDEPLOY_COUNT * CLIENT_COUNT)
 })

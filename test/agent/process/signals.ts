@@ -13,16 +13,16 @@ interface SignalExit {
 const load = async <T>(name: string): Promise<T> => (await import(name)) as T
 const { onExit } = await load<SignalExit>(createRequire(import.meta.url).resolve('signal-exit'))
 if (!process.argv.includes('once')) onExit(() => console.log('cleaned up'))
-const stay = setInterval(() => undefined, 1000)
+const keepAliveTimer = setInterval(() => undefined, 1000)
 if (process.argv.includes('once'))
   process.once('SIGTERM', () => {
     setTimeout(() => {
       console.log('mine')
-      clearInterval(stay)
+      clearInterval(keepAliveTimer)
     }, 300)
   })
 for (const copy of ['', '?another']) {
-  const { handOverAtSignals } = await load<typeof signals>(
+  const { stopOnSignals } = await load<typeof signals>(
     `../../../src/agent/process/signals.js${copy}`,
   )
   let end = (): void => undefined
@@ -36,11 +36,11 @@ for (const copy of ['', '?another']) {
     await sleep(50)
     console.log('closed')
   }
-  handOverAtSignals({ ended, stop }, process.argv.includes('closes') ? closeFirst : undefined)
+  stopOnSignals({ ended, stop }, process.argv.includes('closes') ? closeFirst : undefined)
 }
 if (process.argv.includes('listens'))
   process.on('SIGTERM', () => {
     console.log('mine')
-    clearInterval(stay)
+    clearInterval(keepAliveTimer)
   })
 process.kill(process.pid, 'SIGTERM')

@@ -1,7 +1,7 @@
 /** Tests the encoding of socket.io messages: JSON with embedded binary data. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { jsonBytes, readJsonBytes } from '../../../src/agent/programs/json-bytes.js'
+import { encodeBinaryJson, decodeBinaryJson } from '../../../src/agent/programs/binary-json.js'
 
 const binary = fc.uint8Array({ maxLength: 20 }).map((bytes) => Buffer.from(bytes))
 const text = fc.oneof(
@@ -19,23 +19,25 @@ const { value } = fc.letrec((tie) => ({
 
 test('JSON values and binary data round-trip', () => {
   fc.assert(
-    fc.property(value, (given) => expect(readJsonBytes(jsonBytes([given]))).toEqual([given])),
+    fc.property(value, (input) =>
+      expect(decodeBinaryJson(encodeBinaryJson([input]))).toEqual([input]),
+    ),
   )
 })
 
 test('other values are converted as JSON.stringify converts them', () => {
-  const given = { at: new Date(0), none: undefined, list: [undefined], view: new Float32Array([1]) }
-  expect(readJsonBytes(jsonBytes(given))).toEqual({
+  const input = { at: new Date(0), none: undefined, list: [undefined], view: new Float32Array([1]) }
+  expect(decodeBinaryJson(encodeBinaryJson(input))).toEqual({
     at: '1970-01-01T00:00:00.000Z',
     list: [null],
     view: Buffer.from([0, 0, 128, 63]),
   })
-  expect(readJsonBytes(new Uint8Array([200]))).toBeUndefined()
-  expect(() => jsonBytes({ big: 1n })).toThrow('BigInt')
+  expect(decodeBinaryJson(new Uint8Array([200]))).toBeUndefined()
+  expect(() => encodeBinaryJson({ big: 1n })).toThrow('BigInt')
 })
 
 test('binary data is decoded as a Buffer, as socket.io expects', () => {
-  const [read] = readJsonBytes(new Uint8Array(jsonBytes([Uint8Array.of(1)]))) as [unknown]
+  const [read] = decodeBinaryJson(new Uint8Array(encodeBinaryJson([Uint8Array.of(1)]))) as [unknown]
   expect(Buffer.isBuffer(read)).toBe(true)
 })
 
@@ -46,5 +48,5 @@ test('`toJSON` is called once, as in JSON', () => {
       return { ...this, calls: this.calls + 1 }
     },
   }
-  expect(readJsonBytes(jsonBytes([counted]))).toEqual([{ calls: 1 }])
+  expect(decodeBinaryJson(encodeBinaryJson([counted]))).toEqual([{ calls: 1 }])
 })

@@ -2,7 +2,7 @@
 import { expect, jest, test } from '@jest/globals'
 import { MessageType } from 'socket.io-adapter'
 import type { Agent, ChannelOptions } from '../../../src/index.js'
-import { jsonBytes } from '../../../src/agent/programs/json-bytes.js'
+import { encodeBinaryJson } from '../../../src/agent/programs/binary-json.js'
 import { createAdapter } from '../../../src/agent/programs/socket-io.js'
 import { until } from '../../until.js'
 
@@ -22,8 +22,8 @@ test("a reply goes to the requester's current host ID, even if that has changed"
   const namespace = { name: '/', sockets: new Map(), server: { encoder: {} } }
   const adapter = createAdapter(agent)(namespace)
   const data = { requestId: 'r', opts: { rooms: [], except: [], flags: {} } }
-  const question = { type: MessageType.FETCH_SOCKETS, uid: 'b', nsp: '/', data }
-  options.answer?.(jsonBytes(question), 'b, anew')
+  const request = { type: MessageType.FETCH_SOCKETS, uid: 'b', nsp: '/', data }
+  options.answer?.(encodeBinaryJson(request), 'b, anew')
   await until(() => sent.length > 0)
   expect(sent).toEqual(['b, anew'])
   await adapter.close()

@@ -13,8 +13,8 @@ import { Server } from 'socket.io'
 import { ClusterAdapterWithHeartbeat, MessageType } from 'socket.io-adapter'
 import { io as connect, type Socket } from 'socket.io-client'
 import { createAdapter } from '../../../src/agent/programs/socket-io.js'
-import { known } from '../../../src/base/assert.js'
-import { jsonBytes } from '../../../src/agent/programs/json-bytes.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { encodeBinaryJson } from '../../../src/agent/programs/binary-json.js'
 import { configurationOf, runAgent, type Agent, type ChannelOptions } from '../../../src/index.js'
 import { until } from '../../until.js'
 
@@ -26,7 +26,7 @@ const servers: Server[] = []
 const clients: Socket[] = []
 const children: ChildProcess[] = []
 
-async function client(url: string, namespace = ''): Promise<Socket> {
+async function connectClient(url: string, namespace = ''): Promise<Socket> {
   const socket = connect(`${url}${namespace}`, { transports: ['websocket'], reconnection: false })
   clients.push(socket)
   await once(socket as never, 'connect')
@@ -34,7 +34,7 @@ async function client(url: string, namespace = ''): Promise<Socket> {
 }
 
 /** Returns whether the server sees exactly this many sockets across all instances. */
-async function counts(server: Server, sockets: number): Promise<boolean> {
+async function hasSocketCount(server: Server, sockets: number): Promise<boolean> {
   return (await server.fetchSockets()).length === sockets
 }
 
@@ -43,14 +43,14 @@ beforeAll(async () => {
   for (const name of ['a', 'b']) {
     const httpServer = createServer().listen(0, '127.0.0.1')
     const seeds = agents.map(({ address }) => address)
-    const own = { name, seeds, bind: '127.0.0.1:0', api: 'off', dataDir: join(base, name) }
-    const agent = await runAgent(configurationOf(own), { server: httpServer })
+    const settings = { name, seeds, bind: '127.0.0.1:0', api: 'off', dataDir: join(base, name) }
+    const agent = await runAgent(configurationOf(settings), { server: httpServer })
     await until(() => agent.url !== undefined)
     agents.push(agent)
     servers.push(new Server(httpServer, { adapter: createAdapter(agent) }))
   }
-  for (const { url } of agents) await client(known(url, 'an address'))
-  for (const server of servers) await until(() => counts(server, 2))
+  for (const { url } of agents) await connectClient(assertDefined(url, 'an address'))
+  for (const server of servers) await until(() => hasSocketCount(server, 2))
 })
 
 afterAll(async () => {
@@ -62,23 +62,23 @@ afterAll(async () => {
 })
 
 /** Returns the two servers and the client connected to each. */
-function both() {
+function getFixtures() {
   const [a, b] = servers as [Server, Server]
   const [atA, atB] = clients as [Socket, Socket]
   return { a, b, atA, atB }
 }
 
 test('a room spans instances and delivers text and binary data', async () => {
-  const { a, b, atB } = both()
-  const heard: unknown[][] = []
+  const { a, b, atB } = getFixtures()
+  const received: unknown[][] = []
   for (const [i, socket] of clients.entries())
-    socket.on('news', (...said: unknown[]) => heard.push([i, ...said]))
-  a.in(known(atB.id, 'an id')).socketsJoin('room')
+    socket.on('news', (...payload: unknown[]) => received.push([i, ...payload]))
+  a.in(assertDefined(atB.id, 'an id')).socketsJoin('room')
   await until(async () => (await a.in('room').fetchSockets()).length === 1)
   a.to('room').emit('news', 'text', Buffer.from([0, 255]), { deep: [Buffer.from('x')], '': '\0' })
   b.except('room').emit('news', 'others')
-  await until(() => heard.length === 2)
-  expect(heard.sort()).toEqual([
+  await until(() => received.length === 2)
+  expect(received.sort()).toEqual([
     [0, 'others'],
     [1, 'text', Buffer.from([0, 255]), { deep: [Buffer.from('x')], '': '\0' }],
   ])
@@ -88,20 +88,20 @@ test('a room spans instances and delivers text and binary data', async () => {
 })
 
 test('acknowledgements work between servers and from all sockets', async () => {
-  const { a, b, atA, atB } = both()
+  const { a, b, atA, atB } = getFixtures()
   b.on('load', (answer: (load: number) => void) => answer(7))
   expect(await a.serverSideEmitWithAck('load')).toEqual([7])
-  atA.on('ready', (answer: (said: string) => void) => answer('a'))
-  atB.on('ready', (answer: (said: string) => void) => answer('b'))
+  atA.on('ready', (answer: (payload: string) => void) => answer('a'))
+  atB.on('ready', (answer: (payload: string) => void) => answer('b'))
   // The timeout is short because socket.io keeps a timer for its full length.
   const answers = (): Promise<unknown[]> => a.timeout(1000).emitWithAck('ready')
   await until(async () => (await answers().catch(() => [])).sort().join() === 'a,b')
 })
 
 test('fetchSockets does not wait for instances that lack the namespace', async () => {
-  const { a } = both()
+  const { a } = getFixtures()
   a.of('/own')
-  await client(known(agents[0]?.url, 'an address'), '/own')
+  await connectClient(assertDefined(agents[0]?.url, 'an address'), '/own')
   expect(await a.of('/own').fetchSockets()).toHaveLength(1)
 })
 
@@ -113,59 +113,59 @@ test('instances find each other in a namespace added later, although socket.io u
 })
 
 test('a suspended or dead instance affects only its own sockets', async () => {
-  const { a, b, atA, atB } = both()
-  const script = new URL('socket-copy.ts', import.meta.url).pathname
+  const { a, b, atA, atB } = getFixtures()
+  const script = new URL('socket-instance.ts', import.meta.url).pathname
   const args = [
     '--import',
     'tsx',
     script,
     join(base, 'child'),
-    known(agents[0], 'an agent').address,
+    assertDefined(agents[0], 'an agent').address,
   ]
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   children.push(child)
   const [line] = (await once(child.stdout, 'data')) as [Buffer]
-  const third = await client(line.toString().trim())
+  const third = await connectClient(line.toString().trim())
   const before = (await a.local.fetchSockets()).length + (await b.local.fetchSockets()).length
-  for (const server of servers) await until(() => counts(server, before + 1))
+  for (const server of servers) await until(() => hasSocketCount(server, before + 1))
 
   child.kill('SIGSTOP')
-  const heard: string[] = []
+  const received: string[] = []
   for (const [name, socket] of Object.entries({ atA, atB, third }))
-    socket.on('news', (said: string) => heard.push(`${name} ${said}`))
+    socket.on('news', (payload: string) => received.push(`${name} ${payload}`))
   a.emit('news', 'meanwhile')
-  await until(() => heard.length === 2)
-  await until(() => counts(a, before).catch(() => false))
+  await until(() => received.length === 2)
+  await until(() => hasSocketCount(a, before).catch(() => false))
   child.kill('SIGCONT')
-  await until(() => counts(a, before + 1).catch(() => false))
+  await until(() => hasSocketCount(a, before + 1).catch(() => false))
   a.emit('news', 'afterwards')
-  await until(() => heard.filter((each) => each.endsWith('afterwards')).length === 3)
+  await until(() => received.filter((each) => each.endsWith('afterwards')).length === 3)
 
   child.kill('SIGKILL')
-  await until(() => counts(b, before).catch(() => false))
+  await until(() => hasSocketCount(b, before).catch(() => false))
 })
 
 test('a request completes as soon as an unresponsive instance leaves', async () => {
   const opened: ChannelOptions[] = []
-  const nobody = {
+  const channelBase = {
     name: 'socket.io',
     others: [],
     close: () => undefined,
     [Symbol.dispose]: () => undefined,
   }
-  const quiet = { ...nobody, send: () => never, sendAll: () => Promise.resolve([]) }
-  const channel = (_: string, options: ChannelOptions = {}) => (opened.push(options), quiet)
+  const silentChannel = { ...channelBase, send: () => never, sendAll: () => Promise.resolve([]) }
+  const channel = (_: string, options: ChannelOptions = {}) => (opened.push(options), silentChannel)
   const server = new Server({ adapter: createAdapter({ hostId: 'a', channel }) })
   const other = { hostId: 'b', name: 'b', address: 'b', dc: '', rack: '', state: 'normal' } as const
-  opened[0]?.answer?.(jsonBytes({ type: MessageType.HEARTBEAT, uid: 'b', nsp: '/' }), 'b')
-  const asked = server.serverSideEmitWithAck('load')
+  opened[0]?.answer?.(encodeBinaryJson({ type: MessageType.HEARTBEAT, uid: 'b', nsp: '/' }), 'b')
+  const pending = server.serverSideEmitWithAck('load')
   opened[0]?.left?.({ ...other, liveness: 'down' })
-  expect(await asked).toEqual([])
+  expect(await pending).toEqual([])
   await server.of('/').adapter.close()
 })
 
 test('disconnectSockets reaches sockets on other instances', async () => {
-  const { a, atB } = both()
+  const { a, atB } = getFixtures()
   const gone = once(atB as never, 'disconnect')
   a.disconnectSockets(true)
   expect(await gone).toContain('io server disconnect')

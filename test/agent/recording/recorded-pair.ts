@@ -1,29 +1,32 @@
 /** Two nodes that gossip in virtual time. The inputs of the first are recorded. */
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import type { Effect, Machine } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
 import { Recorder } from '../../../src/agent/recording/recorder.js'
 import type { RecordingFiles } from '../../../src/agent/recording/files.js'
 import { Node, type NodeCommand, type NodeEvent } from '../../../src/cluster/node.js'
 import { hostIdFromWords } from '../../../src/gossip/identity.js'
-import { settingsFor } from '../../../src/gossip/settings.js'
+import { createGossipSettings } from '../../../src/gossip/settings.js'
 
-const WALL = Date.UTC(2026, 2, 1, 12)
-const DELAY = 0.25
+const WALL_START_MS = Date.UTC(2026, 2, 1, 12)
+const LATENCY_MS = 0.25
 const ADDRESSES = ['10.0.0.1:7946', '10.0.0.2:7946'] as const
 
-type Files = Pick<RecordingFiles, 'first' | 'segment' | 'append' | 'close' | 'closeNow'>
+type Files = Pick<
+  RecordingFiles,
+  'firstSegmentNumber' | 'startSegment' | 'append' | 'close' | 'closeSync'
+>
 
 export class RecordedPair {
   now = 1000
-  readonly node = nodeCalled(1)
+  readonly node = createNode(1)
   readonly recorder: Recorder
   /** The events of the recorded node. */
-  readonly told: NodeEvent[] = []
+  readonly events: NodeEvent[] = []
   private readonly machines: readonly Machine<NodeCommand, NodeEvent>[]
   /** Pending deliveries and timers, earliest first. */
-  private readonly agenda: { readonly at: number; readonly act: () => void }[] = []
-  private silent = false
+  private readonly scheduled: { readonly at: number; readonly act: () => void }[] = []
+  private isPartitioned = false
 
   constructor(
     files: Files,
@@ -32,29 +35,33 @@ export class RecordedPair {
   ) {
     const identity = { hostId: hostIdFromWords(1, 1, 1, 1), name: 'n1' }
     const now = (): number => this.now
-    const wall = (): number => WALL + this.now
+    const wall = (): number => WALL_START_MS + this.now
     const { node } = this
     this.recorder = new Recorder({ node, files, ...identity, segmentBytes, wall, now, onStopped })
-    this.machines = [this.recorder, nodeCalled(2)]
+    this.machines = [this.recorder, createNode(2)]
     this.command(0, { kind: 'start' })
     this.command(1, { kind: 'start' })
     this.command(0, { kind: 'seeds', addresses: [ADDRESSES[1]] })
   }
 
   command(index: number, command: NodeCommand): void {
-    this.perform(index, this.machine(index).command(command, this.now))
+    this.performEffects(index, this.getMachine(index).command(command, this.now))
   }
 
   /** Drops all further messages between the nodes. */
-  silence(): void {
-    this.silent = true
+  partition(): void {
+    this.isPartitioned = true
   }
 
   /** Advances virtual time. The caller must advance the recorder's own timers separately. */
   run(span: number): void {
     const until = this.now + span
-    for (let [next] = this.agenda; next !== undefined && next.at <= until; [next] = this.agenda) {
-      this.agenda.shift()
+    for (
+      let [next] = this.scheduled;
+      next !== undefined && next.at <= until;
+      [next] = this.scheduled
+    ) {
+      this.scheduled.shift()
       // Rounds up to whole microseconds, like the agent's clock.
       this.now = Math.max(this.now, Math.ceil(next.at * 1000) / 1000)
       next.act()
@@ -62,56 +69,60 @@ export class RecordedPair {
     this.now = until
   }
 
-  private plan(at: number, act: () => void): void {
-    const place = this.agenda.findIndex((other) => other.at > at)
-    this.agenda.splice(place < 0 ? this.agenda.length : place, 0, { at, act })
+  private schedule(at: number, act: () => void): void {
+    const index = this.scheduled.findIndex((other) => other.at > at)
+    this.scheduled.splice(index < 0 ? this.scheduled.length : index, 0, { at, act })
   }
 
-  private machine(index: number): Machine<NodeCommand, NodeEvent> {
-    return known(this.machines[index], 'a machine')
+  private getMachine(index: number): Machine<NodeCommand, NodeEvent> {
+    return assertDefined(this.machines[index], 'a machine')
   }
 
-  private perform(index: number, effects: readonly Effect<NodeEvent>[]): void {
-    for (const effect of effects) this.performOne(index, effect)
-    const { wakeAt } = this.machine(index)
-    if (wakeAt === Infinity || (index === 1 && this.silent)) return
-    this.plan(Math.max(wakeAt, this.now), () => {
-      const due = this.machine(index).wakeAt <= this.now
-      if (due) this.perform(index, this.machine(index).wake(this.now))
+  private performEffects(index: number, effects: readonly Effect<NodeEvent>[]): void {
+    for (const effect of effects) this.performEffect(index, effect)
+    const { wakeAt } = this.getMachine(index)
+    if (wakeAt === Infinity || (index === 1 && this.isPartitioned)) return
+    this.schedule(Math.max(wakeAt, this.now), () => {
+      const due = this.getMachine(index).wakeAt <= this.now
+      if (due) this.performEffects(index, this.getMachine(index).wake(this.now))
     })
   }
 
-  private performOne(index: number, effect: Effect<NodeEvent>): void {
-    const from = known(ADDRESSES[index], 'an address')
+  private performEffect(index: number, effect: Effect<NodeEvent>): void {
+    const from = assertDefined(ADDRESSES[index], 'an address')
     switch (effect.kind) {
       case 'send':
       case 'stream': {
         const to = ADDRESSES.findIndex((address) => address === effect.to)
         const via = effect.kind === 'send' ? 'datagram' : 'stream'
-        if (this.silent || to < 0) return
-        this.after(DELAY, to, (machine) => machine.receive(from, effect.bytes, via, this.now))
+        if (this.isPartitioned || to < 0) return
+        this.scheduleStep(LATENCY_MS, to, (machine) =>
+          machine.receive(from, effect.bytes, via, this.now),
+        )
         return
       }
       case 'persist':
-        this.after(DELAY, index, (machine) => machine.stored(effect.ticket, true, this.now))
+        this.scheduleStep(LATENCY_MS, index, (machine) =>
+          machine.stored(effect.ticket, true, this.now),
+        )
         return
       case 'event':
-        if (index === 0) this.told.push(effect.event)
+        if (index === 0) this.events.push(effect.event)
     }
   }
 
-  private after(
+  private scheduleStep(
     span: number,
     index: number,
     step: (machine: Machine<NodeCommand, NodeEvent>) => readonly Effect<NodeEvent>[],
   ): void {
-    this.plan(this.now + span, () => this.perform(index, step(this.machine(index))))
+    this.schedule(this.now + span, () => this.performEffects(index, step(this.getMachine(index))))
   }
 }
 
-function nodeCalled(number: 1 | 2): Node {
+function createNode(number: 1 | 2): Node {
   const options = {
-    settings: settingsFor('lan', {}),
+    settings: createGossipSettings('lan', {}),
     cluster: 'pair',
     hostId: hostIdFromWords(number, number, number, number),
     name: `n${number}`,
@@ -120,7 +131,7 @@ function nodeCalled(number: 1 | 2): Node {
     rack: 'rack1',
     tokens: 16,
     restored: null,
-    wall: WALL + 1000,
+    wall: WALL_START_MS + 1000,
     random: Random.from(number),
   }
   return new Node(options, 1000)

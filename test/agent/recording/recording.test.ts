@@ -9,22 +9,22 @@ import { renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { deflateSync } from 'node:zlib'
-import { numbersOf, RecordingFiles } from '../../../src/agent/recording/files.js'
+import { listSegmentNumbers, RecordingFiles } from '../../../src/agent/recording/files.js'
 import { isNodeCommand } from '../../../src/agent/recording/node-command.js'
 import { Recording } from '../../../src/agent/recording/recording.js'
 import { Replayer, type Replay, type Until } from '../../../simulations/replay/replayer.js'
-import { headBytes, SNAPSHOT_BYTES } from '../../../src/agent/recording/segment.js'
+import { encodeSegmentHeader, MAX_SNAPSHOT_BYTES } from '../../../src/agent/recording/segment.js'
 import { openRecorder } from '../../../src/agent/recording/recorder.js'
-import { release } from '../../../src/agent/system/release.js'
+import { getVersion } from '../../../src/agent/system/release.js'
 import { silentLog, type Log } from '../../../src/agent/events/log.js'
-import { Bug, known } from '../../../src/base/assert.js'
-import { network } from '../../../src/ring/replication.js'
+import { Bug, assertDefined } from '../../../src/base/assert.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import type { NodeCommand } from '../../../src/cluster/node.js'
-import { snapshotOf } from '../../../src/cluster/node-snapshot.js'
+import { serializeNode } from '../../../src/cluster/node-snapshot.js'
 import { until } from '../../until.js'
 import { RecordedPair } from './recorded-pair.js'
 
-const END: Until = { kind: 'end' }
+const UNTIL_END: Until = { kind: 'end' }
 
 let folder = ''
 let path = ''
@@ -45,7 +45,11 @@ afterEach(() => {
  * Records a scenario with metadata changes and a partition. With a segment limit, it also advances
  * the recorder's timers.
  */
-async function recorded(segmentBytes = Infinity, keep = 100, seconds = 30): Promise<RecordedPair> {
+async function recordScenario(
+  segmentBytes = Infinity,
+  keep = 100,
+  seconds = 30,
+): Promise<RecordedPair> {
   const files = await RecordingFiles.open(path, keep, () => undefined)
   const pair = new RecordedPair(files, segmentBytes)
   for (let second = 0; second < seconds; second++) {
@@ -54,24 +58,24 @@ async function recorded(segmentBytes = Infinity, keep = 100, seconds = 30): Prom
       pair.command(1, { kind: 'publish', key: 'k', value })
       pair.command(0, { kind: 'publish', key: 'mine', value: null })
     }
-    if (second === 12) pair.silence()
+    if (second === 12) pair.partition()
     pair.run(1000)
     if (segmentBytes < Infinity) await jest.advanceTimersByTimeAsync(1000)
   }
   return pair
 }
 
-function replayOf(bytes: Uint8Array, until = END): { replay: Replay; replayer: Replayer } {
-  const replayer = new Replayer(Recording.open(bytes, 'n1.rec', release()))
+function replayBytes(bytes: Uint8Array, until = UNTIL_END): { replay: Replay; replayer: Replayer } {
+  const replayer = new Replayer(Recording.open(bytes, 'n1.rec', getVersion()))
   return { replayer, replay: replayer.run(until) }
 }
 
 describe('a recording', () => {
   test('replays to the same effects, the same hash and the same state', async () => {
-    const pair = await recorded()
+    const pair = await recordScenario()
     await pair.recorder.close()
-    const { replay, replayer } = replayOf(readFileSync(path))
-    expect(pair.told.map((event) => event.kind)).toContain('member.down')
+    const { replay, replayer } = replayBytes(readFileSync(path))
+    expect(pair.events.map((event) => event.kind)).toContain('member.down')
     expect(pair.recorder.steps).toBeGreaterThan(100)
     expect(replay.steps).toBe(pair.recorder.steps)
     expect(replay.traceHash).toBe(pair.recorder.traceHash)
@@ -79,61 +83,61 @@ describe('a recording', () => {
       kind: 'end',
       end: { kind: 'whole', hash: pair.recorder.traceHash },
     })
-    expect(snapshotOf(replayer.node)).toEqual(snapshotOf(pair.node))
+    expect(serializeNode(replayer.node)).toEqual(serializeNode(pair.node))
   })
 
   test('that is truncated anywhere replays up to the last complete step', async () => {
-    const pair = await recorded()
+    const pair = await recordScenario()
     await pair.recorder.close()
     const bytes = readFileSync(path)
-    const whole = replayOf(bytes).replay.steps
+    const totalSteps = replayBytes(bytes).replay.steps
     const begun = bytes.length - pair.recorder.steps * 10
     for (let length = bytes.length - 1; length > begun; length -= 37) {
-      const { replay } = replayOf(bytes.subarray(0, length))
+      const { replay } = replayBytes(bytes.subarray(0, length))
       expect(replay.stop).toEqual({ kind: 'end', end: { kind: 'cut' } })
-      expect(replay.steps).toBeLessThanOrEqual(whole)
+      expect(replay.steps).toBeLessThanOrEqual(totalSteps)
       expect(replay.steps).toBeGreaterThan(0)
     }
     const zeros = Buffer.concat([bytes.subarray(0, -900), Buffer.alloc(4096)])
-    expect(replayOf(zeros).replay.stop).toEqual({ kind: 'end', end: { kind: 'cut' } })
+    expect(replayBytes(zeros).replay.stop).toEqual({ kind: 'end', end: { kind: 'cut' } })
   })
 
   test('is flushed when the process exits', async () => {
-    const pair = await recorded()
+    const pair = await recordScenario()
     process.emit('exit', 0)
-    expect(replayOf(readFileSync(path)).replay.steps).toBe(pair.recorder.steps)
+    expect(replayBytes(readFileSync(path)).replay.steps).toBe(pair.recorder.steps)
     await pair.recorder.close()
   })
 
   test('can be replayed up to a time or an event, with the state at that point', async () => {
-    const pair = await recorded()
+    const pair = await recordScenario()
     await pair.recorder.close()
     const bytes = readFileSync(path)
-    const down = replayOf(bytes, { kind: 'event', event: 'member.down' })
+    const down = replayBytes(bytes, { kind: 'event', event: 'member.down' })
     expect(down.replay.stop).toEqual({ kind: 'event' })
     const seen = (replayer: Replayer, now: number): unknown =>
       replayer.node.view(now).members.map(({ name, liveness }) => `${name} ${liveness}`)
     expect(seen(down.replayer, down.replay.now)).toEqual(['n1 up', 'n2 down'])
     const wall = down.replayer.wall(down.replay.now)
-    const before = replayOf(bytes, { kind: 'time', wall: wall - 1 })
+    const before = replayBytes(bytes, { kind: 'time', wall: wall - 1 })
     expect(before.replay.stop).toEqual({ kind: 'time' })
     expect(seen(before.replayer, before.replay.now)).toEqual(['n1 up', 'n2 suspect'])
   })
 
   test('is rotated into segments that each replay to the start of the next', async () => {
-    const pair = await recorded(1, 3, 300)
+    const pair = await recordScenario(1, 3, 300)
     await pair.recorder.close()
     const numbers = [...Array(50).keys()].filter((n) => existsSync(`${path}.${n}`))
     expect(numbers).toHaveLength(2)
     const paths = [...numbers.map((n) => `${path}.${n}`), path]
     const segments = paths.map((one) => {
-      const recording = Recording.open(readFileSync(one), one, release())
-      const start = snapshotOf(recording.node)
-      const replay = new Replayer(recording).run(END)
-      return { head: recording.head, start, end: snapshotOf(recording.node), replay }
+      const recording = Recording.open(readFileSync(one), one, getVersion())
+      const start = serializeNode(recording.node)
+      const replay = new Replayer(recording).run(UNTIL_END)
+      return { head: recording.head, start, end: serializeNode(recording.node), replay }
     })
     expect(segments.map(({ head }) => head.number)).toEqual(
-      [0, 1, 2].map((n) => n + known(numbers[0], 'a number')),
+      [0, 1, 2].map((n) => n + assertDefined(numbers[0], 'a number')),
     )
     for (const [i, { replay, end, head }] of segments.entries()) {
       const next = segments[i + 1]
@@ -149,7 +153,7 @@ describe('a recording', () => {
   })
 
   test('keeps up with many steps per event-loop tick', async () => {
-    const { recorder, now } = await recorded(1, 100, 1)
+    const { recorder, now } = await recordScenario(1, 100, 1)
     const before = recorder.steps
     for (let turn = 0; turn < 150; turn++) {
       for (let step = 0; step < 40; step++) recorder.wake(now)
@@ -157,38 +161,38 @@ describe('a recording', () => {
     }
     expect(recorder.steps - before).toBe(150 * 40)
     await recorder.close()
-    expect(await numbersOf(path)).not.toEqual([])
+    expect(await listSegmentNumbers(path)).not.toEqual([])
   })
 
   test('copies a published value, so the application may reuse the buffer', async () => {
-    const pair = await recorded(Infinity, 100, 1)
+    const pair = await recordScenario(Infinity, 100, 1)
     const value = Buffer.alloc(1)
     for (const next of [1, 2])
       pair.command(0, { kind: 'publish', key: 'k', value: value.fill(next) })
     await pair.recorder.close()
-    expect(replayOf(readFileSync(path)).replay.stop).toMatchObject({ end: { kind: 'whole' } })
+    expect(replayBytes(readFileSync(path)).replay.stop).toMatchObject({ end: { kind: 'whole' } })
   })
 
   test('of a previous run is kept as a numbered segment', async () => {
-    await (await recorded()).recorder.close()
+    await (await recordScenario()).recorder.close()
     const former = readFileSync(path)
-    await (await recorded()).recorder.close()
+    await (await recordScenario()).recorder.close()
     expect(readFileSync(`${path}.1`)).toEqual(former)
-    expect(Recording.open(readFileSync(path), path, release()).head.number).toBe(2)
+    expect(Recording.open(readFileSync(path), path, getVersion()).head.number).toBe(2)
   })
 })
 
 describe('a replay that diverges', () => {
   test('stops at the first differing step, with the expected and actual outcome', async () => {
-    const pair = await recorded()
+    const pair = await recordScenario()
     await pair.recorder.close()
-    const recording = Recording.open(readFileSync(path), path, release())
+    const recording = Recording.open(readFileSync(path), path, getVersion())
     // Simulates a build that behaves differently, by giving the node an extra command.
     recording.node.command(
       { kind: 'publish', key: 'x', value: new Uint8Array(1) },
       recording.head.now,
     )
-    const { stop, steps } = new Replayer(recording).run(END)
+    const { stop, steps } = new Replayer(recording).run(UNTIL_END)
     if (stop.kind !== 'difference') throw new Error(stop.kind)
     const { number, expected, outcome } = stop.difference
     expect(number).toBe(steps + 1)
@@ -199,7 +203,7 @@ describe('a replay that diverges', () => {
 })
 
 describe('a file that cannot be replayed', () => {
-  const refused = (bytes: Uint8Array, version = release()): string => {
+  const openError = (bytes: Uint8Array, version = getVersion()): string => {
     try {
       Recording.open(bytes, 'n1.rec', version)
     } catch (error) {
@@ -209,46 +213,51 @@ describe('a file that cannot be replayed', () => {
   }
 
   test('gives distinct errors if it is empty, foreign, truncated, corrupt or of another version', async () => {
-    await (await recorded()).recorder.close()
+    await (await recordScenario()).recorder.close()
     const bytes = readFileSync(path)
-    const changed = (place: number): Buffer => {
+    const corrupted = (offset: number): Buffer => {
       const copy = Buffer.from(bytes)
-      copy[place] = (copy[place] ?? 0) ^ 0xff
+      copy[offset] = (copy[offset] ?? 0) ^ 0xff
       return copy
     }
-    expect(refused(new Uint8Array(0))).toBe('n1.rec is empty.')
-    expect(refused(Buffer.from('{ "a": 1 }'))).toBe('n1.rec is not an agent recording.')
-    expect(refused(bytes.subarray(0, 10))).toBe('n1.rec is truncated before its first step.')
-    expect(refused(bytes.subarray(0, 17))).toBe('n1.rec is truncated before its first step.')
-    expect(refused(bytes.subarray(0, 300))).toBe('n1.rec is truncated before its first step.')
-    expect(refused(changed(300))).toMatch(/^n1\.rec is corrupt/)
-    expect(refused(bytes, '9.9.9')).toContain(`was recorded by ${release()}, but this is 9.9.9`)
-    const format = changed(17)
+    expect(openError(new Uint8Array(0))).toBe('n1.rec is empty.')
+    expect(openError(Buffer.from('{ "a": 1 }'))).toBe('n1.rec is not an agent recording.')
+    expect(openError(bytes.subarray(0, 10))).toBe('n1.rec is truncated before its first step.')
+    expect(openError(bytes.subarray(0, 17))).toBe('n1.rec is truncated before its first step.')
+    expect(openError(bytes.subarray(0, 300))).toBe('n1.rec is truncated before its first step.')
+    expect(openError(corrupted(300))).toMatch(/^n1\.rec is corrupt/)
+    expect(openError(bytes, '9.9.9')).toContain(
+      `was recorded by ${getVersion()}, but this is 9.9.9`,
+    )
+    const format = corrupted(17)
     format[17] = 2
-    expect(refused(format)).toContain('format 2')
-    const inside = replayOf(changed(bytes.length - 3000)).replay
+    expect(openError(format)).toContain('format 2')
+    const inside = replayBytes(corrupted(bytes.length - 3000)).replay
     expect(inside.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
     expect(inside.steps).toBeGreaterThan(50)
   })
 
   test('is reported as corrupt, not truncated, if a length or the trailer is damaged', async () => {
-    await (await recorded(Infinity, 100, 1)).recorder.close()
+    await (await recordScenario(Infinity, 100, 1)).recorder.close()
     const bytes = readFileSync(path)
-    const recording = Recording.open(bytes, 'n1.rec', release())
+    const recording = Recording.open(bytes, 'n1.rec', getVersion())
     const first = recording.next()
     if (first.kind !== 'step') throw new Error(first.kind)
-    for (const place of [bytes.indexOf(first.bytes) - 1, bytes.length - 4]) {
-      const changed = Buffer.from(bytes).fill(0xff, place, place + 4)
-      expect(replayOf(changed).replay.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
+    for (const offset of [bytes.indexOf(first.bytes) - 1, bytes.length - 4]) {
+      const corrupted = Buffer.from(bytes).fill(0xff, offset, offset + 4)
+      expect(replayBytes(corrupted).replay.stop).toEqual({ kind: 'end', end: { kind: 'damaged' } })
     }
   })
 
   test('is rejected if its snapshot inflates beyond 16 MiB', () => {
-    const head = { release: release(), hostId: 'x', name: 'n1', number: 1, steps: 0 }
-    const packed = deflateSync(new Uint8Array(SNAPSHOT_BYTES + 1))
-    const bytes = headBytes({ ...head, wall: 1, now: 1, hash: new Uint8Array(32) }, packed)
+    const head = { release: getVersion(), hostId: 'x', name: 'n1', number: 1, steps: 0 }
+    const packed = deflateSync(new Uint8Array(MAX_SNAPSHOT_BYTES + 1))
+    const bytes = encodeSegmentHeader(
+      { ...head, wall: 1, now: 1, hash: new Uint8Array(32) },
+      packed,
+    )
     expect(bytes.length).toBeLessThan(20_000)
-    expect(refused(bytes)).toMatch(/^n1\.rec .*16 MiB/)
+    expect(openError(bytes)).toMatch(/^n1\.rec .*16 MiB/)
   })
 })
 
@@ -265,9 +274,9 @@ describe('an unwritable recording path', () => {
     })
   })
 
-  const full = existsSync('/dev/full') ? test : test.skip
+  const testWithDevFull = existsSync('/dev/full') ? test : test.skip
 
-  full(
+  testWithDevFull(
     'stops the recording with one warning when the disk is full, and the node continues',
     async () => {
       const warnings: string[] = []
@@ -282,7 +291,7 @@ describe('an unwritable recording path', () => {
       }
       expect(warnings).toEqual([expect.stringContaining('no space left')])
       expect(pair.node.view(pair.now).members).toHaveLength(2)
-      expect(pair.told.map((event) => event.kind)).toContain('member.up')
+      expect(pair.events.map((event) => event.kind)).toContain('member.up')
       await pair.recorder.close()
     },
   )
@@ -301,7 +310,7 @@ test('every command of a node can be recorded', () => {
     clock: { kind: 'clock', wall: 1_800_000_000_000 },
     intend: {
       kind: 'intend',
-      wish: { kind: 'create', name: 'shop', replication: network({ dc1: 3 }) },
+      wish: { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3 }) },
     },
     withdraw: { kind: 'withdraw', id: 'x' },
     copied: { kind: 'copied', move: 'x' },
@@ -321,10 +330,10 @@ test('every command of a node can be recorded', () => {
 })
 
 test('a state too large to record does not prevent startup', async () => {
-  const { node } = await recorded(Infinity, 100, 1)
-  Object.assign(node, { history: new Uint8Array(SNAPSHOT_BYTES) })
-  const said: string[] = []
-  const log = { say: (_: string, text: string) => void said.push(text) } as unknown as Log
+  const { node } = await recordScenario(Infinity, 100, 1)
+  Object.assign(node, { history: new Uint8Array(MAX_SNAPSHOT_BYTES) })
+  const warnings: string[] = []
+  const log = { say: (_: string, text: string) => void warnings.push(text) } as unknown as Log
   const self = { node, hostId: 'a', name: 'n1' }
   const recorder = await openRecorder({
     path: join(folder, 'x.rec'),
@@ -333,7 +342,7 @@ test('a state too large to record does not prevent startup', async () => {
     self,
     log,
   })
-  expect(said).toEqual([expect.stringMatching(/^Stopped recording .*16 MiB/)])
+  expect(warnings).toEqual([expect.stringMatching(/^Stopped recording .*16 MiB/)])
   expect(recorder?.wake(1e6)).toEqual(expect.any(Array))
   await recorder?.close()
 })
@@ -349,31 +358,31 @@ describe('a class that snapshots do not support', () => {
       (pair) =>
         pair.command(0, Object.assign({ kind: 'rejoin' } as const, { more: new Unknown() })),
     ],
-  ])('stops the recording but not the agent if it appears %s', async (_, spoil) => {
-    const said: string[] = []
+  ])('stops the recording but not the agent if it appears %s', async (_, injectUnknownClass) => {
+    const warnings: string[] = []
     const files = await RecordingFiles.open(path, 4, () => undefined)
-    const pair = new RecordedPair(files, 1, (why) => said.push(why))
-    spoil(pair)
-    for (let i = 0; i < 100 && said.length === 0; i++) {
+    const pair = new RecordedPair(files, 1, (why) => warnings.push(why))
+    injectUnknownClass(pair)
+    for (let i = 0; i < 100 && warnings.length === 0; i++) {
       pair.run(10_000)
       jest.advanceTimersByTime(1000)
     }
     await pair.recorder.close()
-    expect(said).toEqual([expect.stringContaining('Unknown')])
+    expect(warnings).toEqual([expect.stringContaining('Unknown')])
     expect(
-      new Replayer(Recording.open(readFileSync(path), path, release())).run(END).stop.kind,
+      new Replayer(Recording.open(readFileSync(path), path, getVersion())).run(UNTIL_END).stop.kind,
     ).toBe('end')
   })
 
   test('stops the recording but not the agent if it is present at startup', async () => {
-    const { node, recorder } = await recorded(Infinity, 100, 1)
+    const { node, recorder } = await recordScenario(Infinity, 100, 1)
     await recorder.close()
     Object.assign(node, { more: new Unknown() })
-    const said: string[] = []
-    const log = { say: (_: string, text: string) => void said.push(text) } as unknown as Log
+    const warnings: string[] = []
+    const log = { say: (_: string, text: string) => void warnings.push(text) } as unknown as Log
     const self = { node, hostId: 'a', name: 'n1' }
     await (await openRecorder({ path, size: 1e6, keep: 4, self, log }))?.close()
-    expect(said).toEqual([expect.stringMatching(/^Stopped recording .*Unknown/)])
+    expect(warnings).toEqual([expect.stringMatching(/^Stopped recording .*Unknown/)])
   })
 })
 
@@ -383,15 +392,15 @@ test.each([new TypeError('of no assertion'), new Bug('long '.repeat(300))])(
     const fail = (): never => {
       throw error
     }
-    const pair = await recorded(Infinity, 100, 1)
+    const pair = await recordScenario(Infinity, 100, 1)
     jest.spyOn(pair.node, 'stored').mockImplementation(fail)
     expect(() => pair.recorder.stored(9999, true, pair.now)).toThrow(error)
     await pair.recorder.close()
-    const recording = Recording.open(readFileSync(path), path, release())
+    const recording = Recording.open(readFileSync(path), path, getVersion())
     const stored = recording.node.stored.bind(recording.node)
     recording.node.stored = (ticket, ...rest) =>
       ticket === 9999 ? fail() : stored(ticket, ...rest)
-    expect(new Replayer(recording).run(END).stop).toMatchObject({ end: { kind: 'whole' } })
+    expect(new Replayer(recording).run(UNTIL_END).stop).toMatchObject({ end: { kind: 'whole' } })
   },
 )
 
@@ -401,15 +410,15 @@ test('a file with a date suffix is not treated as a segment', async () => {
   for (const number of [5, 6, 7, 8]) writeFileSync(`${path}.${number}`, '')
   const files = await RecordingFiles.open(path, 4, () => undefined)
   await files.close()
-  expect([files.first, readFileSync(copy, 'utf8')]).toEqual([9, 'of an incident'])
-  expect(await numbersOf(path)).toEqual([6, 7, 8])
+  expect([files.firstSegmentNumber, readFileSync(copy, 'utf8')]).toEqual([9, 'of an incident'])
+  expect(await listSegmentNumbers(path)).toEqual([6, 7, 8])
 })
 
 test('unrelated files that are named like segments are left untouched', async () => {
   for (const number of [1, 2, 3]) writeFileSync(`${path}.${number}`, 'a letter', { mode: 0o400 })
   const files = await RecordingFiles.open(path, 1, () => undefined)
   await files.close()
-  expect([files.first, await numbersOf(path)]).toEqual([4, [1, 2, 3]])
+  expect([files.firstSegmentNumber, await listSegmentNumbers(path)]).toEqual([4, [1, 2, 3]])
   expect(statSync(`${path}.3`).mode & 0o777).toBe(0o400)
 })
 
@@ -429,19 +438,19 @@ test('a symlink is kept, and segments are created next to its target', async () 
     await (await RecordingFiles.open(link, 4, () => undefined)).close()
     writeFileSync(link, 'murmur recording\n')
   }
-  expect([await numbersOf(link), await numbersOf(path)]).toEqual([[], [1]])
+  expect([await listSegmentNumbers(link), await listSegmentNumbers(path)]).toEqual([[], [1]])
 })
 
 test('a pipe or device as recording path is left untouched, with a warning', async () => {
   execFileSync('mkfifo', ['-m', '666', path])
-  const said: string[] = []
-  const log: Log = { ...silentLog, say: (_, text) => void said.push(text) }
+  const warnings: string[] = []
+  const log: Log = { ...silentLog, say: (_, text) => void warnings.push(text) }
   const files = await RecordingFiles.open(join(folder, 'other'), 1, () => undefined)
   const { node, recorder } = new RecordedPair(files, Infinity)
   await recorder.close()
   const self = { node, hostId: 'a', name: 'n1' }
   expect(await openRecorder({ path, size: 1, keep: 1, self, log })).toBeUndefined()
-  expect(said).toEqual([expect.stringContaining('not a regular file')])
+  expect(warnings).toEqual([expect.stringContaining('not a regular file')])
   expect(statSync(path).mode & 0o777).toBe(0o666)
 })
 
@@ -449,16 +458,16 @@ test('an exit during rotation keeps the previous segment', async () => {
   const files = await RecordingFiles.open(path, 4, () => undefined)
   const head = { ...{ release: '1', hostId: 'a', name: 'n1', steps: 0, wall: 0, now: 0 } }
   const hash = new Uint8Array(32)
-  files.segment({ ...head, number: 1, hash }, new Uint8Array(9))
+  files.startSegment({ ...head, number: 1, hash }, new Uint8Array(9))
   files.append(Buffer.from('steps of the first'))
-  files.segment({ ...head, number: 2, hash }, new Uint8Array(9))
-  const isThere = (): boolean => existsSync(`${path}.1`) && existsSync(path)
-  for (let turns = 0; turns < 10_000 && !isThere(); turns++) {
+  files.startSegment({ ...head, number: 2, hash }, new Uint8Array(9))
+  const isRotated = (): boolean => existsSync(`${path}.1`) && existsSync(path)
+  for (let turns = 0; turns < 10_000 && !isRotated(); turns++) {
     await new Promise(setImmediate)
     // Busy-waits, so that the file operations progress while their callbacks cannot run.
-    for (let looks = 0; looks < 2000 && existsSync(`${path}.1`) && !isThere(); looks++);
+    for (let looks = 0; looks < 2000 && existsSync(`${path}.1`) && !isRotated(); looks++);
   }
-  files.closeNow()
+  files.closeSync()
   expect(readFileSync(`${path}.1`, 'latin1')).toContain('steps of the first')
   expect(readFileSync(path).length).toBeGreaterThan(50)
 })
@@ -469,16 +478,16 @@ test.each(['closed', 'renamed'])(
     const files = await RecordingFiles.open(path, 4, () => undefined)
     const head = { release: '1', hostId: 'a', name: 'n1', steps: 0, wall: 0, now: 0 }
     const hash = new Uint8Array(32)
-    files.segment({ ...head, number: 1, hash }, new Uint8Array(9))
+    files.startSegment({ ...head, number: 1, hash }, new Uint8Array(9))
     for (let turns = 0; turns < 1_000_000 && statSync(path).size === 0; turns++)
       await new Promise(setImmediate)
     // The write has reached the disk. Awaiting a later file operation lets its callback run.
-    await numbersOf(path)
-    files.segment({ ...head, number: 2, hash }, new Uint8Array(9))
+    await listSegmentNumbers(path)
+    files.startSegment({ ...head, number: 2, hash }, new Uint8Array(9))
     files.append(Buffer.from('the last steps'))
     // Simulates a rename that has completed but whose callback has not run yet.
     if (stage === 'renamed') renameSync(path, `${path}.1`)
-    files.closeNow()
+    files.closeSync()
     const [former, last] = [existsSync(`${path}.1`), readFileSync(path, 'latin1')]
     await files.close()
     expect(former).toBe(true)

@@ -8,12 +8,12 @@ import { createServer, type Server } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { flat } from '../../../src/agent/events/saying.js'
+import { flattenEvent } from '../../../src/agent/events/event-types.js'
 import { runAgent } from '../../../src/agent/agent.js'
-import type { Agent } from '../../../src/agent/running.js'
-import { errorCodes } from '../../../src/base/thrown.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
+import { errorCodes } from '../../../src/base/error-details.js'
 import { Client } from '../../../src/client/client.js'
-import { SERVICES_MAX } from '../../../src/cluster/reports/service-facts.js'
+import { MAX_SERVICES } from '../../../src/cluster/reports/service-metadata.js'
 import { until } from '../../until.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-services-'))
@@ -21,7 +21,7 @@ const agents: Agent[] = []
 const servers: ChildProcess[] = []
 let dns = new Resolver()
 
-async function start(name: string, settings: object = {}): Promise<Agent> {
+async function startAgent(name: string, settings: object = {}): Promise<Agent> {
   const [first] = agents
   const agent = await runAgent(
     configurationOf({
@@ -36,15 +36,15 @@ async function start(name: string, settings: object = {}): Promise<Agent> {
   return agent
 }
 
-async function freePort(): Promise<number> {
+async function findFreePort(): Promise<number> {
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const port = portOf(server)
+  const port = getPort(server)
   server.close()
   return port
 }
 
-function portOf(server: Server): number {
+function getPort(server: Server): number {
   const at = server.address()
   return at !== null && typeof at === 'object' ? at.port : 0
 }
@@ -59,9 +59,9 @@ async function startServer(port: number) {
 }
 
 beforeAll(async () => {
-  const port = await freePort()
-  await start('n1')
-  await start('n2', { dns: `127.0.0.1:${port}` })
+  const port = await findFreePort()
+  await startAgent('n1')
+  await startAgent('n2', { dns: `127.0.0.1:${port}` })
   dns = new Resolver({ timeout: 1000 })
   dns.setServers([`127.0.0.1:${port}`])
 })
@@ -72,29 +72,29 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-const statesAt = (agent: Agent | undefined, name: string): string[] | undefined =>
+const serviceStates = (agent: Agent | undefined, name: string): string[] | undefined =>
   agent?.services(name).map(({ state }) => state)
 
 test('a killed service disappears from DNS, is reported, and returns when restarted', async () => {
   const [n1, n2] = agents
-  const port = await freePort()
-  const heard: string[] = []
-  n2?.on('service.down', (said) => {
-    const { node, service, serviceId, state } = flat(said)
-    heard.push(JSON.stringify([node, service, serviceId, state]))
+  const port = await findFreePort()
+  const events: string[] = []
+  n2?.on('service.down', (event) => {
+    const { node, service, serviceId, state } = flattenEvent(event)
+    events.push(JSON.stringify([node, service, serviceId, state]))
   })
   n1?.serve({ name: 'web', port, tags: ['blue'] })
-  await until(() => statesAt(n2, 'web')?.[0] === 'starting')
+  await until(() => serviceStates(n2, 'web')?.[0] === 'starting')
   const killed = await startServer(port)
-  await until(() => statesAt(n2, 'web')?.[0] === 'up')
+  await until(() => serviceStates(n2, 'web')?.[0] === 'up')
   // A newly started agent delays DNS queries, so retry until one succeeds.
   await until(() => dns.resolve4('web.murmur.internal').then(Boolean, () => false))
   expect(await dns.resolve4('web.murmur.internal')).toEqual(['127.0.0.1'])
   expect(await dns.resolveSrv('_web._tcp.murmur.internal')).toMatchObject([{ port }])
   killed.kill('SIGKILL')
-  await until(() => statesAt(n2, 'web')?.[0] === 'failing')
+  await until(() => serviceStates(n2, 'web')?.[0] === 'failing')
   await expect(dns.resolve4('web.murmur.internal')).rejects.toMatchObject({ code: 'ENODATA' })
-  expect(heard).toEqual([JSON.stringify(['n1', 'web', `web:${port}`, 'failing'])])
+  expect(events).toEqual([JSON.stringify(['n1', 'web', `web:${port}`, 'failing'])])
   const isFound = async (): Promise<boolean> => {
     const { findings } = await new Client({ agents: n2?.api ?? '' }).doctor()
     return findings.some(({ code }) => code === 'service.failing')
@@ -105,7 +105,7 @@ test('a killed service disappears from DNS, is reported, and returns when restar
     `web:${port} is failing: nothing is listening on port ${port}`,
   )
   const next = await startServer(port)
-  await until(() => statesAt(n2, 'web')?.[0] === 'up')
+  await until(() => serviceStates(n2, 'web')?.[0] === 'up')
   next.kill('SIGKILL')
 })
 
@@ -114,64 +114,64 @@ test('a service is up once its HTTP check passes, and can be drained and removed
   let status = 503
   const server: Server = createServer((_, response) => response.writeHead(status).end('warming up'))
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const port = portOf(server)
+  const port = getPort(server)
   const client = new Client({ agents: n1?.api ?? '' })
   await client.addService('shop', { name: 'shop', port, http: '/health', every: 1 })
   await until(
     async () => (await client.services({ name: 'shop' }))[0]?.words.includes('warming up') === true,
   )
-  await until(() => statesAt(n2, 'shop')?.[0] === 'starting')
+  await until(() => serviceStates(n2, 'shop')?.[0] === 'starting')
   status = 200
-  await until(() => statesAt(n2, 'shop')?.[0] === 'up')
+  await until(() => serviceStates(n2, 'shop')?.[0] === 'up')
   // The name cannot resolve, and the service is rejected before any check is sent.
   const far = { name: 'far', port: 80, host: 'far.invalid', http: '/' }
   await expect(client.addService('far', far)).rejects.toMatchObject({ code: 'services.elsewhere' })
   await client.sayHealth('shop', 'draining')
-  await until(() => statesAt(n2, 'shop')?.[0] === 'draining')
+  await until(() => serviceStates(n2, 'shop')?.[0] === 'draining')
   await client.removeService('shop')
-  await until(() => statesAt(n2, 'shop')?.length === 0)
+  await until(() => serviceStates(n2, 'shop')?.length === 0)
   await expect(client.removeService('shop')).rejects.toMatchObject({ code: 'service.unknown' })
   server.close()
 })
 
 test('services with the same name and port on different hosts are distinct', async () => {
-  const port = await freePort()
+  const port = await findFreePort()
   const service = [`db:127.0.0.2:${port}`, `db:127.0.0.3:${port}`]
-  const n4 = await start('n4', { service })
+  const n4 = await startAgent('n4', { service })
   expect(n4.services('db').map(({ id }) => id)).toEqual(service)
 })
 
 test('only services registered through the API are restored after a restart', async () => {
-  const port = await freePort()
-  const before = await start('n6', { service: [`flag:${port}`] })
+  const port = await findFreePort()
+  const before = await startAgent('n6', { service: [`flag:${port}`] })
   const client = new Client({ agents: before.api })
   before.serve({ name: 'served', port })
   await client.addService('shop/pg1', { name: 'shop', port, tags: ['primary'] })
   await client.addService('old', { name: 'old', port })
   await client.removeService('old')
   await before.stop('now')
-  const after = await start('n6')
+  const after = await startAgent('n6')
   const own = after.services().filter(({ node }) => node === 'n6')
   expect(own).toMatchObject([{ id: 'shop/pg1', tags: ['primary'], state: 'starting' }])
 })
 
 test('too many services prevent startup and leave no data directory', async () => {
-  const service = Array.from({ length: SERVICES_MAX + 1 }, (_, i) => `s${i}:${i + 1}`)
-  await expect(start('n5', { service })).rejects.toMatchObject({ code: 'services.full' })
+  const service = Array.from({ length: MAX_SERVICES + 1 }, (_, i) => `s${i}:${i + 1}`)
+  await expect(startAgent('n5', { service })).rejects.toMatchObject({ code: 'services.full' })
   expect(existsSync(join(folder, 'n5'))).toBe(false)
 })
 
 test('a stopping agent marks its services as draining first', async () => {
   const [, n2] = agents
-  const n3 = await start('n3')
-  const port = await freePort()
+  const n3 = await startAgent('n3')
+  const port = await findFreePort()
   const server = await startServer(port)
   n3.serve({ name: 'api', port })
-  await until(() => statesAt(n2, 'api')?.[0] === 'up')
+  await until(() => serviceStates(n2, 'api')?.[0] === 'up')
   const seen = new Set<string>()
   n2?.on('service.down', ({ details: { state } }) => seen.add(state))
   await n3.stop('drain')
-  await until(() => statesAt(n2, 'api')?.[0] !== 'draining')
+  await until(() => serviceStates(n2, 'api')?.[0] !== 'draining')
   expect([...seen]).toEqual(['draining'])
   server.kill('SIGKILL')
 })
@@ -179,7 +179,7 @@ test('a stopping agent marks its services as draining first', async () => {
 test('a duplicate node name resolves to the live node, and its parent names exist', async () => {
   const [, n2] = agents
   const twin = (place: string) =>
-    start('db.eu', { dataDir: join(folder, place), bind: `${place}:0` })
+    startAgent('db.eu', { dataDir: join(folder, place), bind: `${place}:0` })
   const twins = await Promise.all(['127.0.0.2', '127.0.0.3'].map(twin))
   const [living, dead] = twins.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
   const client = new Client({ agents: n2?.api ?? '' })
@@ -197,10 +197,10 @@ test('a duplicate node name resolves to the live node, and its parent names exis
 })
 
 test('with a small metadata quota, every accepted service can still report failure', async () => {
-  const small = await start('n8', { factQuota: 1024 })
+  const small = await startAgent('n8', { factQuota: 1024 })
   const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const serve = (name: string) => small.serve({ name, port: portOf(server), tags: [name] })
+  const serve = (name: string) => small.serve({ name, port: getPort(server), tags: [name] })
   const served: ReturnType<typeof serve>[] = []
   try {
     while (served.length < 100) served.push(serve(`s${served.length}`))

@@ -5,80 +5,85 @@
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { World } from '../../../simulations/world.js'
-import { sayingOf } from '../../../src/agent/events/events.js'
+import { toEventPayload } from '../../../src/agent/events/events.js'
 import { Catalogue } from '../../../src/agent/services/catalogue.js'
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import { isLockEvent } from '../../../src/cluster/locks/lock-event.js'
 import {
-  SERVICES_FACT,
-  servicesBytes,
-  UNWELL_FACT,
-  unwellBytes,
-} from '../../../src/cluster/reports/service-facts.js'
+  SERVICES_METADATA_KEY,
+  encodeServices,
+  UNHEALTHY_SERVICES_METADATA_KEY,
+  encodeUnhealthyServices,
+} from '../../../src/cluster/reports/service-metadata.js'
 
 const WEB = { id: 'web', name: 'web', host: '', port: 80, tags: [], texts: [] }
 
 afterEach(() => void jest.restoreAllMocks())
 
 /** Creates four simulated nodes and a catalogue on the first. */
-function watched() {
+function createFixture() {
   const world = new World({ seed: 1 })
   world.boot(4)
   world.run(1000)
-  const node = known(world.host('n1').node, 'the first node')
-  const said: string[] = []
+  const node = assertDefined(world.host('n1').node, 'the first node')
+  const events: string[] = []
   const catalogue = new Catalogue({
     node: () => node,
-    announce: (event, about, details) =>
-      said.push(`${about.node} ${'state' in details ? String(details.state) : event}`),
+    emit: (event, about, details) =>
+      events.push(`${about.node} ${'state' in details ? String(details.state) : event}`),
   })
   world.onTold = ({ by, event }) => {
-    if (by === 'n1' && !isLockEvent(event)) catalogue.hear(sayingOf(event))
+    if (by === 'n1' && !isLockEvent(event)) catalogue.handleMemberEvent(toEventPayload(event))
   }
   const publish = (name: string, key: string, value: Uint8Array | null): void =>
     world.tell(world.host(name), { kind: 'publish', key, value })
   /** Runs the cluster, then returns the new events and the increase of the catalogue version. */
-  const news = async () => {
+  const runAndCollect = async () => {
     const { version } = catalogue
     world.run(2000)
     await turn()
-    return [said.splice(0).sort(), catalogue.version - version]
+    return [events.splice(0).sort(), catalogue.version - version]
   }
-  return { world, node, publish, news }
+  return { world, node, publish, news: runAndCollect }
 }
 
 test('each change of a service or its node emits exactly one event', async () => {
-  const { world, publish, news } = watched()
-  for (const name of ['n1', 'n2', 'n3', 'n4']) publish(name, SERVICES_FACT, servicesBytes([WEB]))
-  expect(await news()).toEqual([[1, 2, 3, 4].map((i) => `n${i} service.up`), 1])
+  const { world, publish, news: runAndCollect } = createFixture()
+  for (const name of ['n1', 'n2', 'n3', 'n4'])
+    publish(name, SERVICES_METADATA_KEY, encodeServices([WEB]))
+  expect(await runAndCollect()).toEqual([[1, 2, 3, 4].map((i) => `n${i} service.up`), 1])
   publish('n2', 'other', Uint8Array.of(1))
-  publish('n3', SERVICES_FACT, servicesBytes([{ ...WEB, tags: ['new'] }]))
-  expect(await news()).toEqual([[], 1])
-  publish('n2', UNWELL_FACT, unwellBytes([{ id: 'web', state: 'failing', words: '' }]))
-  expect(await news()).toEqual([['n2 failing'], 1])
-  publish('n2', UNWELL_FACT, null)
-  expect(await news()).toEqual([['n2 service.up'], 1])
+  publish('n3', SERVICES_METADATA_KEY, encodeServices([{ ...WEB, tags: ['new'] }]))
+  expect(await runAndCollect()).toEqual([[], 1])
+  publish(
+    'n2',
+    UNHEALTHY_SERVICES_METADATA_KEY,
+    encodeUnhealthyServices([{ id: 'web', state: 'failing', words: '' }]),
+  )
+  expect(await runAndCollect()).toEqual([['n2 failing'], 1])
+  publish('n2', UNHEALTHY_SERVICES_METADATA_KEY, null)
+  expect(await runAndCollect()).toEqual([['n2 service.up'], 1])
   // The node state changes while its metadata stays the same.
   world.tell(world.host('n2'), { kind: 'drain' })
-  expect(await news()).toEqual([['n2 down'], 1])
+  expect(await runAndCollect()).toEqual([['n2 down'], 1])
   // The metadata changes while the node state stays the same.
   world.crash(world.host('n3'))
   world.start(world.host('n3'), [world.host('n1').address])
-  expect(await news()).toEqual([['n3 gone'], 1])
+  expect(await runAndCollect()).toEqual([['n3 gone'], 1])
   world.tell(world.host('n4'), { kind: 'leave' })
-  expect(await news()).toEqual([['n4 gone'], 1])
+  expect(await runAndCollect()).toEqual([['n4 gone'], 1])
   world.start(world.add('n5'), [world.host('n1').address])
-  expect(await news()).toEqual([[], 0])
+  expect(await runAndCollect()).toEqual([[], 0])
 })
 
 test('a change of one member does not reread the others', async () => {
-  const { node, publish, news, world } = watched()
-  for (const name of ['n2', 'n3', 'n4']) publish(name, SERVICES_FACT, servicesBytes([WEB]))
-  await news()
-  publish('n2', SERVICES_FACT, null)
+  const { node, publish, news: runAndCollect, world } = createFixture()
+  for (const name of ['n2', 'n3', 'n4']) publish(name, SERVICES_METADATA_KEY, encodeServices([WEB]))
+  await runAndCollect()
+  publish('n2', SERVICES_METADATA_KEY, null)
   world.run(2000)
   const read = jest.spyOn(node.table, 'identity')
   await turn()
-  const rows = new Set(read.mock.calls.flat())
-  expect([...rows]).toEqual([node.table.rowOfHost(world.host('n2').hostId)])
+  const memberIndexes = new Set(read.mock.calls.flat())
+  expect([...memberIndexes]).toEqual([node.table.rowOfHost(world.host('n2').hostId)])
 })

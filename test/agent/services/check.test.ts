@@ -8,7 +8,7 @@ test.each(['http://127.0.0.1:99999/health', 'http://[a:b]:80/', 'http://1.2.3.4.
   'the check of the invalid URL %s fails',
   async (url) => {
     const result = await checkHttp(url, 1000, new AbortController().signal)
-    expect(result).toEqual({ ok: false, words: `GET ${url}: invalid URL` })
+    expect(result).toEqual({ ok: false, output: `GET ${url}: invalid URL` })
   },
 )
 
@@ -21,5 +21,5 @@ test('the check fails on a 101 protocol upgrade', async () => {
   const url = `http://127.0.0.1:${at !== null && typeof at === 'object' ? at.port : 0}/`
   const result = await checkHttp(url, 60_000, new AbortController().signal)
   server.close()
-  expect(result).toEqual({ ok: false, words: `GET ${url}: 101` })
+  expect(result).toEqual({ ok: false, output: `GET ${url}: 101` })
 })

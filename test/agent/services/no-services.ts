@@ -4,8 +4,12 @@ import type { ServiceSources } from '../../../src/agent/services/services.js'
 export const noServices: ServiceSources = {
   known: {
     ...{ all: [], version: 1, self: { node: 'n1', dc: 'dc1', dcs: ['dc1', 'dc2'] } },
-    acquainted: Promise.resolve(),
-    ...{ hostOf: () => undefined, named: () => [], changed: () => Promise.resolve() },
+    warmedUp: Promise.resolve(),
+    ...{
+      getNodeHost: () => undefined,
+      getInstances: () => [],
+      waitForChange: () => Promise.resolve(),
+    },
   },
-  own: { add: () => undefined, remove: () => false, say: () => false },
+  own: { add: () => undefined, remove: () => false, reportStatus: () => false },
 }

@@ -8,29 +8,32 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { KeptServices } from '../../../src/agent/services/kept-services.js'
-import { readServices, readUnwell } from '../../../src/cluster/reports/service-facts.js'
-import { Services } from '../../../src/agent/services/services.js'
+import { PersistedServices } from '../../../src/agent/services/persisted-services.js'
+import {
+  decodeServices,
+  decodeUnhealthyServices,
+} from '../../../src/cluster/reports/service-metadata.js'
+import { LocalServices } from '../../../src/agent/services/services.js'
 import type { Finding } from '../../../src/cluster/reports/finding.js'
 import { until } from '../../until.js'
 
-const told: { key: string; value: Uint8Array | null }[] = []
+const published: { key: string; value: Uint8Array | null }[] = []
 let server: Server
 let port = 0
-let services: Services
+let services: LocalServices
 let finding: Finding | undefined
 let isUpElsewhere = false
 
 beforeEach(async () => {
-  told.length = 0
+  published.length = 0
   finding = undefined
   isUpElsewhere = false
-  services = new Services({
+  services = new LocalServices({
     address: () => '127.0.0.1:7946',
-    publish: (key, value) => void told.push({ key, value }),
+    publish: (key, value) => void published.push({ key, value }),
     quota: () => 65_536,
     isUp: () => isUpElsewhere,
-    findings: { tell: (found) => (finding = found), over: () => (finding = undefined) },
+    findings: { report: (found) => (finding = found), clear: () => (finding = undefined) },
   })
   server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -44,15 +47,16 @@ afterEach(async () => {
   server.close()
 })
 
-function last(key: string): Uint8Array {
-  return told.findLast((each) => each.key === key)?.value ?? new Uint8Array()
+function lastPublished(key: string): Uint8Array {
+  return published.findLast((each) => each.key === key)?.value ?? new Uint8Array()
 }
-const unwell = () => readUnwell(last('services.unwell')).map(({ id, state }) => `${id} ${state}`)
+const unhealthyServices = () =>
+  decodeUnhealthyServices(lastPublished('services.unwell')).map(({ id, state }) => `${id} ${state}`)
 
 test('an oversized service ID is rejected without affecting other services', () => {
   expect(() => services.add('x'.repeat(256), { name: 'web', port })).toThrow('256 bytes')
   services.add('web', { name: 'web', port })
-  expect(readServices(last('services'))).toMatchObject([{ id: 'web' }])
+  expect(decodeServices(lastPublished('services'))).toMatchObject([{ id: 'web' }])
 })
 
 test('all accepted services can fail at once, even with long IDs and messages', () => {
@@ -63,47 +67,47 @@ test('all accepted services can fail at once, even with long IDs and messages', 
   }
   expect(fill).toThrow(expect.objectContaining({ code: 'services.full' }))
   for (let i = 0; i < count; i++)
-    services.say(`${i}`.padEnd(255, 'x'), 'failing', 'why '.repeat(60))
+    services.reportStatus(`${i}`.padEnd(255, 'x'), 'failing', 'why '.repeat(60))
   expect(count).toBeGreaterThan(90)
-  expect(unwell()).toHaveLength(count)
+  expect(unhealthyServices()).toHaveLength(count)
 })
 
 test('changing the tags of a service keeps its health state', () => {
   services.add('db', { name: 'db', port, heartbeat: 60, tags: ['replica'] })
-  expect(unwell()).toEqual(['db starting'])
-  services.say('db', 'up', '')
-  expect(unwell()).toEqual([])
+  expect(unhealthyServices()).toEqual(['db starting'])
+  services.reportStatus('db', 'up', '')
+  expect(unhealthyServices()).toEqual([])
   services.add('db', { name: 'db', port, heartbeat: 60, tags: ['primary'] })
-  expect(unwell()).toEqual([])
-  expect(readServices(last('services'))).toMatchObject([{ tags: ['primary'] }])
+  expect(unhealthyServices()).toEqual([])
+  expect(decodeServices(lastPublished('services'))).toMatchObject([{ tags: ['primary'] }])
 })
 
 test('a rapidly changing status message is rate-limited', () => {
   services.add('db', { name: 'db', port })
-  const before = told.length
-  for (let i = 0; i < 1000; i++) services.say('db', 'failing', `at ${i}`)
-  expect(told.length - before).toBeLessThan(5)
+  const before = published.length
+  for (let i = 0; i < 1000; i++) services.reportStatus('db', 'failing', `at ${i}`)
+  expect(published.length - before).toBeLessThan(5)
 })
 
 test('a new process on the port of a draining service is up again', async () => {
   services.add('web', { name: 'web', port })
-  services.say('web', 'draining', '')
-  expect(unwell()).toEqual(['web draining'])
+  services.reportStatus('web', 'draining', '')
+  expect(unhealthyServices()).toEqual(['web draining'])
   server.close()
   server = createServer().listen(port, '127.0.0.1')
-  await until(() => unwell().length === 0)
+  await until(() => unhealthyServices().length === 0)
 })
 
 test('a new process is also detected if another address listens on the same port', async () => {
   const other = createServer()
   await once(other.listen(port, '127.0.0.2'), 'listening')
   services.add('web', { name: 'web', port })
-  services.say('web', 'draining', '')
+  services.reportStatus('web', 'draining', '')
   server.close()
   server = createServer().listen(port, '127.0.0.1')
   // Changes the socket count, so that the kernel table is reread without delay.
   const more = createServer().listen(0, '127.0.0.1')
-  await until(() => unwell().length === 0)
+  await until(() => unhealthyServices().length === 0)
   for (const each of [other, more]) each.close()
 })
 
@@ -111,15 +115,19 @@ test('a service on localhost is probed by connection unless it has a command che
   let connections = 0
   server.on('connection', () => connections++)
   services.add('db', { name: 'db', host: 'localhost', port, command: 'true' }, true)
-  await until(() => unwell().length === 0)
+  await until(() => unhealthyServices().length === 0)
   expect(connections).toBe(0)
   services.add('web', { name: 'web', host: 'localhost', port })
-  await until(() => unwell().length === 0 && connections === 1)
+  await until(() => unhealthyServices().length === 0 && connections === 1)
 })
 
 test('a command check that cannot be spawned fails without crashing the agent', async () => {
   services.add('web', { name: 'web', port, command: 'no\0command' })
-  await until(() => readUnwell(last('services.unwell'))[0]?.words.includes('null bytes') === true)
+  await until(
+    () =>
+      decodeUnhealthyServices(lastPublished('services.unwell'))[0]?.words.includes('null bytes') ===
+      true,
+  )
 })
 
 test('a service that never comes up is reported, as critical if no other instance is up', () => {
@@ -134,7 +142,7 @@ test('a service that never comes up is reported, as critical if no other instanc
   jest.advanceTimersByTime(100)
   expect(finding).toMatchObject({ grave: true, evidence: { unavailable: ['db'] } })
   jest.advanceTimersByTime(60_000)
-  expect([finding, readServices(last('services'))]).toEqual([undefined, []])
+  expect([finding, decodeServices(lastPublished('services'))]).toEqual([undefined, []])
 })
 
 test('registering again restarts the deregistration timer', () => {
@@ -144,48 +152,51 @@ test('registering again restarts the deregistration timer', () => {
   jest.advanceTimersByTime(58_000)
   services.add('db', db)
   jest.advanceTimersByTime(58_000)
-  expect(readServices(last('services'))).toHaveLength(1)
+  expect(decodeServices(lastPublished('services'))).toHaveLength(1)
   jest.advanceTimersByTime(3000)
-  expect(readServices(last('services'))).toEqual([])
+  expect(decodeServices(lastPublished('services'))).toEqual([])
 })
 
 test('a draining service is deregistered only after its heartbeat has expired', () => {
   jest.useFakeTimers()
   services.add('db', { name: 'db', port, heartbeat: 100, forget: 60 })
-  services.say('db', 'up', '')
-  services.say('db', 'draining', '')
+  services.reportStatus('db', 'up', '')
+  services.reportStatus('db', 'draining', '')
   jest.advanceTimersByTime(159_000)
-  expect(unwell()).toEqual(['db draining'])
+  expect(unhealthyServices()).toEqual(['db draining'])
   jest.advanceTimersByTime(3000)
-  expect(readServices(last('services'))).toEqual([])
+  expect(decodeServices(lastPublished('services'))).toEqual([])
 })
 
 test('a recovered service is not deregistered during its flapping backoff', () => {
   jest.useFakeTimers()
   services.add('db', { name: 'db', port, heartbeat: 1000, forget: 60 })
   for (let end = 0; end < 20; end++) {
-    services.say('db', 'up', '')
-    services.say('db', 'failing', 'no disk')
+    services.reportStatus('db', 'up', '')
+    services.reportStatus('db', 'failing', 'no disk')
   }
   jest.advanceTimersByTime(55_000)
-  services.say('db', 'up', '')
+  services.reportStatus('db', 'up', '')
   jest.advanceTimersByTime(70_000)
-  expect([readServices(last('services')).length, unwell()]).toEqual([1, []])
+  expect([decodeServices(lastPublished('services')).length, unhealthyServices()]).toEqual([1, []])
 })
 
 test('a service added while the agent drains is also marked as draining', async () => {
   services.add('web', { name: 'web', port })
-  const heard = services.drain()
+  const received = services.drain()
   services.add('api', { name: 'api', port })
-  expect(unwell()).toEqual(['web draining', 'api draining'])
-  await heard
+  expect(unhealthyServices()).toEqual(['web draining', 'api draining'])
+  await received
 })
 
 test('a command check completes although it leaves a background process', async () => {
   services.add('web', { name: 'web', port, command: 'setsid sleep 3 & echo done; exit 2' })
-  await until(() => readUnwell(last('services.unwell'))[0]?.words === 'exit code 2 done')
+  await until(
+    () =>
+      decodeUnhealthyServices(lastPublished('services.unwell'))[0]?.words === 'exit code 2 done',
+  )
   services.remove('web')
-  expect(last('services')).toHaveLength(0)
+  expect(lastPublished('services')).toHaveLength(0)
 })
 
 test('a restored service whose address is no longer local is kept but not checked', async () => {
@@ -194,70 +205,73 @@ test('a restored service whose address is no longer local is kept but not checke
   // This test's own server, spelled so that it is not recognized as a local address.
   const web = { name: 'web', host: '127.1', port, http: '/health' }
   writeFileSync(path, JSON.stringify([['web', web]]))
-  let heard = ''
-  server.on('connection', (socket) => socket.on('data', (bytes) => (heard += String(bytes))))
+  let received = ''
+  server.on('connection', (socket) => socket.on('data', (bytes) => (received += String(bytes))))
   const warn = jest.fn()
-  services.resume(new KeptServices(folder, warn), warn)
+  services.restore(new PersistedServices(folder, warn), warn)
   expect(warn).not.toHaveBeenCalled()
   await until(
-    () => readUnwell(last('services.unwell'))[0]?.words.includes('no longer an address') === true,
+    () =>
+      decodeUnhealthyServices(lastPublished('services.unwell'))[0]?.words.includes(
+        'no longer an address',
+      ) === true,
   )
   await services.close()
-  expect([heard, JSON.parse(readFileSync(path, 'utf8'))]).toMatchObject(['', [['web', web]]])
+  expect([received, JSON.parse(readFileSync(path, 'utf8'))]).toMatchObject(['', [['web', web]]])
   rmSync(folder, { recursive: true })
 })
 
 test('the finding truncates a long check output', () => {
   services.add('db', { name: 'db', port })
-  services.say('db', 'failing', `503 ${'{"state": "running"} '.repeat(50)}`)
+  services.reportStatus('db', 'failing', `503 ${'{"state": "running"} '.repeat(50)}`)
   expect(finding?.what).toMatch(/^db is failing, and no instance of db is up: 503 .{50,100}…$/)
 })
 
 test('an unreadable services file gives a warning', () => {
   const directory = mkdtempSync(join(tmpdir(), 'murmur-services-'))
   const warnings: string[] = []
-  const kept = new KeptServices(directory, (text) => void warnings.push(text))
-  expect([kept.read(), warnings]).toEqual([[], []])
+  const store = new PersistedServices(directory, (text) => void warnings.push(text))
+  expect([store.load(), warnings]).toEqual([[], []])
   mkdirSync(join(directory, 'services.json'))
-  kept.read()
+  store.load()
   rmSync(directory, { recursive: true })
   expect(warnings).toEqual([expect.stringContaining('services.json: EISDIR')])
 })
 
 test.each(['draining', 'failing'] as const)(
   'a new process that reports %s keeps that state',
-  async (word) => {
+  async (state) => {
     jest.useFakeTimers({ doNotFake: ['nextTick'] })
     services.add('web', { name: 'web', port })
     server.close()
     server = createServer()
     await once(server.listen(port, '127.0.0.1'), 'listening')
-    services.say('web', word, '')
+    services.reportStatus('web', state, '')
     jest.advanceTimersByTime(6000)
-    expect(unwell()).toEqual([`web ${word}`])
+    expect(unhealthyServices()).toEqual([`web ${state}`])
   },
 )
 
 test('a service drained before its first connection check stays draining', async () => {
   services.add('web', { name: 'web', host: 'localhost', port })
   services.add('other', { name: 'web', host: 'localhost', port })
-  services.say('web', 'draining', '')
-  await until(() => !unwell().includes('other starting'))
-  expect(unwell()).toEqual(['web draining'])
+  services.reportStatus('web', 'draining', '')
+  await until(() => !unhealthyServices().includes('other starting'))
+  expect(unhealthyServices()).toEqual(['web draining'])
 })
 
 test('a failed write of the services file is retried at the next registration', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'murmur-services-'))
   const path = join(directory, 'services.json')
-  const kept = new KeptServices(directory, () => undefined)
-  services.resume(kept, () => undefined)
+  const store = new PersistedServices(directory, () => undefined)
+  services.restore(store, () => undefined)
   mkdirSync(path)
   services.add('web', { name: 'web', port })
-  await kept.written
+  await store.lastWrite
   rmSync(path, { recursive: true })
   services.add('web', { name: 'web', port })
-  await kept.written
-  const ids = new KeptServices(directory, () => undefined).read().map(([id]) => id)
+  await store.lastWrite
+  const ids = new PersistedServices(directory, () => undefined).load().map(([id]) => id)
   rmSync(directory, { recursive: true })
   expect(ids).toEqual(['web'])
 })
@@ -265,15 +279,15 @@ test('a failed write of the services file is retried at the next registration', 
 test('draining survives a changed check, but not a new process or port', async () => {
   const db = { name: 'db', port, heartbeat: 60 }
   services.add('db', db)
-  services.say('db', 'draining', '')
+  services.reportStatus('db', 'draining', '')
   services.add('db', { ...db, heartbeat: 30 })
-  expect(unwell()).toEqual(['db draining'])
+  expect(unhealthyServices()).toEqual(['db draining'])
   server.close()
   server = createServer()
   await once(server.listen(port, '127.0.0.1'), 'listening')
   services.add('db', db)
-  expect(unwell()).toEqual(['db starting'])
-  services.say('db', 'draining', '')
+  expect(unhealthyServices()).toEqual(['db starting'])
+  services.reportStatus('db', 'draining', '')
   services.add('db', { ...db, port: port + 1 })
-  expect(unwell()).toEqual(['db starting'])
+  expect(unhealthyServices()).toEqual(['db starting'])
 })

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, jest, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { FileWatch, lookAtFiles } from '../../../src/agent/system/file-watch.js'
+import { FileWatch, reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
 import { until } from '../../until.js'
 
 let base = ''
@@ -23,17 +23,17 @@ afterEach(() => {
  * Watches a file.
  * @returns a function that applies a change and waits for the watcher's callback
  */
-function watching(name: string): (change: () => void) => Promise<void> {
-  let looks = 0
+function startWatching(name: string): (change: () => void) => Promise<void> {
+  let notifications = 0
   const path = join(base, name)
   // Created under fake timers, so that periodic polling never fires.
   jest.useFakeTimers()
-  watched = new FileWatch([path], () => looks++)
+  watched = new FileWatch([path], () => notifications++)
   jest.useRealTimers()
   return async (change) => {
-    const before = looks
+    const before = notifications
     change()
-    await until(() => looks > before)
+    await until(() => notifications > before)
   }
 }
 
@@ -45,15 +45,15 @@ test('a symlinked file is watched at its target, also after the link changes', a
   writeFileSync(join(base, 'srv/tokens'), 'one')
   writeFileSync(join(base, 'new/tokens'), 'two')
   link('../srv/tokens')
-  const seen = watching('etc/tokens')
-  await seen(() => writeFileSync(join(base, 'srv/tokens'), 'three'))
-  await seen(() => link('../new/tokens'))
-  await seen(() => writeFileSync(join(base, 'new/tokens'), 'four'))
+  const expectNoticed = startWatching('etc/tokens')
+  await expectNoticed(() => writeFileSync(join(base, 'srv/tokens'), 'three'))
+  await expectNoticed(() => link('../new/tokens'))
+  await expectNoticed(() => writeFileSync(join(base, 'new/tokens'), 'four'))
 })
 
 test('an explicit reload fires without a file change', async () => {
-  const seen = watching('etc/missing')
-  await seen(lookAtFiles)
+  const expectNoticed = startWatching('etc/missing')
+  await expectNoticed(reloadWatchedFiles)
 })
 
 test.each([
@@ -61,22 +61,22 @@ test.each([
   ['deleted', (folder: string) => rmSync(folder, { recursive: true })],
 ])('a file is still watched after its directory was %s and replaced', async (_, end) => {
   for (const folder of ['etc', 'new']) writeFileSync(join(base, folder, 'tokens'), folder)
-  const seen = watching('etc/tokens')
-  await seen(() => {
+  const expectNoticed = startWatching('etc/tokens')
+  await expectNoticed(() => {
     end(join(base, 'etc'))
     renameSync(join(base, 'new'), join(base, 'etc'))
   })
-  await seen(() => writeFileSync(join(base, 'etc/tokens'), 'fewer'))
+  await expectNoticed(() => writeFileSync(join(base, 'etc/tokens'), 'fewer'))
 })
 
 test('a file is still watched after a symlink in its path is retargeted', async () => {
   for (const folder of ['srv', 'new']) writeFileSync(join(base, folder, 'tokens'), folder)
   symlinkSync('srv', join(base, 'current'))
   symlinkSync('../current/tokens', join(base, 'etc/tokens'))
-  const seen = watching('etc/tokens')
-  await seen(() => {
+  const expectNoticed = startWatching('etc/tokens')
+  await expectNoticed(() => {
     symlinkSync('new', join(base, 'next'))
     renameSync(join(base, 'next'), join(base, 'current'))
   })
-  await seen(() => writeFileSync(join(base, 'new/tokens'), 'fewer'))
+  await expectNoticed(() => writeFileSync(join(base, 'new/tokens'), 'fewer'))
 })

@@ -3,8 +3,8 @@
  * replaced, and die in the middle of a movement on either side of it. Each step ends when all who
  * are up say that the ring is settled.
  */
-import { apiUrl, ask } from '../../../src/cli/client/api.js'
-import { listed } from '../../../src/cli/local/cluster.js'
+import { parseApiUrl, callAgent } from '../../../src/cli/client/api.js'
+import { listLocalAgents } from '../../../src/cli/local/cluster.js'
 import type { Ended, LiveCluster } from '../live-cluster.js'
 import { until as awaited } from '../../until.js'
 
@@ -118,7 +118,7 @@ export class Course {
   }
 
   private nextName(): string {
-    return `n${listed(this.cluster.dir).length + 1}`
+    return `n${listLocalAgents(this.cluster.dir).length + 1}`
   }
 
   private async kill(name: string): Promise<void> {
@@ -155,8 +155,8 @@ export class Course {
   }
 
   private moves(name: string) {
-    const api = listed(this.cluster.dir).find((agent) => agent.name === name)?.api ?? ''
-    return ask(apiUrl(api), 'GET /v1/moves', {})
+    const api = listLocalAgents(this.cluster.dir).find((agent) => agent.name === name)?.api ?? ''
+    return callAgent(parseApiUrl(api), 'GET /v1/moves', {})
   }
 }
 

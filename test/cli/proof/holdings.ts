@@ -2,15 +2,15 @@
  * What lies in the stores of agents that are stopped, held against the ring and against what
  * clients were told: every version is where it must be, and nothing is where it has no part.
  */
-import { known } from '../../../src/base/assert.js'
-import { engineFrom } from '../../../src/agent/data/engine-from.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { loadEngine } from '../../../src/agent/data/load-engine.js'
 import { openStorage } from '../../../src/agent/data/open-storage.js'
-import { rowsIn } from '../../../src/agent/disk/rows-directory.js'
-import type { RingAnswer } from '../../../src/client/answers.js'
-import { ALL_ROWS, readRow } from '../../../src/rows/row.js'
+import { getRowsDirectory } from '../../../src/agent/disk/rows-directory.js'
+import type { RingResponse } from '../../../src/client/response-schemas.js'
+import { ALL_ROWS, decodeRowEntry } from '../../../src/rows/row.js'
 import type { Entry } from '../../../src/rows/storage.js'
 import { Placement } from '../../../src/ring/placement.js'
-import { network } from '../../../src/ring/replication.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { parseToken } from '../../../src/ring/token.js'
 import { ABSENT, DELETED, said, type Ledger } from './ledger.js'
@@ -32,12 +32,12 @@ export async function holdingsIn(
   const strange: string[] = []
   const storage = await openStorage(
     {
-      directory: rowsIn(dataDir),
+      directory: getRowsDirectory(dataDir),
       reserve: 0,
       heard: () => undefined,
-      anew: [],
+      rebuildSteps: [],
     },
-    engine === '' ? undefined : await engineFrom(engine),
+    engine === '' ? undefined : await loadEngine(engine),
   )
   for await (const batch of storage.scan(ALL_ROWS))
     for (const entry of batch) {
@@ -50,7 +50,7 @@ export async function holdingsIn(
 }
 
 function rowIn(entry: Entry, ledger: Ledger): { row: number; version: number } | string {
-  const read = readRow(entry)
+  const read = decodeRowEntry(entry)
   const key = read === undefined ? '' : Buffer.from(read.key).toString()
   const row = ledger.rowOf(key)
   if (read === undefined || row === undefined) return `a row ${key} that nobody wrote`
@@ -60,14 +60,15 @@ function rowIn(entry: Entry, ledger: Ledger): { row: number; version: number } |
 }
 
 /** The names of the replicas of each key, by an own reading of the ring. */
-export function replicasBy(ring: RingAnswer, copies: number): (key: string) => string[] {
+export function replicasBy(ring: RingResponse, copies: number): (key: string) => string[] {
   const names = new Map(ring.nodes.map(({ hostId, name }) => [hostId, name]))
   const claims = ring.nodes.map(({ hostId, dc, rack, tokens }) => {
-    const parsed = tokens.map((each) => known(parseToken(each), 'a token'))
+    const parsed = tokens.map((each) => assertDefined(parseToken(each), 'a token'))
     return { id: hostId, dc, rack, weight: 1, tokens: parsed }
   })
-  const placement = new Placement(Ring.of(claims), network({ dc1: copies }))
-  return (key) => placement.replicasOfKey(key).map(({ id }) => known(names.get(id), 'a name'))
+  const placement = new Placement(Ring.of(claims), networkTopologyStrategy({ dc1: copies }))
+  return (key) =>
+    placement.replicasOfKey(key).map(({ id }) => assertDefined(names.get(id), 'a name'))
 }
 
 export interface Verdict {

@@ -3,7 +3,7 @@
  * counts its versions up, so a version is a number: the least that must be read is what was
  * acknowledged or read at a quorum, the most is what was tried. A deletion is the last version.
  */
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 
 export const ABSENT = 0
 export const DELETED = 0xffff_ffff
@@ -38,7 +38,10 @@ export class Ledger {
 
   /** Only its row has this text. */
   text(row: number, version: number): string {
-    return `${version} of ${known(this.keys[row], 'a row')}, `.padEnd(this.bytes, `${row * 7919} `)
+    return `${version} of ${assertDefined(this.keys[row], 'a row')}, `.padEnd(
+      this.bytes,
+      `${row * 7919} `,
+    )
   }
 
   versionOf(row: number, text: string | null): number {

@@ -7,8 +7,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as v from 'valibot'
 import { Random } from '../../../src/base/random.js'
-import { ask } from '../../../src/cli/client/api.js'
-import { listed } from '../../../src/cli/local/cluster.js'
+import { callAgent } from '../../../src/cli/client/api.js'
+import { listLocalAgents } from '../../../src/cli/local/cluster.js'
 import { freeBasePort, type LiveCluster } from '../live-cluster.js'
 import { Client } from './client.js'
 import { Course, until, type StepName } from './course.js'
@@ -156,7 +156,7 @@ class Proving {
   private async cleaned(): Promise<string> {
     await this.course.cleaned()
     const url = this.cluster.url(this.course.up[0] ?? '')
-    const { findings } = await ask(url, 'GET /v1/doctor', {})
+    const { findings } = await callAgent(url, 'GET /v1/doctor', {})
     for (const { grave, what } of findings) if (grave) this.ledger.wrong.push(`doctor: ${what}`)
     return `every agent has deleted what is others' now`
   }
@@ -165,10 +165,10 @@ class Proving {
   private async inspect(): Promise<Verdict & { readonly said: string }> {
     const { course, cluster, ledger } = this
     const names = course.up
-    const ring = await ask(cluster.url(names[0] ?? ''), 'GET /v1/ring', {})
+    const ring = await callAgent(cluster.url(names[0] ?? ''), 'GET /v1/ring', {})
     await course.done('local', 'down')
     const held = new Map<string, Holdings>()
-    for (const { name, dataDir } of listed(cluster.dir))
+    for (const { name, dataDir } of listLocalAgents(cluster.dir))
       if (names.includes(name))
         held.set(name, await holdingsIn(dataDir, ledger, this.size.engine ?? ''))
     const verdict = judge(ledger, held, replicasBy(ring, COPIES))

@@ -6,9 +6,12 @@
 import { at } from '../../../src/base/assert.js'
 import { readUtf8 } from '../../../src/base/utf8.js'
 import type { HostId } from '../../../src/gossip/identity.js'
-import type { Operation, Outcome } from '../../../src/rows/requests/coordinator.js'
-import { joined } from '../../../src/rows/store/guard.js'
-import { readVersion } from '../../../src/rows/version.js'
+import type {
+  ReplicaOperation,
+  RowOperationOutcome,
+} from '../../../src/rows/requests/coordinator.js'
+import { mergeVersions } from '../../../src/rows/store/row-fence.js'
+import { decodeRowVersion } from '../../../src/rows/version.js'
 import { idOf } from '../fixture.js'
 import { EMPTY_DISK, Replicas, type Disk } from './replicas.js'
 import { COORDINATOR, getWrittenValue, internVersion, RequestStep } from './requests.js'
@@ -45,7 +48,7 @@ interface State {
 }
 
 interface RoundTrip {
-  readonly outcome: Outcome
+  readonly outcome: RowOperationOutcome
   readonly disks: readonly Disk[]
 }
 
@@ -78,7 +81,7 @@ class Model {
   /** For each phase, every subset of the nodes that are up. The complete set is the last. */
   private readonly reachableSets: readonly HostId[][][]
   private readonly roundTrips = new Map<string, readonly RoundTrip[]>()
-  private readonly operationNames = new Map<Operation, string>()
+  private readonly operationNames = new Map<ReplicaOperation, string>()
 
   constructor({ script, corrupts = [], flawlessRequests = 0 }: Scenario, timeline: Timeline) {
     const { hostIds, key, phases } = timeline
@@ -150,7 +153,11 @@ class Model {
   }
 
   /** The result of an operation for each set of reachable replicas. */
-  private listRoundTrips(state: State, operation: Operation, dc: string): readonly RoundTrip[] {
+  private listRoundTrips(
+    state: State,
+    operation: ReplicaOperation,
+    dc: string,
+  ): readonly RoundTrip[] {
     const name = `${state.phase} ${nameDisks(state.disks)} ${dc} ${this.nameOperation(operation)}`
     let roundTrips = this.roundTrips.get(name)
     if (roundTrips === undefined) {
@@ -163,7 +170,7 @@ class Model {
     return roundTrips
   }
 
-  private nameOperation(operation: Operation): string {
+  private nameOperation(operation: ReplicaOperation): string {
     let name = this.operationNames.get(operation)
     if (name === undefined) {
       name = JSON.stringify(operation, (field, value: unknown) => {
@@ -224,7 +231,8 @@ class Model {
 
 function findWinningValue(disks: readonly Disk[]): string | null | undefined {
   const versions = disks.flatMap(({ version }) => (version === null ? [] : [version]))
-  const value = versions.length === 0 ? null : readVersion(versions.reduce(joined))?.value
+  const value =
+    versions.length === 0 ? null : decodeRowVersion(versions.reduce(mergeVersions))?.value
   return value && readUtf8(value)
 }
 

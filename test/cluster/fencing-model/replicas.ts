@@ -3,21 +3,24 @@
  * rules make all decisions. This file stands in for `KeyValue` and `VersionedStore`, which are
  * asynchronous; `test/rows/datacenter-fencing.test.ts` checks that they behave the same.
  */
-import { at, known } from '../../../src/base/assert.js'
-import { memberOf } from '../../../src/cluster/record/record.js'
-import type { CopyTask } from '../../../src/cluster/ring-event.js'
+import { at, assertDefined } from '../../../src/base/assert.js'
+import { findRingMember } from '../../../src/cluster/record/record.js'
+import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import type { HostId } from '../../../src/gossip/identity.js'
-import { nextSource } from '../../../src/rows/copying/mover.js'
-import { NO_MOMENT } from '../../../src/rows/hybrid-clock.js'
+import { selectNextSource } from '../../../src/rows/copying/range-streamer.js'
+import { MIN_HLC_TIME } from '../../../src/rows/hybrid-clock.js'
 import { Coordinator } from '../../../src/rows/requests/coordinator.js'
-import type { Operation, Outcome } from '../../../src/rows/requests/coordinator.js'
+import type {
+  ReplicaOperation,
+  RowOperationOutcome,
+} from '../../../src/rows/requests/coordinator.js'
 import { isRestorableRemotely } from '../../../src/rows/requests/datacenter-fencing.js'
-import { Replica, type Found } from '../../../src/rows/requests/replica.js'
-import type { Answer, Request } from '../../../src/rows/requests/request.js'
-import { refusal, withBid } from '../../../src/rows/store/guard.js'
+import { Replica, type StoreReadResult } from '../../../src/rows/requests/replica.js'
+import type { ReplicaResponse, ReplicaRowRequest } from '../../../src/rows/requests/request.js'
+import { findRejectingFence, withPresentedToken } from '../../../src/rows/store/row-fence.js'
 import { decideWrite, HOLDER_OF_LOST_ROW } from '../../../src/rows/store/write-rules.js'
-import type { Origin, WriteResult } from '../../../src/rows/store/write-rules.js'
-import { hasGuard, type FenceToken } from '../../../src/rows/version.js'
+import type { WriteOrigin, WriteResult } from '../../../src/rows/store/write-rules.js'
+import { hasGuardOrToken, type FenceToken } from '../../../src/rows/version.js'
 import type { Phase, Timeline } from './timeline.js'
 
 export interface Disk {
@@ -51,37 +54,38 @@ export class Replicas {
   }
 
   /** Runs one operation to its end. Requests to unreachable replicas are lost. */
-  coordinate(operation: Operation, self: HostId, dc: string): Outcome {
+  coordinate(operation: ReplicaOperation, self: HostId, dc: string): RowOperationOutcome {
     const { record, down } = this.phase
     const ring = { self, dc, record, isPresent: (hostId: HostId) => !down.includes(hostId) }
     const coordinator = new Coordinator(operation, ring, DEADLINE)
     const effects = [...coordinator.begin(0)]
     // Lost requests are reported last, as timeouts would be.
     const lost: { to: HostId; attempt: number }[] = []
-    let outcome: Outcome | undefined
+    let outcome: RowOperationOutcome | undefined
     while (effects.length > 0 || outcome === undefined) {
       const effect = effects.shift()
       if (effect === undefined) {
         const call = lost.shift()
-        if (call === undefined) effects.push(...coordinator.work(DEADLINE))
-        else effects.push(...coordinator.answered(call.to, call.attempt, undefined, 0))
+        if (call === undefined) effects.push(...coordinator.tick(DEADLINE))
+        else effects.push(...coordinator.handleResponse(call.to, call.attempt, undefined, 0))
       } else if (effect.kind === 'done') outcome = effect.outcome
       else if (effect.kind === 'call') {
         const { request, attempt } = effect
         if (!this.reachable.includes(request.to)) lost.push({ to: request.to, attempt })
-        else effects.push(...coordinator.answered(request.to, attempt, this.handle(request), 0))
+        else
+          effects.push(...coordinator.handleResponse(request.to, attempt, this.handle(request), 0))
       }
     }
     return outcome
   }
 
   /** Streams the row to `target`. Returns false if the reachable sources are not enough. */
-  stream(target: HostId, task: CopyTask): boolean {
+  stream(target: HostId, task: RangeStreamTask): boolean {
     const done = new Set<HostId>()
     const isDown = (hostId: HostId): boolean =>
       !this.reachable.includes(hostId) || this.restore(hostId) !== 'readable'
     for (;;) {
-      const next = nextSource(task, done, isDown)
+      const next = selectNextSource(task, done, isDown)
       if (next.kind !== 'from') return next.kind === 'copied'
       const { version } = this.getDisk(next.hostId)
       if (version !== null && this.write(target, version, 'copy') === undefined) return false
@@ -89,40 +93,42 @@ export class Replicas {
     }
   }
 
-  private handle(request: Request): Answer {
+  private handle(request: ReplicaRowRequest): ReplicaResponse {
     const { to } = request
     const replica = new Replica<null>(to, SERVING)
-    const task = at(replica.asked(null, request, 0), 0)
+    const task = at(replica.handleRequest(null, request, 0), 0)
     let effects
-    if (task.kind === 'moment') effects = replica.timed(task.ticket, NO_MOMENT)
-    else if (task.kind === 'read') effects = replica.found(task.ticket, this.read(to))
-    else if (task.kind === 'bid') effects = replica.found(task.ticket, this.bid(to, task.bid))
+    if (task.kind === 'moment') effects = replica.onTimestampRead(task.ticket, MIN_HLC_TIME)
+    else if (task.kind === 'read') effects = replica.onReadDone(task.ticket, this.read(to))
+    else if (task.kind === 'bid') effects = replica.onReadDone(task.ticket, this.bid(to, task.bid))
     else if (task.kind === 'write') {
       const result = this.write(to, task.entry.value, task.origin)
-      effects = result ? replica.written(task.ticket, result) : replica.failed(task.ticket)
+      effects = result
+        ? replica.onWriteDone(task.ticket, result)
+        : replica.onWriteFailed(task.ticket)
     }
     const reply = effects?.[0]
     if (reply?.kind !== 'reply') throw new Error(`${to} did not reply to ${request.ask.kind}`)
     return reply.answer
   }
 
-  private read(hostId: HostId): Found {
+  private read(hostId: HostId): StoreReadResult {
     return this.restore(hostId) === 'readable' ? this.getDisk(hostId).version : 'damaged'
   }
 
-  private bid(hostId: HostId, bid: FenceToken): Found {
+  private bid(hostId: HostId, bid: FenceToken): StoreReadResult {
     const disk = this.getDisk(hostId)
     if (disk.isCorrupt) this.setDisk(hostId, { ...disk, knowsGuards: true })
     const state = this.restore(hostId)
     if (state !== 'readable') return state === 'lost' ? 'damaged' : undefined
     const { version } = this.getDisk(hostId)
-    if (version !== null && refusal(version, bid) !== undefined) return version
-    this.store(hostId, withBid(version, bid))
+    if (version !== null && findRejectingFence(version, bid) !== undefined) return version
+    this.store(hostId, withPresentedToken(version, bid))
     return this.getDisk(hostId).version
   }
 
   /** Returns undefined if the write fails. */
-  private write(hostId: HostId, value: Uint8Array, origin: Origin): WriteResult | undefined {
+  private write(hostId: HostId, value: Uint8Array, origin: WriteOrigin): WriteResult | undefined {
     const state = this.restore(hostId)
     const { version, knowsGuards } = this.getDisk(hostId)
     if (state === 'unknown' && knowsGuards) return undefined
@@ -134,13 +140,13 @@ export class Replicas {
     return decision.result
   }
 
-  /** Restores a corrupt row from the other replicas, as `KeyValue.learn` and `Mender` do. */
+  /** Restores a corrupt row from the other replicas, as `KeyValue.learn` and `CorruptRowRepairer` do. */
   private restore(hostId: HostId): 'readable' | 'lost' | 'unknown' {
     const { isCorrupt, knowsGuards } = this.getDisk(hostId)
     if (!isCorrupt) return 'readable'
     if (this.isRestoring) return 'unknown'
     const { record } = this.phase
-    const { dc } = known(memberOf(record, hostId), 'a member')
+    const { dc } = assertDefined(findRingMember(record, hostId), 'a member')
     const ask = { kind: 'read', key: this.timeline.key } as const
     const read = { level: 'QUORUM', ask, mends: true } as const
     this.isRestoring = true
@@ -157,7 +163,8 @@ export class Replicas {
   }
 
   private store(hostId: HostId, version: Uint8Array | null): void {
-    const knowsGuards = this.getDisk(hostId).knowsGuards || (version !== null && hasGuard(version))
+    const knowsGuards =
+      this.getDisk(hostId).knowsGuards || (version !== null && hasGuardOrToken(version))
     this.setDisk(hostId, { version, isCorrupt: false, knowsGuards })
   }
 
@@ -170,6 +177,6 @@ export class Replicas {
   }
 }
 
-function isLost(outcome: Outcome): boolean {
+function isLost(outcome: RowOperationOutcome): boolean {
   return outcome.kind === 'failed' && outcome.trouble === 'lost'
 }

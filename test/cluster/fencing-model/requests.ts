@@ -1,13 +1,16 @@
 /**
- * A client request as a tree of steps. The shipped generators `writing` and `reading` cannot be
+ * A client request as a tree of steps. The shipped generators `writeRowSteps` and `readRowSteps` cannot be
  * cloned, so each new branch replays the outcomes that lead to it.
  */
 import { encodeUtf8 } from '../../../src/base/utf8.js'
 import type { RingRecord } from '../../../src/cluster/record/record.js'
-import type { Moment } from '../../../src/rows/hybrid-clock.js'
-import type { Operation, Outcome } from '../../../src/rows/requests/coordinator.js'
-import { createTarget, reading, writing } from '../../../src/rows/requests/steps.js'
-import { versionBytes } from '../../../src/rows/version.js'
+import type { HlcTime } from '../../../src/rows/hybrid-clock.js'
+import type {
+  ReplicaOperation,
+  RowOperationOutcome,
+} from '../../../src/rows/requests/coordinator.js'
+import { createTarget, readRowSteps, writeRowSteps } from '../../../src/rows/requests/steps.js'
+import { encodeRowVersion } from '../../../src/rows/version.js'
 import { idOf } from '../fixture.js'
 
 export interface ClientRequest {
@@ -28,7 +31,7 @@ export function getWrittenValue({ kind }: ClientRequest, index: number): string 
 }
 
 interface Reply {
-  readonly outcome: Outcome
+  readonly outcome: RowOperationOutcome
   /** The ring record when the outcome arrives. */
   readonly record: RingRecord
 }
@@ -45,7 +48,7 @@ export class RequestStep {
   private static count = 0
   readonly id = RequestStep.count++
   /** The next operation, or the result that the client gets. */
-  readonly next: Operation | 'acknowledged' | 'failed'
+  readonly next: ReplicaOperation | 'acknowledged' | 'failed'
   private readonly start: Start
   private readonly replies: readonly Reply[]
   private readonly branches = new Map<string, RequestStep>()
@@ -58,7 +61,7 @@ export class RequestStep {
     else this.next = replies.length < MAX_ROUND_TRIPS ? value : 'failed'
   }
 
-  advance(outcome: Outcome, record: RingRecord): RequestStep {
+  advance(outcome: RowOperationOutcome, record: RingRecord): RequestStep {
     // Only a request that gets `open` looks at the ring record again.
     const name = outcome.kind === 'open' ? `open ${record.epoch}` : summarize(outcome)
     let branch = this.branches.get(name)
@@ -70,7 +73,10 @@ export class RequestStep {
   }
 }
 
-function replay(start: Start, replies: readonly Reply[]): IteratorResult<Operation, Outcome> {
+function replay(
+  start: Start,
+  replies: readonly Reply[],
+): IteratorResult<ReplicaOperation, RowOperationOutcome> {
   const { request, index, key, record } = start
   const ring = { self: COORDINATOR, dc: request.dc, record, isPresent: () => true }
   const fence = request.token === undefined ? null : { lock: 'l', token: request.token }
@@ -79,13 +85,15 @@ function replay(start: Start, replies: readonly Reply[]): IteratorResult<Operati
   const guard = fence && { ...fence, own: true, free: value === null }
   let clock = { millis: index + 1, counter: 0, hostId: idOf(`n${index}`) }
   const next = () => (clock = { ...clock, counter: clock.counter + 1 })
-  const stamped = ({ millis, counter }: Moment) => {
+  const stamped = ({ millis, counter }: HlcTime) => {
     if (millis >= clock.millis) clock = { ...clock, millis, counter }
-    return { key, value: versionBytes({ stamp: next(), value, ...(guard && { guard }) }) }
+    return { key, value: encodeRowVersion({ stamp: next(), value, ...(guard && { guard }) }) }
   }
   const target = createTarget(ring, 'LOCAL_QUORUM', key, fence)
   const steps =
-    request.kind === 'read' ? reading(target, { next }) : writing(target, { stamped, next }, true)
+    request.kind === 'read'
+      ? readRowSteps(target, { next })
+      : writeRowSteps(target, { timestampWrite: stamped, next }, true)
   let result = steps.next()
   for (const reply of replies) {
     ring.record = reply.record
@@ -95,7 +103,7 @@ function replay(start: Start, replies: readonly Reply[]): IteratorResult<Operati
 }
 
 /** The parts of an outcome that the steps of a request depend on. */
-function summarize(outcome: Outcome): string {
+function summarize(outcome: RowOperationOutcome): string {
   if (outcome.kind === 'failed') return `failed ${JSON.stringify(outcome.guard)} ${outcome.doubt}`
   if (outcome.kind !== 'row') return outcome.kind
   return `row ${internVersion(outcome.value)} ${outcome.repaired.length > 0} ${outcome.isDamaged}`

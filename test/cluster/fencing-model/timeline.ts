@@ -1,15 +1,15 @@
 /** The ring records and streaming tasks of one range movement, as the shipped planner makes them. */
-import { assert, known } from '../../../src/base/assert.js'
+import { assert, assertDefined } from '../../../src/base/assert.js'
 import { encodeUtf8 } from '../../../src/base/utf8.js'
-import { tasksOf } from '../../../src/cluster/changes/copies.js'
-import type { RingChange } from '../../../src/cluster/intent.js'
-import { firstRecord } from '../../../src/cluster/plan/first.js'
-import { labelOf, type RingRecord } from '../../../src/cluster/record/record.js'
-import type { CopyTask } from '../../../src/cluster/ring-event.js'
+import { planStreamTasks } from '../../../src/cluster/changes/stream-tasks.js'
+import type { RingChange } from '../../../src/cluster/change-request.js'
+import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
+import { getKeyspaceLabel, type RingRecord } from '../../../src/cluster/record/record.js'
+import type { RangeStreamTask } from '../../../src/cluster/ring-event.js'
 import type { HostId } from '../../../src/gossip/identity.js'
-import { holds } from '../../../src/ring/range.js'
-import { network } from '../../../src/ring/replication.js'
-import { rowKey, rowPlace } from '../../../src/rows/row.js'
+import { rangeContains } from '../../../src/ring/range.js'
+import { networkTopologyStrategy } from '../../../src/ring/replication.js'
+import { encodeRowKey, decodeRowLocation } from '../../../src/rows/row.js'
 import { after, allAcks, idOf, newcomer } from '../fixture.js'
 
 export interface Topology {
@@ -27,7 +27,7 @@ export interface Phase {
   readonly record: RingRecord
   readonly down: readonly HostId[]
   /** The streaming that must complete before the next phase. */
-  readonly streaming?: { readonly target: HostId; readonly task: CopyTask }
+  readonly streaming?: { readonly target: HostId; readonly task: RangeStreamTask }
 }
 
 export interface Timeline {
@@ -41,21 +41,25 @@ export interface Timeline {
 export function buildTimeline(topology: Topology, featureLevel: number): Timeline {
   const { nodes, change, destroyed = [], replication = countByDatacenter(nodes) } = topology
   const founders = nodes.map((dc, i) => newcomer(`n${i + 1}@${dc}/rack1`, 1, featureLevel))
-  let ring = after(firstRecord(founders, 0), [
-    { kind: 'create', name: 'shop', replication: network(replication) },
+  let ring = after(createFirstRecord(founders, 0), [
+    { kind: 'create', name: 'shop', replication: networkTopologyStrategy(replication) },
   ])
-  const key = rowKey(labelOf(known(ring.record.keyspaces[0], 'a keyspace')), encodeUtf8('row'))
-  const { token } = known(rowPlace(key), 'the position of the row')
+  const key = encodeRowKey(
+    getKeyspaceLabel(assertDefined(ring.record.keyspaces[0], 'a keyspace')),
+    encodeUtf8('row'),
+  )
+  const { token } = assertDefined(decodeRowLocation(key), 'the position of the row')
   const phases: Phase[] = [{ record: ring.record, down: [] }]
 
   if (change !== undefined) {
     const down = destroyed.map(idOf)
     ring = after(ring, [change(featureLevel)])
     const { record } = ring
-    const move = known(record.moves[0], 'a movement')
+    const move = assertDefined(record.moves[0], 'a movement')
     for (const { hostId: target } of record.members)
-      for (const task of tasksOf(record, move, target))
-        if (holds(task.range, token)) phases.push({ record, down, streaming: { target, task } })
+      for (const task of planStreamTasks(record, move, target))
+        if (rangeContains(task.range, token))
+          phases.push({ record, down, streaming: { target, task } })
     assert(phases.length > 1, 'the movement streams the row')
     phases.push({ record, down })
     while (ring.record.moves.length > 0) {

@@ -2,22 +2,22 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Random } from '../../../src/base/random.js'
-import { lockBytes, type LockMessage } from '../../../src/cluster/locks/lock-message.js'
-import { TEXT_MARK } from '../../../src/cluster/locks/lock.js'
-import { Registers } from '../../../src/cluster/locks/voter.js'
+import { encodeLockMessage, type LockMessage } from '../../../src/cluster/locks/lock-message.js'
+import { VALUE_REGISTER_PREFIX } from '../../../src/cluster/locks/lock.js'
+import { LockRegisters } from '../../../src/cluster/locks/acceptor.js'
 import { sample } from '../../soak.js'
 import { lockMessage } from './arbitrary.js'
 import { Stage } from './stage.js'
 
 const AGENTS = ['n1', 'n2', 'n3', 'n4']
-const TEXT = `${TEXT_MARK}doc`
+const TEXT = `${VALUE_REGISTER_PREFIX}doc`
 const MESSAGES = fc.sample(lockMessage, { seed: 1, numRuns: 300 })
 
 /** Replaces the fields of an arbitrary message with values that the cluster is likely to use. */
 function makePlausible(message: LockMessage, stage: Stage, random: Random): LockMessage {
   const replace = (key: string, value: unknown): unknown => {
     if (key === 'cluster' || key === 'writes') return 0
-    if (key === 'since') return stage.world.committees.newest.since
+    if (key === 'since') return stage.world.configurations.newest.since
     if (key === 'life' || key === 'generation') return 1000
     if (key === 'name') return random.pick(['doc', TEXT])
     if (key === 'sender' || key === 'host') return stage.host(random.pick(AGENTS)).hostId
@@ -36,7 +36,7 @@ test('well-formed but false messages and stale disks trigger no assertion', () =
     for (let step = 1; step <= 150; step++) {
       const name = random.pick(AGENTS)
       const host = stage.host(name)
-      const bytes = lockBytes(makePlausible(random.pick(MESSAGES), stage, random))
+      const bytes = encodeLockMessage(makePlausible(random.pick(MESSAGES), stage, random))
       if (bytes !== undefined) world.inject(host.address, host.address, bytes)
       const action = random.int(100)
       if (action < 10) stage.ask(name, 'doc')
@@ -44,8 +44,11 @@ test('well-formed but false messages and stale disks trigger no assertion', () =
       else if (action < 30)
         world.tell(host, { kind: 'lock.write', query: step, name: TEXT, after: 0, text: name })
       else if (action < 31) stage.restart(name, backups.get(name))
-      else if (action < 32 && world.committees.change(world.idsOf(random.sample(AGENTS, 3))))
-        world.announce()
+      else if (
+        action < 32 &&
+        world.configurations.reconfigure(world.getHostIds(random.sample(AGENTS, 3)))
+      )
+        world.broadcastRecord()
       world.run(random.pick([0, 0, 1, 100]))
     }
     grants += world.told.filter(({ event }) => event.kind === 'lock.granted').length
@@ -54,8 +57,8 @@ test('well-formed but false messages and stale disks trigger no assertion', () =
 })
 
 test('a register asserts that promises and acceptances never go below a promise', () => {
-  const registers = new Registers(5)
-  const proposer = { host: 'proposer', life: 1, via: 'stream' } as const
+  const registers = new LockRegisters(5)
+  const proposer = { host: 'proposer', generation: 1, via: 'stream' } as const
   expect(() => registers.promise('doc', 4, proposer)).toThrow('assertion failed')
   registers.promise('doc', 7, proposer)
   expect(() => registers.accept('doc', 6, { token: 6, holder: null })).toThrow('assertion failed')

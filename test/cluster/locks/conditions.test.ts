@@ -115,8 +115,8 @@ test('a lock changes hands while the voters change, and no two agents ever hold 
   const committees = [['n1', 'n2', 'n3'], ['n4'], ['n2', 'n4', 'n5'], ['n1', 'n3', 'n6'], ['n2']]
   let last = 0
   for (const names of committees) {
-    world.committees.change(world.idsOf(names))
-    world.announce()
+    world.configurations.reconfigure(world.getHostIds(names))
+    world.broadcastRecord()
     for (let i = 0; i < 20; i++) {
       const by = `n${1 + (i % 5)}`
       const claim = stage.ask(by, 'passed on')
@@ -125,9 +125,10 @@ test('a lock changes hands while the voters change, and no two agents ever hold 
       last = token
       stage.release(by, claim)
       for (const { hostId, node } of world.hosts)
-        if (world.committees.hear(hostId, node?.locks.copied ?? 0)) world.announce()
+        if (world.configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0))
+          world.broadcastRecord()
     }
-    expect(world.committees.newest.before).toEqual([])
+    expect(world.configurations.newest.before).toEqual([])
   }
   world.run(3 * TTL)
   expect(stage.told('lock.lost', held)).toEqual([])
@@ -183,17 +184,18 @@ test('a new voter that has read too few of those before it goes on with one that
   // One of the five and itself are no majority.
   world.network.passes = (from, to) =>
     ![from, to].includes(late) || (heard.includes(from) && heard.includes(to))
-  world.committees.change(world.idsOf(['n1', 'n2', 'n3']))
-  world.announce()
+  world.configurations.reconfigure(world.getHostIds(['n1', 'n2', 'n3']))
+  world.broadcastRecord()
   world.run(1000)
   for (const { hostId, node } of world.hosts)
-    if (world.committees.hear(hostId, node?.locks.copied ?? 0)) world.announce()
-  expect(late.node?.locks.standing.votes).toBe(false)
+    if (world.configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0))
+      world.broadcastRecord()
+  expect(late.node?.locks.voterStatus.votes).toBe(false)
   // Of those who vote only the one is left that it has read.
   world.crash(stage.host('n2'))
   world.network.passes = () => true
   world.run(1000)
-  expect(late.node?.locks.standing.votes).toBe(true)
+  expect(late.node?.locks.voterStatus.votes).toBe(true)
 })
 
 test('voters that follow some whose registers began empty wait as well until old sessions are over', () => {
@@ -206,13 +208,13 @@ test('voters that follow some whose registers began empty wait as well until old
   // The holder is cut off, and does not hear of other voters.
   world.network.passes = (from, to) => ![from, to].includes(holder)
   const tellOthers = (): void => {
-    const seats = world.committees.newest
+    const seats = world.configurations.newest
     for (const host of world.live) if (host !== holder) world.tell(host, { kind: 'seat', seats })
     world.run(100)
   }
-  world.committees.beginAnew(world.idsOf(['n3', 'n4', 'n5']))
+  world.configurations.reset(world.getHostIds(['n3', 'n4', 'n5']))
   tellOthers()
-  world.committees.change(world.idsOf(['n4', 'n5', 'n6']))
+  world.configurations.reconfigure(world.getHostIds(['n4', 'n5', 'n6']))
   tellOthers()
   const next = stage.granted(stage.ask('n4', 'report'), 100_000)
   expect(stage.told('lock.lost', old)[0]?.at).toBeLessThan(next.at)

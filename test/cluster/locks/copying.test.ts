@@ -1,10 +1,15 @@
 /** A new voter copies the registers of those before it, with a disk that takes its time. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../../src/base/assert.js'
-import { lockBytes } from '../../../src/cluster/locks/lock-message.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { encodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { LockOutbox } from '../../../src/cluster/locks/lock-outbox.js'
-import { IDLE_MAX, NO_LOCKS, Voter, type RestoredLocks } from '../../../src/cluster/locks/voter.js'
-import { FEATURES } from '../../../src/cluster/record/features.js'
+import {
+  MAX_IDLE_REGISTERS,
+  EMPTY_LOCK_STATE,
+  LockAcceptor,
+  type RestoredLocks,
+} from '../../../src/cluster/locks/acceptor.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
 import { idOf } from '../fixture.js'
 import { Stage, TTL } from './stage.js'
 
@@ -26,13 +31,13 @@ test.each([20, 100, 700])('each piece is sent once, with %i ms for a write', (wr
   const voters = new Map(
     [A, B, C, D].map((self) => {
       const outbox = new LockOutbox()
-      const restored = self === D ? NO_LOCKS : withLocks()
+      const restored = self === D ? EMPTY_LOCK_STATE : withLocks()
       return [
         self,
         {
           outbox,
-          voter: new Voter(
-            { self, members, restored, isNew: self === D, forgotten: 0 },
+          voter: new LockAcceptor(
+            { self, members, restored, isNew: self === D, lostRingLeaseMs: 0 },
             outbox,
             0,
             0,
@@ -41,42 +46,42 @@ test.each([20, 100, 700])('each piece is sent once, with %i ms for a write', (wr
       ]
     }),
   )
-  const d = known(voters.get(D), 'the new voter').voter
+  const d = assertDefined(voters.get(D), 'the new voter').voter
   const tasks: { readonly at: number; readonly act: () => void }[] = []
   let now = 0
   const after = (span: number, act: () => void): void => void tasks.push({ at: now + span, act })
   const pieces: string[] = []
   const turn = (self: string): void => {
-    const { outbox, voter } = known(voters.get(self), self)
-    voter.work(now)
-    const { letters, effects } = outbox.drain()
+    const { outbox, voter } = assertDefined(voters.get(self), self)
+    voter.tick(now)
+    const { envelopes, effects } = outbox.drain()
     const tickets = effects.flatMap((each) => (each.kind === 'persist' ? [each.ticket] : []))
     if (tickets.length > 0)
       after(write, () => {
-        for (const ticket of tickets) voter.wrote(ticket, true, now)
+        for (const ticket of tickets) voter.handleWriteResult(ticket, true, now)
         turn(self)
       })
-    for (const { to, body } of letters) {
+    for (const { to, body } of envelopes) {
       if (body.kind === 'copied') pieces.push(`${self} after ${body.after}`)
       const head = { sender: self, cluster: 0, since: 2, writes: 0 }
       after(1, () => {
-        voters.get(to)?.voter.hear({ head, body }, 'stream', now)
+        voters.get(to)?.voter.handleMessage({ head, body }, 'stream', now)
         turn(to)
       })
     }
   }
   const seats = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
   for (const [self, { voter }] of voters) {
-    voter.seat(seats, FEATURES, 0)
+    voter.reconfigure(seats, MAX_FEATURE_LEVEL, 0)
     turn(self)
   }
-  while (!d.votes) {
+  while (!d.isVoting) {
     tasks.sort((a, b) => a.at - b.at)
     if (d.wakeAt < (tasks[0]?.at ?? Infinity)) {
       now = Math.max(now, d.wakeAt)
       turn(D)
     } else {
-      const next = known(tasks.shift(), 'something to come')
+      const next = assertDefined(tasks.shift(), 'something to come')
       now = next.at
       next.act()
     }
@@ -103,18 +108,21 @@ test('tokens grow at a voter that has forgotten a free lock, and copies it from 
   world.run(100)
   // So many other locks are asked for that n1 forgets this one.
   const { hostId: sender, address } = stage.host('n4')
-  const asks = Array.from({ length: IDLE_MAX }, (_, i) => {
+  const asks = Array.from({ length: MAX_IDLE_REGISTERS }, (_, i) => {
     return { kind: 'prepare', name: `other ${i}`, ballot: token + 3, insists: false } as const
   })
   const head = { sender, cluster: 0, since: 1, writes: 0 }
-  const bytes = known(lockBytes({ head, body: { kind: 'asks', life: 0, asks } }), 'a message')
+  const bytes = assertDefined(
+    encodeLockMessage({ head, body: { kind: 'asks', life: 0, asks } }),
+    'a message',
+  )
   world.inject(stage.host('n1').address, address, bytes, 'stream')
   world.run(100)
   world.crash(stage.host('n4'))
   world.crash(stage.host('n2'))
   network.passes = () => true
-  world.committees.change(world.idsOf(['n1']))
-  world.announce()
+  world.configurations.reconfigure(world.getHostIds(['n1']))
+  world.broadcastRecord()
   world.run(1000)
   expect(stage.granted(stage.ask('n5', 'doc'), 2 * TTL).token).toBeGreaterThan(token)
 })

@@ -1,6 +1,6 @@
 /** Very many who wait for one lock. */
 import { expect, test } from '@jest/globals'
-import { NEAR } from '../../../src/cluster/locks/claims.js'
+import { NOTIFIED_QUEUE_HEAD_LENGTH } from '../../../src/cluster/locks/proposer.js'
 import { Stage } from './stage.js'
 
 /** What one agent is told at each hand-over, for so many who wait there, who get it in their order. */
@@ -25,12 +25,12 @@ test('a hand-over costs as much whether a hundred wait or a thousand, and goes t
   const few = toldAtEach(100)
   expect(toldAtEach(1000)).toEqual(few)
   // Who gave it back and who has it are told, and of the others those who come next.
-  expect(Math.max(...few)).toBeLessThanOrEqual(NEAR + 1)
+  expect(Math.max(...few)).toBeLessThanOrEqual(NOTIFIED_QUEUE_HEAD_LENGTH + 1)
 })
 
 test('whoever waits is told at first why, and again once its turn is near or nobody can have it', () => {
   const stage = new Stage(1, 1)
-  const claims = Array.from({ length: 3 * NEAR }, () => stage.ask('n1', 'a'))
+  const claims = Array.from({ length: 3 * NOTIFIED_QUEUE_HEAD_LENGTH }, () => stage.ask('n1', 'a'))
   const [first = 0, second = 0] = claims
   const last = claims.at(-1) ?? 0
   const held = stage.granted(first)

@@ -13,7 +13,7 @@ test('its locks are free at once, also where a voter has missed their grant', ()
   world.crash(n3)
   const next = stage.ask('n5', 'doc')
   world.run(5000)
-  const words = n4.node?.locks.lastWords() ?? []
+  const words = n4.node?.locks.createExitMessages() ?? []
   expect(words).toHaveLength(3)
   world.crash(n4)
   world.run(100)
@@ -28,7 +28,7 @@ test('what is said too late ends no lock of the next process', () => {
   const { world } = stage
   const n4 = stage.host('n4')
   stage.granted(stage.ask('n4', 'doc'))
-  const words = n4.node?.locks.lastWords() ?? []
+  const words = n4.node?.locks.createExitMessages() ?? []
   world.crash(n4)
   world.start(n4)
   const again = stage.ask('n4', 'doc')

@@ -1,10 +1,10 @@
 /** The session of an agent, as the agent itself may trust in it. */
 import { expect, test } from '@jest/globals'
-import { Lease } from '../../../src/cluster/locks/claims.js'
+import { Lease } from '../../../src/cluster/locks/proposer.js'
 import { LockOutbox } from '../../../src/cluster/locks/lock-outbox.js'
-import { PARTING } from '../../../src/cluster/locks/times.js'
+import { CLIENT_STOP_MS } from '../../../src/cluster/locks/timing.js'
 import { idOf } from '../fixture.js'
-import { Sessions } from '../../../src/cluster/locks/voter.js'
+import { SessionTable } from '../../../src/cluster/locks/acceptor.js'
 import { TTL } from './stage.js'
 
 test('whoever lost a lock has time to stop, also where the voters change meanwhile', () => {
@@ -12,24 +12,24 @@ test('whoever lost a lock has time to stop, also where the voters change meanwhi
   const lease = new Lease(outbox, idOf('n1'), TTL, 0)
   /** How many renewals are sent at that time. */
   const sentAt = (now: number): number => {
-    lease.work(now)
-    return outbox.drain().letters.length
+    lease.tick(now)
+    return outbox.drain().envelopes.length
   }
-  lease.seat([idOf('n2')], 0)
-  lease.need(0)
+  lease.reconfigure([idOf('n2')], 0)
+  lease.startRenewing(0)
   expect(sentAt(0)).toBe(1)
-  lease.begin(1000, 1000 + PARTING)
-  lease.seat([idOf('n3')], 1010)
+  lease.startNextSession(1000, 1000 + CLIENT_STOP_MS)
+  lease.reconfigure([idOf('n3')], 1010)
   // Voters that hear of the next session give the locks of the last one to others.
   expect(sentAt(1010)).toBe(0)
-  expect(sentAt(999 + PARTING)).toBe(0)
-  expect(sentAt(1000 + PARTING)).toBe(1)
+  expect(sentAt(999 + CLIENT_STOP_MS)).toBe(0)
+  expect(sentAt(1000 + CLIENT_STOP_MS)).toBe(1)
 })
 
 test('a session that follows one of a clock far ahead is not over once that time has come', () => {
   const year = 366 * 86_400_000
   const begun = 1_700_000_000_000
-  const sessions = new Sessions({ time: (now) => begun + now }, 0, [])
+  const sessions = new SessionTable({ time: (now) => begun + now }, 0, [])
   const of = (time: number) => ({
     host: idOf('n1'),
     generation: Math.floor(time / 1000),
@@ -38,10 +38,10 @@ test('a session that follows one of a clock far ahead is not over once that time
   })
   const [early, next] = [of(begun + 2 * year), of(begun)]
   sessions.renew(early, 0)
-  sessions.refuse(early, TTL)
-  sessions.close(early, TTL)
+  sessions.rejectRenewals(early, TTL)
+  sessions.markRevoked(early, TTL)
   expect(sessions.renew(next, 2 * TTL)).toBe(true)
-  expect(sessions.forgives(next, 2 * TTL)).toBe(true)
+  expect(sessions.clearSupersededRevocation(next, 2 * TTL)).toBe(true)
   expect([early, next].map((each) => sessions.isOver(each, 2 * TTL))).toEqual([true, false])
   expect(sessions.renew(next, 2 * year)).toBe(true)
   expect(sessions.isOver(next, 2 * year)).toBe(false)

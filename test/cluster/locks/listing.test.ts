@@ -1,6 +1,6 @@
 /** What people are told of locks while voters differ, in virtual time. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import { Stage, TTL, type EventOf } from './stage.js'
 
 class Asking extends Stage {
@@ -44,7 +44,7 @@ class Asking extends Stage {
         event.kind === kind && event.query === query ? [event as EventOf<K>] : [],
       )[0]
     this.world.until(() => find() !== undefined, 2000, 1)
-    return known(find(), `an answer of the kind ${kind}`)
+    return assertDefined(find(), `an answer of the kind ${kind}`)
   }
 }
 

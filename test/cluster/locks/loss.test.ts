@@ -1,16 +1,16 @@
 /** Lost packets and slow links delay the changes of a text, and stop none. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import type { Effect, Millis } from '../../../src/base/machine.js'
 import { Random } from '../../../src/base/random.js'
-import { Fragments, readFragment } from '../../../src/cluster/locks/fragments.js'
-import { TEXT_MARK } from '../../../src/cluster/locks/lock.js'
+import { FragmentTransport, decodeFragment } from '../../../src/cluster/locks/fragments.js'
+import { VALUE_REGISTER_PREFIX } from '../../../src/cluster/locks/lock.js'
 import type { LockEvent } from '../../../src/cluster/locks/lock-event.js'
 import { LockOutbox } from '../../../src/cluster/locks/lock-outbox.js'
 import type { Link } from '../../../simulations/links.js'
 import { Stage } from './stage.js'
 
-const NAME = `${TEXT_MARK}shop`
+const NAME = `${VALUE_REGISTER_PREFIX}shop`
 
 interface Seen {
   readonly changes: number
@@ -33,7 +33,7 @@ function contend(link: Partial<Link>, span: Millis): Seen {
   }
   world.onTold = ({ event }) => {
     if (event.kind !== 'lock.text' && event.kind !== 'lock.unanswered') return
-    const by = known(asking.get(event.query), 'a question that has no answer yet')
+    const by = assertDefined(asking.get(event.query), 'a question that has no answer yet')
     asking.delete(event.query)
     if (event.kind === 'lock.unanswered') unanswered++
     else if (event.made) {
@@ -66,13 +66,16 @@ test('rivals on three continents change a text in turn', () => {
 test('fragments that are lost, repeated and out of order become one message, and nothing is kept of it', () => {
   const random = Random.from(7)
   const outboxes = { a: new LockOutbox(), b: new LockOutbox() }
-  const [a, b] = [new Fragments(outboxes.a, 512, random), new Fragments(outboxes.b, 512, random)]
+  const [a, b] = [
+    new FragmentTransport(outboxes.a, 512, random),
+    new FragmentTransport(outboxes.b, 512, random),
+  ]
   const message = Uint8Array.from({ length: 100_000 }, () => random.int(256))
   const got: Uint8Array[] = []
   let now = 0
   a.send('b', message, now)
   for (; now < 2000; now++) {
-    a.work(now)
+    a.tick(now)
     for (const [from, outbox, to] of [
       ['a', outboxes.a, b],
       ['b', outboxes.b, a],
@@ -81,13 +84,17 @@ test('fragments that are lost, repeated and out of order become one message, and
       random.shuffle(sent)
       for (const bytes of [...sent, ...sent.slice(0, 3)]) {
         if (random.int(100) < 40) continue
-        const whole = to.hear(from, known(readFragment(bytes), 'a fragment'), now)
+        const whole = to.handleDatagram(
+          from,
+          assertDefined(decodeFragment(bytes), 'a fragment'),
+          now,
+        )
         if (whole !== undefined) got.push(whole)
       }
     }
   }
   expect(got).toEqual([message])
-  expect([a.wakeAt, outboxes.a.empty, outboxes.b.empty]).toEqual([Infinity, true, true])
+  expect([a.wakeAt, outboxes.a.isEmpty, outboxes.b.isEmpty]).toEqual([Infinity, true, true])
 })
 
 function bytesOf(effect: Effect<LockEvent>): Uint8Array[] {
@@ -95,11 +102,11 @@ function bytesOf(effect: Effect<LockEvent>): Uint8Array[] {
 }
 
 test('of messages that are too large together one gives way', () => {
-  const fragments = new Fragments(new LockOutbox(), 1400, Random.from(1))
+  const fragments = new FragmentTransport(new LockOutbox(), 1400, Random.from(1))
   const bytes = new Uint8Array(1200)
   const of = 4000
   const hear = (message: number, place: number): Uint8Array | undefined =>
-    fragments.hear('peer', { message, sending: place + 1, place, of, bytes }, 0)
+    fragments.handleDatagram('peer', { message, sending: place + 1, place, of, bytes }, 0)
   for (let place = 0; place < of - 1; place++) for (const message of [1, 2]) hear(message, place)
   const whole = [1, 2].flatMap((message) => hear(message, of - 1) ?? [])
   expect(whole.map(({ length }) => length)).toEqual([of * bytes.length])

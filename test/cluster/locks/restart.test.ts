@@ -1,8 +1,8 @@
 /** Agents and voters that start again. */
 import { expect, test } from '@jest/globals'
 import { disturb } from '../../../simulations/disturbance.js'
-import { known } from '../../../src/base/assert.js'
-import { lockBytes, readLockMessage } from '../../../src/cluster/locks/lock-message.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { encodeLockMessage, decodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Stage, TTL } from './stage.js'
 
@@ -11,7 +11,7 @@ test('once a voter that has started is quiet no more, another one may stop', () 
   const { world } = stage
   const [n1, n2] = [stage.host('n1'), stage.host('n2')]
   stage.granted(stage.ask('n4', 'before'))
-  const isQuiet = (): boolean => n1.node?.locks.isQuiet(world.now) === true
+  const isQuiet = (): boolean => n1.node?.locks.isInStartupGrace(world.now) === true
   expect(isQuiet()).toBe(false)
   world.crash(n1)
   world.start(n1)
@@ -55,7 +55,7 @@ test('an agent that starts again is not promised the ballot in which it has prop
   const { network } = world
   // All voters promise the first ballot, and only n1 hears its proposal.
   network.onSent = ({ from, bytes }) => {
-    const body = readLockMessage(bytes)?.body
+    const body = decodeLockMessage(bytes)?.body
     if (body?.kind === 'asks' && body.asks[0]?.kind === 'accept')
       network.passes = (sender, to) => sender !== from || to.name === 'n1'
   }
@@ -79,7 +79,7 @@ test('a voter that has closed a session keeps it closed, though it hears late of
   const { world } = stage
   const { network } = world
   const [holder, waiter] = [stage.host('n4'), stage.host('n5')]
-  const lastWords = known(holder.node, 'the first life').locks.lastWords()
+  const lastWords = assertDefined(holder.node, 'the first life').locks.createExitMessages()
   world.crash(holder)
   world.start(holder)
   const held = stage.ask('n4', 'doc')
@@ -87,14 +87,17 @@ test('a voter that has closed a session keeps it closed, though it hears late of
   // Agents of earlier releases have single voters close a session, and so does any agent whose answers come late.
   let closing: Uint8Array | undefined
   network.onSent = ({ bytes }) => {
-    const { head, body } = readLockMessage(bytes) ?? {}
+    const { head, body } = decodeLockMessage(bytes) ?? {}
     if (head !== undefined && body?.kind === 'silent')
-      closing ??= lockBytes({ head: { ...head, writes: 0 }, body: { ...body, close: true } })
+      closing ??= encodeLockMessage({
+        head: { ...head, writes: 0 },
+        body: { ...body, close: true },
+      })
   }
   const closeAt = (voter: string): void => {
     network.passes = (from, to) => from !== holder || to.name !== voter
     world.run(1.2 * TTL)
-    world.inject(stage.host(voter).address, waiter.address, known(closing, 'a question'))
+    world.inject(stage.host(voter).address, waiter.address, assertDefined(closing, 'a question'))
     world.run(100)
   }
   const other = stage.ask('n5', 'doc')
@@ -111,10 +114,10 @@ test('a voter that has closed a session keeps it closed, though it hears late of
 test('where voters of an earlier release may follow, tokens after a recovery stay below theirs after the next', () => {
   const stage = new Stage(1, 1)
   const { world } = stage
-  world.committees.beginAnew(world.idsOf(['n1']))
+  world.configurations.reset(world.getHostIds(['n1']))
   world.drive(stage.host('n1'), ({ locks }, now) => {
-    locks.seat(world.committees.newest, FEATURE_LEVELS.ephemeralMembers - 1, now, '0')
-    return locks.turn(now)
+    locks.reconfigure(world.configurations.newest, FEATURE_LEVELS.ephemeralMembers - 1, now, '0')
+    return locks.step(now)
   })
   world.run(60_000)
   const { token } = stage.granted(stage.ask('n1', 'doc'))
@@ -183,10 +186,10 @@ test('a ring of agents that keep nothing rests also where a voter begins with th
   const { token } = stage.granted(stage.ask('n5', 'doc'))
   const founders = world.hosts.slice(0, 4)
   for (const host of founders) world.crash(host)
-  world.foundAnew(founders, 3)
+  world.bootstrapNewRing(founders, 3)
   for (const host of founders) world.start(host)
-  world.committees.change(world.idsOf(['n1', 'n2', 'n4']))
-  world.announce()
+  world.configurations.reconfigure(world.getHostIds(['n1', 'n2', 'n4']))
+  world.broadcastRecord()
   world.run(100)
   world.crash(stage.host('n3'))
   world.start(stage.host('n3'))

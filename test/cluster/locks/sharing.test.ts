@@ -2,14 +2,14 @@
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import {
-  isPartCount,
-  NOBODY,
-  ownersOfParts,
-  partOf,
-  readShares,
-  sharesBytes,
-} from '../../../src/cluster/locks/sharing.js'
-import { initialTokens, readTokens } from '../../../src/cluster/initial-tokens.js'
+  isValidShardCount,
+  NO_OWNER,
+  assignShards,
+  computeShard,
+  decodeGroupMemberships,
+  encodeGroupMemberships,
+} from '../../../src/cluster/locks/shard-assignment.js'
+import { generateInitialTokens, decodeInitialTokens } from '../../../src/cluster/initial-tokens.js'
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Ring } from '../../../src/ring/ring.js'
 import { compareTokens, formatToken, tokenOf, type Token } from '../../../src/ring/token.js'
@@ -25,7 +25,7 @@ function idsOf(
   takesPart: (id: string) => boolean,
   features = FEATURE_LEVELS.evenShards,
 ): string[] {
-  const owners = ownersOfParts(ring, parts, features, ({ id }) => takesPart(id))
+  const owners = assignShards(ring, parts, features, ({ id }) => takesPart(id))
   return Array.from(owners, (owner) => ring.members[owner]?.id ?? 'nobody')
 }
 
@@ -52,7 +52,7 @@ test('below its level a part goes to the first participant clockwise from its be
 /** A ring in which each node has random tokens, as many as `tokens` says. */
 function ringOf(ids: readonly string[], tokens: (id: string) => number = () => 16): Ring {
   const claims = ids.map((id) => {
-    const own = readTokens(initialTokens(id, tokens(id))) ?? []
+    const own = decodeInitialTokens(generateInitialTokens(id, tokens(id))) ?? []
     return { id, dc: 'dc1', rack: 'r1', tokens: own }
   })
   return Ring.of(claims)
@@ -123,9 +123,9 @@ test('a node with twice the tokens gets twice the parts, and nodes that do not t
 test.each([FEATURE_LEVELS.evenShards - 1, FEATURE_LEVELS.evenShards])(
   'at level %i nobody owns a part where nobody takes part',
   (level) => {
-    expect([...ownersOfParts(Ring.of([]), 2, level, () => true)]).toEqual([NOBODY, NOBODY])
+    expect([...assignShards(Ring.of([]), 2, level, () => true)]).toEqual([NO_OWNER, NO_OWNER])
     const ring = Ring.of([{ id: 'a', dc: 'dc1', rack: 'r1', tokens: [{ hi: 1, lo: 1 }] }])
-    expect([...ownersOfParts(ring, 2, level, () => false)]).toEqual([NOBODY, NOBODY])
+    expect([...assignShards(ring, 2, level, () => false)]).toEqual([NO_OWNER, NO_OWNER])
   },
 )
 
@@ -133,14 +133,14 @@ test('a key falls into the arc of its token', () => {
   fc.assert(
     fc.property(fc.string(), anyParts, (key, parts) => {
       const token = BigInt(formatToken(tokenOf(key))) + 2n ** 63n
-      expect(partOf(key, parts)).toBe(Number((token * BigInt(parts)) >> 64n))
+      expect(computeShard(key, parts)).toBe(Number((token * BigInt(parts)) >> 64n))
     }),
   )
 })
 
 test('parts are a power of two, up to 4096', () => {
-  expect([1, 2, 256, 4096].every(isPartCount)).toBe(true)
-  expect([0, -2, 3, 2.5, 8192, NaN, Infinity, 2 ** 32].some(isPartCount)).toBe(false)
+  expect([1, 2, 256, 4096].every(isValidShardCount)).toBe(true)
+  expect([0, -2, 3, 2.5, 8192, NaN, Infinity, 2 ** 32].some(isValidShardCount)).toBe(false)
 })
 
 test('what an agent takes part in is read as it was told, and junk as nothing', () => {
@@ -148,8 +148,8 @@ test('what an agent takes part in is read as it was told, and junk as nothing', 
     { group: 'rooms', parts: 256, since: 1_766_190_000_000 },
     { group: 'carts', parts: 1, since: 0 },
   ]
-  const bytes = sharesBytes(all) ?? new Uint8Array()
-  expect(readShares(bytes)).toEqual([all[1], all[0]])
-  expect(readShares(bytes.subarray(0, 9))).toEqual([])
-  expect(sharesBytes([])).toBeNull()
+  const bytes = encodeGroupMemberships(all) ?? new Uint8Array()
+  expect(decodeGroupMemberships(bytes)).toEqual([all[1], all[0]])
+  expect(decodeGroupMemberships(bytes.subarray(0, 9))).toEqual([])
+  expect(encodeGroupMemberships([])).toBeNull()
 })

@@ -1,5 +1,5 @@
 /** Words for the stories of locks: a few agents that have nothing else, and callers on them. */
-import { known } from '../../../src/base/assert.js'
+import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
 import type { LockEvent } from '../../../src/cluster/locks/lock-event.js'
 import {
@@ -89,7 +89,7 @@ export class Stage {
   granted(claim: number, limit: Millis = 1000): { readonly token: number; readonly at: Millis } {
     const find = () => this.told('lock.granted', claim)[0]
     this.world.until(() => find() !== undefined, limit, 5)
-    return known(find(), `a grant for claim ${claim} within ${limit} ms`)
+    return assertDefined(find(), `a grant for claim ${claim} within ${limit} ms`)
   }
 }
 

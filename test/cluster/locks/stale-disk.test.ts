@@ -13,18 +13,21 @@ const allBut = (...names: readonly string[]): string[] =>
 /** Starts a reconfiguration, and finishes it as soon as a majority has the state. */
 function reconfigure(stage: Stage, voters: readonly string[], learners = ALL): void {
   const { world } = stage
-  const { committees } = world
+  const { configurations } = world
   const publish = (): void => {
-    for (const name of learners) world.deliverRecord(stage.host(name), committees.seats.length - 1)
+    for (const name of learners)
+      world.deliverRecord(stage.host(name), configurations.history.length - 1)
   }
-  expect(committees.change(world.idsOf(voters))).toBe(true)
+  expect(configurations.reconfigure(world.getHostIds(voters))).toBe(true)
   publish()
   const isFinished = (): boolean =>
-    world.live.some(({ hostId, node }) => committees.hear(hostId, node?.locks.copied ?? 0))
+    world.live.some(({ hostId, node }) =>
+      configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0),
+    )
   if (world.until(isFinished, 2 * AFTER_STARTUP_MS, 10) !== undefined) publish()
 }
 
-const standingOf = (stage: Stage, name: string) => stage.host(name).node?.locks.standing
+const standingOf = (stage: Stage, name: string) => stage.host(name).node?.locks.voterStatus
 
 test.each([
   { role: 'leaves the configuration', voters: ['n3', 'n4', 'n5'] },
@@ -44,7 +47,7 @@ test.each([
   stage.restart('n1', backup)
   world.after(500, () => {
     stage.partition(allBut('n2'))
-    world.deliverRecord(stage.host(HOLDER), world.committees.seats.length - 1)
+    world.deliverRecord(stage.host(HOLDER), world.configurations.history.length - 1)
   })
   world.after(AFTER_STARTUP_MS, () => stage.heal())
   const waiting = stage.ask(WAITER, 'doc')

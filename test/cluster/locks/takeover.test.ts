@@ -1,7 +1,7 @@
 /** A waiter takes a lock over from a holder whose lease the acceptors have revoked. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../../src/base/assert.js'
-import { lockBytes, readLockMessage } from '../../../src/cluster/locks/lock-message.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { encodeLockMessage, decodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import type { LockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { Stage } from './stage.js'
 
@@ -22,7 +22,7 @@ test('revocations that straddle a reconfiguration do not give a lock a second ho
   let prepare: Uint8Array | undefined
   let leaseQuery: LockMessage | undefined
   network.onSent = ({ from, bytes }) => {
-    const message = from.name === waiter ? readLockMessage(bytes) : undefined
+    const message = from.name === waiter ? decodeLockMessage(bytes) : undefined
     if (message?.body.kind === 'silent') leaseQuery = message
     if (message?.body.kind === 'asks' && message.body.asks[0]?.kind === 'prepare') prepare = bytes
   }
@@ -32,14 +32,14 @@ test('revocations that straddle a reconfiguration do not give a lock a second ho
 
   const deliver = (to: string, bytes: Uint8Array | undefined): void => {
     const { address } = stage.host(waiter)
-    world.inject(stage.host(to).address, address, known(bytes, 'a message'), 'stream')
+    world.inject(stage.host(to).address, address, assertDefined(bytes, 'a message'), 'stream')
     world.run(20)
   }
   // A waiter sends this request when delayed replies make a live lease look expired.
   const revokeAt = (acceptor: string): void => {
-    const { head, body } = known(leaseQuery, 'a lease query')
+    const { head, body } = assertDefined(leaseQuery, 'a lease query')
     if (body.kind === 'silent')
-      deliver(acceptor, lockBytes({ head, body: { ...body, close: true } }))
+      deliver(acceptor, encodeLockMessage({ head, body: { ...body, close: true } }))
   }
 
   // n1 alone revokes the live lease, and promises the waiter's next ballot.
@@ -53,7 +53,7 @@ test('revocations that straddle a reconfiguration do not give a lock a second ho
 
   // n4 replaces n1. n3 and n4 renew the lease, while n2 and the waiter miss the new record.
   stage.partition(['n1', 'n3', 'n4', holder])
-  world.committees.change(world.idsOf(['n2', 'n3', 'n4']))
+  world.configurations.reconfigure(world.getHostIds(['n2', 'n3', 'n4']))
   for (const name of ['n1', 'n3', 'n4', holder]) world.deliverRecord(stage.host(name), 1)
   world.run(EXPIRY_MS)
 
@@ -64,7 +64,7 @@ test('revocations that straddle a reconfiguration do not give a lock a second ho
 
   // n2 brings whatever it has accepted into the new configuration.
   stage.heal()
-  world.learnAll()
+  world.deliverRecordToAll()
   world.run(30_000)
   expect([stage.holds(held), stage.holds(waiting)]).toEqual([true, false])
 })
@@ -77,7 +77,7 @@ test('a takeover from a dead holder needs one prepare after its lease is revoked
   world.crash(stage.host('n4'))
   const forcedBallots = new Set<number>()
   world.network.onSent = ({ bytes }) => {
-    const body = readLockMessage(bytes)?.body
+    const body = decodeLockMessage(bytes)?.body
     for (const request of body?.kind === 'asks' ? body.asks : [])
       if (request.kind === 'prepare' && request.insists) forcedBallots.add(request.ballot)
   }
@@ -97,7 +97,7 @@ test('a waiter takes a lock over from a second holder that came and ended unseen
   let isTakingOver = false
   let prepares = 0
   world.network.onSent = ({ from, bytes }) => {
-    const body = from.name === waiter ? readLockMessage(bytes)?.body : undefined
+    const body = from.name === waiter ? decodeLockMessage(bytes)?.body : undefined
     for (const request of body?.kind === 'asks' ? body.asks : [])
       if (request.kind === 'prepare' && request.insists) prepares++
     if (isTakingOver || prepares === 0) return

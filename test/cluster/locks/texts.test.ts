@@ -3,20 +3,24 @@
  * bad ones: see test/swarm/seeds.test.ts.
  */
 import { expect, test } from '@jest/globals'
-import { known } from '../../../src/base/assert.js'
-import type { TextCommand } from '../../../src/cluster/locks/lock-event.js'
-import { CHANGES_MAX, TEXT_BYTES, TEXT_MARK } from '../../../src/cluster/locks/lock.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import type { ValueCommand } from '../../../src/cluster/locks/lock-event.js'
+import {
+  MAX_TRACKED_WRITERS,
+  MAX_REGISTER_VALUE_BYTES,
+  VALUE_REGISTER_PREFIX,
+} from '../../../src/cluster/locks/lock.js'
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Node } from '../../../src/cluster/node.js'
-import { founded } from '../../world/ring-story.js'
-import { nth } from '../../world/story.js'
+import { bootstrapCluster } from '../../world/ring-helpers.js'
+import { nth } from '../../world/cluster-helpers.js'
 import { Stage, type EventOf } from './stage.js'
 
-const NAME = `${TEXT_MARK}shop`
+const NAME = `${VALUE_REGISTER_PREFIX}shop`
 
 type Asked =
-  | Omit<Extract<TextCommand, { kind: 'lock.read' }>, 'query' | 'name'>
-  | Omit<Extract<TextCommand, { kind: 'lock.write' }>, 'query' | 'name'>
+  | Omit<Extract<ValueCommand, { kind: 'lock.read' }>, 'query' | 'name'>
+  | Omit<Extract<ValueCommand, { kind: 'lock.write' }>, 'query' | 'name'>
 
 class TextStage extends Stage {
   private queries = 0
@@ -38,7 +42,7 @@ class TextStage extends Stage {
   text(by: string, asked: Asked, name = NAME): EventOf<'lock.text'> {
     const query = this.begin(by, asked, name)
     this.world.until(() => this.answer(query) !== undefined, 5000, 1)
-    const answer = known(this.answer(query), 'an answer')
+    const answer = assertDefined(this.answer(query), 'an answer')
     if (answer.kind === 'lock.unanswered') throw new Error(`too few answer (${answer.why})`)
     return answer
   }
@@ -73,18 +77,19 @@ test('a text is changed by whoever has seen the last one, and by nobody else', (
 test('a text outlives its voters, one after the other and all at once, and no list of locks has it', () => {
   const stage = new TextStage(6, 3)
   const { world } = stage
-  const long = 'é'.repeat(TEXT_BYTES / 2)
+  const long = 'é'.repeat(MAX_REGISTER_VALUE_BYTES / 2)
   const { token } = stage.write('n1', 0, long)
   for (const host of world.hosts) world.crash(host)
   for (const host of world.hosts) world.start(host)
   world.run(5000)
   for (const names of [['n4'], ['n2', 'n5', 'n6']]) {
-    world.committees.change(world.idsOf(names))
-    world.announce()
+    world.configurations.reconfigure(world.getHostIds(names))
+    world.broadcastRecord()
     world.run(2000)
     for (const { hostId, node } of world.hosts)
-      if (world.committees.hear(hostId, node?.locks.copied ?? 0)) world.announce()
-    expect(world.committees.newest.before).toEqual([])
+      if (world.configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0))
+        world.broadcastRecord()
+    expect(world.configurations.newest.before).toEqual([])
   }
   expect(stage.read('n1')).toMatchObject({ token, text: long })
   const lock = stage.ask('n1', 'a lock')
@@ -166,7 +171,7 @@ test('without a majority neither is answered, and whoever asked is told', () => 
 })
 
 test('a ring with an earlier program among its nodes is asked for no text, and no log hears of it', () => {
-  const { world, hosts } = founded(3, {
+  const { world, hosts } = bootstrapCluster(3, {
     seed: 3,
     make: (options, now, { name }) =>
       new Node(
@@ -189,7 +194,7 @@ test('a ring with an earlier program among its nodes is asked for no text, and n
 })
 
 test('more agents than a text remembers change it at once, and each is told whether it did', () => {
-  const agents = CHANGES_MAX + 16
+  const agents = MAX_TRACKED_WRITERS + 16
   const stage = new TextStage(agents, 5)
   const { world } = stage
   const names = world.hosts.map(({ name }) => name)
@@ -219,8 +224,8 @@ test('a change that most new voters have copied from one former voter is not rea
   world.run(7000)
   world.network.onSent = undefined
   stage.link('n4 n5 n1 n3', 'n6 n2 n3')
-  world.committees.change(world.idsOf(['n4', 'n5', 'n6']))
-  world.announce()
+  world.configurations.reconfigure(world.getHostIds(['n4', 'n5', 'n6']))
+  world.broadcastRecord()
   world.run(2000)
   stage.link('n7 n4 n5')
   const seen = stage.read('n7')
@@ -249,8 +254,8 @@ test('who waits for a change is told of it at once, though a write of its agent 
 test('a first change that one voter has does not count as failed because the others agree on no text, which they forget', () => {
   const stage = new TextStage(5, 3, { ttl: 300, usualTtl: 300 })
   const { world } = stage
-  const [first, ...others] = world.committees.newest.voters.map((id) =>
-    known(
+  const [first, ...others] = world.configurations.newest.voters.map((id) =>
+    assertDefined(
       world.hosts.find(({ hostId }) => hostId === id),
       'a voter',
     ),
@@ -285,11 +290,12 @@ test('a ballot that former voters have promised to one agent is not promised to 
   const stage = new TextStage(6, 3)
   const { world } = stage
   const seat = (...names: readonly string[]): void => {
-    world.committees.change(world.idsOf(names))
-    world.announce()
+    world.configurations.reconfigure(world.getHostIds(names))
+    world.broadcastRecord()
     world.run(2000)
     for (const { hostId, node } of world.hosts)
-      if (world.committees.hear(hostId, node?.locks.copied ?? 0)) world.announce()
+      if (world.configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0))
+        world.broadcastRecord()
   }
   const giveUp = (by: string, text: string): void => {
     stage.begin(by, { kind: 'lock.write', after: token, text })

@@ -1,7 +1,7 @@
 /** After a recovery, ballots restart from the wall clock. Fencing tokens must still rise. */
 import { expect, test } from '@jest/globals'
-import { known } from '../../../src/base/assert.js'
-import { restoreLocks, statusWrite } from '../../../src/cluster/locks/voter.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { restoreLocks, createStatusWrite } from '../../../src/cluster/locks/acceptor.js'
 import { Stage } from './stage.js'
 
 const GRACE_PERIOD_MS = 60_000
@@ -20,8 +20,8 @@ function acquireAndRelease(stage: Stage, agent: string): number {
 
 /** Resets the lock state, as after the loss of a majority, and makes `voters` the acceptors. */
 function recover(stage: Stage, voters: readonly string[]): void {
-  stage.world.committees.beginAnew(stage.world.idsOf(voters))
-  stage.world.learnAll()
+  stage.world.configurations.reset(stage.world.getHostIds(voters))
+  stage.world.deliverRecordToAll()
 }
 
 /** Returns the first token after a recovery, for a proposer that knows of no earlier ballot. */
@@ -59,10 +59,13 @@ test.each([
   acquireAndRelease(stage, CLIENT)
   const backup = stage.backUp('n1')
   const restored = restoreLocks(backup.disk)
-  const { status } = known(typeof restored === 'string' ? null : restored, 'a readable disk')
+  const { status } = assertDefined(
+    typeof restored === 'string' ? null : restored,
+    'a readable disk',
+  )
   const clock = Math.floor(stage.world.wallTime - Date.UTC(2020, 0)) * BALLOTS_PER_MS
   const ceiling = clock + each.strides * OLD_STRIDE
-  const ahead = statusWrite({ ...status, ceiling })
+  const ahead = createStatusWrite({ ...status, ceiling })
   stage.restart('n1', { ...backup, disk: new Map([...backup.disk, ahead]) })
   const token = acquireAndRelease(stage, CLIENT)
   expect(token).toBeGreaterThan(ceiling)

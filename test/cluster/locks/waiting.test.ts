@@ -1,7 +1,7 @@
 /** Agents in line for a lock: what they are told, what they cause, and those of them that have died. */
 import { expect, test } from '@jest/globals'
-import { LOCK_NAME_BYTES } from '../../../src/cluster/locks/lock.js'
-import { DATAGRAM_MAX } from '../../../src/gossip/dissemination/message-sender.js'
+import { MAX_LOCK_NAME_BYTES } from '../../../src/cluster/locks/lock.js'
+import { MAX_DATAGRAM_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
 import { Stage, TTL } from './stage.js'
 
 test.each([0, 2, 3, 7])('a lock that is given back passes over %i dead agents', (dead) => {
@@ -41,7 +41,7 @@ test('an agent that has died in line is soon counted no more', () => {
   expect(world.told.at(-1)?.event).toMatchObject({ locks: [{ waiting: 1 }] })
   world.tell(stage.host('n2'), { kind: 'lock.look', query: 2, name: 'doc' })
   world.run(100)
-  const sight = { waiting: world.idsOf(['n4']) }
+  const sight = { waiting: world.getHostIds(['n4']) }
   expect(world.told.at(-1)?.event).toMatchObject({ sights: [sight, sight, sight] })
 })
 
@@ -79,12 +79,14 @@ test('the answer to a renewal fits into a datagram, however long the names that 
   stage.world.network.onSent = ({ bytes, via }) => {
     if (via === 'datagram') longest = Math.max(longest, bytes.length)
   }
-  const names = Array.from({ length: 16 }, (_, index) => `${index}`.padEnd(LOCK_NAME_BYTES, 'x'))
+  const names = Array.from({ length: 16 }, (_, index) =>
+    `${index}`.padEnd(MAX_LOCK_NAME_BYTES, 'x'),
+  )
   for (const name of names) stage.granted(stage.ask('n4', name))
   for (const name of names) stage.ask('n5', name)
   stage.world.run(TTL)
-  expect(longest).toBeGreaterThan(LOCK_NAME_BYTES)
-  expect(longest).toBeLessThanOrEqual(DATAGRAM_MAX)
+  expect(longest).toBeGreaterThan(MAX_LOCK_NAME_BYTES)
+  expect(longest).toBeLessThanOrEqual(MAX_DATAGRAM_BYTES)
 })
 
 test('an agent that has ended its session takes no lock for those who still wait there', () => {

@@ -7,6 +7,6 @@ export const crash: Command = {
   does: 'their processes end at once; their disks stay',
   run(scene, labels) {
     for (const label of labels) scene.world.crash(scene.host(label))
-    return scene.take()
+    return scene.takeOutput()
   },
 }

@@ -1,15 +1,15 @@
 /** Drops traffic in one direction for some seconds. Example: `cut a -> b for 3`. */
 import { inflict } from '../../../simulations/fault.js'
-import { millisOf, split, type Command } from '../command.js'
+import { parseSecondsAsMillis, splitArguments, type Command } from '../command.js'
 
 export const cut: Command = {
   name: 'cut',
   usage: 'cut NODE... -> NODE... for SECONDS',
   does: 'one way: what the first send does not reach the second',
   run(scene, words) {
-    const [before, [span]] = split(words, 'for')
-    const [from, to] = split(before, '->')
-    inflict(scene.world, { kind: 'cut', from, to, span: millisOf(span) })
-    return scene.take()
+    const [before, [span]] = splitArguments(words, 'for')
+    const [from, to] = splitArguments(before, '->')
+    inflict(scene.world, { kind: 'cut', from, to, span: parseSecondsAsMillis(span) })
+    return scene.takeOutput()
   },
 }

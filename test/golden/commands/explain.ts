@@ -1,14 +1,14 @@
 /** Prints one node's failure detection evidence about another. Example: `explain c by a`. */
-import { given, split, type Command } from '../command.js'
+import { requireArgument, splitArguments, type Command } from '../command.js'
 
 export const explain: Command = {
   name: 'explain',
   usage: 'explain NODE by NODE',
   does: 'the evidence that the second holds about the first, oldest first',
   run(scene, words) {
-    const [[about], [by]] = split(words, 'by')
-    const { hostId } = scene.host(given(about, 'a node'))
-    const evidence = scene.host(given(by, 'by whom')).node?.evidence(hostId) ?? []
+    const [[about], [by]] = splitArguments(words, 'by')
+    const { hostId } = scene.host(requireArgument(about, 'a node'))
+    const evidence = scene.host(requireArgument(by, 'by whom')).node?.evidence(hostId) ?? []
     const first = evidence[0]?.time ?? 0
     return evidence.map(({ time, kind, by: says, phi, detail }) => {
       const doubt = phi === null ? '' : ` (phi ${phi.toFixed(1)})`

@@ -7,7 +7,7 @@ export const settled: Command = {
   does: 'nodes that have known each other all along',
   run(scene, labels) {
     scene.world.settle(labels.map((label) => scene.add(label)))
-    scene.take()
+    scene.takeOutput()
     const last = labels.at(-1) ?? ''
     const all = labels.length > 1 ? `${labels.slice(0, -1).join(', ')} and ${last} know` : last
     return [`${all} ${labels.length > 1 ? 'each other' : 'knows itself'} at ${scene.time}`]

@@ -2,21 +2,21 @@
  * Starts or restarts a node. Examples: `start d by a` (with seed a), `start b2 called b by a` (with
  * a duplicate name), `start c` (a restart).
  */
-import { given, split, type Command } from '../command.js'
+import { requireArgument, splitArguments, type Command } from '../command.js'
 
 export const start: Command = {
   name: 'start',
   usage: 'start NODE [called NAME] [by SEED...]',
   does: 'starts a new node, or one that crashed or left, on what its disk holds',
   run(scene, words) {
-    const [before, seeds] = split(words, 'by')
-    const [[label], [name]] = split(before, 'called')
-    const known = given(label, 'a node')
+    const [before, seeds] = splitArguments(words, 'by')
+    const [[label], [name]] = splitArguments(before, 'called')
+    const known = requireArgument(label, 'a node')
     const host = scene.labels.includes(known) ? scene.host(known) : scene.add(known, name)
     scene.world.start(
       host,
       seeds.map((seed) => scene.host(seed).address),
     )
-    return scene.take()
+    return scene.takeOutput()
   },
 }

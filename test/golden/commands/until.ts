@@ -2,23 +2,23 @@
  * Advances simulated time until an output line contains the given text. Example:
  * `until member.down`.
  */
-import { given, type Command } from '../command.js'
+import { requireArgument, type Command } from '../command.js'
 
-const LIMIT = 120_000
+const TIMEOUT_MS = 120_000
 
 export const until: Command = {
   name: 'until',
   usage: 'until TEXT',
   does: 'lets time pass until a line with these words is printed, for two minutes at most',
   run(scene, words) {
-    const text = given(words.join(' ') || undefined, 'a text')
+    const text = requireArgument(words.join(' ') || undefined, 'a text')
     const lines: string[] = []
     const took = scene.world.until(
       () => {
-        lines.push(...scene.take())
+        lines.push(...scene.takeOutput())
         return lines.some((line) => line.includes(text))
       },
-      LIMIT,
+      TIMEOUT_MS,
       1,
     )
     return took === undefined ? [...lines, `no "${text}" in two minutes`] : lines

@@ -8,7 +8,7 @@ test('is a line each ten seconds, and none for short work', async () => {
   let seconds = 0
   world.wall = () => seconds * 1000
   await withProgress(world, (progress) => {
-    for (; seconds < 25; seconds++) progress.at(seconds / 25, `${seconds} of 25 runs`)
+    for (; seconds < 25; seconds++) progress.update(seconds / 25, `${seconds} of 25 runs`)
     return Promise.resolve()
   })
   expect(world.err.text).toBe('40 % after 10 s: 10 of 25 runs\n80 % after 20 s: 20 of 25 runs\n')

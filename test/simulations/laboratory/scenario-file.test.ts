@@ -4,8 +4,8 @@ import { Ajv } from 'ajv'
 import { readFileSync } from 'node:fs'
 import * as v from 'valibot'
 import { parse } from 'yaml'
-import { known } from '../../../src/base/assert.js'
-import { run } from '../../../src/cli/run.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { runCli } from '../../../src/cli/run.js'
 import { delays } from '../../../simulations/laboratory/common-shape.js'
 import { readScenario, strangePlaces } from '../../../simulations/laboratory/scenario-file.js'
 import { happenings } from '../../../simulations/laboratory/scenario-shape.js'
@@ -47,7 +47,7 @@ test('the page lists every fault and every delay in the words of its declaration
   for (const each of [...happenings, ...delays]) {
     const fields = Object.keys(each.entries).filter((key) => key !== 'kind')
     const shape = [`kind: ${each.entries.kind.literal}`, ...fields].join(', ')
-    expect(page).toContain(`| \`{ ${shape} }\` | ${known(v.getDescription(each), shape)} |`)
+    expect(page).toContain(`| \`{ ${shape} }\` | ${assertDefined(v.getDescription(each), shape)} |`)
   }
 })
 
@@ -99,7 +99,7 @@ test('--dry-run says what would happen, and runs nothing', async () => {
   const context = new FakeWorld()
   context.cwd = root
   const words = 'simulate examples/scenarios/bad-day.yaml --dry-run --seeds 1-50 --compare swim'
-  expect(await run(words.split(' '), context)).toBe(0)
+  expect(await runCli(words.split(' '), context)).toBe(0)
   expect(context.out.text).toContain('100 runs: 50 seeds x 2 protocols')
   expect(context.out.text).toMatch(/^ {2}50 s +b1 pauses for 2 s$/m)
   expect(context.out.text).not.toContain('PASSED')

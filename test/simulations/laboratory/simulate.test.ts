@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Script } from 'node:vm'
 import * as v from 'valibot'
-import { run } from '../../../src/cli/run.js'
+import { runCli } from '../../../src/cli/run.js'
 import { fitSideBySide, refuseTooLarge } from '../../../simulations/laboratory/memory.js'
 import { readRing } from '../../../simulations/laboratory/ring-file.js'
 import { readScenario } from '../../../simulations/laboratory/scenario-file.js'
@@ -33,12 +33,12 @@ const Outcome = v.strictObject({
 
 async function outcome(words: string): Promise<v.InferOutput<typeof Outcome>> {
   const context = new FakeWorld()
-  await run(['simulate', ...words.split(' '), '--json'], context)
+  await runCli(['simulate', ...words.split(' '), '--json'], context)
   return v.parse(Outcome, JSON.parse(context.out.text))
 }
 
 async function complaint(words: string, context = new FakeWorld()): Promise<string> {
-  expect(await run(['simulate', ...words.split(' ')], context)).toBe(2)
+  expect(await runCli(['simulate', ...words.split(' ')], context)).toBe(2)
   return context.err.text
 }
 
@@ -53,7 +53,7 @@ test('--json has the promised shape; the hash follows the seed', async () => {
 
 test('alone it lists the scenarios', async () => {
   const context = new FakeWorld()
-  expect(await run(['simulate'], context)).toBe(0)
+  expect(await runCli(['simulate'], context)).toBe(0)
   for (const { name, asks } of catalogue) {
     expect(context.out.text).toContain(`  ${name} `)
     expect(context.out.text.replaceAll(/\s+/g, ' ')).toContain(asks)
@@ -63,7 +63,7 @@ test('alone it lists the scenarios', async () => {
 test('the table names the hash and the command that repeats it', async () => {
   const context = new FakeWorld()
   const words = ['simulate', 'small', '--nodes', '2', '--seed', '3', '--compare', 'none']
-  expect(await run(words, context)).toBe(0)
+  expect(await runCli(words, context)).toBe(0)
   expect(context.out.text).toMatch(/PASSED {2}trace [0-9a-f]{16}/)
   expect(context.out.text).toContain('murmur simulate small --nodes 2 --seed 3 --compare none')
   expect(context.err.text).toBe('')
@@ -74,7 +74,7 @@ describe('--show messages', () => {
 
   async function said(...more: string[]): Promise<string[]> {
     const context = new FakeWorld()
-    expect(await run([...words, ...more], context)).toBe(0)
+    expect(await runCli([...words, ...more], context)).toBe(0)
     const [lines = ''] = context.out.text.split('\n\n')
     return lines.split('\n')
   }
@@ -109,7 +109,7 @@ describe('--show messages', () => {
 
 test('Ctrl-C in the middle keeps what was measured, marked as a part', async () => {
   const context = new FakeWorld()
-  const running = run(['simulate', 'churn', '--nodes', '30', '--json'], context)
+  const running = runCli(['simulate', 'churn', '--nodes', '30', '--json'], context)
   // From then on it gives us a turn after each part of the way.
   await until(() => context.heeds)
   context.interrupt()
@@ -168,7 +168,7 @@ describe('a scenario file', () => {
     const context = new FakeWorld()
     context.cwd = root
     const words = ['simulate', 'examples/scenarios/bad-day.yaml', '--compare', 'none']
-    expect(await run(words, context)).toBe(0)
+    expect(await runCli(words, context)).toBe(0)
     expect(context.out.text).toContain('bad-day')
   })
 
@@ -258,7 +258,7 @@ describe('a scenario file', () => {
     const context = new FakeWorld()
     context.cwd = folder
     writeFileSync(join(folder, 'ring.json'), JSON.stringify(ring))
-    expect(await run(['simulate', 'ring.json', '--seed', '5', '--json'], context)).toBe(0)
+    expect(await runCli(['simulate', 'ring.json', '--seed', '5', '--json'], context)).toBe(0)
     const told: unknown = JSON.parse(context.out.text)
     expect(told).toMatchObject({ scenario: 'ring', seed: 5, nodes: 2, passed: true })
     expect(await complaint('ring.json --csv', context)).toContain('--csv does not apply')
@@ -279,7 +279,7 @@ test('a report and a figure stand alone and carry their command', async () => {
   const files = ['--report', 'r.html', '--figure', 'f.svg']
   const words = ['simulate', 'small', '--nodes', '3', '--compare', 'swim', ...files]
   try {
-    expect(await run(words, context)).toBe(0)
+    expect(await runCli(words, context)).toBe(0)
     const page = readFileSync(join(folder, 'r.html'), 'utf8')
     const figure = readFileSync(join(folder, 'f.svg'), 'utf8')
     for (const text of [page, figure]) {

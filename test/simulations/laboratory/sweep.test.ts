@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { run } from '../../../src/cli/run.js'
+import { runCli } from '../../../src/cli/run.js'
 import { combinationsOf } from '../../../simulations/laboratory/sweep/combinations.js'
 import { seedsIn } from '../../../simulations/laboratory/sweep/seeds.js'
 import { configurationsFor } from '../../../simulations/laboratory/plan.js'
@@ -26,7 +26,7 @@ afterAll(() => rmSync(folder, { recursive: true }))
 async function simulate(words: string): Promise<FakeWorld & { code: number }> {
   const context = new FakeWorld()
   context.cwd = folder
-  const code = await run(['simulate', ...words.split(' ')], context)
+  const code = await runCli(['simulate', ...words.split(' ')], context)
   return Object.assign(context, { code })
 }
 

@@ -1,14 +1,14 @@
 /** Findings about replicas, repair and disks. */
-import { listed } from '../../../base/listed.js'
+import { formatList } from '../../../base/format-list.js'
 import { command, msg, remoteCommand } from '../../../base/message.js'
-import { keeping } from '../../changes/copy-fact.js'
+import { describeStoreKind } from '../../changes/streaming-metadata.js'
 import {
-  counted,
+  formatCount,
   defineFinding,
   formatDuration,
   withVerb,
   withoutFullStop,
-  type AboutNode,
+  type NodeEvidence,
 } from './definition.js'
 
 const TEST_DISK = 'Test the disk, including whether it keeps writes that it has reported as synced'
@@ -67,7 +67,7 @@ export const DATA_FINDINGS = {
     critical: false,
     cause: ({ keyspace, dc, replicationFactor, nodes }) =>
       `Keyspace ${keyspace} has replication factor ${replicationFactor}${dc && ` in ${dc}`}, but ` +
-      `${dc === '' ? 'the ring' : 'that datacenter'} has ${counted(nodes, 'node')}`,
+      `${dc === '' ? 'the ring' : 'that datacenter'} has ${formatCount(nodes, 'node')}`,
     impact: 'Rows have fewer replicas than configured.',
     steps: ({ dc }) => [
       msg`Add nodes${dc && ` in ${dc}`}, or lower the replication factor with
@@ -76,7 +76,7 @@ export const DATA_FINDINGS = {
   }),
 
   'replica.behind': defineFinding<
-    AboutNode & {
+    NodeEvidence & {
       /** Time since the first missed write. */
       readonly sinceMs: number
       /** Total downtime since then; 0 if it rejected a write during a ring change instead. */
@@ -101,7 +101,7 @@ export const DATA_FINDINGS = {
     critical: false,
     cause: ({ keyspace, hours, waitingFor }) =>
       `Keyspace ${keyspace}: no full repair has completed in ${hours} h` +
-      (waitingFor.length === 0 ? '' : `; repair is waiting for ${listed(waitingFor)}`),
+      (waitingFor.length === 0 ? '' : `; repair is waiting for ${formatList(waitingFor)}`),
     impact: 'Tombstones cannot be purged and keep using disk space.',
   }),
 
@@ -128,7 +128,7 @@ export const DATA_FINDINGS = {
     summary: 'a node found corrupt rows on its disk',
     critical: ({ corrupt, repaired }) => repaired < corrupt,
     cause: ({ corrupt, repaired, lost }) =>
-      `Found ${counted(corrupt, 'corrupt row')} on disk: ${repaired} repaired, ${lost} lost`,
+      `Found ${formatCount(corrupt, 'corrupt row')} on disk: ${repaired} repaired, ${lost} lost`,
     impact: 'Corrupt rows are never served. Until they are repaired, they can block streaming.',
     steps: ({ corrupt, repaired }) => [
       repaired < corrupt
@@ -170,7 +170,7 @@ export const DATA_FINDINGS = {
     cause: ({ members }) => {
       const groups = [...new Set(members.map(({ store }) => store))].map((store) => {
         const names = members.filter((each) => each.store === store).map(({ name }) => name)
-        return `${withVerb(names, 'uses', 'use')} ${keeping(store)}`
+        return `${withVerb(names, 'uses', 'use')} ${describeStoreKind(store)}`
       })
       return `The members use different kinds of store: ${groups.join('; ')}`
     },

@@ -1,6 +1,6 @@
 /** How a kind of finding is declared, and the phrases that several declarations share. */
 import type { AdvisedStep } from '../../../base/advice.js'
-import { listed } from '../../../base/listed.js'
+import { formatList } from '../../../base/format-list.js'
 import type { MessageText } from '../../../base/message.js'
 
 /** Turns the evidence for one finding code into text. */
@@ -31,18 +31,18 @@ export function defineFinding<Evidence extends object = Readonly<Record<string, 
 }
 
 /** Evidence about one node. */
-export interface AboutNode {
+export interface NodeEvidence {
   readonly node: string
 }
 
 /** Formats a count with its noun: `1 node`, `3 nodes`. */
-export function counted(count: number, noun: string): string {
+export function formatCount(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
 /** Lists names followed by a verb that agrees with them: `n1 is`, `n1 and n2 are`. */
 export function withVerb(names: readonly string[], singular = 'is', plural = 'are'): string {
-  return `${listed(names)} ${names.length === 1 ? singular : plural}`
+  return `${formatList(names)} ${names.length === 1 ? singular : plural}`
 }
 
 /** A duration rounded to the largest unit that occurs at least twice: `90 s`, `10 minutes`. */
@@ -55,10 +55,10 @@ export function formatDuration(millis: number): string {
 }
 
 /** Hexadecimal digits of a ring ID or a record digest that messages show. */
-export const DIGITS_SHOWN = 12
+export const SHORT_ID_DIGITS = 12
 
 export function shortId(digest: string): string {
-  return digest.slice(0, DIGITS_SHOWN)
+  return digest.slice(0, SHORT_ID_DIGITS)
 }
 
 /** Makes an error message usable as a clause of a cause. */

@@ -1,5 +1,5 @@
 /** Findings about locks, and about Patroni, whose keys the lock voters store. */
-import { listed } from '../../../base/listed.js'
+import { formatList } from '../../../base/format-list.js'
 import { defineFinding } from './definition.js'
 
 /** `12:00:00`, in UTC. @param time epoch milliseconds */
@@ -27,7 +27,7 @@ export const LOCK_FINDINGS = {
     critical: true,
     cause: ({ voters, unavailable, arePrevious }) =>
       `${unavailable.length} of ${voters} ${arePrevious ? 'previous ' : ''}lock voters ` +
-      `${unavailable.length === 1 ? 'is' : 'are'} down or not voting (${listed(unavailable)})` +
+      `${unavailable.length === 1 ? 'is' : 'are'} down or not voting (${formatList(unavailable)})` +
       (arePrevious ? ', so the new voters cannot fetch the lock state' : ''),
     impact: 'No lock can be granted. Current holders lose their locks when their leases expire.',
   }),

@@ -2,13 +2,13 @@
 import { splitAddress } from '../../../base/address.js'
 import type { Address } from '../../../base/machine.js'
 import { msg, remoteCommand, setting, type MessageText } from '../../../base/message.js'
-import { defineFinding, type AboutNode } from './definition.js'
+import { defineFinding, type NodeEvidence } from './definition.js'
 
-function portOf(address: Address): number {
+function parsePort(address: Address): number {
   return splitAddress(address)?.port ?? 0
 }
 
-export interface RefutedSuspicions extends AboutNode {
+export interface RefutedSuspicions extends NodeEvidence {
   readonly address: Address
   /** Refuted suspicions in the last five minutes. */
   readonly suspicions: number
@@ -52,11 +52,11 @@ function fixUnreachableSeed(evidence: UnreachableSeed): readonly MessageText[] {
   if (evidence.reason === 'no-udp-reply')
     return [
       'Check that the agent of the seed is running and not paused',
-      `Open UDP port ${portOf(evidence.seed)} between the two hosts, in both directions`,
+      `Open UDP port ${parsePort(evidence.seed)} between the two hosts, in both directions`,
     ]
   if (evidence.reason === 'ipv6-seed')
     return [
-      msg`Restart the agent with ${setting('bind', `[::]:${portOf(evidence.bind)}`)}, which covers
+      msg`Restart the agent with ${setting('bind', `[::]:${parsePort(evidence.bind)}`)}, which covers
         IPv4 and IPv6, or use an IPv4 address of the seed`,
     ]
   if (evidence.isMember) return COMPARE_KEYRINGS
@@ -81,7 +81,7 @@ export const NETWORK_FINDINGS = {
     steps: ({ bind, seed }) => {
       const wildcard = splitAddress(seed)?.host.includes(':') === true ? '[::]' : '0.0.0.0'
       return [
-        msg`Restart the agent with ${setting('bind', `${wildcard}:${portOf(bind)}`)}. Unless the
+        msg`Restart the agent with ${setting('bind', `${wildcard}:${parsePort(bind)}`)}. Unless the
           cluster uses a keyring, anyone who can reach that port can act as a member`,
       ]
     },
@@ -126,7 +126,7 @@ export const NETWORK_FINDINGS = {
       (evidence.connection === 'refused' ? 'are refused' : 'time out'),
     impact: 'Requests to the node may fail, and it may be marked down.',
     steps: ({ address }) => [
-      `Open port ${portOf(address)} on its host for UDP and TCP`,
+      `Open port ${parsePort(address)} on its host for UDP and TCP`,
       msg`If it is behind NAT, restart it with ${setting('advertise', 'HOST:PORT')}, using an
         address that the other nodes can reach`,
     ],
@@ -140,7 +140,7 @@ export const NETWORK_FINDINGS = {
     steps: ({ address, hasAnsweredUdp }) => [
       'Check the load of its host',
       'Check the network for packet loss',
-      hasAnsweredUdp ? '' : `Check that UDP port ${portOf(address)} is open`,
+      hasAnsweredUdp ? '' : `Check that UDP port ${parsePort(address)} is open`,
     ],
   }),
 
@@ -161,7 +161,7 @@ export const NETWORK_FINDINGS = {
     steps: ({ address, member }) => [
       msg`Restart ${member.name} with ${setting('advertise')} set to its IPv4 address`,
       msg`Alternatively, if this host has IPv6 connectivity, restart this agent with
-        ${setting('bind', `[::]:${portOf(address)}`)}`,
+        ${setting('bind', `[::]:${parsePort(address)}`)}`,
     ],
   }),
 

@@ -1,17 +1,23 @@
 /** Findings about single nodes: liveness, membership, clocks, settings and services. */
-import { listed } from '../../../base/listed.js'
+import { formatList } from '../../../base/format-list.js'
 import { command, msg, remoteCommand, setting } from '../../../base/message.js'
 import type { HostId } from '../../../gossip/identity.js'
-import type { Banned } from '../../record/record.js'
-import { whyBanned } from '../../recovery-advice.js'
-import { defineFinding, formatDuration, shortId, withVerb, type AboutNode } from './definition.js'
+import type { BannedNode } from '../../record/record.js'
+import { describeBan } from '../../recovery-advice.js'
+import {
+  defineFinding,
+  formatDuration,
+  shortId,
+  withVerb,
+  type NodeEvidence,
+} from './definition.js'
 
 const HOUR_MS = 3_600_000
 
 /** Why an agent is not a member of the ring. */
 type NonMember =
   /** Reported by a ring member. The other reasons are reported by the affected agent itself. */
-  | (AboutNode & { readonly reason: 'not-joined'; readonly isDown: boolean })
+  | (NodeEvidence & { readonly reason: 'not-joined'; readonly isDown: boolean })
   | { readonly reason: 'joining'; readonly members: readonly string[] }
   | { readonly reason: 'rejected'; readonly detail: string }
   | { readonly reason: 'ring-superseded'; readonly clusterId: string }
@@ -41,7 +47,7 @@ export interface SettingMismatch {
 
 export const NODE_FINDINGS = {
   'node.down': defineFinding<
-    AboutNode & { readonly hostId: HostId; readonly isNameShared: boolean }
+    NodeEvidence & { readonly hostId: HostId; readonly isNameShared: boolean }
   >({
     summary: 'a member is down',
     critical: false,
@@ -51,7 +57,7 @@ export const NODE_FINDINGS = {
     impact: 'A node that is down serves no requests and does not vote.',
   }),
 
-  'node.expiring': defineFinding<AboutNode & { readonly secondsLeft: number }>({
+  'node.expiring': defineFinding<NodeEvidence & { readonly secondsLeft: number }>({
     summary: 'a member that is down will soon be removed by autoReplace',
     critical: false,
     cause: ({ node, secondsLeft }) => `autoReplace will remove ${node} in ${secondsLeft} s`,
@@ -62,7 +68,9 @@ export const NODE_FINDINGS = {
     ],
   }),
 
-  'node.behind': defineFinding<AboutNode & { readonly epoch: number; readonly ringEpoch: number }>({
+  'node.behind': defineFinding<
+    NodeEvidence & { readonly epoch: number; readonly ringEpoch: number }
+  >({
     summary: 'a node has an outdated ring record',
     critical: false,
     cause: ({ node, epoch, ringEpoch }) =>
@@ -76,7 +84,7 @@ export const NODE_FINDINGS = {
   }),
 
   'store.behind': defineFinding<
-    AboutNode & { readonly servingEpoch: number; readonly epoch: number }
+    NodeEvidence & { readonly servingEpoch: number; readonly epoch: number }
   >({
     summary: 'an external store serves an older epoch than its agent',
     critical: false,
@@ -93,11 +101,13 @@ export const NODE_FINDINGS = {
     impact: 'The node owns no ranges.',
   }),
 
-  'node.banned': defineFinding<AboutNode & Omit<Banned, 'name'> & { readonly isDown: boolean }>({
+  'node.banned': defineFinding<
+    NodeEvidence & Omit<BannedNode, 'name'> & { readonly isDown: boolean }
+  >({
     summary: 'a decommissioned or removed node is still running or still listed',
     critical: false,
     cause: (evidence) =>
-      `${evidence.node} is ${evidence.isDown ? 'still listed' : 'still running'}: ${whyBanned('it', evidence)}`,
+      `${evidence.node} is ${evidence.isDown ? 'still listed' : 'still running'}: ${describeBan('it', evidence)}`,
     impact: 'The node owns no ranges and cannot rejoin with its data directory.',
   }),
 
@@ -112,7 +122,7 @@ export const NODE_FINDINGS = {
     ],
   }),
 
-  'name.shared': defineFinding<AboutNode & { readonly hostIds: readonly HostId[] }>({
+  'name.shared': defineFinding<NodeEvidence & { readonly hostIds: readonly HostId[] }>({
     summary: 'several members have the same name',
     critical: false,
     cause: ({ node, hostIds }) =>
@@ -125,7 +135,7 @@ export const NODE_FINDINGS = {
   }),
 
   'settings.differ': defineFinding<
-    AboutNode & {
+    NodeEvidence & {
       readonly mismatches: readonly SettingMismatch[]
       /** The node whose data directory this node is running with. */
       readonly swappedWith?: string
@@ -143,7 +153,7 @@ export const NODE_FINDINGS = {
   }),
 
   'clock.differs': defineFinding<
-    AboutNode & {
+    NodeEvidence & {
       readonly aheadMs: number
       /** Whether only two clocks were compared, so that either may be the wrong one. */
       readonly isPair: boolean
@@ -161,7 +171,7 @@ export const NODE_FINDINGS = {
     ],
   }),
 
-  'clock.refused': defineFinding<AboutNode & { readonly aheadMs: number }>({
+  'clock.refused': defineFinding<NodeEvidence & { readonly aheadMs: number }>({
     summary: 'a node is ignored because it started with a clock more than a year ahead',
     critical: true,
     cause: ({ node, aheadMs }) => `${node} started with a clock ${formatDuration(aheadMs)} ahead`,
@@ -201,7 +211,9 @@ export const NODE_FINDINGS = {
     critical: ({ unavailable }) => unavailable.length > 0,
     cause: ({ instances, unavailable, output }) => {
       const outage =
-        unavailable.length === 0 ? '' : `, and no instance of ${listed(unavailable, 'or')} is up`
+        unavailable.length === 0
+          ? ''
+          : `, and no instance of ${formatList(unavailable, 'or')} is up`
       return `${withVerb(instances)} failing${outage}: ${output}`
     },
     impact: 'Service discovery does not return failing instances.',

@@ -1,25 +1,25 @@
 /** Findings about the ring record: bootstrap, quorum of the voters, and pending changes. */
-import { listed } from '../../../base/listed.js'
+import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
 import type { HostId } from '../../../gossip/identity.js'
 import type { SeedView } from '../../../gossip/view.js'
-import type { CopyCause } from '../../changes/copy-fact.js'
+import type { StreamStallCause } from '../../changes/streaming-metadata.js'
 import {
-  counted,
+  formatCount,
   defineFinding,
   formatDuration,
   shortId,
   withVerb,
-  type AboutNode,
+  type NodeEvidence,
 } from './definition.js'
 
-const NO_RING = 'Keyspaces, locks and shard groups are unavailable until there is a ring.'
+const NO_RING_IMPACT = 'Keyspaces, locks and shard groups are unavailable until there is a ring.'
 
 /** A seed from which no gossip of a cluster has been received. */
-export type SilentSeed = Pick<SeedView, 'address' | 'leadsTo'>
+export type UnresponsiveSeed = Pick<SeedView, 'address' | 'leadsTo'>
 
 /** Returns the rest of a sentence that begins with the seed, such as "does not respond". */
-export function describeSilentSeed({ leadsTo }: SilentSeed): string {
+export function describeUnresponsiveSeed({ leadsTo }: UnresponsiveSeed): string {
   if (leadsTo === 'self') return 'resolves to this agent itself'
   return leadsTo === 'refused' ? 'responds, but this agent rejects it' : 'does not respond'
 }
@@ -57,10 +57,10 @@ function describeLostQuorum(evidence: LostQuorum): string {
   if ('members' in evidence)
     return (
       `${withVerb(evidence.members, 'has', 'have')} a ring, but this agent cannot join it: ` +
-      `${counted(evidence.confirmed, 'voter')} responded, ${evidence.needed} needed`
+      `${formatCount(evidence.confirmed, 'voter')} responded, ${evidence.needed} needed`
     )
   const down = evidence.down.map(({ node, address }) => `${node} at ${address}`)
-  const missing = down.length === 0 ? '' : `; no response from ${listed(down)}`
+  const missing = down.length === 0 ? '' : `; no response from ${formatList(down)}`
   return `The ring has no quorum at epoch ${evidence.epoch}: ${describeVoters(evidence)}${missing}`
 }
 
@@ -77,7 +77,7 @@ function describeBlocked(noun: string, { id, change, reason }: BlockedChange): s
   return `${noun} ${id}${change && ` (${change})`}: ${reason}`
 }
 
-const STREAMING_FIXES: Readonly<Record<CopyCause, string>> = {
+const STREAMING_FIXES: Readonly<Record<StreamStallCause, string>> = {
   '': 'No action is needed: streaming resumes automatically',
   full: 'Free disk space on that node. Streaming then resumes',
   damaged: 'Check the disk of that node. Streaming then resumes',
@@ -87,7 +87,7 @@ const STREAMING_FIXES: Readonly<Record<CopyCause, string>> = {
 export const RING_FINDINGS = {
   'ring.none': defineFinding<{
     readonly bootstrap?: BootstrapProgress
-    readonly silentSeed?: SilentSeed
+    readonly silentSeed?: UnresponsiveSeed
   }>({
     summary: 'the ring has not been bootstrapped',
     critical: false,
@@ -95,11 +95,11 @@ export const RING_FINDINGS = {
       const reasons = [
         bootstrap &&
           `${bootstrap.present} of the ${bootstrap.expected} expected nodes ${bootstrap.present === 1 ? 'is' : 'are'} running`,
-        silentSeed && `seed ${silentSeed.address} ${describeSilentSeed(silentSeed)}`,
+        silentSeed && `seed ${silentSeed.address} ${describeUnresponsiveSeed(silentSeed)}`,
       ].filter((reason) => reason !== undefined)
       return `There is no ring yet${reasons.length === 0 ? '' : `: ${reasons.join(', and ')}`}`
     },
-    impact: NO_RING,
+    impact: NO_RING_IMPACT,
   }),
 
   'ring.several': defineFinding<{
@@ -122,20 +122,20 @@ export const RING_FINDINGS = {
     critical: false,
     cause: ({ clusterId, down }) =>
       `The bootstrap of ring ${shortId(clusterId)} is waiting for ` +
-      (listed(down.map(({ name, hostId }) => `${name} (${hostId})`)) ||
+      (formatList(down.map(({ name, hostId }) => `${name} (${hostId})`)) ||
         'the other initial members'),
-    impact: NO_RING,
+    impact: NO_RING_IMPACT,
   }),
 
   'ring.too-large': defineFinding<{ readonly reason: string }>({
     summary: 'the initial members request more tokens than the ring record can hold',
     critical: true,
     cause: ({ reason }) => `Cannot bootstrap the ring: ${reason}`,
-    impact: NO_RING,
+    impact: NO_RING_IMPACT,
   }),
 
   'ring.foreign': defineFinding<
-    AboutNode & {
+    NodeEvidence & {
       /** Set if only the address is known to belong to the other ring, not the node itself. */
       readonly address?: Address
       readonly otherClusterId: string
@@ -168,7 +168,7 @@ export const RING_FINDINGS = {
     impact: 'If one more voter fails, the ring cannot change.',
   }),
 
-  'voter.mute': defineFinding<AboutNode>({
+  'voter.mute': defineFinding<NodeEvidence>({
     summary: 'a ring voter has stopped voting because its disk is stale or failing',
     critical: true,
     cause: ({ node }) => `${node} has stopped voting because its disk is stale or failing`,
@@ -176,7 +176,7 @@ export const RING_FINDINGS = {
   }),
 
   'record.doubted': defineFinding<
-    AboutNode & {
+    NodeEvidence & {
       readonly epoch: number
       readonly digest: string
       readonly confirmed: number
@@ -187,7 +187,7 @@ export const RING_FINDINGS = {
     critical: true,
     cause: ({ node, epoch, digest, confirmed, needed }) =>
       `${node} has a record for epoch ${epoch} (${shortId(digest)}) that does not follow from this ` +
-      `agent's record: confirmed by ${counted(confirmed, 'voter')}, ${needed} needed`,
+      `agent's record: confirmed by ${formatCount(confirmed, 'voter')}, ${needed} needed`,
     impact: 'This agent ignores that record. One of the two nodes may have a stale disk.',
   }),
 
@@ -236,11 +236,11 @@ export const RING_FINDINGS = {
   }),
 
   'copy.waits': defineFinding<
-    AboutNode & {
+    NodeEvidence & {
       readonly move: string
       readonly reason: string
       /** '' if the wait ends without an operator. */
-      readonly cause: CopyCause
+      readonly cause: StreamStallCause
       /**
        * Whether to suggest cancelling the movement. False if the movement is blocked too, because
        * that finding already suggests it.

@@ -1,15 +1,15 @@
 /** Findings about encryption, certificates and access to the API. */
-import { listed } from '../../../base/listed.js'
+import { formatList } from '../../../base/format-list.js'
 import type { Address } from '../../../base/machine.js'
 import { msg, remoteCommand, setting } from '../../../base/message.js'
-import { defineFinding, withoutFullStop, withVerb, type AboutNode } from './definition.js'
+import { defineFinding, withoutFullStop, withVerb, type NodeEvidence } from './definition.js'
 import { COMPARE_KEYRINGS } from './network-findings.js'
 
-export const SECURE_API = msg`Set ${setting('tokensFile')}, or move the API to loopback or a Unix
+export const SECURE_API_ADVICE = msg`Set ${setting('tokensFile')}, or move the API to loopback or a Unix
   socket. To leave it open on purpose, set ${setting('apiOpen')}.`
 
 /** A new key would cut the agent off from all others. */
-const COPY_KEYRING = 'Copy the keyring file from another host. Do not generate a new key.'
+const COPY_KEYRING_ADVICE = 'Copy the keyring file from another host. Do not generate a new key.'
 
 /** Members that are down and would be cut off if the others took the next step now. */
 export interface AwaitedNodes {
@@ -37,7 +37,7 @@ function describeRotation(evidence: RotationStage): string {
   if (evidence.stage === 'retire')
     return `All nodes encrypt with ${key}, but still accept key ${evidence.oldKeyIds.join(', ')}`
   return evidence.stage === 'distribute'
-    ? `The new ${key} is missing on ${listed(evidence.pending)}`
+    ? `The new ${key} is missing on ${formatList(evidence.pending)}`
     : `All nodes have ${key}, but ${withVerb(evidence.pending, 'encrypts', 'encrypt')} with an older one`
 }
 
@@ -73,7 +73,7 @@ type KeyConflict =
   /** Reported by the agent that rejects the traffic. */
   | { readonly peers: readonly KeyMismatch[]; readonly soleFounder?: string }
   /** Derived from the key labels in gossip. */
-  | (AboutNode & { readonly key: string; readonly missingOn: readonly string[] })
+  | (NodeEvidence & { readonly key: string; readonly missingOn: readonly string[] })
 
 export const SECURITY_FINDINGS = {
   'api.open': defineFinding<{ readonly address: Address }>({
@@ -81,7 +81,7 @@ export const SECURITY_FINDINGS = {
     critical: true,
     cause: ({ address }) => `The API at ${address} requires no authentication`,
     impact: 'Anyone who can reach the API can stop the node and change the ring.',
-    steps: () => [SECURE_API],
+    steps: () => [SECURE_API_ADVICE],
   }),
 
   'encryption.partial': defineFinding<
@@ -118,7 +118,7 @@ export const SECURITY_FINDINGS = {
     critical: true,
     cause: (evidence) => {
       if ('node' in evidence)
-        return `${evidence.node} encrypts with key ${evidence.key}, which is missing on ${listed(evidence.missingOn)}`
+        return `${evidence.node} encrypts with key ${evidence.key}, which is missing on ${formatList(evidence.missingOn)}`
       const { peers, soleFounder } = evidence
       const alone = soleFounder && `${soleFounder} bootstrapped a ring alone, and `
       return `${alone ?? ''}${peers.map(describeMismatch).join(', ')}`
@@ -142,7 +142,7 @@ export const SECURITY_FINDINGS = {
     critical: true,
     cause: ({ error }) => `${withoutFullStop(error)}; the previous keys remain in use`,
     impact: 'The agent works now, but could not rejoin after a restart.',
-    steps: () => [COPY_KEYRING],
+    steps: () => [COPY_KEYRING_ADVICE],
   }),
 
   'certificate.ends': defineFinding<{

@@ -1,0 +1,275 @@
+/**
+ * Simulated lock clients, several per agent. Each client acquires a lock, increments a counter
+ * using the fencing token, releases the lock and repeats. Some clients cancel while waiting, and
+ * some write after they have lost the lock.
+ *
+ * Some clients model external commands: separate processes that keep running while their agent is
+ * paused or dead, and that take time to stop.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import type { Random } from '../../src/base/random.js'
+import {
+  MAX_CLOCK_DRIFT,
+  WORK_STOP_MS,
+  CLIENT_STOP_MS,
+  CLIENT_HEARTBEAT_TIMEOUT_MS,
+} from '../../src/cluster/locks/timing.js'
+import type { AcquireRequest, LockEvent } from '../../src/cluster/locks/lock-event.js'
+import type { LockCount } from './lock-counts.js'
+import type { HeldLock, LockChecks } from './lock-checks.js'
+import type { LockLoad } from './lock-scenario.js'
+import type { VirtualLockHost, LockWorld } from './lock-world.js'
+import { RequestScheduler } from './request-scheduler.js'
+
+interface SimulatedLockClient {
+  readonly host: VirtualLockHost
+  readonly life: number
+  readonly name: string
+  readonly claim: number
+  /** Whether this is the final request of a run, after which the client makes no more. */
+  readonly isFinal: boolean
+  /** How long the client holds the lock. If undefined, the duration is random. */
+  readonly holdMs: Millis | undefined
+  readonly isCommand: boolean
+  holding: HeldLock | undefined
+}
+
+/** Interval between the heartbeats that an agent sends to an external command. */
+const HEARTBEAT_INTERVAL_MS: Millis = 300
+
+/** Number of locks that a client requests in one batch. */
+const LOCKS_PER_BATCH = 3
+/**
+ * No batches are requested at or above this many clients, because each lock in a batch continues as
+ * a separate client.
+ */
+const MAX_CLIENTS_FOR_BATCHES = 200
+
+export class SimulatedLockClients {
+  private readonly world: LockWorld
+  private readonly checks: LockChecks
+  private readonly random: Random
+  private readonly load: LockLoad
+  /** Keyed by request ID; bounded by the clients of the load. */
+  private readonly clients = new Map<number, SimulatedLockClient>()
+  private lastRequestId = 0
+  private uniqueNameCount = 0
+  private readonly pauses: RequestScheduler
+  private readonly commandRandom: Random
+
+  constructor(world: LockWorld, checks: LockChecks, random: Random, load: LockLoad) {
+    this.world = world
+    this.checks = checks
+    this.random = random
+    this.load = load
+    this.pauses = new RequestScheduler(world, random, load.pause)
+    this.commandRandom = random.fork('commands')
+  }
+
+  /** Starts the clients of an agent that has just started. */
+  startOnHost(host: VirtualLockHost): void {
+    this.pauses.scheduleFirstRequests(host, this.load.callers, () => this.requestRandomLocks(host))
+  }
+
+  /** Stops the clients of an agent that is shutting down gracefully. Their work ends at once. */
+  stopOnHost(host: VirtualLockHost): void {
+    for (const client of this.clients.values()) if (client.host === host) this.removeClient(client)
+  }
+
+  /**
+   * Handles the crash of an agent. Its external commands stop only after they miss its heartbeats.
+   */
+  kill(host: VirtualLockHost): void {
+    for (const client of this.clients.values()) {
+      if (client.host !== host) continue
+      const silence = client.isCommand
+        ? this.commandRandom.between(0, CLIENT_HEARTBEAT_TIMEOUT_MS)
+        : 0
+      this.removeClient(client, false, silence)
+    }
+  }
+
+  /**
+   * Stops making requests. Clients that hold a lock still release it, and waiting clients cancel.
+   */
+  stop(): void {
+    this.pauses.stop()
+    const waiting = [...this.clients.values()].filter(({ holding }) => holding === undefined)
+    for (const client of waiting) this.cancelRequest(client)
+  }
+
+  /** Requests each of these locks once, at the end of a run. */
+  requestFinalLocks(host: VirtualLockHost, names: readonly string[], span: Millis = 1): void {
+    this.requestLocks(host, names, true, span)
+  }
+
+  /** Whether any client holds this lock. */
+  hasLock(name: string): boolean {
+    return [...this.clients.values()].some(
+      (each) => each.name === name && each.holding !== undefined,
+    )
+  }
+
+  /** Returns the names of the agents whose clients hold this lock or wait for it. */
+  hostsRequesting(name: string): readonly string[] {
+    return [...this.clients.values()].flatMap((each) =>
+      each.name === name ? [each.host.name] : [],
+    )
+  }
+
+  /** Descriptions of the clients that have not finished, for failure messages. */
+  get waiting(): readonly string[] {
+    return [...this.clients.values()].map(({ host, name }) => `${host.name} for ${name}`)
+  }
+
+  handleEvent(host: VirtualLockHost, event: LockEvent): void {
+    if (event.kind === 'lock.granted') return this.handleGrant(event)
+    if (event.kind !== 'lock.lost') return
+    const client = this.clients.get(event.claim)
+    if (client === undefined) return
+    this.checks.count(
+      event.why === 'silence' ? 'locks lost by silence' : 'locks lost by beginning anew',
+    )
+    const isLate =
+      this.world.isLate(host) &&
+      this.checks.excuses.allow('a process that stood still learns late that its lock is lost')
+    this.removeClient(client, event.why === 'silence' && !isLate, 0)
+    if (client.isFinal) this.requestFinalLocks(host, [client.name], client.holdMs)
+    else this.pauses.schedule(host, client.life, () => this.requestRandomLocks(host))
+  }
+
+  private handleGrant({ claim, name, token }: Extract<LockEvent, { kind: 'lock.granted' }>): void {
+    const client = this.clients.get(claim)
+    if (client === undefined)
+      return this.checks.reportViolation(
+        'claims',
+        name,
+        `token ${token} for a cancelled lock request`,
+      )
+    const { host } = client
+    const holding = { host: host.name, claim, name, token, isCommand: client.isCommand }
+    client.holding = holding
+    this.checks.recordGrant(holding)
+    const counter = this.checks.getCounter(name)
+    const value = counter.read(token)
+    const span = client.holdMs ?? this.random.between(0, this.load.hold)
+    // The write arrives even if the lock was lost or the process has exited in the meantime.
+    this.world.after(this.random.between(0, span), () => this.incrementCounter(holding, value))
+    this.world.whenAwake(host, client.life, span, () => this.release(client))
+    if (client.isCommand) this.watchHeartbeats(client, this.world.now)
+  }
+
+  /**
+   * Stops an external command if its agent sends no heartbeat for too long. The agent releases the
+   * lock some time later.
+   */
+  private watchHeartbeats(client: SimulatedLockClient, lastHeartbeatAt: Millis): void {
+    const { world } = this
+    const { host, life, claim } = client
+    world.after(HEARTBEAT_INTERVAL_MS, () => {
+      if (this.clients.get(claim) !== client) return
+      const last = world.canSendHeartbeat(host) ? world.now : lastHeartbeatAt
+      if (world.now - last < CLIENT_HEARTBEAT_TIMEOUT_MS) return this.watchHeartbeats(client, last)
+      this.checks.count('commands ended by silence')
+      this.removeClient(client, false, 0)
+      world.whenAwake(host, life, CLIENT_STOP_MS, () => {
+        world.tell(host, { kind: 'lock.release', claims: [claim] })
+        if (client.isFinal) this.requestFinalLocks(host, [client.name], client.holdMs)
+        else this.pauses.schedule(host, life, () => this.requestRandomLocks(host))
+      })
+    })
+  }
+
+  private incrementCounter(holding: HeldLock, value: number | undefined): void {
+    const { host, name, token } = holding
+    const how = value === undefined ? 'refused' : this.checks.getCounter(name).write(token, value)
+    if (how === 'lost')
+      return this.checks.reportViolation(
+        'counter',
+        host,
+        `${name} lost a count under token ${token}`,
+      )
+    this.checks.count(how === 'written' ? 'counted by token' : 'refused by token')
+  }
+
+  private release(client: SimulatedLockClient): void {
+    if (this.clients.has(client.claim)) this.releaseAndContinue(client, 'locks given back')
+  }
+
+  private cancelRequest(client: SimulatedLockClient): void {
+    if (client.holding === undefined && this.clients.has(client.claim))
+      this.releaseAndContinue(client, 'attempts given up')
+  }
+
+  private releaseAndContinue(client: SimulatedLockClient, how: LockCount): void {
+    this.checks.count(how)
+    this.removeClient(client)
+    this.world.tell(client.host, { kind: 'lock.release', claims: [client.claim] })
+    this.pauses.schedule(client.host, client.life, () => this.requestRandomLocks(client.host))
+  }
+
+  private requestRandomLocks(host: VirtualLockHost): void {
+    const isMany = this.load.callers > 1 && this.random.int(6) === 0
+    const several = isMany && this.clients.size < MAX_CLIENTS_FOR_BATCHES
+    this.requestLocks(host, this.pickLockNames(several ? LOCKS_PER_BATCH : 1), false)
+  }
+
+  private pickLockNames(count: number): string[] {
+    const { names, once } = this.load
+    if (this.random.between(0, 1) < once) return [`once ${++this.uniqueNameCount}`]
+    const all = Array.from({ length: names }, (_, number) => `lock ${number + 1}`)
+    return this.random.sample(all, count)
+  }
+
+  private requestLocks(
+    host: VirtualLockHost,
+    names: readonly string[],
+    isLast: boolean,
+    span?: Millis,
+  ): void {
+    const claims = names.map((name): AcquireRequest => ({
+      claim: ++this.lastRequestId,
+      name,
+      note: host.name,
+    }))
+    const { life } = host
+    for (const { claim, name } of claims) {
+      const isCommand = this.commandRandom.int(2) === 0
+      const client = {
+        host,
+        life,
+        name,
+        claim,
+        isFinal: isLast,
+        holdMs: span,
+        isCommand,
+        holding: undefined,
+      }
+      this.clients.set(claim, client)
+      if (isLast || this.random.between(0, 1) >= this.load.hasty) continue
+      const timeout: Millis = this.random.between(0, 2 * this.load.hold)
+      this.world.whenAwake(host, life, timeout, () => this.cancelRequest(client))
+    }
+    this.world.tell(host, { kind: 'lock.acquire', claims })
+  }
+
+  /**
+   * Removes a client and records when its work under the lock ends.
+   * @param stopSignalDelay delay until an external command is signalled to stop, or undefined if its work
+   *   is done
+   */
+  private removeClient(
+    client: SimulatedLockClient,
+    expired = false,
+    stopSignalDelay?: Millis,
+  ): void {
+    const { claim, holding, isCommand } = client
+    this.clients.delete(claim)
+    if (holding === undefined) return
+    if (expired) this.checks.recordExpiry(holding)
+    if (!isCommand || stopSignalDelay === undefined) return this.checks.recordWorkEnd(holding)
+    this.checks.count('commands told to end')
+    const ending = this.commandRandom.between(0, WORK_STOP_MS * (1 - MAX_CLOCK_DRIFT))
+    this.world.after(stopSignalDelay + ending, () => this.checks.recordWorkEnd(holding))
+  }
+}

@@ -1,0 +1,41 @@
+/**
+ * Each node gossips the address of its API, so that a CLI command can contact the node that it
+ * names.
+ */
+import { joinAddress, splitAddress } from '../../base/address.js'
+import type { Address } from '../../base/machine.js'
+import { readUtf8 } from '../../base/utf8.js'
+import { API_METADATA_KEY } from '../../client/address.js'
+import type { MemberView } from '../../gossip/view.js'
+
+/**
+ * Encodes the API address as a metadata value. Returns null if the API does not listen on a TCP
+ * port.
+ */
+export function encodeApiAddress(api: Address, address: Address): Uint8Array | null {
+  const reached = getReachableAddress(api, address)
+  return reached === undefined ? null : Buffer.from(reached)
+}
+
+/**
+ * Returns the address at which other hosts can reach a server in this process.
+ *
+ * @param listenAddress the server's listen address. A wildcard host is replaced by the host of `address`.
+ * @param address the node's advertised address
+ * @returns undefined if the server does not listen on a TCP port
+ */
+export function getReachableAddress(listenAddress: Address, address: Address): Address | undefined {
+  const place = splitAddress(listenAddress)
+  if (place === undefined) return undefined
+  const isWildcard = /^[0.:]+$/.test(place.host)
+  const host = isWildcard ? (splitAddress(address)?.host ?? place.host) : place.host
+  return joinAddress(host, place.port)
+}
+
+/**
+ * Returns a member's API address, or undefined if its API is disabled or the address is unknown.
+ */
+export function getMemberApiAddress({ facts }: Pick<MemberView, 'facts'>): string | undefined {
+  const encoded = facts.find(({ key }) => key === API_METADATA_KEY)?.value
+  return encoded && readUtf8(encoded)
+}

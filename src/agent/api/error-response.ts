@@ -1,0 +1,80 @@
+/**
+ * The API's error format: `{ error: { code, message, next } }`, with a stable code and a suggested
+ * next step. Messages may quote the rejected input, so they are truncated.
+ */
+import { manualStep, formatSteps, toApiStep, type AdvisedStep } from '../../base/advice.js'
+import { command, msg, StructuredMessage, type MessageText } from '../../base/message.js'
+import { HttpResponse } from './http-response.js'
+
+/**
+ * Length limits for a message and for each word or quoted string in it. They matter because a batch
+ * can return one error per row.
+ */
+const MAX_MESSAGE_CHARS = 2000
+const MAX_WORD_CHARS = 100
+
+export interface ErrorBody {
+  readonly error: {
+    readonly code: string
+    readonly message: string
+    readonly next: string
+    /** `next` in structured form, if available. */
+    readonly steps?: readonly AdvisedStep[]
+    /** The timestamp of a write that may have been applied. The client passes it when retrying. */
+    readonly stamp?: string
+  }
+}
+
+export function createErrorBody(
+  code: string,
+  message: MessageText,
+  next: MessageText | readonly AdvisedStep[],
+): ErrorBody {
+  const base = { code, message: truncateMessage(String(message)) }
+  if (typeof next === 'string') return { error: { ...base, next: truncateMessage(next) } }
+  if (next instanceof StructuredMessage) {
+    const text = truncateMessage(next.text)
+    // The step carries the commands in structured form, for the CLI.
+    const steps = text === next.text ? { steps: [toApiStep(manualStep(next))] } : {}
+    return { error: { ...base, next: text, ...steps } }
+  }
+  return { error: { ...base, next: formatSteps(next), steps: next.map(toApiStep) } }
+}
+
+function truncateMessage(sentence: string): string {
+  return truncateMiddle(sentence, MAX_MESSAGE_CHARS).replace(/"(?:[^"\\]|\\.)*"|\S+/g, (part) =>
+    truncateMiddle(part, MAX_WORD_CHARS),
+  )
+}
+
+/** Keeps the start and the end, which usually identify the text best. */
+function truncateMiddle(text: string, maxChars: number): string {
+  if (text.length <= maxChars) return text
+  const half = maxChars / 2
+  return `${text.slice(0, half)} … ${text.slice(-half)}`
+}
+
+export function errorResponse(
+  status: number,
+  code: string,
+  message: MessageText,
+  next: MessageText | readonly AdvisedStep[],
+): HttpResponse {
+  return new HttpResponse(status, createErrorBody(code, message, next))
+}
+
+/**
+ * @param consequence what is impossible without a ring, to complete the message
+ * @param next the next step; by default, to bootstrap a ring
+ */
+export function noRingResponse(
+  consequence: string,
+  next: MessageText | readonly AdvisedStep[] = BOOTSTRAP_ADVICE,
+): HttpResponse {
+  const message = `This agent has not joined a ring yet, so ${consequence}.`
+  return errorResponse(409, 'ring.none', message, next)
+}
+
+/** Mentions --wait because operators also submit changes while the ring is still bootstrapping. */
+const BOOTSTRAP_ADVICE = msg`To create a ring, run ${command('cluster bootstrap')}. Add --wait to block until the ring
+    exists.`

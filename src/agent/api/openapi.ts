@@ -1,0 +1,133 @@
+/**
+ * `GET /v1/openapi.json`: generates an OpenAPI 3.1 document from the route table and its validation
+ * schemas. Imported on first use.
+ */
+import { toJsonSchema, toJsonSchemaDefs, type ConversionConfig } from '@valibot/to-json-schema'
+import {
+  getRequiredRole,
+  type RouteDeclaration,
+  type MediaBody,
+  type Schema,
+} from '../../client/route.js'
+import { namedSchemas, routes } from '../../client/routes.js'
+
+/** Uses the schemas' input types, which describe the JSON on the wire before any transformation. */
+const SCHEMA_CONVERSION = {
+  typeMode: 'input',
+  target: 'draft-2020-12',
+  errorMode: 'ignore',
+  overrideRef: ({ referenceId }) => schemaRef(referenceId),
+} satisfies ConversionConfig
+
+const definitions = Object.fromEntries(
+  Object.entries(namedSchemas).map(([name, shape]) => [capitalize(name), shape]),
+)
+
+export function createOpenApiDocument(release: string) {
+  const paths: Record<string, Record<string, object>> = {}
+  for (const [route, declared] of Object.entries<RouteDeclaration>(routes)) {
+    const [method = '', path = ''] = route.split(' ')
+    const methods = (paths[path.replaceAll(/:(\w+)/g, '{$1}')] ??= {})
+    methods[method.toLowerCase()] = describeOperation(
+      path,
+      getRequiredRole(route, declared),
+      declared,
+    )
+  }
+  return {
+    openapi: '3.1.0',
+    info: { title: 'Murmuration', version: release, description: API_DESCRIPTION },
+    paths,
+    components: {
+      schemas: toJsonSchemaDefs(definitions, SCHEMA_CONVERSION),
+      securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+    },
+  }
+}
+
+const API_DESCRIPTION =
+  'The HTTP API of a Murmuration agent. Any agent can answer requests about the whole ' +
+  'cluster. Later versions may add fields but never rename or remove them, so ignore ' +
+  'unknown fields. If the agent has a tokens file, requests require an API token.'
+
+function describeOperation(
+  path: string,
+  requiredRole: string,
+  { name, does, query = {}, body, answers }: RouteDeclaration,
+) {
+  const security = requiredRole === 'anyone' ? [] : [{}, { token: [requiredRole] }]
+  const inPath = [...path.matchAll(/:(\w+)/g)].map(([, key]) => ({
+    name: key,
+    in: 'path',
+    required: true,
+    schema: { type: 'string' },
+  }))
+  const parameters = [
+    ...inPath,
+    ...Object.entries(query).map(([key, shape]) => describeQueryParameter(key, shape)),
+  ]
+  return {
+    operationId: name,
+    summary: `${does}.`,
+    security,
+    ...(parameters.length > 0 && { parameters }),
+    ...(body && { requestBody: { content: describeContent([body]) } }),
+    responses: { ...describeResponses(answers), default: ERROR_RESPONSE },
+  }
+}
+
+const ERROR_RESPONSE = {
+  description: 'An error, with a stable code, a message and the suggested next step.',
+  content: { 'application/json': { schema: { $ref: schemaRef('Error') } } },
+}
+
+function describeQueryParameter(name: string, shape: Schema): object {
+  const { description, ...schema } = toSchemaOrRef(shape)
+  const required = shape.type !== 'optional'
+  return { name, in: 'query', required, ...(description && { description }), schema }
+}
+
+function describeResponses(answers: RouteDeclaration['answers']): object {
+  const all = Object.entries(answers).map(([status, shapes]): [string, object] => {
+    const bodies = [shapes].flat()
+    const description = STATUS_DESCRIPTIONS[status] ?? 'Answered.'
+    return [status, { description, ...(bodies.length > 0 && { content: describeContent(bodies) }) }]
+  })
+  return Object.fromEntries(all)
+}
+
+const STATUS_DESCRIPTIONS: Readonly<Record<string, string>> = {
+  202: 'Accepted. The request completes asynchronously.',
+  204: 'Done.',
+  503: 'The check failed. The body lists the reasons.',
+}
+
+function describeContent(bodies: readonly (Schema | MediaBody)[]): object {
+  const all = bodies.map((body): [string, object] => {
+    if (!('media' in body)) return ['application/json', { schema: toSchemaOrRef(body) }]
+    if (body.media === 'application/json' && body.of)
+      return [body.media, { schema: toSchemaOrRef(body.of) }]
+    // OpenAPI 3.1 has no keyword for the schema of a single event or line in a stream.
+    const item = body.of && { 'x-item': toSchemaOrRef(body.of) }
+    return [body.media, { schema: { type: 'string' }, ...item }]
+  })
+  return Object.fromEntries(all)
+}
+
+function toSchemaOrRef(shape: Schema) {
+  const known = Object.entries(definitions).find(([, each]) => each === shape)
+  if (known !== undefined) return { $ref: schemaRef(known[0]) }
+  const schema = toJsonSchema(shape, { ...SCHEMA_CONVERSION, definitions })
+  // These appear once, at the level of the document.
+  delete schema.$schema
+  delete schema.$defs
+  return schema
+}
+
+function schemaRef(name: string): string {
+  return `#/components/schemas/${name}`
+}
+
+function capitalize(name: string): string {
+  return name.charAt(0).toUpperCase() + name.slice(1)
+}

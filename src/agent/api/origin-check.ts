@@ -1,0 +1,55 @@
+/**
+ * Protection against CSRF and DNS rebinding. A browser that can reach the API sends requests for
+ * any page, so cross-origin writes are rejected, as are unknown host names. A site can point its
+ * own name at this agent, but cannot claim an IP address, so IP addresses are safe.
+ */
+import { isIP } from 'node:net'
+import { isLoopback } from '../../base/address.js'
+
+export interface RequestHead {
+  readonly method: string
+  readonly host: string | undefined
+  readonly origin: string | undefined
+}
+
+export interface PermittedHosts {
+  readonly boundToLoopback: boolean
+  /** Accepted host names: those of this machine, and --api-hosts. */
+  readonly names: readonly string[]
+  /**
+   * Whether non-browser clients may use any host name, unless the API is bound to loopback. Never
+   * applies to requests with an `Origin` header, which come from web pages.
+   */
+  readonly anyName: boolean
+}
+
+/** Returns the reason to reject the request, or undefined if it is allowed. */
+export function checkHostAndOrigin(
+  request: RequestHead,
+  hosts: PermittedHosts,
+): string | undefined {
+  const { method, host = '', origin } = request
+  const name = normalizeHostName(host)
+  const isOwn = hosts.names.some((each) => each.toLowerCase().replace(/\.$/, '') === name)
+  if (hosts.boundToLoopback && !isLoopback(name) && !isOwn)
+    return `The Host header ${host || '(none)'} is not allowed, because this API listens on loopback.`
+  const isKnown = isIP(name) !== 0 || name === 'localhost' || isOwn
+  // A browser omits `Origin` from a same-origin GET, which is what a request looks like after DNS
+  // rebinding. A request without `Origin` is therefore trusted only if `anyName` is set.
+  if (!isKnown && (origin !== undefined || !hosts.anyName))
+    return `The Host header ${host || '(none)'} is not a known name of this agent.`
+  // Cross-origin reads are allowed, because the browser hides the response from the page.
+  const isRead = method === 'GET' || method === 'HEAD'
+  if (origin === undefined || isRead || isSameHost(origin, host)) return undefined
+  return `Cross-origin requests from ${origin} are not allowed.`
+}
+
+/** Lowercases a `Host` header and strips the port, IPv6 brackets and a trailing dot. */
+function normalizeHostName(host: string): string {
+  const [, inner, plain = ''] = /^(?:\[(.*)\]|([^:]*))(?::\d+)?$/.exec(host) ?? []
+  return (inner ?? plain).toLowerCase().replace(/\.$/, '')
+}
+
+function isSameHost(origin: string, host: string): boolean {
+  return URL.canParse(origin) && new URL(origin).host === host.toLowerCase()
+}

@@ -1,0 +1,172 @@
+/**
+ * `GET /v1/status`, `/v1/ring`, `/v1/endpoints` and `/v1/ranges`: token ownership, optionally for
+ * one keyspace. `?replication=` supplies the replication of a keyspace that is not in the ring
+ * record, and `?epoch=` selects a past ring.
+ */
+import { formatSteps, toApiStep } from '../../base/advice.js'
+import { toSentence } from '../../base/sentence.js'
+import { findClosestName } from '../../base/closest-name.js'
+import { encodeUtf8 } from '../../base/utf8.js'
+import { adviseOnDownMembers } from '../../cluster/reports/outage.js'
+import { createEndpointsReport } from '../../cluster/reports/endpoints.js'
+import { createRangesReport } from '../../cluster/reports/ranges.js'
+import type { EncodedRecord } from '../../cluster/record/record-codec.js'
+import { findKeyspace, parseKeyspace, type Keyspace } from '../../cluster/keyspace.js'
+import { createRingStatus } from '../../cluster/reports/ring-status.js'
+import { createClusterStatus } from '../../cluster/reports/status.js'
+import { resolveKnownRing } from '../../cluster/reports/known-ring.js'
+import type { MemberView } from '../../gossip/view.js'
+import { getMemberApiAddress } from './api-metadata.js'
+import { errorResponse } from './error-response.js'
+import type { createCriticalCounter } from './ring-reports.js'
+import type { ApiSources } from './sources.js'
+import { HttpResponse } from './http-response.js'
+
+interface RingQuery {
+  readonly keyspace?: string
+  readonly replication?: string
+  readonly epoch?: string | undefined
+}
+
+export function serveStatus(
+  query: RingQuery,
+  sources: ApiSources,
+  countCritical: ReturnType<typeof createCriticalCounter>,
+) {
+  return withOptionalKeyspace({ ...query, epoch: undefined }, sources, (keyspace) => {
+    const [view, ring] = [sources.view(), sources.ring()]
+    const { nodes, ...status } = createClusterStatus(view, keyspace, ring)
+    const membersById = new Map(view.members.map((member) => [member.hostId, member]))
+    const isNoneDown = nodes.every(({ liveness }) => liveness !== 'down')
+    const steps = isNoneDown ? [] : adviseOnDownMembers(view, ring)
+    return {
+      ...status,
+      next: formatSteps(steps) || null,
+      steps: steps.map(toApiStep),
+      grave: countCritical(view, ring),
+      nodes: nodes.map((node) => ({ ...node, ...getMemberDetails(membersById.get(node.hostId)) })),
+    }
+  })
+}
+
+/**
+ * Returns when the member entered its current liveness state, and its API address. Each is null if
+ * unknown.
+ */
+function getMemberDetails(member: MemberView | undefined) {
+  return {
+    since: member === undefined ? null : new Date(member.since).toISOString(),
+    api: (member && getMemberApiAddress(member)) ?? null,
+  }
+}
+
+export function serveRing(query: RingQuery, sources: ApiSources) {
+  return withOptionalKeyspace(query, sources, (keyspace, encoded) =>
+    createRingStatus(sources.view(), keyspace, encoded),
+  )
+}
+
+interface EndpointsQuery extends RingQuery {
+  readonly key?: string
+  readonly hex?: string
+}
+
+export function serveEndpoints(query: EndpointsQuery, sources: ApiSources) {
+  const key = parseKey(query)
+  if (key instanceof HttpResponse) return key
+  return withRequiredKeyspace(query, sources, (keyspace, encoded) =>
+    createEndpointsReport(sources.view(), keyspace, key, encoded, sources.ring().history),
+  )
+}
+
+export function serveRanges(query: RingQuery, sources: ApiSources) {
+  return withRequiredKeyspace(query, sources, (keyspace, encoded) =>
+    createRangesReport(sources.view(), keyspace, encoded, sources.ring().history),
+  )
+}
+
+function withRequiredKeyspace<T>(
+  query: RingQuery,
+  sources: ApiSources,
+  respond: (keyspace: Keyspace, encoded: EncodedRecord | undefined) => T,
+): T | HttpResponse {
+  return withOptionalKeyspace(query, sources, (keyspace, encoded) =>
+    keyspace === undefined
+      ? badRequest(
+          'keyspace.refused',
+          'The parameter `keyspace` is required.',
+          'Add ?keyspace=NAME.',
+        )
+      : respond(keyspace, encoded),
+  )
+}
+
+function withOptionalKeyspace<T>(
+  query: RingQuery,
+  sources: ApiSources,
+  respond: (keyspace: Keyspace | undefined, encoded: EncodedRecord | undefined) => T,
+): T | HttpResponse {
+  const encoded = getRecordAtEpoch(query.epoch, sources)
+  if (encoded instanceof HttpResponse) return encoded
+  const { keyspace: name, replication } = query
+  if (name === undefined) {
+    if (replication === undefined) return respond(undefined, encoded)
+    return badRequest(
+      'keyspace.refused',
+      'The parameter `replication` requires a keyspace.',
+      'Add ?keyspace=NAME.',
+    )
+  }
+  const existing = encoded && findKeyspace(encoded.record, name)
+  if (existing !== undefined && replication === undefined) return respond(existing, encoded)
+  const names = encoded?.record.keyspaces.map((each) => each.name) ?? []
+  if (replication === undefined && names.length > 0) return rejectUnknownKeyspace(name, names)
+  const read = parseKeyspace(resolveKnownRing(sources.view(), encoded).ring, name, replication)
+  return read.kind === 'keyspace'
+    ? respond(read.keyspace, encoded)
+    : badRequest('keyspace.refused', toSentence(read.says), '')
+}
+
+/**
+ * Returns the record of an epoch from this agent's history, or the current record if `epoch` is
+ * undefined.
+ */
+function getRecordAtEpoch(
+  epoch: string | undefined,
+  sources: ApiSources,
+): EncodedRecord | undefined | HttpResponse {
+  if (epoch === undefined) return sources.record()
+  const { history } = sources.ring()
+  const found = history.find(({ record }) => String(record.epoch) === epoch)
+  if (found !== undefined) return found
+  const [oldest, newest] = [history[0]?.record.epoch, history.at(-1)?.record.epoch]
+  const message = `Epoch ${JSON.stringify(epoch)} is not in this agent's ring history.`
+  const available = `Epochs ${oldest} to ${newest} are available.`
+  return errorResponse(
+    410,
+    'history.trimmed',
+    message,
+    newest ? available : 'There is no ring yet.',
+  )
+}
+
+/** Fails instead of assuming a replication factor, because a guess would look authoritative. */
+function rejectUnknownKeyspace(name: string, names: readonly string[]): HttpResponse {
+  const near = findClosestName(name, names)
+  const next =
+    near === undefined ? `Existing keyspaces: ${names.join(', ')}.` : `Did you mean ${near}?`
+  return badRequest('keyspace.refused', `Unknown keyspace ${JSON.stringify(name)}.`, next)
+}
+
+/** Returns `key` encoded as UTF-8, or `hex` decoded. */
+function parseKey({ key, hex }: EndpointsQuery): Uint8Array | HttpResponse {
+  if (hex === undefined && key !== undefined) return encodeUtf8(key)
+  if (hex !== undefined && key === undefined && /^([0-9a-f]{2})*$/i.test(hex))
+    return Uint8Array.from(Buffer.from(hex, 'hex'))
+  const next = 'Pass either ?key=TEXT, or ?hex= with an even number of hexadecimal digits.'
+  return badRequest('key.refused', 'The key is missing or invalid.', next)
+}
+
+function badRequest(code: string, message: string, next: string): HttpResponse {
+  return errorResponse(400, code, message, next)
+}

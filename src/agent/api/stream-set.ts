@@ -1,0 +1,153 @@
+/**
+ * A set of streaming HTTP responses of one kind. Both the number of streams and the bytes buffered
+ * per client are limited. A client that reads too slowly is disconnected, and may reconnect and
+ * resume. Heartbeats keep idle streams alive.
+ */
+import type { ServerResponse } from 'node:http'
+import type { Millis } from '../../base/machine.js'
+import { coreAgentSettings } from '../configuration/settings.js'
+import { KEEP_ALIVE_VALUE } from './http-response.js'
+
+/** Enough for a few hundred events. */
+const DEFAULT_MAX_UNSENT_BYTES = 256 * 1024
+
+/** The content type and heartbeat of a stream. */
+export interface StreamFormat {
+  /** The `Content-Type` header. */
+  readonly type: string
+  /** The text sent as a heartbeat. */
+  readonly beat: string
+  readonly every: Millis
+  /**
+   * Keeps the stream open even if the client reads nothing. An application may hold a lock just by
+   * keeping the connection.
+   */
+  readonly held?: true
+}
+
+/** Must be well below `API_IDLE_TIMEOUT_MS`, after which the server closes an idle connection. */
+export const HEARTBEAT_INTERVAL_MS: Millis = 15_000
+
+/** Server-sent events, with a comment line as the heartbeat. */
+const SSE_FORMAT: StreamFormat = {
+  type: 'text/event-stream; charset=utf-8',
+  beat: ': still here\n\n',
+  every: HEARTBEAT_INTERVAL_MS,
+}
+
+interface OpenStream {
+  /** The current buffer limit, which grows temporarily to absorb a burst. */
+  unsent: number
+  /** Bytes written in the current event loop tick. */
+  atOnce: number
+  readonly mayHeartbeat: () => boolean
+}
+
+export class StreamSet {
+  /** Not enforced here: callers must check `isFull` before opening a stream. */
+  private readonly maxStreams: number
+  /** Buffer limit per client. */
+  private readonly maxUnsentBytes: number
+  private readonly format: StreamFormat
+  /** Bounded by `maxStreams`. */
+  private readonly streams = new Map<ServerResponse, OpenStream>()
+  private heartbeatTimer: NodeJS.Timeout | undefined
+
+  constructor(
+    maxUnsentBytes = DEFAULT_MAX_UNSENT_BYTES,
+    maxStreams: number = coreAgentSettings.apiStreams.default,
+    format = SSE_FORMAT,
+  ) {
+    this.maxUnsentBytes = maxUnsentBytes
+    this.maxStreams = maxStreams
+    this.format = format
+  }
+
+  get isFull(): boolean {
+    return this.streams.size >= this.maxStreams
+  }
+
+  get size(): number {
+    return this.streams.size
+  }
+
+  /**
+   * Sends the response headers and adds the stream to the set.
+   *
+   * @param initialText the start of the body, which may be of any size
+   * @param onClose called when the stream ends
+   * @param mayHeartbeat whether a heartbeat may be sent now
+   */
+  openStream(
+    response: ServerResponse,
+    initialText: string,
+    onClose: () => void,
+    mayHeartbeat: () => boolean = () => true,
+  ): void {
+    response.writeHead(200, {
+      'keep-alive': KEEP_ALIVE_VALUE,
+      'content-type': this.format.type,
+      'cache-control': 'no-store',
+      'x-accel-buffering': 'no',
+    })
+    this.heartbeatTimer ??= setInterval(() => this.sendHeartbeats(), this.format.every).unref()
+    if (this.format.held === true) response.socket?.setTimeout(0)
+    response.write(initialText)
+    // The initial text may be a long replay of missed events, so it does not count against the
+    // limit.
+    this.streams.set(response, {
+      ...{ unsent: response.writableLength + this.maxUnsentBytes, atOnce: 0 },
+      mayHeartbeat,
+    })
+    response.on('error', () => undefined)
+    response.on('close', () => {
+      onClose()
+      this.removeStream(response)
+    })
+  }
+
+  /**
+   * Writes to a stream, or destroys it if its buffer is over the limit. A burst within one tick may
+   * be of any size, because the client has had no chance to read it.
+   */
+  write(response: ServerResponse, text: string): void {
+    const stream = this.streams.get(response)
+    if (stream === undefined) return
+    if (stream.atOnce === 0) {
+      const buffered = response.writableLength
+      if (buffered > stream.unsent) {
+        response.destroy()
+        return
+      }
+      this.beginTick(stream, buffered)
+    }
+    response.write(text)
+    stream.atOnce += text.length
+  }
+
+  private beginTick(stream: OpenStream, buffered: number): void {
+    // The client has consumed all earlier bursts, so restore the normal limit.
+    if (buffered === 0) stream.unsent = this.maxUnsentBytes
+    setImmediate(() => {
+      stream.unsent += Math.max(0, stream.atOnce - this.maxUnsentBytes)
+      stream.atOnce = 0
+    })
+  }
+
+  close(): void {
+    for (const response of this.streams.keys()) response.end()
+  }
+
+  private sendHeartbeats(): void {
+    for (const [response, { mayHeartbeat }] of this.streams)
+      // A heartbeat is pointless while earlier data is still buffered.
+      if (!response.writableNeedDrain && mayHeartbeat()) this.write(response, this.format.beat)
+  }
+
+  private removeStream(response: ServerResponse): void {
+    this.streams.delete(response)
+    if (this.streams.size > 0) return
+    clearInterval(this.heartbeatTimer)
+    this.heartbeatTimer = undefined
+  }
+}

@@ -1,0 +1,74 @@
+/**
+ * Converts the tasks of an external store (streaming, cleanup and repair) to their JSON form in the
+ * API.
+ */
+import type { RangeStreamTask, CleanupPermission, PendingStream } from '../../cluster/ring-event.js'
+import { getNodeName } from '../../cluster/record/record.js'
+import type { StoreRepairOrder } from '../../rows/repair/store-replica.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { Range } from '../../ring/range.js'
+import { formatToken } from '../../ring/token.js'
+import type { ApiSources } from './sources.js'
+
+export function toStreamingResponse({ move, epoch, tasks }: PendingStream, sources: ApiSources) {
+  const peer = createPeerLookup(sources)
+  return {
+    move,
+    epoch,
+    tasks: tasks.map(
+      ({ keyspace, range, source, others, quorums, share, refills }: RangeStreamTask) => ({
+        keyspace,
+        range: formatRangeBounds(range),
+        share,
+        source: source === null ? null : peer(source),
+        others: others.map(peer),
+        quorums,
+        ...(refills && { refills }),
+      }),
+    ),
+  }
+}
+
+export function toCleanupResponse(
+  { epoch, spares, keyspaces }: CleanupPermission,
+  sources: ApiSources,
+) {
+  const peer = createPeerLookup(sources)
+  return {
+    epoch,
+    ranges: spares.map(({ keyspace, range, owners }) => ({
+      keyspace,
+      range: formatRangeBounds(range),
+      owners: owners.map(peer),
+    })),
+    keyspaces,
+  }
+}
+
+export function toRepairOrderResponse(order: StoreRepairOrder, sources: ApiSources) {
+  const { epoch, keyspace, range } = order
+  const common = {
+    epoch,
+    keyspace,
+    range: formatRangeBounds(range),
+    upTo: new Date(order.upTo).toISOString(),
+  }
+  if (order.kind === 'raise') return common
+  return { round: order.round, ...common, replicas: order.replicas.map(createPeerLookup(sources)) }
+}
+
+/** Formats the token range (left, right] as decimal strings. */
+function formatRangeBounds({ left, right }: Range): readonly [string, string] {
+  return [formatToken(left), formatToken(right)]
+}
+
+function createPeerLookup(sources: ApiSources) {
+  const members = new Map(sources.view().members.map((member) => [member.hostId, member]))
+  const record = sources.record()?.record
+  return (hostId: HostId) => {
+    const member = members.get(hostId)
+    const name = member?.name ?? (record === undefined ? hostId : getNodeName(record, hostId))
+    const address = member?.address ?? null
+    return { name, hostId, address, liveness: member?.liveness ?? 'down' }
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Checks a node's datacenter, rack and token count at startup. A ring member cannot change them by
+ * restarting, because its ranges were assigned from them.
+ */
+import { hostname } from 'node:os'
+import * as v from 'valibot'
+import { command, joinMessages, msg, setting, type MessageText } from '../../base/message.js'
+import type { RestoredRing } from '../../cluster/durable-ring.js'
+import {
+  findRingMember,
+  type RecordMember,
+  weightToTokenCount,
+} from '../../cluster/record/record.js'
+import type { Address } from '../../base/machine.js'
+
+import type { HostId } from '../../gossip/identity.js'
+import { OperatorError } from '../failure.js'
+
+export const NodePlacementSchema = v.object({
+  dc: v.string(),
+  rack: v.string(),
+  tokens: v.number(),
+})
+
+export type NodePlacement = Readonly<v.InferOutput<typeof NodePlacementSchema>>
+
+interface RestoredState {
+  /** Null for a new node. */
+  readonly restored: { readonly hostId: HostId } | null
+  readonly restoredRing: Pick<RestoredRing, 'record'>
+  /** The node manifest, with the placement configured at the last start if that is known. */
+  readonly manifest: { readonly place?: NodePlacement | undefined } | undefined
+}
+
+const PLACEMENT_SETTINGS = ['dc', 'rack', 'tokens'] as const
+
+/**
+ * Rejects only settings that changed since the last start and differ from the ring record. A member
+ * whose settings already disagreed with the ring may start, and the doctor reports it.
+ *
+ * @param address this agent's advertised address
+ * @throws {OperatorError} place.changed
+ */
+export function checkPlacementUnchanged(
+  configured: NodePlacement,
+  address: Address,
+  { restored, restoredRing, manifest }: RestoredState,
+): void {
+  const { record } = restoredRing
+  const previous = manifest?.place
+  const member = restored && record && findRingMember(record.record, restored.hostId)
+  if (!member || previous === undefined) return
+  const recorded = getMemberPlacement(member)
+  const changed = PLACEMENT_SETTINGS.filter(
+    (key) => configured[key] !== previous[key] && configured[key] !== recorded[key],
+  )
+  if (changed.length === 0) return
+  const owner = record.record.members.find((other) => {
+    const place = getMemberPlacement(other)
+    return (
+      other.address === address && PLACEMENT_SETTINGS.every((key) => configured[key] === place[key])
+    )
+  })
+  throw owner === undefined
+    ? placementChangedError(configured, recorded, changed)
+    : swappedDirectoriesError(member, owner)
+}
+
+/** Running with swapped directories could put replicas that belong in two racks into one. */
+function swappedDirectoriesError({ name }: RecordMember, owner: RecordMember): OperatorError {
+  return new OperatorError(
+    'place.changed',
+    `The data directory belongs to ${name}, but this agent was started with ` +
+      `the name and address of ${owner.name} (${owner.address}).`,
+    `The two data directories may have been swapped. Start ${owner.name} with its own, ` +
+      `which may be on the host of ${name}, and start ${name} with this one.`,
+  )
+}
+
+function getMemberPlacement({ dc, rack, weight }: RecordMember): NodePlacement {
+  return { dc, rack, tokens: weightToTokenCount(weight) }
+}
+
+function placementChangedError(
+  configured: NodePlacement,
+  recorded: NodePlacement,
+  changed: readonly (keyof NodePlacement)[],
+): OperatorError {
+  const flags = (place: NodePlacement): MessageText =>
+    joinMessages(changed.map((key) => setting(key, place[key])))
+  return new OperatorError(
+    'place.changed',
+    msg`This node joined the ring with ${flags(recorded)}, but was started with ${flags(configured)}.`,
+    msg`Start it with ${flags(recorded)}. To change the value, run ${command('decommission')} first,
+      then start the node with an empty data directory and without ${setting('new')}.`,
+  )
+}
+
+/**
+ * A node name may have 64 bytes. This leaves room for the number that tells instances on one
+ * machine apart.
+ */
+const MAX_HOSTNAME_CHARS = 60
+
+/** Returns the configured node name, or else the host name. */
+export function getNodeName({ name }: { readonly name: string }): string {
+  return name || hostname().slice(0, MAX_HOSTNAME_CHARS)
+}

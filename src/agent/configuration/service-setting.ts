@@ -1,0 +1,60 @@
+/**
+ * Parses the `service` setting: `web:8080`, `web:10.0.0.7:8080`,
+ * `web:8080 http=/health tag=blue text.version=3`.
+ */
+import * as v from 'valibot'
+import { joinAddress } from '../../base/address.js'
+import { requestSchemas, type ServiceDefinition } from '../../client/request-schemas.js'
+
+/**
+ * A service and its health check. Only the agent's settings may specify a `command`, never an API
+ * request.
+ */
+export interface ServiceSetting extends ServiceDefinition {
+  readonly command?: string | undefined
+  /**
+   * Deregisters the service after it has been unhealthy for this many seconds. Set through the
+   * Consul-compatible API.
+   */
+  readonly forget?: number | undefined
+}
+
+/**
+ * The default ID has the form used in settings. It includes the host, so that instances on
+ * different hosts stay distinct.
+ */
+export function getDefaultServiceId({
+  name,
+  host,
+  port,
+}: Pick<ServiceDefinition, 'name' | 'host' | 'port'>): string {
+  return `${name}:${host === undefined ? port : joinAddress(host, port)}`
+}
+
+const VALID_OPTIONS =
+  'http=/PATH, https=/PATH, command=COMMAND, heartbeat=SECONDS, every=SECONDS, tag=TAG and text.NAME=TEXT'
+
+/** @returns the service, or an error message */
+export function parseServiceSetting(text: string): ServiceSetting | string {
+  const [, name = '', host, port, rest = ''] =
+    /^([^\s:]*):(?:(\S+):)?(\d+)(?: +(.*))?$/s.exec(text.trim()) ?? []
+  if (name === '') return `invalid service ${JSON.stringify(text)}; expected NAME:PORT`
+  const [options = '', command] = rest.split(/(?:^| )command=(.*)/s)
+  const tags: string[] = []
+  const texts = new Map<string, string>()
+  const fields: Record<string, unknown> = { name, port: Number(port), tags }
+  if (host !== undefined) fields['host'] = host.replace(/^\[(.*)\]$/, '$1')
+  for (const option of options.split(/\s+/).filter((each) => each !== '')) {
+    const [, key = '', value = ''] = /^([^=]+)=(.*)$/s.exec(option) ?? []
+    if (key === 'tag') tags.push(value)
+    else if (key.startsWith('text.')) texts.set(key.slice('text.'.length), value)
+    else if (key === 'http' || key === 'https') fields[key] = value
+    else if (key === 'every' || key === 'heartbeat') fields[key] = Number(value)
+    else
+      return `unknown service option ${JSON.stringify(option)}; valid options are ${VALID_OPTIONS}`
+  }
+  const read = v.safeParse(requestSchemas.service, { ...fields, texts: Object.fromEntries(texts) })
+  if (read.success) return { ...read.output, ...(command !== undefined && { command }) }
+  const [{ path = [], message }] = read.issues
+  return `${path.map(({ key }) => String(key)).join('.')} of ${JSON.stringify(text)}: ${message}`
+}

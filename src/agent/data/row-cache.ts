@@ -1,0 +1,91 @@
+/**
+ * A cache of recently read or written rows. A hit needs no worker thread or event-loop tick, and
+ * never blocks on a hung disk.
+ *
+ * Eviction uses two generations. When the young generation is full it becomes the old one, and the
+ * previous old one is discarded. Reading a row moves it to the young generation.
+ */
+
+const GENERATION_BYTES = 2 * 1024 * 1024
+/** Larger values are not cached, because their size outweighs the fixed cost of a disk read. */
+const MAX_CACHED_VALUE_BYTES = 16 * 1024
+/** Approximate memory per cached row, in addition to its key and value. */
+const ROW_OVERHEAD_BYTES = 256
+
+/** null means that the row is known not to exist. */
+type Value = Uint8Array | null
+
+export class RowCache {
+  /** Bounded by `GENERATION_BYTES`. */
+  private young = new Map<string, Value>()
+  private old = new Map<string, Value>() // bounded by `GENERATION_BYTES`
+  private bytes = 0
+  /** The ID of the latest in-flight read of each row; bounded by the waiting callers. */
+  private readonly pendingReads = new Map<string, object>()
+
+  /** Returns undefined on a cache miss. */
+  get(key: Uint8Array): Value | undefined {
+    const cacheKey = toCacheKey(key)
+    const found = this.young.get(cacheKey)
+    if (found !== undefined) return found
+    const oldValue = this.old.get(cacheKey)
+    if (oldValue !== undefined) this.add(cacheKey, oldValue)
+    return oldValue
+  }
+
+  /** Awaits a read and caches its result, unless the row was written in the meantime. */
+  async cacheRead(key: Uint8Array, read: Promise<Value>): Promise<Value> {
+    const cacheKey = toCacheKey(key)
+    const readId = {}
+    this.pendingReads.set(cacheKey, readId)
+    try {
+      const value = await read
+      if (this.pendingReads.get(cacheKey) === readId) this.addIfSmall(cacheKey, value)
+      return value
+    } finally {
+      if (this.pendingReads.get(cacheKey) === readId) this.pendingReads.delete(cacheKey)
+    }
+  }
+
+  /**
+   * Records the row's new value on disk. Pass undefined if the value is unknown, to invalidate the
+   * entry.
+   *
+   * @param isBulk true for a row in a bulk write, such as a streamed range; it is cached only
+   *   if it was cached before
+   */
+  update(key: Uint8Array, value: Value | undefined, isBulk = false): void {
+    const cacheKey = toCacheKey(key)
+    this.pendingReads.delete(cacheKey)
+    const isCached = this.old.delete(cacheKey) || this.young.has(cacheKey)
+    if (value === undefined) this.young.delete(cacheKey)
+    else if (isCached || !isBulk) this.addIfSmall(cacheKey, value)
+  }
+
+  clear(): void {
+    this.pendingReads.clear()
+    this.young.clear()
+    this.old.clear()
+    this.bytes = 0
+  }
+
+  private addIfSmall(cacheKey: string, value: Value): void {
+    // Copy the value, because it may be a view that would keep a much larger buffer alive.
+    if (value === null || value.length <= MAX_CACHED_VALUE_BYTES)
+      this.add(cacheKey, value && new Uint8Array(value))
+    else this.young.delete(cacheKey)
+  }
+
+  private add(cacheKey: string, value: Value): void {
+    this.young.set(cacheKey, value)
+    this.bytes += cacheKey.length + (value?.length ?? 0) + ROW_OVERHEAD_BYTES
+    if (this.bytes < GENERATION_BYTES) return
+    this.old = this.young
+    this.young = new Map()
+    this.bytes = 0
+  }
+}
+
+function toCacheKey(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
+}

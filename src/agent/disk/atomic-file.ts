@@ -1,0 +1,55 @@
+/** Helpers for small files that are replaced atomically, so that they are never half written. */
+import { open, readFile, rename } from 'node:fs/promises'
+import * as v from 'valibot'
+import { tryParseJson } from '../../base/json.js'
+import { PRIVATE_FILE_MODE } from './private-files.js'
+
+/**
+ * Replaces a file atomically, through a synced temporary file.
+ * @param tempPath the temporary path; concurrent writers must each use their own
+ */
+export async function replaceFile(
+  path: string,
+  content: string | Uint8Array,
+  tempPath = `${path}.new`,
+): Promise<void> {
+  await writeSynced(tempPath, content)
+  await rename(tempPath, path)
+}
+
+/** Writes a file and syncs it to disk. */
+export async function writeSynced(path: string, content: string | Uint8Array): Promise<void> {
+  const file = await open(path, 'w', PRIVATE_FILE_MODE)
+  try {
+    await file.writeFile(content)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}
+
+/**
+ * Reads and validates a JSON file. Returns undefined if it is unreadable or does not match the
+ * schema.
+ */
+export async function readJsonFile<Shape extends v.GenericSchema>(
+  path: string,
+  schema: Shape,
+): Promise<v.InferOutput<Shape> | undefined> {
+  const read = v.safeParse(schema, tryParseJson(await readFile(path, 'utf8').catch(() => '')))
+  return read.success ? read.output : undefined
+}
+
+/**
+ * Syncs a directory's entries to disk. Without this, a newly created file may disappear in a crash.
+ */
+export async function syncDirectory(path: string): Promise<void> {
+  // Windows cannot open a folder as a file.
+  if (process.platform === 'win32') return
+  const folder = await open(path)
+  try {
+    await folder.sync()
+  } finally {
+    await folder.close()
+  }
+}

@@ -1,0 +1,99 @@
+/** Measures the free space on a directory's disk, and enforces a reserve. */
+import { execFile } from 'node:child_process'
+import { statfs } from 'node:fs/promises'
+
+/** The relevant fields of statvfs(3). */
+export interface FileSystemStats {
+  /** Free fragments available to an unprivileged process. */
+  readonly bavail: number
+  /** The preferred I/O block size. On virtiofs and FUSE it is much larger than a fragment. */
+  readonly bsize: number
+  /** The fragment size in bytes. Available from Node 24. */
+  readonly frsize?: number
+}
+
+export interface DiskInspector {
+  readonly statfs: (directory: string) => Promise<FileSystemStats>
+  /**
+   * Gets the fragment size from the `stat` command, for Node versions that do not report it.
+   * @throws if the command fails
+   */
+  readonly getFragmentSize: (directory: string) => Promise<number>
+}
+
+/** The smallest memory page. A block size up to this is assumed to equal the fragment size. */
+const MIN_PAGE_BYTES = 4096
+
+const systemInspector: DiskInspector = {
+  statfs: (directory) => statfs(directory),
+  getFragmentSize: (directory) =>
+    new Promise((resolve, reject) => {
+      execFile('stat', ['-f', '-c', '%S', directory], (error, stdout) => {
+        if (error === null) resolve(Number(stdout))
+        else reject(new Error('stat did not report the fragment size', { cause: error }))
+      })
+    }),
+}
+
+/** Returns the bytes available to the agent on the disk that holds a directory. */
+export async function getFreeBytes(directory: string, disks = systemInspector): Promise<number> {
+  const { bavail, bsize, frsize } = await disks.statfs(directory)
+  if (frsize !== undefined || bsize <= MIN_PAGE_BYTES) return bavail * (frsize ?? bsize)
+  const fragment = await disks.getFragmentSize(directory).catch(() => bsize)
+  return bavail * (fragment > 0 ? fragment : bsize)
+}
+
+/**
+ * Free space is checked again after this many bytes are written, because a check costs more than a
+ * small write.
+ */
+const CHECK_INTERVAL_BYTES = 4 * 1024 * 1024
+
+/**
+ * Deletions may use the reserve as long as this much is free. With less, LevelDB may fail to
+ * compact or to reopen.
+ */
+const MIN_FREE_BYTES_FOR_DELETES = 64 * 1024 * 1024
+
+/** Keeps a minimum of space free on a disk, checking periodically as data is written. */
+export class DiskReserve {
+  /** Whether the last check found less free space than the reserve. */
+  isLow = false
+  private readonly directory: string
+  private readonly reservedBytes: number
+  private readonly getFree: (directory: string) => Promise<number>
+  /** Setting this to `CHECK_INTERVAL_BYTES` forces a check on the next write. */
+  private bytesSinceCheck = CHECK_INTERVAL_BYTES
+
+  /** @param bytes the size of the reserve; 0 disables all checks */
+  constructor(directory: string, bytes: number, free = getFreeBytes) {
+    this.directory = directory
+    this.reservedBytes = bytes
+    this.getFree = free
+  }
+
+  /** Makes the next write check the disk, however little has been written. */
+  forceNextCheck(): void {
+    this.bytesSinceCheck = CHECK_INTERVAL_BYTES
+  }
+
+  /**
+   * Accounts for a write, and checks the free space if a check is due.
+   * @param bytes the approximate size of the write
+   * @param isFreeing whether the write frees space, in which case it may use the reserve
+   * @returns a description of the shortage, or undefined if the write may proceed
+   */
+  async checkSpace(bytes: number, isFreeing = false): Promise<string | undefined> {
+    this.bytesSinceCheck += bytes
+    if (this.bytesSinceCheck < CHECK_INTERVAL_BYTES || this.reservedBytes === 0) return undefined
+    const free = await this.getFree(this.directory)
+    this.isLow = free < this.reservedBytes
+    if (!this.isLow) this.bytesSinceCheck = 0
+    if (!this.isLow || (isFreeing && free >= MIN_FREE_BYTES_FOR_DELETES)) return undefined
+    return `${formatMib(free)} free, ${formatMib(this.reservedBytes)} reserved`
+  }
+}
+
+function formatMib(bytes: number): string {
+  return `${Math.floor(bytes / 1024 / 1024)} MiB`
+}

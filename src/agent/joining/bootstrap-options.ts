@@ -1,0 +1,326 @@
+/**
+ * Implements `--new` and `--join`. A join token holds the cluster's addresses, name and key, which
+ * the agent stores in its data directory. The token is needed only for the first join, after which
+ * plain `murmur agent` is enough.
+ */
+import { existsSync } from 'node:fs'
+import { mkdir, readFile } from 'node:fs/promises'
+import { msg, remoteCommand, setting, type MessageText } from '../../base/message.js'
+import { getManagedKeyringPath } from '../configuration/rejoin-advice.js'
+import type { Configuration } from '../configuration/configuration.js'
+import type { OpenedDataDirectory } from '../disk/data-directory.js'
+import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
+import { readNodeManifest, NODE_MANIFEST_FORMAT } from '../disk/node-manifest.js'
+import { getClusterId } from '../../cluster/record/record.js'
+import { isJoinToken, decodeJoinToken, type JoinToken } from '../keys/join-token.js'
+import { openKeyring, writeKeyring } from '../encryption/keyring-file.js'
+import { MAX_KEYS, generateKey, type Keyring } from '../keys/keyring.js'
+import { errorCodes } from '../../base/error-details.js'
+import { OperatorError } from '../failure.js'
+import { isBeyondLoopback } from '../health/unauthenticated-api.js'
+import { isExplicitlySet } from '../configuration/origins.js'
+
+/**
+ * The default for an agent with a key. Listening on all interfaces is safe, because traffic without
+ * the key is rejected.
+ */
+const ALL_INTERFACES_BIND = '0.0.0.0:7946'
+/** Longer than any join token. */
+const MAX_TOKEN_FILE_CHARS = 4096
+
+/** Finds the token in the surrounding text that `murmur cluster join-token` prints. */
+const JOIN_TOKEN_PATTERN = /\bmurmur1-[\w-]+/
+
+/** The configuration derived from `new` or `join`, and the join token if there is one. */
+export interface BootstrapOptions {
+  readonly configuration: Configuration
+  readonly joinToken: JoinToken | undefined
+}
+
+/** Reports keyring changes to the agent's startup sequence. */
+interface StartupCallbacks {
+  readonly warn: (text: MessageText) => void
+  /**
+   * Lets a failed start delete the new keyring. Otherwise a later start without `new` would encrypt
+   * with a key that no peer has.
+   */
+  readonly onKeyringCreated: (file: string) => void
+}
+
+/** Whether `new` or `join` is set, or an earlier start left a managed keyring. */
+export function hasBootstrapOptions({
+  new: isNewCluster,
+  join: joinToken,
+  keyring,
+  dataDir,
+}: Configuration): boolean {
+  return (
+    isNewCluster ||
+    joinToken !== '' ||
+    (keyring === '' && existsSync(getManagedKeyringPath(dataDir)))
+  )
+}
+
+/**
+ * Derives the other settings from `new` or `join`.
+ *
+ * @throws {OperatorError} new.join, join.unreadable, join.cluster
+ */
+export async function resolveBootstrapOptions(requested: Configuration): Promise<BootstrapOptions> {
+  const { new: isNewCluster, join: text, dataDir, origins } = requested
+  const joinToken = text === '' ? undefined : await loadJoinToken(text)
+  if (isNewCluster && (joinToken !== undefined || requested.seeds.length > 0))
+    throw new OperatorError(
+      'new.join',
+      msg`${setting('new')} cannot be combined with ${setting('join')} or ${setting('seeds')}.`,
+      msg`Give ${setting('new')} only to the first host of a cluster, and ${setting('join')} to all
+        others.`,
+    )
+  if (
+    joinToken !== undefined &&
+    isExplicitlySet(origins, 'cluster') &&
+    requested.cluster !== joinToken.cluster
+  )
+    throw new OperatorError(
+      'join.cluster',
+      msg`The join token is for the cluster ${joinToken.cluster}, but ${setting('cluster')} is
+        ${requested.cluster}.`,
+      msg`Omit ${setting('cluster')}: the join token contains the cluster name.`,
+    )
+  const witness = await readNodeManifest(dataDir)
+  const storedCluster = isExplicitlySet(origins, 'cluster') ? undefined : witness?.cluster
+  const keyring = requested.keyring === '' ? getManagedKeyringPath(dataDir) : requested.keyring
+  // `new` gives an existing keyless member no key (see `ensureKeyring`), so it must not expose that
+  // member beyond loopback.
+  const hasRing = witness?.hasRing ?? witness?.format === NODE_MANIFEST_FORMAT // Only joining a ring upgrades the format.
+  const isKeyless = joinToken === undefined && hasRing && !existsSync(keyring)
+  const staysOnLoopback = isKeyless && !isBeyondLoopback(witness?.address ?? '')
+  const configuration = Object.freeze({
+    ...requested,
+    cluster: joinToken?.cluster ?? storedCluster ?? requested.cluster,
+    seeds: [...new Set([...requested.seeds, ...(joinToken?.seeds ?? [])])],
+    bind:
+      isExplicitlySet(origins, 'bind') || staysOnLoopback ? requested.bind : ALL_INTERFACES_BIND,
+    keyring,
+    expect: isNewCluster ? 1 : requested.expect,
+  })
+  return { configuration, joinToken }
+}
+
+/**
+ * Writes the join token's key to the keyring, or generates a key for a new cluster. A keyring is
+ * left unchanged if it already has the key, or a newer one from a later rotation.
+ *
+ * @returns the configuration, without a keyring if the node belongs to an unencrypted ring
+ * @throws {OperatorError} join.other, join.early, ephemeral.directory
+ */
+export async function ensureKeyring(
+  { configuration, joinToken }: BootstrapOptions,
+  { restoredRing, manifest }: Pick<OpenedDataDirectory, 'restoredRing' | 'manifest'>,
+  { warn, onKeyringCreated }: StartupCallbacks,
+): Promise<Configuration> {
+  const { keyring: file, new: isNewCluster } = configuration
+  const { record } = restoredRing
+  const isMember = record !== null
+  // An ephemeral agent has no data directory yet, but needs one for its key.
+  if (configuration.ephemeral && file === getManagedKeyringPath(configuration.dataDir))
+    await mkdir(configuration.dataDir, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
+  if (joinToken !== undefined) {
+    await storeJoinTokenKey(
+      joinToken,
+      configuration,
+      record && getClusterId(record.record, record.digest),
+      warn,
+    )
+    return configuration
+  }
+  if (!isNewCluster || (await openKeyringIfExists(file)) !== undefined) return configuration
+  const isManaged = file === getManagedKeyringPath(configuration.dataDir)
+  const wasManaged = isManaged && manifest?.ownKeys === true
+  const isSoleMemberWithLostKey = wasManaged && manifest.others?.length === 0
+  // Do not generate a key for an existing member: its peers could no longer decrypt its traffic.
+  if (isMember && !isSoleMemberWithLostKey) {
+    // Keep the path, so that opening it fails with the usual error for a missing keyring.
+    if (!isManaged && requiresKeyring(configuration.encryption)) return configuration
+    // `checkKeyringNotLost` reports a lost managed keyring.
+    if (!wasManaged && configuration.encryption === 'auto') warn(describeMissingKeyring(file))
+    return Object.freeze({ ...configuration, keyring: '' })
+  }
+  await checkDirectoryNotOwned(configuration)
+  await writeKeyring(file, { keys: [generateKey([])], mode: undefined })
+  onKeyringCreated(file)
+  if (isSoleMemberWithLostKey)
+    warn(
+      `The keyring ${file} is missing. This agent has generated a new key, so earlier join tokens are no longer valid.`,
+    )
+  return configuration
+}
+
+/**
+ * An ephemeral agent does not lock its data directory, so check that no other node owns it.
+ *
+ * @throws {OperatorError} ephemeral.directory
+ */
+async function checkDirectoryNotOwned({
+  ephemeral,
+  keyring,
+  dataDir,
+}: Configuration): Promise<void> {
+  if (!ephemeral || keyring !== getManagedKeyringPath(dataDir)) return
+  if ((await readNodeManifest(dataDir)) === undefined) return
+  throw new OperatorError(
+    'ephemeral.directory',
+    `The data directory ${dataDir} belongs to another node, which would mistake this agent's key for its own.`,
+    msg`Give this agent its own ${setting('dataDir')}: it stores only its key there.`,
+  )
+}
+
+function requiresKeyring(encryption: Configuration['encryption']): boolean {
+  return encryption !== 'auto' && encryption !== 'off'
+}
+
+function describeMissingKeyring(file: string): string {
+  return `There is no keyring ${file}, so this agent does not encrypt. If its cluster has keys, put the keyring there and restart the agent.`
+}
+
+/**
+ * Stops a member that has lost its keyring, because it would consider all peers dead. A sole member
+ * may continue unencrypted.
+ *
+ * @throws {OperatorError} keyring.missing
+ */
+export function checkKeyringNotLost(
+  { keyring, encryption, dataDir }: Configuration,
+  { manifest }: Pick<OpenedDataDirectory, 'manifest'>,
+  warn: StartupCallbacks['warn'],
+): void {
+  if (manifest?.ownKeys !== true || keyring !== '' || encryption === 'off') return
+  const file = getManagedKeyringPath(dataDir)
+  if (manifest.others?.length !== 0)
+    throw new OperatorError(
+      'keyring.missing',
+      `There is no keyring ${file}, and the other members reject this node's messages without it.`,
+      msg`Start this agent with ${setting('join', 'TOKEN')}, which contains the key. Run
+        ${remoteCommand('cluster join-token')} on another host to get the token.`,
+    )
+  if (existsSync(file)) return
+  if (!requiresKeyring(encryption)) return warn(describeMissingKeyring(file))
+  throw new OperatorError(
+    'keyring.missing',
+    msg`There is no keyring ${file}, which ${setting('encryption', encryption)} needs.`,
+    msg`Restore it, or start this agent with ${setting('new')} to generate a new key.`,
+  )
+}
+
+/**
+ * @param localRingId the ID of this node's ring, or null if it has none
+ * @throws {OperatorError} join.other, join.early
+ */
+async function storeJoinTokenKey(
+  { key, ring }: JoinToken,
+  configuration: Configuration,
+  localRingId: string | null,
+  warn: StartupCallbacks['warn'],
+): Promise<void> {
+  const { keyring: file, dataDir } = configuration
+  const existing = await openKeyringIfExists(file)
+  const sameIdKey = existing?.keys.find(({ id }) => id === key.id)
+  if (sameIdKey?.bytes.equals(key.bytes)) return
+  // The cluster has rotated its key since the token was issued. The keyring is kept, so the token
+  // cannot lead to another cluster.
+  if (sameIdKey === undefined && existing?.keys.some(({ id }) => id > key.id)) {
+    // Without a ring, there is no way to tell which cluster the newer key belongs to.
+    if (localRingId === null)
+      warn(
+        msg`The keyring ${file} has a newer key than the join token and was left unchanged. If it belongs to another cluster, ${adviseOnForeignKeyring(configuration)}.`,
+      )
+    return
+  }
+  // All clusters number their keys from 1, so compare ring IDs instead of key IDs.
+  const isOtherRing = ring !== undefined && localRingId?.startsWith(ring) === false
+  // A member that lost its keyring may restore the key only from a token that names its ring.
+  if (localRingId !== null && existing === undefined && ring === undefined)
+    throw new OperatorError(
+      'join.early',
+      `There is no keyring ${file}, and the join token predates the bootstrap of the ring, so it may belong to another cluster.`,
+      msg`Run ${remoteCommand('cluster join-token')} on another host of the cluster, and use the new
+        token.`,
+    )
+  if (localRingId !== null && (sameIdKey !== undefined || isOtherRing))
+    throw new OperatorError(
+      'join.other',
+      `The data directory ${dataDir} and the join token belong to different clusters.`,
+      msg`Omit ${setting('join')} to keep the node in its cluster. To join the other cluster, use a
+        separate ${setting('dataDir')}.`,
+    )
+  await checkDirectoryNotOwned(configuration)
+  // Back up an operator's file, which may hold the only copy of its keys.
+  if (
+    existing !== undefined &&
+    sameIdKey !== undefined &&
+    file !== getManagedKeyringPath(dataDir)
+  ) {
+    const backupPath = `${file}.${sameIdKey.mark}`
+    await writeKeyring(backupPath, existing)
+    warn(
+      `The keyring ${file} belonged to a different cluster than the join token. It now holds the key from the token; its previous keys are in ${backupPath}.`,
+    )
+  }
+  // A different key with the same ID means that the whole keyring is from another cluster.
+  const others = sameIdKey === undefined ? (existing?.keys ?? []) : []
+  if (others.length >= MAX_KEYS)
+    throw new OperatorError(
+      'keyring.unwritable',
+      `The keyring ${file} has ${MAX_KEYS} keys, the maximum, so the key from the join token cannot be added.`,
+      'Delete the line of a key that no agent uses any more.',
+    )
+  await writeKeyring(file, { keys: [key, ...others], mode: existing?.mode })
+}
+
+/**
+ * Suggests deletion only for a keyring in this agent's locked data directory, because others may
+ * use any other file.
+ */
+function adviseOnForeignKeyring({ keyring, dataDir, ephemeral }: Configuration): MessageText {
+  if (keyring !== getManagedKeyringPath(dataDir))
+    return msg`give this agent another ${setting('keyring')}`
+  return ephemeral
+    ? msg`give this agent another ${setting('dataDir')}`
+    : 'delete it and restart this agent'
+}
+
+/** Parses a join token, given directly or as the path of a file. */
+async function loadJoinToken(text: string): Promise<JoinToken> {
+  const joinToken = decodeJoinToken(isJoinToken(text) ? text : await readJoinTokenFile(text))
+  if (joinToken !== undefined) return joinToken
+  throw new OperatorError(
+    'join.unreadable',
+    msg`The join token in ${setting('join')} is incomplete.`,
+    msg`Copy it again: ${remoteCommand('cluster join-token')} shows it on any host of the cluster.`,
+  )
+}
+
+/** The error omits the path, which may be a secret token with its first character missing. */
+async function readJoinTokenFile(path: string): Promise<string> {
+  try {
+    const text = (await readFile(path, 'utf8')).slice(0, MAX_TOKEN_FILE_CHARS)
+    return JOIN_TOKEN_PATTERN.exec(text)?.[0] ?? text
+  } catch (error) {
+    throw new OperatorError(
+      'join.unreadable',
+      msg`${setting('join')} is neither a join token nor a readable file
+        (${errorCodes(error)[0] ?? 'no text'}).`,
+      msg`Pass the output of ${remoteCommand('cluster join-token')} from any host of the cluster, or a
+        file that contains it.`,
+    )
+  }
+}
+
+async function openKeyringIfExists(file: string): Promise<Keyring | undefined> {
+  try {
+    return await openKeyring(file)
+  } catch (error) {
+    if (errorCodes(error).includes('keyring.missing')) return undefined
+    throw error
+  }
+}

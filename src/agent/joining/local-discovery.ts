@@ -1,0 +1,181 @@
+/**
+ * Lets several agents run on one machine without configuration. Each further agent takes the next
+ * free ports and another data directory, and finds the others through registration files in the
+ * user's home directory. Agents of other hosts or users are never contacted.
+ */
+import { realpathSync } from 'node:fs'
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { homedir, hostname } from 'node:os'
+import { join } from 'node:path'
+import * as v from 'valibot'
+import { isLoopback, splitAddress } from '../../base/address.js'
+import type { Address, Millis } from '../../base/machine.js'
+import type { Configuration } from '../configuration/configuration.js'
+import { PRIVATE_DIRECTORY_MODE } from '../disk/private-files.js'
+import { replaceFile } from '../disk/atomic-file.js'
+import { OperatorError } from '../failure.js'
+import { probeTcpPort } from '../net/tcp-probe.js'
+import { isExplicitlySet } from '../configuration/origins.js'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+/**
+ * Gossip ports start at 7946 and API ports at 7980, which leaves room for 34 agents. Also limits
+ * the data directories tried and the files read.
+ */
+const MAX_LOCAL_AGENTS = 34
+/**
+ * A locked directory is retried once after this delay, because a restarting agent may be about to
+ * release it.
+ */
+const LOCK_RETRY_DELAY_MS: Millis = 1000
+
+/**
+ * Time for an agent that started just earlier to write its file, so that both agree on which was
+ * first.
+ */
+const REGISTRATION_DELAY_MS: Millis = 50
+
+/** The contents of an agent's registration file. */
+const RegistrationSchema = v.object({
+  program: v.string(),
+  cluster: v.string(),
+  address: v.string(),
+  pid: v.pipe(v.number(), v.integer(), v.minValue(1)),
+  /** Epoch milliseconds. */
+  since: v.number(),
+})
+
+type Registration = v.InferOutput<typeof RegistrationSchema>
+
+/** Whether `bind` is unset, so that the agent may choose its port. */
+export function usesDefaultBind({ origins }: Configuration): boolean {
+  return !isExplicitlySet(origins, 'bind')
+}
+
+/**
+ * Tries successive ports until one is free.
+ * @param open must fail with `port.taken` if the port is in use
+ */
+export async function withFreePort<T>(
+  port: number,
+  open: (port: number) => Promise<T>,
+): Promise<T> {
+  for (let next = port; ; next++) {
+    try {
+      return await open(next)
+    } catch (error) {
+      if (!hasErrorCode(error, 'port.taken') || next - port === MAX_LOCAL_AGENTS) throw error
+    }
+  }
+}
+
+/** Starts an agent in ./murmur-data or, if that is locked, in ./murmur-data-2 and so on. */
+export async function withFreeDataDirectory<T>(
+  base: Configuration,
+  start: (configuration: Configuration) => Promise<T>,
+): Promise<T> {
+  const isFixed = !usesDefaultBind(base) || isExplicitlySet(base.origins, 'dataDir')
+  for (let number = 1, waited = false; ;) {
+    try {
+      return await start(number === 1 ? base : withInstanceNumber(base, number))
+    } catch (error) {
+      if (isFixed || number === MAX_LOCAL_AGENTS || !hasErrorCode(error, 'data.locked')) throw error
+      if (waited) number++
+      else await sleep(LOCK_RETRY_DELAY_MS)
+      waited = true
+    }
+  }
+}
+
+function withInstanceNumber(base: Configuration, number: number): Configuration {
+  const name = base.name || `${hostname().slice(0, 56)}-${number}`
+  return Object.freeze({ ...base, name, dataDir: `${base.dataDir}-${number}` })
+}
+
+function hasErrorCode(error: unknown, code: string): boolean {
+  return error instanceof OperatorError && error.code === code
+}
+
+/** The other instances of this application on this machine. */
+export interface LocalPeers {
+  /** Their addresses. */
+  readonly seeds: readonly Address[]
+  /** Whether this agent started before all of them. */
+  readonly isFirst: boolean
+  /** Deletes this agent's registration file. */
+  unregister(): Promise<void>
+}
+
+/**
+ * Registers this agent and finds the others. If the home directory is inaccessible, the agent
+ * starts alone.
+ */
+export async function discoverLocalPeers(cluster: string, address: Address): Promise<LocalPeers> {
+  const folder = join(homedir(), '.murmur', 'neighbours')
+  const file = `${splitAddress(address)?.port ?? 0}.json`
+  const program = getMainScriptPath()
+  try {
+    await mkdir(folder, { recursive: true, mode: PRIVATE_DIRECTORY_MODE })
+    const registration = { program, cluster, address, pid: process.pid, since: Date.now() }
+    await replaceFile(join(folder, file), `${JSON.stringify(registration)}\n`)
+    await sleep(REGISTRATION_DELAY_MS)
+    const names = (await readdir(folder)).filter(
+      (name) => /^\d+\.json$/.test(name) && name !== file,
+    )
+    const found = await Promise.all(
+      names.slice(0, MAX_LOCAL_AGENTS).map((name) => readRegistration(folder, name)),
+    )
+    const others = found.flatMap((each) => each ?? [])
+    const same = others.filter(
+      (each) => each.program === registration.program && each.cluster === cluster,
+    )
+    return {
+      seeds: same.map((each) => each.address),
+      isFirst: same.every((each) => isOlder(registration, each)),
+      unregister: () => rm(join(folder, file), { force: true }),
+    }
+  } catch {
+    return { seeds: [], isFirst: true, unregister: () => Promise.resolve() }
+  }
+}
+
+function isOlder(a: Registration, b: Registration): boolean {
+  return a.since < b.since || (a.since === b.since && a.address < b.address)
+}
+
+/**
+ * Reads a registration file. If it is invalid or its agent has exited, deletes it and returns
+ * undefined.
+ */
+async function readRegistration(folder: string, name: string): Promise<Registration | undefined> {
+  const path = join(folder, name)
+  const text = await readFile(path, 'utf8').catch(() => '')
+  const read = v.safeParse(v.pipe(v.string(), v.parseJson(), RegistrationSchema), text)
+  if (read.success && (await isAlive(read.output))) return read.output
+  await rm(path, { force: true })
+  return undefined
+}
+
+/**
+ * Whether the agent is running and bound to loopback. PIDs are reused, especially in containers, so
+ * its port must accept connections too.
+ */
+async function isAlive({ address, pid }: Registration): Promise<boolean> {
+  if (!isLoopback(splitAddress(address)?.host ?? '')) return false
+  try {
+    process.kill(pid, 0)
+  } catch {
+    return false
+  }
+  return (await probeTcpPort(address)) === 'open'
+}
+
+/** Processes with the same main script count as the same application. */
+function getMainScriptPath(): string {
+  const path = process.argv[1] ?? ''
+  try {
+    return realpathSync(path)
+  } catch {
+    return path
+  }
+}

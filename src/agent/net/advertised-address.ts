@@ -1,0 +1,203 @@
+/**
+ * Chooses the address that an agent advertises. For a wildcard bind, that is the source address of
+ * the kernel's route to the seeds. Taking the first interface would often pick a container bridge
+ * that other hosts cannot reach.
+ */
+import { createSocket, type Socket } from 'node:dgram'
+import { once } from 'node:events'
+import { isIPv4 } from 'node:net'
+import { networkInterfaces } from 'node:os'
+import { isLoopback, splitAddress } from '../../base/address.js'
+import type { Address, Millis } from '../../base/machine.js'
+import { msg, setting, type MessageText } from '../../base/message.js'
+import type { Configuration } from '../configuration/configuration.js'
+import { within } from '../system/deferred.js'
+import { canonicalAddress, getIpVersion, type HostAndPort } from './endpoints.js'
+import type { Resolver } from './seeds.js'
+import { resolveHost, type BoundSockets } from './sockets.js'
+
+export interface NetworkInterface {
+  /** Such as eth0 or docker0. */
+  readonly name: string
+  readonly address: string
+  readonly family: string
+  readonly internal: boolean
+}
+
+/** Whether an address belongs to this host. */
+export function isLocalAddress(host: string): boolean {
+  // All of 127.0.0.0/8 is local, although the system lists only one address.
+  return (
+    isLoopback(host) ||
+    Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === host))
+  )
+}
+
+interface AddressSelectionDeps {
+  readonly interfaces: readonly NetworkInterface[]
+  readonly seeds: readonly string[]
+  readonly resolver: Pick<Resolver, 'addresses'>
+  /** Returns the local address used to reach a host. */
+  readonly findSourceAddress?: typeof findSourceAddress
+  /** Reports the choice if several addresses qualify and no seed decides. */
+  readonly log: (text: MessageText) => void
+}
+
+/** Per seed. An agent must be able to start without DNS. */
+const DNS_TIMEOUT_MS: Millis = 1000
+/** Container and VM bridges and tunnels, whose addresses are useless to other hosts. */
+const VIRTUAL_INTERFACE_PATTERN =
+  /^(docker|br-|virbr|veth|cni|cbr|flannel|cali|lxc|lxd|podman|vmnet|vboxnet|tunl|kube)/
+
+/**
+ * Returns the address at which peers should reach this agent.
+ *
+ * @throws {OperatorError} if the host in `advertise` cannot be resolved
+ */
+export async function resolveAdvertisedAddress(
+  { advertise, seeds }: Pick<Configuration, 'advertise' | 'seeds'>,
+  bound: Pick<BoundSockets, 'host' | 'port' | 'version'>,
+  resolver: Pick<Resolver, 'addresses'>,
+  log: (text: MessageText) => void,
+): Promise<Address> {
+  const [host, configuredPort] = splitValidAddress(advertise)
+  const port = configuredPort === 0 ? bound.port : configuredPort
+  // A wildcard host would send each peer to itself, so only its port is used.
+  if (advertise !== '' && !isWildcard(host))
+    return canonicalAddress(await resolveHost(host, 'advertise', bound.version), port)
+  const interfaces = Object.entries(networkInterfaces()).flatMap(([name, all = []]) =>
+    all.map((one) => ({ ...one, name })),
+  )
+  return chooseAdvertisedAddress({ ...bound, port }, { interfaces, seeds, resolver, log })
+}
+
+/** Whether binding to this host listens on all interfaces. */
+export function isWildcard(host: string): boolean {
+  return host === '0.0.0.0' || host === '::'
+}
+
+/** Splits an address that has already passed settings validation. */
+export function splitValidAddress(address: string): [string, number] {
+  const { host, port } = splitAddress(address) ?? { host: address, port: 0 }
+  return [host, port]
+}
+
+export async function chooseAdvertisedAddress(
+  bound: Pick<BoundSockets, 'host' | 'port' | 'version'>,
+  {
+    interfaces,
+    seeds,
+    resolver,
+    log,
+    findSourceAddress: findSource = findSourceAddress,
+  }: AddressSelectionDeps,
+): Promise<Address> {
+  if (!isWildcard(bound.host)) return canonicalAddress(bound.host, bound.port)
+  const family = bound.version === 4 ? 'IPv4' : 'IPv6'
+  const external = interfaces.filter((one) => !one.internal && !isLinkLocal(one.address))
+  const ofFamily = external.filter((one) => one.family === family)
+  // IPv6 sockets also accept IPv4, but not the reverse.
+  const candidates = ofFamily.length > 0 || bound.version === 4 ? ofFamily : external
+  const routeSource = await findSourceTowardsSeeds(seeds, resolver, bound.version, (host, port) =>
+    getIpVersion(host) > bound.version ? Promise.resolve(undefined) : findSource(host, port),
+  )
+  // The route to a local seed is irrelevant to other hosts. Any other source is accepted, even if
+  // the interface list lacks it, as for a card that just came up.
+  const internalAddresses = interfaces
+    .filter(({ internal }) => internal)
+    .map(({ address }) => address)
+  if (
+    routeSource !== undefined &&
+    !isLoopback(routeSource) &&
+    !internalAddresses.includes(routeSource)
+  )
+    return canonicalAddress(routeSource, bound.port)
+  const best = candidates.find(({ name }) => !VIRTUAL_INTERFACE_PATTERN.test(name)) ?? candidates[0]
+  const host = best?.address ?? (bound.version === 4 ? '127.0.0.1' : '::1')
+  if (candidates.length > 1)
+    log(
+      msg`This host has ${candidates.length} addresses
+        (${candidates.map(({ address }) => address).join(', ')}). Advertising ${host}; to choose
+        another, set ${setting('advertise', 'HOST:PORT')}.`,
+    )
+  return canonicalAddress(host, bound.port)
+}
+
+/**
+ * Returns the address from which this host would send to the first seed that it has a route to.
+ * Nothing is sent. A dual-stack agent prefers the IP version that more of its seeds have, because
+ * a seed without an address of that version could not reply to the advertised address.
+ */
+async function findSourceTowardsSeeds(
+  seeds: readonly string[],
+  resolver: Pick<Resolver, 'addresses'>,
+  version: 4 | 6,
+  findSource: typeof findSourceAddress,
+): Promise<string | undefined> {
+  const preferred = version === 6 ? await findCommonIpVersion(seeds, resolver) : undefined
+  for (const seed of seeds) {
+    const parts = splitAddress(seed)
+    if (parts === undefined) continue
+    const resolving = resolver.addresses(parts.host).catch(() => [])
+    const addresses = (await within(resolving, DNS_TIMEOUT_MS)) ?? []
+    const rank = (address: string): number => (getIpVersion(address) === preferred ? 0 : 1)
+    for (const address of addresses.toSorted((a, b) => rank(a) - rank(b))) {
+      const source = await findSource(address, parts.port)
+      if (source !== undefined) return source
+    }
+  }
+  return undefined
+}
+
+/**
+ * Returns the IP version that more seeds have an address of, or undefined on a tie. Loopback
+ * addresses do not count: a hosts file often maps the host's own name to 127.0.1.1 alone.
+ */
+async function findCommonIpVersion(
+  seeds: readonly string[],
+  resolver: Pick<Resolver, 'addresses'>,
+): Promise<4 | 6 | undefined> {
+  const counts = { 4: 0, 6: 0 }
+  for (const { host } of seeds.flatMap((seed) => splitAddress(seed) ?? [])) {
+    const resolving = resolver.addresses(host).catch(() => [])
+    const addresses = await within(resolving, DNS_TIMEOUT_MS)
+    // A slow name service delays the start by one timeout, not by one for each seed.
+    if (addresses === undefined) break
+    const remote = addresses.filter((address) => !isLoopback(address))
+    for (const version of new Set(remote.map(getIpVersion))) counts[version]++
+  }
+  if (counts[4] === counts[6]) return undefined
+  return counts[4] > counts[6] ? 4 : 6
+}
+
+/**
+ * Returns the local address of the kernel's route to a host, by connecting a UDP socket. Undefined
+ * if there is no route.
+ */
+export async function findSourceAddress(host: string, port: number): Promise<string | undefined> {
+  const socket = createSocket(getIpVersion(host) === 4 ? 'udp4' : 'udp6')
+  try {
+    await connectUdp(socket, { host, port })
+    return socket.address().address
+  } catch {
+    return undefined
+  } finally {
+    socket.close()
+  }
+}
+
+/**
+ * Connects a UDP socket. No callback is passed to `connect`, so that Node emits a failure as
+ * `error` and the promise rejects.
+ *
+ * @throws the system error, for example if there is no route
+ */
+export async function connectUdp(socket: Socket, { host, port }: HostAndPort): Promise<void> {
+  const done = once(socket, 'connect')
+  socket.connect(port, host)
+  await done
+}
+
+function isLinkLocal(address: string): boolean {
+  return address.startsWith('fe80:') || (isIPv4(address) && address.startsWith('169.254.'))
+}

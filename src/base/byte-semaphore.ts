@@ -1,0 +1,106 @@
+/**
+ * A semaphore that limits the bytes of work in flight. Callers wait for capacity in FIFO order. A
+ * caller is rejected if it waits too long or if the queue is full.
+ */
+import type { Millis } from './machine.js'
+import type { ScheduleTimer } from './timers.js'
+
+/** Matches the default timeout of a client operation. */
+const DEFAULT_ACQUIRE_TIMEOUT_MS: Millis = 2000
+/** Maximum queued bytes, as a multiple of the capacity. */
+const MAX_QUEUE_FACTOR = 4
+
+interface Waiter {
+  readonly bytes: number
+  readonly resolve: (acquired: boolean) => void
+}
+
+export class ByteSemaphore {
+  private readonly capacity: number
+  private readonly acquireTimeout: Millis
+  private readonly after: ScheduleTimer
+  /** Bytes currently acquired. */
+  private usedBytes = 0
+  /** In arrival order; bounded by `MAX_QUEUE_FACTOR`. */
+  private readonly waiters = new Set<Waiter>()
+  private waitingBytes = 0
+
+  constructor(capacity: number, after: ScheduleTimer, acquireTimeout = DEFAULT_ACQUIRE_TIMEOUT_MS) {
+    this.capacity = capacity
+    this.acquireTimeout = acquireTimeout
+    this.after = after
+  }
+
+  /**
+   * Acquires the bytes, runs the work and releases them.
+   * @returns undefined if the bytes could not be acquired
+   */
+  async runWithPermit<T>(bytes: number, work: () => Promise<T>): Promise<T | undefined> {
+    if (!this.tryAcquire(bytes) && !(await this.acquire(bytes))) return undefined
+    try {
+      return await work()
+    } finally {
+      this.release(bytes)
+    }
+  }
+
+  /** Releases previously acquired bytes. */
+  release(bytes: number): void {
+    this.usedBytes -= bytes
+    this.grantWaiters()
+  }
+
+  /**
+   * Acquires without waiting.
+   * @returns true on success, in which case the caller must call `release`
+   */
+  tryAcquire(bytes: number): boolean {
+    if (this.waiters.size > 0 || this.usedBytes + bytes > this.capacity) return false
+    this.usedBytes += bytes
+    return true
+  }
+
+  /**
+   * Waits for capacity.
+   * @returns true on success, in which case the caller must call `release`; false on timeout or if
+   *   the queue is full
+   */
+  acquire(bytes: number): Promise<boolean> {
+    if (this.tryAcquire(bytes)) return Promise.resolve(true)
+    if (this.waitingBytes + bytes > this.capacity * MAX_QUEUE_FACTOR) return Promise.resolve(false)
+    return new Promise((resolve) => {
+      const waiter: Waiter = {
+        bytes,
+        resolve: (acquired) => {
+          cancelTimer()
+          this.waiters.delete(waiter)
+          this.waitingBytes -= bytes
+          resolve(acquired)
+        },
+      }
+      const cancelTimer = this.after(this.acquireTimeout, () => {
+        waiter.resolve(false)
+        // A large waiter that timed out may have been blocking smaller ones behind it.
+        this.grantWaiters()
+      })
+      this.waiters.add(waiter)
+      this.waitingBytes += bytes
+    })
+  }
+
+  private grantWaiters(): void {
+    for (const waiter of this.waiters) {
+      if (this.usedBytes + waiter.bytes > this.capacity) return
+      this.usedBytes += waiter.bytes
+      waiter.resolve(true)
+    }
+  }
+}
+
+/** The two memory limits for row requests. */
+export interface RowSemaphores {
+  /** Rows that are being read or written. */
+  readonly work: ByteSemaphore
+  /** Rows that have been read but not yet consumed by the client. */
+  readonly untaken: ByteSemaphore
+}

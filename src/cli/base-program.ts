@@ -1,0 +1,24 @@
+import { Command, Help } from 'commander'
+import { getVersion } from '../agent/system/release.js'
+import type { CommandContext } from './command-context.js'
+
+/** The root `murmur` command, without subcommands. Subcommands inherit its settings. */
+export function createBaseProgram(
+  context: CommandContext,
+  program = new Command('murmur'),
+): Command {
+  return program
+    .version(getVersion(), '-V, --version', 'print the version')
+    .exitOverride()
+    .showSuggestionAfterError(true)
+    .configureHelp({
+      helpWidth: context.out.terminal ? Math.min(context.out.columns, 100) : 100,
+      // Aliases are deprecated names, which have their own section.
+      subcommandTerm: (command) => new Help().subcommandTerm(command).replace(/\|\S+/, ''),
+    })
+    .configureOutput({
+      writeOut: (text) => context.out.write(text),
+      writeErr: (text) => context.err.write(text),
+      outputError: () => undefined,
+    })
+}

@@ -1,0 +1,81 @@
+/** Converts the outcome of a command to an exit code and, on failure, a message on stderr. */
+import { CommanderError } from 'commander'
+import { command, joinMessages, msg, type MessageText } from '../base/message.js'
+import { OperatorError } from '../agent/failure.js'
+import { AgentUnreachable, CommandFailure, EXIT_FAILURE, EXIT_USAGE } from './failure.js'
+import { printLine, type CommandContext } from './command-context.js'
+
+/**
+ * Runs a command, prints any expected failure, and returns the exit code. Unexpected errors are
+ * rethrown.
+ */
+export async function runToExitCode(
+  call: () => Promise<unknown>,
+  context: CommandContext,
+): Promise<number> {
+  try {
+    await call()
+    return 0
+  } catch (thrown) {
+    const { sentence, exitCode } = classifyError(await addRestartAdvice(thrown, context))
+    if (sentence !== '') printLine(context.err, msg`murmur: ${sentence}`)
+    return exitCode
+  }
+}
+
+/**
+ * If an agent of the local cluster is unreachable, suggests the command that restarts it. The
+ * default advice, `murmur local up`, would fail.
+ */
+async function addRestartAdvice(thrown: unknown, context: CommandContext): Promise<unknown> {
+  if (!(thrown instanceof AgentUnreachable)) return thrown
+  const { findRestartCommand } = await import('./local/target.js')
+  try {
+    const restart = findRestartCommand(thrown.url, context)
+    return restart === undefined ? thrown : thrown.withRestartAdvice(restart)
+  } catch {
+    // The local cluster's state is unreadable, and the command may not concern a local agent
+    // anyway.
+    return thrown
+  }
+}
+
+interface Failure {
+  readonly sentence: MessageText
+  readonly exitCode: number
+}
+
+/** @throws the error itself if it is not an expected kind, which indicates a bug */
+function classifyError(thrown: unknown): Failure {
+  if (thrown instanceof CommandFailure)
+    return { sentence: thrown.unrendered, exitCode: thrown.exitCode }
+  if (thrown instanceof OperatorError) {
+    const { message, next } = thrown.unrendered
+    return { sentence: joinMessages([message, next]), exitCode: EXIT_FAILURE }
+  }
+  if (thrown instanceof CommanderError) return convertCommanderError(thrown)
+  throw thrown
+}
+
+/** Commander throws these after it has printed the requested help or version. */
+const HELP_OR_VERSION_CODES = new Set(['commander.helpDisplayed', 'commander.version'])
+
+/** Rewrites a Commander error as one sentence with a next step. */
+function convertCommanderError(error: CommanderError): Failure {
+  if (HELP_OR_VERSION_CODES.has(error.code)) return { sentence: '', exitCode: 0 }
+  // Help was either requested (`help status`, code 0) or shown because a subcommand is missing
+  // (`murmur local`, code 1).
+  if (error.code === 'commander.help')
+    return { sentence: '', exitCode: error.exitCode === 0 ? 0 : EXIT_USAGE }
+  const message = error.message.replace(/^error: (command-argument )?/, '').replaceAll('\n', ' ')
+  const suggestion = /\(Did you mean (.*)\?\)/.exec(message)
+  const problem = message.replace(/ *\(Did you mean .*\?\)/, '').replace(/\.$/, '')
+  const next =
+    suggestion === null
+      ? msg`See ${command('--help')}, or add --help after the command.`
+      : `did you mean ${suggestion[1] ?? ''}?`
+  return {
+    sentence: msg`${problem}${suggestion === null ? '. ' : ', '}${next}`,
+    exitCode: EXIT_USAGE,
+  }
+}

@@ -1,0 +1,256 @@
+/**
+ * Suggests the murmur equivalent when a user types, out of habit, a command of nodetool, serf or
+ * etcdctl, or names the agent before the command as those tools do.
+ */
+import { Command, type ParseOptions } from 'commander'
+import { command as commandPart, msg, remoteCommand, type MessageText } from '../base/message.js'
+import { joinAddress } from '../base/address.js'
+import { usageError } from './failure.js'
+
+interface Equivalent {
+  /** What to type after `murmur`. Words in capitals are placeholders. */
+  readonly type: string
+  readonly note?: MessageText
+}
+
+const REMOVE: Equivalent = {
+  type: 'remove NODE',
+  note: msg`other nodes then stream its ranges; without a ring, use
+      ${commandPart('forget NODE')}`,
+}
+
+const TAG_SET: Equivalent = { type: 'tag set KEY=VALUE' }
+const NODES: Equivalent = { type: 'status -r' }
+const NO_EQUIVALENT: Equivalent = { type: '' }
+
+/**
+ * Equivalents by foreign command, explained more fully in docs/coming-from.md. A two-word entry
+ * takes precedence over its first word alone.
+ */
+const EQUIVALENT_TABLE: Readonly<Record<string, Equivalent>> = {
+  // nodetool
+  removenode: REMOVE,
+  assassinate: REMOVE,
+  stopdaemon: { type: 'drain NODE', note: 'the agent stops, and keeps its identity for a restart' },
+  move: { type: 'rebalance', note: 'tokens are chosen automatically' },
+  netstats: { type: 'moves' },
+  compactionstats: { type: 'moves', note: 'it shows streaming progress' },
+  tpstats: { type: 'info', note: 'there are no thread pools; the health command reports overload' },
+  getseeds: { type: 'gossipinfo --json', note: 'see the field `seeds`' },
+  getendpoints: { type: 'endpoints KEYSPACE KEY' },
+  tablestats: { type: 'status', note: "Load is the size of a node's rows" },
+  statusgossip: { type: 'info' },
+  listsnapshots: { type: 'snapshot list FILE' },
+  setlogginglevels: { type: 'config set --node NODE logLevel LEVEL' },
+  getlogginglevels: { type: 'config get --node NODE logLevel' },
+  setstreamthroughput: {
+    type: 'config set --node NODE streamThroughput MIB',
+    note: 'in MiB/s, not in megabits as in nodetool',
+  },
+  getstreamthroughput: { type: 'config get --node NODE streamThroughput' },
+  // serf
+  members: NODES,
+  monitor: { type: 'events' },
+  'force-leave': {
+    type: 'forget NODE',
+    note: msg`for a ring member, use ${commandPart('remove NODE')}`,
+  },
+  tags: TAG_SET,
+  'tags -set': TAG_SET,
+  'tags -delete': { type: 'tag delete KEY' },
+  rtt: { type: 'gossipinfo --json', note: 'see the field `rtt`' },
+  event: NO_EQUIVALENT,
+  query: NO_EQUIVALENT,
+  keygen: { type: 'key new FILE' },
+  keys: { type: 'key status', note: 'to change keys, edit the keyring on each host' },
+  reachability: { type: 'health --all' },
+  // etcdctl, and common guesses for listing nodes
+  nodes: NODES,
+  member: NODES,
+  'member add': {
+    type: 'cluster join-token',
+    note: 'it prints the command that starts and joins the new agent',
+  },
+  'member remove': {
+    type: 'remove NODE',
+    note: msg`if the node is up, use ${commandPart('decommission NODE')}`,
+  },
+  endpoint: { type: 'health --all' },
+  'endpoint status': { type: 'describecluster' },
+  elect: { type: 'lock NAME -- COMMAND' },
+  lease: NO_EQUIVALENT,
+  txn: NO_EQUIVALENT,
+  'snapshot status': { type: 'snapshot list FILE' },
+  get: { type: 'kv get KEYSPACE KEY' },
+  put: { type: 'kv put KEYSPACE KEY VALUE' },
+  del: { type: 'kv delete KEYSPACE KEY' },
+}
+
+export const FOREIGN_COMMANDS: ReadonlyMap<string, Equivalent> = new Map(
+  Object.entries(EQUIVALENT_TABLE),
+)
+
+/**
+ * Registers the foreign names as hidden commands, so that neither help nor completion lists them.
+ */
+export function addForeignCommands(program: Command): void {
+  for (const name of FOREIGN_COMMANDS.keys()) {
+    const [first = '', second] = name.split(' ')
+    // The hidden `member` command also handles `member remove`. `snapshot` is a real command, so
+    // `snapshot status` needs its own hidden subcommand.
+    if (second !== undefined && FOREIGN_COMMANDS.has(first)) continue
+    const parent = second === undefined ? program : findCommand(program, [first])
+    parent
+      .command(second ?? first, { hidden: true })
+      .argument('[any...]')
+      .allowUnknownOption()
+      .helpOption(false)
+      .action((values: readonly string[]) => {
+        throw usageError(suggestEquivalent([...name.split(' '), ...values]))
+      })
+  }
+}
+
+/** A command exactly as the user should type it: it already has the flags that it needs. */
+function commandLine(words: readonly string[]): MessageText {
+  return remoteCommand('', ...words)
+}
+
+function suggestEquivalent(typed: readonly string[]): MessageText {
+  const { name, here, words } = findEquivalent(typed) ?? {
+    name: typed[0] ?? '',
+    here: NO_EQUIVALENT,
+    words: '',
+  }
+  if (words === '')
+    return msg`murmur has no equivalent of \`${name}\`. See ${commandPart('--help')} for all
+      commands.`
+  const note = here.note === undefined ? '' : msg` (${here.note})`
+  return msg`Instead of \`${name}\`, use ${commandPart(words)}${note}.`
+}
+
+interface EquivalentMatch {
+  readonly name: string
+  readonly here: Equivalent
+  /** What to type after `murmur`. Empty if there is no equivalent. */
+  readonly words: string
+}
+
+/**
+ * Looks up the equivalent of a foreign command line. Returns undefined if its first words are not a
+ * known foreign command.
+ */
+function findEquivalent(typed: readonly string[]): EquivalentMatch | undefined {
+  for (const length of [2, 1]) {
+    const name = typed.slice(0, length).join(' ')
+    const here = FOREIGN_COMMANDS.get(name)
+    if (here !== undefined)
+      return { name, here, words: fillNodePlaceholder(here, typed.slice(length)) }
+  }
+  return undefined
+}
+
+/** The command to type, with the node that the user named in place of NODE. */
+function fillNodePlaceholder({ type }: Equivalent, values: readonly string[]): string {
+  const [node = '', ...more] = values
+  // `removenode status` and `removenode force` name no node.
+  const named = /^(?!(status|force)$)\w[\w.:-]*$/.test(node) && more.length === 0
+  return named ? type.replace(/\bNODE$/, node) : type
+}
+
+/**
+ * The root command. It rejects flags placed before the subcommand, such as nodetool's
+ * `-h HOST -p PORT`, and shows the correct form.
+ */
+export class MurmurProgram extends Command {
+  override createCommand(name?: string): Command {
+    return new Command(name)
+  }
+
+  override async parseAsync(args?: readonly string[], options?: ParseOptions): Promise<this> {
+    const sentence = checkLeadingHostFlags(args ?? [], this) ?? checkLeadingFlags(args ?? [], this)
+    if (sentence !== undefined) throw usageError(sentence)
+    return super.parseAsync(args, options)
+  }
+}
+
+/**
+ * Flags with which other tools select a server, placed before the subcommand. Each takes a value.
+ */
+const CONNECTION_FLAGS: ReadonlyMap<string, 'host' | 'port' | 'login' | 'api'> = new Map([
+  ['--api', 'api'],
+  ['--endpoints', 'api'],
+  ['-rpc-addr', 'api'],
+  ['-h', 'host'],
+  ['--host', 'host'],
+  ['-p', 'port'],
+  ['--port', 'port'],
+  ['-u', 'login'],
+  ['--username', 'login'],
+  ['-pw', 'login'],
+  ['--password', 'login'],
+])
+
+/**
+ * Returns the correction for `-h HOST -p PORT COMMAND`, or undefined for any other form. A `-h`
+ * that is not followed by a host and a command still means help.
+ */
+function checkLeadingHostFlags(args: readonly string[], program: Command): MessageText | undefined {
+  const values = new Map<string | undefined, string>()
+  let next = 0
+  for (;;) {
+    const [, flag = '', joined] = /^(-[^=]+)(?:=(.*))?$/.exec(args[next] ?? '') ?? []
+    const what = CONNECTION_FLAGS.get(flag)
+    if (what === undefined) break
+    values.set(what, joined ?? args[next + 1] ?? '')
+    next += joined === undefined ? 2 : 1
+  }
+  // etcdctl takes several endpoints.
+  const [first] = values.get('api')?.split(',') ?? []
+  const api = first ?? buildApiAddress(values.get('host'), values.get('port'))
+  const isCommand = findCommand(program, [values.get('host') ?? '']) !== program
+  if (api === undefined || isCommand) return undefined
+  const rest = args.slice(next)
+  const words = findEquivalent(rest)?.words.split(' ') ?? rest
+  const acceptsApiFlag = findCommand(program, words).options.some(({ long }) => long === '--api')
+  if (!acceptsApiFlag) return undefined
+  return msg`Name the agent after the command: ${commandLine(withFlags(words, ['--api', api]))}.`
+}
+
+/** Returns the correction for a form such as `--json status`, or undefined for any other form. */
+function checkLeadingFlags(args: readonly string[], program: Command): MessageText | undefined {
+  const at = args.findIndex((word) => !word.startsWith('-'))
+  const command = findCommand(program, args.slice(Math.max(at, 0)))
+  const flags = args.slice(0, Math.max(at, 0))
+  const knows = (flag: string): boolean =>
+    command.options.some(({ long, short }) => flag === long || flag === short)
+  if (command === program || flags.length === 0 || !flags.every(knows)) return undefined
+  const words = withFlags(args.slice(at), flags)
+  return msg`Put flags after the command: ${commandLine(words)}.`
+}
+
+/** Inserts flags before `--`, because what follows it belongs to another program. */
+function withFlags(words: readonly string[], flags: readonly string[]): readonly string[] {
+  return words.toSpliced(words.includes('--') ? words.indexOf('--') : words.length, 0, ...flags)
+}
+
+/**
+ * Builds an `--api` value. Returns undefined if host and port are both missing, or the port is not
+ * a number.
+ */
+function buildApiAddress(host: string | undefined, port: string | undefined): string | undefined {
+  if (port !== undefined && !/^\d{1,5}$/.test(port)) return undefined
+  if (port !== undefined) return joinAddress(host ?? '127.0.0.1', Number(port))
+  return host?.includes(':') === true ? `[${host}]` : host
+}
+
+/** Returns the subcommand that the words name, or the root command if there is no match. */
+function findCommand(program: Command, words: readonly string[]): Command {
+  let command = program
+  for (const word of words) {
+    const next = command.commands.find((each) => [each.name(), ...each.aliases()].includes(word))
+    if (next === undefined) break
+    command = next
+  }
+  return command
+}

@@ -1,0 +1,69 @@
+/** Formats an agent's events as text, for the terminal and the dashboard. */
+import * as v from 'valibot'
+import { escapeDeep } from '../../base/escape-text.js'
+import { isHostId } from '../../gossip/identity.js'
+import { describeSuspicion } from './phi.js'
+
+const eventSchema = v.looseObject({
+  time: v.string(),
+  level: v.nullish(v.string()),
+  event: v.string(),
+  node: v.nullish(v.string()),
+  hostId: v.nullish(v.string()),
+  agent: v.nullish(v.string()),
+})
+
+export type DisplayEvent = v.InferOutput<typeof eventSchema>
+
+/**
+ * Parses an event and escapes it for display. Returns undefined if the data is not an agent event.
+ */
+export function parseDisplayEvent(data: string): DisplayEvent | undefined {
+  try {
+    const read = v.safeParse(eventSchema, JSON.parse(data))
+    return read.success ? escapeDeep(read.output) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Formats an event without its time or column padding: `member.down n3 suspected by n1 (phi 8.1)`.
+ */
+export function formatEventSummary(event: DisplayEvent): string {
+  return [event.event, event.node ?? '', formatEventDetails(event)]
+    .filter((part) => part !== '')
+    .join(' ')
+}
+
+/** Fields that have their own columns or are useful only to programs. */
+const HIDDEN_FIELDS = new Set(['time', 'level', 'event', 'node', 'hostId', 'agent', 'id', 'steps'])
+/** Also hidden in member events, where the name is enough to identify the member. */
+const HIDDEN_MEMBER_FIELDS = new Set(['address', 'incarnation'])
+
+const suspicionSourceSchema = v.looseObject({ name: v.string(), phi: v.nullish(v.number()) })
+
+/** Formats the fields of an event other than its kind and node. */
+export function formatEventDetails(event: DisplayEvent): string {
+  const isMemberEvent = event.event.startsWith('member.')
+  const parts = Object.entries(event)
+    .filter(([key]) => !HIDDEN_FIELDS.has(key) && !(isMemberEvent && HIDDEN_MEMBER_FIELDS.has(key)))
+    .filter(([key]) => key !== 'generation' || !isMemberEvent || event.event === 'member.up')
+    .map(([key, value]) => formatField(key, value))
+  return parts.filter((part) => part !== '').join('  ')
+}
+
+function formatField(key: string, value: unknown): string {
+  const text = Array.isArray(value) ? value.map(formatValue).join(', ') : formatValue(value)
+  if (text === '') return ''
+  return `${key === 'by' ? 'suspected by' : key} ${text}`
+}
+
+function formatValue(value: unknown): string {
+  if (value === null || value === undefined) return ''
+  if (typeof value === 'string') return isHostId(value) ? value.slice(0, 8) : value
+  const named = v.safeParse(suspicionSourceSchema, value)
+  if (!named.success) return JSON.stringify(value)
+  const { name, phi } = named.output
+  return phi === null || phi === undefined ? name : `${name} (${describeSuspicion(phi)})`
+}

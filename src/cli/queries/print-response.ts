@@ -1,0 +1,37 @@
+/** The common pattern of most commands: call an agent and print its response. */
+import { escapeDeep } from '../../base/escape-text.js'
+import type { RouteInput } from '../../client/route-types.js'
+import type { Route } from '../../client/routes.js'
+import type { QueryOptions } from '../query-command.js'
+import { callAgentWithBody, type ValidatedResponse } from '../client/api.js'
+import type { CommandContext, Output } from '../command-context.js'
+import type { TextFormat } from '../layout/advice.js'
+import { resolveTargetUrl } from '../local/target.js'
+
+export function getTextFormat({ terminal, columns, style }: Output): TextFormat {
+  return { columns: terminal ? columns : Infinity, style }
+}
+
+/**
+ * Calls a route and prints the response: unchanged with --json, otherwise formatted by `layout`.
+ * @returns the response
+ */
+export async function fetchAndPrint<R extends Route>(
+  route: R,
+  input: RouteInput<R>,
+  options: QueryOptions,
+  context: CommandContext,
+  layout: (
+    answer: ValidatedResponse<R>['answer'],
+    url: string,
+    format: TextFormat,
+  ) => readonly string[],
+): Promise<ValidatedResponse<R>['answer']> {
+  const url = resolveTargetUrl(options.api, context)
+  const { body, answer } = await callAgentWithBody(url, route, input)
+  const text = options.json
+    ? JSON.stringify(body, null, 2)
+    : layout(escapeDeep(answer), url, getTextFormat(context.out)).join('\n')
+  context.out.write(`${text}\n`)
+  return answer
+}

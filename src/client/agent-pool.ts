@@ -1,0 +1,247 @@
+/**
+ * The pool of agents that a client can use. Requests fail over from one agent to the next, starting
+ * with the one that responded last.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import * as v from 'valibot'
+import { responseSchemas } from './response-schemas.js'
+import { ClientError } from './client-error.js'
+import { listApiEndpoints, isPlainHttp } from './endpoints.js'
+import { HOST_ID_HEADER } from './identity-headers.js'
+import {
+  readJsonBody,
+  sendHttpRequest,
+  type RequestOptions,
+  type HttpTransport,
+} from './request.js'
+import { createTransport } from './socket.js'
+
+/** How long the list of discovered agents is used before it is refreshed. */
+const DISCOVERY_INTERVAL_MS = 60_000
+/**
+ * How long a request is retried while no agent responds, provided that one has responded before. A
+ * restarting agent is back within this time.
+ */
+const RETRY_WINDOW_MS = 10_000
+/** The delay between rounds of retries. */
+const RETRY_DELAY_MS = 100
+/**
+ * How long to avoid an agent that reported it is shutting down. A connection made while its port
+ * closes is reset without a response.
+ */
+const STOPPING_BACKOFF_MS = 1000
+/** The timeout of a liveness probe, unless the request has its own timeout. */
+const PROBE_TIMEOUT_MS = 5000
+
+/** A response, with the URL of the agent that sent it. */
+export interface AgentResponse {
+  readonly url: string
+  readonly response: Response
+}
+
+/** Builds the request options for the agent at a given URL. */
+export type RequestFactory = (url: string) => RequestOptions
+
+export interface AgentPoolOptions {
+  /** The configured agent URLs; at least one. */
+  readonly urls: readonly string[]
+  readonly token: () => string | undefined
+  readonly fetch?: typeof fetch | undefined
+  /** A transport to use instead of `fetch`, for callers that need access to the connection. */
+  readonly via?: HttpTransport
+}
+
+export class AgentPool {
+  private readonly options: AgentPoolOptions
+  /** The URL of the agent that responded last. */
+  private lastResponder: string | undefined
+  /**
+   * The host IDs of the agents discovered through gossip, by URL. Bounded by the cluster's members.
+   */
+  private discovered: ReadonlyMap<string, string> = new Map()
+  /** Whether `discovered` came from a cluster that has a ring. */
+  private knowsRing = false
+  /** When `discovered` was last requested. */
+  private lastDiscoveryAt = -Infinity
+  /** When each agent reported that it is shutting down. Bounded by the known agents. */
+  private readonly stoppingSince = new Map<string, number>()
+  /**
+   * When each agent last failed to respond; bounded by the known agents. These are tried last.
+   * Otherwise, after a write that cannot be retried, the next write would go to the same dead host.
+   */
+  private readonly unresponsiveSince = new Map<string, number>()
+
+  constructor(options: AgentPoolOptions) {
+    this.options = options
+  }
+
+  /**
+   * Sends a request to one agent after another until one responds.
+   *
+   * @param isIdempotent whether to retry elsewhere even if an agent may have executed the request
+   * @param first the agent to try first
+   * @throws {ClientError} if no agent serves the request
+   */
+  async requestAny(
+    path: string,
+    requestOptions: RequestFactory,
+    isIdempotent: boolean,
+    first?: string,
+  ): Promise<AgentResponse> {
+    const end = performance.now() + RETRY_WINDOW_MS
+    const tried = new Set<string>()
+    /**
+     * The last agent-local error, which is more informative than another agent being unreachable.
+     */
+    let localError: ClientError | undefined
+    for (;;) {
+      const url = this.pickNext(tried, first)
+      if (url === undefined) {
+        await sleep(RETRY_DELAY_MS)
+        tried.clear()
+        continue
+      }
+      tried.add(url)
+      const options = requestOptions(url)
+      try {
+        const response = await this.requestFrom(url, path, options)
+        this.lastResponder = url
+        this.unresponsiveSince.delete(url)
+        void this.discoverPeers(url)
+        return { url, response }
+      } catch (error) {
+        // Check the signal too: an application may abort with a `ClientError` from another of its
+        // calls.
+        if (!(error instanceof ClientError) || options.signal?.aborted === true) throw error
+        if (error.code === 'api.closed') this.stoppingSince.set(url, performance.now())
+        if (isUnresponsive(error)) this.unresponsiveSince.set(url, performance.now())
+        const isLocalError = isAgentLocalError(error)
+        if (isLocalError) localError = error
+        else if (!canFailOver(error, isIdempotent)) throw error
+        const shouldKeepRetrying =
+          !isLocalError && this.lastResponder !== undefined && performance.now() < end
+        if (!shouldKeepRetrying && this.pickNext(tried, first) === undefined)
+          throw localError ?? error
+        this.lastDiscoveryAt = -Infinity
+      }
+    }
+  }
+
+  /** Returns the next agent to try, or undefined if none is left. */
+  pickNext(tried: ReadonlySet<string>, first?: string): string | undefined {
+    const since = performance.now() - STOPPING_BACKOFF_MS
+    const silentAt = (url = ''): number => this.unresponsiveSince.get(url) ?? -1
+    const isKnown = (url: string): boolean =>
+      this.options.urls.includes(url) || this.discovered.has(url)
+    const all = [this.lastResponder, ...this.options.urls, ...this.discovered.keys()]
+    if (this.unresponsiveSince.size > 0) all.sort((a, b) => silentAt(a) - silentAt(b))
+    return [first, ...all].find(
+      (url) =>
+        url !== undefined &&
+        isKnown(url) &&
+        !tried.has(url) &&
+        (this.stoppingSince.get(url) ?? -Infinity) <= since,
+    )
+  }
+
+  /** Sends a request to the first configured agent, without failover. */
+  async requestFirst(path: string, requestOptions: RequestFactory): Promise<AgentResponse> {
+    const [url = ''] = this.options.urls
+    return { url, response: await this.requestFrom(url, path, requestOptions(url)) }
+  }
+
+  async requestFrom(url: string, path: string, requestOptions: RequestOptions): Promise<Response> {
+    const token = this.options.token()
+    // A token that was read from a file may end with a line break.
+    const authHeader = token === undefined ? {} : { authorization: `Bearer ${token}`.trimEnd() }
+    // A discovered address may by now belong to an agent of another cluster, so the request names
+    // the expected host ID.
+    const hostId = this.options.urls.includes(url) ? undefined : this.discovered.get(url)
+    const hostIdHeader = hostId === undefined ? {} : { [HOST_ID_HEADER]: hostId }
+    const headers = { ...authHeader, ...hostIdHeader, ...requestOptions.headers }
+    const via = this.options.via ?? createTransport(url, this.options.fetch)
+    if (
+      token !== undefined &&
+      hostId !== undefined &&
+      url !== this.lastResponder &&
+      isPlainHttp(url)
+    )
+      await probeAgent(url, via, requestOptions)
+    try {
+      return await sendHttpRequest(url, via, path, { ...requestOptions, headers })
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.code !== 'agent.other') throw error
+      const message = `The agent at ${url} is gone; a different agent now uses that address.`
+      throw new ClientError({ code: 'agent.absent', message }, 0, error)
+    }
+  }
+
+  /** Discovers the other agents, so that the client can fail over if this one goes away. */
+  async discoverPeers(url: string): Promise<void> {
+    const now = performance.now()
+    if (now - this.lastDiscoveryAt < DISCOVERY_INTERVAL_MS) return
+    this.lastDiscoveryAt = now
+    try {
+      const response = await this.requestFrom(url, '/v1/gossip', { patience: 5000 })
+      const table = v.parse(responseSchemas.gossip, await readJsonBody(response))
+      const knowsRing = table.members.some(({ ring }) => ring !== null)
+      // An agent that was reset has not met the cluster yet. Keep the known agents, which are
+      // needed in its place.
+      if (this.knowsRing && !knowsRing) return
+      this.knowsRing = knowsRing
+      this.discovered = listApiEndpoints(table, url)
+    } catch {
+      // Discovery is best effort: the configured agents remain usable.
+    }
+  }
+}
+
+/**
+ * Checks, without sending the API token, that an agent responds at the URL.
+ * @throws {ClientError} if none does
+ */
+async function probeAgent(
+  url: string,
+  via: HttpTransport,
+  { signal, patience = PROBE_TIMEOUT_MS }: RequestOptions,
+): Promise<void> {
+  try {
+    await sendHttpRequest(url, via, '/livez', { signal, patience, whole: true })
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.code !== 'agent.silent') throw error
+    signal?.throwIfAborted()
+    // The actual request was not sent, so another agent may be tried.
+    throw new ClientError({ code: 'agent.absent', message: error.message }, 0, error.cause)
+  }
+}
+
+/**
+ * Errors caused by the agent's own condition rather than by the request: it is overloaded, has no
+ * ring yet, or stores no rows. The request was not executed, and another agent may serve it.
+ */
+const AGENT_LOCAL_ERROR_CODES: readonly string[] = [
+  ...['api.full', 'events.full', 'kv.busy', 'lock.full', 'lock.closed'],
+  ...['ring.none', 'lock.ring', 'kv.off', 'repair.none'],
+]
+
+export function isAgentLocalError({ code }: Pick<ClientError, 'code'>): boolean {
+  return AGENT_LOCAL_ERROR_CODES.includes(code)
+}
+
+/**
+ * Whether the agent is gone and the request may be sent to another.
+ * @param isIdempotent whether to retry even if this agent may have executed the request
+ */
+function canFailOver(error: ClientError, isIdempotent: boolean): boolean {
+  return (
+    ['agent.absent', 'api.closed'].includes(error.code) || (isIdempotent && isUnresponsive(error))
+  )
+}
+
+/**
+ * Whether the agent did not respond. A proxy in front of it then responds with 502 to 504 (RFC
+ * 9110, 15.6.3 to 15.6.5).
+ */
+function isUnresponsive({ code, status }: ClientError): boolean {
+  return code === 'agent.silent' || (code === 'answer.strange' && [502, 503, 504].includes(status))
+}

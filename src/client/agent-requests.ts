@@ -1,0 +1,130 @@
+/**
+ * Sends requests whose response is a single JSON value, and validates it against the route's
+ * schema.
+ */
+import * as v from 'valibot'
+import { isAgentLocalError, type AgentPool } from './agent-pool.js'
+import { ClientError } from './client-error.js'
+import { validatePathParams } from './request-validation.js'
+import type { WireType } from './response-types.js'
+import { readJsonBody } from './request.js'
+import {
+  buildHttpRequest,
+  getResponseSchema,
+  type RouteResponse,
+  type RouteInput,
+} from './route-types.js'
+import type { Schema } from './route.js'
+import type { Route } from './routes.js'
+
+/**
+ * The time within which a response must begin, in addition to the request's own timeout for
+ * replicas.
+ */
+const DEFAULT_TIMEOUT_MS = 10_000
+/** A timer with a longer delay fires immediately. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+const BATCH_ROUTE = 'POST /v1/kv/:keyspace'
+type BatchRoute = typeof BATCH_ROUTE
+
+export class AgentRequests {
+  private readonly agents: AgentPool
+  /** The `timeout` option of the client, in milliseconds. */
+  readonly timeout: number | undefined
+
+  constructor(agents: AgentPool, timeout: number | undefined) {
+    this.agents = agents
+    this.timeout = timeout
+  }
+
+  /** Calls any available agent. Only a read is retried if an agent may already have executed it. */
+  async callAny<R extends Route>(route: R, input: RouteInput<R>): Promise<RouteResponse<R>> {
+    const { path, ...options } = this.buildRequest(route, input)
+    const { response } = await this.agents.requestAny(path, () => options, route.startsWith('GET '))
+    return assertResponse(
+      getResponseSchema(route, response.status),
+      await readJsonBody(response),
+      path,
+    )
+  }
+
+  /**
+   * Like `any`, for a batch of rows. An agent reports its own overload or missing ring per row
+   * rather than for the whole batch, so failover depends on the row results.
+   */
+  async callBatch(input: RouteInput<BatchRoute>): Promise<RouteResponse<BatchRoute>> {
+    const { path, ...options } = this.buildRequest(BATCH_ROUTE, input)
+    const isIdempotent = 'get' in input.body
+    /** Bounded by the known agents. */
+    const tried = new Set<string>()
+    for (let first: string | undefined; ;) {
+      const { url, response } = await this.agents.requestAny(
+        path,
+        () => options,
+        isIdempotent,
+        first,
+      )
+      const result = assertResponse(
+        getResponseSchema(BATCH_ROUTE),
+        await readJsonBody(response),
+        path,
+      )
+      first = isBatchUnexecuted(result) ? this.agents.pickNext(tried.add(url)) : undefined
+      if (first === undefined) return result
+      tried.add(first)
+    }
+  }
+
+  /** Calls the first configured agent, without failover. */
+  async callFirst<R extends Route>(route: R, input: RouteInput<R>): Promise<RouteResponse<R>> {
+    const { path, ...options } = this.buildRequest(route, input)
+    const { response } = await this.agents.requestFirst(path, () => options)
+    return assertResponse(
+      getResponseSchema(route, response.status),
+      await readJsonBody(response),
+      path,
+    )
+  }
+
+  /** Fetches the metrics of the first configured agent, which are text rather than JSON. */
+  async fetchMetrics(): Promise<string> {
+    const { path, ...options } = this.buildRequest('GET /metrics', {})
+    return (await this.agents.requestFirst(path, () => options)).response.text()
+  }
+
+  private buildRequest<R extends Route>(route: R, input: RouteInput<R>) {
+    validatePathParams(route, input)
+    const replicaTimeoutMs = ('timeout' in input && Number(input.timeout)) || 0
+    const patience = Math.min(this.timeout ?? DEFAULT_TIMEOUT_MS + replicaTimeoutMs, MAX_TIMER_MS)
+    return { patience, whole: true, ...buildHttpRequest(route, input) } as const
+  }
+}
+
+/**
+ * Whether the agent executed none of the batch for reasons of its own, so that another agent may
+ * serve it.
+ */
+function isBatchUnexecuted({ results }: RouteResponse<BatchRoute>): boolean {
+  return (
+    results.length > 0 &&
+    results.every((each) => 'error' in each && isAgentLocalError({ code: each.error.code ?? '' }))
+  )
+}
+
+/**
+ * Validates a response body and returns it untransformed.
+ * @throws {ClientError} `result.strange` if it does not match the schema
+ */
+export function assertResponse<S extends Schema>(
+  schema: S,
+  body: unknown,
+  path: string,
+): WireType<S>
+export function assertResponse(schema: Schema, body: unknown, path: string): unknown {
+  const read = v.safeParse(schema, body, { abortEarly: true })
+  if (read.success) return body
+  const where = v.getDotPath(read.issues[0]) ?? 'response body'
+  const message = `Unexpected response to ${path}: ${where} does not match the API schema.`
+  throw new ClientError({ code: 'answer.strange', message })
+}

@@ -1,0 +1,352 @@
+/** Schemas of the API responses about ring changes, settings and the doctor's findings. */
+import * as v from 'valibot'
+import { build, count, liveness, reasons, steps } from './common-schemas.js'
+
+const share = v.nullable(v.number())
+
+export const acceptedSchema = v.looseObject({
+  accepted: v.literal(true),
+  /** The IDs of the resulting change requests. Absent from older agents. */
+  ids: v.optional(v.array(v.string())),
+  /** Why the change cannot start yet, if known. */
+  waitsFor: v.optional(v.string()),
+  /** Advice on what else the operator should do. */
+  next: v.optional(v.string()),
+  steps,
+})
+
+/** The fraction of the ring that a node owns before and after a change. */
+const ownershipChange = v.looseObject({
+  name: v.string(),
+  hostId: v.optional(v.string()),
+  before: share,
+  after: share,
+})
+
+/** The data that is streamed from one node to another. */
+const flow = v.looseObject({
+  from: v.string(),
+  to: v.string(),
+  share: v.number(),
+  bytes: v.optional(share),
+})
+
+const plan = v.looseObject({
+  epoch: v.optional(count),
+  commits: v.number(),
+  nodes: v.array(ownershipChange),
+  copies: v.array(v.looseObject({ keyspace: v.string(), moved: v.number(), flows: v.array(flow) })),
+  bytes: v.optional(share),
+})
+
+/** A reason as data. Both are null below feature level 5, and absent from older agents. */
+const reasonFields = {
+  code: v.optional(v.nullable(v.string())),
+  values: v.optional(v.nullable(v.record(v.string(), v.unknown()))),
+}
+
+const preview = v.looseObject({
+  verdict: v.picklist(['done', 'waits', 'void', 'refused']),
+  why: v.string(),
+  ...reasonFields,
+  next: v.nullable(v.string()),
+  steps,
+  plan: v.nullable(plan),
+})
+
+/** A node as an external data plane needs to know it in order to stream from it. */
+const peer = v.looseObject({
+  name: v.string(),
+  hostId: v.string(),
+  address: v.nullable(v.string()),
+  liveness,
+})
+
+/** A token range: start exclusive, end inclusive. */
+const range = v.tuple([v.string(), v.string()])
+
+const streamTask = v.looseObject({
+  keyspace: v.string(),
+  range,
+  share: v.number(),
+  source: v.nullable(peer),
+  others: v.array(peer),
+  quorums: v.array(v.looseObject({ of: v.array(v.string()), needed: count })),
+  refills: v.optional(v.boolean()),
+})
+
+/** The ranges that a node must stream in for a movement. */
+const streamAssignment = v.looseObject({
+  move: v.string(),
+  epoch: count,
+  tasks: v.array(streamTask),
+})
+
+/** The data that a node may delete while the ring is at this epoch. */
+const drop = v.looseObject({
+  epoch: count,
+  ranges: v.array(v.looseObject({ keyspace: v.string(), range, owners: v.array(peer) })),
+  keyspaces: v.array(v.string()),
+})
+
+/** A node's streaming progress in a movement. */
+const progress = v.looseObject({
+  node: v.string(),
+  hostId: v.optional(v.string()),
+  ranges: v.number(),
+  rangesDone: v.number(),
+  fraction: v.number(),
+  bytes: v.number(),
+  bytesLeft: v.nullable(v.number()),
+  secondsLeft: v.nullable(v.number()),
+  waitsFor: v.array(v.string()),
+})
+
+const move = v.looseObject({
+  id: v.string(),
+  // Absent from older agents.
+  kind: v.optional(v.string()),
+  what: v.string(),
+  /** The names of the nodes being replaced. `by` is the name of their replacement. */
+  replaces: v.optional(v.array(v.string())),
+  by: v.optional(v.string()),
+  stage: v.string(),
+  since: v.number(),
+  /**
+   * When the current stage began. Null if the agent has restarted since; absent from older agents.
+   */
+  stageSince: v.optional(v.nullable(v.string())),
+  share: v.number(),
+  waitsFor: v.nullable(v.string()),
+  /** What the operator must do for the movement to proceed, if anything. */
+  next: v.optional(v.string()),
+  steps,
+  copies: v.optional(v.array(progress), []),
+})
+
+const changeRequest = v.looseObject({
+  id: v.string(),
+  // A description of the requested change. Older agents do not report it.
+  what: v.optional(v.string(), ''),
+  /**
+   * `asked` (being persisted), `stored` (queued behind the gossip size limit) or `told` (gossiped
+   * to the voters).
+   */
+  state: v.optional(v.string()),
+  stateSince: v.optional(v.nullable(v.string())),
+  /**
+   * The request's timestamp. If the agent reissues the request, it keeps the timestamp but gets a
+   * new ID.
+   */
+  stamp: v.optional(count),
+  why: v.string(),
+  next: v.optional(v.string()),
+  steps,
+})
+
+const moves = v.looseObject({
+  epoch: v.nullable(v.number()),
+  frozen: v.boolean(),
+  cleaned: v.optional(v.nullable(v.number())),
+  cleanedWaitsFor: v.optional(v.nullable(v.string())),
+  served: v.optional(v.nullable(v.number())),
+  moves: v.array(move),
+  intents: v.array(changeRequest),
+  /** Requests of this agent that ended without a decision in the last hour. */
+  ended: v.optional(
+    v.array(
+      v.looseObject({
+        id: v.string(),
+        code: v.optional(v.string()),
+        why: v.string(),
+        at: v.string(),
+      }),
+    ),
+  ),
+  /** The ranges that the responding node must stream in. */
+  mine: v.optional(v.array(streamAssignment)),
+  drop: v.optional(v.nullable(drop)),
+})
+
+/** A node that has permanently left the ring. */
+const banned = v.looseObject({
+  name: v.string(),
+  hostId: v.string(),
+  as: v.string(),
+  epoch: v.optional(count),
+})
+
+const keyspace = v.looseObject({ name: v.string(), replication: v.string() })
+
+/** One entry for each text in `why`. */
+const recordReasons = v.optional(v.array(v.looseObject({ outcome: v.string(), ...reasonFields })))
+
+const cluster = v.looseObject({
+  cluster: v.string(),
+  clusterId: v.nullable(v.string()),
+  epoch: v.nullable(v.number()),
+  digest: v.optional(v.nullable(v.string())),
+  why: v.array(v.string()),
+  reasons: recordReasons,
+  agreed: v.boolean(),
+  unreachable: v.array(v.string()),
+  versions: v.array(
+    v.looseObject({ epoch: v.number(), digest: v.string(), nodes: v.array(v.string()) }),
+  ),
+  /** The nodes that run each build. The build is null for nodes that do not report one. */
+  builds: v.optional(
+    v.array(v.looseObject({ build: v.nullable(build), nodes: v.array(v.string()) })),
+  ),
+  features: v.number(),
+  generation: v.number(),
+  members: v.number(),
+  voters: v.array(v.string()),
+  banned: v.array(banned),
+  keyspaces: v.array(keyspace),
+})
+
+const value = v.union([v.number(), v.boolean(), v.string()])
+
+const setting = v.looseObject({
+  name: v.string(),
+  value,
+  default: value,
+  values: v.string(),
+  why: v.string(),
+})
+
+/** The settings of one agent that can change while it runs. */
+const settings = v.looseObject({ settings: v.array(setting) })
+
+const config = v.looseObject({
+  epoch: v.nullable(v.number()),
+  features: v.nullable(v.number()),
+  ...settings.entries,
+})
+
+const finding = v.looseObject({
+  // Absent from older agents.
+  code: v.optional(v.string()),
+  /** The name of the affected node, if there is exactly one. */
+  node: v.optional(v.string()),
+  /** The affected Patroni database. */
+  database: v.optional(v.string()),
+  grave: v.boolean(),
+  what: v.string(),
+  /** What the finding means for users. Version 0.1.0 sends neither this nor `evidence`. */
+  impact: v.optional(v.string()),
+  /** The values that `what` is rendered from. The fields depend on the code. */
+  evidence: v.optional(v.looseObject({})),
+  next: v.string(),
+  steps,
+})
+
+const doctor = v.looseObject({
+  well: v.boolean(),
+  /** What the most important findings mean for users; '' if there are none. */
+  impact: v.optional(v.string()),
+  /** Summed over all keyspaces; null without any. `underReplicated` includes `unavailable`. */
+  ranges: v.nullish(v.looseObject({ total: count, underReplicated: count, unavailable: count })),
+  findings: v.array(finding),
+  mayFail: v.optional(v.nullable(v.number()), null),
+  /** Whether removing the nodes that are down would lose rows. Absent from older agents. */
+  removalLoses: v.optional(v.boolean()),
+  needed: v.optional(v.array(v.looseObject({ name: v.string(), hostId: v.string(), reasons })), []),
+})
+
+const decision = v.looseObject({
+  id: v.string(),
+  outcome: v.picklist(['done', 'refused', 'void']),
+  why: v.nullable(v.string()),
+  ...reasonFields,
+})
+
+const recordMember = v.looseObject({
+  state: v.string(),
+  hostId: v.optional(v.string()),
+  name: v.optional(v.string()),
+  address: v.optional(v.string()),
+  dc: v.optional(v.string()),
+  rack: v.optional(v.string()),
+  features: v.optional(count),
+  /** 1 for an ordinary node. */
+  weight: v.optional(v.number()),
+  tokens: v.optional(count),
+})
+
+const lockVoters = v.looseObject({
+  since: count,
+  voters: v.array(v.string()),
+  before: v.array(v.string()),
+  began: count,
+  resets: count,
+})
+
+const recordMove = v.looseObject({
+  id: v.string(),
+  kind: v.string(),
+  stage: v.string(),
+  since: count,
+  what: v.string(),
+})
+
+const record = v.looseObject({
+  epoch: v.number(),
+  digest: v.string(),
+  why: v.array(v.string()),
+  reasons: recordReasons,
+  /** The change requests that this ring record decides. Absent from older agents. */
+  decided: v.optional(v.array(decision)),
+  members: v.array(recordMember),
+  parent: v.optional(v.nullable(v.string())),
+  clusterId: v.optional(v.string()),
+  generation: v.optional(count),
+  features: v.optional(count),
+  committee: v.optional(v.array(v.string())),
+  locks: v.optional(v.nullable(lockVoters)),
+  banned: v.optional(v.array(banned)),
+  moves: v.optional(v.array(recordMove)),
+  keyspaces: v.optional(v.array(keyspace)),
+  config: v.optional(v.record(v.string(), value)),
+})
+
+/** Notifies a data plane that nothing remains to be streamed for a movement. */
+const streamingEnded = v.looseObject({
+  move: v.string(),
+  why: v.optional(v.picklist(['acknowledged', 'done', 'cancelled'])),
+})
+
+/** Notifies a data plane that all replicas of a range agree on the writes up to `upTo`. */
+const repairedRange = v.looseObject({ epoch: count, keyspace: v.string(), range, upTo: v.string() })
+
+/**
+ * Instructs a data plane to reject new writes with timestamps up to `upTo`, and then to compare the
+ * range with the other replicas.
+ */
+const repairRound = v.looseObject({
+  ...repairedRange.entries,
+  round: v.string(),
+  replicas: v.array(peer),
+})
+
+export const changeSchemas = {
+  preview,
+  moves,
+  cluster,
+  config,
+  settings,
+  doctor,
+  record,
+  copy: streamAssignment,
+  drop,
+  over: streamingEnded,
+  promise: repairRound,
+  raise: repairedRange,
+} as const
+
+export type PreviewResponse = v.InferOutput<typeof preview>
+export type MovesResponse = v.InferOutput<typeof moves>
+export type ClusterResponse = v.InferOutput<typeof cluster>
+export type RingRecordResponse = v.InferOutput<typeof record>
+export type ConfigResponse = v.InferOutput<typeof config>
+export type DoctorResponse = v.InferOutput<typeof doctor>

@@ -1,0 +1,226 @@
+/**
+ * Determines the outcome of requested ring changes. Only the ring records are conclusive: the epoch
+ * also advances for other clients' changes, and an unresponsive agent may have crashed. A change is
+ * therefore tracked by the IDs of its change requests. A range movement keeps the ID of the request
+ * that started it.
+ */
+import type { MovesResponse, RingRecordResponse } from './change-schemas.js'
+import type { ChangeBody } from './request-schemas.js'
+
+export interface ChangeResult {
+  /**
+   * `cancelled`: the range movement was rolled back. `withdrawn`: the request disappeared without a
+   * decision. `void`: the ring was already in the requested state.
+   */
+  readonly outcome: 'done' | 'void' | 'cancelled' | 'withdrawn' | 'refused' | 'unknown'
+  readonly epoch: number
+  readonly why: readonly string[]
+}
+
+/** The epoch and pending work at the agent just before the changes were requested. */
+interface InitialState {
+  /** Null if there was no ring. */
+  readonly epoch: number | null
+  readonly moves: readonly { readonly id: string }[]
+  readonly intents: readonly { readonly id: string }[]
+}
+
+/**
+ * A change counts as withdrawn once it is missing from this many consecutive polls. A restarted
+ * agent takes a while to report its pending requests again.
+ */
+const MAX_MISSING_POLLS = 12
+
+/**
+ * Tracks the changes that one agent has accepted. The caller feeds it every later ring record, and
+ * polls of the agent's pending work.
+ */
+export class ChangeTracker {
+  private readonly initial: InitialState
+  /** Bounded by the changes that one command requests. */
+  private readonly changes: TrackedChange[] = []
+  /** By change request ID. Bounded by the requests that are decided during the wait. */
+  private readonly results = new Map<string, ChangeResult>()
+  private lastRecord: RingRecordResponse | undefined
+  /** Whether the agent no longer has the ring records that would come next. */
+  isHistoryTrimmed = false
+
+  constructor(initial: InitialState) {
+    this.initial = initial
+  }
+
+  /** The epoch at which the changes were requested. */
+  get initialEpoch(): number {
+    return this.initial.epoch ?? 0
+  }
+
+  /**
+   * @param ids the IDs of the resulting change requests; undefined if the agent is too old to
+   *   report them
+   */
+  add(change: ChangeBody, ids: readonly string[] | undefined): void {
+    this.changes.push(new TrackedChange(change, ids))
+  }
+
+  /**
+   * The epoch after which to stream ring records. Initially chosen so that the stream starts with
+   * the record that was current at the time of the request.
+   */
+  get lastSeenEpoch(): number {
+    return this.lastRecord?.epoch ?? Math.max(0, this.initialEpoch - 1)
+  }
+
+  handleRecord(record: RingRecordResponse): void {
+    const { epoch, why, moves = [], decided = [] } = record
+    const isMoving = (id: string): boolean => moves.some((move) => move.id === id)
+    for (const { id, stage, what } of this.lastRecord?.moves ?? []) {
+      if (isMoving(id)) continue
+      // A movement completes only from this stage. A cancelled one rolls back through a different
+      // stage.
+      const isDone = stage === 'read-new'
+      const outcome = isDone ? 'done' : 'cancelled'
+      this.results.set(id, { outcome, epoch, why: isDone ? why : [`${what}: cancelled`] })
+    }
+    for (const { id, outcome, why: reason } of decided)
+      if (!isMoving(id))
+        this.results.set(id, {
+          outcome,
+          epoch,
+          why: reason === null ? why : [`${outcome}: ${reason}`],
+        })
+    this.lastRecord = record
+  }
+
+  handlePoll(response: MovesResponse): void {
+    const known = [...this.initial.moves, ...this.initial.intents].map(({ id }) => id)
+    const hasHeard = this.isHistoryTrimmed || this.lastSeenEpoch >= (response.epoch ?? 0)
+    for (const change of this.changes)
+      change.handlePoll(response, { known, hasHeard, ends: this.results })
+  }
+
+  /** The result of the first change that had an unexpected outcome. */
+  get failure(): ChangeResult | undefined {
+    return this.changes
+      .flatMap((change) => {
+        const end = this.getResult(change)
+        return end === undefined || isExpectedResult(change, end) ? [] : [end]
+      })
+      .at(0)
+  }
+
+  /** The result with the highest epoch, once all changes have ended as expected. */
+  get success(): ChangeResult | undefined {
+    const ends = this.changes.map((change) => this.getResult(change))
+    if (ends.includes(undefined) || this.failure !== undefined) return undefined
+    return ends.reduce((last, end) => ((end?.epoch ?? 0) > (last?.epoch ?? 0) ? end : last))
+  }
+
+  private getResult(change: TrackedChange): ChangeResult | undefined {
+    const { lastRecord, isHistoryTrimmed } = this
+    const found = change.findResult(this.results)
+    if (found !== undefined || change.missingPolls === 0) return found
+    const epoch = lastRecord?.epoch ?? 0
+    // Older agents report no decisions, only the end of movements, so a later epoch counts as
+    // completion.
+    if (lastRecord !== undefined && lastRecord.decided === undefined && epoch > this.initialEpoch)
+      return { outcome: 'done', epoch, why: lastRecord.why }
+    if (change.missingPolls < MAX_MISSING_POLLS) return undefined
+    if (!isHistoryTrimmed)
+      return {
+        outcome: 'withdrawn',
+        epoch,
+        why: ['the change was withdrawn before it was decided'],
+      }
+    const why = "the outcome is no longer in the agent's ring history"
+    return { outcome: 'unknown', epoch, why: [why] }
+  }
+}
+
+interface PollContext {
+  /** The IDs of the movements and requests that were pending before. */
+  readonly known: readonly string[]
+  /** Whether the ring records have been received up to the epoch of the polled response. */
+  readonly hasHeard: boolean
+  readonly ends: ReadonlyMap<string, ChangeResult>
+}
+
+class TrackedChange {
+  readonly change: ChangeBody
+  /**
+   * The IDs to track; bounded by the requests that one change expands to. For a cancel this is the
+   * ID of its target, whose outcome shows whether the cancel came in time.
+   */
+  private ids: readonly string[] | undefined
+  /**
+   * The timestamps of this change's requests; bounded by those. If the agent reissues a request
+   * under a new ID, it keeps the timestamp.
+   */
+  private readonly timestamps = new Set<number>()
+  /**
+   * The descriptions of this change's requests, to recognize an equivalent movement; bounded by
+   * those requests.
+   */
+  private readonly descriptions = new Set<string>()
+  /**
+   * The number of consecutive polls in which the change was not pending, with all ring records
+   * received.
+   */
+  missingPolls = 0
+  private epoch = 0
+
+  constructor(change: ChangeBody, ids: readonly string[] | undefined) {
+    this.change = change
+    this.ids = change.kind === 'cancel' ? [change.id] : ids
+  }
+
+  handlePoll(response: MovesResponse, { known, hasHeard, ends }: PollContext): void {
+    const { moves, intents } = response
+    const all = [...moves, ...intents]
+    const isPending = (id: string): boolean => all.some((each) => each.id === id)
+    if (this.ids === undefined) {
+      const candidates = all.filter(({ id, what }) => {
+        return !known.includes(id) && what.startsWith(this.change.kind)
+      })
+      this.ids = candidates.length === 1 ? candidates.map(({ id }) => id) : []
+    }
+    const ids = new Set(this.ids)
+    for (const { id, stamp, what } of intents) {
+      if (!ids.has(id)) continue
+      this.descriptions.add(what)
+      if (stamp !== undefined) this.timestamps.add(stamp)
+    }
+    const lost = this.ids.filter((id) => !isPending(id) && ends.get(id)?.outcome !== 'done')
+    const isVoid = lost.some((id) => ends.get(id)?.outcome === 'void')
+    const successors = [
+      ...intents.filter(({ stamp }) => stamp !== undefined && this.timestamps.has(stamp)),
+      // Another client's movement does the same thing and may still be cancelled, so track that
+      // instead.
+      ...moves.filter(({ what }) => isVoid && this.descriptions.has(what)),
+    ].flatMap(({ id }) => (ids.has(id) ? [] : [id]))
+    if (lost.length > 0 && successors.length > 0)
+      this.ids = [...this.ids.filter((id) => !lost.includes(id)), ...successors]
+    this.missingPolls = hasHeard && !this.ids.some(isPending) ? this.missingPolls + 1 : 0
+    this.epoch = response.epoch ?? 0
+  }
+
+  /**
+   * Returns this change's result according to the ring records, or undefined if it has none yet.
+   */
+  findResult(ends: ReadonlyMap<string, ChangeResult>): ChangeResult | undefined {
+    const found = (this.ids ?? []).map((id) => ends.get(id))
+    const failed = found.find((end) => end !== undefined && !isApplied(end))
+    // If the voters rolled a movement back, the agent may request it again, which only the next
+    // poll reveals.
+    if (failed !== undefined) return failed.epoch <= this.epoch ? failed : undefined
+    return found.includes(undefined) ? undefined : found.at(-1)
+  }
+}
+
+function isExpectedResult({ change }: TrackedChange, end: ChangeResult): boolean {
+  return change.kind === 'cancel' ? !['done', 'unknown'].includes(end.outcome) : isApplied(end)
+}
+
+/** Whether the ring is in the requested state. */
+function isApplied({ outcome }: ChangeResult): boolean {
+  return outcome === 'done' || outcome === 'void'
+}

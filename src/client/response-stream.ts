@@ -1,0 +1,70 @@
+/**
+ * Reads long-lived responses with an idle timeout, since an agent may vanish without closing the
+ * connection.
+ */
+import { ClientError } from './client-error.js'
+
+type ReadResult = Awaited<ReturnType<ReadableStreamDefaultReader<Uint8Array>['read']>>
+
+/** Yields the response body as text chunks. See `streamBytes`. */
+export async function* streamText(
+  response: Response,
+  idleTimeoutMs: number,
+): AsyncGenerator<string> {
+  const decoder = new TextDecoder()
+  for await (const bytes of streamBytes(response, idleTimeoutMs))
+    yield decoder.decode(bytes, { stream: true })
+}
+
+/** Yields the complete lines of the response body. See `streamBytes`. */
+export async function* streamLines(
+  response: Response,
+  idleTimeoutMs: number,
+): AsyncGenerator<string> {
+  let rest = ''
+  for await (const text of streamText(response, idleTimeoutMs)) {
+    const lines = (rest + text).split('\n')
+    rest = lines.pop() ?? ''
+    yield* lines
+  }
+}
+
+/**
+ * Yields the response body in chunks until the agent ends it.
+ *
+ * @param idleTimeoutMs milliseconds without data after which the agent is considered gone
+ * @throws {ClientError} `agent.silent` if the connection breaks or times out
+ */
+export async function* streamBytes(
+  response: Response,
+  idleTimeoutMs: number,
+): AsyncGenerator<Uint8Array> {
+  const body: ReadableStream<Uint8Array> | null = response.body
+  const reader = body?.getReader()
+  try {
+    while (reader !== undefined) {
+      const { done, value } = await withIdleTimeout(reader.read(), idleTimeoutMs)
+      if (done) return
+      yield value
+    }
+  } catch (error) {
+    if (error instanceof ClientError) throw error
+    throw streamError('The connection to the agent broke.', error)
+  } finally {
+    reader?.cancel().catch(() => undefined)
+  }
+}
+
+function withIdleTimeout(read: Promise<ReadResult>, idleTimeoutMs: number): Promise<ReadResult> {
+  return new Promise((resolve, reject) => {
+    const fail = (): void => reject(streamError(`The agent sent no data for ${idleTimeoutMs} ms.`))
+    // After a process pause, timers run before I/O. The second timer lets data that has already
+    // arrived be read first.
+    const timer = setTimeout(() => setTimeout(fail), idleTimeoutMs)
+    read.then(resolve, reject).finally(() => clearTimeout(timer))
+  })
+}
+
+function streamError(message: string, cause?: unknown): ClientError {
+  return new ClientError({ code: 'agent.silent', message }, 0, cause)
+}

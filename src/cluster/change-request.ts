@@ -1,0 +1,254 @@
+/**
+ * Requests for ring changes, made by an operator, a node or an automatic rule of the voters. A
+ * request is gossiped as metadata of its node, and has no effect until the voters choose a record
+ * that includes it. Its ID is a digest of its content, so duplicates collapse.
+ */
+import { address } from '../base/address.js'
+import {
+  checked,
+  flag,
+  list,
+  decodeBytes,
+  struct,
+  text,
+  union,
+  type Codec,
+  type Infer,
+} from '../base/codec.js'
+import { encodeUtf8 } from '../base/utf8.js'
+import type { HostId, Identity } from '../gossip/identity.js'
+import { WIRE_NUMBER_LIMIT } from '../gossip/wire/member-update.js'
+import { digestHex } from './record/digest.js'
+import {
+  isStrictlyAscending,
+  encodeOrThrow,
+  count,
+  hostId,
+  name,
+  replication,
+  SETTING_NAME_BYTES,
+  SETTING_VALUE_BYTES,
+  tryEncode,
+} from './record/fields.js'
+import { getNodeName, type RingRecord } from './record/record.js'
+
+/** Limit on the nodes in one removal, so that the request fits into a 32 KiB metadata entry. */
+export const MAX_HOSTS_PER_REQUEST = 1024
+
+/** A non-empty, sorted list, so that each set of hosts has one encoding and thus one request ID. */
+const hostIds = checked(
+  list(hostId, MAX_HOSTS_PER_REQUEST),
+  (read) => read.length > 0 && isStrictlyAscending(read, (each) => each),
+)
+
+const JoiningNode = struct({
+  hostId,
+  name,
+  address: checked(address, (read) => read !== ''),
+  dc: name,
+  rack: name,
+  tokens: checked(count, (read) => read >= 1 && read <= 1024),
+  features: count,
+})
+export type JoiningNode = Infer<typeof JoiningNode>
+
+/**
+ * Describes a node that bootstraps or joins a ring.
+ * @param features the highest feature level that the node supports
+ */
+export function createJoiningNode(identity: Identity, features: number): JoiningNode {
+  const { dc, rack, tokenCount: tokens } = identity
+  return {
+    hostId: identity.hostId,
+    name: identity.name,
+    address: identity.address,
+    dc,
+    rack,
+    tokens,
+    features,
+  }
+}
+
+export const RingChange = union({
+  join: { who: JoiningNode },
+  /** Decommissions a live node. `force` allows it even if fewer replicas or racks remain. */
+  leave: { hostId, force: flag },
+  /**
+   * Removes dead nodes. `loseData` allows it even if a range has lost the majority of its replicas.
+   */
+  remove: { hostIds, loseData: flag },
+  replace: { hostId, by: JoiningNode, loseData: flag },
+  /**
+   * One rebalance pass. `bar` is the highest ownership allowed, in thousandths of the rack's mean.
+   */
+  rebalance: { bar: count },
+  /**
+   * Rolls a movement back, stage by stage. `move` is the ID of a movement or of a pending request.
+   */
+  cancel: { move: name },
+  create: { name, replication },
+  drop: { name },
+  /** Replaces committee members that are down. Requested automatically. */
+  replaceVoters: { hostIds },
+  alter: { name, replication },
+  /** Changes a cluster setting. The value '' restores the default. */
+  configure: {
+    name: checked(text(SETTING_NAME_BYTES), (read) => read !== ''),
+    value: text(SETTING_VALUE_BYTES),
+  },
+  /** Raises the cluster's feature level, once all members support the new level. */
+  upgrade: { features: count },
+  /**
+   * A member reports the highest feature level that it supports, after a different version was
+   * installed.
+   */
+  understand: { hostId, features: count },
+})
+export type RingChange = Infer<typeof RingChange>
+
+export function getJoiningNode(change: RingChange): JoiningNode | undefined {
+  if (change.kind === 'join') return change.who
+  return change.kind === 'replace' ? change.by : undefined
+}
+
+/** The author of the voters' automatic requests, so that all voters derive the same request. */
+export const NO_AUTHOR: HostId = '00000000-0000-0000-0000-000000000000'
+
+/**
+ * The `base` of a request whose ID every agent must be able to compute, whatever its current
+ * record, to look it up among the decisions. Such a request never expires, so an agent that returns
+ * late may get it decided twice. That must be harmless.
+ */
+export const ANY_EPOCH = WIRE_NUMBER_LIMIT - 1
+
+export interface ChangeRequest {
+  readonly id: string
+  readonly author: HostId
+  /**
+   * The author's epoch when it made the request, or `ANY_EPOCH`. The request expires once a
+   * record's `horizon` is above this.
+   */
+  readonly base: number
+  /**
+   * Distinguishes identical changes by the same author. For an operator's request, the Unix time in
+   * milliseconds.
+   */
+  readonly stamp: number
+  readonly wish: RingChange
+}
+
+/** Limited because one metadata entry carries all pending requests of a node. */
+export const MAX_REQUESTS_PER_NODE = 64
+/** Limited because a proposal is sent in one frame, and each voter validates all its requests. */
+export const MAX_REQUESTS_PER_PROPOSAL = 1024
+/**
+ * Hex digits of a request ID. With 64 bits, a collision among a million requests is very unlikely.
+ */
+const REQUEST_ID_DIGITS = 16
+
+/**
+ * Creates a request and derives its ID from its content.
+ * @param stamp distinguishes identical changes by the same author
+ */
+export function createChangeRequest(
+  author: HostId,
+  base: number,
+  stamp: number,
+  change: RingChange,
+): ChangeRequest {
+  const withoutId = { id: '', author, base, stamp, wish: change }
+  // A request that exceeds a codec limit cannot be encoded. The planner rejects it, so it is never
+  // sent.
+  const bytes =
+    tryEncode((out) => changeRequestCodec.write(out, withoutId)) ??
+    encodeUtf8(JSON.stringify(change))
+  return { ...withoutId, id: digestHex(bytes).slice(0, REQUEST_ID_DIGITS) }
+}
+
+const requestFields = struct({ author: hostId, base: count, stamp: count, wish: RingChange })
+
+/** The ID is not encoded, because it is derived from the other fields. */
+export const changeRequestCodec: Codec<ChangeRequest> = {
+  write: (out, value) => requestFields.write(out, value),
+  read: (from) => {
+    const { author, base, stamp, wish: change } = requestFields.read(from)
+    return createChangeRequest(author, base, stamp, change)
+  },
+}
+const requestListCodec = list(changeRequestCodec, MAX_REQUESTS_PER_NODE)
+
+export function getRemovedHosts(change: RingChange): readonly HostId[] {
+  if (change.kind === 'replace') return [change.hostId]
+  return change.kind === 'remove' ? change.hostIds : []
+}
+
+/** A change as a noun phrase for messages, such as `the decommission of n4`. */
+export function describeChange(change: RingChange, record: RingRecord | undefined): string {
+  const subjects = listChangeSubjects(change, record).join(', ')
+  const by = change.kind === 'replace' ? ` by ${change.by.name}` : ''
+  return `the ${CHANGE_NOUNS[change.kind]} ${subjects}`.trim() + by
+}
+
+const CHANGE_NOUNS: Record<RingChange['kind'], string> = {
+  join: 'join of',
+  leave: 'decommission of',
+  remove: 'removal of',
+  replace: 'replacement of',
+  rebalance: 'rebalance',
+  cancel: 'cancellation of',
+  create: 'creation of keyspace',
+  drop: 'drop of keyspace',
+  alter: 'replication change of keyspace',
+  configure: 'change of setting',
+  replaceVoters: 'replacement of ring voters',
+  upgrade: 'feature level upgrade',
+  understand: 'feature level report',
+}
+
+/**
+ * The kind of a change and its subjects, such as `leave n4`. Released clients compare it with the
+ * `what` of a movement, and level 5 records store it, so its form must not change.
+ */
+export function formatChangeLabel(change: RingChange, record: RingRecord | undefined): string {
+  const by = change.kind === 'replace' ? ` by ${change.by.name}` : ''
+  return [change.kind, listChangeSubjects(change, record).join(', ')].join(' ').trim() + by
+}
+
+/** The nodes, the keyspace, the setting or the movement that a change is about. */
+function listChangeSubjects(change: RingChange, record: RingRecord | undefined): readonly string[] {
+  switch (change.kind) {
+    case 'join':
+      return [change.who.name]
+    case 'leave':
+      return [getNodeName(record, change.hostId)]
+    case 'remove':
+    case 'replace':
+      return getRemovedHosts(change).map((hostId) => getNodeName(record, hostId))
+    case 'create':
+    case 'drop':
+    case 'alter':
+    case 'configure':
+      return [change.name]
+    case 'cancel':
+      return [change.move]
+    default:
+      return []
+  }
+}
+
+/** Encodes a node's pending requests for gossip and for the disk. */
+export function encodeChangeRequests(requests: readonly ChangeRequest[]): Uint8Array {
+  return encodeOrThrow(requestListCodec, requests)
+}
+
+/**
+ * Keyed by buffer, so that nodes in one process, which share buffers, decode each list only once.
+ */
+const decodeCache = new WeakMap<Uint8Array, readonly ChangeRequest[]>()
+
+/** Returns undefined if the bytes are malformed. */
+export function decodeChangeRequests(bytes: Uint8Array): readonly ChangeRequest[] | undefined {
+  const requests = decodeCache.get(bytes) ?? decodeBytes(requestListCodec, bytes)
+  if (requests !== undefined) decodeCache.set(bytes, requests)
+  return requests
+}

@@ -1,0 +1,337 @@
+/**
+ * Bootstraps a new cluster. The first ring record lists exactly the expected nodes (the founders),
+ * and is chosen once every founder has persisted a vote for it (a `pledge` on the wire). A node
+ * votes for one record at a time, and withdraws its vote only if another founder has permanently
+ * rejected that record. Two partitions therefore cannot bootstrap two clusters that share a node.
+ */
+import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
+import type { HostId } from '../../gossip/identity.js'
+import {
+  encodeBootstrapVote,
+  MAX_REJECTED_BOOTSTRAPS,
+  ringKeys,
+  type BootstrapVote,
+} from '../durable-ring.js'
+import { createJoiningNode, type JoiningNode } from '../change-request.js'
+import type { Peers } from '../peers.js'
+import { rankHash } from '../plan/committee.js'
+import { checkFirstRecordSize, createFirstRecord } from '../plan/first-record.js'
+import type { OperationRejection } from '../plan/step.js'
+import type { RecordMember } from '../record/record.js'
+import { decodeRecord, type EncodedRecord } from '../record/record-codec.js'
+import type { RecordDigest } from '../record/digest.js'
+import type { RingOutbox } from '../ring-outbox.js'
+import type { RingEvidence } from './ring-evidence.js'
+
+interface BootstrapTimings {
+  /** How long all expected nodes must have been up before one of them requests votes. */
+  readonly debounce: Millis
+  /**
+   * Additional delay per rank in the order of founders, so that usually only one node requests
+   * votes.
+   */
+  readonly rankDelay: Millis
+  readonly timeout: Millis
+}
+
+/** A reply that is held back until the vote is on disk. */
+interface PendingReply {
+  readonly to: HostId
+  readonly digest: RecordDigest
+  readonly pledged: boolean
+}
+
+export class RingBootstrap {
+  private readonly self: HostId
+  private readonly outbox: RingOutbox
+  private readonly peers: Peers
+  private readonly times: BootstrapTimings
+  /** How many nodes bootstrap the cluster; 0 if this node is not configured to bootstrap. */
+  private expectedNodes: number
+  /** Whether an operator has forced a bootstrap with the nodes that are up. */
+  private isForced = false
+  readonly evidence: RingEvidence
+  private vote: BootstrapVote
+  /**
+   * Nodes that have voted for the same record as this node. Bounded by the members of that record.
+   */
+  private votesReceived = new Set<HostId>()
+  /**
+   * Replies by the write that they wait for. At most one per message received while writes are in
+   * flight.
+   */
+  private readonly pendingReplies = new Map<Ticket, PendingReply>()
+  /** Fingerprint of the founders at the last tick; see `fingerprintFounders`. */
+  private foundersFingerprint = ''
+  /** Set if the founders cannot bootstrap because their tokens do not fit into one record. */
+  obstacle: OperationRejection | undefined
+  private requestVotesAt: Millis = NEVER
+
+  constructor(
+    self: HostId,
+    deps: { readonly outbox: RingOutbox; readonly peers: Peers; readonly evidence: RingEvidence },
+    times: BootstrapTimings,
+    expect: number,
+    restored: BootstrapVote,
+  ) {
+    this.self = self
+    this.outbox = deps.outbox
+    this.peers = deps.peers
+    this.evidence = deps.evidence
+    this.times = times
+    this.expectedNodes = expect
+    this.vote = restored
+  }
+
+  /** The only first record that this node will accept, or null if it has not voted. */
+  get votedRecord(): EncodedRecord | null {
+    return this.vote.value
+  }
+
+  get wakeAt(): Millis {
+    return this.requestVotesAt
+  }
+
+  /**
+   * Whether this node is ephemeral and has voted for a record that lists a lost ephemeral founder.
+   * That record can never be chosen.
+   */
+  canNeverComplete(now: Millis): boolean {
+    const { peers, self } = this
+    if (this.vote.value === null || !peers.isEphemeral(self)) return false
+    const isLost = ({ hostId }: RecordMember): boolean =>
+      (peers.getEphemeralDeadline(hostId) ?? NEVER) <= now
+    return this.vote.value.record.members.some(isLost)
+  }
+
+  /**
+   * Bootstraps with all nodes that are up and have no record, on an operator's command.
+   * @returns the reason if that is not possible
+   */
+  force(): OperationRejection | undefined {
+    const founders = this.listPresentNodes().filter((id) => this.peers.get(id)?.ring === undefined)
+    const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(founders))
+    if (sizeRejection !== undefined) return sizeRejection
+    this.isForced = true
+    this.expectedNodes = founders.length
+    return undefined
+  }
+
+  /** Checks whether all founders are up, and requests their votes when it is this node's turn. */
+  tick(now: Millis): void {
+    if (this.expectedNodes === 1) this.evidence.update()
+    const founders = this.selectFounders()
+    const fingerprint = this.fingerprintFounders(founders)
+    if (fingerprint !== this.foundersFingerprint) {
+      this.foundersFingerprint = fingerprint
+      this.obstacle = this.checkRecordSize(founders)
+      const shouldRequest = founders.includes(this.self) && this.obstacle === undefined
+      const { debounce, rankDelay } = this.times
+      this.requestVotesAt = shouldRequest
+        ? now + debounce + rankDelay * this.computeRank(founders)
+        : NEVER
+    }
+    if (founders.length === 0) this.requestVotesAt = NEVER
+    if (now < this.requestVotesAt) return
+    this.requestVotesAt =
+      now + this.times.timeout + this.times.rankDelay * this.computeRank(founders)
+    const value =
+      this.vote.value ?? createFirstRecord(this.toJoiningNodes(founders), this.vote.attempt)
+    for (const hostId of founders) this.outbox.send(hostId, { kind: 'pledge', value: value.bytes })
+  }
+
+  /**
+   * Handles a request from node `by` to vote for a first record.
+   * @param hasRecord whether this node already has a record
+   * @param isPersistingRecord whether this node is currently persisting its first record
+   */
+  handleVoteRequest(
+    by: HostId,
+    bytes: Uint8Array,
+    hasRecord: boolean,
+    isPersistingRecord: boolean,
+  ): void {
+    const value = decodeRecord(bytes)
+    if (value?.record.epoch !== 1) return
+    const { digest } = value
+    const votedRecord = this.vote.value
+    if (votedRecord?.digest === digest)
+      return this.persistThenReply({ to: by, digest, pledged: true })
+    if (hasRecord) return this.outbox.send(by, { kind: 'unpledged', digest })
+    // The rejection may not be durable yet, and a crash would undo it, so reply only after a write.
+    if (this.vote.refused.includes(digest))
+      return this.persistThenReply({ to: by, digest, pledged: false })
+    if (isPersistingRecord || votedRecord !== null || !this.isListedIn(value))
+      return this.rejectRecord(digest, votedRecord, { to: by, digest, pledged: false })
+    this.votesReceived = new Set()
+    this.vote = { ...this.vote, value }
+    this.persistThenReply({ to: by, digest, pledged: true })
+  }
+
+  /**
+   * Counts the vote of node `by`.
+   * @returns the record, once all its members have voted for it
+   */
+  handleVote(by: HostId, digest: RecordDigest): EncodedRecord | undefined {
+    const { value } = this.vote
+    if (value?.digest !== digest) return undefined
+    this.votesReceived.add(by)
+    const { members } = value.record
+    return members.every(({ hostId }) => this.votesReceived.has(hostId)) ? value : undefined
+  }
+
+  /**
+   * Handles a permanent rejection by node `by`. If the record lists that node it can never be
+   * chosen, so this node withdraws its vote and starts a new attempt.
+   */
+  handleRejection(by: HostId, digest: RecordDigest, now: Millis): void {
+    const { value } = this.vote
+    if (value?.digest !== digest) return
+    if (!value.record.members.some(({ hostId }) => hostId === by)) return
+    this.vote = {
+      ...this.vote,
+      attempt: Math.max(this.vote.attempt, value.record.attempt) + 1,
+    }
+    this.rejectRecord(digest, null)
+    this.foundersFingerprint = ''
+    this.requestVotesAt = now
+  }
+
+  /** Sends the replies that waited for writes up to `upTo`. */
+  handlePersisted(upTo: Ticket): void {
+    for (const [ticket, { to, digest, pledged }] of this.pendingReplies) {
+      if (ticket > upTo) return
+      this.pendingReplies.delete(ticket)
+      this.outbox.send(to, { kind: pledged ? 'pledged' : 'unpledged', digest })
+    }
+  }
+
+  private rejectRecord(
+    digest: RecordDigest,
+    value: EncodedRecord | null,
+    reply?: PendingReply,
+  ): void {
+    const refused = [...this.vote.refused, digest].slice(-MAX_REJECTED_BOOTSTRAPS)
+    this.vote = { ...this.vote, value, refused }
+    this.persistThenReply(reply)
+  }
+
+  private persistThenReply(reply?: PendingReply): void {
+    const ticket = this.outbox.persist(ringKeys.pledge, encodeBootstrapVote(this.vote))
+    if (reply !== undefined) this.pendingReplies.set(ticket, reply)
+  }
+
+  /**
+   * Whether a first record lists this node. The member count is not checked: founders normally list
+   * only nodes that expect the same count, so a different count means that an operator forced the
+   * bootstrap.
+   */
+  private isListedIn({ record }: EncodedRecord): boolean {
+    return record.members.some(({ hostId }) => hostId === this.self)
+  }
+
+  /** How many nodes are to bootstrap the ring, and how many are ready; null without `expect`. */
+  get progress(): { readonly expected: number; readonly present: number } | null {
+    if (this.expectedNodes === 0) return null
+    const others = this.listPresentNodes().filter(
+      (hostId) => hostId !== this.self && this.isReadyToBootstrap(hostId),
+    )
+    return { expected: this.expectedNodes, present: others.length + 1 }
+  }
+
+  /**
+   * Returns the members of the record that this node voted for, or else the first ready nodes by
+   * host ID. Empty if the bootstrap cannot start yet.
+   */
+  private selectFounders(): HostId[] {
+    const { value } = this.vote
+    if (value !== null) return value.record.members.map(({ hostId }) => hostId)
+    // Fast path while nodes are still starting: too few founders, so skip the lookups.
+    if (
+      this.expectedNodes === 0 ||
+      (!this.isForced && this.peers.getBootstrapCandidates().size < this.expectedNodes)
+    )
+      return []
+    const candidates = this.isForced
+      ? this.listPresentNodes()
+      : [...this.peers.getBootstrapCandidates().keys()]
+    const waiting = candidates.filter((hostId) => this.isReadyToBootstrap(hostId))
+    if (waiting.length < this.expectedNodes || (!this.isForced && this.knowsExistingRing()))
+      return []
+    const first = waiting.sort().slice(0, this.expectedNodes)
+    if (!this.isForced || first.includes(this.self)) return first
+    // More nodes may have appeared since the operator's command. Only this node received the
+    // command, so it must be included.
+    return [...first.slice(0, -1), this.self]
+  }
+
+  /**
+   * Whether this node knows of an existing ring, which it must join however long that takes. With
+   * `expect` 1 it would otherwise bootstrap a second ring next to one that has lost its majority,
+   * and grant locks there.
+   */
+  private knowsExistingRing(): boolean {
+    // With several founders, a remembered ring is ignored: they must be able to bootstrap again
+    // after the members with disks were reset.
+    return (
+      (this.evidence.isRingDurable && this.expectedNodes === 1) ||
+      this.listPresentRecordHolders().length > 0
+    )
+  }
+
+  private listPresentRecordHolders(): HostId[] {
+    const { peers } = this
+    return [...peers.listRecordHolders()].flatMap(({ hostId }) =>
+      peers.isPresent(hostId) ? hostId : [],
+    )
+  }
+
+  private listPresentNodes(): HostId[] {
+    return [...this.peers.present()].map(({ hostId }) => hostId)
+  }
+
+  private isReadyToBootstrap(hostId: HostId): boolean {
+    const peer = this.peers.get(hostId)
+    if (!this.peers.isPresent(hostId) || peer?.ring !== undefined) return false
+    return this.isForced || peer?.bootstrapOffer?.expect === this.expectedNodes
+  }
+
+  private computeRank(founders: readonly HostId[]): number {
+    const before = (hostId: HostId): boolean => rankHash(hostId, '') < rankHash(this.self, '')
+    return founders.filter(before).length
+  }
+
+  private toJoiningNodes(hostIds: readonly HostId[]): JoiningNode[] {
+    return hostIds.flatMap((hostId) => {
+      const identity = this.peers.identity(hostId)
+      if (identity === undefined) return []
+      // Agents at feature level 1 do not publish their level.
+      return [createJoiningNode(identity, this.peers.get(hostId)?.bootstrapOffer?.features ?? 1)]
+    })
+  }
+
+  /**
+   * Returns a string that changes if the founders change, or if one restarts with another token
+   * count.
+   */
+  private fingerprintFounders(founders: readonly HostId[]): string {
+    const tokens = founders.reduce(
+      (sum, hostId) => sum + (this.peers.identity(hostId)?.tokenCount ?? 0),
+      0,
+    )
+    return `${tokens} ${founders.join()}`
+  }
+
+  /**
+   * Returns and emits a rejection if the founders' tokens do not fit into one record. Called once
+   * per set of founders.
+   */
+  private checkRecordSize(founders: readonly HostId[]): OperationRejection | undefined {
+    if (this.vote.value !== null) return undefined
+    const sizeRejection = checkFirstRecordSize(this.toJoiningNodes(founders))
+    if (sizeRejection === undefined) return undefined
+    const { why: reason, steps } = sizeRejection
+    this.outbox.emit({ kind: 'ring.refused', wish: 'found', reason, steps })
+    return sizeRejection
+  }
+}

@@ -1,0 +1,734 @@
+/**
+ * Ring consensus on one node. The ring records form a replicated log without a leader: each epoch
+ * is one instance of Paxos among the voters named in the previous record, and the voters take turns
+ * to propose.
+ *
+ * `log.ts` stores the current and earlier records, `learner.ts` fetches chosen records, and
+ * `bootstrap.ts` bootstraps the first record. `proposals.ts` builds and validates proposals,
+ * `requests.ts` tracks change requests, and `stream-tasks.ts` drives streaming and cleanup. This file
+ * dispatches messages, completed disk writes and timer deadlines to those components.
+ */
+import { NEVER, type Address, type Millis, type Ticket } from '../../base/machine.js'
+import type { Random } from '../../base/random.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { RingMessageBody, RingMessage, RingMessageHeader } from './message.js'
+import { Proposals, RingProposer, type BallotOutcome } from './proposals.js'
+import { RingAcceptor, type VoterHighWaterMarks } from './ring-acceptor.js'
+import { encodeHostIds, ringKeys, type RestoredRing } from '../durable-ring.js'
+import type { RingChange } from '../change-request.js'
+import { ChangeRequests, type SubmitResult } from './requests.js'
+import { RingEvidence, type GossipRingEvidence } from './ring-evidence.js'
+import type { RuleContext } from './rule-inputs.js'
+import { AutomaticRules } from './rules.js'
+import { findAckRecipients, listParticipantsFirst, isMoveParticipant } from './acks.js'
+import { RangeStreaming } from './stream-tasks.js'
+import { diffCustomSettings } from '../cluster-settings.js'
+import type { Peers } from '../peers.js'
+import type { OperationRejection } from '../plan/step.js'
+import type { RecordDigest } from '../record/digest.js'
+import { findBannedNode, findRingMember, type RingRecord } from '../record/record.js'
+import { decodeRecord, exceedsDecoderLimits, type EncodedRecord } from '../record/record-codec.js'
+import {
+  BOOTSTRAP_METADATA_KEY,
+  encodeBootstrapOffer,
+  hashRequestIds,
+  RING_METADATA_KEY,
+  encodeRingState,
+} from '../ring-metadata.js'
+import type { RingOutbox, CompletedWrite } from '../ring-outbox.js'
+import type { RingSettings } from '../ring-settings.js'
+import { RingBootstrap } from './bootstrap.js'
+import { Learner, UPGRADE_REQUIRED_MESSAGE } from './learner.js'
+import { PresumedDownStore } from './presumed-down.js'
+import { RecordLog } from './log.js'
+import { describeReasons, readReasons } from '../record/record-reasons.js'
+
+interface RingConsensusOptions {
+  readonly self: HostId
+  readonly settings: RingSettings
+  readonly gossipPeriod: Millis
+  /** How many nodes bootstrap the cluster together; 0 if this node only joins. */
+  readonly bootstrapExpect: number
+  /** Whether this node has no data plane, and therefore never streams rows. */
+  readonly hasNoStore: boolean
+  /** Name or host ID of the dead member that this node replaces; '' for an ordinary join. */
+  readonly replaces: string
+  /** The highest feature level that this version supports. */
+  readonly features: number
+  /** The longest time for which this node's locks stay held after it dies. */
+  readonly lockTtl: Millis
+  readonly restored: RestoredRing
+  /** Members from a previous run that gossip has stopped waiting for and no longer persists. */
+  readonly discarded?: readonly HostId[]
+  readonly clusterIdentity?: GossipRingEvidence
+  /** Shared with `Peers`, which adds the vote counts that members publish by gossip. */
+  readonly memory: VoterHighWaterMarks
+  readonly random: Random
+}
+
+/**
+ * All bootstrap nodes must be up for this many times `quietRounds` gossip rounds before the
+ * bootstrap starts.
+ */
+const BOOTSTRAP_DEBOUNCE_FACTOR = 3
+/** How many members a proposer sends a newly chosen record to. The rest learn of it by gossip. */
+const MAX_BROADCAST_RECIPIENTS = 128
+/** Limit on deferred Paxos messages. Further messages are dropped, and their senders retry. */
+const MAX_DEFERRED_MESSAGES = 64
+
+/** A Paxos message that this node cannot handle yet. */
+interface DeferredMessage {
+  readonly message: RingMessage
+  readonly from: Address
+}
+
+export class RingConsensus {
+  private readonly self: HostId
+  private readonly bootstrapExpect: number
+  private readonly features: number
+  private readonly outbox: RingOutbox
+  private readonly peers: Peers
+
+  readonly log: RecordLog
+  readonly learner: Learner
+  readonly bootstrap: RingBootstrap
+
+  readonly acceptor: RingAcceptor
+  readonly proposals: Proposals
+  private readonly proposer: RingProposer
+  /**
+   * The highest vote counts seen from other voters. A voter that restarts with a lower count has a
+   * stale disk.
+   */
+  private readonly voteMemory: VoterHighWaterMarks
+
+  /** The pending change requests. */
+  readonly requests: ChangeRequests
+  /** The rules by which this node requests changes automatically. */
+  private readonly rules: AutomaticRules
+
+  /** Streaming of the ranges that this node gains, and cleanup of those that it loses. */
+  readonly streaming: RangeStreaming
+
+  /**
+   * The latest Paxos message per sender that arrived before this node reached its epoch or finished
+   * the stale-disk check. Bounded by `MAX_DEFERRED_MESSAGES`.
+   */
+  private readonly deferredMessages = new Map<HostId, DeferredMessage>()
+  /**
+   * Set if this node was the first to learn that the next record is chosen, and must broadcast it.
+   */
+  private mustBroadcast = false
+  /** Identifies the ring state last published by gossip, to avoid publishing it again. */
+  private publishedFingerprint = ''
+  /** Whether any state has changed since `work` last ran. */
+  private dirty = true
+  private seenRevision = -1
+  /**
+   * The inputs of the last `persistEphemeralMembers` call. Lets it skip its scan of all members, which would
+   * otherwise run on every gossip update.
+   */
+  private lastEphemeralInputs: { readonly members: unknown; readonly revision: number } | undefined
+  private readonly presumedDown: PresumedDownStore
+  private running = false
+
+  constructor(options: RingConsensusOptions, outbox: RingOutbox, peers: Peers) {
+    const { self, settings, restored, random, gossipPeriod, features, hasNoStore } = options
+    const { askPatience: timeout, rankDelay } = settings
+    const common = { outbox, peers }
+    this.self = self
+    this.bootstrapExpect = options.bootstrapExpect
+    this.features = features
+    this.outbox = outbox
+    this.peers = peers
+    this.presumedDown = new PresumedDownStore(
+      common,
+      options.discarded ?? [],
+      restored.presumedDown ?? [],
+    )
+
+    const log = (this.log = new RecordLog(outbox, settings, restored))
+    const requests = (this.requests = new ChangeRequests(self, common, restored.intents))
+    const voter = (this.acceptor = new RingAcceptor(self, common, timeout, restored))
+    const proposer = (this.proposer = new RingProposer(self, outbox))
+    // A ballot from before the restart must not be reused for a different value.
+    if (restored.vote.promised !== null) proposer.observeBallot(restored.vote.promised)
+    this.voteMemory = options.memory
+    const retry = random.fork('retry')
+    const proposalDeps = { ...common, requests, acceptor: voter, proposer, random: retry }
+    this.proposals = new Proposals(proposalDeps, settings, gossipPeriod)
+
+    const quiet = gossipPeriod * settings.quietRounds * BOOTSTRAP_DEBOUNCE_FACTOR
+    const times = { debounce: quiet, rankDelay, timeout }
+    const evidence = new RingEvidence(self, common, options.clusterIdentity, restored.hasMetRing)
+    const founding = new RingBootstrap(
+      self,
+      { ...common, evidence },
+      times,
+      options.bootstrapExpect,
+      restored.pledge,
+    )
+    this.bootstrap = founding
+    const learnerDeps = { ...common, log, bootstrap: founding, acceptor: voter, features }
+    this.learner = new Learner(self, learnerDeps, timeout, random)
+
+    const { silentFor, joinerPatience } = settings
+    const { replaces, bootstrapExpect, lockTtl } = options
+    const ruleSettings = {
+      replaces,
+      expect: bootstrapExpect,
+      features,
+      silentFor,
+      joinerPatience,
+      lockTtl,
+    }
+    this.rules = new AutomaticRules(self, { ...common, requests }, ruleSettings)
+
+    const streamingOptions = { self, hasNoStore, grace: settings.dropGrace, restored }
+    this.streaming = new RangeStreaming(streamingOptions, outbox, peers)
+  }
+
+  /** The latest persisted record, which is the one in effect on this node. */
+  get current(): EncodedRecord | undefined {
+    return this.log.current
+  }
+
+  /** The header for every outgoing message. */
+  get header(): RingMessageHeader {
+    const { clusterId, epoch, digest } = this.log
+    return {
+      sender: this.self,
+      clusterId,
+      epoch,
+      digest,
+      ballots: this.acceptor.persistedVoteCount,
+    }
+  }
+
+  get hasVoteWriteFailed(): boolean {
+    return this.outbox.hasWriteFailed(ringKeys.vote)
+  }
+
+  /**
+   * Whether the local disk is confirmed not to be stale, and this node has fetched the records that
+   * it missed while down.
+   */
+  get isStateCurrent(): boolean {
+    return this.acceptor.hasCaughtUp && this.acceptor.canVote
+  }
+
+  /** Whether this node has no record yet, but knows that a ring exists. */
+  get isAwaitingRecord(): boolean {
+    return this.current === undefined && this.bootstrap.evidence.hasHeardOfRing
+  }
+
+  /**
+   * Whether this node is replacing a member, or may be about to, and has not taken over that
+   * member's votes yet. Until then, stopping another node can cost the ring or the locks their
+   * quorum.
+   */
+  get isTakingOver(): boolean {
+    const record = this.current?.record
+    if (record === undefined) return this.isAwaitingRecord
+    if (findRingMember(record, this.self) === undefined)
+      return this.rules.joinRule.isSeekingReplacement(record)
+    if (record.moves.some(({ by }) => by === this.self)) return true
+    const { voters = [], before = [] } = record.locks ?? {}
+    const isNewLockVoter = voters.includes(this.self) && !before.includes(this.self)
+    return (
+      isNewLockVoter && before.some((hostId) => findBannedNode(record, hostId)?.as === 'replaced')
+    )
+  }
+
+  /**
+   * Whether this ephemeral node should start over, because its ring is permanently lost or can
+   * never be bootstrapped.
+   */
+  isClusterLost(now: Millis): boolean {
+    return this.current === undefined ? this.bootstrap.canNeverComplete(now) : this.rules.isRingLost
+  }
+
+  // Commands from the node and its operator.
+
+  /** Must be called after gossip has started, since no message can be sent before that. */
+  start(): void {
+    this.running = true
+    const { bootstrapExpect, features } = this
+    // A join-only node publishes this too, because an operator may force a bootstrap with all nodes
+    // that are up.
+    if (this.current === undefined)
+      this.outbox.publish(
+        BOOTSTRAP_METADATA_KEY,
+        encodeBootstrapOffer({ expect: bootstrapExpect, features }),
+      )
+  }
+
+  /**
+   * Bootstraps a ring from the nodes that are up, on an operator's command.
+   * @returns the reason if that is not possible
+   */
+  forceBootstrap(): OperationRejection | undefined {
+    this.dirty = true
+    return this.bootstrap.force()
+  }
+
+  /** Submits an operator's request for a change or a cancellation. See `ChangeRequests.submit`. */
+  requestChange(change: RingChange, time: number, now: Millis): SubmitResult {
+    if (this.current === undefined) return { why: 'this node has not joined a ring yet' }
+    const requested = this.requests.submit(change, this.current, time, now)
+    this.dirty ||= 'intents' in requested
+    return requested
+  }
+
+  withdrawRequest(id: string): boolean {
+    this.dirty = true
+    return this.requests.withdraw(id)
+  }
+
+  /**
+   * Reports that all data this node gains from a movement is durable.
+   * @param move the movement's ID, or `locks@SINCE` for a lock handover
+   */
+  acknowledgeStreamed(move: string): void {
+    this.streaming.acknowledge(move)
+    this.dirty = true
+  }
+
+  /**
+   * Records the epoch that the external store has applied.
+   * @returns the reason if the report is rejected
+   */
+  reportStoreEpoch(epoch: number | null): string | undefined {
+    this.dirty = true
+    // A stale disk may have lost a later epoch that the store reported before.
+    if (!this.isStateCurrent) return 'this node has not yet confirmed that its disk is not stale'
+    return this.streaming.reportStoreEpoch(epoch, this.log.epoch)
+  }
+
+  /** Records that node `by` has reached `epoch`, as seen outside the ring's own messages. */
+  observeEpoch(epoch: number, by: HostId, now: Millis): void {
+    if (this.current === undefined) return
+    this.learner.observeEpoch(epoch, by, now)
+    this.dirty = true
+  }
+
+  // Messages from other nodes.
+
+  receive(message: RingMessage, from: Address, now: Millis): void {
+    const { head, body } = message
+    if (this.detectForeignCluster(head, now)) return
+    this.dirty ||= !isHandledInline(body)
+    this.voteMemory.observe(head.sender, head)
+    const stale = this.voteMemory.detectRollback(head.sender, head)
+    if (stale !== undefined && body.kind === 'ask')
+      this.outbox.send(head.sender, { kind: 'stale', ...stale }, from)
+    if (body.kind === 'records') this.acceptor.handleStaleCheckReply(head.sender)
+    this.dispatch(message, from, now)
+  }
+
+  private detectForeignCluster({ sender, clusterId }: RingMessageHeader, now: Millis): boolean {
+    const own = this.log.clusterId
+    if (clusterId === '' || own === '' || clusterId === own) return false
+    if (this.learner.observeForeignRing(clusterId, sender, now))
+      this.outbox.emit({ kind: 'ring.foreign', clusterId, own, by: sender })
+    return true
+  }
+
+  private dispatch(message: RingMessage, from: Address, now: Millis): void {
+    const { head, body } = message
+    const { sender } = head
+    switch (body.kind) {
+      case 'ask':
+        return this.sendRecordsAfter(body.epoch, body.digest, sender, from)
+      case 'records':
+        return this.learner.handleRecords(body.records, head, now)
+      case 'recall': {
+        const records = this.log.getRecordsUpTo(body.epoch).map(({ bytes }) => bytes)
+        return this.outbox.send(sender, { kind: 'past', records }, from)
+      }
+      case 'past':
+        return this.learner.handleHistory(body.records)
+      case 'holds':
+        return this.peers.handleDirectAck(head, body)
+      case 'stale':
+        return this.acceptor.handleStaleNotice(body, this.log.epoch)
+      case 'pledge':
+        this.bootstrap.handleVoteRequest(
+          sender,
+          body.value,
+          this.current !== undefined,
+          this.log.isWriting,
+        )
+        return this.sendRecordsAfter(0, '', sender, from)
+      case 'pledged': {
+        const first = this.bootstrap.handleVote(sender, body.digest)
+        return first === undefined || this.current ? undefined : this.learnChosenRecord(first)
+      }
+      case 'unpledged':
+        return this.bootstrap.handleRejection(sender, body.digest, now)
+      case 'prepare':
+      case 'accept':
+      case 'promise':
+      case 'accepted':
+      case 'bound':
+      case 'refused':
+        return this.handlePaxosMessage(message, from, now)
+    }
+  }
+
+  private sendRecordsAfter(epoch: number, digest: RecordDigest, to: HostId, from: Address): void {
+    if (this.current === undefined) return
+    const records = this.log.getRecordsAfter(epoch, digest).map(({ bytes }) => bytes)
+    this.outbox.send(to, { kind: 'records', records }, from)
+  }
+
+  /**
+   * Handles a Paxos message. Sender and receiver must have the same current record; if one is
+   * behind, it catches up first.
+   */
+  private handlePaxosMessage(message: RingMessage, from: Address, now: Millis): void {
+    const { head, body } = message
+    const { current } = this
+    if (current === undefined || head.epoch > current.record.epoch) {
+      this.deferMessage(message, from)
+      return current && this.learner.observeEpoch(head.epoch, head.sender, now)
+    }
+    if (head.epoch < current.record.epoch)
+      return this.sendRecordsAfter(head.epoch, head.digest, head.sender, from)
+    if (head.digest !== current.digest) {
+      const { epoch, digest } = this.log
+      const conflict = { epoch, own: digest, other: head.digest, by: head.sender }
+      return this.outbox.emit({ kind: 'ring.conflict', ...conflict })
+    }
+    if (body.kind === 'prepare' || body.kind === 'accept') {
+      if (this.acceptor.isStaleCheckDone)
+        this.handlePrepareOrAccept(body, head.sender, current, now)
+      else this.deferMessage(message, from)
+      return
+    }
+    const outcome = this.proposer.handleReply(head.sender, this.dropUndecodableValue(body))
+    if (outcome !== undefined) this.handleBallotOutcome(outcome, now)
+  }
+
+  /**
+   * Removes the accepted value from a promise if no version can decode it. Older versions could
+   * choose such a record, and every later ballot would have to choose it again. No node can have
+   * applied it, so it is safe to propose another record.
+   */
+  private dropUndecodableValue(body: RingMessageBody): RingMessageBody {
+    if (body.kind !== 'promise' || body.accepted === null) return body
+    if (!exceedsDecoderLimits(body.accepted.value)) return body
+    const reason = 'the chosen record cannot be decoded by any version, so another one is proposed'
+    this.learner.reportUnreadable(this.log.epoch + 1, reason)
+    return { ...body, accepted: null }
+  }
+
+  private handlePrepareOrAccept(
+    body: Extract<RingMessageBody, { kind: 'prepare' | 'accept' }>,
+    from: HostId,
+    current: EncodedRecord,
+    now: Millis,
+  ): void {
+    const { ballot } = body
+    const epoch = current.record.epoch + 1
+    this.proposer.observeBallot(ballot)
+    if (from !== this.self) this.proposals.yieldToOtherProposer(now)
+    if (body.kind === 'prepare') return this.acceptor.handlePrepare(from, ballot, epoch)
+    const { value, inputs } = body
+    const reason =
+      inputs === null ? undefined : this.proposals.findObjection(current, value, inputs, now)
+    if (reason !== undefined) return this.outbox.send(from, { kind: 'refused', ballot, reason })
+    this.acceptor.handleAccept(from, ballot, epoch, value)
+    // An accepted value must eventually be decided. If its proposer fails, this node starts a
+    // ballot for it.
+    this.dirty ||= inputs === null
+  }
+
+  private deferMessage(message: RingMessage, from: Address): void {
+    const { sender } = message.head
+    this.deferredMessages.delete(sender)
+    if (this.deferredMessages.size < MAX_DEFERRED_MESSAGES)
+      this.deferredMessages.set(sender, { message, from })
+  }
+
+  private replayDeferredMessages(now: Millis): void {
+    const early = [...this.deferredMessages.values()]
+    this.deferredMessages.clear()
+    for (const { message, from } of early) this.dispatch(message, from, now)
+  }
+
+  /** Handles the end of a ballot that this node proposed. */
+  private handleBallotOutcome(outcome: BallotOutcome, now: Millis): void {
+    if (outcome.kind === 'lost')
+      return this.proposals.handleLostBallot(outcome.reason, this.log.epoch, now, outcome.isOpposed)
+    if (outcome.kind === 'open')
+      return this.acceptor.discardAccepted(outcome.ballot, this.log.epoch + 1)
+    const record = decodeRecord(outcome.value)
+    if (record !== undefined) return this.learnChosenRecord(record)
+    this.learner.reportUnreadable(this.log.epoch + 1, UPGRADE_REQUIRED_MESSAGE)
+    this.proposals.handleLostBallot(UPGRADE_REQUIRED_MESSAGE, this.log.epoch, now)
+  }
+
+  /**
+   * Adopts a record that this node saw chosen. No other node knows that yet, so it is broadcast
+   * once persisted.
+   */
+  private learnChosenRecord(record: EncodedRecord): void {
+    this.mustBroadcast = true
+    this.learner.learnRecords([record], this.self)
+  }
+
+  // Results of disk writes.
+
+  handleWriteResult(ticket: Ticket, ok: boolean, now: Millis): void {
+    const { canVote } = this.acceptor
+    const written = this.outbox.handleWriteResult(ticket, ok, now)
+    if (written !== undefined) this.dispatchCompletedWrite(written, now)
+    // After a failed write, the node must publish that it is not voting, and retry the write later.
+    this.dirty ||= !ok || canVote !== this.acceptor.canVote
+  }
+
+  /** Passes a completed disk write to the component that issued it. */
+  private dispatchCompletedWrite({ key, upTo, isLatest }: CompletedWrite, now: Millis): void {
+    if (key === ringKeys.vote) return this.acceptor.handlePersisted(upTo, this.log.epoch + 1)
+    if (key === ringKeys.pledge) return this.bootstrap.handlePersisted(upTo)
+    if (!isLatest) return
+    switch (key) {
+      case ringKeys.record:
+        this.applyPersistedRecords(now)
+        break
+      case ringKeys.intents:
+        this.requests.handlePersisted(now)
+        break
+      case ringKeys.copied:
+      case ringKeys.served:
+        this.streaming.handlePersisted(key)
+        this.sendAcks()
+        break
+      default:
+        return
+    }
+    this.dirty = true
+  }
+
+  /** Applies the records that have just become durable. */
+  private applyPersistedRecords(now: Millis): void {
+    let before = this.current?.record.config ?? []
+    const records = this.log.handlePersisted()
+    const first = records[0]
+    const last = records.at(-1)
+    if (first === undefined || last === undefined) return
+    if (first.record.epoch === 1 && this.bootstrap.votedRecord?.digest === first.digest) {
+      const members = first.record.members.length
+      this.outbox.emit({ kind: 'ring.founded', clusterId: first.digest, members })
+    }
+    for (const { record, digest } of records) {
+      const { epoch, config } = record
+      const reasons = readReasons(record).flatMap(({ reason }) => reason ?? [])
+      this.outbox.emit({
+        kind: 'ring.changed',
+        epoch,
+        digest,
+        why: describeReasons(record),
+        reasons,
+      })
+      const names = diffCustomSettings(before, config)
+      before = config
+      if (names.length > 0) this.outbox.emit({ kind: 'ring.configured', epoch, names })
+    }
+    this.proposals.reset()
+    this.requests.applyRecord(last.record, now)
+    this.streaming.applyRecord(last.record)
+    this.outbox.publish(BOOTSTRAP_METADATA_KEY, null)
+    this.applyBans(records, last.record)
+    this.broadcastChosenRecord(last)
+    this.sendAcks()
+    this.replayDeferredMessages(now)
+  }
+
+  /**
+   * Passes the record's bans to gossip, and emits an event if this node was just decommissioned.
+   * @param newRecords the records that were just applied
+   */
+  private applyBans(newRecords: readonly EncodedRecord[], { banned }: RingRecord): void {
+    for (const { hostId, as } of banned)
+      if (as !== 'left') this.outbox.ban(hostId, as === 'replaced' ? as : 'removed')
+    const left = banned.find(({ hostId }) => hostId === this.self)
+    if (left?.as === 'left' && newRecords.some(({ record }) => record.epoch === left.epoch))
+      this.outbox.emit({ kind: 'ring.decommissioned', epoch: left.epoch })
+  }
+
+  /**
+   * Broadcasts the record if this node saw it chosen. Members beyond the recipient limit learn of
+   * it by gossip.
+   */
+  private broadcastChosenRecord({ record, bytes }: EncodedRecord): void {
+    if (!this.mustBroadcast) return
+    this.mustBroadcast = false
+    const body = { kind: 'records', records: [bytes] } as const
+    const others = listParticipantsFirst(record).filter(({ hostId }) => hostId !== this.self)
+    for (const { hostId, address } of others.slice(0, MAX_BROADCAST_RECIPIENTS))
+      this.outbox.send(hostId, body, address)
+  }
+
+  /**
+   * Sends this node's acknowledgements directly to the members that wait for them, which is faster
+   * than gossip. The receivers store them in `Peers` and check on their next tick whether a
+   * movement can advance.
+   */
+  private sendAcks(): void {
+    const { current } = this
+    if (current === undefined || !isMoveParticipant(current.record, this.self)) return
+    // The acknowledgement covers this node's store too, so wait until the store has applied the
+    // record.
+    const { epoch, copied } = this.streaming.getLocalAcks(this.log)
+    if (epoch < current.record.epoch) return
+    const generation = this.peers.identity(this.self)?.generation ?? 0
+    const body = { kind: 'holds', generation, copied } as const
+    for (const hostId of findAckRecipients(current, this.peers))
+      if (hostId !== this.self) this.outbox.send(hostId, body)
+  }
+
+  // Timer-driven work.
+
+  tick(now: Millis): void {
+    if (!this.running || now < this.wakeAt) return
+    this.dirty = false
+    this.seenRevision = this.peers.revision
+    this.outbox.retryFailedWrites(now)
+    this.learner.expireForeignRings(now)
+    this.learner.confirmCandidates(now)
+    const { current } = this
+    if (current === undefined) this.tickBeforeFirstRecord(now)
+    else this.tickWithRecord(current, now)
+    this.acceptor.hasCaughtUp ||=
+      this.acceptor.isStaleCheckDone && !this.learner.isBehind && !this.log.isWriting
+    this.publishRingState(now)
+  }
+
+  private tickBeforeFirstRecord(now: Millis): void {
+    this.bootstrap.tick(now)
+    const { votedRecord } = this.bootstrap
+    if (votedRecord === null) return this.learner.searchForRing(now)
+    // A node that has voted for a first record accepts only that ring, but from any node that has
+    // it.
+    for (const { hostId, ring } of this.peers.all())
+      if (ring?.clusterId === votedRecord.digest) this.learner.observeEpoch(ring.epoch, hostId, now)
+    this.learner.catchUp(now)
+  }
+
+  private tickWithRecord(current: EncodedRecord, now: Millis): void {
+    const { record } = current
+    const { learner, log, peers, proposals, acceptor } = this
+    // Fetch missing records, and check that the local disk is not stale.
+    for (const { hostId, ring } of peers.takeChangedPeers())
+      if (ring?.clusterId === log.clusterId) learner.observeEpoch(ring.epoch, hostId, now)
+    learner.catchUp(now)
+    learner.fetchHistory(now)
+    acceptor.runStaleCheck(current, now)
+    // Start any streaming that the record's movements require of this node.
+    const localAcks = this.streaming.getLocalAcks(log)
+    this.streaming.requestStreams(record, localAcks)
+    const outcome = this.proposer.handleDeadlines(now)
+    if (outcome !== undefined) this.handleBallotOutcome(outcome, now)
+    // Update the change requests, including this node's automatic ones.
+    const { blocked } = proposals
+    this.updateRequests(current, now)
+    this.voteMemory.persistIfDue(record, now)
+    this.persistEphemeralMembers(record)
+    this.presumedDown.persist(now)
+    // Clean up obsolete ranges, and propose the next record.
+    const votes = acceptor.canVote && acceptor.isStaleCheckDone
+    this.streaming.advanceCleanup(record, localAcks, votes && !learner.isBehind, now)
+    if (learner.isCatchingUp || log.isWriting) proposals.pause()
+    else proposals.tick(current, localAcks, votes, now)
+    // Requests depend on which changes are blocked, and vice versa. A new request triggers another
+    // tick.
+    if (blocked.length + proposals.blocked.length > 0) this.updateRequests(current, now)
+  }
+
+  private updateRequests(current: EncodedRecord, now: Millis): void {
+    this.requests.tick(current.record, this.proposals.blocked, now)
+    this.rules.tick(this.buildRuleContext(current, now))
+  }
+
+  private buildRuleContext(current: EncodedRecord, now: Millis): RuleContext {
+    const { learner, log, acceptor } = this
+    return {
+      current,
+      record: current.record,
+      localAcks: this.streaming.getLocalAcks(log),
+      canVote: acceptor.canVote,
+      isDiskStale:
+        acceptor.isDiskStale && acceptor.isStaleCheckDone && !learner.isBehind && !log.isWriting,
+      blocked: this.proposals.blocked,
+      hasForeignRing: learner.foreignRings.length > 0,
+      now,
+    }
+  }
+
+  /** See `AutomaticRules.audit`. Skipped while a tick is due, because the rules are about to run anyway. */
+  auditRules(now: Millis): string | undefined {
+    const { current } = this
+    if (current === undefined || !this.running || this.wakeAt <= now) return undefined
+    return this.rules.audit(this.buildRuleContext(current, now))
+  }
+
+  /**
+   * Persists which members are ephemeral. Otherwise a dead ephemeral member would remain a voter
+   * forever once gossip has forgotten it.
+   */
+  private persistEphemeralMembers({ members }: RingRecord): void {
+    const { peers, lastEphemeralInputs } = this
+    if (
+      lastEphemeralInputs?.members === members &&
+      lastEphemeralInputs.revision === peers.ephemeralRevision
+    )
+      return
+    this.lastEphemeralInputs = { members, revision: peers.ephemeralRevision }
+    const hostIds = members.flatMap(({ hostId }) => (peers.isEphemeral(hostId) ? hostId : []))
+    if (hostIds.join() === [...peers.ephemeral].join()) return
+    peers.ephemeral = new Set(hostIds)
+    this.outbox.persist(ringKeys.ephemeral, encodeHostIds(hostIds))
+  }
+
+  /**
+   * Publishes by gossip this node's current record, voting status and a hash of the requests that
+   * it knows.
+   */
+  private publishRingState(now: Millis): void {
+    const { current, clusterId, epoch, digest } = this.log
+    if (current === undefined) return
+    const pending = this.requests.refreshPending(current.record, now)
+    const intents = hashRequestIds(pending.map(({ id }) => id))
+    const { canVote, persistedVoteCount } = this.acceptor
+    const published = `${digest} ${intents} ${canVote}`
+    if (published === this.publishedFingerprint) return
+    this.publishedFingerprint = published
+    const fact = { clusterId, epoch, digest, intents, votes: canVote, ballots: persistedVoteCount }
+    this.outbox.publish(RING_METADATA_KEY, encodeRingState(fact))
+  }
+
+  // The time of the next tick.
+
+  get wakeAt(): Millis {
+    if (!this.running) return NEVER
+    if (this.dirty || this.peers.revision !== this.seenRevision) return 0
+    const least = Math.min(this.outbox.wakeAt, this.learner.wakeAt)
+    if (this.current === undefined) return Math.min(least, this.bootstrap.wakeAt)
+    return Math.min(
+      least,
+      this.proposals.wakeAt,
+      this.acceptor.wakeAt,
+      this.voteMemory.wakeAt,
+      this.rules.wakeAt,
+      this.streaming.wakeAt,
+    )
+  }
+}
+
+/** Whether a message needs no follow-up tick, because it is handled completely on receipt. */
+function isHandledInline({ kind }: RingMessageBody): boolean {
+  const isRequestOrAck = kind === 'ask' || kind === 'recall' || kind === 'holds'
+  return isRequestOrAck || kind === 'prepare' || kind === 'accept' || kind === 'promise'
+}

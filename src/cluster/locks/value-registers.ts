@@ -1,0 +1,636 @@
+/**
+ * The proposer side of value registers: linearizable compare-and-set values stored by the lock
+ * voters. A value register is like a lock register without a holder, and its token identifies its
+ * last write.
+ *
+ * - Read. The agent queries all voters, and each replies once its value is durable. A value that a
+ *   majority
+ *   accepted in the same ballot is the result, because it was the newest chosen value when the first of them
+ *   replied. If no majority agrees, a write is in flight; if that persists for a few rereads, this agent
+ *   completes it with a ballot. A ballot also confirms a value that new voters have only inherited.
+ * - Long poll. The agent sends the token that it has, and voters reply only once theirs differs.
+ * - Write. The agent proposes a new value in place of the version that its caller has seen, with
+ *   Paxos
+ *   `prepare` and `accept`. Each acceptance includes a promise for the next ballot, so the last writer
+ *   needs only `accept` unless other agents are waiting.
+ * - Contention. Writers take turns: a voter that has promised a ballot to one writer queues the
+ *   requests
+ *   of the others until that write is done. If voters see the writers in different orders, the first
+ *   responsive voter arbitrates, and the writer whose turn it is there forces its turn at the others.
+ * - Lost replies. A write may be applied although its replies were lost. Each write therefore has
+ *   an ID, and
+ *   the register lists the last write of every agent. An agent that finds its own ID there is done.
+ */
+import { assert, assertDefined } from '../../base/assert.js'
+import { NEVER, type Millis } from '../../base/machine.js'
+import type { Random } from '../../base/random.js'
+import type { HostId } from '../../gossip/identity.js'
+import { majority, type LockVoters } from '../record/record.js'
+import type { ValueCommand } from './lock-event.js'
+import type { LockReply, LockRequest, LockBodyByKind, LockBody } from './lock-message.js'
+import type { LockOutbox } from './lock-outbox.js'
+import { computeBallotBackoff } from './timing.js'
+import { FIRST_LOCK_NAME, MAX_TRACKED_WRITERS, FREE_LOCK, isQuorum, isSameId } from './lock.js'
+import type { RegisterChange, LockValue } from './lock.js'
+
+type ReplyByKind<Kind extends LockReply['kind']> = Extract<LockReply, { readonly kind: Kind }>
+
+/** Maximum number of reads and writes in flight on one agent. */
+const MAX_PENDING_OPERATIONS = 256
+/** After this time, the caller is notified that too few voters responded. */
+const OPERATION_TIMEOUT_MS: Millis = 3000
+/** How long a read waits for a change before it returns the current value. */
+const LONG_POLL_MS: Millis = 5000
+/** Time until a request is resent, and until the arbitrating voter is considered unresponsive. */
+const RETRANSMIT_TIMEOUT_MS: Millis = 300
+/** Delay before voters that disagree are queried again. */
+const REREAD_DELAY_MS: Millis = 10
+/** Number of rereads of disagreeing voters before a ballot is used to make them agree. */
+const MAX_REREADS = 3
+
+interface PendingRead {
+  readonly query: number
+  /**
+   * The ID sent to the voters. It differs from `query` because one query may cause two reads with
+   * different `seen` tokens, and a reply to the first would be wrong for the second.
+   */
+  readonly requestId: number
+  readonly name: string
+  /** The token of the version that the caller already has. */
+  readonly seen: number
+  readonly beganAt: Millis
+  /** Until this time, voters reply only if they have a newer version. */
+  waitsUntil: Millis
+  /**
+   * The ballot of the reply that ended the long poll. A result from an earlier ballot is outdated.
+   */
+  minBallot: number
+  /** Whether a voter has ended the long poll by reporting a newer version. */
+  isWoken: boolean
+  /** At most one per voter. */
+  readonly replies: Map<HostId, LockBodyByKind<'text'>>
+  rereads: number
+  /** Number of times that too few voters replied in time. */
+  timeouts: number
+  /** When the read fails for lack of replies. */
+  deadline: Millis
+  retryAt: Millis
+}
+
+interface PendingWrite {
+  readonly query: number
+  readonly name: string
+  /**
+   * The token of the version to replace. Null if the ballot only makes the voters agree on the
+   * current value.
+   */
+  readonly after: number | null
+  readonly text: string
+  readonly change: RegisterChange
+  phase: 'queued' | 'prepare' | 'accept'
+  ballot: number
+  /**
+   * Whether it is this agent's turn, so that voters must promise even if another writer is ahead in
+   * their queue.
+   */
+  force: boolean
+  /** Whether the proposed value includes this write. */
+  isApplied: boolean
+  proposed: LockValue
+  proposedAt: Millis
+  /**
+   * Set once the write has been proposed and so may have succeeded unnoticed: the write IDs listed
+   * by the version that it replaces, newest first.
+   */
+  priorChanges: readonly RegisterChange[] | undefined
+  /** The last ballot that proposed this write, or 0 if none has. */
+  lastProposedBallot: number
+  /** At most one reply per voter, as in the next two collections. */
+  readonly prepareReplies: Map<HostId, ReplyByKind<'state'>>
+  readonly accepted: Map<HostId, ReplyByKind<'accepted'>>
+  /** Voters that sent a nack, because another agent has the turn or a higher ballot. */
+  readonly nacked: Set<HostId>
+  failures: number
+  readonly deadline: Millis
+  retryAt: Millis
+}
+
+/**
+ * A promise for a register's next ballot, received with the last acceptance. It allows skipping
+ * phase 1.
+ */
+interface CachedPromise extends AcceptedValue {
+  readonly ballot: number
+}
+
+interface AcceptedValue {
+  /** The ballot in which the value was accepted. */
+  readonly at: number
+  readonly value: LockValue
+}
+
+export class ValueRegisters {
+  private readonly self: HostId
+  private readonly outbox: LockOutbox
+  private readonly random: Random
+  private configuration: LockVoters | undefined
+  private generation = 0
+  private lastChangeNumber = 0
+  private lastRequestId = 0
+  /** The highest ballot that this agent has seen, across all value registers. */
+  private highestBallot = 0
+  /** Keyed by query ID; together with the writes at most `MAX_PENDING_OPERATIONS`. */
+  private readonly reads = new Map<number, PendingRead>()
+  /**
+   * Keyed by register name, with the first write of each queue in flight; together with the reads
+   * at most `MAX_PENDING_OPERATIONS`.
+   */
+  private readonly writeQueues = new Map<string, PendingWrite[]>()
+  /** Keyed by register name; bounded by the value registers. */
+  private readonly cachedPromises = new Map<string, CachedPromise>()
+  /** Voters that did not reply although a majority did; bounded by the voters. */
+  private readonly unresponsive = new Set<HostId>()
+
+  constructor(self: HostId, outbox: LockOutbox, random: Random) {
+    this.self = self
+    this.outbox = outbox
+    this.random = random
+  }
+
+  get wakeAt(): Millis {
+    let at = NEVER
+    for (const { retryAt, deadline } of this.reads.values()) at = Math.min(at, retryAt, deadline)
+    for (const writes of this.writeQueues.values())
+      for (const { retryAt, deadline } of writes) at = Math.min(at, retryAt, deadline)
+    return at
+  }
+
+  setGeneration(generation: number): void {
+    this.generation = generation
+  }
+
+  /** Switches to a new voter configuration and resends all requests. */
+  reconfigure(configuration: LockVoters, now: Millis): void {
+    const isUnchanged = this.configuration?.since === configuration.since
+    this.configuration = configuration
+    if (isUnchanged) return
+    this.cachedPromises.clear()
+    this.unresponsive.clear()
+    for (const read of this.reads.values()) this.sendReadRequests(read, now)
+    for (const [write] of this.writeQueues.values())
+      if (write !== undefined) this.prepare(write, now)
+  }
+
+  /** @returns the reason if the command is rejected */
+  command(command: ValueCommand, now: Millis): string | undefined {
+    const { query, name } = command
+    if (this.configuration === undefined) {
+      this.outbox.event({ kind: 'lock.unanswered', query, why: 'ring' })
+      return undefined
+    }
+    const writes = [...this.writeQueues.values()].reduce((sum, { length }) => sum + length, 0)
+    if (this.reads.size + writes >= MAX_PENDING_OPERATIONS)
+      return `this agent has reached its limit of ${MAX_PENDING_OPERATIONS} concurrent register requests`
+    if (command.kind === 'lock.write') this.enqueueWrite({ ...command }, now)
+    else {
+      const { seen, waits } = command
+      this.startRead(
+        { query, name, seen, minBallot: 0, waitsUntil: waits ? now + LONG_POLL_MS : 0 },
+        now,
+      )
+    }
+    return undefined
+  }
+
+  tick(now: Millis): void {
+    for (const read of this.reads.values()) {
+      if (now >= read.deadline) this.failOperation(read)
+      else if (now < read.retryAt) continue
+      else if (read.replies.size >= this.quorumSize || read.timeouts++ < MAX_REREADS)
+        this.sendReadRequests(read, now)
+      else this.resolveByBallot(read, now)
+    }
+    for (const writes of this.writeQueues.values())
+      for (const write of [...writes]) {
+        if (now >= write.deadline) this.abandon(write, now)
+        else if (now >= write.retryAt) this.retry(write, now)
+      }
+  }
+
+  handleMessage(from: HostId, body: LockBody, now: Millis): void {
+    this.unresponsive.delete(from)
+    // Ignore replies addressed to an earlier generation of this agent.
+    if ('life' in body && body.life !== this.generation) return
+    if (body.kind === 'text') this.handleReadReply(from, body, now)
+    else if (body.kind === 'answers')
+      for (const reply of body.answers) this.handleReply(from, reply, now)
+  }
+
+  /** The first responsive voter, whose queue decides the order of competing writers. */
+  private get arbiter(): HostId | undefined {
+    return this.voters.find((voter) => !this.unresponsive.has(voter))
+  }
+
+  private get voters(): readonly HostId[] {
+    return this.configuration?.voters ?? []
+  }
+
+  private sendMessage(to: HostId, body: LockBody): void {
+    this.outbox.sendMessage(to, body, 'fragments')
+  }
+
+  private get quorumSize(): number {
+    return majority(this.voters.length)
+  }
+
+  private failOperation({ query }: PendingRead | PendingWrite): void {
+    this.reads.delete(query)
+    this.outbox.event({ kind: 'lock.unanswered', query, why: 'majority' })
+  }
+
+  // ---- Reads ----
+
+  private startRead(
+    options: Pick<PendingRead, 'query' | 'name' | 'seen' | 'minBallot' | 'waitsUntil'>,
+    now: Millis,
+  ): void {
+    const endsAt = Math.max(now, options.waitsUntil) + OPERATION_TIMEOUT_MS
+    const read: PendingRead = {
+      ...options,
+      requestId: ++this.lastRequestId,
+      beganAt: now,
+      isWoken: false,
+      replies: new Map(),
+      rereads: 0,
+      timeouts: 0,
+      deadline: endsAt,
+      retryAt: now,
+    }
+    this.reads.set(options.query, read)
+    this.sendReadRequests(read, now)
+  }
+
+  private sendReadRequests(read: PendingRead, now: Millis): void {
+    const { requestId: query, name, seen, waitsUntil, replies } = read
+    replies.clear()
+    const waits = now < waitsUntil
+    read.retryAt = waits ? waitsUntil : now + RETRANSMIT_TIMEOUT_MS
+    for (const voter of this.voters)
+      this.sendMessage(voter, { kind: 'read', life: this.generation, query, name, seen, waits })
+  }
+
+  private handleReadReply(from: HostId, reply: LockBodyByKind<'text'>, now: Millis): void {
+    const read = [...this.reads.values()].find(({ requestId }) => requestId === reply.query)
+    if (read === undefined) return
+    const { replies } = read
+    replies.set(from, reply)
+    this.highestBallot = Math.max(this.highestBallot, reply.at + 1)
+    if (now < read.waitsUntil) {
+      read.waitsUntil = 0
+      read.minBallot = reply.at
+      read.isWoken = true
+      read.deadline = now + OPERATION_TIMEOUT_MS
+      read.retryAt = this.computeRetryTime(now)
+    }
+    // A value with ballot 0 was inherited through state transfer and may not be chosen, so it does
+    // not count.
+    const decidedReplies = [...replies.values()].filter(
+      ({ at, value }) => at > 0 || (value?.token ?? read.seen) === 0,
+    )
+    const found = decidedReplies.find(
+      ({ at }) => decidedReplies.filter((each) => each.at === at).length >= this.quorumSize,
+    )
+    if (found !== undefined && found.at >= read.minBallot) {
+      // The voter that ended the long poll has a write that was never chosen. It would end every
+      // long poll at once until a ballot replaces that write.
+      const isMisled = read.isWoken && found.value === null
+      if (isMisled && this.findWrite(read.query, read.name) === undefined)
+        this.resolveByBallot(read, now)
+      else this.completeRead(read, found.at, found.value, now)
+    } else if (replies.size < this.quorumSize) return
+    else if (read.rereads < MAX_REREADS) {
+      if (read.retryAt > now + REREAD_DELAY_MS * 2) read.rereads++
+      read.retryAt = Math.min(read.retryAt, this.computeRetryTime(now))
+    } else this.resolveByBallot(read, now)
+  }
+
+  /**
+   * Determines the value with a ballot. The voters write the value again, which also recovers a
+   * voter that does not reply to reads because its last disk write failed.
+   */
+  private resolveByBallot({ query, name, deadline }: PendingRead, now: Millis): void {
+    this.reads.delete(query)
+    if (this.findWrite(query, name) === undefined)
+      this.enqueueWrite({ query, name, after: null, text: '' }, now, deadline)
+  }
+
+  private computeRetryTime(now: Millis): Millis {
+    return now + this.random.between(REREAD_DELAY_MS, REREAD_DELAY_MS * 2)
+  }
+
+  /**
+   * Completes a read whose value a majority accepted in ballot `at`.
+   * @param value null if the caller already has the current value
+   */
+  private completeRead(read: PendingRead, at: number, value: LockValue | null, now: Millis): void {
+    const { query, name, seen } = read
+    this.reads.delete(query)
+    const write = this.findWrite(query, name)
+    const outcome = write && determineWriteOutcome(write, at, value)
+    if (write !== undefined && outcome === 'forgotten') return this.abandon(write, now)
+    if (outcome === 'open') return
+    const token = value?.token ?? seen
+    const text = value === null ? null : (value.kept?.text ?? '')
+    this.outbox.event({ kind: 'lock.text', query, name, made: outcome === 'made', token, text })
+    if (write !== undefined) this.finishWrite(write, now)
+  }
+
+  /** Returns the pending write with this query ID, if there is one. */
+  private findWrite(query: number, name: string): PendingWrite | undefined {
+    return this.writeQueues.get(name)?.find((each) => each.query === query)
+  }
+
+  // ---- Writes ----
+
+  private enqueueWrite(
+    { query, name, after, text }: Pick<PendingWrite, 'query' | 'name' | 'after' | 'text'>,
+    now: Millis,
+    endsAt = now + OPERATION_TIMEOUT_MS,
+  ): void {
+    const write: PendingWrite = {
+      query,
+      name,
+      after,
+      text,
+      change: { host: this.self, generation: this.generation, number: ++this.lastChangeNumber },
+      phase: 'queued',
+      ballot: 0,
+      force: false,
+      isApplied: false,
+      proposed: FREE_LOCK,
+      proposedAt: NEVER,
+      priorChanges: undefined,
+      lastProposedBallot: 0,
+      prepareReplies: new Map(),
+      accepted: new Map(),
+      nacked: new Set(),
+      failures: 0,
+      deadline: endsAt,
+      retryAt: NEVER,
+    }
+    const writes = this.writeQueues.get(name) ?? []
+    this.writeQueues.set(name, writes)
+    if (writes.push(write) === 1) this.startWrite(write, now)
+  }
+
+  private startWrite(write: PendingWrite, now: Millis): void {
+    const promised = this.cachedPromises.get(write.name)
+    this.cachedPromises.delete(write.name)
+    if (promised === undefined || promised.value.token !== write.after)
+      return this.prepare(write, now)
+    write.ballot = promised.ballot
+    this.propose(write, promised, now)
+  }
+
+  private prepare(write: PendingWrite, now: Millis, force = false): void {
+    write.phase = 'prepare'
+    write.ballot = ++this.highestBallot
+    write.force = force
+    this.broadcastPhase(write, now)
+  }
+
+  private broadcastPhase(write: PendingWrite, now: Millis): void {
+    const { prepareReplies, accepted, nacked } = write
+    for (const replies of [prepareReplies, accepted, nacked]) replies.clear()
+    write.retryAt = now + this.random.between(RETRANSMIT_TIMEOUT_MS, RETRANSMIT_TIMEOUT_MS * 2)
+    for (const voter of this.voters) this.sendPhase(voter, write)
+  }
+
+  private sendPhase(voter: HostId, { phase, name, ballot, force, proposed }: PendingWrite): void {
+    const ask: LockRequest =
+      phase === 'prepare'
+        ? { kind: 'prepare', name, ballot, insists: force }
+        : { kind: 'accept', name, ballot, value: proposed }
+    this.sendMessage(voter, { kind: 'asks', life: this.generation, asks: [ask] })
+  }
+
+  /**
+   * Handles a timeout by resending the same request to the voters that have not replied. Requests
+   * are idempotent.
+   */
+  private retry(write: PendingWrite, now: Millis): void {
+    const { ballot, phase, prepareReplies, accepted, nacked } = write
+    if (ballot === 0) return this.prepare(write, now)
+    if (phase === 'accept' && nacked.size > 0) return this.backOff(write, now)
+    write.retryAt = now + this.random.between(RETRANSMIT_TIMEOUT_MS, RETRANSMIT_TIMEOUT_MS * 2)
+    const replies = phase === 'prepare' ? prepareReplies : accepted
+    for (const voter of this.voters) if (!replies.has(voter)) this.sendPhase(voter, write)
+    const { arbiter } = this
+    if (
+      phase === 'accept' ||
+      arbiter === undefined ||
+      prepareReplies.has(arbiter) ||
+      nacked.has(arbiter)
+    )
+      return
+    if (prepareReplies.size + nacked.size < this.quorumSize) return
+    this.unresponsive.add(arbiter)
+    this.evaluatePrepareReplies(write, now)
+  }
+
+  private handleReply(from: HostId, reply: LockReply, now: Millis): void {
+    if (reply.name >= FIRST_LOCK_NAME) return
+    // Update this even for a finished ballot. Otherwise a slow voter with a higher promise would
+    // reject all later ballots.
+    this.highestBallot = Math.max(
+      this.highestBallot,
+      reply.kind === 'accepted' ? reply.ballot + 1 : reply.top,
+    )
+    const write = this.writeQueues.get(reply.name)?.[0]
+    if (write === undefined) {
+      // This agent got its turn but has nothing left to write, so it gives up the turn.
+      if (reply.kind === 'state') this.giveUpTurn(reply.name, [from])
+      return
+    }
+    // Ballot 0 marks a write that is between two ballots.
+    if (write.ballot !== reply.ballot || reply.ballot === 0) return
+    const { phase, prepareReplies, accepted, nacked } = write
+    if (reply.kind === 'outranked') nacked.add(from)
+    if (phase === 'prepare') {
+      if (reply.kind === 'state') prepareReplies.set(from, reply)
+      this.evaluatePrepareReplies(write, now)
+    } else if (reply.kind === 'accepted') {
+      accepted.set(from, reply)
+      if (accepted.size === this.quorumSize) this.handleChosen(write, now)
+    } else if (reply.kind === 'outranked') {
+      if (this.voters.length - nacked.size < this.quorumSize) return this.backOff(write, now)
+      // The outcome depends on voters that have not replied and may be down.
+      write.retryAt = Math.min(write.retryAt, this.computeRetryTime(now))
+    }
+  }
+
+  /** Proceeds to phase 2 if it is this agent's turn and a majority has promised the ballot. */
+  private evaluatePrepareReplies(write: PendingWrite, now: Millis): void {
+    const { prepareReplies, nacked } = write
+    const { arbiter } = this
+    if (arbiter !== undefined && !prepareReplies.has(arbiter)) {
+      if (nacked.has(arbiter)) this.watchForCompetingWrite(write, now)
+      return
+    }
+    const promises = [...prepareReplies.values()].filter(({ promised }) => promised)
+    if (promises.length >= this.quorumSize) {
+      const latest = promises.reduce((best, each) => (each.at > best.at ? each : best))
+      this.propose(write, latest, now)
+    } else if (promises.length < prepareReplies.size) this.prepare(write, now, true)
+    else {
+      write.force = true
+      for (const voter of nacked) this.sendPhase(voter, write)
+      nacked.clear()
+    }
+  }
+
+  /**
+   * Watches the register while another agent writes it. Once that write succeeds, this
+   * compare-and-set can no longer match.
+   */
+  private watchForCompetingWrite(
+    { query, name, after, deadline }: PendingWrite,
+    now: Millis,
+  ): void {
+    if (!this.reads.has(query))
+      this.startRead({ query, name, seen: after ?? 0, minBallot: 0, waitsUntil: deadline }, now)
+  }
+
+  /** Phase 2: proposes the write, now that this agent has the promises and the current value. */
+  private propose(write: PendingWrite, { at, value }: AcceptedValue, now: Millis): void {
+    const { query, name, ballot, after, text, change } = write
+    assert(write.phase !== 'accept' && ballot > 0, 'a ballot proposes one value, after phase 1')
+    assert(this.writeQueues.get(name)?.[0] === write, 'one write per register is in flight')
+    this.reads.delete(query)
+    const outcome = determineWriteOutcome(write, at, value)
+    if (outcome === 'forgotten') return this.abandon(write, now)
+    const changes = value.kept?.changes ?? []
+    const isAlreadyApplied = outcome === 'made'
+    const replaces = !isAlreadyApplied && value.token === after
+    const hasValue = value.token > 0
+    if (
+      !isAlreadyApplied &&
+      !replaces &&
+      after !== null &&
+      hasValue &&
+      write.priorChanges === undefined
+    ) {
+      // Another agent wrote first, so return its value to the caller once a majority is known to
+      // have it. This shortcut is unsafe if the write was proposed before: a voter may still have
+      // it and another agent may complete it. In that case this ballot first commits the other
+      // agent's value.
+      this.giveUpTurn(name, write.prepareReplies.keys())
+      this.startRead({ query, name, seen: 0, minBallot: at, waitsUntil: 0 }, now)
+      return this.finishWrite(write, now)
+    }
+    write.isApplied = isAlreadyApplied || replaces
+    if (replaces) {
+      write.priorChanges = changes
+      write.lastProposedBallot = ballot
+    }
+    const others = changes
+      .filter(({ host }) => host !== this.self)
+      .slice(0, MAX_TRACKED_WRITERS - 1)
+    write.proposed = replaces
+      ? { token: ballot, holder: null, kept: { text, changes: [change, ...others] } }
+      : value
+    write.proposedAt = now
+    write.phase = 'accept'
+    this.broadcastPhase(write, now)
+  }
+
+  private handleChosen(write: PendingWrite, now: Millis): void {
+    const { query, name, ballot, isApplied, proposed, accepted } = write
+    assert(isQuorum(accepted, this.voters), 'a value is chosen by a quorum of acceptors')
+    const { token, kept } = proposed
+    // If other agents are waiting to write, leave the next turn to them.
+    if (![...accepted.values()].some(({ wanted }) => wanted))
+      this.cachedPromises.set(name, { ballot: ballot + 1, at: ballot, value: proposed })
+    this.outbox.event({
+      kind: 'lock.text',
+      query,
+      name,
+      made: isApplied,
+      token,
+      text: kept?.text ?? '',
+    })
+    for (const read of this.reads.values()) {
+      if (read.name !== name || now >= read.waitsUntil || read.seen === token) continue
+      // A read that began after the proposal cannot use this result, because another agent may have
+      // written again in between.
+      if (read.beganAt <= write.proposedAt) this.completeRead(read, ballot, proposed, now)
+    }
+    this.finishWrite(write, now)
+  }
+
+  /**
+   * Retries after losing to a higher ballot. The first retry is immediate, because the ballot
+   * number was probably just too low.
+   */
+  private backOff(write: PendingWrite, now: Millis): void {
+    write.retryAt =
+      now +
+      (write.failures === 0 ? 0 : this.random.between(0, computeBallotBackoff(write.failures)))
+    write.failures++
+    write.ballot = 0
+  }
+
+  /** Passes the turn to the next writer, because this agent has nothing to write. */
+  private giveUpTurn(name: string, voters: Iterable<HostId>): void {
+    for (const voter of voters)
+      this.sendMessage(voter, {
+        kind: 'asks',
+        life: this.generation,
+        asks: [{ kind: 'leave', name }],
+      })
+  }
+
+  private abandon(write: PendingWrite, now: Millis): void {
+    this.failOperation(write)
+    this.giveUpTurn(write.name, write.prepareReplies.keys())
+    this.finishWrite(write, now)
+  }
+
+  private finishWrite(write: PendingWrite, now: Millis): void {
+    const writes = assertDefined(
+      this.writeQueues.get(write.name),
+      'every pending write is in a queue',
+    )
+    const index = writes.indexOf(write)
+    writes.splice(index, 1)
+    // Restart the long polls. A voter keeps only one per agent, which the request from `watchForCompetingWrite`
+    // replaces and this agent's own write ends.
+    for (const read of this.reads.values())
+      if (read.name === write.name && now < read.waitsUntil) this.sendReadRequests(read, now)
+    const [next] = writes
+    if (next === undefined) this.writeQueues.delete(write.name)
+    else if (index === 0) this.startWrite(next, now)
+  }
+}
+
+/**
+ * Determines whether a write was applied, given the value chosen in ballot `at`. The outcome is
+ * 'open' while that value predates the proposal, because a voter may still have the proposal and
+ * another agent may complete it.
+ */
+function determineWriteOutcome(
+  { change, priorChanges, lastProposedBallot }: PendingWrite,
+  at: number,
+  value: LockValue | null,
+): 'made' | 'open' | 'forgotten' | 'not made' {
+  const changes = value?.kept?.changes ?? []
+  if (changes.some((each) => isSameId(each, change))) return 'made'
+  if (priorChanges === undefined) return 'not made'
+  // After writes by `MAX_TRACKED_WRITERS` other agents, this write may have been applied and evicted from
+  // the list. It cannot have been evicted while the list still has an older write.
+  const isSeen = changes.some((each) => priorChanges.some((earlier) => isSameId(each, earlier)))
+  if (!isSeen && changes.length === MAX_TRACKED_WRITERS) return 'forgotten'
+  // Voters do not persist an agreement on an empty register, so only another value rules the write
+  // out.
+  return at > lastProposedBallot && value !== null ? 'not made' : 'open'
+}

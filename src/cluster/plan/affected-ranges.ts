@@ -1,0 +1,339 @@
+/**
+ * Computes the ranges that a movement affects, with their replicas before and after. The movement's
+ * barriers wait for majorities of these replica sets, counted per datacenter as for LOCAL_QUORUM.
+ */
+import { at } from '../../base/assert.js'
+import { groupBy } from '../../base/group-by.js'
+import type { HostId } from '../../gossip/identity.js'
+import type { Member } from '../../ring/member.js'
+import { getPlacement, getEffectiveLocation, type Placement } from '../../ring/placement.js'
+import {
+  needsRefill as areTooFewLeft,
+  listRefills,
+  getRemainingReplicas,
+  type Refill,
+} from '../../ring/refill.js'
+import type { Replication } from '../../ring/replication.js'
+import { Ring, type PendingChange } from '../../ring/ring.js'
+import { tokenMapKey, type Token } from '../../ring/token.js'
+import { diffPlacements, computeTransfers, type Transfer } from '../../ring/transfer.js'
+import { FEATURE_LEVELS, hasFeature } from '../record/features.js'
+import { majority, type Move, type RecordKeyspace, type RingRecord } from '../record/record.js'
+import { replicationAfter, ringAfterMove, getTokenRing } from './layout.js'
+
+interface AffectedReplicas {
+  /** The nodes that gain a range or need a refill, ordered by host ID. */
+  readonly targets: readonly HostId[]
+  /**
+   * The nodes that replicate an affected range before or after the movement, ordered by host ID.
+   */
+  readonly participants: readonly HostId[]
+  /** The distinct replica sets, per datacenter, of the affected ranges before the movement. */
+  readonly oldGroups: readonly ReplicaGroup[]
+  /** The same after the movement. */
+  readonly newGroups: readonly ReplicaGroup[]
+  /** Data streamed, as a fraction of the ring, summed over all keyspaces. */
+  readonly streamedFraction: number
+}
+
+/** A cached result, with the inputs that are not part of the cache key. */
+interface CacheEntry {
+  readonly keyspaces: RingRecord['keyspaces']
+  readonly features: number
+  readonly affected: AffectedReplicas
+}
+
+/**
+ * Keyed by member list, then by the movement's ID and nodes. A plan and the records that follow it
+ * share the member list, and so the cached results.
+ */
+const affectedReplicasCache = new WeakMap<RingRecord['members'], Map<string, CacheEntry>>()
+
+export function getAffectedReplicas(record: RingRecord, move: Move): AffectedReplicas {
+  const { members, keyspaces, features } = record
+  const all = affectedReplicasCache.get(members) ?? new Map<string, CacheEntry>()
+  affectedReplicasCache.set(members, all)
+  // A removal may absorb the nodes of another, so the same ID can have different nodes in two
+  // plans.
+  const key = `${move.id} ${move.nodes.join()}`
+  const cached = all.get(key)
+  if (cached?.keyspaces === keyspaces && cached.features === features) return cached.affected
+  const affected = computeAffectedReplicas(record, move)
+  all.set(key, { keyspaces, features, affected })
+  return affected
+}
+
+/** Returns the ranges of a keyspace that the movement streams, with their sources. */
+export function computeMoveTransfers(
+  record: RingRecord,
+  move: Move,
+  keyspace: RecordKeyspace,
+): Transfer[] {
+  return computeTransfers(...getMovePlacements(record, move, keyspace))
+}
+
+/** Returns what the remaining replicas of a range must stream before other replicas leave it. */
+export function computeMoveRefills(
+  record: RingRecord,
+  move: Move,
+  keyspace: RecordKeyspace,
+): Refill[] {
+  return computeRequiredRefills(record, ...getMovePlacements(record, move, keyspace))
+}
+
+/** Returns a keyspace's replica placement before and after the movement. */
+export function getMovePlacements(
+  record: RingRecord,
+  move: Move,
+  keyspace: RecordKeyspace,
+): [before: Placement, after: Placement] {
+  return [
+    getPlacement(getTokenRing(record), keyspace.replication),
+    getPlacement(ringAfterMove(record, move), replicationAfter(move, keyspace)),
+  ]
+}
+
+/** Whether the movement would leave the keyspace without any replica. */
+export function losesLastReplica(
+  record: RingRecord,
+  move: Move,
+  keyspace: RecordKeyspace,
+): boolean {
+  const [before, after] = getMovePlacements(record, move, keyspace)
+  return before.width > 0 && after.width === 0
+}
+
+function computeAffectedReplicas(record: RingRecord, move: Move): AffectedReplicas {
+  const targets = new Set<HostId>()
+  /** Replica sets before and after, keyed by host IDs. At most one per range and datacenter. */
+  const [oldGroups, newGroups] = [new Map<string, ReplicaGroup>(), new Map<string, ReplicaGroup>()]
+  /** Keyspaces with the same replication share their placements, so each pair is processed once. */
+  const seen = new Map<Placement, Placement>()
+  for (const keyspace of record.keyspaces) {
+    const [before, after] = getMovePlacements(record, move, keyspace)
+    if (seen.get(before) === after) continue
+    seen.set(before, after)
+    const refillsRemaining = needsRefill(record, before, after)
+    const quorumGroupsChange = changesQuorumGroups(record, before, after)
+    // Many ranges have the same replicas.
+    for (const parties of new Set(
+      diffPlacements(before, after, quorumGroupsChange).map((each) => each.replicas),
+    )) {
+      const remaining = getRemainingReplicas(parties)
+      for (const member of parties.newReplicas)
+        if (refillsRemaining || !remaining.includes(member)) targets.add(member.id)
+      if (
+        remaining.length === before.width &&
+        remaining.length === after.width &&
+        !quorumGroupsChange
+      )
+        continue
+      addGroups(oldGroups, parties.oldReplicas, before)
+      addGroups(newGroups, parties.newReplicas, after)
+    }
+  }
+  let share: number | undefined
+  return {
+    targets: [...targets].sort(),
+    participants: [
+      ...new Set([...targets, ...[...oldGroups.values(), ...newGroups.values()].flat()]),
+    ].sort(),
+    oldGroups: [...oldGroups.values()],
+    newGroups: [...newGroups.values()],
+    // Computed on demand: reports show it, and no plan needs it.
+    get streamedFraction() {
+      return (share ??= computeStreamedFraction(record, move))
+    },
+  }
+}
+
+/** Adds the replicas of a range, one set for each datacenter that a LOCAL_QUORUM counts in. */
+function addGroups(
+  groups: Map<string, ReplicaGroup>,
+  members: readonly Member[],
+  { replication }: Placement,
+): void {
+  for (const group of groupBy(
+    members,
+    (member) => getEffectiveLocation(member, replication).dc,
+  ).values()) {
+    const hostIds = group.map(({ id }) => id).sort()
+    groups.set(hostIds.join(), hostIds)
+  }
+}
+
+function computeStreamedFraction(record: RingRecord, move: Move): number {
+  const copies = record.keyspaces.flatMap((keyspace) => [
+    ...computeMoveTransfers(record, move, keyspace),
+    ...computeMoveRefills(record, move, keyspace),
+  ])
+  return copies.reduce((sum, { share }) => sum + share, 0)
+}
+
+/**
+ * The replicas of a range in one datacenter, ordered by host ID. Barriers wait for a majority of
+ * each group.
+ */
+export type ReplicaGroup = readonly HostId[]
+
+// ---- Which movements may run concurrently ----
+
+/** Returns the tokens that a movement adds, removes or reassigns. */
+function listChangedTokens(ring: Ring, changes: readonly PendingChange[]): Token[] {
+  return changes.flatMap((change) => {
+    switch (change.kind) {
+      case 'join':
+        return change.claim.tokens
+      case 'leave':
+      case 'replace':
+        return ring.tokensOf(change.id)
+      case 'move':
+        return symmetricDifference(ring.tokensOf(change.id), change.tokens)
+    }
+  })
+}
+
+function symmetricDifference(before: readonly Token[], after: readonly Token[]): Token[] {
+  const missing = (from: readonly Token[], of: readonly Token[]): Token[] => {
+    const existing = new Set(from.map(tokenMapKey))
+    return of.filter((token) => !existing.has(tokenMapKey(token)))
+  }
+  return [...missing(after, before), ...missing(before, after)]
+}
+
+/**
+ * Returns the indexes of the first two movements that conflict. Undefined if all may run
+ * concurrently, because each range is changed by at most one of them, in whatever order they
+ * finish.
+ *
+ * A range's replicas are found by walking the ring, so a movement affects the range only if it adds
+ * or removes a token on that walk. The walk is longest on the sparsest ring, the one without any of
+ * the movements' tokens.
+ */
+export function findConflictingMoves(
+  ring: Ring,
+  replications: readonly Replication[],
+  moves: readonly (readonly PendingChange[])[],
+): readonly [number, number] | undefined {
+  if (moves.length < 2) return undefined
+  const tokens = moves.map((changes) => listChangedTokens(ring, changes))
+  const sparse = removeTokens(ring, tokens.flat())
+  const joins = moves.flat().flatMap((change) => (change.kind === 'join' ? [change.claim] : []))
+  const dense = joins.reduce((accumulated, claim) => accumulated.with(claim), ring)
+  for (const replication of replications) {
+    const [few, many] = [getPlacement(sparse, replication), getPlacement(dense, replication)]
+    // The number of nodes or racks determines the length of a walk, so if it changes, any range may
+    // depend on any movement.
+    if (JSON.stringify(few.quotas) !== JSON.stringify(many.quotas)) return [0, 1]
+    const found = findOverlap(few, tokens)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+function removeTokens(ring: Ring, removed: readonly Token[]): Ring {
+  const keys = new Set(removed.map(tokenMapKey))
+  const claims = ring.claims().map((claim) => ({
+    ...claim,
+    tokens: claim.tokens.filter((token) => !keys.has(tokenMapKey(token))),
+  }))
+  return Ring.of(claims)
+}
+
+function findOverlap(
+  sparse: Placement,
+  tokens: readonly (readonly Token[])[],
+): readonly [number, number] | undefined {
+  const { ring } = sparse
+  if (ring.size === 0 || sparse.width === 0) return ring.size === 0 ? [0, 1] : undefined
+  const movesAt = Array.from({ length: ring.size }, (): number[] => [])
+  tokens.forEach((list, move) => {
+    for (const token of list) at(movesAt, ring.find(token)).push(move)
+  })
+  for (let start = 0; start < ring.size; start++) {
+    const found = findTwoMovesOnWalk(ring, movesAt, start, sparse.replicasAt(start).at(-1))
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+/** Two movements with a token on the walk from `start` to the first token of `last`, if any. */
+function findTwoMovesOnWalk(
+  ring: Ring,
+  movesAt: readonly (readonly number[])[],
+  start: number,
+  last: Member | undefined,
+): readonly [number, number] | undefined {
+  let first = -1
+  for (let step = 0; step < ring.size; step++) {
+    const position = (start + step) % ring.size
+    for (const move of at(movesAt, position)) {
+      if (first >= 0 && move !== first) return first < move ? [first, move] : [move, first]
+      first = move
+    }
+    if (ring.ownerAt(position) === last) return undefined
+  }
+  return undefined
+}
+
+// ---- Refills: streaming to replicas that keep their range ----
+
+/**
+ * Returns the refills that a placement change needs. They are needed if ranges lose replicas, and
+ * at a switch between SimpleStrategy and NetworkTopologyStrategy, which changes how quorums are
+ * counted. For example, two of three replicas have acknowledged a row, and the third is the only
+ * one in its datacenter and so becomes a quorum by itself.
+ */
+export function computeRequiredRefills(
+  record: RingRecord,
+  before: Placement,
+  after: Placement,
+): Refill[] {
+  if (!needsRefill(record, before, after)) return []
+  return listRefills(diffPlacements(before, after, changesQuorumGroups(record, before, after)))
+}
+
+/**
+ * Whether the replication strategy changes, and with it the groups in which quorums are counted
+ * (SimpleStrategy ignores datacenters). Always false below feature level 3, because older planners
+ * ignore this and all must produce the same plan.
+ */
+export function changesQuorumGroups(
+  { features }: Pick<RingRecord, 'features'>,
+  before: Placement,
+  after: Placement,
+): boolean {
+  return (
+    hasFeature(features, 'refillOnStrategyChange') &&
+    before.replication.kind !== after.replication.kind
+  )
+}
+
+/** Whether the remaining replicas need a refill that the feature level of the record does not allow. */
+export function needsUnsupportedRefill(
+  record: RingRecord,
+  before: Placement,
+  after: Placement,
+): boolean {
+  const isNeeded =
+    changesQuorumGroups({ features: FEATURE_LEVELS.refillOnStrategyChange }, before, after) &&
+    canQuorumMissWrite(before, after)
+  return isNeeded && !changesQuorumGroups(record, before, after)
+}
+
+/** Whether the remaining replicas may lack acknowledged rows. */
+function needsRefill(record: RingRecord, before: Placement, after: Placement): boolean {
+  return changesQuorumGroups(record, before, after)
+    ? canQuorumMissWrite(before, after)
+    : areTooFewLeft(before, after)
+}
+
+/**
+ * Whether, after a change of strategy, a quorum can consist of replicas that missed a write which an
+ * old quorum acknowledged. New replicas cannot: they copied from a quorum of each kind.
+ */
+function canQuorumMissWrite(before: Placement, after: Placement): boolean {
+  const smallestQuorum = ({ quotas, width }: Placement): number =>
+    Math.min(majority(width), ...quotas.map(({ replicas }) => majority(replicas)))
+  return before.width - smallestQuorum(before) >= smallestQuorum(after)
+}

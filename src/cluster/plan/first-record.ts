@@ -1,0 +1,86 @@
+/**
+ * Builds a cluster's first ring record from the bootstrapping nodes, allocating tokens for all of
+ * them at once.
+ */
+import { assertDefined } from '../../base/assert.js'
+import { allocateTokensForAll } from '../../ring/allocate.js'
+import { compareTokens } from '../../ring/token.js'
+import { Ring } from '../../ring/ring.js'
+import type { JoiningNode } from '../change-request.js'
+import { encodeRecord, type EncodedRecord } from '../record/record-codec.js'
+import { NO_DIGEST } from '../record/digest.js'
+import { type RingRecord } from '../record/record.js'
+import { updateCommittee, planLockVoters } from './committee.js'
+import { getAllocationReplication, toRingMember } from './layout.js'
+import { createJoiningMember } from './membership.js'
+import { checkTokensFit } from './record-size.js'
+import type { OperationRejection } from './step.js'
+import { withReasons } from '../record/record-reasons.js'
+
+/** Returns a rejection if the tokens of the bootstrapping nodes do not fit into one record. */
+export function checkFirstRecordSize(
+  founders: readonly JoiningNode[],
+): OperationRejection | undefined {
+  const tokens = founders.reduce((sum, node) => sum + node.tokens, 0)
+  return checkTokensFit(
+    { ...createEmptyRecord(0), members: founders.map(createJoiningMember) },
+    tokens,
+  )
+}
+
+/**
+ * @param attempt the number of rejected bootstrap attempts, so that each attempt produces a
+ *   different record
+ */
+export function createFirstRecord(
+  founders: readonly JoiningNode[],
+  attempt: number,
+): EncodedRecord {
+  const ordered = [...founders].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  const empty = createEmptyRecord(attempt)
+  const wanted = ordered.map((node) => ({
+    joiner: toRingMember(createJoiningMember(node)),
+    count: node.tokens,
+  }))
+  const dcs = ordered.map(({ dc }) => dc)
+  const replication = getAllocationReplication(empty, dcs)
+  // The seed determines the tokens, so its wording is frozen.
+  const assignments = allocateTokensForAll(Ring.of([]), replication, wanted, `founding ${attempt}`)
+  const tokens = new Map(assignments.map((assignment) => [assignment.id, assignment.tokens]))
+  const members = ordered.map((node) => ({
+    ...createJoiningMember(node),
+    state: 'normal' as const,
+    tokens: [...(tokens.get(node.hostId) ?? [])].sort(compareTokens),
+  }))
+  // All bootstrapping nodes must be able to read the record, so the oldest version sets the level.
+  const features = Math.min(...founders.map((node) => node.features))
+  const withCommittee = updateCommittee({ ...empty, members, features }, NO_DIGEST)
+  const record =
+    planLockVoters(withCommittee, withCommittee.epoch, NO_DIGEST)?.record ?? withCommittee
+  const reason = { code: 'cluster.bootstrapped', nodes: members.length } as const
+  return assertDefined(
+    encodeRecord(withReasons(record, [{ outcome: 'done', reason }])),
+    'a first record that fits',
+  )
+}
+
+function createEmptyRecord(attempt: number): RingRecord {
+  return {
+    epoch: 1,
+    parent: NO_DIGEST,
+    clusterId: NO_DIGEST,
+    generation: 0,
+    attempt,
+    members: [],
+    banned: [],
+    moves: [],
+    keyspaces: [],
+    config: [],
+    features: 1,
+    committee: [],
+    locks: null,
+    settled: [],
+    horizon: 0,
+    why: [],
+  }
+}

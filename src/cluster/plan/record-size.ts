@@ -1,0 +1,119 @@
+/**
+ * Size checks for the ring record, which is sent between nodes in a single frame. It fits about 120
+ * nodes with 1,024 tokens each, or thousands with 16.
+ */
+import type { AdvisedStep } from '../../base/advice.js'
+import { DEFAULT_TOKENS } from '../../ring/allocate.js'
+import { MAX_RING_MESSAGE_BYTES, TOKEN_BYTES } from '../record/fields.js'
+import { measureRecord } from '../record/record-codec.js'
+import { findOversizedList, type MemberTokens, type RingRecord } from '../record/record.js'
+import { createCommandStep, rejectWithReason, type PlannerRejection } from './step.js'
+import { command as commandText, msg, setting, type MessageText } from '../../base/message.js'
+
+/**
+ * Reserved for the inputs that a proposal carries next to the record, and for the record's reasons.
+ */
+const RESERVED_BYTES = 8 * 1024
+
+/**
+ * Encoded size of an acknowledgement in a proposal: a host ID with an epoch, or with a movement ID.
+ */
+const EPOCH_ACK_BYTES = 20
+const STREAM_ACK_BYTES = 33
+/** Allowance in a proposal for a cancellation request and for reasons. */
+const PROPOSAL_OVERHEAD_BYTES = 1024
+
+/**
+ * Returns the bytes that a proposal needs besides the record, given the number of epoch and
+ * streaming acknowledgements.
+ */
+export function estimateProposalOverhead(applied: number, copied: number): number {
+  return applied * EPOCH_ACK_BYTES + copied * STREAM_ACK_BYTES + PROPOSAL_OVERHEAD_BYTES
+}
+
+const FEWER_TOKENS_ADVICE = msg`Start new nodes with a lower ${setting('tokens')}; the default is ${DEFAULT_TOKENS}.`
+
+export const RESET_SETTINGS_ADVICE = msg`Remove unused settings with ${commandText('config reset NAME')}.`
+
+/**
+ * Returns a rejection if the record has no space for more tokens. Called before the slow token
+ * allocation.
+ */
+export function checkTokensFit(
+  record: RingRecord,
+  addedTokens: number,
+): PlannerRejection | undefined {
+  if (hasSpaceInRecord(record, addedTokens * TOKEN_BYTES)) return undefined
+  const { members } = record
+  const tokens = members.reduce((sum, member) => sum + member.tokens.length, addedTokens)
+  return rejectWithReason(
+    { code: 'record.full-for-tokens', nodes: members.length, tokens },
+    FEWER_TOKENS_ADVICE,
+  )
+}
+
+/**
+ * Returns a rejection if the record has no space for a rebalance. While data moves, the record
+ * holds both the old and the new tokens of the affected members.
+ */
+export function checkRebalanceFits(
+  record: RingRecord,
+  changedHoldings: readonly MemberTokens[],
+): PlannerRejection | undefined {
+  // Without keyspaces no data moves, so the new tokens replace the old ones immediately.
+  if (record.keyspaces.length === 0) return undefined
+  const tokens = changedHoldings.reduce((sum, holding) => sum + holding.tokens.length, 0)
+  if (hasSpaceInRecord(record, tokens * TOKEN_BYTES)) return undefined
+  return rejectWithReason(
+    { code: 'record.full-for-rebalance', nodes: changedHoldings.length, tokens },
+    FEWER_TOKENS_ADVICE,
+  )
+}
+
+/**
+ * Returns a rejection if a movement could never complete, because its acknowledgements would not
+ * fit in a proposal.
+ *
+ * @param record the record including the movement
+ * @param participants how many nodes are involved
+ * @param targets how many of them stream data
+ */
+export function checkAcksFit(
+  record: RingRecord,
+  participants: number,
+  targets: number,
+): PlannerRejection | undefined {
+  if (
+    measureRecord(record) + estimateProposalOverhead(participants, targets) <=
+    MAX_RING_MESSAGE_BYTES
+  )
+    return undefined
+  return rejectWithReason(
+    { code: 'record.full-for-acks', nodes: participants },
+    'Reduce the number of nodes or tokens first',
+    FEWER_TOKENS_ADVICE,
+  )
+}
+
+/** Advice for each list of the record that can reach its limit. */
+const FULL_LIST_ADVICE: Partial<Record<keyof RingRecord, AdvisedStep | MessageText>> = {
+  config: RESET_SETTINGS_ADVICE,
+  banned: createCommandStep('to let the ring prune its oldest former members', 'config', 'upgrade'),
+  keyspaces: 'Drop unused keyspaces.',
+}
+
+/**
+ * Returns a rejection if a list in the record exceeds its limit, so that no node could decode it.
+ */
+export function checkListLimits(record: RingRecord): PlannerRejection | undefined {
+  const fullList = findOversizedList(record)
+  if (fullList === undefined) return undefined
+  return rejectWithReason(
+    { code: 'record.list-full', list: fullList },
+    FULL_LIST_ADVICE[fullList] ?? FEWER_TOKENS_ADVICE,
+  )
+}
+
+export function hasSpaceInRecord(record: RingRecord, addedBytes: number): boolean {
+  return measureRecord(record) + addedBytes <= MAX_RING_MESSAGE_BYTES - RESERVED_BYTES
+}

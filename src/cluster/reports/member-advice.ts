@@ -1,0 +1,68 @@
+/**
+ * Advice for replacing the disk of a running member, or restarting it. A replacement costs a
+ * replica and a vote, and a restarted member serves no rows until a majority of the voters has
+ * responded. Both are therefore advised only once the cluster can do without the member.
+ */
+import type { AdvisedStep } from '../../base/advice.js'
+import type { HostId } from '../../gossip/identity.js'
+import { findRingMember, getNodeName, type RingRecord } from '../record/record.js'
+import { getCommandLineName } from '../recovery-advice.js'
+import { adviseDiskRepair, type Outage } from './outage.js'
+import { computeBestCaseQuorumLoss, adviseReplacement } from './quorum-loss.js'
+
+/** Returns the steps for a running member whose disk is stale. */
+export function adviseDiskReplacement(
+  record: RingRecord,
+  outage: Outage,
+  hostId: HostId,
+): readonly AdvisedStep[] {
+  const member = findRingMember(record, hostId)
+  if (member === undefined) return []
+  const replacementSteps = adviseReplacement(record, outage, member)
+  if (replacementSteps !== undefined)
+    return [{ do: 'stop', node: member.name }, ...replacementSteps]
+  const nonVoting = [...outage.nonVoting].filter((each) => each !== hostId)
+  return [createKeepRunningStep(record, [hostId, ...nonVoting]), ...advisePrerequisites(outage)]
+}
+
+/**
+ * Returns the steps to restart a member with different flags. No running member is restarted while
+ * the ring has no quorum.
+ */
+export function adviseRestart(
+  record: RingRecord,
+  outage: Outage,
+  hostId: HostId,
+  flags?: readonly string[],
+): readonly AdvisedStep[] {
+  const member = findRingMember(record, hostId)
+  const node =
+    member === undefined ? getNodeName(record, hostId) : getCommandLineName(record, member)
+  if (outage.lacking === 'voters')
+    return [createKeepRunningStep(record, [hostId]), ...advisePrerequisites(outage)]
+  const halts = computeBestCaseQuorumLoss(record, hostId) !== 'nothing'
+  return [{ do: 'restart', node, ...(flags && { flags }), ...(halts && { halts }) }]
+}
+
+/**
+ * Returns the steps that restore votes and replicas: first for members that are down, then for
+ * running members with an unusable disk.
+ */
+export function adviseQuorumRecovery(record: RingRecord, outage: Outage): readonly AdvisedStep[] {
+  if (outage.steps.length > 0) return outage.steps
+  const [staleHost] = outage.staleDisks
+  if (staleHost !== undefined) return adviseDiskReplacement(record, outage, staleHost)
+  return adviseDiskRepair(record, [...outage.rejectingWrites])
+}
+
+function createKeepRunningStep(record: RingRecord, hostIds: readonly HostId[]): AdvisedStep {
+  return { do: 'keep', nodes: hostIds.map((hostId) => getNodeName(record, hostId)) }
+}
+
+/**
+ * Returns what must happen first: recovering the members that are down or, if all are running, the
+ * runbook section on stale disks.
+ */
+function advisePrerequisites({ steps }: Outage): readonly AdvisedStep[] {
+  return steps.length === 0 ? [{ do: 'read', section: 'voter.mute' }] : steps
+}

@@ -1,0 +1,65 @@
+/** The keyspaces with their replication and repair status. Hidden if the cluster has no use for them. */
+
+import {
+  repairDraft,
+  toReplicationFlag,
+  createKeyspaceDraft,
+  dropKeyspaceDraft,
+  keyspaceDraft,
+} from '../changes/draft.js'
+import { ChangeButton } from '../changes/operate.js'
+import { storesData, type DashboardView } from '../live/view.js'
+import { formatCoarseAge } from '../format.js'
+import { Table } from '../table.js'
+
+export function showsKeyspaces(view: DashboardView): boolean {
+  return view.cluster.keyspaces.length > 0 || storesData(view)
+}
+
+export function KeyspacesPanel({ view }: { readonly view: DashboardView }) {
+  if (!showsKeyspaces(view)) return null
+  const { repair, cluster, status, time } = view
+  const repairs = new Map(repair.keyspaces.map((each) => [each.keyspace, each]))
+  return (
+    <section aria-labelledby="copies-title" class="card">
+      <h2 id="copies-title">Keyspaces</h2>
+      {cluster.keyspaces.length === 0 && <p class="soft">No keyspaces yet.</p>}
+      {cluster.keyspaces.length > 0 && (
+        <Table columns={['Keyspace', 'Replication factor', 'Last full repair', '']}>
+          {cluster.keyspaces.map(({ name, replication }) => (
+            <tr key={name}>
+              <th scope="row">{name}</th>
+              <td class="wraps">{toReplicationFlag(replication).replaceAll(',', ', ')}</td>
+              <td class="wraps">{formatLastRepair(repairs.get(name), time)}</td>
+              <td>
+                <ChangeButton draft={keyspaceDraft('alter', name, toReplicationFlag(replication))}>
+                  Alter
+                </ChangeButton>{' '}
+                <ChangeButton draft={dropKeyspaceDraft(name)}>Drop</ChangeButton>
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {repair.behind.map(({ hostId, name, rows, more }) => (
+        <p key={hostId}>
+          <strong>{name}</strong> is missing {more ? `more than ${rows}` : rows} rows
+          {rows > 0 && '; hints for them are pending'}.
+        </p>
+      ))}
+      <p class="buttons">
+        {cluster.epoch !== null && <ChangeButton draft={createKeyspaceDraft(status.nodes)} />}
+        {repair.keyspaces.length > 0 && <ChangeButton draft={repairDraft('')} />}
+      </p>
+    </section>
+  )
+}
+
+type KeyspaceRepairStatus = DashboardView['repair']['keyspaces'][number]
+
+function formatLastRepair(repairStatus: KeyspaceRepairStatus | undefined, now: number): string {
+  if (repairStatus === undefined) return ''
+  const { provedTo, waitsFor } = repairStatus
+  const when = provedTo === null ? 'never' : formatCoarseAge(Date.parse(provedTo), now)
+  return waitsFor.length === 0 ? when : `${when}, waiting for ${waitsFor.join(', ')}`
+}

@@ -1,0 +1,134 @@
+/** Builds the immutable view of the member table that the API, the CLI and tests read. */
+import type { Millis } from '../base/machine.js'
+import type { ClockView, GossipView, Liveness, MemberView } from './view.js'
+import type { Counters } from './counters.js'
+import type { AntiEntropy } from './dissemination/anti-entropy.js'
+import type { LocalMember } from './membership/local-member.js'
+import type { SeedList } from './membership/seeds.js'
+import type { MonitoredPeers } from './probes/monitored-peers.js'
+import type { LocalHealth } from './probes/local-health.js'
+import type { RttEstimator } from './probes/round-trip.js'
+import type { ClusterClock } from './table/cluster-clock.js'
+import type { RejectedMembers } from './table/rejected-members.js'
+import type { WallTime } from './table/wall-time.js'
+import {
+  NO_MEMBER,
+  SELF,
+  type MemberTable,
+  type MemberIndex,
+  type ReadonlyMemberTable,
+} from './table/members.js'
+import { isGone, type MemberState } from './precedence.js'
+
+/** Views of larger clusters omit the observers. */
+const MAX_MEMBERS_FOR_OBSERVERS = 64
+
+interface ViewDeps {
+  readonly members: MemberTable
+  readonly localMember: LocalMember
+  readonly antiEntropy: AntiEntropy
+  readonly health: LocalHealth
+  readonly seeds: SeedList
+  readonly counters: Counters
+  readonly clocks: ClusterClock
+  readonly rejectedMembers: RejectedMembers
+  readonly wall: WallTime
+  readonly monitoredPeers: MonitoredPeers
+  readonly rtt: RttEstimator
+}
+
+export function buildGossipView(deps: ViewDeps, cluster: string, now: Millis): GossipView {
+  const { members, localMember, antiEntropy, health, seeds, counters } = deps
+  const observers =
+    members.present > MAX_MEMBERS_FOR_OBSERVERS ? undefined : deps.monitoredPeers.findAllObservers()
+  const views: MemberView[] = []
+  for (let index = SELF; index < members.end; index++) {
+    if (members.has(index))
+      views.push(buildMemberView(deps, index, observers?.get(index) ?? [], now))
+  }
+  views.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+  return {
+    cluster,
+    self: members.identity(SELF).hostId,
+    started: localMember.phase === 'running' || localMember.phase === 'ending',
+    members: views,
+    digest: members.digest,
+    differing: antiEntropy.listDifferingMembers().map((index) => members.identity(index).hostId),
+    health: health.score,
+    clocks: buildClockViews(deps),
+    seeds: seeds.views(),
+    counters: counters.snapshot(),
+  }
+}
+
+/** Lists skewed clocks and members rejected for their clock, each member at most once. */
+function buildClockViews({ members, clocks, rejectedMembers }: ViewDeps): ClockView[] {
+  const differing = clocks.views(members.identity(SELF))
+  // Skip departed members. They send no more samples, so they would be reported even after their
+  // clock was fixed.
+  const shouldReport = ({ hostId }: ClockView): boolean => {
+    const index = members.rowOfHost(hostId)
+    return !rejectedMembers.has(hostId) && (index === NO_MEMBER || !isGone(members.state(index)))
+  }
+  const views = differing.filter(shouldReport)
+  for (const { hostId, name, generation } of rejectedMembers.list) {
+    const ahead = Math.round(generation * 1000 - clocks.time)
+    views.push({ hostId, name, ahead, refused: true })
+  }
+  return views.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+}
+
+function buildMemberView(
+  deps: ViewDeps,
+  index: MemberIndex,
+  observers: readonly MemberIndex[],
+  now: Millis,
+): MemberView {
+  const { members, monitoredPeers, rtt, wall } = deps
+  const { hostId, name, address, dc, rack, generation, tokenCount } = members.identity(index)
+  const { liveness, gone, facts } = buildHostView(members, index)
+  return {
+    hostId,
+    name,
+    address,
+    dc,
+    rack,
+    liveness,
+    gone,
+    generation,
+    incarnation: members.incarnation(index),
+    tokenCount,
+    phi: monitoredPeers.getAccrual(index)?.phi(now) ?? null,
+    rtt: rtt.getMean(index),
+    since: wall.at(members.since(index)),
+    version: members.version(index),
+    facts,
+    observers: observers.map((other) => members.identity(other).hostId),
+    self: index === SELF,
+  }
+}
+
+/** The part of a member's view that comes from the member table alone. */
+export function buildHostView(table: ReadonlyMemberTable, index: MemberIndex) {
+  const { hostId, name, address, dc, rack } = table.identity(index)
+  const state = table.state(index)
+  const gone = isGone(state) ? state : null
+  const facts = table
+    .facts(index)
+    .flatMap(({ key, version, value }) => (value === null ? [] : [{ key, version, value }]))
+  return { hostId, name, address, dc, rack, liveness: toLiveness(state), gone, facts }
+}
+
+function toLiveness(state: MemberState): Liveness {
+  switch (state) {
+    case 'alive':
+      return 'up'
+    case 'suspect':
+      return 'suspect'
+    case 'down':
+    case 'left':
+    case 'removed':
+    case 'replaced':
+      return 'down'
+  }
+}

@@ -1,0 +1,423 @@
+/**
+ * Anti-entropy repairs what rumors missed. Every message carries a hash of the sender's member
+ * table. If the hashes differ although the table has been stable for a while, the two nodes compare
+ * bucket hashes, then per-member digests in the differing buckets, and then exchange the differing
+ * members. This is a one-level Merkle tree with Scuttlebutt deltas. Equal tables cost no extra
+ * traffic.
+ *
+ *   A -> B: bucket hashes
+ *   B -> A: member digests of the differing buckets
+ *   A -> B: deltas that B lacks, and requests for what A lacks
+ *   B -> A: the requested deltas
+ */
+import { NEVER, type Address, type Channel, type Millis } from '../../base/machine.js'
+import type { Writer } from '../../base/bytes.js'
+import { scramble } from '../../base/random.js'
+import { MAX_HASH_BUCKETS, SECTION, writeMemberDigests, writeFetchRequest } from '../wire/codec.js'
+import type { Counters } from '../counters.js'
+import { metadataSize } from '../wire/metadata-set.js'
+import type { InstanceId } from '../identity.js'
+import { isGone } from '../precedence.js'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
+import type { Message, MemberDigest, MemberDigestSection, FetchRequest } from '../wire/message.js'
+import type { MessageSender, RumorWriter } from './message-sender.js'
+
+/**
+ * The origin of a message, to which replies are sent. The member index is `NO_MEMBER` if the sender is
+ * unknown.
+ */
+export interface MessageOrigin {
+  readonly to: Address
+  readonly via: Channel
+  readonly row: MemberIndex
+}
+
+/** The data about one member to send to the peer. */
+interface MemberDelta {
+  readonly index: MemberIndex
+  /** Send the full identity instead of only the state. */
+  readonly introduce: boolean
+  /** Send the metadata entries after this version. */
+  readonly after: number
+}
+
+type PeerDigest = Pick<Message, 'digest' | 'settled'>
+
+/**
+ * Smaller buckets mean more bucket hashes to send; larger ones mean more member digests per
+ * differing bucket.
+ */
+const TARGET_MEMBERS_PER_BUCKET = 4
+
+const MAX_FETCH_REQUEST_BYTES = 16
+const MAX_MEMBER_DIGEST_BYTES = 21
+
+/** Larger batches are sent over a stream. */
+const MAX_DELTAS_PER_DATAGRAM = 8
+
+/** Any remaining deltas are left to the next anti-entropy run. */
+const MAX_MESSAGES_PER_STEP = 64
+
+/** Minimum time between two runs started by this node. */
+const MIN_SYNC_INTERVAL_MS: Millis = 500
+/** If a run left both table hashes unchanged, it is repeated only after this delay. */
+const SAME_DIGESTS_RETRY_MS: Millis = 10_000
+/**
+ * If no peer's table matches, a run starts after this long even if the local table keeps changing,
+ * as it always does with thousands of members.
+ */
+const MAX_STABILITY_WAIT_MS: Millis = 60_000
+
+/**
+ * A run is never postponed further than this after the previous one. Rumors alone miss some
+ * updates, so even a permanently overloaded node must sync.
+ */
+const MAX_POSTPONEMENT_MS: Millis = 10_000
+
+export class AntiEntropy {
+  /** How long the local table must be stable before a run starts. */
+  private readonly syncDelay: Millis
+  private readonly members: MemberTable
+  private readonly rumorWriter: RumorWriter
+  private readonly messageSender: MessageSender
+  private readonly counters: Counters
+  /**
+   * Members that reported a different table hash, with the local revision at that time; bounded by
+   * the members.
+   */
+  private readonly differing = new Map<MemberIndex, number>()
+  /**
+   * For each member, a hash of the two table hashes last compared, and when; bounded by the
+   * members.
+   */
+  private readonly lastCompared = new Map<
+    MemberIndex,
+    { readonly pair: number; readonly at: Millis }
+  >()
+  private lastAt: Millis = -Infinity
+  private notBefore: Millis = -Infinity
+  /** Since when every table hash received has differed from the local one. */
+  private differsSince: Millis = NEVER
+
+  constructor(
+    syncDelay: Millis,
+    deps: {
+      readonly members: MemberTable
+      readonly rumorWriter: RumorWriter
+      readonly messageSender: MessageSender
+      readonly counters: Counters
+    },
+  ) {
+    this.syncDelay = syncDelay
+    this.members = deps.members
+    this.rumorWriter = deps.rumorWriter
+    this.messageSender = deps.messageSender
+    this.counters = deps.counters
+  }
+
+  // ANCHOR: noticed
+  /**
+   * Handles the table hash in a member's message, and starts a run if the tables have diverged.
+   * @param changedAt when the local table last changed
+   */
+  handlePeerDigest(
+    index: MemberIndex,
+    { digest, settled }: PeerDigest,
+    changedAt: Millis,
+    now: Millis,
+  ): void {
+    if (digest === this.members.digest) {
+      if (settled) this.members.agree(index)
+      this.differing.delete(index)
+      this.differsSince = NEVER
+      return
+    }
+    this.differing.set(index, this.members.revision)
+    this.differsSince = Math.min(this.differsSince, now)
+    const mayWait =
+      now - Math.max(this.differsSince, this.lastAt) < this.syncDelay + MAX_STABILITY_WAIT_MS
+    if (
+      (mayWait && now - changedAt < this.syncDelay) ||
+      now - this.lastAt < MIN_SYNC_INTERVAL_MS ||
+      now < this.notBefore
+    )
+      return
+    const pair = scramble(digest, this.members.digest)
+    const last = this.lastCompared.get(index)
+    if (last?.pair === pair && now - last.at < SAME_DIGESTS_RETRY_MS) return
+    this.lastCompared.set(index, { pair, at: now })
+    this.startSync(index, 'datagram', now)
+  }
+  // ANCHOR_END: noticed
+
+  /**
+   * Delays the next run until the given time, but by at most `MAX_POSTPONEMENT_MS` after the previous run.
+   */
+  postponeUntil(until: Millis): void {
+    this.notBefore = Math.min(until, this.lastAt + MAX_POSTPONEMENT_MS)
+  }
+
+  /** Starts a run immediately, for example with the first member contacted. */
+  startSync(index: MemberIndex, via: Channel, now: Millis): void {
+    this.lastAt = now
+    this.counters.add('syncs')
+    this.sendBucketHashes({ to: this.members.identity(index).address, via, row: index })
+  }
+
+  /** Returns the members that reported a different table hash since the last local change. */
+  listDifferingMembers(): MemberIndex[] {
+    return [...this.differing].flatMap(([index, revision]) =>
+      revision === this.members.revision && this.members.isPresent(index) ? [index] : [],
+    )
+  }
+
+  /**
+   * Replies to the peer's bucket hashes with member digests for the differing buckets, or with
+   * finer bucket hashes if those digests do not fit.
+   */
+  handleBucketHashes(theirs: readonly number[], peer: MessageOrigin): void {
+    const bucketCount = theirs.length
+    const ours = this.members.folded(bucketCount)
+    const differ = theirs.flatMap((sum, bucket) => (sum === ours[bucket] ? [] : [bucket]))
+    if (differ.length === 0) return
+    const byBucket = this.groupByBucket(differ, bucketCount)
+    const count = differ.reduce((sum, bucket) => sum + (byBucket.get(bucket)?.length ?? 0), 0)
+    const fits = (via: Channel): number =>
+      Math.floor((this.messageSender.sectionCapacity(via) - bucketCount) / MAX_MEMBER_DIGEST_BYTES)
+    const via = count <= fits('datagram') ? peer.via : 'stream'
+    const includedBuckets = selectBucketsThatFit(differ, byBucket, fits(via))
+    if (includedBuckets.length > 0)
+      return this.sendMemberDigests(
+        bucketCount,
+        includedBuckets,
+        byBucket,
+        this.replyRoute(peer, via),
+      )
+    if (bucketCount < this.chooseBucketCount(this.members.size))
+      this.sendBucketHashes(this.replyRoute(peer, 'stream'))
+  }
+
+  /**
+   * Compares the peer's member digests with the local table, sends what the peer lacks, and
+   * requests what this node lacks.
+   */
+  handleMemberDigests(part: MemberDigestSection, peer: MessageOrigin): void {
+    const deltas: MemberDelta[] = []
+    const requests: FetchRequest[] = []
+    const seen = new Set<InstanceId>()
+    for (const digest of part.digests) {
+      seen.add(digest.about)
+      this.compareMember(digest, deltas, requests)
+    }
+    for (const [, index] of this.membersInBuckets(part.includedBuckets, part.bucketCount)) {
+      if (!seen.has(this.members.tag(index))) deltas.push({ index, introduce: true, after: 0 })
+    }
+    this.sendDeltas(deltas, peer)
+    this.sendFetchRequests(requests, peer)
+  }
+
+  /** Sends the requested members and metadata to the peer. */
+  handleFetchRequests(requests: readonly FetchRequest[], peer: MessageOrigin): void {
+    const deltas = requests.flatMap(({ about, after }): MemberDelta[] => {
+      const index = this.members.rowOfTagged(about)
+      return index === NO_MEMBER ? [] : [{ index, introduce: after === 0, after }]
+    })
+    this.sendDeltas(deltas, peer)
+  }
+
+  /** Requests members, or their metadata after a version, from the peer. */
+  sendFetchRequests(requests: readonly FetchRequest[], peer: MessageOrigin): void {
+    const capacity = Math.floor(
+      this.messageSender.sectionCapacity('stream') / MAX_FETCH_REQUEST_BYTES,
+    )
+    for (let from = 0; from < requests.length; from += capacity) {
+      const batch = requests.slice(from, from + capacity)
+      const write = (out: Writer): void => {
+        for (const request of batch) writeFetchRequest(out, request)
+      }
+      const via =
+        batch.length * MAX_FETCH_REQUEST_BYTES > this.messageSender.sectionCapacity('datagram')
+          ? 'stream'
+          : peer.via
+      this.messageSender.send(
+        { kind: 'gossip' },
+        { ...this.replyRoute(peer, via), skipRumors: true },
+        [{ section: SECTION.wants, write }],
+      )
+    }
+  }
+
+  private sendBucketHashes(peer: MessageOrigin): void {
+    const hashes = this.members.folded(this.chooseBucketCount(this.members.size))
+    const write = (out: Writer): void => {
+      for (const sum of hashes) out.u32(sum)
+    }
+    const via =
+      hashes.length * 4 > this.messageSender.sectionCapacity('datagram') ? 'stream' : peer.via
+    this.messageSender.send(
+      { kind: 'gossip' },
+      { ...this.replyRoute(peer, via), skipRumors: true },
+      [{ section: SECTION.buckets, write }],
+    )
+  }
+
+  private compareMember(
+    theirs: MemberDigest,
+    deltas: MemberDelta[],
+    requests: FetchRequest[],
+  ): void {
+    const index = this.members.rowOfTag(theirs.about)
+    if (index === NO_MEMBER) {
+      requests.push({ about: theirs.about, after: 0 })
+      return
+    }
+    const version = this.members.version(index)
+    const sameState = this.members.stand(index) === theirs.stateVersion
+    if (!sameState || version > theirs.version) {
+      deltas.push({ index, introduce: false, after: theirs.version })
+    }
+    if (!sameState || version < theirs.version)
+      requests.push({ about: theirs.about, after: version })
+  }
+
+  /**
+   * Yields the members in the given buckets. Retired tombstones are excluded, because some nodes
+   * have already dropped them.
+   */
+  private *membersInBuckets(
+    buckets: readonly number[],
+    bucketCount: number,
+  ): Generator<[number, MemberIndex]> {
+    const { members } = this
+    const wanted = new Uint8Array(bucketCount)
+    for (const bucket of buckets) wanted[bucket] = 1
+    for (let index = SELF; index < members.end; index++) {
+      const bucket = members.bucketOf(index) % bucketCount
+      if (wanted[bucket] !== 1 || !members.has(index) || members.isRetired(index)) continue
+      yield [bucket, index]
+    }
+  }
+
+  private groupByBucket(
+    buckets: readonly number[],
+    bucketCount: number,
+  ): Map<number, MemberIndex[]> {
+    const byBucket = new Map<number, MemberIndex[]>()
+    for (const [bucket, index] of this.membersInBuckets(buckets, bucketCount)) {
+      const list = byBucket.get(bucket)
+      if (list === undefined) byBucket.set(bucket, [index])
+      else list.push(index)
+    }
+    return byBucket
+  }
+
+  private sendMemberDigests(
+    bucketCount: number,
+    includedBuckets: readonly number[],
+    byBucket: ReadonlyMap<number, readonly MemberIndex[]>,
+    peer: MessageOrigin,
+  ): void {
+    const digests = includedBuckets.flatMap((bucket) =>
+      (byBucket.get(bucket) ?? []).map((index) => this.buildMemberDigest(index)),
+    )
+    const write = (out: Writer): void => {
+      writeMemberDigests(out, { bucketCount, includedBuckets, digests })
+    }
+    this.messageSender.send({ kind: 'gossip' }, { ...peer, skipRumors: true }, [
+      { section: SECTION.rows, write },
+    ])
+  }
+
+  private buildMemberDigest(index: MemberIndex): MemberDigest {
+    const { tag } = this.members.identity(index)
+    return {
+      about: tag,
+      stateVersion: this.members.stand(index),
+      version: this.members.version(index),
+    }
+  }
+
+  private sendDeltas(deltas: readonly MemberDelta[], peer: MessageOrigin): void {
+    const heavy = deltas.some(
+      ({ index }) =>
+        metadataSize(this.members.facts(index)) >
+        this.messageSender.sectionCapacity('datagram') / 2,
+    )
+    const via = heavy || deltas.length > MAX_DELTAS_PER_DATAGRAM ? 'stream' : peer.via
+    // Omit the receiver's index so that the sender adds no rumor section of its own. A receiver
+    // reads only the last of two such sections.
+    const options = { ...this.replyRoute(peer, via), row: NO_MEMBER, skipRumors: true }
+    const rest = [...deltas]
+    for (let sent = 0; rest.length > 0 && sent < MAX_MESSAGES_PER_STEP; sent++) {
+      const before = rest.length
+      const first = rest[0]
+      const write = (out: Writer): void => this.writeDeltas(out, rest)
+      this.messageSender.send({ kind: 'gossip' }, options, [{ section: SECTION.rumors, write }])
+      if (rest.length === before && rest[0] === first) rest.shift()
+    }
+  }
+
+  /**
+   * Writes and removes deltas until the message is full. A partly written delta is replaced by its
+   * remainder.
+   */
+  private writeDeltas(out: Writer, deltas: MemberDelta[]): void {
+    for (let delta = deltas[0]; delta !== undefined; delta = deltas[0]) {
+      const remainder = this.writeDelta(out, delta)
+      if (remainder !== undefined) {
+        deltas[0] = remainder
+        return
+      }
+      deltas.shift()
+    }
+  }
+
+  /** @returns the unwritten remainder of the delta, or undefined if it was written completely */
+  private writeDelta(out: Writer, delta: MemberDelta): MemberDelta | undefined {
+    const offset = out.length
+    // Send a tombstone as an introduction, which includes its age. Otherwise the peer would retire
+    // it later than other nodes do.
+    const introduces = delta.introduce || isGone(this.members.state(delta.index))
+    if (introduces) this.rumorWriter.writeIntroduction(out, delta.index)
+    else this.rumorWriter.writeState(out, delta.index)
+    if (out.full) {
+      out.rewind(offset)
+      return delta
+    }
+    const after = this.rumorWriter.writeMetadata(out, delta.index, delta.after)
+    if (after >= this.members.version(delta.index)) return undefined
+    return after === delta.after ? delta : { index: delta.index, introduce: false, after }
+  }
+
+  /**
+   * Routes a reply back to the message's origin, or to the member's advertised address if the
+   * channel changes.
+   */
+  private replyRoute(peer: MessageOrigin, via: Channel): MessageOrigin {
+    if (via === peer.via || peer.row === NO_MEMBER) return { ...peer, via }
+    return { ...peer, via, to: this.members.identity(peer.row).address }
+  }
+
+  private chooseBucketCount(size: number): number {
+    let bucketCount = 1
+    while (bucketCount < MAX_HASH_BUCKETS && bucketCount * TARGET_MEMBERS_PER_BUCKET < size)
+      bucketCount *= 2
+    return bucketCount
+  }
+}
+
+/** Returns the leading buckets whose combined member count is within the capacity. */
+function selectBucketsThatFit(
+  buckets: readonly number[],
+  byBucket: ReadonlyMap<number, readonly MemberIndex[]>,
+  capacity: number,
+): number[] {
+  const includedBuckets: number[] = []
+  let used = 0
+  for (const bucket of buckets) {
+    used += byBucket.get(bucket)?.length ?? 0
+    if (used > capacity) break
+    includedBuckets.push(bucket)
+  }
+  return includedBuckets
+}

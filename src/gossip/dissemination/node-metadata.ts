@@ -1,0 +1,201 @@
+/**
+ * Node metadata: versioned key-value pairs that each node publishes about itself (application state
+ * in Cassandra). This file publishes the local entries, applies those of other members in version
+ * order, and queues fetches to fill gaps.
+ */
+import { NEVER, type Millis } from '../../base/machine.js'
+import { utf8Length } from '../../base/utf8.js'
+import {
+  MAX_METADATA_VALUE_BYTES,
+  type MetadataUpdate,
+  type MetadataVersionNotice,
+} from '../wire/member-update.js'
+import type { Counters } from '../counters.js'
+import {
+  findMetadataEntry,
+  metadataSize,
+  withMetadataEntry,
+  type MetadataSet,
+} from '../wire/metadata-set.js'
+import { MAX_NAME_BYTES, type InstanceId } from '../identity.js'
+import { NO_MEMBER, SELF, type MemberTable, type MemberIndex } from '../table/members.js'
+import type { FetchRequest } from '../wire/message.js'
+import type { Outbox } from '../outbox.js'
+import { isGone } from '../precedence.js'
+import { gossipSettings } from '../settings.js'
+import { RESERVED_METADATA_KEYS } from './reserved-metadata.js'
+import { RUMOR_CONTENT, type RumorQueue } from './rumors.js'
+
+/**
+ * Fetches are batched for this long, so that the metadata of many nodes arrives over one stream.
+ */
+const FETCH_BATCH_DELAY_MS: Millis = 50
+
+/** Further fetches are dropped; the next anti-entropy run finds the gaps again. */
+const MAX_PENDING_FETCHES = 1024
+
+/**
+ * Reserved entries, which the agent publishes itself, may use this multiple of the quota (or of the
+ * default quota, if that is larger).
+ */
+const RESERVED_QUOTA_FACTOR = 2
+
+/**
+ * A peer's metadata is limited to this multiple of the largest configurable quota, because each
+ * node sets its own. The margin allows for a partly applied delta, in which old values coexist with
+ * new ones.
+ */
+const PEER_QUOTA_FACTOR = 2 + RESERVED_QUOTA_FACTOR
+
+export class NodeMetadata {
+  private readonly quota: number
+  private readonly largestQuota: number
+  private readonly members: MemberTable
+  private readonly rumors: RumorQueue
+  private readonly outbox: Outbox
+  private readonly counters: Counters
+  /** What to fetch and from which member, by instance ID; bounded by `MAX_PENDING_FETCHES`. */
+  private readonly pendingFetches = new Map<
+    InstanceId,
+    { readonly from: MemberIndex; readonly want: FetchRequest }
+  >()
+  private fetchAt: Millis = NEVER
+
+  /**
+   * @param quota this node's quota in bytes
+   * @param largestQuota the largest quota that any node can configure
+   */
+  constructor(
+    quota: number,
+    largestQuota: number,
+    deps: {
+      readonly members: MemberTable
+      readonly rumors: RumorQueue
+      readonly outbox: Outbox
+      readonly counters: Counters
+    },
+  ) {
+    this.quota = quota
+    this.largestQuota = largestQuota
+    this.members = deps.members
+    this.rumors = deps.rumors
+    this.outbox = deps.outbox
+    this.counters = deps.counters
+  }
+
+  /**
+   * Sets or deletes a metadata entry of this node. An invalid entry or an exceeded quota emits
+   * `command.refused` instead.
+   */
+  publish(key: string, value: Uint8Array | null): void {
+    const current = this.members.facts(SELF)
+    const version = this.members.version(SELF) + 1
+    // Copy the value, because the caller may reuse its buffer.
+    const entry = { key, version, value: value && new Uint8Array(value) }
+    const problem = this.validateEntry(key, value)
+    if (problem === undefined && isSameValue(findMetadataEntry(current, key)?.value ?? null, value))
+      return
+    const reason = problem ?? this.checkQuota(withMetadataEntry(current, entry), key)
+    if (reason !== undefined) {
+      return this.outbox.event({ kind: 'command.refused', command: 'publish', reason })
+    }
+    this.members.setFacts(SELF, withMetadataEntry(current, entry), version)
+    this.rumors.spread(SELF, RUMOR_CONTENT.facts, version - 1)
+    this.emitChange(SELF, key)
+  }
+
+  /**
+   * Applies a gossiped metadata entry.
+   * @param from the sender, from which any missing earlier entries are fetched
+   * @param isSelfIntroduction whether the entry came with a self-introduction. Every member gets that
+   *   directly, so the entry is not gossiped further.
+   */
+  handleEntry(
+    update: MetadataUpdate,
+    from: MemberIndex,
+    isSelfIntroduction: boolean,
+    now: Millis,
+  ): void {
+    const index = this.members.rowOfTag(update.about)
+    if (index === NO_MEMBER || index === SELF || isGone(this.members.state(index))) return
+    const knownVersion = this.members.version(index)
+    if (update.version <= knownVersion) return
+    if (update.after > knownVersion) return this.queueFetch(update.about, knownVersion, from, now)
+    const { key, version, value } = update
+    const entries = withMetadataEntry(this.members.facts(index), { key, version, value })
+    if (metadataSize(entries) > this.largestQuota * PEER_QUOTA_FACTOR)
+      return this.counters.add('facts.overquota')
+    this.members.setFacts(index, entries, version)
+    if (!isSelfIntroduction) this.rumors.spread(index, RUMOR_CONTENT.facts, knownVersion)
+    this.counters.add('facts.heard')
+    this.emitChange(index, key)
+  }
+
+  /**
+   * Handles a notice of a member's latest metadata version, and queues a fetch if this node is
+   * behind.
+   */
+  handleVersionNotice(update: MetadataVersionNotice, from: MemberIndex, now: Millis): void {
+    const index = this.members.rowOfTag(update.about)
+    if (index === NO_MEMBER || index === SELF || from === NO_MEMBER) return
+    if (update.version > this.members.version(index))
+      this.queueFetch(update.about, this.members.version(index), from, now)
+  }
+
+  /** Returns the fetches that are due, grouped by the member to fetch from. */
+  takeDueFetches(now: Millis): Map<MemberIndex, FetchRequest[]> {
+    const batches = new Map<MemberIndex, FetchRequest[]>()
+    if (this.fetchAt > now) return batches
+    this.fetchAt = NEVER
+    for (const { from, want } of this.pendingFetches.values()) {
+      batches.set(from, [...(batches.get(from) ?? []), want])
+    }
+    this.pendingFetches.clear()
+    return batches
+  }
+
+  get wakeAt(): Millis {
+    return this.fetchAt
+  }
+
+  private queueFetch(about: InstanceId, after: number, from: MemberIndex, now: Millis): void {
+    if (from === NO_MEMBER || this.pendingFetches.size >= MAX_PENDING_FETCHES) return
+    this.pendingFetches.set(about, { from, want: { about, after } })
+    this.fetchAt = Math.min(this.fetchAt, now + FETCH_BATCH_DELAY_MS)
+  }
+
+  private validateEntry(key: string, value: Uint8Array | null): string | undefined {
+    const size = utf8Length(key)
+    if (size < 1 || size > MAX_NAME_BYTES)
+      return `a metadata key must have 1 to ${MAX_NAME_BYTES} bytes, not ${size}`
+    if ((value?.length ?? 0) <= MAX_METADATA_VALUE_BYTES) return undefined
+    return `a metadata value must have at most ${MAX_METADATA_VALUE_BYTES} bytes, not ${value?.length ?? 0}`
+  }
+
+  /**
+   * Returns an error message if the quota is exceeded. Application entries and reserved entries
+   * have separate quotas, so neither can crowd out the other.
+   */
+  private checkQuota(entries: MetadataSet, key: string): string | undefined {
+    const isReserved = RESERVED_METADATA_KEYS.has(key)
+    const reservedQuota =
+      Math.max(this.quota, gossipSettings.factQuota.default) * RESERVED_QUOTA_FACTOR
+    const quota = isReserved ? reservedQuota : this.quota
+    const size = metadataSize(
+      entries.filter((entry) => RESERVED_METADATA_KEYS.has(entry.key) === isReserved),
+    )
+    if (size <= quota) return undefined
+    return `the metadata of this node would take ${size} bytes; its quota is ${quota}`
+  }
+
+  private emitChange(index: MemberIndex, key: string): void {
+    const member = this.members.identity(index)
+    this.outbox.event({ kind: 'member.facts', member, keys: [key] })
+  }
+}
+
+/** Null stands for both a deleted entry and one that never existed. */
+function isSameValue(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  if (a === null || b === null) return a === b
+  return a.length === b.length && a.every((byte, i) => byte === b[i])
+}

@@ -1,0 +1,323 @@
+/**
+ * This node's own membership. It persists its generation before sending anything, refutes
+ * suspicions with a higher incarnation, and handles leaving, draining and rejoining.
+ */
+import { NEVER, type Millis, type Ticket } from '../../base/machine.js'
+import {
+  WIRE_NUMBER_LIMIT,
+  type MemberUpdate,
+  type MemberIntroduction,
+} from '../wire/member-update.js'
+import type { ClusterClock } from '../table/cluster-clock.js'
+import type { Counters } from '../counters.js'
+import {
+  GOSSIP_STORAGE_KEYS,
+  encodeNodeHeader,
+  encodeStoredNumber,
+} from '../table/persisted-state.js'
+import type { EvidenceLog } from '../table/evidence.js'
+import { isOwnGenerationPlausible, isPlausibleGeneration } from '../table/generation.js'
+import type { LocalHealth } from '../probes/local-health.js'
+import { createIdentity, type Identity } from '../identity.js'
+import { SELF, type MemberTable } from '../table/members.js'
+import type { Outbox } from '../outbox.js'
+import { isBanned, isPresent } from '../precedence.js'
+import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
+
+export type LocalMemberPhase =
+  /** Not started yet. */
+  | 'new'
+  /** The generation is being persisted. Nothing is sent until that completes. */
+  | 'starting'
+  | 'running'
+  /** A leave or drain is being announced. */
+  | 'ending'
+  | 'ended'
+  /** Permanently stopped after a failed write, a ban or an identity conflict. */
+  | 'failed'
+
+/**
+ * How often the node persists the current time, so that after a restart it knows how long it was
+ * down.
+ */
+const LAST_SEEN_INTERVAL_MS: Millis = 600_000
+
+/**
+ * At this incarnation the node starts a new generation, which keeps the number far below the wire
+ * limit.
+ */
+const MAX_INCARNATION = WIRE_NUMBER_LIMIT / 16
+
+export interface LocalMemberDeps {
+  readonly members: MemberTable
+  readonly rumors: RumorQueue
+  readonly outbox: Outbox
+  readonly health: LocalHealth
+  readonly counters: Counters
+  readonly clocks: Pick<ClusterClock, 'timeAt'>
+  readonly evidence: EvidenceLog
+}
+
+export class LocalMember {
+  private readonly deps: LocalMemberDeps
+  private readonly cluster: string
+  private currentPhase: LocalMemberPhase = 'new'
+  /** Writes that must complete before the node may send. Bounded: 3. */
+  private readonly pendingWrites = new Set<Ticket>()
+  /** The identity that takes effect once its generation is persisted. */
+  private nextIdentity: Identity
+  /** The highest generation abandoned because it came from a wrong clock, or 0 if none. */
+  private abandonedGeneration: number
+  /** When the node last stopped sending and receiving, or NEVER if it has not. */
+  inactiveSince: Millis = NEVER
+  private nextLastSeenWriteAt: Millis = 0
+  /**
+   * Whether the node was down for too long and has not contacted a member since. The last-seen time
+   * is then not updated, so that another restart also treats the persisted members as stale.
+   */
+  private isStale = false
+
+  /** @param highestGeneration the highest generation used by any previous run */
+  constructor(deps: LocalMemberDeps, cluster: string, highestGeneration = 0) {
+    this.deps = deps
+    this.cluster = cluster
+    this.nextIdentity = deps.members.identity(SELF)
+    this.abandonedGeneration =
+      highestGeneration > this.nextIdentity.generation ? highestGeneration : 0
+  }
+
+  get phase(): LocalMemberPhase {
+    return this.currentPhase
+  }
+
+  get running(): boolean {
+    return this.currentPhase === 'running'
+  }
+
+  markStale(): void {
+    this.isStale = true
+  }
+
+  /** Called once the node has contacted a live member again. */
+  clearStale(now: Millis): void {
+    this.isStale = false
+    this.persistLastSeen(now)
+  }
+
+  start(now: Millis): void {
+    if (this.currentPhase !== 'new') return
+    const { outbox } = this.deps
+    this.currentPhase = 'starting'
+    this.pendingWrites.add(
+      outbox.persist(
+        GOSSIP_STORAGE_KEYS.node,
+        encodeNodeHeader(this.cluster, this.nextIdentity.hostId),
+      ),
+    )
+    this.persistGeneration()
+    this.persistLastSeen(now)
+  }
+
+  /** Whether this write must complete before the node may send. */
+  isAwaiting(ticket: Ticket): boolean {
+    return this.pendingWrites.has(ticket)
+  }
+
+  /**
+   * Handles the result of an awaited write.
+   * @returns whether the node is now running as a result
+   */
+  handleWriteResult(ticket: Ticket, ok: boolean, now: Millis): boolean {
+    this.pendingWrites.delete(ticket)
+    if (!ok) {
+      this.currentPhase = 'failed'
+      this.deps.outbox.event({ kind: 'store.failed', key: GOSSIP_STORAGE_KEYS.generation })
+    }
+    if (this.pendingWrites.size > 0 || this.currentPhase !== 'starting') return false
+    this.activate(now)
+    return true
+  }
+
+  /**
+   * Handles a gossiped state of this node, and refutes it if necessary.
+   * @returns whether the sender should get a refutation
+   */
+  handleUpdateAboutSelf(update: Pick<MemberUpdate, 'state' | 'incarnation'>, now: Millis): boolean {
+    if (!this.running) return false
+    if (update.state === 'alive') return this.adoptIncarnation(update.incarnation, now)
+    if (isBanned(update.state)) return this.handleBan(update.state)
+    if (update.state === 'left') return this.startNewGeneration(now)
+    const { members, rumors, health, counters, evidence } = this.deps
+    if (update.incarnation < members.incarnation(SELF)) return true
+    if (update.incarnation >= MAX_INCARNATION) return this.startNewGeneration(now)
+    members.set(SELF, 'alive', update.incarnation + 1, now)
+    const { name, hostId } = members.identity(SELF)
+    const detail = `other nodes reported it as ${update.state === 'down' ? 'down' : 'suspected'}`
+    evidence.append(hostId, { kind: 'refuted', by: name, phi: null, detail }, now)
+    rumors.spread(SELF, RUMOR_CONTENT.state)
+    health.worsen(1)
+    counters.add('refutations')
+    return true
+  }
+
+  /**
+   * Adopts a higher incarnation that peers have for this node, which a corrupt packet can cause.
+   * Otherwise its refutations would be ignored and the tables would never converge.
+   */
+  private adoptIncarnation(incarnation: number, now: Millis): boolean {
+    const { members } = this.deps
+    if (incarnation <= members.incarnation(SELF)) return false
+    if (incarnation >= MAX_INCARNATION) return this.startNewGeneration(now)
+    members.set(SELF, 'alive', incarnation, now)
+    return false
+  }
+
+  /**
+   * Handles an introduction that carries this node's host ID.
+   * @returns whether the sender should get a refutation
+   */
+  handleOwnHostId(introduction: MemberIntroduction, now: Millis): boolean {
+    const own = this.deps.members.identity(SELF)
+    if (isBanned(introduction.state)) return this.handleBan(introduction.state)
+    if (introduction.identity.generation < own.generation) return false
+    if (introduction.identity.generation === own.generation) {
+      return introduction.identity.address === own.address
+        ? this.handleUpdateAboutSelf(introduction, now)
+        : this.resolveDuplicateInstance(introduction, now)
+    }
+    if (introduction.identity.generation === this.nextIdentity.generation) return false
+    const { address, generation } = introduction.identity
+    if (!isPlausibleGeneration(generation, this.deps.members, this.deps.clocks.timeAt(now)))
+      return false
+    // A previous run of this node, whose clock was ahead: either the generation was abandoned, or
+    // the disk was restored from an older backup.
+    const isPreviousRun = generation <= this.abandonedGeneration || !isPresent(introduction.state)
+    if (isPreviousRun && address === own.address) return this.startNewGeneration(now, generation)
+    return this.failWithIdentityConflict(introduction.identity)
+  }
+
+  /**
+   * Two agents with the same host ID started in the same second. The one with the higher address
+   * stops, and the other starts a new generation.
+   */
+  private resolveDuplicateInstance({ identity }: MemberIntroduction, now: Millis): boolean {
+    const { address } = this.deps.members.identity(SELF)
+    return address > identity.address
+      ? this.failWithIdentityConflict(identity)
+      : this.startNewGeneration(now)
+  }
+
+  private failWithIdentityConflict({ address, generation }: Identity): false {
+    this.currentPhase = 'failed'
+    this.deps.outbox.event({ kind: 'identity.conflict', address, generation })
+    return false
+  }
+
+  /**
+   * Starts announcing a leave or drain.
+   * @returns false if the node is not running
+   */
+  beginDeparture(state: 'left' | 'down', now: Millis): boolean {
+    if (!this.running) return false
+    this.currentPhase = 'ending'
+    const { members, rumors } = this.deps
+    members.set(SELF, state, members.incarnation(SELF), now)
+    rumors.spread(SELF, RUMOR_CONTENT.state)
+    return true
+  }
+
+  finishDeparture(now: Millis): void {
+    this.inactiveSince = now
+    const drained = this.deps.members.state(SELF) === 'down'
+    this.currentPhase = 'ended'
+    this.deps.outbox.event({ kind: 'self.left', drained })
+  }
+
+  /**
+   * Starts a generation above `beyond`, for example after this node left or was reported as having
+   * left.
+   */
+  startNewGeneration(now: Millis, beyond = this.deps.members.identity(SELF).generation): boolean {
+    const seconds = Math.floor(this.deps.clocks.timeAt(now) / 1000)
+    return this.switchGeneration(Math.max(beyond + 1, seconds), now)
+  }
+
+  /**
+   * Abandons the current generation if an improved estimate of the cluster time shows that peers
+   * would reject it.
+   */
+  revalidateGeneration(now: Millis): void {
+    const { members, clocks } = this.deps
+    const time = clocks.timeAt(now)
+    if (!this.running || isOwnGenerationPlausible(members, time)) return
+    this.abandonedGeneration = Math.max(this.abandonedGeneration, members.identity(SELF).generation)
+    this.switchGeneration(Math.floor(time / 1000), now)
+  }
+
+  private switchGeneration(generation: number, now: Millis): false {
+    if (this.currentPhase !== 'running' && this.currentPhase !== 'ended') return false
+    if (this.currentPhase === 'running') this.inactiveSince = now
+    this.nextIdentity = createIdentity({ ...this.deps.members.identity(SELF), generation })
+    this.currentPhase = 'starting'
+    this.persistGeneration()
+    return false
+  }
+
+  /**
+   * Persists the abandoned generation before the lower new one, so that a crash cannot leave only
+   * the lower one on disk.
+   */
+  private persistGeneration(): void {
+    if (this.abandonedGeneration > 0)
+      this.persistNumber(GOSSIP_STORAGE_KEYS.outrun, this.abandonedGeneration)
+    this.persistNumber(GOSSIP_STORAGE_KEYS.generation, this.nextIdentity.generation)
+  }
+
+  private persistNumber(key: string, value: number): void {
+    this.pendingWrites.add(this.deps.outbox.persist(key, encodeStoredNumber(value)))
+  }
+
+  wake(now: Millis): void {
+    if (this.running && this.nextLastSeenWriteAt <= now) this.persistLastSeen(now)
+  }
+
+  get wakeAt(): Millis {
+    return this.running ? this.nextLastSeenWriteAt : NEVER
+  }
+
+  private activate(now: Millis): void {
+    const { members, rumors, outbox, counters } = this.deps
+    const previous = members.identity(SELF)
+    this.currentPhase = 'running'
+    if (previous.generation !== this.nextIdentity.generation) {
+      const metadata = members.facts(SELF)
+      const version = members.version(SELF)
+      members.renew(SELF, { identity: this.nextIdentity, state: 'alive', incarnation: 0 }, now)
+      members.setFacts(SELF, metadata, version)
+    }
+    rumors.spread(SELF, RUMOR_CONTENT.introduction | RUMOR_CONTENT.facts)
+    if (previous.generation === this.nextIdentity.generation) {
+      outbox.event({ kind: 'gossip.started', self: this.nextIdentity })
+    } else {
+      counters.add('reborn')
+      outbox.event({ kind: 'self.reborn', self: this.nextIdentity })
+    }
+    outbox.event({ kind: 'member.up', member: this.nextIdentity, incarnation: 0 })
+  }
+
+  private handleBan(as: 'removed' | 'replaced'): false {
+    if (this.currentPhase === 'failed') return false
+    this.currentPhase = 'failed'
+    this.deps.outbox.event({ kind: 'self.banned', as })
+    return false
+  }
+
+  private persistLastSeen(now: Millis): void {
+    this.nextLastSeenWriteAt = now + LAST_SEEN_INTERVAL_MS
+    if (this.isStale) return
+    this.deps.outbox.persist(
+      GOSSIP_STORAGE_KEYS.seen,
+      encodeStoredNumber(Math.max(0, this.deps.clocks.timeAt(now))),
+    )
+  }
+}

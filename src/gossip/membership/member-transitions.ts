@@ -1,0 +1,351 @@
+/**
+ * Applies state transitions of other members. Each transition also queues the rumor, emits the
+ * event, logs evidence, persists the member and updates the probe order. Other files decide on
+ * transitions but never apply them. The failure detector does raise the incarnation of an alive
+ * member directly, which changes no state.
+ */
+import type { Millis } from '../../base/machine.js'
+import type { Accusation } from '../wire/member-update.js'
+import type { Counters } from '../counters.js'
+import type { MonitoredPeers } from '../probes/monitored-peers.js'
+import type { Accuser } from '../event.js'
+import type { ClusterClock } from '../table/cluster-clock.js'
+import type { EvidenceLog } from '../table/evidence.js'
+import type { WallTime } from '../table/wall-time.js'
+import type { Identity, Incarnation } from '../identity.js'
+import type { MemberStore } from '../table/member-store.js'
+import {
+  NO_MEMBER,
+  SELF,
+  type KnownMember,
+  type MemberTable,
+  type MemberIndex,
+} from '../table/members.js'
+import type { MissingMembers } from '../table/missing-members.js'
+import type { Outbox } from '../outbox.js'
+import { isBanned, isGone, type MemberState } from '../precedence.js'
+import { PHI_CRASH_PROOF } from '../probes/phi.js'
+import type { ProbeOrder } from '../probes/probe-order.js'
+import type { RttEstimator } from '../probes/round-trip.js'
+import { RUMOR_CONTENT, type RumorQueue } from '../dissemination/rumors.js'
+import type { ViewDebouncer } from '../probes/view-debouncer.js'
+
+export interface MemberTransitionsDeps {
+  readonly members: MemberTable
+  readonly rumors: RumorQueue
+  readonly outbox: Outbox
+  readonly store: MemberStore
+  readonly missing: Pick<MissingMembers, 'has'>
+  readonly evidence: EvidenceLog
+  readonly probeOrder: ProbeOrder
+  readonly monitoredPeers: MonitoredPeers
+  readonly rtt: RttEstimator
+  readonly viewDebouncer: ViewDebouncer
+  readonly counters: Counters
+  readonly wall: WallTime
+  readonly clocks: Pick<ClusterClock, 'handleMemberGone'>
+}
+
+/**
+ * Limit on bans accepted for unknown hosts. It is far above `membersMax` because peers keep every
+ * ban: a node that lacks one never has a matching table, which blocks tombstone collection.
+ */
+const MAX_BANS = 1_000_000
+
+export class MemberTransitions {
+  private readonly deps: MemberTransitionsDeps
+  private readonly members: MemberTable
+  private readonly membersMax: number
+  /** Whether the most recent new member was rejected for lack of capacity. */
+  private isFull = false
+  /** When the table last changed. Anti-entropy waits for it to be stable. */
+  changedAt: Millis = 0
+  /** Counts the changes that emit no event, because the member was absent before and after. */
+  silentChanges = 0
+
+  constructor(deps: MemberTransitionsDeps, membersMax: number) {
+    this.deps = deps
+    this.members = deps.members
+    this.membersMax = membersMax
+  }
+
+  /**
+   * Adds a new member, or a new generation of a known one, after direct contact.
+   * @returns its index, or `NO_MEMBER` if rejected
+   */
+  admit(identity: Identity, incarnation: Incarnation, now: Millis): MemberIndex {
+    const current = this.members.rowOf(identity)
+    const wasPresent = current !== NO_MEMBER && this.members.isPresent(current)
+    const index = this.storeInstance({ identity, state: 'alive', incarnation }, now)
+    if (index === NO_MEMBER) return index
+    this.logEvidence(index, 'up', `direct contact, generation ${identity.generation}`, now)
+    this.deps.outbox.event({ kind: 'member.up', member: identity, incarnation })
+    if (wasPresent) this.onNewGeneration(index, now)
+    else this.onJoined(index, now)
+    this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
+    return index
+  }
+
+  /**
+   * Stores a member that gossip reports as down, left or banned.
+   * @param emitTombstoneEvent whether a new tombstone emits an event
+   * @returns its index, or `NO_MEMBER` if rejected
+   */
+  recordInactive(
+    member: KnownMember,
+    since: Millis,
+    now: Millis,
+    emitTombstoneEvent = true,
+  ): MemberIndex {
+    const before = this.members.rowOf(member.identity)
+    const wasPresent = before !== NO_MEMBER && this.members.isPresent(before)
+    const hadSameState = before !== NO_MEMBER && this.members.state(before) === member.state
+    const index = this.storeInstance(member, now)
+    if (index === NO_MEMBER) return index
+    this.members.backdate(index, since)
+    this.logEvidence(index, member.state, `reported as ${member.state} by gossip`, now)
+    if (wasPresent) this.onNoLongerPresent(index, now)
+    else this.persist(index, now)
+    if (wasPresent || (isGone(member.state) && !hadSameState && emitTombstoneEvent))
+      this.emitStateEvent(index, member.state, [])
+    else this.silentChanges++
+    this.deps.rumors.spread(index, RUMOR_CONTENT.introduction)
+    return index
+  }
+
+  /** Adds a member persisted by a previous run, without rumors or events. */
+  restore(member: KnownMember, since: Millis): void {
+    const index = this.members.add(member, since)
+    if (index !== NO_MEMBER) this.members.backdate(index, since)
+  }
+
+  markAlive(index: MemberIndex, incarnation: Incarnation, now: Millis, detail: string): void {
+    const before = this.members.state(index)
+    this.setState(index, 'alive', incarnation, now)
+    const member = this.members.identity(index)
+    if (before === 'alive') return
+    this.logEvidence(index, before === 'down' ? 'up' : 'refuted', detail, now)
+    if (before === 'suspect')
+      this.deps.outbox.event({ kind: 'member.refuted', member, incarnation })
+    else {
+      this.deps.outbox.event({ kind: 'member.up', member, incarnation })
+      this.deps.rtt.handleRecovery(index, now)
+      this.onJoined(index, now)
+    }
+  }
+
+  markSuspect(index: MemberIndex, incarnation: Incarnation, by: Accusation, now: Millis): void {
+    this.setState(index, 'suspect', incarnation, now)
+    const accuser = this.resolveAccuser(by)
+    const member = this.members.identity(index)
+    this.deps.outbox.event({ kind: 'member.suspect', member, by: accuser })
+    this.addAccuser(index, by, 'suspect', now)
+  }
+
+  /** Logs an accusation against a suspected member and gossips it. */
+  addAccuser(index: MemberIndex, by: Accusation, kind: string, now: Millis): void {
+    this.logAccuser(index, by, kind, now)
+    this.deps.rumors.spread(index, RUMOR_CONTENT.state)
+  }
+
+  /** Adds an accusation to the evidence log without gossiping it. */
+  logAccuser(index: MemberIndex, by: Accusation, kind: string, now: Millis): void {
+    const { name, phi } = this.resolveAccuser(by)
+    const detail =
+      phi === PHI_CRASH_PROOF
+        ? `it closed its connection to ${name} and refused two new ones`
+        : `it did not respond to ${name}`
+    const { hostId } = this.members.identity(index)
+    this.deps.evidence.append(hostId, { kind, by: name, phi, detail }, now)
+  }
+
+  markDown(
+    index: MemberIndex,
+    incarnation: Incarnation,
+    accusers: readonly Accusation[],
+    now: Millis,
+    detail: string,
+  ): void {
+    this.setState(index, 'down', incarnation, now)
+    this.deps.rumors.spreadUrgently(index)
+    this.onNoLongerPresent(index, now)
+    this.logEvidence(index, 'down', detail, now)
+    this.emitStateEvent(index, 'down', accusers)
+  }
+
+  /** Describes why a member was marked down, naming an accuser with crash proof if there is one. */
+  describeDownReason(accusers: readonly Accusation[]): string {
+    const by = accusers.find(({ phi }) => phi === PHI_CRASH_PROOF)
+    if (by === undefined) return 'reported down by other nodes, and a direct ping failed'
+    return `its process exited: it refused connections from ${this.resolveAccuser(by).name}`
+  }
+
+  /** Raises the member's incarnation without changing its state. */
+  updateIncarnation(index: MemberIndex, incarnation: Incarnation, now: Millis): void {
+    this.setState(index, this.members.state(index), incarnation, now)
+  }
+
+  /**
+   * Turns a member that left or was banned into a tombstone.
+   * @param since when it left or was banned
+   */
+  markGone(
+    index: MemberIndex,
+    state: 'left' | 'removed' | 'replaced',
+    since: Millis,
+    now: Millis,
+  ): void {
+    const wasPresent = this.members.isPresent(index)
+    this.setState(index, state, this.members.incarnation(index), now)
+    this.members.backdate(index, since)
+    if (wasPresent) this.onNoLongerPresent(index, now)
+    else this.persist(index, now)
+    this.deps.counters.add('tombstones.made')
+    this.logEvidence(
+      index,
+      state,
+      state === 'left' ? 'it left, or an operator forgot it' : `was ${state}`,
+      now,
+    )
+    this.emitStateEvent(index, state, [])
+  }
+
+  /** Corrects a tombstone to a later departure time, which includes it in anti-entropy again. */
+  redateTombstone(index: MemberIndex, since: Millis, now: Millis): void {
+    this.members.set(index, 'left', this.members.incarnation(index), now)
+    this.members.backdate(index, since)
+    this.persist(index, now)
+    this.silentChanges++
+  }
+
+  /**
+   * Removes a tombstone that has reached the minimum age and that all members have acknowledged.
+   */
+  dropTombstone(index: MemberIndex, now: Millis): void {
+    this.deps.store.remove(this.members.identity(index).hostId, now)
+    this.deps.rumors.forget(index)
+    this.deps.monitoredPeers.forget(index)
+    this.members.drop(index)
+    this.silentChanges++
+    this.deps.counters.add('tombstones.dropped')
+  }
+
+  logEvidence(index: MemberIndex, kind: string, detail: string, now: Millis): void {
+    const { hostId } = this.members.identity(index)
+    const by = this.members.identity(SELF).name
+    this.deps.evidence.append(hostId, { kind, by, phi: null, detail }, now)
+  }
+
+  rejectCommand(command: string, reason: string): void {
+    this.deps.outbox.event({ kind: 'command.refused', command, reason })
+  }
+
+  resolveAccuser(accusation: Accusation): Accuser {
+    const index = this.members.rowOfTag(accusation.by)
+    const identity = index === NO_MEMBER ? undefined : this.members.identity(index)
+    const name = identity?.name ?? `unknown ${accusation.by.toString(16)}`
+    return { name, hostId: identity?.hostId ?? null, phi: accusation.phi }
+  }
+
+  private setState(
+    index: MemberIndex,
+    state: MemberState,
+    incarnation: Incarnation,
+    now: Millis,
+  ): void {
+    this.members.set(index, state, incarnation, now)
+    this.changedAt = now
+    this.deps.rumors.spread(index, RUMOR_CONTENT.state)
+  }
+
+  /**
+   * Adds or replaces the member's table entry, and discards the round-trip times of any previous
+   * instance at that index.
+   */
+  private storeInstance(member: KnownMember, now: Millis): MemberIndex {
+    this.changedAt = now
+    const index = this.upsert(member, now)
+    if (index === NO_MEMBER) this.deps.counters.add('members.refused')
+    else this.deps.rtt.forget(index)
+    return index
+  }
+
+  private upsert(member: KnownMember, now: Millis): MemberIndex {
+    const current = this.members.rowOf(member.identity)
+    if (current === NO_MEMBER) return this.add(member, now)
+    this.members.renew(current, member, now)
+    return current
+  }
+
+  private add(member: KnownMember, now: Millis): MemberIndex {
+    const { membersMax, isFull: wasFull } = this
+    this.isFull = !this.hasCapacity(member)
+    if (!this.isFull) return this.members.add(member, now)
+    if (!wasFull)
+      this.deps.outbox.event({ kind: 'members.full', member: member.identity, membersMax })
+    return NO_MEMBER
+  }
+
+  /**
+   * Bans are permanent, so they do not count against the member limit; otherwise they would
+   * eventually fill the table. A missing member that other nodes have admitted may exceed the
+   * limit, because no tombstone can be dropped to free a slot while it is missing.
+   */
+  private hasCapacity({ identity, state }: KnownMember): boolean {
+    const { members, membersMax } = this
+    const capacity = this.deps.missing.has(identity.hostId) ? 2 * membersMax : membersMax
+    const bans = members.count('removed') + members.count('replaced')
+    return isBanned(state) ? bans < MAX_BANS : members.size - bans < capacity
+  }
+
+  private onJoined(index: MemberIndex, now: Millis): void {
+    this.deps.probeOrder.add(index)
+    this.deps.monitoredPeers.handleMemberChange(index, now)
+    this.deps.viewDebouncer.onJoined(this.members.identity(index), now)
+    this.persist(index, now)
+  }
+
+  /** Called when a member restarted without being marked down in between. */
+  private onNewGeneration(index: MemberIndex, now: Millis): void {
+    this.deps.monitoredPeers.handleMemberChange(index, now)
+    this.deps.viewDebouncer.onNewGeneration(this.members.identity(index), now)
+    this.persist(index, now)
+  }
+
+  /** Called when a member went down, left or was banned. */
+  private onNoLongerPresent(index: MemberIndex, now: Millis): void {
+    this.deps.monitoredPeers.handleMemberChange(index, now)
+    this.deps.clocks.handleMemberGone(this.members.identity(index).hostId)
+    this.deps.viewDebouncer.onGone(this.members.identity(index), this.members.state(index), now)
+    this.persist(index, now)
+  }
+
+  private persist(index: MemberIndex, now: Millis): void {
+    if (index === SELF) return
+    const since = this.deps.wall.at(this.members.since(index))
+    this.deps.store.save(this.members.member(index), since, now)
+    this.changedAt = now
+  }
+
+  private emitStateEvent(
+    index: MemberIndex,
+    state: MemberState,
+    accusers: readonly Accusation[],
+  ): void {
+    const member = this.members.identity(index)
+    switch (state) {
+      case 'down': {
+        const by = accusers.map((accusation) => this.resolveAccuser(accusation))
+        return this.deps.outbox.event({ kind: 'member.down', member, by })
+      }
+      case 'left':
+        return this.deps.outbox.event({ kind: 'member.left', member })
+      case 'removed':
+      case 'replaced':
+        return this.deps.outbox.event({ kind: 'member.removed', member, as: state })
+      case 'alive':
+      case 'suspect':
+        return
+    }
+  }
+}

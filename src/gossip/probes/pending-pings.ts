@@ -1,0 +1,149 @@
+/**
+ * Tracks single pings that await one ack: final pings to a suspect, verification of a down report,
+ * first contact with a member or seed, and pings on behalf of another node (ping-req). `Gossip`
+ * handles their acks and timeouts. Full probes with relays are in `prober.ts`.
+ *
+ * Pings that timed out are remembered too, because a slow member or network may still deliver the
+ * ack. A late ack proves that the member is alive and yields a round-trip sample. Without late
+ * samples the adaptive timeouts could never grow.
+ */
+import { NEVER, type Address, type Millis } from '../../base/machine.js'
+import type { Random } from '../../base/random.js'
+import type { MemberUpdate } from '../wire/member-update.js'
+import type { Identity, Incarnation, InstanceId } from '../identity.js'
+import type { MemberIndex } from '../table/members.js'
+
+/** At this limit, no more pings are sent until some are acked or time out. */
+const MAX_PENDING_PINGS = 1024
+
+/** Only the newest are remembered. Enough even if all members fail at once. */
+const MAX_TIMED_OUT_PINGS = 256
+
+export type PingPurpose =
+  /** A final ping to a suspect, just before this node marks it down. */
+  | { readonly kind: 'check'; readonly index: MemberIndex }
+  /** A ping over TCP, to open or refresh a liveness connection or to test a new connection. */
+  | { readonly kind: 'call'; readonly index: MemberIndex }
+  /** Verifies another node's down report before accepting it. */
+  | { readonly kind: 'verify'; readonly index: MemberIndex; readonly claim: MemberUpdate }
+  /** Verifies a node known only from gossip before admitting it. */
+  | {
+      readonly kind: 'stranger'
+      readonly identity: Identity
+      readonly incarnation: Incarnation
+    }
+  /** Checks whether a down member is back. */
+  | { readonly kind: 'revive'; readonly index: MemberIndex }
+  | { readonly kind: 'seed'; readonly address: Address }
+  /** Sent on behalf of another node, which waits for `relayed` or `nack`. */
+  | {
+      readonly kind: 'ping-req'
+      readonly origin: Address
+      readonly originSeq: number
+      readonly target: InstanceId
+    }
+
+export interface PendingPing {
+  readonly seq: number
+  readonly purpose: PingPurpose
+  readonly sentAt: Millis
+  readonly deadline: Millis
+}
+
+export class PendingPings {
+  private lastSeq: number
+  /** By sequence number; bounded by `MAX_PENDING_PINGS`. */
+  private readonly pending = new Map<number, PendingPing>()
+  /** Send times by sequence number, oldest first; bounded by `MAX_TIMED_OUT_PINGS`. */
+  private readonly timedOut = new Map<number, Millis>()
+  private earliest: Millis = NEVER
+
+  constructor(random: Random) {
+    this.lastSeq = random.bits()
+  }
+
+  /** Single pings and probes share one sequence, so that an ack identifies either unambiguously. */
+  nextSeq(): number {
+    this.lastSeq = (this.lastSeq + 1) >>> 0
+    return this.lastSeq
+  }
+
+  get isFull(): boolean {
+    return this.pending.size >= MAX_PENDING_PINGS
+  }
+
+  get size(): number {
+    return this.pending.size
+  }
+
+  get bound(): number {
+    return MAX_PENDING_PINGS
+  }
+
+  /** Registers a ping. The caller sends it with the returned sequence number. */
+  add(purpose: PingPurpose, now: Millis, timeout: Millis): PendingPing {
+    const ping = { seq: this.nextSeq(), purpose, sentAt: now, deadline: now + timeout }
+    this.pending.set(ping.seq, ping)
+    this.earliest = Math.min(this.earliest, ping.deadline)
+    return ping
+  }
+
+  /** Whether a ping with this sequence number is pending or timed out recently. */
+  wasSent(seq: number): boolean {
+    return this.pending.has(seq) || this.timedOut.has(seq)
+  }
+
+  takePending(seq: number): PendingPing | undefined {
+    const ping = this.pending.get(seq)
+    if (ping !== undefined) this.pending.delete(seq)
+    return ping
+  }
+
+  /** Removes and returns the pings that timed out, oldest first. */
+  takeExpired(now: Millis): PendingPing[] {
+    if (now < this.earliest) return []
+    const expired: PendingPing[] = []
+    this.earliest = NEVER
+    for (const ping of this.pending.values()) {
+      if (ping.deadline <= now) expired.push(ping)
+      else this.earliest = Math.min(this.earliest, ping.deadline)
+    }
+    for (const { seq, sentAt } of expired) {
+      this.pending.delete(seq)
+      this.recordTimeout(seq, sentAt)
+    }
+    return expired
+  }
+
+  /** Remembers a ping or probe that timed out, so that a late ack can be recognized. */
+  recordTimeout(seq: number, sentAt: Millis): void {
+    this.timedOut.set(seq, sentAt)
+    if (this.timedOut.size <= MAX_TIMED_OUT_PINGS) return
+    for (const oldest of this.timedOut.keys()) {
+      this.timedOut.delete(oldest)
+      return
+    }
+  }
+
+  /**
+   * Matches a late ack.
+   * @returns when the ping was sent, or undefined if it is unknown
+   */
+  takeTimedOut(seq: number): Millis | undefined {
+    const sentAt = this.timedOut.get(seq)
+    this.timedOut.delete(seq)
+    return sentAt
+  }
+
+  /** Extends every deadline by the length of a pause of this process. */
+  compensateForPause(by: Millis): void {
+    for (const [seq, ping] of this.pending) {
+      this.pending.set(seq, { ...ping, deadline: ping.deadline + by })
+    }
+    this.earliest += by
+  }
+
+  get wakeAt(): Millis {
+    return this.earliest
+  }
+}

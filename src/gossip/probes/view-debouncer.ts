@@ -1,0 +1,221 @@
+/**
+ * Debounces membership changes into two events: a view change for applications, and a cut that
+ * groups the members that failed together (multi-node cut detection; Rapid, ATC 2018). Instead of
+ * Rapid's watermarks, a cut ends after two or three seconds without a new failure, which works as
+ * well at this probe rate and needs no packets. For example, five members marked down within two
+ * seconds produce one `cut.detected` event.
+ */
+import { NEVER, type Address, type Millis } from '../../base/machine.js'
+import { scramble } from '../../base/random.js'
+import type { HostId, Identity } from '../identity.js'
+import { NO_MEMBER, type MemberTable, type MemberIndex } from '../table/members.js'
+import type { Outbox } from '../outbox.js'
+import type { MemberState } from '../precedence.js'
+
+interface DebounceSettings {
+  readonly viewQuiet: Millis
+  readonly cutQuiet: Millis
+}
+
+/** A view is published at most this many debounce periods after its first change. */
+const MAX_VIEW_WINDOWS = 20
+/** As in Rapid, a cut waits for open suspicions, but for at most this many debounce periods. */
+const MAX_CUT_WINDOWS = 4
+
+/**
+ * How a member changed since the last view. `onNewGeneration` means a new generation of a member that was
+ * in that view.
+ */
+type ChangeKind = 'joined' | 'renewed' | 'gone'
+
+interface PendingChange {
+  readonly change: ChangeKind
+  /** The latest known generation. */
+  readonly generation: number
+  /**
+   * Whether the generation differs from that in the last view. If so, going down and coming back
+   * still counts as a change.
+   */
+  readonly isNewGeneration: boolean
+}
+
+/** Bounded by the members. */
+interface NamesAndAddresses {
+  readonly names: Set<string>
+  readonly addresses: Set<Address>
+}
+
+export class ViewDebouncer {
+  private readonly settings: DebounceSettings
+  private readonly members: MemberTable
+  private readonly outbox: Outbox
+  /** Changes since the last view; bounded by the members. */
+  private readonly changes = new Map<HostId, PendingChange>()
+  /** Members marked down since the last cut; bounded by the members. */
+  private readonly pendingDown = new Map<HostId, Identity>()
+  /** Conflicts already reported, removed once resolved; bounded by the members. */
+  private reportedConflicts: NamesAndAddresses = { names: new Set(), addresses: new Set() }
+  /** When the next view is due, which each change postpones, and the limit on that postponement. */
+  private viewAt: Millis = NEVER
+  private viewLatest: Millis = NEVER
+  /** When the next cut is due, and the limit on its postponement. */
+  private cutAt: Millis = NEVER
+  private cutLatest: Millis = NEVER
+
+  constructor(settings: DebounceSettings, members: MemberTable, outbox: Outbox) {
+    this.settings = settings
+    this.members = members
+    this.outbox = outbox
+  }
+
+  onJoined(member: Identity, now: Millis): void {
+    this.recordChange(member, 'joined', now)
+    if (this.pendingDown.delete(member.hostId)) this.cutAt = this.nextCutDeadline(now)
+  }
+
+  onNewGeneration(member: Identity, now: Millis): void {
+    this.recordChange(member, 'renewed', now)
+  }
+
+  onGone(member: Identity, state: MemberState, now: Millis): void {
+    this.recordChange(member, 'gone', now)
+    if (this.pendingDown.size === 0) this.cutLatest = now + this.settings.cutQuiet * MAX_CUT_WINDOWS
+    if (state === 'down') this.pendingDown.set(member.hostId, member)
+    else if (!this.pendingDown.delete(member.hostId)) return
+    this.cutAt = this.nextCutDeadline(now)
+  }
+
+  wake(now: Millis): void {
+    if (this.viewAt <= now) this.publishView()
+    if (this.cutAt > now) return
+    if (now < this.cutLatest && this.members.count('suspect') > 0)
+      this.cutAt = this.nextCutDeadline(now)
+    else this.publishCut()
+  }
+
+  compensateForPause(hostsByKey: Millis): void {
+    this.viewAt += hostsByKey
+    this.cutAt += hostsByKey
+    this.cutLatest += hostsByKey
+  }
+
+  get wakeAt(): Millis {
+    return Math.min(this.viewAt, this.cutAt)
+  }
+
+  private recordChange({ hostId, generation }: Identity, change: ChangeKind, now: Millis): void {
+    const merged = mergeChange(this.changes.get(hostId), change, generation)
+    if (merged === undefined) this.changes.delete(hostId)
+    else this.changes.set(hostId, merged)
+    if (this.viewAt === NEVER) this.viewLatest = now + this.settings.viewQuiet * MAX_VIEW_WINDOWS
+    this.viewAt = Math.min(now + this.settings.viewQuiet, this.viewLatest)
+  }
+
+  private nextCutDeadline(now: Millis): Millis {
+    return this.pendingDown.size === 0 ? NEVER : now + this.settings.cutQuiet
+  }
+
+  private publishView(): void {
+    this.viewAt = NEVER
+    const pick = (gone: boolean): HostId[] =>
+      [...this.changes]
+        .flatMap(([hostId, { change }]) => ((change === 'gone') === gone ? [hostId] : []))
+        .sort()
+    const [joined, gone] = [pick(false), pick(true)]
+    const candidates = this.collectConflictCandidates(joined)
+    this.changes.clear()
+    if (joined.length + gone.length === 0) return
+    this.outbox.event({ kind: 'view.changed', size: this.members.present, joined, gone })
+    this.reportConflicts(candidates)
+  }
+
+  private publishCut(): void {
+    this.cutAt = NEVER
+    const members = [...this.pendingDown.values()].sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+    this.pendingDown.clear()
+    this.outbox.event({ kind: 'cut.detected', id: computeCutId(members), members })
+  }
+
+  /** Returns the names and addresses of newly joined members, plus those already in conflict. */
+  private collectConflictCandidates(joined: readonly HostId[]): NamesAndAddresses {
+    const candidates = {
+      names: new Set(this.reportedConflicts.names),
+      addresses: new Set(this.reportedConflicts.addresses),
+    }
+    for (const hostId of joined) {
+      const index = this.members.rowOfHost(hostId)
+      if (index === NO_MEMBER) continue
+      const { name, address } = this.members.identity(index)
+      candidates.names.add(name)
+      candidates.addresses.add(address)
+    }
+    return candidates
+  }
+
+  /**
+   * Reports, once, each name or address that several members use. The members stay in the cluster.
+   */
+  private reportConflicts(candidates: NamesAndAddresses): void {
+    if (candidates.names.size + candidates.addresses.size === 0) return
+    const byName = new Map<string, HostId[]>()
+    const byAddress = new Map<Address, HostId[]>()
+    for (let index: MemberIndex = 0; index < this.members.end; index++) {
+      if (!this.members.isPresent(index)) continue
+      const { name, address, hostId } = this.members.identity(index)
+      if (candidates.names.has(name)) addHost(byName, name, hostId)
+      if (candidates.addresses.has(address)) addHost(byAddress, address, hostId)
+    }
+    for (const [name, hostIds] of findDuplicates(byName)) {
+      if (this.reportedConflicts.names.has(name)) continue
+      this.outbox.event({ kind: 'name.conflict', name, hostIds })
+    }
+    for (const [address, hostIds] of findDuplicates(byAddress)) {
+      if (this.reportedConflicts.addresses.has(address)) continue
+      this.outbox.event({ kind: 'address.conflict', address, hostIds })
+    }
+    const duplicatedKeys = (hostsByKey: Map<string, HostId[]>) =>
+      new Set(findDuplicates(hostsByKey).map(([change]) => change))
+    this.reportedConflicts = { names: duplicatedKeys(byName), addresses: duplicatedKeys(byAddress) }
+  }
+}
+
+/**
+ * Combines a new change with the pending one.
+ * @returns undefined if they cancel out
+ */
+function mergeChange(
+  before: PendingChange | undefined,
+  change: ChangeKind,
+  generation: number,
+): PendingChange | undefined {
+  if (before?.change === 'joined') return change === 'gone' ? undefined : before
+  const isNewGeneration = change === 'renewed' || before?.isNewGeneration === true
+  if (before?.change !== 'gone' || change !== 'joined')
+    return { change, generation, isNewGeneration }
+  if (!isNewGeneration && before.generation === generation) return undefined
+  return { change: 'renewed', generation, isNewGeneration: true }
+}
+
+function addHost(hostsByKey: Map<string, HostId[]>, key: string, hostId: HostId): void {
+  const hostIds = hostsByKey.get(key)
+  if (hostIds === undefined) hostsByKey.set(key, [hostId])
+  else hostIds.push(hostId)
+}
+
+/** Returns the keys used by more than one host, each with its sorted host IDs. */
+function findDuplicates(hostsByKey: ReadonlyMap<string, readonly HostId[]>): [string, HostId[]][] {
+  return [...hostsByKey].flatMap(([key, hostIds]) =>
+    hostIds.length < 2 ? [] : [[key, [...hostIds].sort()] satisfies [string, HostId[]]],
+  )
+}
+
+/** Hashes the failed instances, so that all nodes that saw the same cut compute the same ID. */
+export function computeCutId(members: readonly Identity[]): string {
+  let low = members.length
+  let high = ~members.length
+  for (const { tag } of members) {
+    low = scramble(low, tag % 4294967296)
+    high = scramble(high, Math.floor(tag / 4294967296) ^ low)
+  }
+  return [high, low].map((word) => (word >>> 0).toString(16).padStart(8, '0')).join('')
+}

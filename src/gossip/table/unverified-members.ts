@@ -1,0 +1,86 @@
+/**
+ * Members that this node knows only from gossip. They enter the member table only after acking a
+ * ping, so a stale rumor cannot resurrect a departed member.
+ */
+import type { Identity, Incarnation, InstanceId } from '../identity.js'
+
+/** Further members are dropped; the next anti-entropy run finds them again. */
+const MAX_WAITING = 4096
+
+/** Limited so that the acks fit in the socket's receive buffer. */
+const MAX_PINGS_IN_FLIGHT = 64
+
+/** A member is forgotten after this many unanswered pings. */
+const MAX_PING_ATTEMPTS = 8
+
+export interface UnverifiedMember {
+  readonly identity: Identity
+  readonly incarnation: Incarnation
+  /** Pings that went unanswered so far. */
+  readonly tries: number
+}
+
+interface RumoredMember extends UnverifiedMember {
+  /** How many times gossip has mentioned the member. */
+  rumorCount: number
+}
+
+export class UnverifiedMembers {
+  /** By instance ID; bounded by `MAX_WAITING`. */
+  private readonly waiting = new Map<InstanceId, RumoredMember>()
+  /** Members with a ping in flight; bounded by `MAX_PINGS_IN_FLIGHT`. */
+  private readonly inFlight = new Map<InstanceId, RumoredMember>()
+
+  add(identity: Identity, incarnation: Incarnation): void {
+    const { tag } = identity
+    const existing = this.inFlight.get(tag) ?? this.waiting.get(tag)
+    if (existing !== undefined) existing.rumorCount++
+    if (this.inFlight.has(tag) || this.waiting.size >= MAX_WAITING) return
+    const { tries, rumorCount } = existing ?? { tries: 0, rumorCount: 1 }
+    this.waiting.set(tag, { identity, incarnation, tries, rumorCount })
+  }
+
+  /** Returns the next members to ping, up to the in-flight limit, and marks them as in flight. */
+  takeNextToPing(): UnverifiedMember[] {
+    const batch: UnverifiedMember[] = []
+    for (const [tag, member] of this.waiting) {
+      if (this.inFlight.size >= MAX_PINGS_IN_FLIGHT) break
+      this.waiting.delete(tag)
+      this.inFlight.set(tag, member)
+      batch.push(member)
+    }
+    return batch
+  }
+
+  /**
+   * Removes a member that responded or became known otherwise.
+   * @returns how many times gossip had mentioned it
+   */
+  met(tag: InstanceId): number {
+    const { rumorCount } = this.inFlight.get(tag) ?? this.waiting.get(tag) ?? { rumorCount: 0 }
+    this.waiting.delete(tag)
+    this.inFlight.delete(tag)
+    return rumorCount
+  }
+
+  /** Requeues a member whose ping timed out, until the attempt limit is reached. */
+  silent(tag: InstanceId): void {
+    const member = this.inFlight.get(tag)
+    this.inFlight.delete(tag)
+    if (member === undefined || member.tries + 1 >= MAX_PING_ATTEMPTS) return
+    this.waiting.set(tag, { ...member, tries: member.tries + 1 })
+  }
+
+  /** Whether members are waiting and another ping may be sent. */
+  get canPing(): boolean {
+    return this.waiting.size > 0 && this.inFlight.size < MAX_PINGS_IN_FLIGHT
+  }
+
+  get size(): number {
+    return this.waiting.size + this.inFlight.size
+  }
+
+  get bound(): number {
+    return MAX_WAITING + MAX_PINGS_IN_FLIGHT
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * One node's metadata as an immutable list in version order. Each key appears once, with the
+ * version that last set it. Versions missing between two entries were overwritten, so they are not
+ * gaps (Scuttlebutt; van Renesse et al., LADIS 2008).
+ */
+import { utf8Length } from '../../base/utf8.js'
+import type { MetadataUpdate } from './member-update.js'
+import type { InstanceId } from '../identity.js'
+
+export interface MetadataEntry {
+  readonly key: string
+  readonly version: number
+  /** Null for a deleted key, which is kept so that the deletion propagates. */
+  readonly value: Uint8Array | null
+}
+
+/** In ascending version order; bounded by the metadata quota. */
+export type MetadataSet = readonly MetadataEntry[]
+
+export const NO_METADATA: MetadataSet = []
+
+/** Counted against the quota for each entry, in addition to its key and value. */
+const QUOTA_OVERHEAD_BYTES = 16
+
+/** Returns a copy with the entry added or replaced. The entry must have the highest version. */
+export function withMetadataEntry(entries: MetadataSet, entry: MetadataEntry): MetadataSet {
+  return [...entries.filter((other) => other.key !== entry.key), entry]
+}
+
+export function findMetadataEntry(entries: MetadataSet, key: string): MetadataEntry | undefined {
+  return entries.find((entry) => entry.key === key)
+}
+
+/** Returns the updates that bring a peer from the given version to the latest, oldest first. */
+export function metadataUpdatesAfter(
+  about: InstanceId,
+  entries: MetadataSet,
+  version: number,
+): MetadataUpdate[] {
+  const updates: MetadataUpdate[] = []
+  let after = 0
+  for (const entry of entries) {
+    if (entry.version > version) updates.push({ kind: 'fact', about, after, ...entry })
+    after = entry.version
+  }
+  return updates
+}
+
+/** The number of bytes that the entries count against the quota. */
+export function metadataSize(entries: MetadataSet): number {
+  return entries.reduce((sum, entry) => sum + metadataEntrySize(entry), 0)
+}
+
+export function metadataEntrySize(entry: MetadataEntry): number {
+  return QUOTA_OVERHEAD_BYTES + utf8Length(entry.key) + (entry.value?.length ?? 0)
+}

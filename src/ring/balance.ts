@@ -1,0 +1,112 @@
+/**
+ * Balances one datacenter or rack while streaming little data. First, tokens slide between their
+ * neighbours to move data directly from overloaded to underloaded nodes. If that is not enough and
+ * there are few tokens, single tokens are relocated to other gaps. Any remaining excess is passed
+ * on through intermediate nodes, which streams that amount more than once.
+ */
+import { assert, at } from '../base/assert.js'
+import type { TokenAssignment } from './member.js'
+import { relocateBestToken } from './relocate.js'
+import { Ring } from './ring.js'
+import { TokenSlider } from './token-slider.js'
+import { nextToken, sameToken, offsetToken, tokenMapKey, type Token } from './token.js'
+import { type Zone, createZone, type BalancingDomain } from './zone.js'
+
+export interface TokenMove {
+  readonly id: string
+  readonly from: Token
+  readonly to: Token
+}
+
+export interface BalanceResult {
+  readonly ring: Ring
+  readonly moves: readonly TokenMove[]
+}
+
+/** Relocation takes time quadratic in the number of tokens, so larger domains skip it. */
+const MAX_TOKENS_FOR_RELOCATION = 512
+const MAX_RELOCATIONS = 24
+
+/**
+ * Moves tokens in a balancing domain until no node owns more than `maxImbalance` times its fair share, or as
+ * close to that as possible.
+ *
+ * @param maxImbalance at least 1
+ */
+export function balanceDomain(
+  ring: Ring,
+  domain: BalancingDomain,
+  maxImbalance: number,
+): BalanceResult {
+  assert(maxImbalance >= 1, `bar ${maxImbalance}`)
+  const zone = createZone(ring, domain)
+  const fairShares = computeFairShares(zone)
+  const from = { hi: zone.hi.slice(), lo: zone.lo.slice() }
+  slideTokens(zone, fairShares, maxImbalance, 1)
+  if (zone.size <= MAX_TOKENS_FOR_RELOCATION)
+    for (let i = 0; i < MAX_RELOCATIONS && relocateBestToken(zone, fairShares, maxImbalance); i++)
+      slideTokens(zone, fairShares, maxImbalance, 1)
+  slideTokens(zone, fairShares, maxImbalance, zone.nodes.length)
+  return applyZoneTokens(ring, zone, from)
+}
+
+function slideTokens(
+  zone: Zone,
+  fairShares: Float64Array,
+  maxImbalance: number,
+  maxHops: number,
+): void {
+  const slider = new TokenSlider(zone, fairShares, maxImbalance)
+  slider.run(maxHops)
+  slider.shifts.forEach((shift, token) => {
+    if (shift === 0) return
+    const { hi, lo } = offsetToken(zone.tokenAt(token), shift)
+    zone.hi[token] = hi
+    zone.lo[token] = lo
+  })
+}
+
+/** Each node's fair share: the data of its rack, divided in proportion to weight. */
+function computeFairShares(zone: Zone): Float64Array {
+  const data = new Map<string, number>()
+  const weight = new Map<string, number>()
+  zone.nodes.forEach(({ rack }, i) => {
+    data.set(rack, (data.get(rack) ?? 0) + at(zone.loads, i))
+    weight.set(rack, (weight.get(rack) ?? 0) + at(zone.weights, i))
+  })
+  return zone.weights.map((nodeWeight, i) => {
+    const { rack } = at(zone.nodes, i)
+    return (nodeWeight * (data.get(rack) ?? 0)) / (weight.get(rack) ?? 1)
+  })
+}
+
+/**
+ * Builds a ring with the zone's new token positions. A token that would collide with another is
+ * incremented.
+ *
+ * @param before the original positions, by token index
+ */
+function applyZoneTokens(ring: Ring, zone: Zone, before: Pick<Zone, 'hi' | 'lo'>): BalanceResult {
+  const moves: TokenMove[] = []
+  const tokensByNode = new Map(zone.nodes.map(({ id }): [string, Token[]] => [id, []]))
+  /** The new positions so far; at most one per token. */
+  const chosen = new Set<string>()
+  const isTaken = (token: Token): boolean =>
+    sameToken(ring.tokenAt(ring.find(token)), token) || chosen.has(tokenMapKey(token))
+  for (let i = 0, token = zone.first; i < zone.size; i++, token = at(zone.next, token)) {
+    const { id } = at(zone.nodes, at(zone.owners, token))
+    const from = { hi: at(before.hi, token), lo: at(before.lo, token) }
+    let to = zone.tokenAt(token)
+    while (!sameToken(from, to) && isTaken(to)) to = nextToken(to)
+    tokensByNode.get(id)?.push(to)
+    if (sameToken(from, to)) continue
+    moves.push({ id, from, to })
+    chosen.add(tokenMapKey(to))
+  }
+  if (moves.length === 0) return { ring, moves }
+  const assignments = ring.claims().map((assignment): TokenAssignment => ({
+    ...assignment,
+    tokens: tokensByNode.get(assignment.id) ?? assignment.tokens,
+  }))
+  return { ring: Ring.of(assignments), moves }
+}

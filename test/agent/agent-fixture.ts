@@ -1,0 +1,43 @@
+/**
+ * A fixture that starts agents with short gossip intervals. Each test gets an empty directory, and
+ * its agents are stopped afterwards.
+ */
+import { afterAll, afterEach, beforeEach } from '@jest/globals'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { runAgent, type AgentOptions } from '../../src/agent/agent.js'
+import { configurationOf } from '../../src/agent/configuration/configuration.js'
+import type { Agent } from '../../src/agent/running-agent.js'
+
+type Settings = Readonly<Record<string, unknown>>
+
+/** @param commonSettings settings applied to every agent */
+export function setUpAgentFixture(commonSettings: Settings) {
+  const base = join(mkdtempSync(join(tmpdir(), 'murmur-agents-')), 'test')
+  /** The agents to stop after each test. */
+  const agents: Agent[] = []
+  beforeEach(() => mkdirSync(base))
+  afterEach(async () => {
+    await Promise.all(agents.splice(0).map((agent) => agent.stop('now')))
+    rmSync(base, { recursive: true, force: true })
+  })
+  afterAll(() => rmSync(dirname(base), { recursive: true }))
+
+  /** Starts an agent whose data directory is `base`/`name`. */
+  async function start(
+    name: string,
+    settings: Settings = {},
+    options?: AgentOptions,
+  ): Promise<Agent> {
+    const defaults = { name, bind: '127.0.0.1:0', dataDir: join(base, name) }
+    const timing = { probePeriod: 100, gossipPeriod: 50 }
+    const agent = await runAgent(
+      configurationOf({ ...defaults, ...timing, ...commonSettings, ...settings }),
+      options,
+    )
+    agents.push(agent)
+    return agent
+  }
+  return { base, agents, start }
+}

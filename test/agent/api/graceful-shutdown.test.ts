@@ -1,0 +1,107 @@
+/**
+ * Tests API shutdown with active clients: each request is either completed, or rejected before it
+ * has any effect.
+ */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { openApi, type Api } from '../../../src/agent/api/server.js'
+import type { ApiSources } from '../../../src/agent/api/sources.js'
+import { deferred } from '../../../src/agent/system/deferred.js'
+import { silentLog } from '../../../src/agent/events/log.js'
+import { splitAddress } from '../../../src/base/address.js'
+import type { NodeCommand } from '../../../src/cluster/node.js'
+
+let api: Api
+let commands: NodeCommand[]
+
+beforeEach(async () => {
+  commands = []
+  const command = (given: NodeCommand): undefined => void commands.push(given)
+  const journal = { speaker: { name: 'n1' } }
+  const sources = Promise.resolve({ command, journal, log: silentLog } as unknown as ApiSources)
+  api = await openApi({ host: '127.0.0.1', port: 0 }, sources)
+})
+
+afterEach(() => api.close())
+
+/** Returns a connection that has completed one request and stays open. */
+async function openKeepAliveConnection(): Promise<Socket> {
+  const socket = connect(splitAddress(api.address) ?? { port: 0 }).setEncoding('utf8')
+  socket.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n')
+  expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 200 .*keep-alive/s)
+  return socket.pause()
+}
+
+const formatPutHeaders = (key: string): string =>
+  `PUT /v1/facts/${key} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 3\r\n\r\n`
+
+async function readToEnd(socket: Socket): Promise<string> {
+  return (await socket.toArray()).join('')
+}
+
+test('shutdown completes requests in flight and rejects later ones without effect', async () => {
+  const [early, crossing] = [await openKeepAliveConnection(), await openKeepAliveConnection()]
+  early.write(formatPutHeaders('early'))
+  // This round trip ensures that the server has read the headers of `early`.
+  const idle = await openKeepAliveConnection()
+  const retired = api.drain()
+  crossing.write(`${formatPutHeaders('crossing')}one`)
+  early.write('one')
+  expect(await readToEnd(early)).toMatch(/^HTTP\/1.1 204 .*connection: close/is)
+  await retired
+  const late = connect(splitAddress(api.address) ?? { port: 0 }).setEncoding('utf8')
+  late.write(`${formatPutHeaders('late')}one`)
+  for (const socket of [crossing, idle, late])
+    expect(await readToEnd(socket)).toMatch(/^HTTP\/1.1 408 .*"code":"api.closed"/s)
+  expect(commands).toMatchObject([{ kind: 'publish', key: 'early' }])
+})
+
+test('a client that disconnects during startup gets no lock and does not delay shutdown', async () => {
+  const pendingSources = deferred<ApiSources>()
+  const requestedLocks: string[] = []
+  const locks = {
+    lock: (name: string) => (requestedLocks.push(name), new Promise(() => undefined)),
+  }
+  const journal = { speaker: { name: 'n1' } }
+  await api.close()
+  api = await openApi({ host: '127.0.0.1', port: 0 }, pendingSources.promise)
+  const address = splitAddress(api.address) ?? { port: 0 }
+  const gone = connect(address)
+  gone.write('POST /v1/locks/nightly?wait=0 HTTP/1.1\r\nhost: localhost\r\n\r\n')
+  const stays = connect(address).setEncoding('utf8')
+  stays.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n')
+  await sleep(200)
+  gone.destroy()
+  await sleep(100)
+  pendingSources.resolve({ locks, journal, log: silentLog } as unknown as ApiSources)
+  expect(String(await once(stays, 'data'))).toMatch(/^HTTP\/1.1 200 /)
+  expect(requestedLocks).toEqual([])
+  const from = performance.now()
+  await api.drain()
+  expect(performance.now() - from).toBeLessThan(2000)
+})
+
+test('shutdown waits for a chunked response to finish', async () => {
+  const moment = { millis: 1, counter: 0 }
+  const kv = {
+    present: moment,
+    get: async () => {
+      await sleep(150)
+      return { kind: 'done', outcome: { kind: 'row', value: null } }
+    },
+  }
+  const journal = { speaker: { name: 'n1' } }
+  await api.close()
+  const sources = { kv, journal, log: silentLog } as unknown as ApiSources
+  api = await openApi({ host: '127.0.0.1', port: 0 }, Promise.resolve(sources))
+  const reader = await openKeepAliveConnection()
+  const body = JSON.stringify({ get: Array.from({ length: 5 }, (_, i) => `k${i}`) })
+  const head = `host: localhost\r\ncontent-length: ${body.length}`
+  reader.write(`POST /v1/kv/shop HTTP/1.1\r\n${head}\r\n\r\n${body}`)
+  await sleep(100)
+  await api.drain()
+  await api.close()
+  expect(await readToEnd(reader)).toContain('"seen":"1.0"}')
+})

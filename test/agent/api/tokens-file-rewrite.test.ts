@@ -1,0 +1,53 @@
+/** A tokens file is briefly empty while it is being rewritten. That must not revoke any token. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { IncomingMessage } from 'node:http'
+import { Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { openAccessControl } from '../../../src/agent/api/access.js'
+import { createGrant } from '../../../src/agent/api/grants.js'
+import { reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
+
+let base = ''
+
+beforeEach(() => {
+  base = mkdtempSync(join(tmpdir(), 'murmur-tokens-'))
+  jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate'] })
+})
+
+afterEach(() => {
+  jest.useRealTimers()
+  rmSync(base, { recursive: true })
+})
+
+/** Advances the fake timers, then lets pending file reads finish, which take real time. */
+async function advanceTime(millis: number): Promise<void> {
+  jest.advanceTimersByTime(millis)
+  for (let reads = 0; reads < 20; reads++) await readFile(join(base, 'tokens'))
+}
+
+test('a token is revoked only if it stays absent from the file', async () => {
+  const file = join(base, 'tokens')
+  const { token, line } = createGrant('ann', 'read')
+  writeFileSync(file, line)
+  const access = await openAccessControl(file, () => undefined)
+  const request = new IncomingMessage(new Socket())
+  request.headers.authorization = `Bearer ${token}`
+  const write = async (text: string): Promise<void> => {
+    writeFileSync(file, text)
+    reloadWatchedFiles()
+    await advanceTime(200)
+  }
+  const isKnown = (): boolean => access.grantShownBy(request) !== undefined
+  await write('')
+  expect(isKnown()).toBe(true)
+  await write(line)
+  await advanceTime(500)
+  expect(isKnown()).toBe(true)
+  await write('')
+  for (let waits = 0; isKnown() && waits < 100; waits++) await advanceTime(500)
+  expect(isKnown()).toBe(false)
+  access.close()
+})

@@ -1,0 +1,98 @@
+/**
+ * Tests the advice for rejoining with a new data directory: it lists exactly the flags that are
+ * needed.
+ */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import {
+  adviseRejoin,
+  getManagedKeyringPath,
+  adviseFreshStart,
+  checkReplaceSetting,
+} from '../../../src/agent/configuration/rejoin-advice.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { createFatalError } from '../../../src/agent/process/fatal.js'
+
+const KEYLESS = { dataDir: '/data', seeds: [], join: '', keyring: '', new: false }
+const KEYED = { ...KEYLESS, keyring: getManagedKeyringPath('/data') }
+const OTHERS = ['10.0.0.1:7946', '10.0.0.2:7946']
+
+let base = ''
+beforeEach(() => {
+  base = mkdtempSync(join(tmpdir(), 'murmur-back-'))
+})
+afterEach(() => rmSync(base, { recursive: true, force: true }))
+
+test.each([
+  ['--seeds if the cluster is unencrypted', KEYLESS, ['--seeds 10.0.0.1:7946,10.0.0.2:7946']],
+  ['--join if the key was in the data directory', KEYED, ['--join TOKEN']],
+  [
+    '--join and --new if the node had bootstrapped the ring',
+    { ...KEYED, new: true },
+    ['--join TOKEN', '--new'],
+  ],
+  ['only --replace if seeds are set', { ...KEYLESS, seeds: OTHERS }, []],
+  ['only --replace if a join token is set', { ...KEYED, seeds: OTHERS, join: 'murmur1-a' }, []],
+  ['--join if the seeds require a key', { ...KEYED, seeds: OTHERS }, ['--join TOKEN']],
+])('rejoin advice names %s', (_, settings, flags) => {
+  const step = adviseRejoin(settings, { peerAddresses: OTHERS, replaces: 'n3' })
+  const advice = step.do === 'mend' ? step.how : ''
+  expect(advice.match(/--[a-z]+( [\w.:,]+)?/g)).toEqual(
+    ['--replace n3', ...flags].map((flag) => expect.stringContaining(flag)),
+  )
+})
+
+test('the only node of a ring needs no extra flags to bootstrap again', () => {
+  const step = adviseRejoin({ ...KEYED, new: true }, { peerAddresses: [], replaces: 'n1' })
+  expect(step).toMatchObject({ how: expect.not.stringContaining('--') })
+})
+
+test('the old data directory is moved to an unused path', () => {
+  const dataDir = join(base, 'n1')
+  mkdirSync(dataDir)
+  for (const name of ['n1.away', 'n1.away-2']) {
+    expect(adviseFreshStart({ ...KEYED, dataDir })[0]).toMatchObject({
+      argv: ['mv', dataDir, join(base, name)],
+    })
+    mkdirSync(join(base, name))
+  }
+})
+
+test('a removed node is not advised to use --replace', () => {
+  const settings = configurationOf({ dataDir: join(base, 'n1'), seeds: '10.0.0.1:7946' })
+  const banned = createFatalError({ kind: 'self.banned', as: 'removed' }, settings, {
+    peerAddresses: OTHERS,
+    replaces: 'n1',
+  })
+  expect(banned).toMatchObject({ code: 'self.banned', steps: [{ do: 'run' }, { do: 'mend' }] })
+  expect(banned.message).not.toContain('--replace')
+})
+
+test('a data directory on another file system is emptied, also through a symlink', () => {
+  const disk = mkdtempSync('/dev/shm/murmur-back-')
+  try {
+    mkdirSync(join(disk, 'rows'))
+    mkdirSync(join(disk, 'lost+found'), { mode: 0 })
+    const dataDir = join(base, 'data')
+    symlinkSync(disk, dataDir)
+    const [step] = adviseFreshStart({ ...KEYLESS, dataDir })
+    const [command = '', ...args] = step?.do === 'run' ? step.argv : []
+    execFileSync(command, args)
+    expect(existsSync(join(dataDir, 'rows'))).toBe(false)
+    rmdirSync(join(disk, 'lost+found'))
+  } finally {
+    rmSync(disk, { recursive: true })
+  }
+})
+
+test('--replace without seeds or a join token gives a warning', () => {
+  const fresh = { restored: null, restoredRing: { record: null }, isStale: false }
+  const settings = { ...KEYLESS, replace: 'n3' }
+  expect(checkReplaceSetting(settings, fresh)?.steps).toMatchObject([
+    { how: expect.stringContaining('--join TOKEN') },
+  ])
+  expect(checkReplaceSetting({ ...settings, seeds: OTHERS }, fresh)).toBeUndefined()
+})

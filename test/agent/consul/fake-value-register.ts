@@ -1,0 +1,51 @@
+/**
+ * An in-memory compare-and-set register that stands in for the lock voters. Several agents can
+ * share one instance.
+ */
+import { deferred } from '../../../src/agent/system/deferred.js'
+import type { AgentLocks, ValueResponse, QueryFailure } from '../../../src/agent/locks/locks.js'
+
+export class FakeValueRegister implements Pick<AgentLocks, 'read' | 'write'> {
+  token = 0
+  text = ''
+  /** If set, every request fails for this reason. */
+  failure: QueryFailure['why'] | undefined
+  /** If true, blocking reads never return. */
+  suppressesNotifications = false
+  private nextChange = deferred<undefined>()
+
+  async read(name: string, seen: number, waits: boolean): Promise<ValueResponse | QueryFailure> {
+    if (waits && this.suppressesNotifications) return new Promise(() => undefined)
+    if (waits && seen === this.token) await this.nextChange.promise
+    const { token, text } = this
+    return this.createReply(name, false, token === seen ? null : text)
+  }
+
+  write(name: string, after: number, text: string): Promise<ValueResponse | QueryFailure> {
+    const made = after === this.token && this.failure === undefined
+    if (made) {
+      this.token++
+      this.text = text
+      this.notifyWatchers()
+    }
+    return Promise.resolve(this.createReply(name, made, this.text))
+  }
+
+  /** Resolves all blocking reads. */
+  notifyWatchers(): void {
+    const { nextChange } = this
+    this.nextChange = deferred()
+    nextChange.resolve(undefined)
+  }
+
+  private createReply(
+    name: string,
+    made: boolean,
+    text: string | null,
+  ): ValueResponse | QueryFailure {
+    const { token, failure } = this
+    return failure === undefined
+      ? { kind: 'lock.text', query: 0, name, made, token, text }
+      : { kind: 'lock.unanswered', query: 0, why: failure }
+  }
+}

@@ -1,0 +1,480 @@
+/**
+ * Tests corrupt rows on three key-value services: a corrupt row is never returned, is restored from
+ * the other replicas, and is reported if it cannot be restored.
+ */
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
+import { syncBuiltinESMExports } from 'node:module'
+import { HttpResponse } from '../../../src/agent/api/http-response.js'
+import { getRow, putRow, parseRowQuery } from '../../../src/agent/api/kv.js'
+import { machineClock } from '../../../src/agent/system/clock.js'
+import { StreamingSource } from '../../../src/rows/copying/streaming-source.js'
+import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
+import { REPLICA_REQUEST_METHOD, KeyValue } from '../../../src/rows/requests/key-value.js'
+import { encodeReplicaRequest } from '../../../src/rows/requests/request-codec.js'
+import { SelfRepairingStorage } from '../../../src/rows/store/self-repairing-storage.js'
+import { RangeStreamer } from '../../../src/rows/copying/range-streamer.js'
+import { Snapshots } from '../../../src/rows/copying/snapshots.js'
+import {
+  WATERMARK_KEYS_SPAN,
+  NO_WATERMARKS,
+  raiseWatermarksTo,
+} from '../../../src/rows/store/repair-watermarks.js'
+import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
+import { decodeRpcRejection, encodeRpcRejection } from '../../../src/rows/rpc-rejection.js'
+import {
+  hasChecksum,
+  addValueChecksum,
+  stripValueChecksum,
+} from '../../../src/agent/data/checksummed-storage.js'
+import { compareBytes } from '../../../src/base/byte-order.js'
+import { encodeUtf8 } from '../../../src/base/utf8.js'
+import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
+import { NodeSight } from '../../../src/rows/cluster-view.js'
+import { RpcError, type Rpc } from '../../../src/base/rpc.js'
+import { ALL_ROWS, encodeRowEntry, encodeRowKey, getKeyspaceSpan } from '../../../src/rows/row.js'
+import { encodeRowVersion } from '../../../src/rows/version.js'
+import { DamagedRow, type Change, type Entry, type Span } from '../../../src/rows/storage.js'
+import {
+  STREAMING_METADATA_KEY,
+  encodeStreamProgress,
+} from '../../../src/cluster/changes/streaming-metadata.js'
+import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
+import { diagnose } from '../../../src/cluster/reports/doctor.js'
+import { MIN_TOKEN } from '../../../src/ring/token.js'
+import { founders, idOf, withKeyspace } from '../../cluster/fixture.js'
+import { bootstrapCluster, getRingView } from '../../world/ring-helpers.js'
+import { nth, getGossipView } from '../../world/cluster-helpers.js'
+import { MemoryWal, TEST_MOVE_ID, mustExist } from './streaming-fixtures.js'
+
+const NAMES = ['n1', 'n2', 'n3'] as const
+type Name = (typeof NAMES)[number]
+
+/** An in-memory store in which chosen rows fail their checksum until they are overwritten. */
+class CorruptibleStorage extends MemoryStorage {
+  private readonly damaged = new Set<string>()
+
+  corrupt(key: Uint8Array): void {
+    this.damaged.add(key.join())
+  }
+
+  override get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    if (this.damaged.has(key.join())) return Promise.reject(new DamagedRow(key, 'rotten'))
+    return super.get(key)
+  }
+
+  override write(changes: readonly Change[]): Promise<void> {
+    for (const { key } of changes) this.damaged.delete(key.join())
+    return super.write(changes)
+  }
+
+  override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+    for await (const batch of super.scan(span)) {
+      const bad = batch.findIndex(({ key }) => this.damaged.has(key.join()))
+      if (bad !== 0) yield batch.slice(0, bad < 0 ? undefined : bad)
+      const key = batch[bad]?.key
+      if (key !== undefined) throw new DamagedRow(key, 'rotten')
+    }
+  }
+}
+
+interface Replica {
+  readonly storage: CorruptibleStorage
+  readonly versions: VersionedStore
+  readonly sight: NodeSight
+  readonly keyValue: KeyValue
+  readonly warnings: string[]
+}
+
+const replicas = new Map<string, Replica>()
+const down = new Set<string>()
+
+function createReplica(name: Name, record: EncodedRecord): Replica {
+  const node = {
+    records: [record],
+    trusted: true,
+    time: (now: number) => now + Date.now() - performance.now(),
+    isPresent: (hostId: string) => !NAMES.some((each) => idOf(each) === hostId && down.has(each)),
+    addressOf: (hostId: string) => NAMES.find((each) => idOf(each) === hostId),
+  }
+  const storage = new CorruptibleStorage()
+  const said: string[] = []
+  const versions = new VersionedStore(storage)
+  const sight = new NodeSight(node, idOf(name), 'dc1')
+  const keyValue = new KeyValue({
+    time: machineClock,
+    storage,
+    versions,
+    sight,
+    command: () => undefined,
+    misses: {
+      missedWhileDown: () => undefined,
+      missedWhileUp: () => undefined,
+      onWriteAccepted: () => undefined,
+    },
+    warn: (text) => said.push(text),
+    rpc: {
+      ask: (to, method, body) =>
+        down.has(to)
+          ? Promise.reject(new RpcError('unreachable', `${to} is not there`))
+          : getReplica(to).keyValue.answer(method, body),
+    },
+  })
+  return { storage, versions, sight, keyValue, warnings: said }
+}
+
+function getReplica(name: string): Replica {
+  return mustExist(replicas.get(name))
+}
+
+function createCluster(copies: number): void {
+  for (const name of NAMES)
+    replicas.set(name, createReplica(name, withKeyspace(founders(...NAMES), copies)))
+}
+
+beforeEach(() => {
+  down.clear()
+  createCluster(3)
+})
+
+const key = encodeRowKey('shop@2', encodeUtf8('apple'))
+
+function createQuery(level: string, seen = '0.0') {
+  const read = parseRowQuery('shop', { timeout: '30000', level, seen })
+  if (read instanceof HttpResponse) throw new Error(String(read.status))
+  return read
+}
+
+const put = (name: Name, value: string | null, level = 'QUORUM'): Promise<HttpResponse> =>
+  putRow(
+    getReplica(name).keyValue,
+    createQuery(level),
+    'apple',
+    value === null ? null : encodeUtf8(value),
+  )
+const get = (name: Name, level = 'QUORUM'): Promise<HttpResponse> =>
+  getRow(getReplica(name).keyValue, createQuery(level), 'apple')
+
+/**
+ * Encodes a fenced write request. With `follows`, it applies only if the lock already fences the
+ * row.
+ */
+function encodeFencedWrite(to: Name, follows: boolean): Uint8Array {
+  const stamp = { millis: Date.now() + 1000, counter: 0, hostId: idOf('n2') }
+  const guard = { lock: 'nightly', token: 1, own: true, free: false }
+  const value = encodeRowVersion({ stamp, value: encodeUtf8('green'), guard })
+  const ask = { kind: 'write', entry: { key, value }, ...(follows && { follows }) } as const
+  const { epoch } = withKeyspace(founders(...NAMES)).record
+  return encodeReplicaRequest({ epoch, by: idOf('n2'), to: idOf(to), ask })
+}
+
+test('a snapshot does not discard a corrupt watermark boundary as an unneeded row', async () => {
+  const { storage, versions, sight, keyValue, warnings } = getReplica('n1')
+  await versions.bind(
+    [getKeyspaceSpan('cart@1')],
+    raiseWatermarksTo({ promise: 5000, floor: 5000 }),
+  )
+  for await (const steps of storage.scan(WATERMARK_KEYS_SPAN))
+    storage.corrupt(mustExist(steps.at(-1)).key)
+  const mended = new SelfRepairingStorage(storage, (of) => keyValue.mender.restore(of))
+  const deps = { versions, sight, rpc: {} as Rpc, pace: new AdaptiveRateLimiter(0, machineClock) }
+  await new Snapshots({ ...deps, storage: mended }).mergeRows([sight.self]).next()
+  // Without the boundary, the purge watermark would extend over the next keyspace after a restart,
+  // and its older rows would count as deleted.
+  expect((await new VersionedStore(storage).boundsNow()).at(key)).toEqual(NO_WATERMARKS)
+  expect(warnings).toEqual([])
+})
+
+describe('a corrupt row', () => {
+  test.each(['ALL', 'QUORUM', 'ONE'])(
+    'is restored from other replicas before a read at %s',
+    async (level) => {
+      await put('n1', 'red', 'ALL')
+      getReplica('n1').storage.corrupt(key)
+      expect((await get('n1', level)).body).toMatchObject({ value: 'red' })
+      await get('n1', 'ALL')
+      expect(await getReplica('n1').storage.get(key)).toEqual(
+        await getReplica('n2').storage.get(key),
+      )
+      expect(getReplica('n1').keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
+      expect(getReplica('n1').warnings).toEqual([expect.stringMatching(/"apple".*"shop@2"/)])
+    },
+  )
+
+  test('is restored as a tombstone if the row was deleted', async () => {
+    await put('n1', 'red', 'ALL')
+    await put('n2', null, 'ALL')
+    getReplica('n3').storage.corrupt(key)
+    expect((await get('n3', 'ALL')).body).toMatchObject({ found: false })
+  })
+
+  test('is restored before an older version is merged, so the newer value survives', async () => {
+    await put('n1', 'red', 'ALL')
+    const stamp = { millis: 1, counter: 0, hostId: idOf('n1') }
+    const older = encodeRowEntry({
+      keyspace: 'shop@2',
+      key: encodeUtf8('apple'),
+      value: key,
+      stamp,
+    })
+    getReplica('n3').storage.corrupt(key)
+    const versions = new VersionedStore(getReplica('n3').storage)
+    versions.mend = (damaged) => getReplica('n3').keyValue.mender.restore(damaged)
+    await versions.mergeRun([older])
+    expect((await get('n3', 'ALL')).body).toMatchObject({ value: 'red' })
+    const stored = await getReplica('n3').storage.get(key)
+    expect(compareBytes(mustExist(stored), older.value)).toBeGreaterThan(0)
+  })
+
+  test('makes reads fail until the other replicas are back', async () => {
+    await put('n1', 'red', 'ALL')
+    getReplica('n1').storage.corrupt(key)
+    down.add('n2')
+    expect(await get('n1', 'ALL')).toMatchObject({ status: 503 })
+    expect(await get('n1')).toMatchObject({ status: 503 })
+    down.clear()
+    expect((await get('n1')).body).toMatchObject({ value: 'red' })
+  })
+
+  test('is overwritten by a provably newer write while another replica is down', async () => {
+    await put('n1', 'red', 'ALL')
+    getReplica('n1').storage.corrupt(key)
+    down.add('n2')
+    expect(await get('n1')).toMatchObject({ status: 503 })
+    const later = createQuery('QUORUM', `${Date.now() + 1000}.0`)
+    const wrote = await putRow(getReplica('n1').keyValue, later, 'apple', encodeUtf8('green'))
+    expect(wrote).toMatchObject({ status: 200 })
+    expect((await get('n3')).body).toMatchObject({ value: 'green' })
+    expect(getReplica('n1').keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
+  })
+
+  test('on a majority of replicas fails QUORUM reads until it is written again', async () => {
+    await put('n1', 'red', 'ALL')
+    for (const name of ['n1', 'n2']) getReplica(name).storage.corrupt(key)
+    const rejection = await get('n1')
+    expect(rejection.status).toBe(503)
+    expect(JSON.stringify(rejection.body)).toContain('corrupt')
+    expect((await get('n3', 'ONE')).body).toMatchObject({ value: 'red' })
+    expect((await put('n2', 'green', 'ALL')).status).toBe(200)
+    expect((await get('n1', 'ALL')).body).toMatchObject({ value: 'green' })
+  })
+
+  test('with replication factor 1 is reported as lost until it is written again', async () => {
+    createCluster(1)
+    await put('n1', 'red')
+    for (const name of NAMES) getReplica(name).storage.corrupt(key)
+    expect(JSON.stringify((await get('n1')).body)).toContain('corrupt')
+    const owner = NAMES.map(getReplica).find(({ warnings }) => warnings.length > 0)
+    expect(owner?.warnings).toEqual([expect.stringContaining('no other replica can restore it')])
+    const criticalFlags: boolean[] = []
+    mustExist(owner).keyValue.mender.reportFinding = ({ code, grave }) => {
+      if (code === 'rows.damaged') criticalFlags.push(grave)
+    }
+    expect((await put('n2', 'green')).status).toBe(200)
+    expect((await get('n3')).body).toMatchObject({ value: 'green' })
+    // The doctor advises rewriting such rows, so the finding must no longer be critical afterwards.
+    expect(criticalFlags.at(-1)).toBe(false)
+    expect(mustExist(owner).keyValue.mender.counts).toEqual({ damaged: 1, mended: 1, lost: 0 })
+  })
+
+  test.each([
+    { how: 'waits for others', rotten: ['n1'], lacks: ['n3'], away: ['n2'] },
+    { how: 'is lost', rotten: ['n1', 'n3'], lacks: [], away: [] },
+  ] as const)(
+    'that $how is replaced by a fenced write, but not by the fencing token alone',
+    async (rows) => {
+      for (const name of rows.lacks) down.add(name)
+      await put('n1', 'red')
+      down.clear()
+      for (const name of rows.rotten) getReplica(name).storage.corrupt(key)
+      for (const name of rows.away) down.add(name)
+      expect(await get('n1')).toMatchObject({ status: 503 })
+      const send = (follows: boolean) =>
+        Promise.all(
+          rows.rotten.map((to) =>
+            getReplica(to).keyValue.answer(REPLICA_REQUEST_METHOD, encodeFencedWrite(to, follows)),
+          ),
+        )
+      // The first attempt only presents the token. If the token alone replaced the corrupt row, the
+      // row would seem never to have been written, and a read would return 404.
+      await send(true)
+      down.add('n2')
+      expect(await get('n1')).toMatchObject({ status: 503 })
+      await send(false)
+      expect((await get('n1')).body).toMatchObject({ value: 'green' })
+    },
+  )
+
+  test('does not fail other writes in the same disk batch', async () => {
+    await put('n1', 'red', 'ALL')
+    const { storage } = getReplica('n1')
+    storage.corrupt(key)
+    const versions = new VersionedStore(storage)
+    const other = { key: encodeRowKey('shop@2', encodeUtf8('pear')), value: Uint8Array.of(1) }
+    const [bad, good] = await Promise.allSettled([
+      versions.merge([{ key, value: Uint8Array.of(1) }]),
+      versions.merge([other]),
+    ])
+    expect([bad.status, good.status]).toEqual(['rejected', 'fulfilled'])
+  })
+
+  test('is restored during scans and digests', async () => {
+    await put('n1', 'red', 'ALL')
+    const { storage, keyValue } = getReplica('n1')
+    const wanted = await storage.digest(ALL_ROWS)
+    storage.corrupt(key)
+    const mended = new SelfRepairingStorage(storage, (damaged) => keyValue.mender.restore(damaged))
+    const read: Entry[] = []
+    for await (const batch of mended.scan(ALL_ROWS)) read.push(...batch)
+    expect(read.length).toBe(1)
+    storage.corrupt(key)
+    expect(await mended.digest(ALL_ROWS)).toEqual(wanted)
+  })
+
+  test('fails the scan if it is corrupt again right after being restored', async () => {
+    await put('n1', 'red', 'ALL')
+    const { storage } = getReplica('n1')
+    storage.corrupt(key)
+    let times = 0
+    const mended = new SelfRepairingStorage(storage, () =>
+      ++times > 9 ? Promise.reject(new Error('for ever')) : Promise.resolve('mended'),
+    )
+    const first = mended.scan(ALL_ROWS)[Symbol.asyncIterator]().next()
+    await expect(first).rejects.toThrow('rotten')
+  })
+})
+
+describe('streaming that is blocked by a corrupt row', () => {
+  const MAX_WAIT_SECONDS = 20
+  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+  beforeEach(() => {
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
+    syncBuiltinESMExports()
+  })
+  afterEach(() => {
+    jest.useRealTimers()
+    syncBuiltinESMExports()
+  })
+
+  const createClusterView = (self: string) => ({
+    ...{ self: idOf(self), epoch: 2, trusted: true },
+    ...{ isUnderWay: () => true, isKept: () => true, objectionToRows: () => undefined },
+    isDown: (hostId: string) => NAMES.some((name) => idOf(name) === hostId && down.has(name)),
+    givesRows: (hostId: string) => NAMES.some((name) => idOf(name) === hostId && !down.has(name)),
+    addressOf: (hostId: string) => NAMES.find((name) => idOf(name) === hostId),
+    nameOf: (hostId: string) => NAMES.find((name) => idOf(name) === hostId) ?? '',
+  })
+
+  /** Creates the source side of streaming for a node. */
+  function createStreamingHandlers(name: string): StreamingSource {
+    const { storage, keyValue } = getReplica(name)
+    const mended = new SelfRepairingStorage(storage, (damaged) => keyValue.mender.restore(damaged))
+    const common = {
+      versions: new VersionedStore(storage),
+      sight: createClusterView(name),
+      pace: new AdaptiveRateLimiter(0, machineClock),
+    }
+    return new StreamingSource({ storage: mended, ...common })
+  }
+
+  const rejection = (error: unknown): never => {
+    throw decodeRpcRejection(...encodeRpcRejection(error))
+  }
+
+  async function createJoiningStreamer(copied: string[]): Promise<RangeStreamer> {
+    const storage = new MemoryStorage()
+    return new RangeStreamer({
+      ...{
+        storage,
+        versions: new VersionedStore(storage),
+        sight: createClusterView('n4'),
+        time: machineClock,
+      },
+      journal: await StreamingJournal.open(new MemoryWal()),
+      settings: { rate: 0, linkRate: 0, parallel: 1 },
+      onMoveStreamed: (move) => copied.push(move),
+      rpc: {
+        serve: () => undefined,
+        ask: (to, method, body) =>
+          createStreamingHandlers(to).answer(method, body).catch(rejection),
+        async *open(to, method, body) {
+          try {
+            yield* createStreamingHandlers(to).stream(method, body, new Uint8Array())
+          } catch (error) {
+            rejection(error)
+          }
+        },
+        close: () => Promise.resolve(),
+      },
+    })
+  }
+
+  /**
+   * Publishes the streaming progress in a simulated cluster and returns the advice of the
+   * copy.waits finding.
+   */
+  function getDoctorAdvice(mover: RangeStreamer): string | undefined {
+    const { world, hosts } = bootstrapCluster(1, { seed: 1 })
+    const first = nth(hosts, 0)
+    const value = encodeStreamProgress(mover.progress())
+    world.tell(first, { kind: 'publish', key: STREAMING_METADATA_KEY, value })
+    const found = diagnose(getGossipView(world, first), getRingView(first), Date.now())
+    return found.find(({ code }) => code === 'copy.waits')?.next
+  }
+
+  const startAgain = (): Promise<void> => {
+    down.clear()
+    return turn()
+  }
+  const STEPS: readonly (readonly [string, () => Promise<unknown>])[] = [
+    ['Start the other replicas of that row', startAgain],
+    ['or write the row again', () => put('n3', 'green')],
+  ]
+
+  test.each(STEPS)('resumes after following the advice "%s"', async (said, act) => {
+    const copied: string[] = []
+    const advanceUntil = async (holds: () => boolean): Promise<void> => {
+      for (let i = 0; i < MAX_WAIT_SECONDS && !holds(); i++) {
+        for (let turns = 0; turns < 100; turns++) await turn()
+        jest.advanceTimersByTime(1000)
+      }
+    }
+    await put('n1', 'red', 'ALL')
+    getReplica('n1').storage.corrupt(key)
+    down.add('n2')
+    const all = NAMES.map(idOf)
+    const mover = await createJoiningStreamer(copied)
+    const [source = '', ...others] = all
+    const range = { left: MIN_TOKEN, right: MIN_TOKEN }
+    const quorums = [{ of: all, needed: 2 }]
+    const task = { keyspace: 'shop@2', range, source, others, quorums, share: 1 }
+    mover.startMove({ move: TEST_MOVE_ID, epoch: 2, tasks: [task] })
+    await advanceUntil(() => getDoctorAdvice(mover) !== undefined)
+    expect(getDoctorAdvice(mover)).toContain(said)
+    await advanceUntil(() => false)
+    expect(copied).toEqual([])
+    await act()
+    await advanceUntil(() => copied.length > 0)
+    expect(copied).toEqual([TEST_MOVE_ID])
+  })
+})
+
+test('a single bit flip in a value, key or checksum never yields a wrong value', () => {
+  const [row, value] = [encodeUtf8('a key'), encodeUtf8('a value')]
+  const stored = addValueChecksum(row, value)
+  expect(stripValueChecksum(row, stored, false)).toEqual(Buffer.from(value))
+  const flipped = (bytes: Uint8Array, bit: number): Uint8Array =>
+    bytes.map((byte, i) => (i === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte))
+  for (let bit = 0; bit < stored.length * 8; bit++) {
+    for (const mayLack of [true, false]) {
+      const read = stripValueChecksum(row, flipped(Uint8Array.from(stored), bit), mayLack)
+      expect(read === undefined || compareBytes(read, value) === 0).toBe(true)
+    }
+  }
+  for (let bit = 0; bit < row.length * 8; bit++)
+    expect(stripValueChecksum(flipped(row, bit), stored, true)).toBeUndefined()
+  expect(hasChecksum(value)).toBe(false)
+  expect(stripValueChecksum(row, value, true)).toBe(value)
+  expect(stripValueChecksum(row, value, false)).toBeUndefined()
+})

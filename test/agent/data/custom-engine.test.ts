@@ -1,0 +1,400 @@
+/**
+ * Tests user-supplied storage engines: the storage contract, identity checks, invalid results,
+ * failures and timeouts.
+ */
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, open, readdir, rm, writeFile } from 'node:fs/promises'
+import { createServer, type AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { runAgent } from '../../../src/agent/agent.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { addValueChecksum } from '../../../src/agent/data/checksummed-storage.js'
+import { EngineStorage } from '../../../src/agent/data/supervised-engine.js'
+import { loadEngine } from '../../../src/agent/data/load-engine.js'
+import { openStorage, type OpenEngine } from '../../../src/agent/data/open-storage.js'
+import { DiskReserve } from '../../../src/agent/disk/free-space.js'
+import { MAX_SERVICES } from '../../../src/cluster/reports/service-metadata.js'
+import { storageContract } from '../../../src/rows/contract/storage-contract.js'
+import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import {
+  DamagedRow,
+  ALL_KEYS,
+  type Change,
+  type Engine,
+  type Entry,
+  type Span,
+} from '../../../src/rows/storage.js'
+
+let directory = ''
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'murmur-engine-'))
+})
+
+afterEach(() => rm(directory, { recursive: true }))
+
+/** Keeps its contents after close, like a disk. */
+class DurableMemoryStorage extends MemoryStorage {
+  override close(): Promise<void> {
+    return Promise.resolve()
+  }
+}
+
+const reportedErrors: (string | undefined)[] = []
+
+function wrapEngine(engine: Engine, reserve = 0): EngineStorage {
+  reportedErrors.length = 0
+  return new EngineStorage(engine, {
+    name: './own.mjs',
+    diskReserve: new DiskReserve(directory, reserve),
+    onWriteResult: (failure) => reportedErrors.push(failure?.message),
+    timeoutMs: 50,
+  })
+}
+
+const entry = { key: Uint8Array.of(0x30, 1), value: Uint8Array.of(1, 2, 3) }
+
+describe('EngineStorage over a custom engine', () => {
+  const cases = storageContract(() => {
+    const engine = new DurableMemoryStorage()
+    let subject = wrapEngine(engine)
+    return Promise.resolve({
+      subject,
+      reopen: async () => {
+        await subject.close()
+        return (subject = wrapEngine(engine))
+      },
+      end: () => subject.close(),
+    })
+  })
+  for (const { name, run } of cases) test(name, run)
+})
+
+test('a value changed by the engine fails its checksum, and size counts the stored bytes', async () => {
+  const engine = new MemoryStorage()
+  const storage = wrapEngine(engine)
+  await storage.write([entry])
+  expect(await storage.size()).toBe(2 + 3 + 8)
+  const stored = (await engine.get(entry.key)) ?? new Uint8Array()
+  await engine.write([{ ...entry, value: stored.map((byte, i) => (i === 9 ? byte ^ 1 : byte)) }])
+  await expect(storage.get(entry.key)).rejects.toBeInstanceOf(DamagedRow)
+})
+
+/** Yields any value, as an untyped JavaScript engine might. */
+async function* yieldOnce(batch: unknown): AsyncGenerator {
+  yield await Promise.resolve(batch)
+}
+
+test.each<[string, object, string]>([
+  ['get', { get: () => Promise.resolve('text') }, '`get` returned a string'],
+  ['scan', { scan: () => Promise.resolve([]) }, '`async *scan`'],
+  ['scan', { scan: () => yieldOnce(entry) }, '`scan` yielded an object'],
+  ['scan', { scan: () => yieldOnce([{ ...entry, key: 'a' }]) }, '`scan` returned a string'],
+])('a result of the wrong type from `%s` is rejected', async (call, overrides, why) => {
+  const storage = wrapEngine(Object.assign(new MemoryStorage(), overrides))
+  const result =
+    call === 'get' ? storage.get(entry.key) : storage.scan(ALL_KEYS)[Symbol.asyncIterator]().next()
+  const message = expect.stringContaining(why)
+  await expect(result).rejects.toMatchObject({ trouble: 'failed', message })
+})
+
+test('a truncated scan or drop is continued and reported', async () => {
+  const page = 100
+  const first = async (engine: Engine, span: Span): Promise<Entry[]> => {
+    const all: Entry[] = []
+    for await (const batch of engine.scan(span)) all.push(...batch)
+    return all.slice(0, page)
+  }
+  class TruncatingStorage extends MemoryStorage {
+    private readonly rows = new MemoryStorage()
+    override write = this.rows.write.bind(this.rows)
+    override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+      const found = await first(this.rows, span)
+      if (found.length > 0) yield found
+    }
+    override async drop(span: Span): Promise<void> {
+      const found = await first(this.rows, span)
+      await this.rows.write(found.map(({ key }) => ({ key, value: null })))
+    }
+  }
+  let truncations = 0
+  const engineOptions = {
+    name: './own.mjs',
+    diskReserve: new DiskReserve(directory, 0),
+    onCut: () => truncations++,
+  }
+  const storage = new EngineStorage(new TruncatingStorage(), engineOptions)
+  const rows = Array.from({ length: 350 }, (_, i) => ({
+    key: Buffer.from(`0${1000 + i}`),
+    value: Buffer.from('x'),
+  }))
+  await storage.write(rows.slice(0, 90))
+  expect(await storage.digest(ALL_KEYS)).toMatchObject({ entries: 90 })
+  expect(truncations).toBe(0)
+  await storage.write(rows)
+  expect(await storage.digest(ALL_KEYS)).toMatchObject({ entries: 350 })
+  expect(truncations).toBeGreaterThan(0)
+  await storage.drop(ALL_KEYS)
+  expect(await storage.digest(ALL_KEYS)).toMatchObject({ entries: 0 })
+})
+
+test('engine errors are reported with the module name, and so is recovery', async () => {
+  let failure: Error | undefined
+  const storage = wrapEngine(
+    new (class extends MemoryStorage {
+      override write(changes: readonly Change[]): Promise<void> {
+        if (failure !== undefined) throw failure
+        return super.write(changes)
+      }
+    })(),
+  )
+  failure = new Error('out of luck')
+  await expect(storage.write([entry])).rejects.toMatchObject({ trouble: 'failed' })
+  failure = Object.assign(new Error('quota'), { trouble: 'full' })
+  await expect(storage.write([entry])).rejects.toMatchObject({ trouble: 'full' })
+  failure = undefined
+  await storage.write([entry])
+  expect(reportedErrors).toEqual([
+    expect.stringMatching(/\.\/own\.mjs.*\(out of luck\)/),
+    expect.stringMatching(/\.\/own\.mjs.*\(quota\)/),
+    undefined,
+  ])
+  await expect(wrapEngine(new MemoryStorage(), 2 ** 60).write([entry])).rejects.toMatchObject({
+    trouble: 'full',
+  })
+})
+
+test('a hung engine gets no further calls, and queued writes are not applied late', async () => {
+  const done: string[] = []
+  let respond = (): void => undefined
+  const storage = wrapEngine(
+    new (class extends MemoryStorage {
+      override async write(changes: readonly Change[]): Promise<void> {
+        done.push('asked')
+        await new Promise<void>((resolve) => (respond = resolve))
+        await super.write(changes)
+      }
+    })(),
+  )
+  const timeoutMessage = './own.mjs has not responded for 0.05 s'
+  const [first, second] = [storage.write([entry]), storage.write([entry])]
+  await expect(first).rejects.toThrow(timeoutMessage)
+  await expect(second).rejects.toThrow(timeoutMessage)
+  await expect(storage.get(entry.key)).rejects.toThrow(timeoutMessage)
+  expect(done).toEqual(['asked'])
+  respond()
+  await new Promise((resolve) => setImmediate(resolve))
+  expect(await storage.get(entry.key)).toEqual(entry.value)
+})
+
+describe('a data directory', () => {
+  const options = () => ({
+    ...{ directory: join(directory, 'rows'), reserve: 0, heard: () => undefined },
+    rebuildSteps: [],
+  })
+  const named = (engine: Engine) => ({ name: './own.mjs', open: () => engine })
+
+  beforeEach(() => mkdir(join(directory, 'rows')))
+
+  test('accepts the engine that it was created with and rejects any other', async () => {
+    const engine = new DurableMemoryStorage()
+    for (let start = 0; start < 2; start++)
+      await (await openStorage(options(), named(engine))).close()
+    await expect(openStorage(options(), named(new DurableMemoryStorage()))).rejects.toMatchObject({
+      code: 'rows.missing',
+    })
+    await expect(openStorage(options())).rejects.toMatchObject({
+      code: 'rows.other-engine',
+      message: expect.stringContaining('./own.mjs'),
+    })
+    const other = { ...options(), directory: join(directory, 'other') }
+    await expect(openStorage(other, named(engine))).rejects.toThrow(/does not belong/)
+    const used = new DurableMemoryStorage()
+    await used.write([entry])
+    await expect(openStorage(other, named(used))).rejects.toThrow(/does not belong/)
+  })
+
+  test('created with LevelDB rejects a custom engine', async () => {
+    await (await openStorage(options())).close()
+    await expect(openStorage(options(), named(new DurableMemoryStorage()))).rejects.toMatchObject({
+      code: 'rows.other-engine',
+      message: expect.stringContaining('LevelDB'),
+    })
+  })
+
+  test('recovers from a crash between writing the engine ID to the engine and to disk', async () => {
+    const engine = new DurableMemoryStorage()
+    let crashes = true
+    const crashing = new (class extends DurableMemoryStorage {
+      override async write(changes: readonly Change[]): Promise<void> {
+        await engine.write(changes)
+        if (crashes) throw new Error('killed')
+      }
+      override get = engine.get.bind(engine)
+      override scan = engine.scan.bind(engine)
+    })()
+    await expect(openStorage(options(), named(crashing))).rejects.toThrow(/killed/)
+    crashes = false
+    await (await openStorage(options(), named(engine))).close()
+  })
+
+  test('syncs its marker file before the ID is written to the engine', async () => {
+    const rowsDir = options().directory
+    const handle = await open(rowsDir)
+    const { ino } = await handle.stat()
+    const syncedListings: string[][] = []
+    const sync = jest.spyOn(Object.getPrototypeOf(handle) as typeof handle, 'sync')
+    sync.mockImplementation(async function (this: typeof handle) {
+      if ((await this.stat()).ino === ino) syncedListings.push(await readdir(rowsDir))
+    })
+    class Watched extends DurableMemoryStorage {
+      override write(changes: readonly Change[]): Promise<void> {
+        expect(syncedListings.at(-1)).toContain('engine.begun.json')
+        return super.write(changes)
+      }
+    }
+    try {
+      await (await openStorage(options(), named(new Watched()))).close()
+    } finally {
+      sync.mockRestore()
+      await handle.close()
+    }
+  })
+
+  test('rejects an object that lacks the engine methods', async () => {
+    const open = (() => ({ get: 1 })) as unknown as OpenEngine
+    const opened = openStorage(options(), { name: './own.mjs', open })
+    await expect(opened).rejects.toThrow(/get, write, scan, drop, close/)
+  })
+
+  test('can still use LevelDB if the custom engine never opened', async () => {
+    const open = (): Promise<Engine> => Promise.reject(new Error('no such table'))
+    await expect(openStorage(options(), { name: './own.mjs', open })).rejects.toThrow(/no such/)
+    await (await openStorage(options())).close()
+  })
+})
+
+test('an agent whose engine fails at startup can be restarted in the same process', async () => {
+  const engine = new DurableMemoryStorage()
+  const start = () => {
+    const settings = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'data') }
+    return runAgent(configurationOf({ ...settings, kv: true }), { storage: () => engine })
+  }
+  await (await start()).stop('now')
+  const scan = jest.spyOn(engine, 'scan').mockImplementation(() => {
+    throw new Error('out of luck')
+  })
+  await expect(start()).rejects.toThrow(/out of luck/)
+  scan.mockRestore()
+  await (await start()).stop('now')
+})
+
+test('an agent whose engine fails on close still stops and can be restarted', async () => {
+  const engine = new DurableMemoryStorage()
+  const start = () => {
+    const settings = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'data') }
+    return runAgent(configurationOf({ ...settings, kv: true }), { storage: () => engine })
+  }
+  jest.spyOn(engine, 'close').mockRejectedValueOnce(new Error('still busy'))
+  const agent = await start()
+  await agent.stop('now')
+  await agent.ended
+  await (await start()).stop('now')
+})
+
+test('an invalid engine module, or an engine without kv, gives a clear error', async () => {
+  const file = join(directory, 'none.mjs')
+  await writeFile(file, 'export default 1\n')
+  await expect(loadEngine(file)).rejects.toThrow(/default export/)
+  const lacking = join(directory, 'lacking.mjs')
+  await writeFile(lacking, "import 'no-such-package'\n")
+  await expect(loadEngine(lacking)).rejects.toMatchObject({
+    message: expect.stringContaining('no-such-package'),
+    next: expect.stringContaining('install the packages'),
+  })
+  const settings = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'data') }
+  await expect(runAgent(configurationOf({ ...settings, storage: file }))).rejects.toThrow(
+    /`storage`/,
+  )
+})
+
+test('a first start that fails late leaks no timers, and the engine stays usable', async () => {
+  const engine = new DurableMemoryStorage()
+  const overrides = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'new'), kv: true }
+  const start = (service: string[]) =>
+    runAgent(configurationOf({ ...overrides, service }), { storage: () => engine })
+  // One service more than the limit, all on a port that this test owns.
+  const server = createServer((socket) => socket.destroy())
+    .listen(0, '127.0.0.1')
+    .unref()
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  const many = Array.from({ length: MAX_SERVICES + 1 }, (_, i) => `web${i}:${port}`)
+  const [set, clear] = [
+    jest.spyOn(globalThis, 'setInterval'),
+    jest.spyOn(globalThis, 'clearInterval'),
+  ]
+  await expect(start(many)).rejects.toMatchObject({ code: 'services.full' })
+  const left = set.mock.results.filter(
+    ({ value }) => !clear.mock.calls.flat().some((each) => each === value),
+  )
+  jest.restoreAllMocks()
+  expect(left).toHaveLength(0)
+  await (await start([])).stop('now')
+  server.close()
+})
+
+test('the engine stays usable if the write of its ID succeeds but reports an error', async () => {
+  const engine = new DurableMemoryStorage()
+  const overrides = { bind: '127.0.0.1:0', api: 'off', dataDir: join(directory, 'new'), kv: true }
+  const start = () => runAgent(configurationOf(overrides), { storage: () => engine })
+  jest.spyOn(engine, 'write').mockImplementationOnce(async (changes) => {
+    await engine.write(changes)
+    throw new Error('connection reset')
+  })
+  await expect(start()).rejects.toThrow(/connection reset/)
+  await expect(runAgent(configurationOf(overrides))).rejects.toMatchObject({
+    code: 'rows.other-engine',
+  })
+  await (await start()).stop('now')
+})
+
+test('a scan aborted by an engine timeout is closed once the engine responds', async () => {
+  const engine = new MemoryStorage()
+  let cursors = 0
+  let respond = (): void => undefined
+  engine.get = () => new Promise((resolve) => (respond = () => resolve(undefined)))
+  engine.scan = async function* () {
+    cursors++
+    try {
+      for (;;)
+        yield await Promise.resolve([
+          { key: entry.key, value: addValueChecksum(entry.key, entry.value) },
+        ])
+    } finally {
+      cursors--
+    }
+  }
+  const storage = wrapEngine(engine)
+  const scan = storage.scan(ALL_KEYS)[Symbol.asyncIterator]()
+  await scan.next()
+  await expect(storage.get(entry.key)).rejects.toThrow('has not responded')
+  await expect(scan.next()).rejects.toThrow('has not responded')
+  expect(cursors).toBe(1)
+  respond()
+  await new Promise(setImmediate)
+  expect(cursors).toBe(0)
+})
+
+test('a scan that keeps yielding empty arrays fails', async () => {
+  const engine = new (class extends MemoryStorage {
+    override async *scan(): AsyncIterable<readonly Entry[]> {
+      for (let i = 0; i < 2000; i++) yield await Promise.resolve([])
+    }
+  })()
+  const engineOptions = { name: './own.mjs', diskReserve: new DiskReserve(directory, 0) }
+  const digest = new EngineStorage(engine, engineOptions).digest(ALL_KEYS)
+  await expect(digest).rejects.toThrow('empty arrays')
+})

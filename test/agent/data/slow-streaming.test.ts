@@ -1,0 +1,241 @@
+/**
+ * Tests that streaming completes from a heavily throttled source, and that deleted rows do not
+ * return when two sources are merged.
+ */
+import { expect, test } from '@jest/globals'
+import { openResumableStream } from '../../../src/base/resumable-stream.js'
+import { STREAM_WINDOW_BYTES, RpcError, type StreamChunk, type Rpc } from '../../../src/base/rpc.js'
+import { StreamingSource } from '../../../src/rows/copying/streaming-source.js'
+import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { RangeStreamer } from '../../../src/rows/copying/range-streamer.js'
+import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import type { StreamingView } from '../../../src/rows/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
+import { ALL_ROWS, decodeVersionTimestamp } from '../../../src/rows/row.js'
+import { raiseWatermarksTo } from '../../../src/rows/store/repair-watermarks.js'
+import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
+import { token } from '../../ring/arbitrary.js'
+import { VirtualTime } from '../../virtual-time.js'
+import { MemoryWal, TEST_MOVE_ID, createRow, createRows, mustExist } from './streaming-fixtures.js'
+
+const MIB = 1024 * 1024
+const HOUR = 3_600_000
+
+/**
+ * Models `TcpRpc` in virtual time: the source sends while it has credit, and the receiver times out
+ * if nothing arrives.
+ */
+async function* withFlowControl(
+  time: VirtualTime,
+  chunks: AsyncIterable<StreamChunk>,
+  timeout: number,
+): AsyncGenerator<StreamChunk, void, undefined> {
+  const queue: StreamChunk[] = []
+  let credit = STREAM_WINDOW_BYTES
+  const state = { isLeft: false, isEnded: false }
+  let wakeReceiver = (): void => undefined
+  let wakeSource = (): void => undefined
+  const send = async (): Promise<void> => {
+    for await (const chunk of chunks) {
+      credit -= chunk.bytes.length
+      queue.push(chunk)
+      wakeReceiver()
+      while (credit <= 0 && !state.isLeft)
+        await new Promise<void>((resolve) => (wakeSource = resolve))
+      if (state.isLeft) return
+    }
+    state.isEnded = true
+    wakeReceiver()
+  }
+  void send()
+  try {
+    for (;;) {
+      const chunk = queue.shift()
+      if (chunk !== undefined) {
+        credit += chunk.bytes.length
+        wakeSource()
+        yield chunk
+      } else if (state.isEnded) return
+      else {
+        const isLate = await new Promise<boolean>((resolve) => {
+          const cancelTimer = time.after(timeout, () => resolve(true))
+          wakeReceiver = () => {
+            cancelTimer()
+            resolve(false)
+          }
+        })
+        if (isLate) throw new RpcError('timeout', `no piece within ${timeout} ms`)
+      }
+    }
+  } finally {
+    state.isLeft = true
+    wakeSource()
+  }
+}
+
+async function* withoutKeepalives(
+  chunks: AsyncIterable<StreamChunk>,
+): AsyncGenerator<StreamChunk, void> {
+  for await (const chunk of chunks) if (chunk.bytes.length > 0) yield chunk
+}
+
+function createClusterView(self: string): StreamingView {
+  return {
+    self,
+    epoch: 5,
+    trusted: true,
+    isUnderWay: () => true,
+    isKept: () => true,
+    isDown: () => false,
+    givesRows: () => true,
+    addressOf: () => 'there',
+    nameOf: (hostId: string) => hostId,
+    objectionToRows: () => undefined,
+  }
+}
+
+/**
+ * Streams 8 MB (by default in four ranges) from a source whose 1 MiB/s limit drops to 1/16 because
+ * its event loop lags.
+ */
+async function runThrottledStream(isOldSource: boolean, ends = [-2n, -1n, 0n, 1n, -2n]) {
+  const time = new VirtualTime()
+  const [theirs, ours] = [new MemoryStorage(), new MemoryStorage()]
+  await theirs.write(createRows(2000, 4000))
+  const answers = new StreamingSource({
+    storage: theirs,
+    versions: new VersionedStore(theirs),
+    sight: createClusterView('c'),
+    pace: new AdaptiveRateLimiter(MIB, time.clock(10), () => true),
+  })
+  const rpc: Rpc = {
+    serve: () => undefined,
+    ask: (_, method, body) => answers.answer(method, body),
+    open: (_, method, body, { timeout }) => {
+      const open = (from: Uint8Array): AsyncIterable<StreamChunk> => {
+        const chunks = answers.stream(method, body, from)
+        return withFlowControl(time, isOldSource ? withoutKeepalives(chunks) : chunks, timeout)
+      }
+      return openResumableStream(open, timeout, time.clock())
+    },
+    close: () => Promise.resolve(),
+  }
+  const done: string[] = []
+  const mover = new RangeStreamer({
+    storage: ours,
+    versions: new VersionedStore(ours),
+    rpc,
+    journal: await StreamingJournal.open(new MemoryWal()),
+    sight: createClusterView('d'),
+    settings: { rate: MIB, linkRate: 0, parallel: 4 },
+    time: time.clock(),
+    onMoveStreamed: (move) => done.push(move),
+  })
+  const borders = ends.map((quarters) => token(quarters * 2n ** 62n))
+  const tasks = borders.slice(1).map((right, i) => ({
+    keyspace: 'shop',
+    range: { left: mustExist(borders[i]), right },
+    source: 'c',
+    others: [],
+    quorums: [{ of: ['c'], needed: 1 }],
+    share: 0.25,
+  }))
+  mover.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
+  let received = 0
+  /** The bytes received when the progress first reported 75 %. */
+  let bytesAtThreeQuarters = 0
+  const isDone = await time.until(() => {
+    received = mover.progress()[0]?.bytes ?? received
+    if ((mover.progress()[0]?.fraction ?? 0) >= 0.75) bytesAtThreeQuarters ||= received
+    return done.length > 0
+  }, HOUR)
+  mover.close()
+  return {
+    isDone,
+    minutes: time.now / 60_000,
+    received: received / MIB,
+    part: bytesAtThreeQuarters / received,
+  }
+}
+
+test('streaming from a throttled source does not time out', async () => {
+  const { isDone, minutes, received } = await runThrottledStream(false)
+  expect(isDone).toBe(true)
+  // The source reads all rows twice, once for the digest.
+  expect(minutes).toBeLessThan(6)
+  expect(received).toBeLessThan(9)
+})
+
+test('streaming from a released build without keepalives resumes after timeouts', async () => {
+  const { isDone, received } = await runThrottledStream(true)
+  expect(isDone).toBe(true)
+  expect(received).toBeLessThan(16)
+})
+
+test('progress is accurate for a range that wraps around the ring', async () => {
+  const { part } = await runThrottledStream(false, [0n, -1n])
+  expect(part).toBeCloseTo(0.75, 1)
+})
+
+/**
+ * Sets up two sources: one has purged the tombstone of a row, and a stale disk still has the row.
+ */
+async function createTwoSources(others: readonly string[]) {
+  const time = new VirtualTime()
+  const deleted = createRow('deleted', 5, 'on a disk of an earlier day')
+  const createSource = (name: string) => {
+    const storage = new MemoryStorage()
+    const versions = new VersionedStore(storage)
+    const pace = new AdaptiveRateLimiter(0, time.clock())
+    return {
+      versions,
+      answers: new StreamingSource({ storage, versions, sight: createClusterView(name), pace }),
+    }
+  }
+  const [whole, old] = [createSource('whole'), createSource('old')]
+  await whole.versions.bind([ALL_ROWS], raiseWatermarksTo({ promise: 10, floor: 10 }))
+  await old.versions.put(deleted)
+  const rpc: Rpc = {
+    serve: () => undefined,
+    ask: (to, method, body) => (to === 'old' ? old : whole).answers.answer(method, body),
+    open: (to, method, body) =>
+      (to === 'old' ? old : whole).answers.stream(method, body, new Uint8Array()),
+    close: () => Promise.resolve(),
+  }
+  const [storage, wal] = [new MemoryStorage(), new MemoryWal()]
+  const range = { left: token(0n), right: token(0n) }
+  const quorums = [{ of: others, needed: 2 }]
+  const tasks = [{ keyspace: 'shop', range, source: null, others, quorums, share: 1 }]
+  const isCopied = async (journal: StreamingJournal): Promise<boolean> => {
+    let isDone = false
+    const mover = new RangeStreamer({
+      ...{ storage, versions: new VersionedStore(storage), rpc, journal, time: time.clock() },
+      sight: { ...createClusterView('d'), addressOf: (hostId) => hostId },
+      settings: { rate: 0, linkRate: 0, parallel: 1 },
+      onMoveStreamed: () => (isDone = true),
+    })
+    mover.startMove({ move: TEST_MOVE_ID, epoch: 5, tasks })
+    return time.until(() => isDone, time.now + 1000)
+  }
+  return { deleted, whole, storage, wal, isCopied }
+}
+
+test('a node killed between two sources does not resurrect a deleted row from the second', async () => {
+  const { deleted, storage, wal, isCopied } = await createTwoSources(['whole', 'old'])
+  const last = await StreamingJournal.open(wal)
+  const note = last.recordProgress.bind(last)
+  last.recordProgress = (leg, reached) =>
+    note(leg, reached).then(() => new Promise(() => undefined))
+  expect(await isCopied(last)).toBe(false)
+  expect(await isCopied(await StreamingJournal.open(wal))).toBe(true)
+  expect(await storage.get(deleted.key)).toBeUndefined()
+})
+
+test('a fencing token on the second source does not resurrect a deleted row', async () => {
+  const { deleted, whole, storage, wal, isCopied } = await createTwoSources(['old', 'whole'])
+  const stamp = assertDefined(decodeVersionTimestamp(deleted.value), 'a stamp')
+  const alone = await whole.versions.bid(deleted.key, { lock: 'till', token: 7, stamp })
+  expect(await isCopied(await StreamingJournal.open(wal))).toBe(true)
+  expect(await storage.get(deleted.key)).toEqual(alone)
+})

@@ -1,0 +1,51 @@
+/**
+ * A child process for the kill -9 test. Streams a range from a source, prints a dot per batch, and
+ * prints the byte count when done.
+ */
+import { connect } from 'node:net'
+import { join } from 'node:path'
+import { machineClock } from '../../../src/agent/system/clock.js'
+import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
+import { LevelStorage } from '../../../src/agent/data/level-storage.js'
+import { LevelWal } from '../../../src/agent/data/level-wal.js'
+import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
+import { streamSpan } from '../../../src/rows/copying/range-streamer.js'
+import { TcpRpc } from '../../../src/agent/data/tcp-rpc.js'
+import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
+import { getKeyspaceSpan } from '../../../src/rows/row.js'
+
+/** @param rate the throttle in bytes per second */
+export async function copyAndDie(
+  directory: string,
+  source: string,
+  move: string,
+  rate: number,
+): Promise<void> {
+  const storage = await LevelStorage.open(join(directory, 'rows'), { reserve: 0 })
+  const wal = await LevelWal.open(join(directory, 'copies'), { reserve: 0 })
+  const rpc = new TcpRpc({
+    introduce: () => ({ cluster: 'blue', clusterId: '', address: '127.0.0.1:1' }),
+    dial: (to) => connect({ host: '127.0.0.1', port: Number(to.split(':')[1]) }),
+  })
+  let bytes = 0
+  const deps = {
+    ...{
+      storage,
+      versions: new VersionedStore(storage),
+      rpc,
+      paces: [new AdaptiveRateLimiter(rate, machineClock)],
+    },
+    journal: await StreamingJournal.open(wal),
+    isMoveActive: () => true,
+    onRows: (size: number): void => {
+      bytes += size
+      process.stdout.write('.')
+    },
+  }
+  const leg = { move, part: 'all', source: 'c' }
+  await streamSpan(source, { of: 'c', move, epoch: 5, ...getKeyspaceSpan('shop') }, leg, deps)
+  await rpc.close()
+  await storage.close()
+  await wal.close()
+  process.stdout.write(`\n${bytes}\n`)
+}

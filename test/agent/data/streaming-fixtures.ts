@@ -1,0 +1,280 @@
+/**
+ * Fixtures for streaming and cleanup tests: data nodes with a real transport, any storage, and a
+ * cluster view that the test controls.
+ */
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { once } from 'node:events'
+import { machineClock } from '../../../src/agent/system/clock.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { StreamingSource, HANDOVER_METHOD } from '../../../src/rows/copying/streaming-source.js'
+import { StreamingJournal } from '../../../src/rows/copying/streaming-journal.js'
+import type { StreamingView, HandoverOrigin } from '../../../src/rows/cluster-view.js'
+import { RangeCleaner } from '../../../src/rows/copying/range-cleaner.js'
+import {
+  RangeStreamer,
+  type RangeStreamerSettings,
+} from '../../../src/rows/copying/range-streamer.js'
+import { AdaptiveRateLimiter } from '../../../src/rows/rate-limiter.js'
+import type { WorkerClock } from '../../../src/base/timers.js'
+import { ServiceRouter } from '../../../src/base/service-router.js'
+import { TcpRpc } from '../../../src/agent/data/tcp-rpc.js'
+import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
+import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import type { StreamChunk } from '../../../src/base/rpc.js'
+import { encodeRowEntry } from '../../../src/rows/row.js'
+import type { Entry, Storage } from '../../../src/rows/storage.js'
+import type { Logged, Position, Wal } from '../../../src/rows/wal.js'
+
+export const TEST_MOVE_ID = 'm1'
+
+/** The cluster state that all test nodes see. */
+export class StreamingTestCluster {
+  epoch = 5
+  trusted = true
+  readonly moves = new Set([TEST_MOVE_ID])
+  readonly down = new Set<string>()
+  readonly dropped = new Set<string>()
+  readonly nodes = new Map<string, DataNode>()
+
+  async add(name: string, storage: Storage = new MemoryStorage(), wal?: Wal): Promise<DataNode> {
+    const node = await DataNode.open(this, name, storage, wal ?? new MemoryWal())
+    this.nodes.set(name, node)
+    return node
+  }
+
+  async close(): Promise<void> {
+    for (const node of this.nodes.values()) await node.close()
+  }
+}
+
+export class DataNode implements StreamingView {
+  readonly completedMoves: string[] = []
+  /** The epoch of each handoff that this node received. */
+  readonly handoffEpochs: number[] = []
+  /** Handoffs from an earlier epoch are rejected. */
+  minHandoffEpoch = 0
+  /** Simulates an agent that supports only the older handoff RPC. */
+  isOldVersion = false
+  readonly sockets = new Set<Socket>()
+  readonly versions: VersionedStore
+  readonly rpc: TcpRpc
+  readonly cleaner: RangeCleaner
+  readonly storage: Storage
+  readonly journal: StreamingJournal
+  readonly name: string
+  /** Called with 1 when the node starts serving a stream and with -1 when it finishes. */
+  onStream: (change: number) => Promise<void> = () => Promise.resolve()
+  hasLostRows = false
+  private readonly cluster: StreamingTestCluster
+  private readonly server: Server
+  private port = 0
+
+  private constructor(
+    stage: StreamingTestCluster,
+    name: string,
+    storage: Storage,
+    journal: StreamingJournal,
+  ) {
+    this.cluster = stage
+    this.name = name
+    this.storage = storage
+    this.journal = journal
+    this.versions = new VersionedStore(storage)
+    this.rpc = new TcpRpc({
+      introduce: () => ({ cluster: 'blue', clusterId: '', address: this.address }),
+      dial: (to) => {
+        const [host = '', port] = to.split(':')
+        return connect({ host, port: Number(port), noDelay: true })
+      },
+    })
+    this.server = createServer({ noDelay: true }, (socket) => {
+      this.sockets.add(socket)
+      this.rpc.accept(socket)
+    })
+    const limiter = new AdaptiveRateLimiter(0, machineClock)
+    const common = { storage, versions: this.versions, sight: this, pace: limiter }
+    const services = new ServiceRouter()
+    const answers = new StreamingSource(common)
+    services.add('copy', {
+      answer: (method, body) =>
+        this.isOldVersion && method === HANDOVER_METHOD
+          ? Promise.reject(new Error(`there is no question ${method}`))
+          : answers.answer(method, body),
+      stream: (method, body, from) => this.trackStream(answers.stream(method, body, from)),
+    })
+    this.rpc.serve(services)
+    this.cleaner = new RangeCleaner({ ...common, rpc: this.rpc, time: machineClock })
+  }
+
+  static async open(
+    stage: StreamingTestCluster,
+    name: string,
+    storage: Storage,
+    wal: Wal,
+  ): Promise<DataNode> {
+    const node = new DataNode(stage, name, storage, await StreamingJournal.open(wal))
+    node.server.listen(0, '127.0.0.1')
+    await once(node.server, 'listening')
+    const address = node.server.address()
+    node.port = typeof address === 'object' && address !== null ? address.port : 0
+    return node
+  }
+
+  createStreamer(
+    settings: Partial<RangeStreamerSettings> = {},
+    time: WorkerClock = machineClock,
+  ): RangeStreamer {
+    return new RangeStreamer({
+      time,
+      storage: this.storage,
+      versions: this.versions,
+      rpc: this.rpc,
+      journal: this.journal,
+      sight: this,
+      settings: { rate: 0, linkRate: 0, parallel: 2, ...settings },
+      onMoveStreamed: (move) => this.completedMoves.push(move),
+      hasLostRows: () => this.hasLostRows,
+    })
+  }
+
+  get address(): string {
+    return `127.0.0.1:${this.port}`
+  }
+
+  get epoch(): number {
+    return this.cluster.epoch
+  }
+
+  get trusted(): boolean {
+    return this.cluster.trusted
+  }
+
+  isUnderWay(move: string): boolean {
+    return this.cluster.moves.has(move)
+  }
+
+  get self(): string {
+    return this.name
+  }
+
+  isKept(keyspace: string): boolean {
+    return !this.cluster.dropped.has(keyspace)
+  }
+
+  isDown(hostId: string): boolean {
+    return this.cluster.down.has(hostId)
+  }
+
+  givesRows(hostId: string): boolean {
+    return !this.isDown(hostId)
+  }
+
+  objectionToRows(_: readonly Entry[], handing?: HandoverOrigin): string | undefined {
+    if (handing === undefined) return undefined
+    this.handoffEpochs.push(handing.epoch)
+    return handing.epoch < this.minHandoffEpoch
+      ? `STALE_RING: this node is at ${this.minHandoffEpoch}`
+      : undefined
+  }
+
+  addressOf(hostId: string): string | undefined {
+    return this.cluster.nodes.get(hostId)?.address
+  }
+
+  nameOf(hostId: string): string {
+    return hostId
+  }
+
+  private async *trackStream(
+    pieces: AsyncIterable<StreamChunk>,
+  ): AsyncGenerator<StreamChunk, void, undefined> {
+    await this.onStream(1)
+    try {
+      yield* pieces
+    } finally {
+      await this.onStream(-1)
+    }
+  }
+
+  /** Destroys all inbound connections. */
+  breakConnections(): void {
+    for (const socket of this.sockets) socket.destroy()
+    this.sockets.clear()
+  }
+
+  async writeRows(entries: readonly Entry[]): Promise<void> {
+    await this.storage.write(entries)
+  }
+
+  async readAllRows(): Promise<Map<string, string>> {
+    const found = new Map<string, string>()
+    for await (const batch of this.storage.scan({ from: new Uint8Array(), to: null }))
+      for (const { key, value } of batch) found.set(toHex(key), toHex(value))
+    return found
+  }
+
+  async close(): Promise<void> {
+    await this.rpc.close()
+    await this.cleaner.close()
+    await new Promise((resolve) => this.server.close(resolve))
+  }
+}
+
+/** An in-memory write-ahead log. */
+export class MemoryWal implements Wal {
+  first = 0
+  private readonly records: Uint8Array[] = []
+
+  get next(): Position {
+    return this.first + this.records.length
+  }
+
+  append(records: readonly Uint8Array[]): Promise<Position> {
+    const { next } = this
+    this.records.push(...records)
+    return Promise.resolve(next)
+  }
+
+  async *read(from: Position): AsyncIterable<Logged> {
+    for (const [i, record] of [...this.records].entries())
+      if (this.first + i >= from) yield await Promise.resolve({ position: this.first + i, record })
+  }
+
+  trim(before: Position): Promise<void> {
+    const gone = Math.max(0, Math.min(before, this.next) - this.first)
+    this.records.splice(0, gone)
+    this.first += gone
+    return Promise.resolve()
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve()
+  }
+}
+
+const HOST_ID = '00000000-0000-0000-0000-00000000000a'
+
+/** Creates a row with the timestamp `millis`. A null value creates a tombstone. */
+export function createRow(
+  key: string,
+  millis: number,
+  value: string | null,
+  keyspace = 'shop',
+): Entry {
+  const timestamp = { millis, counter: 0, hostId: HOST_ID }
+  const bytes = value === null ? null : Buffer.from(value)
+  return encodeRowEntry({ keyspace, key: Buffer.from(key), value: bytes, stamp: timestamp })
+}
+
+export function createRows(count: number, size = 100, millis = 1, keyspace = 'shop'): Entry[] {
+  const value = 'x'.repeat(size)
+  return Array.from({ length: count }, (_, i) => createRow(`key ${i}`, millis, value, keyspace))
+}
+
+export function toHex(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('hex')
+}
+
+export function mustExist<T>(value: T | undefined): T {
+  return assertDefined(value, 'a defined value')
+}

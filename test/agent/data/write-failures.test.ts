@@ -1,0 +1,227 @@
+/**
+ * Tests how a full or hung disk is reported, even without writes, and how disk space is reclaimed.
+ */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { randomBytes } from 'node:crypto'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { runAgent } from '../../../src/agent/agent.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { EngineStorage } from '../../../src/agent/data/supervised-engine.js'
+import { DiskReserve } from '../../../src/agent/disk/free-space.js'
+import { DISK_FAULTS } from '../../../src/agent/disk/disk-fault.js'
+import { LevelFile, toStorageError } from '../../../src/agent/disk/level-file.js'
+import { deferred } from '../../../src/agent/system/deferred.js'
+import { LevelStorage } from '../../../src/agent/data/level-storage.js'
+import { StorageHealth } from '../../../src/agent/data/storage-health.js'
+import type { Finding } from '../../../src/cluster/reports/finding.js'
+import { runCli } from '../../../src/cli/run.js'
+import { MemoryStorage } from '../../../src/rows/memory-storage.js'
+import { ALL_ROWS } from '../../../src/rows/row.js'
+import { NO_OP_CHANGE } from '../../../src/rows/storage.js'
+import { raiseWatermarksTo } from '../../../src/rows/store/repair-watermarks.js'
+import { FakeWorld } from '../../cli/fake-world.js'
+import { until } from '../../until.js'
+import { createRow, createRows, StreamingTestCluster } from './streaming-fixtures.js'
+
+let directory = ''
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'murmur-refused-'))
+})
+
+afterEach(() => rm(directory, { recursive: true, force: true }))
+
+function createHealthRecorder() {
+  const activeFindings: Finding[] = []
+  const log: string[] = []
+  const findings = {
+    report: (finding: Finding) => void activeFindings.push(finding),
+    clear: (code: string) =>
+      void activeFindings.splice(
+        activeFindings.findIndex((each) => each.code === code),
+        1,
+      ),
+  }
+  const health = new StorageHealth((level, text) => log.push(`${level} ${text}`))
+  return { told: activeFindings, log, findings, health }
+}
+
+test('low disk space is reported once, before any write, and clears when space is freed', async () => {
+  const { told: activeFindings, log, findings, health } = createHealthRecorder()
+  let free = 1000
+  const room = { reserve: 1e6, free: () => Promise.resolve(free) }
+  const storage = await LevelStorage.open(directory, { ...room, heard: health.onWriteResult })
+  health.start(findings, () => storage.probe())
+  await storage.probe()
+  free = 999
+  await expect(storage.write([{ key: Buffer.from('a'), value: null }])).rejects.toMatchObject({
+    trouble: 'full',
+  })
+  expect(activeFindings).toMatchObject([
+    { code: 'rows.refused', grave: true, what: expect.stringContaining('0 MiB free') },
+  ])
+  free = 1e9
+  await storage.probe()
+  expect(activeFindings).toEqual([])
+  expect(log.map((line) => line.split(' ')[0])).toEqual(['error', 'info'])
+  expect(health.writeFailures).toBe(3)
+  health.stop()
+  await storage.close()
+})
+
+test.each(['LevelDB', 'an engine'])(
+  '%s below its disk reserve still deletes a dropped keyspace but rejects new rows',
+  async (kind) => {
+    const { told: activeFindings, findings, health } = createHealthRecorder()
+    const MIB = 1024 * 1024
+    let freeBytes = 1000 * MIB
+    const free = (): Promise<number> => Promise.resolve(freeBytes)
+    const engineOptions = { name: 'own', diskReserve: new DiskReserve(directory, 256 * MIB, free) }
+    const storage =
+      kind === 'LevelDB'
+        ? await LevelStorage.open(directory, {
+            reserve: 256 * MIB,
+            free,
+            heard: health.onWriteResult,
+          })
+        : new EngineStorage(new MemoryStorage(), {
+            ...engineOptions,
+            onWriteResult: health.onWriteResult,
+          })
+    const cluster = new StreamingTestCluster()
+    const { versions, cleaner } = await cluster.add('a', storage)
+    await versions.merge(createRows(10))
+    await versions.bind([ALL_ROWS], raiseWatermarksTo({ promise: 1, floor: 1 }))
+    freeBytes = 64 * MIB
+    health.start(findings, () => storage.probe())
+    health.stop()
+    await storage.probe()
+    cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+    await until(() => cleaner.counts.dropped === 10, 'dropped')
+    expect(activeFindings.map(({ code }) => code)).toEqual(['rows.refused'])
+    await expect(versions.put(createRow('late', 9, 'x'))).rejects.toMatchObject({ trouble: 'full' })
+    freeBytes--
+    await expect(storage.write([NO_OP_CHANGE])).rejects.toMatchObject({ trouble: 'full' })
+    await cluster.close()
+    await storage.close()
+  },
+)
+
+test('cleanup returns the space of deleted rows to the disk', async () => {
+  const storage = await LevelStorage.open(directory, { reserve: 0 })
+  const cluster = new StreamingTestCluster()
+  const { cleaner } = await cluster.add('a', storage)
+  // Random bytes, so that LevelDB cannot compress them.
+  await storage.write(createRows(10).map(({ key }) => ({ key, value: randomBytes(500_000) })))
+  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+  await until(() => cleaner.cleanedEpoch === cluster.epoch, 'cleaned')
+  expect(await storage.size()).toBeLessThan(500_000)
+  await cluster.close()
+  await storage.close()
+})
+
+test('space held by an open scan is reclaimed after the scan ends', async () => {
+  const storage = await LevelStorage.open(directory, { reserve: 0 })
+  await storage.write(createRows(10).map(({ key }) => ({ key, value: randomBytes(100_000) })))
+  // Flushes the memtable to table files.
+  await storage.compact(ALL_ROWS.from, ALL_ROWS.from)
+  const scan = storage.scan(ALL_ROWS)[Symbol.asyncIterator]()
+  await scan.next()
+  await storage.drop(ALL_ROWS)
+  await storage.compact(ALL_ROWS.from, Uint8Array.of(255))
+  await scan.return?.()
+  // An empty compaction, only to wait for the previous one.
+  await storage.compact(Uint8Array.of(255), Uint8Array.of(255))
+  expect(await storage.size()).toBeLessThan(100_000)
+  await storage.close()
+})
+
+test('cleanup compacts early if its deletions fill the disk', async () => {
+  const storage = new MemoryStorage()
+  const cluster = new StreamingTestCluster()
+  const compacted = deferred<Uint8Array>()
+  const compact = (_: Uint8Array, to: Uint8Array): Promise<void> => {
+    compacted.resolve(to)
+    return Promise.resolve()
+  }
+  const { cleaner } = await cluster.add('a', Object.assign(storage, { compact }))
+  await storage.write(createRows(10, 100_000))
+  const write = storage.write.bind(storage)
+  storage.write = (changes) =>
+    cleaner.counts.dropped === 0 ? write(changes) : Promise.reject(new Error('full'))
+  cleaner.enqueue({ kind: 'ring.drop', epoch: cluster.epoch, spares: [], keyspaces: [] })
+  expect((await storage.digest({ ...ALL_ROWS, to: await compacted.promise })).entries).toBe(0)
+  expect(cleaner.counts.dropped).toBeLessThan(10)
+  await cluster.close()
+})
+
+test('a hung disk is reported until a write completes', async () => {
+  const { told: activeFindings, findings, health } = createHealthRecorder()
+  const file = await LevelFile.open(directory, {
+    reserve: 0,
+    patience: 5,
+    heard: health.onWriteResult,
+  })
+  health.start(findings, () => file.probe())
+  await file.probe()
+  const sync = deferred<undefined>()
+  const write = file.write(0, () => sync.promise)
+  await until(() => activeFindings.length > 0, 'told')
+  expect(activeFindings).toMatchObject([
+    { code: 'rows.refused', what: expect.stringContaining('0.005 s') },
+  ])
+  sync.resolve(undefined)
+  await write
+  expect(activeFindings).toEqual([])
+  health.stop()
+  await file.close()
+})
+
+test('running out of file descriptors is reported with advice to raise the limit', () => {
+  const { told: activeFindings, findings, health } = createHealthRecorder()
+  health.start(findings, () => Promise.resolve())
+  health.stop()
+  health.onWriteResult(
+    toStorageError(directory, new Error('IO error: 000005.ldb: Too many open files')),
+  )
+  expect(activeFindings.map(({ code }) => code)).toEqual(['rows.refused'])
+  expect(activeFindings[0]?.next).toContain(DISK_FAULTS['open-file-limit'].remedy)
+})
+
+test('a full disk is reported by the CLI, the doctor, the log and the metrics', async () => {
+  const log: string[] = []
+  const settings = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: directory, name: 'n1' }
+  const agent = await runAgent(
+    configurationOf({ ...settings, expect: 1, kv: true, dataReserve: 1_048_576, rankDelay: 50 }),
+    {
+      log: {
+        ...{ writes: () => true, event: () => undefined, dropped: 0, onGap: () => undefined },
+        ...{ say: (_, text) => void log.push(text), close: () => Promise.resolve() },
+      },
+    },
+  )
+  const murmur = async (...args: readonly string[]): Promise<string> => {
+    const world = new FakeWorld()
+    await runCli([...args, '--api', agent.api], world)
+    return world.out.text + world.err.text
+  }
+  try {
+    await agent.ready
+    await until(async () => {
+      await murmur('keyspace', 'create', 'shop', '--replication', 'dc1=1', '--wait')
+      return (await murmur('keyspace', 'list')).includes('shop')
+    }, 'a keyspace')
+    expect(await murmur('kv', 'put', 'shop', 'a', 'b')).toMatch(/n1: disk is full/)
+    const { cause: found, remedy } = DISK_FAULTS['no-space']
+    await until(async () => (await murmur('doctor')).includes(found), found)
+    expect(log.filter((line) => line.includes(found))).toContainEqual(
+      expect.stringContaining(remedy),
+    )
+    const metrics = await (await fetch(`http://${agent.api}/metrics`)).text()
+    expect(metrics).toMatch(/murmur_rows_refusals_total [1-9]/)
+  } finally {
+    await agent.stop('now')
+  }
+})

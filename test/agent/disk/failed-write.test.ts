@@ -1,0 +1,204 @@
+/**
+ * Tests disks that fail one write and accept the next. Acknowledged data must survive a restart,
+ * even if a released build appended after a partial record.
+ */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals'
+import { ClassicLevel } from 'classic-level'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { link, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { LevelStorage } from '../../../src/agent/data/level-storage.js'
+import { LevelWal } from '../../../src/agent/data/level-wal.js'
+import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
+import type { LevelDatabase } from '../../../src/agent/disk/level-file.js'
+import { StateDatabase } from '../../../src/agent/disk/state-database.js'
+import { StateStore } from '../../../src/agent/disk/state-store.js'
+import { bundled } from '../../bundled.js'
+import { coming } from '../../until.js'
+import type { writeOnFullDisk } from './full-disk.js'
+import { tornState, writeTornState } from './torn-state.js'
+
+const program = await bundled('test/agent/disk/full-disk.ts')
+
+let directory = ''
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'murmur-refused-'))
+})
+
+afterEach(async () => {
+  jest.restoreAllMocks()
+  await rm(directory, { recursive: true, force: true })
+})
+
+/** Writes one entry and returns whether it was stored. */
+async function persist(
+  store: StateStore,
+  results: boolean[],
+  key: string,
+  size = 10,
+): Promise<boolean> {
+  store.persist(1, key, Buffer.alloc(size, key))
+  await store.flush()
+  return results.at(-1) ?? false
+}
+
+test('the state database loses only the failed writes when the disk is briefly full', async () => {
+  const args: Parameters<typeof writeOnFullDisk> = [join(directory, 'full')]
+  const code = `import { writeOnFullDisk } from '${program}'
+    await writeOnFullDisk(...${JSON.stringify(args)})`
+  const options = ['--input-type=module', '--eval', code]
+  const child = spawn(process.execPath, options, { stdio: ['pipe', 'pipe', 'inherit'] })
+  const exited = once(child, 'exit')
+  const [output] = await coming<unknown[]>(once(child.stdout, 'data'), 'what was stored')
+  expect(JSON.parse(String(output))).toEqual(['before', 'after', 'later'])
+  await expectLockedLogUntouched(join(directory, 'full/LOCK'))
+  child.stdin.end()
+  await coming(exited, 'the end of the writer')
+  const { database, stored } = await StateDatabase.open(join(directory, 'full'))
+  await database.close()
+  expect([...stored.keys()]).toEqual(['after', 'before', 'later'])
+})
+
+/** Checks that a torn log is not repaired while another process holds the database lock. */
+async function expectLockedLogUntouched(lock: string): Promise<void> {
+  const torn = join(directory, 'torn')
+  await writeTornState(torn)
+  await rm(join(torn, 'state/LOCK'))
+  await link(lock, join(torn, 'state/LOCK'))
+  const log = await readFile(join(torn, 'state/000003.log'))
+  const opening = openDataDirectory(torn, tornState.cluster)
+  await expect(opening).rejects.toMatchObject({ code: 'data.locked' })
+  expect((await readFile(join(torn, 'state/000003.log'))).equals(log)).toBe(true)
+}
+
+/** Makes the next batch report failure although it reaches the disk. */
+function failNextWriteAfterPersisting(): void {
+  const createBatch = Reflect.get(ClassicLevel.prototype, 'batch') as () => ReturnType<
+    LevelDatabase['batch']
+  >
+  const refused = function (this: LevelDatabase): ReturnType<LevelDatabase['batch']> {
+    const batch = Reflect.apply(createBatch, this, [])
+    const write = batch.write.bind(batch)
+    batch.write = async () => {
+      await write({ sync: true })
+      throw new Error('IO error: the disk failed')
+    }
+    return batch
+  }
+  jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(refused as never)
+}
+
+test('the state database stays valid if a write that reported failure reached the disk', async () => {
+  const { database } = await StateDatabase.open(directory)
+  const results: boolean[] = []
+  const store = new StateStore(database, (_, ok) => results.push(ok))
+  failNextWriteAfterPersisting()
+  expect(await persist(store, results, 'refused')).toBe(false)
+  expect(await persist(store, results, 'after')).toBe(true)
+  await store.close()
+  const { database: again, stored } = await StateDatabase.open(directory)
+  await again.close()
+  expect(stored.has('after')).toBe(true)
+})
+
+test('the write-ahead log drops a failed append and keeps later ones', async () => {
+  const wal = await LevelWal.open(directory)
+  failNextWriteAfterPersisting()
+  await expect(wal.append([1, 2, 3].map((n) => Uint8Array.of(n)))).rejects.toThrow(/disk failed/)
+  expect(await wal.append([Uint8Array.of(9)])).toBe(0)
+  await wal.close()
+  const again = await LevelWal.open(directory)
+  const records: number[][] = []
+  for await (const { record } of again.read(0)) records.push([...record])
+  await again.close()
+  expect(records).toEqual([[9]])
+})
+
+/**
+ * Makes the sync of the next batch fail. The batch is in LevelDB's log and appears when the
+ * database is reopened.
+ */
+function failNextSync(why = 'Input/output error'): void {
+  const createBatch = Reflect.get(ClassicLevel.prototype, 'batch') as () => ReturnType<
+    LevelDatabase['batch']
+  >
+  const unsynced = function (this: LevelDatabase): ReturnType<LevelDatabase['batch']> {
+    const batch = Reflect.apply(createBatch, this, [])
+    const write = batch.write.bind(batch)
+    const close = this.close.bind(this)
+    this.close = async () => {
+      await write({ sync: true })
+      await close()
+    }
+    batch.write = () => Promise.reject(new Error(`IO error: 000003.log: ${why}`))
+    return batch
+  }
+  jest.spyOn(ClassicLevel.prototype, 'batch').mockImplementationOnce(unsynced as never)
+}
+
+test('a row whose sync failed is visible immediately or never', async () => {
+  const storage = await LevelStorage.open(directory)
+  const [refused, next] = [Buffer.from('refused'), Buffer.from('next')]
+  failNextSync()
+  await expect(storage.write([{ key: refused, value: refused }])).rejects.toThrow(/output error/)
+  const found = await storage.get(refused)
+  await storage.write([{ key: next, value: next }])
+  const keys: string[] = []
+  for await (const batch of storage.scan({ from: new Uint8Array(), to: null }))
+    keys.push(...batch.map(({ key }) => Buffer.from(key).toString()))
+  await storage.close()
+  expect(keys).toEqual(found === undefined ? ['next'] : ['next', 'refused'])
+})
+
+test('rows stay readable while the disk is too full to reopen the store', async () => {
+  let free = 1e9
+  const storage = await LevelStorage.open(directory, { free: () => Promise.resolve(free) })
+  const key = Buffer.from('key')
+  await storage.write([{ key, value: key }])
+  free = 0
+  const why = 'No space left on device'
+  failNextSync(why)
+  const opening = jest.spyOn(ClassicLevel.prototype, 'open').mockRejectedValue(new Error(why))
+  for (let i = 0; i < 2; i++) {
+    await expect(storage.write([{ key, value: null }])).rejects.toMatchObject({ trouble: 'full' })
+    expect(await storage.get(key)).toEqual(new Uint8Array(key))
+  }
+  opening.mockRestore()
+  await storage.close()
+})
+
+test('a state log that da68b56 continued after a partial record opens with all its data', async () => {
+  await writeTornState(directory)
+  const output: unknown[] = []
+  const opened = await openDataDirectory(directory, tornState.cluster, (text) => output.push(text))
+  await opened.database.close()
+  expect(opened.restored?.hostId).toBe(tornState.hostId)
+  expect(opened.restoredRing).toMatchObject({ muted: false, record: { record: { epoch: 1 } } })
+  // The disk rejected two of the four change requests. The last write, made when space was free
+  // again, contains all four.
+  expect(opened.restoredRing.intents).toHaveLength(4)
+  expect(output).toEqual([expect.stringContaining('state/000003.log')])
+  const again = await openDataDirectory(directory, tornState.cluster, (text) => output.push(text))
+  await again.database.close()
+  expect(output).toHaveLength(1)
+})
+
+test('a corrupt acknowledged record is reported, never skipped', async () => {
+  const { database } = await StateDatabase.open(join(directory, 'state'))
+  const store = new StateStore(database, () => undefined)
+  for (const key of ['a', 'b', 'c', 'd']) await persist(store, [], key, 100)
+  await store.close()
+  const log = join(directory, 'state/000003.log')
+  const original = await readFile(log)
+  for (let offset = 0; offset < original.length; offset += 83) {
+    const changed = Buffer.from(original)
+    changed.writeUInt8(changed.readUInt8(offset) ^ 0x10, offset)
+    await writeFile(log, changed)
+    const opening = openDataDirectory(directory, 'blue')
+    await expect(opening).rejects.toMatchObject({ code: 'data.damaged' })
+    expect((await readFile(log)).equals(changed)).toBe(true)
+  }
+})

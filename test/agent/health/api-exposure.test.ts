@@ -1,0 +1,178 @@
+/**
+ * Tests API exposure: a new node needs an explicit setting to listen on all interfaces, existing
+ * nodes keep working, and Unix sockets are protected by file mode.
+ */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { once } from 'node:events'
+import { mkdtemp, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { runAgent } from '../../../src/agent/agent.js'
+import { createGrant } from '../../../src/agent/api/grants.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { silentLog } from '../../../src/agent/events/log.js'
+import type { OperatorError } from '../../../src/agent/failure.js'
+import { getExitCode } from '../../../src/agent/process/exit-codes.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
+import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'
+import { runCli } from '../../../src/cli/run.js'
+import { FakeWorld } from '../../cli/fake-world.js'
+import { until } from '../../until.js'
+
+const ALL_INTERFACES = '0.0.0.0:0'
+
+let base = ''
+let agent: Agent | undefined
+
+beforeEach(async () => {
+  base = await mkdtemp(join(tmpdir(), 'murmur-api-'))
+})
+
+afterEach(async () => {
+  await stopAgent()
+  await rm(base, { recursive: true, force: true })
+})
+
+async function startAgent(
+  settings: Readonly<Record<string, unknown>>,
+  log = silentLog,
+): Promise<Agent> {
+  const defaults = {
+    name: 'a',
+    bind: '127.0.0.1:0',
+    api: '127.0.0.1:0',
+    dataDir: join(base, 'data'),
+  }
+  agent = await runAgent(configurationOf({ ...defaults, ...settings }), { log })
+  await agent.ready
+  return agent
+}
+
+async function stopAgent(): Promise<void> {
+  await agent?.stop('now')
+  agent = undefined
+}
+
+function listFindings(of: Agent): readonly string[] {
+  return collectSelfReportedFindings(of.node.view(of.now())).map(
+    ({ code, grave }) => `${code} ${grave}`,
+  )
+}
+
+/** Makes the node manifest look like that of a version that did not store this field. */
+async function removeOpenApiFromManifest(): Promise<void> {
+  const path = join(base, 'data', 'witness.json')
+  const { openApi, ...rest } = JSON.parse(await readFile(path, 'utf8')) as Record<string, unknown>
+  expect(openApi).toBe(false)
+  await writeFile(path, JSON.stringify(rest))
+}
+
+test('a new node exposes its API to other hosts only with apiOpen', async () => {
+  const refused = { code: 'api.open', next: expect.stringContaining('`apiOpen`') }
+  await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(refused)
+  // Exit code 2 tells supervisors not to restart the agent.
+  expect(getExitCode('api.open')).toBe(2)
+  await startAgent({})
+  await stopAgent()
+  await expect(startAgent({ api: ALL_INTERFACES })).rejects.toMatchObject(refused)
+  const open = await startAgent({ api: ALL_INTERFACES, apiOpen: true })
+  expect(listFindings(open)).toEqual([])
+})
+
+test.each([
+  { ephemeral: true, kv: true },
+  { kv: true, ownData: true },
+  { storage: 'engine.mjs' },
+  { encryption: 'require' },
+  { consul: ALL_INTERFACES },
+])('the invalid settings %j exit with code 2, so supervisors do not restart', async (settings) => {
+  const code = await startAgent(settings).then(
+    String,
+    (error: unknown) => (error as OperatorError).code,
+  )
+  expect(getExitCode(code)).toBe(2)
+})
+
+test('a wildcard advertise address is replaced by a real address with the same port', async () => {
+  const { address } = await startAgent({ advertise: '0.0.0.0:7000' })
+  expect(address).toBe('127.0.0.1:7000')
+})
+
+test('an existing node with an exposed API keeps starting, with a critical api.open finding', async () => {
+  await startAgent({})
+  await stopAgent()
+  await removeOpenApiFromManifest()
+  for (let starts = 0; starts < 2; starts++) {
+    const open = await startAgent({ api: ALL_INTERFACES })
+    await until(() => listFindings(open).length > 0)
+    expect(listFindings(open)).toEqual(['api.open true'])
+    await stopAgent()
+  }
+})
+
+test('tokens over plain HTTP cause a warning for the API and the Consul listener', async () => {
+  const tokensFile = join(base, 'tokens')
+  await writeFile(tokensFile, `${createGrant('patroni', 'rows').line}\n`)
+  const logLines: string[] = []
+  const log = { ...silentLog, say: (_: string, text: string) => void logLines.push(text) }
+  await startAgent({ api: ALL_INTERFACES, consul: ALL_INTERFACES, tokensFile }, log)
+  const warnings = logLines.filter((text) => text.includes('over plain HTTP'))
+  expect(warnings).toEqual([
+    expect.stringMatching(/^The API at /),
+    expect.stringMatching(/^The Consul-compatible API at /),
+  ])
+})
+
+test('the CLI works over a Unix socket with mode 660', async () => {
+  const path = join(base, 'api.sock')
+  expect((await startAgent({ api: `unix:${path}` })).api).toBe(`unix:${path}`)
+  expect(((await stat(path)).mode & 0o777).toString(8)).toBe('660')
+  const world = new FakeWorld()
+  expect(await runCli(['status', '--json', '--api', `unix:${path}`], world)).toBe(0)
+  expect(JSON.parse(world.out.text)).toMatchObject({ nodes: [{ name: 'a' }] })
+  expect(await runCli(['tag', 'set', 'role=db', '--api', `unix:${path}`], world)).toBe(0)
+  expect(await runCli(['status', '--api', `unix:${path}.none`], world)).toBe(1)
+  expect(world.err.text).toContain('no such socket')
+})
+
+test('murmur lock works over a Unix socket', async () => {
+  const path = join(base, 'api.sock')
+  const started = await startAgent({ api: `unix:${path}`, expect: 1 })
+  await until(() => started.node.status(started.now()).epoch !== null)
+  const world = new FakeWorld()
+  world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: `unix:${path}` }
+  world.cwd = base
+  expect(
+    await runCli(['lock', 'nightly', '--', 'sh', '-c', 'test $MURMUR_LOCK = nightly'], world),
+  ).toBe(0)
+  expect(world.err.text).toBe('')
+})
+
+test('a stale socket file is replaced, but a live socket or regular file is not', async () => {
+  const path = join(base, 'api.sock')
+  const liveServer = createServer((client) => client.end()).listen(`${path}.first`)
+  await once(liveServer, 'listening')
+  await rename(`${path}.first`, path)
+  await expect(startAgent({ api: `unix:${path}` })).rejects.toMatchObject({ code: 'socket.taken' })
+  liveServer.close()
+  await once(liveServer, 'close')
+  await startAgent({ api: `unix:${path}` })
+  await stopAgent()
+  await writeFile(path, 'a letter')
+  await expect(startAgent({ api: `unix:${path}` })).rejects.toMatchObject({ code: 'socket.taken' })
+  expect(await readFile(path, 'utf8')).toBe('a letter')
+  const missing = join(base, 'none', 'api.sock')
+  await expect(startAgent({ api: `unix:${missing}` })).rejects.toMatchObject({
+    code: 'socket.refused',
+  })
+})
+
+test('an invalid tokens file is reported even if only the Consul listener uses it', async () => {
+  const tokensFile = join(base, 'tokens')
+  await writeFile(tokensFile, `${createGrant('patroni', 'rows').line}\n`)
+  const started = await startAgent({ api: 'off', consul: '127.0.0.1:0', tokensFile })
+  await writeFile(tokensFile, 'junk\n')
+  await until(() => listFindings(started).length > 0, 'it is a finding')
+  expect(listFindings(started).join()).toContain('tokens')
+})

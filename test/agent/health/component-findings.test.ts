@@ -1,0 +1,118 @@
+/** Tests that the components of an agent raise and clear their findings. */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createGrant } from '../../../src/agent/api/grants.js'
+import { openAccessControl } from '../../../src/agent/api/access.js'
+import { StorageHealth } from '../../../src/agent/data/storage-health.js'
+import { Encryption } from '../../../src/agent/encryption/encryption.js'
+import type { FindingReporter } from '../../../src/agent/health/local-findings.js'
+import { reloadWatchedFiles } from '../../../src/agent/system/file-watch.js'
+import type { GossipView } from '../../../src/gossip/view.js'
+import { until } from '../../until.js'
+
+let base = ''
+const activeCodes = new Set<string>()
+const findings: FindingReporter = {
+  report: ({ code }) => void activeCodes.add(code),
+  clear: (code) => void activeCodes.delete(code),
+}
+
+beforeEach(() => {
+  base = mkdtempSync(join(tmpdir(), 'murmur-told-'))
+  activeCodes.clear()
+})
+afterEach(() => rmSync(base, { recursive: true, force: true }))
+
+const noop = (): void => undefined
+
+/**
+ * Replaces the file with `wrong` (or removes it) and waits for the finding, then restores the file
+ * and waits for the finding to clear.
+ */
+async function expectFindingWhileBroken(
+  code: string,
+  path: string,
+  wrong: string | undefined,
+): Promise<void> {
+  const backup = `${path}.kept`
+  renameSync(path, backup)
+  if (wrong !== undefined) writeFileSync(path, wrong, { mode: 0o600 })
+  await until(() => {
+    reloadWatchedFiles()
+    return activeCodes.has(code)
+  })
+  renameSync(backup, path)
+  await until(() => {
+    reloadWatchedFiles()
+    return !activeCodes.has(code)
+  })
+}
+
+test('an invalid tokens file raises tokens.refused until it is fixed', async () => {
+  const path = join(base, 'tokens')
+  writeFileSync(path, createGrant('ann', 'read').line, { mode: 0o600 })
+  const access = await openAccessControl(path, noop)
+  access.begin(findings)
+  try {
+    await expectFindingWhileBroken('tokens.refused', path, 'no grant\n')
+  } finally {
+    access.close()
+  }
+})
+
+const emptyLists = { members: [], seeds: [], differing: [], clocks: [], counters: {} }
+const view: GossipView = {
+  ...{ cluster: 'c', self: 'n1', started: true, digest: 0, health: 0 },
+  ...emptyLists,
+}
+const encryptionDeps = {
+  ...{ findings, publish: noop, subscribe: noop, reportUnknownKey: noop },
+  ...{ view: () => view, ring: () => [] },
+}
+
+test('a peer with an unknown key raises key.unknown until the key is added', async () => {
+  const [one, two] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
+  const [path, theirs] = [join(base, 'ours'), join(base, 'theirs')]
+  writeFileSync(path, one ?? '', { mode: 0o600 })
+  writeFileSync(theirs, two ?? '', { mode: 0o600 })
+  const settings = { encryption: 'require', cluster: 'c' } as const
+  const listeners = process.listenerCount('SIGCONT')
+  const encryption = await Encryption.open({ ...settings, keyring: path }, noop)
+  const peer = await Encryption.open({ ...settings, keyring: theirs }, noop)
+  encryption.start({ ...encryptionDeps, isPeer: () => true })
+  try {
+    // All agents share one SIGCONT listener. With one each, Node.js would warn of a leak.
+    expect(process.listenerCount('SIGCONT')).toBe(listeners + 1)
+    encryption.shield.open(peer.shield.seal(Buffer.from('hello')), '127.0.0.1:1')
+    await until(() => activeCodes.has('key.unknown'))
+    writeFileSync(path, two ?? '')
+    await encryption.reloadKeyring()
+    expect(activeCodes.has('key.unknown')).toBe(false)
+  } finally {
+    encryption.close()
+    peer.close()
+  }
+})
+
+test('a missing keyring raises keyring.refused until it is restored', async () => {
+  const path = join(base, 'ring')
+  writeFileSync(path, `1 ${'1'.repeat(64)}\n`, { mode: 0o600 })
+  const settings = { keyring: path, encryption: 'require', cluster: 'c' } as const
+  const encryption = await Encryption.open(settings, noop)
+  encryption.start({ ...encryptionDeps, isPeer: () => false })
+  try {
+    await expectFindingWhileBroken('keyring.refused', path, undefined)
+  } finally {
+    encryption.close()
+  }
+})
+
+test('an engine that truncates scans raises rows.engine', () => {
+  const health = new StorageHealth(noop)
+  health.start(findings, () => Promise.resolve())
+  health.onTruncatedRange()
+  health.stop()
+  expect([...activeCodes]).toEqual(['rows.engine'])
+})

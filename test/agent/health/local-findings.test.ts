@@ -1,0 +1,212 @@
+/** Tests how an agent gossips findings about itself, so that the doctor on any node shows them. */
+import { createAdvice, type AdvisedStep } from '../../../src/base/advice.js'
+import { expect, jest, test } from '@jest/globals'
+import { decodeAdviceSteps } from '../../../src/base/advice-json.js'
+import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { reportRejection } from '../../../src/agent/joining/rejection.js'
+import { LocalFindings } from '../../../src/agent/health/local-findings.js'
+import { createFinding, type Finding } from '../../../src/cluster/reports/finding.js'
+import {
+  FINDINGS_METADATA_KEY,
+  encodeFindings,
+  collectSelfReportedFindings,
+  getMismatchedAddresses,
+} from '../../../src/cluster/reports/findings-metadata.js'
+import type { NodeCommand } from '../../../src/cluster/node.js'
+import type { MemberView } from '../../../src/gossip/view.js'
+
+const diskFinding = createFinding('disk.failing', { error: 'ENOSPC' })
+
+function decodeFindings(
+  value: Uint8Array | null,
+  more: Partial<MemberView> = {},
+): Finding<string>[] {
+  const facts = value === null ? [] : [{ key: FINDINGS_METADATA_KEY, version: 1, value }]
+  const member = { name: 'n3', gone: null, liveness: 'up', facts, ...more }
+  return collectSelfReportedFindings({ members: [member as MemberView] })
+}
+
+test("a finding is published once, shown with its node's name, and withdrawn when it clears", () => {
+  jest.useFakeTimers()
+  try {
+    const values: (Uint8Array | null)[] = []
+    const findings = new LocalFindings((command: NodeCommand) => {
+      if (command.kind === 'publish') values.push(command.value)
+      return undefined
+    })
+    for (const finding of [diskFinding, diskFinding, { ...diskFinding }]) findings.report(finding)
+    jest.runAllTimers()
+    findings.report({ ...diskFinding })
+    jest.runAllTimers()
+    expect(values).toHaveLength(1)
+    expect(decodeFindings(values[0] ?? null)).toMatchObject([
+      {
+        code: diskFinding.code,
+        impact: diskFinding.impact,
+        next: diskFinding.next,
+        node: 'n3',
+        what: `n3: ${diskFinding.what}`,
+      },
+    ])
+    findings.clear('disk.failing')
+    findings.clear('disk.failing')
+    jest.runAllTimers()
+    expect(values.slice(1)).toEqual([null])
+  } finally {
+    jest.useRealTimers()
+  }
+})
+
+test('repaired corruption is reported for a day, and unrepaired corruption indefinitely', () => {
+  jest.useFakeTimers()
+  try {
+    const values: (Uint8Array | null)[] = []
+    const findings = new LocalFindings((command: NodeCommand) => {
+      if (command.kind === 'publish') values.push(command.value)
+      return undefined
+    })
+    const repaired: Finding = { ...diskFinding, code: 'rows.damaged', grave: false }
+    findings.report({ ...repaired, grave: true })
+    jest.advanceTimersByTime(100_000_000)
+    expect(values).toHaveLength(1)
+    findings.report(repaired)
+    jest.advanceTimersByTime(80_000_000)
+    findings.report(repaired)
+    jest.advanceTimersByTime(80_000_000)
+    expect(values.at(-1)).not.toBeNull()
+    jest.advanceTimersByTime(10_000_000)
+    expect(values.at(-1)).toBeNull()
+  } finally {
+    jest.useRealTimers()
+  }
+})
+
+test('a finding rejected by the metadata quota is published again later', () => {
+  jest.useFakeTimers()
+  try {
+    const commandResults = ['its facts would be too long', undefined]
+    const command = jest.fn<(command: NodeCommand) => string | undefined>(() =>
+      commandResults.shift(),
+    )
+    new LocalFindings(command).report(diskFinding)
+    jest.advanceTimersByTime(1000)
+    expect(command).toHaveBeenCalledTimes(1)
+    jest.runAllTimers()
+    expect(command).toHaveBeenCalledTimes(2)
+  } finally {
+    jest.useRealTimers()
+  }
+})
+
+test('malformed findings and those of down or removed nodes are ignored', () => {
+  expect(decodeFindings(Uint8Array.of(3, 9, 255))).toEqual([])
+  const bytes = Uint8Array.of(1, 1, 97, 0, 1, 98, 1, 99)
+  const found = { code: 'a', node: 'n3', grave: false, what: 'n3: b', next: 'c' }
+  expect(decodeFindings(bytes)).toMatchObject([found])
+  expect(decodeFindings(bytes, { liveness: 'down' })).toEqual([])
+  expect(decodeFindings(bytes, { gone: 'removed' })).toEqual([])
+})
+
+test('a command at the end of long advice is not truncated', () => {
+  const next = `${'Look at this first. '.repeat(20)}\`murmur replace n3 --by n9 --accept-data-loss\``
+  const bytes = assertDefined(
+    encodeFindings([{ code: 'node.outside', grave: false, what: '', next }]),
+    'bytes',
+  )
+  expect(decodeFindings(bytes)).toMatchObject([{ next }])
+})
+
+test('steps are gossiped as structured data from their feature level, and as text below it', () => {
+  const steps: readonly AdvisedStep[] = [
+    { do: 'start', nodes: ['n2'] },
+    { do: 'replace', node: 'n2', tokens: 8, seeds: ['10.0.0.1:7946'], when: 'gone' },
+  ]
+  const found = { code: 'node.outside', grave: false, what: '', ...createAdvice(...steps) } as const
+  const read = (features: number) =>
+    decodeFindings(assertDefined(encodeFindings([found], features), 'bytes'))
+  expect(read(FEATURE_LEVELS.findingSteps)).toMatchObject([{ next: found.next, steps }])
+  expect(read(FEATURE_LEVELS.findingSteps - 1)).toMatchObject([
+    { next: found.next, steps: [{ do: 'mend' }] },
+  ])
+})
+
+test('evidence, commands and settings are gossiped from feature level 5, and version 0.1.0 can skip them', () => {
+  const found = createFinding('bind.loopback', { bind: '127.0.0.1:7946', seed: '10.0.0.2:7946' })
+  const encode = (features: number) => assertDefined(encodeFindings([found], features), 'bytes')
+  const [before, after] = [
+    encode(FEATURE_LEVELS.findingSteps),
+    encode(FEATURE_LEVELS.findingEvidence),
+  ]
+  expect(decodeFindings(after)).toEqual([{ ...found, node: 'n3', what: `n3: ${found.what}` }])
+  expect(decodeFindings(before)[0]?.evidence).toEqual({})
+  expect(after.slice(0, before.length)).toEqual(before)
+})
+
+test('findings too large for their evidence are gossiped without it', () => {
+  const failures = [{ address: 'a:1', error: 'e'.repeat(1000) }]
+  const steps: AdvisedStep[] = [{ do: 'stop', node: 'n'.repeat(700) }, { do: 'join' }]
+  const all = Array.from({ length: 12 }, () => createFinding('address.shut', { failures }, steps))
+  const read = decodeFindings(
+    assertDefined(encodeFindings(all, FEATURE_LEVELS.findingEvidence), 'bytes'),
+  )
+  expect(read.map(({ code, evidence }) => [code, evidence])).toEqual(
+    all.map(({ code }) => [code, {}]),
+  )
+})
+
+test.each([FEATURE_LEVELS.findingSteps, FEATURE_LEVELS.findingEvidence])(
+  'the addresses of peers with other keys are known at feature level %i',
+  (features) => {
+    const addresses = ['10.0.0.2:7946', '[fd00::3]:7946']
+    const peers = addresses.map((address) => ({
+      address,
+      problem: 'unknown-key' as const,
+      keyId: 2,
+    }))
+    const bytes = encodeFindings([createFinding('key.unknown', { peers })], features)
+    expect(decodeFindings(bytes).flatMap(getMismatchedAddresses)).toEqual(addresses)
+  },
+)
+
+test.each([
+  ['of a later release', [{ do: 'teleport', node: 'n2' }]],
+  ['with a condition of a later release', [{ do: 'stop', node: 'n2', when: 'it is Sunday' }]],
+  ['with a missing field', [{ do: 'stop' }]],
+  ['with a field of the wrong type', [{ do: 'run', argv: 'murmur remove n2' }]],
+  ['that are not an array', { do: 'stop', node: 'n2' }],
+])('steps %s are not decoded, so the text is shown', (_, steps) => {
+  expect(decodeAdviceSteps(JSON.stringify(steps))).toBeUndefined()
+})
+
+test('only a node whose join was rejected is advised to correct its settings', () => {
+  const first = (
+    kind: 'ring.refused' | 'ring.withdrawn',
+    steps?: readonly AdvisedStep[],
+  ): unknown => {
+    const found: Finding[] = []
+    const findings = { report: (finding: Finding) => found.push(finding), clear: () => undefined }
+    const event = {
+      kind,
+      wish: 'join',
+      code: 'cancelled',
+      reason: 'it cannot be',
+      ...(steps && { steps }),
+    } as const
+    reportRejection(event, 'n3', () => undefined, findings)
+    return found[0]?.steps[0]
+  }
+  const corrected = first('ring.refused')
+  // Steps that come with the rejection take precedence.
+  const suggestedStep: AdvisedStep = { do: 'run', argv: ['murmur', 'replace', 'n3'] }
+  expect(first('ring.refused', [suggestedStep])).toEqual(suggestedStep)
+  expect(corrected).toMatchObject({ do: 'mend' })
+  expect(first('ring.withdrawn')).not.toEqual(corrected)
+})
+
+test('the advice for a rejected join contains a complete murmur forget command', () => {
+  const event = { kind: 'ring.refused', wish: 'join', reason: 'it cannot be' } as const
+  const tell = jest.fn<(finding: Finding) => void>()
+  reportRejection(event, 'a1b2', () => undefined, { report: tell, clear: () => undefined })
+  expect(tell.mock.calls[0]?.[0].next).toContain('`murmur forget a1b2`')
+})

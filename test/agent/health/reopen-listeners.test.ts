@@ -1,0 +1,158 @@
+/**
+ * Closes an agent's listening sockets from outside. The agent must report that, reopen them, and
+ * raise a finding while it cannot.
+ */
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
+import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import { request } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import * as v from 'valibot'
+import { runAgent } from '../../../src/agent/agent.js'
+import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { startListenerWatchdog } from '../../../src/agent/health/listener-watchdog.js'
+import type { Agent } from '../../../src/agent/running-agent.js'
+import { until } from '../../until.js'
+
+const folder = mkdtempSync(join(tmpdir(), 'murmur-upkeep-'))
+const socketDir = join(folder, 'run')
+let unixAgent: Agent
+let tcpAgent: Agent
+let closedAddresses: string[] = []
+let reopenedAddresses: string[] = []
+
+beforeAll(async () => {
+  mkdirSync(socketDir)
+  const start = (name: string, api: string, seeds: string[]): Promise<Agent> =>
+    runAgent(
+      configurationOf({ name, api, seeds, bind: '127.0.0.1:0', dataDir: join(folder, name) }),
+    )
+  unixAgent = await start('near', `unix:${join(socketDir, 'api')}`, [])
+  tcpAgent = await start('far', '127.0.0.1:0', [unixAgent.address])
+  await tcpAgent.joined
+  for (const agent of [unixAgent, tcpAgent]) {
+    agent.on('address.shut', ({ details }) => closedAddresses.push(details.address))
+    agent.on('address.opened', ({ details }) => reopenedAddresses.push(details.address))
+  }
+})
+
+afterAll(async () => {
+  await Promise.all([unixAgent.stop('now'), tcpAgent.stop('now')])
+  rmSync(folder, { recursive: true })
+})
+
+function fetchText({ api }: Agent, path: string): Promise<string> {
+  const target = api.startsWith('unix:')
+    ? { socketPath: api.slice('unix:'.length) }
+    : { host: '127.0.0.1', port: api.split(':')[1] }
+  return new Promise((resolve, reject) => {
+    request({ ...target, path, agent: false }, (answer) => void text(answer).then(resolve, reject))
+      .on('error', reject)
+      .end()
+  })
+}
+
+interface Handle {
+  address(): unknown
+  close(): void
+}
+
+/** Matches listening sockets. Connections are excluded by their `bytesWritten` property. */
+function isHandle(value: unknown): value is Handle {
+  const isObject = typeof value === 'object' && value !== null
+  return isObject && 'address' in value && 'close' in value && !('bytesWritten' in value)
+}
+
+const BoundAddress = v.looseObject({ port: v.number() })
+
+/**
+ * Closes all listening sockets of this process on a port, bypassing the agent. Returns their
+ * number.
+ */
+function closeSocketsOnPort(port: number): number {
+  const active: unknown = Reflect.get(process, '_getActiveHandles')
+  const all: unknown = typeof active === 'function' ? Reflect.apply(active, process, []) : []
+  const found = (Array.isArray(all) ? all : []).filter(isHandle).filter((handle) => {
+    try {
+      const target = handle.address()
+      return v.is(BoundAddress, target) && target.port === port
+    } catch {
+      return false
+    }
+  })
+  for (const handle of found) handle.close()
+  return found.length
+}
+
+const getPort = (address: string): number => Number(address.split(':').at(-1))
+async function countReceivedDatagrams(): Promise<number> {
+  const found = /^murmur_datagrams_received_total (\d+)$/m.exec(
+    await fetchText(tcpAgent, '/metrics'),
+  )
+  return Number(found?.[1])
+}
+
+test('closed UDP, TCP, API and Unix sockets are reopened', async () => {
+  // The first request makes the HTTP server take over from the placeholder socket.
+  await Promise.all([fetchText(unixAgent, '/livez'), fetchText(tcpAgent, '/livez')])
+  expect(closeSocketsOnPort(getPort(tcpAgent.address))).toBe(2)
+  expect(closeSocketsOnPort(getPort(tcpAgent.api))).toBeGreaterThan(0)
+  rmSync(join(socketDir, 'api'))
+  await expect(fetchText(tcpAgent, '/livez')).rejects.toMatchObject({ code: 'ECONNREFUSED' })
+  await expect(fetchText(unixAgent, '/livez')).rejects.toMatchObject({ code: 'ENOENT' })
+  await until(() => reopenedAddresses.length === 4)
+  const all = [
+    `UDP ${tcpAgent.address}`,
+    `TCP ${tcpAgent.address}`,
+    `HTTP ${tcpAgent.api} (API)`,
+    unixAgent.api,
+  ].sort()
+  expect(closedAddresses.sort()).toEqual(all)
+  expect(reopenedAddresses.sort()).toEqual(all)
+  expect(await fetchText(unixAgent, '/livez')).toBe('{"alive":true}')
+  const before = await countReceivedDatagrams()
+  await until(async () => (await countReceivedDatagrams()) > before)
+})
+
+test('a socket that cannot be reopened raises address.shut until it can', async () => {
+  closedAddresses = []
+  reopenedAddresses = []
+  const findings = async (): Promise<boolean> =>
+    (await fetchText(tcpAgent, '/v1/doctor')).includes('"address.shut"')
+  renameSync(socketDir, `${socketDir}-away`)
+  await until(findings)
+  expect(await fetchText(tcpAgent, '/v1/doctor')).toContain(
+    `near: No longer listening on ${unixAgent.api} (`,
+  )
+  // The closed address may be the API itself, so the advice points to another host.
+  expect(await fetchText(tcpAgent, '/v1/doctor')).toContain(
+    '`murmur drain --check NODE` on another host',
+  )
+  mkdirSync(socketDir)
+  await until(async () => !(await findings()))
+  expect([closedAddresses, reopenedAddresses]).toEqual([[unixAgent.api], [unixAgent.api]])
+  expect(await fetchText(unixAgent, '/livez')).toBe('{"alive":true}')
+})
+
+test('address.shut also clears if the socket file is restored', async () => {
+  const isListening = jest.fn(() => true).mockReturnValueOnce(false)
+  const listener = {
+    address: 'unix:api',
+    isListening,
+    reopen: () => Promise.reject(new Error('taken')),
+  }
+  const calls: string[] = []
+  const say = (what: string) => () => void calls.push(what)
+  const findings = { report: say('found'), clear: say('over') }
+  jest.useFakeTimers()
+  const end = startListenerWatchdog([listener], {
+    onClosed: say('shut'),
+    onReopened: say('opened'),
+    findings,
+  })
+  await jest.advanceTimersByTimeAsync(10_000)
+  await end()
+  jest.useRealTimers()
+  expect(calls).toEqual(['shut', 'found', 'opened', 'over'])
+})

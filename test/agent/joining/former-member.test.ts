@@ -1,0 +1,51 @@
+/**
+ * Tests how an agent with an empty data directory detects the directory of a former member nearby.
+ */
+import { expect, test } from '@jest/globals'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { createServer, type AddressInfo, type Server } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { configurationOf } from '../../../src/agent/configuration/configuration.js'
+import { writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
+import { findMemberOfPreviousRing } from '../../../src/agent/joining/bootstrap-guard.js'
+
+async function startServer(): Promise<readonly [Server, string]> {
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  return [server, `127.0.0.1:${(server.address() as AddressInfo).port}`]
+}
+
+// A mount point cannot be renamed, so its old contents may be in a subdirectory.
+test.each(['old', 'new/away'])(
+  'a directory at %s is detected as a former member, unless it belongs to another cluster',
+  async (old) => {
+    const base = mkdtempSync(join(tmpdir(), 'murmur-lone-'))
+    const [[member, other], [former, address]] = [await startServer(), await startServer()]
+    try {
+      await once(former.close(), 'close')
+      mkdirSync(join(base, old), { recursive: true })
+      const manifest = { cluster: 'shop', hostId: 'a', generation: 1, keepsRows: false }
+      await writeNodeManifest(join(base, old), {
+        ...manifest,
+        address,
+        ownKeys: true,
+        others: [other],
+      })
+      const findSibling = (settings: object) =>
+        findMemberOfPreviousRing(
+          configurationOf({ dataDir: join(base, 'new'), ...settings }),
+          address,
+        )
+      expect(await findSibling({})).toMatchObject({ cluster: 'shop', address: other })
+      expect(await findSibling({ cluster: 'blog' })).toBeUndefined()
+      // The new agent has taken the other member's port, so a response there comes from itself.
+      const successor = configurationOf({ dataDir: join(base, 'new') })
+      expect(await findMemberOfPreviousRing(successor, other)).toBeUndefined()
+    } finally {
+      member.close()
+      rmSync(base, { recursive: true })
+    }
+  },
+)

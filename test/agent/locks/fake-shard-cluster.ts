@@ -1,0 +1,263 @@
+/**
+ * An in-memory cluster for testing shard groups, with one shared ring, instant gossip and a central
+ * lock table. It records any shard that has two owners.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Address } from '../../../src/base/machine.js'
+import { assertDefined } from '../../../src/base/assert.js'
+import { RpcError } from '../../../src/base/rpc.js'
+import type { Endpoint } from '../../../src/cluster/reports/endpoints.js'
+import { generateInitialTokens, decodeInitialTokens } from '../../../src/cluster/initial-tokens.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import type { Announcement } from '../../../src/agent/events/event-types.js'
+import { LockError } from '../../../src/agent/locks/lock-error.js'
+import type { GrantedLock, LockOptions } from '../../../src/agent/locks/locks.js'
+import type { Share, ShareOptions } from '../../../src/agent/locks/shared-group.js'
+import { SharedGroups } from '../../../src/agent/locks/shared-groups.js'
+import { ApplicationRpc } from '../../../src/agent/programs/application-rpc.js'
+import { Ring } from '../../../src/ring/ring.js'
+
+const TOKENS_PER_NODE = 16
+
+interface LockWaiter {
+  readonly by: string
+  readonly grant: () => void
+}
+
+interface LockState {
+  token: number
+  /** The holder, and the controller that signals the loss of its lock. */
+  holder: { readonly by: string; readonly lose: AbortController } | undefined
+  readonly waiters: LockWaiter[]
+}
+
+interface FakeAgent {
+  readonly metadata: Map<string, Uint8Array>
+  readonly listeners: Set<(event: Announcement) => void>
+  readonly shares: SharedGroups
+}
+
+export class FakeShardCluster {
+  readonly agents = new Map<string, FakeAgent>()
+  /**
+   * The agents between `start` and `stop` of each shard, keyed by GROUP/SHARD. More than one is a
+   * safety violation.
+   */
+  readonly owners = new Map<string, Set<string>>()
+  /** One entry for each time a shard had two owners. */
+  readonly ownershipConflicts: string[] = []
+  /** The fencing tokens of each shard's successive owners. */
+  readonly fencingTokens = new Map<string, number[]>()
+  lockRequestCount = 0
+  readonly warnings: string[] = []
+  /** Agents whose RPCs time out. */
+  readonly unresponsive = new Set<string>()
+  /** Agents that are marked down but are still members. */
+  readonly down = new Set<string>()
+  /** The remaining lease that every granted lock reports. */
+  leaseLeftMs = Infinity
+  /** The feature level of the ring. */
+  features = MAX_FEATURE_LEVEL
+  /** If true, each agent sees only its own metadata. */
+  isGossipBlocked = false
+  private readonly lockStates = new Map<string, LockState>()
+  private ring = Ring.of([])
+
+  /** Adds an agent, which is in the ring immediately. */
+  addAgent(hostId: string): SharedGroups {
+    const metadata = new Map<string, Uint8Array>()
+    const listeners = new Set<(event: Announcement) => void>()
+    const subscribe = (listener: (event: Announcement) => void): (() => void) => {
+      listeners.add(listener)
+      return () => listeners.delete(listener)
+    }
+    const rpc = new ApplicationRpc({
+      rpc: {
+        ask: (to, method, body, { timeout }) =>
+          this.unresponsive.has(to)
+            ? failAfterTimeout(to, timeout)
+            : this.deliver(hostId, to, method, body),
+        close: () => Promise.resolve(),
+      },
+      addressOf: (of) => (this.agents.has(of) ? of : undefined),
+      isPresent: (of) => this.agents.has(of) && !this.down.has(of),
+      subscribe,
+      serve: () => undefined,
+    })
+    const shares = new SharedGroups({
+      hostId,
+      address: hostId,
+      locks: { lock: (name, options) => this.lock(hostId, name, options) },
+      ring: () => this.ring,
+      features: () => this.features,
+      endpoint: (of) => this.endpoint(of),
+      getMetadata: (key) =>
+        new Map(
+          [...this.agents].flatMap(([of, agent]) => {
+            if (this.isGossipBlocked && of !== hostId) return []
+            const value = agent.metadata.get(key)
+            return value === undefined ? [] : [[of, value] as const]
+          }),
+        ),
+      publish: (key, value) => {
+        if (value === null) metadata.delete(key)
+        else metadata.set(key, value)
+        this.emit('member.facts', { keys: [key] })
+        return undefined
+      },
+      time: () => 1000 + this.agents.size,
+      subscribe,
+      warn: (text) => this.warnings.push(text),
+      rpc,
+    })
+    this.agents.set(hostId, { metadata, listeners, shares })
+    this.rebuildRing()
+    return shares
+  }
+
+  /** Joins a shard group, with callbacks wrapped to track ownership. */
+  joinGroup(hostId: string, group: string, options: ShareOptions): Share {
+    const { shares } = assertDefined(this.agents.get(hostId), hostId)
+    return shares.share(group, {
+      ...options,
+      start: async (part, tenure) => {
+        this.recordOwner(`${group}/${part}`, hostId, tenure.token)
+        await options.start?.(part, tenure)
+      },
+      stop: async (part) => {
+        await options.stop?.(part)
+        // Stays an owner for one more tick, to catch a successor that starts before `stop` has
+        // finished.
+        await new Promise((resolve) => setImmediate(resolve))
+        this.owners.get(`${group}/${part}`)?.delete(hostId)
+      },
+    })
+  }
+
+  /** Simulates a crash. The agent's locks stay held until `expireDeadSessions` is called. */
+  kill(hostId: string): void {
+    this.agents.delete(hostId)
+    for (const owners of this.owners.values()) owners.delete(hostId)
+    this.emit('member.down', {})
+    this.rebuildRing()
+  }
+
+  /** Releases the locks of all killed agents. */
+  expireDeadSessions(): void {
+    for (const register of this.lockStates.values())
+      if (register.holder !== undefined && !this.agents.has(register.holder.by))
+        this.releaseLock(register)
+  }
+
+  /** Makes the holder lose the lock, as if it could not reach the voters. */
+  expireLease(name: string): void {
+    const register = assertDefined(this.lockStates.get(name), name)
+    register.holder?.lose.abort(new LockError('lock.lost', 'its lease ran out'))
+    this.releaseLock(register)
+  }
+
+  /** Makes every agent recompute its shard assignment. */
+  emitRingChanged(): void {
+    this.emit('ring.changed', {})
+  }
+
+  private rebuildRing(): void {
+    this.ring = Ring.of(
+      [...this.agents.keys()].map((id) => {
+        return {
+          id,
+          dc: 'dc1',
+          rack: 'r1',
+          tokens: decodeInitialTokens(generateInitialTokens(id, TOKENS_PER_NODE)) ?? [],
+        }
+      }),
+    )
+    this.emitRingChanged()
+  }
+
+  /** @param only the one agent to notify; by default all are notified */
+  emit(event: string, details: Announcement['details'], only?: string): void {
+    const said = {
+      id: '',
+      time: '',
+      level: 'info',
+      event,
+      node: '',
+      hostId: '',
+      agent: '',
+    } as const
+    for (const [hostId, { listeners }] of this.agents)
+      if (only === undefined || only === hostId)
+        for (const listener of listeners) listener({ ...said, details })
+  }
+
+  private recordOwner(part: string, by: string, token: number): void {
+    const owners = this.owners.get(part) ?? new Set()
+    owners.add(by)
+    this.owners.set(part, owners)
+    this.fencingTokens.set(part, [...(this.fencingTokens.get(part) ?? []), token])
+    if (owners.size > 1) this.ownershipConflicts.push(`${part}: ${[...owners].join(', ')}`)
+  }
+
+  private lock(by: string, name: string, { signal }: LockOptions = {}): Promise<GrantedLock> {
+    this.lockRequestCount++
+    const register = this.lockStates.get(name) ?? { token: 0, holder: undefined, waiters: [] }
+    this.lockStates.set(name, register)
+    return new Promise((resolve, reject) => {
+      const claim = { by, grant: () => resolve(this.grantLock(by, name, register)) }
+      signal?.addEventListener('abort', () => {
+        const place = register.waiters.indexOf(claim)
+        if (place >= 0) register.waiters.splice(place, 1)
+        reject(new Error('given up'))
+      })
+      register.waiters.push(claim)
+      if (register.holder === undefined) this.releaseLock(register)
+    })
+  }
+
+  private grantLock(by: string, name: string, register: LockState): GrantedLock {
+    const lose = new AbortController()
+    const holder = { by, lose }
+    register.holder = holder
+    const release = (): Promise<void> => {
+      if (register.holder === holder) this.releaseLock(register)
+      return Promise.resolve()
+    }
+    const token = ++register.token
+    const left = (): number => this.leaseLeftMs
+    return {
+      name,
+      token,
+      signal: lose.signal,
+      remainingMs: left,
+      release,
+      [Symbol.asyncDispose]: release,
+    }
+  }
+
+  private releaseLock(register: LockState): void {
+    register.holder = undefined
+    register.waiters.shift()?.grant()
+  }
+
+  private endpoint(hostId: string): Endpoint {
+    const place = { dc: 'dc1', rack: 'r1', liveness: 'up', state: 'normal' } as const
+    return { hostId, name: hostId, address: hostId, ...place }
+  }
+
+  private deliver(
+    from: Address,
+    to: Address,
+    method: string,
+    body: Uint8Array,
+  ): Promise<Uint8Array> {
+    const agent = this.agents.get(to)
+    if (agent === undefined) throw new RpcError('unreachable', `${to} is gone`)
+    return agent.shares.answer(method, body, from)
+  }
+}
+
+async function failAfterTimeout(of: Address, timeout: number): Promise<never> {
+  await sleep(timeout, undefined, { ref: false })
+  throw new RpcError('timeout', `${of} said nothing`)
+}

@@ -1,0 +1,382 @@
+/** Tests shard groups from the application's point of view: shard handover and request routing. */
+import { expect, jest, test } from '@jest/globals'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { assertDefined } from '../../../src/base/assert.js'
+import { RpcError } from '../../../src/base/rpc.js'
+import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
+import { WORK_STOP_MS } from '../../../src/cluster/locks/timing.js'
+import { deferred } from '../../../src/agent/system/deferred.js'
+import { forwardToOwner } from '../../../src/agent/locks/shared-group.js'
+import type { ShareReply } from '../../../src/agent/locks/share-messages.js'
+import type { Share, ShareOptions } from '../../../src/agent/locks/shared-group.js'
+import { until } from '../../until.js'
+import { FakeShardCluster } from './fake-shard-cluster.js'
+
+const SHARD_COUNT = 256
+const KEYS = Array.from({ length: 50 }, (_, i) => `room ${i}`)
+const decodeText = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
+const encodeText = (text: string): Uint8Array => new TextEncoder().encode(text)
+
+/** Adds an agent to the group. Its replies contain its name. */
+function addGroupMember(
+  cluster: FakeShardCluster,
+  hostId: string,
+  options: Partial<ShareOptions> = {},
+): Share {
+  cluster.addAgent(hostId)
+  const answer = (_part: number, key: string, asked: Uint8Array): Uint8Array =>
+    encodeText(`${hostId} has ${key}: ${decodeText(asked)}`)
+  return cluster.joinGroup(hostId, 'rooms', { parts: SHARD_COUNT, answer, ...options })
+}
+
+/** Returns whether every shard has exactly one owner and every member owns some. */
+function isFullyAssigned(...shares: readonly Share[]): boolean {
+  const own = shares.flatMap((share) => share.own)
+  const each = shares.every((share) => share.own.length > 0)
+  return each && own.length === SHARD_COUNT && new Set(own).size === SHARD_COUNT
+}
+
+test('a new member takes over an equal share, and no shard ever has two owners', async () => {
+  const cluster = new FakeShardCluster()
+  const [a, b, c] = [
+    addGroupMember(cluster, 'a'),
+    addGroupMember(cluster, 'b'),
+    addGroupMember(cluster, 'c'),
+  ]
+  await until(() => isFullyAssigned(a, b, c))
+  expect([a, b, c].map((share) => share.own.length).sort()).toEqual([85, 85, 86])
+  const d = addGroupMember(cluster, 'd')
+  await until(() => isFullyAssigned(a, b, c, d))
+  expect([a, b, c, d].map((share) => share.own.length)).toEqual([64, 64, 64, 64])
+  expect(cluster.ownershipConflicts).toEqual([])
+  expect(cluster.warnings).toEqual([])
+  // A stable group makes no further lock requests.
+  const asked = cluster.lockRequestCount
+  await new Promise((resolve) => setTimeout(resolve, 50))
+  expect(cluster.lockRequestCount).toBe(asked)
+})
+
+test('a feature level upgrade rebalances shards safely although agents learn of it at different times', async () => {
+  const cluster = new FakeShardCluster()
+  cluster.features = FEATURE_LEVELS.evenShards - 1
+  const all = [
+    addGroupMember(cluster, 'a'),
+    addGroupMember(cluster, 'b'),
+    addGroupMember(cluster, 'c'),
+  ]
+  await until(() => isFullyAssigned(...all))
+  const before = all.map(({ own }) => own.length)
+  expect(Math.max(...before)).toBeGreaterThan(86)
+  cluster.features = FEATURE_LEVELS.evenShards
+  for (const hostId of ['a', 'b', 'c']) {
+    cluster.emit('ring.changed', {}, hostId)
+    await new Promise((resolve) => setTimeout(resolve, 5))
+  }
+  await until(() => isFullyAssigned(...all) && all.every(({ own }) => own.length <= 86))
+  expect(cluster.ownershipConflicts).toEqual([])
+  // The fencing token increases with each new owner.
+  for (const tokens of cluster.fencingTokens.values())
+    expect(tokens).toEqual([...tokens].sort((one, other) => one - other))
+})
+
+test('the shards of a dead member move with higher tokens once its locks expire', async () => {
+  const cluster = new FakeShardCluster()
+  const [a, b] = [addGroupMember(cluster, 'a'), addGroupMember(cluster, 'b')]
+  await until(() => isFullyAssigned(a, b))
+  const [orphan = -1] = b.own
+  cluster.kill('b')
+  expect(a.own).not.toContain(orphan)
+  await until(() => a.owner(KEYS[0] ?? '')?.hostId === 'a')
+  cluster.expireDeadSessions()
+  await until(() => isFullyAssigned(a))
+  const [first = 0, second = 0] = cluster.fencingTokens.get(`rooms/${orphan}`) ?? []
+  expect(second).toBeGreaterThan(first)
+  expect(cluster.ownershipConflicts).toEqual([])
+})
+
+test('close stops all shards and hands them over', async () => {
+  const cluster = new FakeShardCluster()
+  const ended: number[] = []
+  const a = addGroupMember(cluster, 'a')
+  const b = addGroupMember(cluster, 'b', { stop: (part) => void ended.push(part) })
+  await until(() => isFullyAssigned(a, b))
+  const { length } = b.own
+  await b.close()
+  expect([b.own, ended.length]).toEqual([[], length])
+  await until(() => isFullyAssigned(a))
+  expect(cluster.ownershipConflicts).toEqual([])
+  await expect(b.ask('x', encodeText('y'))).rejects.toMatchObject({ code: 'share.closed' })
+})
+
+test('agent shutdown waits for a group that is already closing', async () => {
+  const cluster = new FakeShardCluster()
+  const [begun, saved] = [deferred<undefined>(), deferred<undefined>()]
+  const calls: string[] = []
+  const shares = cluster.addAgent('a')
+  const stop = async (): Promise<void> => {
+    begun.resolve(undefined)
+    await saved.promise
+    calls.push('saved')
+  }
+  const a = cluster.joinGroup('a', 'rooms', { parts: 1, stop })
+  await until(() => a.own.length === 1)
+  const left = a.close()
+  await begun.promise
+  const closed = shares.close().then(() => calls.push('closed'))
+  await new Promise((resolve) => setTimeout(resolve, 20))
+  saved.resolve(undefined)
+  await Promise.all([left, closed])
+  expect(calls).toEqual(['saved', 'closed'])
+})
+
+test('a request from any member is handled by the owner of the key', async () => {
+  const cluster = new FakeShardCluster()
+  const shares = [
+    addGroupMember(cluster, 'a'),
+    addGroupMember(cluster, 'b'),
+    addGroupMember(cluster, 'c'),
+  ]
+  // No shard has started yet, so the first requests have to wait.
+  for (const key of KEYS) {
+    const answers = await Promise.all(shares.map((share) => share.ask(key, encodeText('hi'))))
+    const owner = assertDefined(shares[0]?.owner(key), key).hostId
+    expect(answers.map(decodeText)).toEqual(shares.map(() => `${owner} has ${key}: hi`))
+  }
+})
+
+test('a request in flight completes before the handover, and later requests go to the new owner', async () => {
+  const cluster = new FakeShardCluster()
+  const slow = deferred<Uint8Array>()
+  const calls: string[] = []
+  const a = addGroupMember(cluster, 'a', {
+    answer: () => slow.promise,
+    stop: (part) => void calls.push(`a stops ${part}`),
+  })
+  await until(() => a.own.length === SHARD_COUNT)
+  const b = addGroupMember(cluster, 'b', { start: (part) => void calls.push(`b starts ${part}`) })
+  await until(() => isFullyAssigned(a, b))
+  const key = assertDefined(
+    KEYS.find((each) => a.owner(each)?.hostId === 'a'),
+    'a key',
+  )
+  const part = a.partOf(key)
+  const first = b.ask(key, encodeText('1'))
+  await new Promise((resolve) => setImmediate(resolve))
+  const closing = a.close()
+  const second = b.ask(key, encodeText('2'))
+  await until(() => b.owner(key)?.hostId === 'b')
+  expect(calls).not.toContain(`a stops ${part}`)
+  slow.resolve(encodeText('late'))
+  expect(decodeText(await first)).toBe('late')
+  expect(decodeText(await second)).toBe(`b has ${key}: 2`)
+  await closing
+  expect(calls.indexOf(`a stops ${part}`)).toBeLessThan(calls.indexOf(`b starts ${part}`))
+  expect(cluster.ownershipConflicts).toEqual([])
+})
+
+/** Creates members a and b, and returns a with a key that b owns. */
+async function createRequesterAndOwner() {
+  const cluster = new FakeShardCluster()
+  const [a, b] = [addGroupMember(cluster, 'a'), addGroupMember(cluster, 'b')]
+  await until(() => isFullyAssigned(a, b))
+  const key = assertDefined(
+    KEYS.find((each) => a.owner(each)?.hostId === 'b'),
+    'a key',
+  )
+  return { town: cluster, a, key }
+}
+
+test('a request to a hung owner is retried when it is marked down, but only if repeatable', async () => {
+  const { town: cluster, a, key } = await createRequesterAndOwner()
+  cluster.unresponsive.add('b')
+  const repeated = a.ask(key, encodeText('1'), { repeatable: true })
+  const once = a.ask(key, encodeText('2'))
+  cluster.kill('b')
+  cluster.expireDeadSessions()
+  await expect(once).rejects.toMatchObject({ code: 'share.unsure' })
+  expect(decodeText(await repeated)).toBe(`a has ${key}: 1`)
+})
+
+test('no request is sent to an owner that is known to be down', async () => {
+  const { town: cluster, a, key } = await createRequesterAndOwner()
+  // No member.down event follows that could abort a request to b.
+  cluster.down.add('b')
+  cluster.unresponsive.add('b')
+  await expect(a.ask(key, encodeText('1'), { wait: 500 })).rejects.toMatchObject({
+    code: 'share.late',
+  })
+})
+
+test("a lost lock aborts the shard's signal, and the shard restarts", async () => {
+  const cluster = new FakeShardCluster()
+  const signals: AbortSignal[] = []
+  const a = addGroupMember(cluster, 'a', {
+    parts: 1,
+    start: (_part, { signal }) => void signals.push(signal),
+  })
+  await until(() => a.own.length === 1)
+  cluster.expireLease('rooms/0')
+  expect(signals[0]?.aborted).toBe(true)
+  await until(() => signals.length === 2 && a.own.length === 1)
+  expect(signals[1]?.aborted).toBe(false)
+  expect(cluster.fencingTokens.get('rooms/0')).toEqual([1, 2])
+})
+
+/** Creates a group with one shard and a request whose handler waits for `answer`. */
+async function startPendingRequest(options: Partial<ShareOptions> = {}) {
+  const cluster = new FakeShardCluster()
+  const [asked, answer] = [deferred<undefined>(), deferred<Uint8Array>()]
+  const calls: string[] = []
+  const a = addGroupMember(cluster, 'a', {
+    parts: 1,
+    start: () => void calls.push('start'),
+    stop: () => void calls.push('stop'),
+    answer: () => {
+      asked.resolve(undefined)
+      return answer.promise
+    },
+    ...options,
+  })
+  await until(() => a.own.length === 1)
+  const reply = a.ask('key', encodeText('1')).then(decodeText, (error: unknown) => error)
+  await asked.promise
+  return { town: cluster, a, seen: calls, answer, reply }
+}
+
+test('a lost shard stops immediately, and its request in flight fails with share.unsure', async () => {
+  const { town: cluster, a, seen: calls, answer, reply } = await startPendingRequest()
+  cluster.expireLease('rooms/0')
+  expect(await reply).toMatchObject({ code: 'share.unsure' })
+  // The shard does not restart while the old handler is still running.
+  expect(calls).toEqual(['start', 'stop'])
+  answer.resolve(encodeText('late'))
+  await until(() => a.own.length === 1)
+  expect(calls).toEqual(['start', 'stop', 'start'])
+})
+
+test('a reply produced when the lease has nearly expired fails with share.unsure', async () => {
+  const { town: cluster, answer, reply } = await startPendingRequest()
+  cluster.leaseLeftMs = WORK_STOP_MS / 2
+  answer.resolve(encodeText('late'))
+  expect(await reply).toMatchObject({ code: 'share.unsure' })
+})
+
+test('the request timeout also applies if the owner is local', async () => {
+  const { a, answer } = await startPendingRequest()
+  const reply = a.ask('key', encodeText('2'), { wait: 20 }).catch((error: unknown) => error)
+  const first = await Promise.race([reply, sleep(2000, 'waits on', { ref: false })])
+  answer.resolve(encodeText('late'))
+  expect(first).toMatchObject({ code: 'share.unsure' })
+})
+
+test('stop is not called once the lease has expired', async () => {
+  const { town: cluster, a, seen: calls, answer } = await startPendingRequest()
+  cluster.leaseLeftMs = 0
+  cluster.expireLease('rooms/0')
+  answer.resolve(encodeText('late'))
+  await until(() => cluster.warnings.length === 1)
+  cluster.leaseLeftMs = Infinity
+  await until(() => a.own.length === 1)
+  expect(calls).toEqual(['start', 'start'])
+})
+
+test('a shard whose start throws is released with a warning and retried', async () => {
+  const cluster = new FakeShardCluster()
+  let tries = 0
+  const a = addGroupMember(cluster, 'a', {
+    parts: 1,
+    start: () => {
+      if (++tries === 1) throw new Error('no room')
+    },
+  })
+  await until(() => a.own.length === 1)
+  expect(tries).toBe(2)
+  expect(cluster.warnings).toEqual([expect.stringMatching(/rooms.*`start`.* 0 .*no room$/)])
+})
+
+test('joining with a different shard count, twice, or with invalid options is rejected', async () => {
+  const cluster = new FakeShardCluster()
+  const a = addGroupMember(cluster, 'a', { parts: 2 })
+  expect(() => addGroupMember(cluster, 'b', { parts: 4 })).toThrow(
+    expect.objectContaining({ code: 'share.parts', message: expect.stringMatching(/ 2 .* 4 /) }),
+  )
+  expect(() => addGroupMember(cluster, 'c', { parts: 3 })).toThrow(/power of two up to 4096/)
+  expect(() => cluster.joinGroup('a', 'rooms', { parts: 2 })).toThrow(
+    expect.objectContaining({ code: 'share.twice' }),
+  )
+  expect(() => cluster.joinGroup('a', 'ro\noms', { parts: 2 })).toThrow(
+    expect.objectContaining({ code: 'share.name' }),
+  )
+  // Simulates two members that join concurrently, before either has seen the other.
+  cluster.isGossipBlocked = true
+  const d = addGroupMember(cluster, 'd', { parts: 4 })
+  cluster.isGossipBlocked = false
+  cluster.emitRingChanged()
+  await until(() => a.own.length === 2 && d.own.length === 0)
+  await expect(d.ask('x', encodeText('y'))).rejects.toMatchObject({ code: 'share.parts' })
+})
+
+test('a request or response that is not a Uint8Array only causes a warning', async () => {
+  const wrong = new Uint16Array([300]) as unknown as Uint8Array
+  const a = addGroupMember(new FakeShardCluster(), 'a', { answer: () => wrong })
+  const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  expect(await a.ask('lobby', wrong)).toBe(wrong)
+  const messages = warnings.mock.calls.map(([text]) => text)
+  warnings.mockRestore()
+  expect(messages).toEqual([
+    expect.stringMatching(/request.*Uint8Array.*an object/),
+    expect.stringMatching(/response.*Uint8Array.*an object/),
+  ])
+})
+
+test('a request that may have been executed is retried only if it is repeatable', async () => {
+  const pause = (maxMs: number) => sleep(maxMs)
+  const replies = (...all: readonly (ShareReply | RpcError)[]) => {
+    const left = [...all]
+    return {
+      pause,
+      owner: () => 'a',
+      send: () => {
+        const next = assertDefined(left.shift(), 'a reply')
+        return next instanceof Error ? Promise.reject(next) : Promise.resolve(next)
+      },
+    }
+  }
+  const answered = { kind: 'answered', bytes: encodeText('yes') } as const
+  const broken = new RpcError('broken', 'the connection broke')
+  const unreachable = new RpcError('unreachable', 'nobody listens there')
+  await expect(forwardToOwner(replies(broken), {})).rejects.toMatchObject({
+    code: 'share.unsure',
+    waiting: true,
+  })
+  expect(decodeText(await forwardToOwner(replies(broken, answered), { repeatable: true }))).toBe(
+    'yes',
+  )
+  expect(decodeText(await forwardToOwner(replies(unreachable, answered), {}))).toBe('yes')
+  const failed = forwardToOwner(replies({ kind: 'failed', why: 'no such room' }), {})
+  await expect(failed).rejects.toThrow('no such room')
+  const nowhere = { owner: () => undefined, send: () => Promise.reject(unreachable), pause }
+  await expect(forwardToOwner(nowhere, { wait: 30 })).rejects.toMatchObject({ code: 'share.late' })
+})
+
+test('the owner of a key is known immediately after joining', async () => {
+  const rooms = addGroupMember(new FakeShardCluster(), 'a')
+  expect(rooms.owner('lobby')?.hostId).toBe('a')
+  await rooms.close()
+})
+
+test('a wait of NaN falls back to the default timeout with a warning', async () => {
+  const warned = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  jest.useFakeTimers()
+  let pauses = 0
+  const pause = (maxMs: number): Promise<void> => {
+    jest.advanceTimersByTime(maxMs || 1)
+    return ++pauses < 100 ? Promise.resolve() : Promise.reject(new Error('it does not end'))
+  }
+  const nowhere = { owner: () => undefined, send: () => Promise.reject(new Error('nobody')), pause }
+  const ended = await forwardToOwner(nowhere, { wait: NaN }).catch((error: unknown) => error)
+  jest.useRealTimers()
+  expect(ended).toMatchObject({ code: 'share.late', message: expect.stringContaining('15000 ms') })
+  expect(warned).toHaveBeenCalledWith(expect.stringContaining('NaN'), expect.anything())
+  warned.mockRestore()
+})

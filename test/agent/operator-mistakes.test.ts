@@ -1,0 +1,322 @@
+/**
+ * Tests operator mistakes and recovery on a live cluster. A harmful step must be rejected, and the
+ * advice in the error must work.
+ */
+import { expect, jest, test } from '@jest/globals'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { configurationOf } from '../../src/agent/configuration/configuration.js'
+import { StateStore } from '../../src/agent/disk/state-store.js'
+import { silentLog, type Log } from '../../src/agent/events/log.js'
+import { openDataDirectory } from '../../src/agent/disk/data-directory.js'
+import { writeStateLossMarker } from '../../src/agent/disk/lost-state.js'
+import { StateDatabase } from '../../src/agent/disk/state-database.js'
+import { openStoppedNode } from '../../src/agent/disk/offline-recovery.js'
+import { writeStaleDiskMarker } from '../../src/agent/disk/rows-directory.js'
+import {
+  createEmptyDirectoryFinding,
+  findMemberOfPreviousRing,
+} from '../../src/agent/joining/bootstrap-guard.js'
+import type { Agent } from '../../src/agent/running-agent.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { encodeUtf8 } from '../../src/base/utf8.js'
+import { DEFAULT_CLUSTER_NAME } from '../../src/gossip/identity.js'
+import { ringKeys } from '../../src/cluster/durable-ring.js'
+import type { Node } from '../../src/cluster/node.js'
+import { findNonVotingMembers } from '../../src/cluster/reports/quorum-loss.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { encodeRecord } from '../../src/cluster/record/record-codec.js'
+import { collectSelfReportedFindings } from '../../src/cluster/reports/findings-metadata.js'
+import { until } from '../until.js'
+import { zeroLogSector } from './data/zeroed-log.js'
+import { setUpAgentFixture } from './agent-fixture.js'
+
+const { base, agents, start } = setUpAgentFixture({ api: 'off' })
+
+const ringSize = (agent: Agent): number => agent.ring().members.length
+
+/** Starts a with --new, then b and c with its join token. Returns a and b. */
+async function startCluster(
+  settings: Readonly<Record<string, unknown>> = {},
+): Promise<readonly [Agent, Agent]> {
+  const a = await start('a', { ...settings, new: true })
+  const code = { ...settings, join: await a.joinCode() }
+  const b = await start('b', code)
+  await start('c', code)
+  // A joining node already has the ring record, so also wait until all nodes are normal.
+  await until(() => {
+    const seen = agents.map((agent) => agent.node.status(agent.now()))
+    const epochs = new Set(seen.map(({ epoch }) => epoch))
+    const hasJoined = seen.every(({ nodes }) => nodes.every(({ state }) => state === 'normal'))
+    return epochs.size === 1 && !epochs.has(null) && hasJoined
+  })
+  return [a, b]
+}
+
+test('--new does not bootstrap a second ring after the first node lost its disk or was removed', async () => {
+  const [a, b] = await startCluster()
+  const first = { bind: a.address, new: true }
+  const rejection = { code: 'new.again' }
+  await a.stop('now')
+  renameSync(join(base, 'a'), join(base, 'kept'))
+  const manifest = readFileSync(join(base, 'kept/witness.json'))
+  rmSync(join(base, 'kept/witness.json'))
+  // Nodes that have this address as a seed keep contacting it, even after the node is removed.
+  const seedsAdvice = expect.stringMatching(/`seeds` or `join`.* another port/)
+  await expect(start('a', first)).rejects.toMatchObject({ ...rejection, next: seedsAdvice })
+  await expect(start('a', { ...first, replace: 'a' })).rejects.toMatchObject({
+    code: 'new.replace',
+  })
+  const remove = { kind: 'remove', hostIds: [a.hostId], loseData: true } as const
+  // The removal is rejected until a is marked down.
+  await until(() => b.command({ kind: 'intend', wish: remove }) === undefined)
+  await until(() => ringSize(b) === 2)
+  writeFileSync(join(base, 'kept/witness.json'), manifest)
+  // Now that the node is removed, only its old directory blocks a new cluster.
+  const next = expect.stringContaining(`move ${join(base, 'kept')} out of its parent directory`)
+  await expect(start('a', first)).rejects.toMatchObject({ ...rejection, next })
+  await start('a', { bind: a.address, join: await b.joinCode() })
+  await until(() => ringSize(b) === 3)
+})
+
+test('--new does not bootstrap a second ring while the cluster is down, and leaves no directory behind', async () => {
+  const [a] = await startCluster()
+  await Promise.all(agents.map((agent) => agent.stop('now')))
+  const [data, old] = [join(base, 'a'), join(base, 'a.old')]
+  renameSync(data, old)
+  const first = { bind: a.address, new: true }
+  const rejection = await start('a', first).catch((error: unknown) => error)
+  expect(rejection).toMatchObject({ code: 'new.again', message: expect.stringContaining(old) })
+  expect(rejection).toMatchObject({
+    next: expect.stringContaining(`\`dataDir: ${old}\` and without`),
+  })
+  expect(rejection).toMatchObject({ next: expect.stringContaining('join: TOKEN') })
+  expect(existsSync(data)).toBe(false)
+  // An earlier release did not record the other members. With such a manifest, --new only warns.
+  const manifest = readFileSync(join(old, 'witness.json'), 'utf8')
+  writeFileSync(join(old, 'witness.json'), manifest.replace(/,"others":\[[^\]]*\]/, ''))
+  const say = jest.fn<Log['say']>()
+  const another = await start('a', first, { log: { ...silentLog, say } })
+  expect(say).toHaveBeenCalledWith('warn', expect.stringContaining(old), expect.anything())
+  await another.stop('now')
+  const again = await start('a', { bind: a.address, dataDir: old })
+  expect(again.hostId).toBe(a.hostId)
+})
+
+test('a member restarted with an empty directory rejects a bootstrap request', async () => {
+  const [, b] = await startCluster()
+  await b.stop('now')
+  renameSync(join(base, 'b'), join(base, 'b.away'))
+  const again = await start('b', { bind: b.address, api: '127.0.0.1:0' })
+  const body = JSON.stringify({ kind: 'found' })
+  const { status } = await fetch(`http://${again.api}/v1/changes`, { method: 'POST', body })
+  expect(status).toBe(409)
+})
+
+test('an empty directory next to that of a stopped member is detected, even with default address and cluster name', async () => {
+  const [, b] = await startCluster({ cluster: 'orders' })
+  const bare = { dataDir: join(base, 'b.fresh') }
+  const findSibling = (settings: object): ReturnType<typeof findMemberOfPreviousRing> =>
+    findMemberOfPreviousRing(configurationOf({ ...bare, ...settings }), '127.0.0.1:7946')
+  // While all members are running, this is just another agent on the same machine.
+  expect(await findSibling({})).toBeUndefined()
+  await b.stop('now')
+  const { steps } = createEmptyDirectoryFinding(
+    assertDefined(await findSibling({}), 'a member'),
+    configurationOf(bare),
+  )
+  expect(steps).toContainEqual({ do: 'run', argv: ['mv', bare.dataDir, `${bare.dataDir}.away`] })
+  expect(await findSibling({ bind: '127.0.0.1:7946' })).toBeUndefined()
+})
+
+test('a member started with --replace for itself keeps running and warns', async () => {
+  const a = await start('a', { expect: 1 })
+  await until(() => a.node.status(a.now()).epoch === 1)
+  await a.stop('drain')
+  const say = jest.fn<Log['say']>()
+  const again = await start('a', { replace: 'a' }, { log: { ...silentLog, say } })
+  expect(again.hostId).toBe(a.hostId)
+  // The only member holds the only replica, so the advice must not be to move its directory away.
+  const steps = [expect.objectContaining({ do: 'mend' })]
+  expect(say).toHaveBeenCalledWith('warn', expect.stringContaining(join(base, 'a')), steps)
+})
+
+test('rows.old-disk survives a restart, and the node can be replaced only from an empty directory', async () => {
+  const [a, b] = await startCluster({ kv: true })
+  await a.stop('drain')
+  await writeStaleDiskMarker(join(base, 'a'), 1)
+  const again = await start('a', { kv: true })
+  const codes = () =>
+    collectSelfReportedFindings(again.node.view(again.now())).map(({ code }) => code)
+  await until(() => codes().includes('rows.old-disk'))
+  await again.stop('drain')
+  const replaceSettings = { kv: true, replace: 'a' }
+  await expect(start('a', replaceSettings)).rejects.toMatchObject({
+    code: 'replace.itself',
+    steps: [{ argv: ['mv', join(base, 'a'), join(base, 'a.away')] }, { do: 'mend' }],
+  })
+  renameSync(join(base, 'a'), join(base, 'a.away'))
+  const successor = await start('a', { ...replaceSettings, join: await b.joinCode() })
+  await until(() => b.ring().members.some(({ id }) => id === successor.hostId))
+  await until(() => ringSize(b) === 3)
+  await successor.stop('drain')
+  // A leftover replace setting that has already taken effect gives no warning.
+  const say = jest.fn<Log['say']>()
+  await start('a', replaceSettings, { log: { ...silentLog, say } })
+  expect(say).not.toHaveBeenCalledWith('warn', expect.anything(), expect.anything())
+})
+
+/** Starts a cluster whose feature level does not yet replace stale lock voters. */
+async function startClusterAtOldFeatureLevel(): Promise<readonly [Agent, Agent]> {
+  await startCluster()
+  const former = agents.map(({ address }, i) => ({ name: 'abc'.charAt(i), bind: address }))
+  await Promise.all(agents.map((agent) => agent.stop('now')))
+  agents.length = 0
+  for (const { name } of former) {
+    const stopped = await openStoppedNode(join(base, name))
+    const older = encodeRecord({
+      ...stopped.record.record,
+      features: FEATURE_LEVELS.staleLockVoterReplacement - 1,
+    })
+    await stopped.replace(assertDefined(older, 'a record that fits'))
+    await stopped.close()
+  }
+  for (const { name, bind } of former) await start(name, { bind })
+  const [a, b] = agents
+  return [assertDefined(a, 'a'), assertDefined(b, 'b')]
+}
+
+test('a lock voter with a stale disk stops voting, also after a restart', async () => {
+  const [a, b] = await startClusterAtOldFeatureLevel()
+  const findings = () => collectSelfReportedFindings(a.node.view(a.now())).map(({ code }) => code)
+  await b.stop('drain')
+  cpSync(join(base, 'b'), join(base, 'backup'), { recursive: true })
+  const again = await start('b')
+  // With c stopped, a needs the vote of b.
+  await agents[2]?.stop('now')
+  for (const name of ['x', 'y', 'z']) await (await a.lock(name)).release()
+  await again.stop('now')
+  rmSync(join(base, 'b'), { recursive: true })
+  renameSync(join(base, 'backup'), join(base, 'b'))
+  const restored = await start('b')
+  const granted = a.lock('x')
+  await until(() => findings().includes('locks.old-disk'))
+  await start('c')
+  await (await granted).release()
+  await restored.stop('now')
+  await until(() => !findings().includes('locks.old-disk'))
+  await start('b')
+  await until(() => findings().includes('locks.old-disk'))
+})
+
+/**
+ * Stops an agent and zeroes two writes in its state log, so that the remaining data still matches
+ * its checksum.
+ */
+async function loseWrites(agent: Agent): Promise<void> {
+  await agent.stop('now')
+  const { database } = await openDataDirectory(join(base, agent.name), DEFAULT_CLUSTER_NAME)
+  for (const key of ['first', 'second']) await database.write([{ key, bytes: Buffer.alloc(600) }])
+  await database.close()
+  zeroLogSector(join(base, agent.name, 'state'), () => 0)
+}
+
+test('a voter whose state log lost writes starts, reports state.lost, and stops voting', async () => {
+  const [a, b] = await startCluster()
+  await until(() => (b.node as Node).lockStanding?.votes === true)
+  await loseWrites(b)
+  const say = jest.fn<Log['say']>()
+  const again = await start('b', { bind: b.address }, { log: { ...silentLog, say } })
+  expect((again.node as Node).lockStanding).toEqual({ votes: false, muted: true })
+  const warnings = say.mock.calls.flatMap(([level, text]) => (level === 'warn' ? [text] : []))
+  expect(warnings).toContainEqual(expect.stringContaining(join(base, 'b')))
+  await until(() =>
+    collectSelfReportedFindings(a.node.view(a.now())).some(({ code }) => code === 'state.lost'),
+  )
+  expect([...findNonVotingMembers((a.node as Node).ringView())]).toEqual([b.hostId])
+  await again.stop('now')
+  const later = await openDataDirectory(join(base, 'b'), DEFAULT_CLUSTER_NAME)
+  await later.database.close()
+  expect(later).toMatchObject({ hasLostWrites: false, restoredRing: { muted: true } })
+})
+
+test('the only member keeps voting after losing writes, even if a start was interrupted', async () => {
+  const a = await start('a', { expect: 1 })
+  await until(() => a.node.status(a.now()).epoch === 1)
+  await loseWrites(a)
+  const directory = join(base, 'a')
+  const onLoss = (log: string): Promise<void> => writeStateLossMarker(directory, log)
+  await (await StateDatabase.open(join(directory, 'state'), { onLoss })).database.close()
+  const opened = await openDataDirectory(directory, DEFAULT_CLUSTER_NAME)
+  await opened.database.close()
+  expect(opened).toMatchObject({ hasLostWrites: true, restoredRing: { muted: false } })
+})
+
+test('a voter with a stale disk votes again after an offline replacement of its ring record', async () => {
+  const a = await start('a', { new: true })
+  await until(() => a.node.status(a.now()).epoch === 1)
+  await a.stop('now')
+  const directory = join(base, 'a')
+  const { database } = await openDataDirectory(directory, DEFAULT_CLUSTER_NAME)
+  const store = new StateStore(database, () => undefined)
+  store.persist(1, ringKeys.muted, encodeUtf8('an old copy, as the others have told it'))
+  await store.close()
+  const stopped = await openStoppedNode(directory)
+  await stopped.replace(stopped.record)
+  await stopped.close()
+  const again = await openDataDirectory(directory, DEFAULT_CLUSTER_NAME)
+  await again.database.close()
+  expect(again.restoredRing).toMatchObject({ muted: false, record: { record: { epoch: 1 } } })
+})
+
+test('a node started from its old directory and address exits while the moved node is running', async () => {
+  const [a, b] = await startCluster()
+  await b.stop('drain')
+  cpSync(join(base, 'b'), join(base, 'moved'), { recursive: true })
+  const moved = await start('b', { dataDir: join(base, 'moved') })
+  await until(() => a.node.view(a.now()).members.some(({ address }) => address === moved.address))
+  const old = start('b', { bind: b.address })
+  await expect(old).rejects.toMatchObject({ code: 'identity.in-use' })
+  await expect(old).rejects.toThrow(moved.address)
+  expect(moved.node.view(moved.now()).started).toBe(true)
+  // A restart at the node's latest address is not blocked.
+  await moved.stop('now')
+  await start('b', { bind: moved.address, dataDir: join(base, 'moved') })
+})
+
+test.each([
+  ['has a keyring that its cluster lacks', false],
+  ['lacks the keyring of its cluster', true],
+])('a new node that %s is advised to change its own settings', async (_, isClusterEncrypted) => {
+  const keyring = join(base, 'keys')
+  writeFileSync(keyring, `1 ${'1'.repeat(64)}`, { mode: 0o600 })
+  const keyringSettings = (settings: boolean) => (settings ? { keyring } : {})
+  const a = await start('a', { expect: 1, ...keyringSettings(isClusterEncrypted) })
+  await until(() => a.node.status(a.now()).epoch === 1)
+  const b = await start('b', { seeds: a.address, ...keyringSettings(!isClusterEncrypted) })
+  const findings = () =>
+    collectSelfReportedFindings(b.node.view(b.now())).find(({ code }) => code === 'udp.blocked')
+  await until(() => findings() !== undefined)
+  expect(findings()?.next.includes('--keyring FILE')).toBe(isClusterEncrypted)
+  await b.stop('now')
+  await start('b', { seeds: a.address, ...keyringSettings(isClusterEncrypted) })
+  await until(() => ringSize(a) === 2)
+})
+
+test('a failed write of the node manifest is retried', async () => {
+  const obstacle = join(base, 'a', 'witness.json.new')
+  mkdirSync(obstacle, { recursive: true })
+  const say = jest.fn<Log['say']>()
+  await start('a', {}, { log: { ...silentLog, say } })
+  await until(() => say.mock.calls.some(([, text]) => text.includes('witness')))
+  rmSync(obstacle, { recursive: true })
+  await until(() => existsSync(join(base, 'a', 'witness.json')))
+})

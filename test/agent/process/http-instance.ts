@@ -1,0 +1,14 @@
+/**
+ * One instance of an application with an HTTP server, as in docs/library.md. Arguments: PORT BIND
+ * SEEDS.
+ */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { configurationOf, runAgent } from '../../../src/index.js'
+
+const [port, bind, seeds] = process.argv.slice(2)
+const server = createServer((_, response) => setTimeout(() => response.end('answered'), 20))
+const settings = { bind, seeds, ephemeral: true, expect: 3, api: 'off' }
+await runAgent(configurationOf(settings), { server })
+await once(server.listen(Number(port), '127.0.0.1'), 'listening')
+process.send?.('listens')

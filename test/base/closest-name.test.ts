@@ -1,0 +1,56 @@
+/**
+ * Tests "did you mean" suggestions: typos find the intended name, and unrelated input finds
+ * nothing.
+ */
+import { describe, expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { findClosestName } from '../../src/base/closest-name.js'
+
+const names = ['probePeriod', 'edgePeriod', 'edges', 'relays', 'phiThreshold', 'cluster']
+
+describe('the nearest name', () => {
+  test.each([
+    ['probePeriod', 'probePeriod'],
+    ['probeperiod', 'probePeriod'],
+    ['proberPeriod', 'probePeriod'],
+    ['edge', 'edges'],
+    ['egdes', undefined],
+    ['relay', 'relays'],
+    ['clsuter', 'cluster'],
+    ['phiTreshold', 'phiThreshold'],
+    ['banana', undefined],
+    ['', undefined],
+  ])('to %j is %j', (given, expected) => {
+    expect(findClosestName(given, names)).toBe(expected)
+  })
+
+  test('is undefined if there are no candidates', () => {
+    expect(findClosestName('edges', [])).toBeUndefined()
+  })
+
+  test('is the first of two that are equally near', () => {
+    expect(findClosestName('bat', ['cat', 'hat'])).toBe('cat')
+  })
+})
+
+test('a name with one letter dropped, doubled or changed is still found', () => {
+  const slip = fc.record({ name: fc.constantFrom(...names), place: fc.nat(), kind: fc.nat(2) })
+  fc.assert(
+    fc.property(slip, ({ name, place, kind }) => {
+      const at = place % name.length
+      const middle = kind === 0 ? '' : kind === 1 ? name.slice(at, at + 1).repeat(2) : '_'
+      expect(findClosestName(name.slice(0, at) + middle + name.slice(at + 1), names)).toBe(name)
+    }),
+  )
+})
+
+test('a suggestion differs in length by at most a third of the input, or by one letter', () => {
+  fc.assert(
+    fc.property(fc.string(), (given) => {
+      const found = findClosestName(given, names)
+      if (found === undefined) return
+      const most = Math.floor(Math.max(given.length, 3) / 3)
+      expect(Math.abs(found.length - given.length)).toBeLessThanOrEqual(most)
+    }),
+  )
+})

@@ -1,0 +1,103 @@
+/**
+ * Checks the token slider, which caches the widest boundaries, against a naive version that scans
+ * every range boundary at each step.
+ */
+import { expect, test } from '@jest/globals'
+import { at } from '../../src/base/assert.js'
+import { Random } from '../../src/base/random.js'
+import { Ring } from '../../src/ring/ring.js'
+import { TokenSlider } from '../../src/ring/token-slider.js'
+import { type Zone, createZone } from '../../src/ring/zone.js'
+
+const MAX_IMBALANCE = 1.02
+/**
+ * The slider's own constants: the fraction of a range that must remain, and the smallest
+ * significant amount.
+ */
+const [MIN_RANGE_FRACTION, EPSILON] = [0.1, 1e-7]
+
+function createRandomZone(seed: number): Zone {
+  const random = Random.from(seed)
+  const nodes = Array.from({ length: 5 + random.int(8) }, (_, i) => {
+    return { id: `n${100 + i}`, dc: '', rack: '', weight: 1 }
+  })
+  const claims = nodes.map((node) => {
+    const tokens = Array.from({ length: 4 + random.int(30) }, () => {
+      return { hi: random.bits() | 0, lo: 0 }
+    })
+    return { ...node, tokens }
+  })
+  return createZone(Ring.of(claims), {
+    dc: '',
+    rack: undefined,
+    nodes,
+    replicationFactor: 1 + random.int(3),
+  })
+}
+
+/**
+ * Repeatedly shifts load from the most loaded node to its least loaded neighbour, across the
+ * boundary with the most movable width.
+ */
+function slideNaively(zone: Zone, targetLoad: number): void {
+  const { widths, loads, size } = zone
+  const kept = widths.map((width) => width * MIN_RANGE_FRACTION)
+  const found = zone.findBoundaryNodes()
+  const borders = Array.from({ length: size }, (_, position) => position).flatMap((position) => {
+    const [leaves, comes] = [at(found.onlyBefore, position), at(found.onlyAfter, position)]
+    if (leaves < 0 || comes < 0) return []
+    const next = (position + 1) % size
+    return [
+      { from: leaves, to: comes, narrows: position, widens: next },
+      { from: comes, to: leaves, narrows: next, widens: position },
+    ]
+  })
+  const stuck = new Set<number>()
+  for (;;) {
+    const heavy = [...loads.keys()]
+      .filter(
+        (node) => at(loads, node) / targetLoad > MAX_IMBALANCE + EPSILON * 2 && !stuck.has(node),
+      )
+      .sort((a, b) => at(loads, b) - at(loads, a))[0]
+    if (heavy === undefined) return
+    const movableWidth = (narrows: number): number => at(widths, narrows) - at(kept, narrows)
+    const [best] = borders
+      .filter(({ from, to }) => from === heavy && at(loads, to) / targetLoad < 1 - EPSILON)
+      .filter(({ narrows }) => movableWidth(narrows) > targetLoad * EPSILON)
+      .sort(
+        (a, b) =>
+          at(loads, a.to) - at(loads, b.to) || movableWidth(b.narrows) - movableWidth(a.narrows),
+      )
+    if (best === undefined) {
+      stuck.add(heavy)
+      continue
+    }
+    const { to, narrows, widens } = best
+    const excess = at(loads, heavy) - MAX_IMBALANCE * targetLoad
+    const amount = Math.min(movableWidth(narrows), excess, targetLoad - at(loads, to))
+    const slid = Math.max(amount, targetLoad * EPSILON)
+    widths[narrows] = at(widths, narrows) - slid
+    widths[widens] = at(widths, widens) + slid
+    loads[heavy] = at(loads, heavy) - amount
+    loads[to] = at(loads, to) + amount
+  }
+}
+
+test.each(Array.from({ length: 60 }, (_, i) => i))(
+  'the token slider matches the naive implementation on random ring %d',
+  (seed) => {
+    const [optimized, reference] = [createRandomZone(seed), createRandomZone(seed)]
+    const targetLoad = optimized.loads.reduce((sum, load) => sum + load, 0) / optimized.loads.length
+    new TokenSlider(
+      optimized,
+      new Float64Array(optimized.loads.length).fill(targetLoad),
+      MAX_IMBALANCE,
+    ).run(1)
+    slideNaively(reference, targetLoad)
+    const closeTo = (values: ArrayLike<number>) =>
+      Array.from(values, (each) => expect.closeTo(each, 9))
+    expect([...optimized.loads]).toEqual(closeTo(reference.loads))
+    expect([...optimized.widths]).toEqual(closeTo(reference.widths))
+    expect(optimized.widths).not.toEqual(createRandomZone(seed).widths)
+  },
+)

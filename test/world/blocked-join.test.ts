@@ -1,0 +1,62 @@
+/**
+ * Tests joins that cannot proceed: the joining node reports why, and its request ends when the node
+ * is removed.
+ */
+import { expect, test } from '@jest/globals'
+import { ringKeys } from '../../src/cluster/durable-ring.js'
+import {
+  bootstrapCluster,
+  startJoiningHost,
+  createShopKeyspace,
+  getRingRecord,
+  getRingView,
+} from './ring-helpers.js'
+import { nth, findEvents } from './cluster-helpers.js'
+
+/**
+ * Creates a ring in which a join is blocked because n3 is down and holds the only replica of some
+ * ranges.
+ */
+function createBlockedJoin() {
+  const { world, hosts } = bootstrapCluster(3, { seed: 1 })
+  createShopKeyspace(world, hosts, 1)
+  const [n1, n3] = [nth(hosts, 0), nth(hosts, 2)]
+  world.crash(n3)
+  world.run(15_000)
+  const joiningNode = startJoiningHost(world, 'n4')
+  world.run(5000)
+  expect(getRingView(n1).intents.map(({ wish }) => wish.kind)).toEqual(['join'])
+  return { world, n1, n3, newcomer: joiningNode }
+}
+
+test('a joining node with a rolled-back disk is advised to start over, and joins with an empty disk', () => {
+  const { world, n1, n3, newcomer: joiningNode } = createBlockedJoin()
+  world.crash(joiningNode)
+  joiningNode.disk.delete(ringKeys.record)
+  for (const host of [joiningNode, n3]) world.start(host, world.seedsOf(host))
+  world.run(10_000)
+  expect(findEvents(world, 'ring.muted').map(({ by }) => by)).toEqual(['n4'])
+  expect(findEvents(world, 'ring.refused').map(({ event }) => event)).toMatchObject([
+    { wish: 'join', steps: [{ do: 'stop', node: 'n4' }, { do: 'join' }] },
+  ])
+  world.crash(joiningNode)
+  world.loseDisk(joiningNode)
+  world.start(joiningNode, world.seedsOf(joiningNode))
+  world.run(30_000)
+  expect(getRingRecord(n1).members.map(({ hostId }) => hostId)).toContain(joiningNode.hostId)
+})
+
+test.each(['left', 'removed'] as const)(
+  "a dead node's join request ends once the node is marked %s",
+  (as) => {
+    const { world, n1, newcomer: joiningNode } = createBlockedJoin()
+    world.crash(joiningNode)
+    world.run(15_000)
+    expect(getRingView(n1).intents).toHaveLength(1)
+    world.tell(n1, { kind: 'ban', hostId: joiningNode.hostId, as })
+    world.run(5000)
+    expect(
+      world.live.flatMap((host) => [...getRingView(host).intents, ...getRingView(host).holds]),
+    ).toEqual([])
+  },
+)

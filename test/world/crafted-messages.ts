@@ -1,0 +1,56 @@
+/** Encodes handcrafted gossip messages, including ones that a correct node would never send. */
+import { Writer } from '../../src/base/bytes.js'
+import {
+  closeSection,
+  openSection,
+  SECTION,
+  writeHeaderAndBody,
+} from '../../src/gossip/wire/codec.js'
+import { computeClusterFingerprint } from '../../src/gossip/wire/cluster-identity.js'
+import { writeRumor, type Rumor } from '../../src/gossip/wire/member-update.js'
+import type { InstanceId } from '../../src/gossip/identity.js'
+import type { MessageBody } from '../../src/gossip/wire/message.js'
+
+export interface CraftedMessage {
+  readonly sender: InstanceId
+  readonly body?: MessageBody
+  readonly incarnation?: number
+  readonly rumors?: readonly Rumor[]
+  readonly cluster?: string
+  /** The cluster whose tag goes into the header, if different from `cluster`. */
+  readonly marked?: string
+  /** Whether to include the section with the full cluster name. */
+  readonly named?: boolean
+  /** The sender's wall clock, in epoch milliseconds. */
+  readonly clock?: number
+}
+
+export function encodeCraftedMessage(fields: CraftedMessage): Uint8Array {
+  const out = new Writer(65536)
+  const cluster = fields.cluster ?? 'world'
+  const head = {
+    cluster: computeClusterFingerprint(fields.marked ?? cluster),
+    sender: fields.sender,
+    incarnation: fields.incarnation ?? 0,
+    digest: 0,
+    whoAreYou: false,
+    settled: true,
+  }
+  writeHeaderAndBody(out, head, fields.body ?? { kind: 'gossip' })
+  if (fields.named === true) {
+    const mark = openSection(out, SECTION.cluster)
+    out.text(cluster)
+    closeSection(out, mark)
+  }
+  if (fields.rumors !== undefined) {
+    const mark = openSection(out, SECTION.rumors)
+    for (const rumor of fields.rumors) writeRumor(out, rumor)
+    closeSection(out, mark)
+  }
+  if (fields.clock !== undefined) {
+    const mark = openSection(out, SECTION.clock)
+    out.u48(fields.clock)
+    closeSection(out, mark)
+  }
+  return out.take()
+}
