@@ -1,6 +1,6 @@
 /**
- * Ours and serf in turn, cluster by cluster, row by row; rows that need the very same runs share
- * them.
+ * Runs each row of the comparison with Serf, alternating between the two systems on fresh clusters.
+ * Rows with the same experiment and arguments share their runs.
  */
 import { measure, numbersAt, type Measured, type System } from './lab.js'
 import { rows, type RowFigures, type RowPlan } from './rows.js'
@@ -8,15 +8,15 @@ import { rows, type RowFigures, type RowPlan } from './rows.js'
 type Runs = Readonly<Record<System, readonly Measured[]>>
 
 /**
- * @param only parts of names of rows to run, all when empty
- * @param most fresh clusters a row at the most
+ * @param only runs the rows whose name contains one of these strings; all rows if empty
+ * @param most the maximum number of fresh clusters per row and system
  */
 export async function* benchAgents(
   only: readonly string[],
   most: number,
   told: (line: string) => void,
 ): AsyncGenerator<RowFigures> {
-  /** Runs by what was asked; bounded by the rows. */
+  /** Keyed by experiment and arguments; bounded by the number of rows. */
   const done = new Map<string, Runs>()
   for (const row of rows) {
     if (only.length > 0 && !only.some((part) => row.name.includes(part))) continue
@@ -40,7 +40,7 @@ async function inTurn(row: RowPlan, runs: Wanted, told: (line: string) => void):
       if (i > runs[system]) continue
       const measured = await measure(system, row.experiment, row.args)
       if (measured !== undefined) lists[system].push(measured)
-      const result = JSON.stringify(measured?.result ?? 'gave up').slice(0, 200)
+      const result = JSON.stringify(measured?.result ?? 'aborted').slice(0, 200)
       told(`${row.name}, ${system} ${i}/${runs[system]}: ${result}`)
     }
   }

@@ -1,6 +1,7 @@
 /**
- * Processor time of steady agents with a keyring over that of as many without. Both clusters run side
- * by side, for between two runs a shared machine differs by more than encryption costs.
+ * Measures the CPU time of an idle encrypted cluster relative to an unencrypted one of the same
+ * size. Both run at the same time, because the variation between runs on a shared machine exceeds
+ * the cost of encryption.
  */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -9,12 +10,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const AGENTS = 30
 const PORT = 31_100
-/** By then all know each other, and what is done for the first time is done. */
+/** Long enough for membership to converge and for one-time startup work to finish. */
 const SETTLED = 45_000
 const WINDOW = 20_000
 const WINDOWS = 5
 
-/** @returns one ratio a window */
+/** @returns the ratio of encrypted to unencrypted CPU time for each measurement window */
 export async function besidePlain(folder: string, keyring: string): Promise<readonly number[]> {
   const start = (cluster: string, first: number, own: readonly string[]): ChildProcess[] =>
     Array.from({ length: AGENTS }, (_, i) => {
@@ -39,7 +40,7 @@ export async function besidePlain(folder: string, keyring: string): Promise<read
   }
 }
 
-/** Nanoseconds, of all threads. */
+/** Total CPU time of all threads of these processes, in nanoseconds. */
 function usedBy(agents: readonly ChildProcess[]): number {
   return agents
     .flatMap(({ pid }) => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`))

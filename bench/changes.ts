@@ -1,11 +1,11 @@
 /**
- * What changes of the ring cost and how long they take: `node --import tsx bench/changes.ts
- * [question] [nodes]`; without a question all of them. The figures are kept in docs/benchmarks.md.
+ * Measures the cost and duration of ring changes: `node --import tsx bench/changes.ts [benchmark]
+ * [nodes]`. Runs all benchmarks if none is named. The results are in docs/benchmarks.md.
  *
- *   planner    CPU time of one plan, first call
- *   change     a join to a ring in the simulator, with a keyspace: virtual time until all hold it
- *   replace    ten of one rack crash at once there, with autoReplace on: how often data is moved
- *   join       a fourth agent joins three, real sockets and disks, default settings
+ * - planner: CPU time of one plan, on the first call
+ * - change: virtual time until all simulated nodes have applied a join to a ring with a keyspace
+ * - replace: how often data moves after ten simulated nodes of one rack crash, with autoReplace on
+ * - join: a fourth agent joins three, with real sockets and disks and default settings
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -64,13 +64,15 @@ function planner(count: number): void {
 const epochs = (world: World): number[] =>
   world.live.map(({ node }) => node?.record?.record.epoch ?? 0)
 
-/** When a record was first proposed, and when the first, most and the last held it. */
+/** When the ring record of an epoch was first proposed, and when each node applied it. */
 interface Passage {
   proposed: number
   readonly held: number[]
 }
 
-/** Follows the records of a world from now on; bounded by the epochs of the run. */
+/**
+ * Records the propagation of every epoch from now on. The map is bounded by the epochs of the run.
+ */
 function passagesOf(world: World): Map<number, Passage> {
   const passages = new Map<number, Passage>()
   const from = world.now
@@ -148,7 +150,7 @@ function replace(count: number): void {
   for (const why of prepared) console.log(`  ${why.slice(0, 100)}`)
 }
 
-/** One agent of a cluster whose first three found the ring. */
+/** Starts one agent. The first three agents bootstrap the ring. */
 async function start(base: string, index: number, agents: readonly Agent[]): Promise<Agent> {
   const own = {
     name: `n${index}`,

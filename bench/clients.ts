@@ -1,16 +1,16 @@
-/** Clients of real agents on loopback, for runs that measure how long their reads and writes take. */
+/** A load generator that measures read and write latency against real agents on loopback. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Random } from '../src/base/random.js'
 import type { LiveCluster } from '../test/cli/live-cluster.js'
 
-/** After each operation, in ms. */
+/** Delay after each operation. */
 const PAUSE = 5
 
 export type Kind = 'read' | 'write'
 
 export interface Took {
   readonly kind: Kind
-  /** When it was begun. */
+  /** Start time of the operation. */
   readonly at: number
   readonly millis: number
 }
@@ -22,7 +22,9 @@ export interface Rows {
 
 export const keyOf = (row: number): string => `row ${row}`
 
-/** One operation after the other, reads and writes in turn, of rows and agents drawn. */
+/**
+ * Alternates reads and writes, one at a time, on random rows and agents until `stop` is aborted.
+ */
 export async function load(
   urls: readonly string[],
   { count, bytes }: Rows,
@@ -36,7 +38,7 @@ export async function load(
     const url = `${random.pick(urls)}/v1/kv/shop/${keyOf(random.int(count))}`
     const at = performance.now()
     const ask = (): Promise<Response> => fetch(url, kind === 'read' ? {} : { method: 'PUT', body })
-    // An agent closes what was idle for five seconds, perhaps just as it is used again.
+    // Retry once: an agent closes connections after five idle seconds, which can race with reuse.
     const response = await ask().catch(ask)
     await response.arrayBuffer()
     if (!response.ok) throw new Error(`${kind}: status ${response.status}`)
@@ -65,7 +67,7 @@ export function inWords({ count, p50, p99 }: Figures): string {
   return `p50 ${p50.toFixed(1)}, p99 ${p99.toFixed(1)} ms (${count})`
 }
 
-/** A command that must succeed. */
+/** Runs a `murmur` command and throws if it fails. */
 export async function done(cluster: LiveCluster, ...args: readonly string[]): Promise<void> {
   const { code, out, err } = await cluster.murmur(...args)
   if (code !== 0) throw new Error(`murmur ${args.join(' ')}: ${out}${err}`)

@@ -1,7 +1,7 @@
 /**
- * Started by `bench/main.ts`. Round trips a second of a ping that carries six updates: encode, copy
- * out, decode. Beside it JSON of the same content in the same run, so that the machine's speed of
- * the day can be divided out. Processor time, not the clock's.
+ * Measures encode, copy and decode round trips per second of CPU time for a ping with six member
+ * updates. JSON with the same content is measured in the same run, as a baseline for the speed of
+ * the machine. Started by `bench/main.ts`.
  */
 import { Writer } from '../src/base/bytes.js'
 import {
@@ -24,7 +24,7 @@ const TRIPS = 200_000
 
 interface CodecFigures {
   readonly bytes: number
-  /** Round trips a second: median, least and most of the rounds. */
+  /** Round trips per second with the gossip codec. */
   readonly own: Spread
   readonly json: Spread
 }

@@ -1,7 +1,7 @@
 /**
- * The dashboard of an agent among 100: how soon its first picture is there, and how soon an event of the
- * agent is on the page. All agents run in this process, the page in a real Chromium beside it:
- * `npm run build && node --import tsx bench/dashboard.ts [NODES]`.
+ * Measures the dashboard of a 100-node cluster: time to the first paint of the ring, and the delay
+ * until an event appears on the page. All agents run in this process, and the page runs in
+ * Chromium: `npm run build && node --import tsx bench/dashboard.ts [NODES]`.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,17 +19,17 @@ import { said } from './statistics.js'
 
 const LOADS = 10
 const EVENTS = 10
-/** Between two starts: each is told to all others. */
+/** Agent starts are spaced out, because each one is gossiped to all other agents. */
 const APART = 50
 
-/** Milliseconds from the wish for the page until a picture with nodes in it was painted. */
+/** Browser script: milliseconds from navigation until a ring with nodes is painted. */
 const PICTURE = `window.picture = new Promise((resolve) => {
   const look = () => document.querySelector('.ring .node')
     ? requestAnimationFrame(() => resolve(performance.now())) : setTimeout(look, 5)
   look()
 })`
 
-/** Milliseconds from the event to the list that has it. */
+/** Browser script: milliseconds from a node's leave event until the event list shows it. */
 const heard = (node: string): string => `new Promise((resolve) => {
   const look = () => {
     const line = [...document.querySelectorAll('.events li')].find((each) =>
@@ -70,7 +70,10 @@ async function start(i: number): Promise<Agent> {
   return agent
 }
 
-/** 0 where no answer comes: 100 agents in one process may stand still for longer than connections last. */
+/**
+ * Returns 0 if the request fails: with 100 agents, this process can stall past a connection
+ * timeout.
+ */
 async function nodesIn(url: string): Promise<number> {
   const answer = await fetch(`${url}v1/cluster`).then(
     async (response) => (await response.json()) as { members: number },
@@ -91,7 +94,7 @@ async function loads(page: Page, url: string): Promise<number[]> {
 
 async function events(page: Page): Promise<number[]> {
   const took: number[] = []
-  // The first has the page, and one does not leave alone.
+  // The first agent serves the page, so keep it and one peer running.
   for (let i = 0; i < EVENTS && agents.length > 2; i++) {
     const leaver = assertDefined(agents.pop(), 'an agent')
     const shown = page.evaluate(heard(leaver.name))

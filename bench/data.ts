@@ -1,7 +1,9 @@
 /**
- * Moving data: the transport alone, and store to store beside what the stores do on their own in
- * the same run. Two processes on loopback: one draws, its child is the source. Says the median of several such runs,
- * each with fresh processes. Run: node --import tsx bench/data.ts [--rows N] [--json]
+ * Measures range streaming: the transport alone, and store-to-store throughput compared with the
+ * stores' own scan and write rates. This process receives; a child process on loopback is the
+ * source. Prints the medians of several runs, each with fresh processes.
+ *
+ *   node --import tsx bench/data.ts [--rows N] [--json]
  */
 import { execFileSync, fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -64,7 +66,7 @@ const sight = {
   nameOf: () => 'source',
 }
 
-/** Rows in the order of their storage keys, whose values compress like text, not like zeros. */
+/** Rows in storage key order. The values compress like text, not like zeros. */
 function rows(): Entry[] {
   const words = Buffer.from(Array.from({ length: 65_536 }, (_, i) => (i * 2654435761) >>> 24))
   const entries = Array.from({ length: count }, (_, i) => {
@@ -107,7 +109,9 @@ async function* bulk(): AsyncGenerator<StreamChunk, void, undefined> {
     yield await Promise.resolve({ position: Uint8Array.of(1), bytes })
 }
 
-/** The child: fills a store, tells what the store does alone, then serves it. */
+/**
+ * Runs in the child process: fills a store, reports its local write and scan rates, then serves it.
+ */
 async function source(directory: string): Promise<void> {
   const storage = await LevelStorage.open(join(directory, 'source'), { reserve: 0 })
   const { bytes, perSecond: write } = await fill(storage)
@@ -130,7 +134,9 @@ async function source(directory: string): Promise<void> {
   process.on('message', () => void memory().then((grown) => process.send?.({ grown })))
 }
 
-/** How far private memory grows from here on, in bytes. */
+/**
+ * Starts sampling private memory. The returned function stops and gives the peak growth in bytes.
+ */
 async function watchMemory(): Promise<() => Promise<number>> {
   const before = await privateBytes()
   let most = before
@@ -148,7 +154,7 @@ async function privateBytes(): Promise<number> {
   return Number(/Private_Dirty:\s+(\d+)/.exec(text)?.[1] ?? 0) * 1024
 }
 
-/** The median of each figure by itself. */
+/** Repeats the benchmark in fresh processes and takes the median of each figure separately. */
 function medians(): Record<string, number> {
   const args = [...process.execArgv, own, '--once', '--json', '--rows', String(count)]
   const runs = Array.from({ length: RUNS }, () => {
@@ -190,7 +196,7 @@ async function measured(): Promise<Record<string, number>> {
   }
 }
 
-/** In bytes a second of the clock and of this process's processor time: the median of five. */
+/** Transport throughput in bytes per second of wall-clock time and of CPU time; median of five. */
 async function drawn(to: string): Promise<{ transport: number; transportByProcessor: number }> {
   const rpc = rpcAt()
   const byClock: number[] = []

@@ -1,12 +1,13 @@
 /**
- * Three agents of the released build and three of this one found a ring. Then it changes in every way, and during each
- * change a node of either build dies: it returns, or it stays away and is removed. Clients write and read throughout.
- * Ends with 1 when a change does not come true, agents disagree, an agent ends by itself, or a row is lost or stale.
+ * Mixed-version crash test. Three agents of the released build and three of this build bootstrap a
+ * ring, which then goes through every kind of change. During each change a node is killed, and is
+ * either restarted or removed. Clients read and write throughout. Exits with 1 if a change is not
+ * applied, agents disagree, an agent exits unexpectedly, or a row is lost or stale.
  *
  *   node --import tsx bench/deaths.ts [--released FILE] [--rows 20000] [--seed 1] [--from 1]
  *
- * FILE is the command of the released build, its dist/murmur.js; it is built from the history where none is given. The twelve
- * changes take long on a busy machine: --from leaves out those before that one.
+ * FILE is the released build's dist/murmur.js; by default it is built from the git history. The
+ * twelve changes are slow on a busy machine, so --from N skips to the Nth.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -33,23 +34,24 @@ const { values } = parseArgs({
   },
 })
 const RELEASED = '1ad6ef40'
-/** Agents that are ever started, at most, and where their ports begin: below those of outgoing connections. */
+/** Upper bound on the agents started in a run. Their ports lie below the ephemeral port range. */
 const AGENTS = 34
 const [FIRST_PORT, PORTS] = [20_000, 9000]
-/** Milliseconds after which a command is given up. */
 const PATIENCE = 240_000
-/** So many of each build found the ring, and it keeps as many. */
+/** The ring is bootstrapped with this many agents of each build, and refilled after each change. */
 const EACH = 3
-/** With so many copies all rows have a majority though two nodes are dead; with fewer they have it without one. */
+/**
+ * With this factor every row keeps a quorum when two nodes are down; the low factor tolerates one.
+ */
 const MANY = 5
 const FEW = 3
 const CLIENTS = 4
 const PAUSE = 20
-/** Rows in one question of the last reading. */
+/** Rows per request in the final verification. */
 const BATCH = 500
-/** The longest time between a death and what is done about it. */
+/** Maximum delay between killing a node and restarting or removing it. */
 const LATER = 3000
-/** How often an operator asks for one change. */
+/** How often a change is submitted before the run fails. */
 const TRIES = 5
 
 await buildCommand()
@@ -62,11 +64,11 @@ const BUILDS: readonly Build[] = ['old', 'new']
 const random = Random.from(Number(values.seed))
 const ledger = new Ledger(Number(values.rows), 200)
 const { wrong } = ledger
-/** Which build each member is of; bounded by the agents that are ever started. */
+/** The build of each member; bounded by `AGENTS`. */
 const members = new Map<string, Build>()
-/** Members that are dead just now. */
+/** Members that are currently down. */
 const dead = new Set<string>()
-/** Members that nobody asks: the dead ones, and those that end once they have left. */
+/** Members that get no requests: those that are down, and those that will exit after leaving. */
 const silent = new Set<string>()
 const asked = (): string[] => [...members.keys()].filter((name) => !silent.has(name))
 const clients = Array.from({ length: CLIENTS }, (_, turn) => {
@@ -75,7 +77,8 @@ const clients = Array.from({ length: CLIENTS }, (_, turn) => {
   return new Client({ ledger, turn, urls, of: CLIENTS, pause: PAUSE, random: own })
 })
 
-// What an operator does, by the command of either build.
+// Runs a command with the CLI of the given build. Returns the error output, or undefined on
+// success.
 
 async function murmur(build: Build, ...args: readonly string[]): Promise<string | undefined> {
   cluster.program = builds[build]
@@ -88,7 +91,7 @@ async function done(build: Build, ...args: readonly string[]): Promise<void> {
   if (refusal !== undefined) throw new Error(refusal)
 }
 
-/** Asks one agent after the other, each by its own command, until one takes the request. */
+/** Tries random agents, each with the CLI of its own build, until one accepts the request. */
 async function request(...args: readonly string[]): Promise<void> {
   let said: string | undefined
   await until(`an agent that takes: ${args.join(' ')}`, async () => {
@@ -103,7 +106,7 @@ async function request(...args: readonly string[]): Promise<void> {
 const buildOf = (name: string): Build => assertDefined(members.get(name), name)
 const called = (name: string): string => `${name} (${buildOf(name)})`
 
-/** Starts an agent, and does not wait until it owns anything. */
+/** Starts an agent without waiting for it to own tokens. */
 async function start(build: Build, ...flags: readonly string[]): Promise<string> {
   const name = `n${listLocalAgents(cluster.dir).length + 1}`
   cluster.program = builds[build]
@@ -129,9 +132,9 @@ function forget(name: string): void {
   for (const each of [members, dead, silent]) each.delete(name)
 }
 
-// What the agents say.
+// Observing the cluster.
 
-/** All who are up act on one record, in which nothing is under way and just the members are. */
+/** Waits until all available agents agree on a stable ring that contains exactly `members`. */
 async function settled(): Promise<void> {
   const names = [...members.keys()].sort().join()
   await until(`a settled ring of ${names}`, async () => {
@@ -147,7 +150,10 @@ async function settled(): Promise<void> {
 const ringAt = (name: string) => callAgent(cluster.url(name), 'GET /v1/cluster', {})
 const movesAt = (name: string) => callAgent(cluster.url(name), 'GET /v1/moves', {})
 
-/** Something moves, or did since this epoch, while a busy machine did not let us look. */
+/**
+ * Waits for a range movement. On a busy machine it may finish between polls, so a later epoch also
+ * counts.
+ */
 async function moving(since: number): Promise<void> {
   await until('a movement', async () => {
     const { moves, epoch } = await movesAt(random.pick(asked()))
@@ -155,7 +161,7 @@ async function moving(since: number): Promise<void> {
   })
 }
 
-/** Nothing is asked for any more, and nothing moves. */
+/** Waits until no change request is pending and no range is moving. */
 async function quiet(): Promise<void> {
   await until('the end of all changes', async () => {
     const all = await Promise.all(asked().map(movesAt))
@@ -168,9 +174,10 @@ async function isMember(name: string): Promise<boolean> {
   return nodes.some((node) => node.name === name && node.tokens > 0)
 }
 
-// The changes, each asked for until the ring has it: some requests end with the agent that was asked.
+// Ring changes. Each is resubmitted until applied, because a request can be lost with the agent
+// that accepted it.
 
-/** The member that gives its ranges to others, if any. */
+/** The member being decommissioned, or the empty string. */
 let leaving = ''
 
 function copies(count: number): Promise<void> {
@@ -184,7 +191,7 @@ async function copiesKept(): Promise<number> {
 
 interface Change {
   readonly what: string
-  /** Whether the ring has it; undefined where nothing is left to be seen. */
+  /** Checks that the change was applied. Absent if the change leaves nothing to check. */
   readonly holds?: () => Promise<boolean>
   readonly ask?: () => Promise<void>
 }
@@ -199,7 +206,7 @@ const changes = {
     return {
       what: `${called(name)} leaves`,
       holds: async () => !(await isMember(name)),
-      // Without the node that has died meanwhile, fewer may be left than there are copies.
+      // Forced, because the crash may have left fewer nodes than the replication factor.
       ask: () => request('decommission', name, '--force'),
     }
   },
@@ -236,7 +243,10 @@ const changes = {
   },
 } satisfies Readonly<Record<string, () => Promise<Change>>>
 
-/** One change during which a node dies. */
+/**
+ * Starts a change and kills a random node during it. The node is restarted if `returns`, otherwise
+ * removed.
+ */
 async function take(kind: keyof typeof changes, returns: boolean): Promise<void> {
   const { epoch } = await movesAt(random.pick(asked()))
   const change: Change = await changes[kind]()
@@ -262,7 +272,10 @@ async function remove(name: string): Promise<void> {
   forget(name)
 }
 
-/** Makes up for members and copies that are gone, so that each build has its half, and a row survives two deaths. */
+/**
+ * Restores the node count of each build and the replication factor, so that rows again survive two
+ * failures.
+ */
 async function refill(): Promise<void> {
   for (const name of dead) forget(name)
   if (leaving !== '') forget(leaving)
@@ -272,7 +285,7 @@ async function refill(): Promise<void> {
   await settled()
   if ((await copiesKept()) === MANY) return
   await copies(MANY)
-  await until('all copies again', async () => (await copiesKept()) === MANY)
+  await until('the restored replication factor', async () => (await copiesKept()) === MANY)
   await settled()
 }
 
@@ -290,7 +303,7 @@ async function found(): Promise<void> {
   ledger.keys.forEach((_, row) => ledger.acknowledged(row, 1, 'QUORUM'))
 }
 
-/** Every row at ALL, by an agent of each build. */
+/** Verifies every row at consistency level ALL, through one agent of each build. */
 async function readAll(): Promise<void> {
   for (const build of BUILDS) {
     const at = cluster.url(
@@ -307,7 +320,7 @@ async function readAll(): Promise<void> {
   }
 }
 
-/** An agent ends only where it is told to, and logs no error. */
+/** Records a violation for each agent that exited unexpectedly and for each logged error. */
 function complaints(): void {
   for (const { name, running } of listLocalAgents(cluster.dir)) {
     if (!running && members.has(name)) wrong.push(`${name} ended by itself`)
@@ -325,7 +338,7 @@ async function timed(work: () => Promise<unknown>): Promise<void> {
 try {
   await timed(found)
   const running = clients.map((client) => client.run())
-  // In this order, so that the ring is uneven when it is to be rebalanced.
+  // The order matters: the ring must be unbalanced by the time of the rebalance.
   const kinds = Object.keys(changes) as (keyof typeof changes)[]
   const all = [true, false].flatMap((returns) => kinds.map((kind) => ({ kind, returns })))
   for (const { kind, returns } of all.slice(Number(values.from) - 1))
@@ -348,7 +361,7 @@ const sum = (what: 'reads' | 'writes'): number =>
 console.log(`${sum('reads')} reads, ${sum('writes')} writes at QUORUM`)
 for (const each of wrong.slice(0, 20)) console.log(`WRONG: ${each}`)
 console.log(
-  wrong.length === 0 ? 'All changes came true, and nothing is lost.' : `${wrong.length} wrong`,
+  wrong.length === 0 ? 'All changes were applied, and no data was lost.' : `${wrong.length} wrong`,
 )
 await cluster.close()
 process.exitCode = wrong.length === 0 ? 0 : 1

@@ -1,9 +1,9 @@
 /**
- * From plain to sealed with real processes: five agents with rows, while clients write and read, get
- * a keyring, go through accept and prefer to require, and change their key twice while one of them is
- * away. That one comes back with the oldest key, says what it lacks, and is itself again once it has
- * the new keyring. Then one of them is flooded with forged datagrams. Ends with 1 when a row is lost
- * or stale, a healthy node is called down, or a client at QUORUM is refused.
+ * Enables encryption on five running agents while clients read and write. The agents get a keyring,
+ * move through the modes accept, prefer and require, and rotate the key twice while one agent is
+ * down. That agent restarts with the oldest key, must report the unknown key, and must recover once
+ * it has the new keyring. Finally one agent is flooded with forged datagrams. Exits with 1 if a row
+ * is lost or stale, a healthy node is marked down, or a QUORUM request is rejected.
  *
  *   node --import tsx bench/encryption.ts [--rows 2000] [--base-port PORT] [--seed 1] [--flood SECONDS]
  */
@@ -40,7 +40,7 @@ const CLIENTS = 4
 const PAUSE = 20
 const FORGED_PER_SECOND = 10_000
 const FLOOD_MS = Number(values.flood) * 1000
-/** Keys in one question of the last reading. */
+/** Rows per request in the final verification. */
 const BATCH = 500
 
 await buildCommand()
@@ -53,7 +53,7 @@ const [ONE = '', TWO = '', THREE = ''] = [1, 2, 3].map((id) => {
   const digits = Array.from({ length: 64 }, () => random.int(16).toString(16))
   return `${id} ${digits.join('')}`
 })
-/** Those that clients may ask. */
+/** The agents that clients may send requests to. */
 const asked = new Set(NAMES)
 const clients = Array.from({ length: CLIENTS }, (_, turn) => {
   const urls = () => [...asked].map((name) => cluster.url(name))
@@ -65,13 +65,13 @@ function fileOf(name: string): string {
   return join(cluster.folder, 'keys', name)
 }
 
-/** As an operator changes it: whole, or not at all. */
+/** Replaces a keyring file atomically, as an operator would. */
 function write(name: string, lines: readonly string[]): void {
   writeFileSync(`${fileOf(name)}.new`, lines.join('\n'), { mode: 0o600 })
   renameSync(`${fileOf(name)}.new`, fileOf(name))
 }
 
-/** Changes the keyrings one after the other, each once the one before is told to all. */
+/** Changes the keyrings one node at a time, waiting for each change to appear in gossip. */
 async function change(names: readonly string[], ...lines: readonly string[]): Promise<void> {
   for (const name of names) {
     const before = await saidBy(name)
@@ -80,7 +80,7 @@ async function change(names: readonly string[], ...lines: readonly string[]): Pr
   }
 }
 
-/** As the first agent has heard it. */
+/** The encryption metadata of a node, as seen by n1. */
 async function saidBy(name: string): Promise<string | undefined> {
   const { members } = await callAgent(cluster.url('n1'), 'GET /v1/gossip', {})
   const facts = members.find((member) => member.name === name)?.facts
@@ -92,7 +92,9 @@ async function findingsAt(name: string): Promise<string[]> {
   return findings.map(({ code = '' }) => code)
 }
 
-/** Datagrams that look sealed and are not, at the pace that the issue of a flood is judged by. */
+/**
+ * Floods an agent with datagrams that have the header of encrypted ones but fail authentication.
+ */
 async function flood(name: string): Promise<void> {
   const bind = listLocalAgents(cluster.dir).find((agent) => agent.name === name)?.bind ?? ''
   const { port = 0 } = splitAddress(bind) ?? {}
@@ -137,7 +139,7 @@ async function begin(): Promise<void> {
   ledger.keys.forEach((_, row) => ledger.acknowledged(row, 1, 'QUORUM'))
 }
 
-/** The one restart that it takes. */
+/** Enabling encryption takes one restart per agent; later keyring changes take none. */
 async function restart(name: string): Promise<void> {
   asked.delete(name)
   write(name, ['encryption accept', ONE])
@@ -147,11 +149,13 @@ async function restart(name: string): Promise<void> {
   asked.add(name)
 }
 
-/** The oldest key is known to nobody any more. */
+/** Restarts the offline node, whose key the other nodes have since removed. */
 async function comeBack(): Promise<void> {
   process.env['MURMUR_KEYRING'] = fileOf(AWAY)
   const back = ending(cluster.start('local', 'restart', AWAY))
-  await until('its own finding', async () => (await findingsAt(AWAY)).includes('key.unknown'))
+  await until('the key.unknown finding', async () =>
+    (await findingsAt(AWAY)).includes('key.unknown'),
+  )
   write(AWAY, [THREE])
   const { code, out, err } = await back
   if (code !== 0) wrong.push(`${AWAY} does not come back: ${out}${err}`)
@@ -159,7 +163,10 @@ async function comeBack(): Promise<void> {
   asked.add(AWAY)
 }
 
-/** Nobody may call a node down but the one that was killed; that one hears nobody for a while. */
+/**
+ * Only the killed node may be marked down. Its own log is skipped, because it is isolated for a
+ * while.
+ */
 function falseAlarms(): void {
   for (const name of HERE) {
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
@@ -170,7 +177,7 @@ function falseAlarms(): void {
   }
 }
 
-/** At ALL: what is newer than what was acknowledged was written all the same. */
+/** Verifies every row at ALL. A value newer than the last acknowledged write is allowed. */
 async function readAll(): Promise<void> {
   for (let from = 0; from < ledger.keys.length; from += BATCH) {
     const texts = await textsAtAll(cluster.url('n1'), ledger.keys.slice(from, from + BATCH))
@@ -184,17 +191,17 @@ try {
   await step('five agents without keys', begin)
   const running = clients.map((client) => client.run())
   for (const name of NAMES) await step(`${name} is restarted and accepts`, () => restart(name))
-  await step('all prefer', () => change(NAMES, 'encryption prefer', ONE))
-  await step('all require', () => change(NAMES, 'encryption require', ONE))
+  await step('all agents prefer encryption', () => change(NAMES, 'encryption prefer', ONE))
+  await step('all agents require encryption', () => change(NAMES, 'encryption require', ONE))
   asked.delete(AWAY)
   await step(`${AWAY} is away`, () => course.done('local', 'kill', AWAY))
   for (const [before, next] of [
     [ONE, TWO],
     [TWO, THREE],
   ] as const) {
-    await step('a new key opens', () => change(HERE, before, next))
-    await step('it seals', () => change(HERE, next, before))
-    await step('the old one is gone', () => change(HERE, next))
+    await step('add a new key for decryption', () => change(HERE, before, next))
+    await step('encrypt with the new key', () => change(HERE, next, before))
+    await step('remove the old key', () => change(HERE, next))
   }
   await step(`${AWAY} comes back with the oldest key, and gets the new one`, comeBack)
   await step(`${FORGED_PER_SECOND} forged datagrams a second at n1`, () => flood('n1'))
@@ -214,6 +221,8 @@ const count = (of: 'reads' | 'writes'): number =>
   clients.reduce((sum, { counts }) => sum + counts[of], 0)
 console.log(`${count('reads')} reads, ${count('writes')} writes at QUORUM`)
 for (const each of wrong.slice(0, 20)) console.log(`WRONG: ${each}`)
-console.log(wrong.length === 0 ? 'Nothing lost, stale or refused.' : `${wrong.length} wrong`)
+console.log(
+  wrong.length === 0 ? 'No rows lost or stale, and no requests rejected.' : `${wrong.length} wrong`,
+)
 await cluster.close()
 process.exitCode = wrong.length === 0 ? 0 : 1

@@ -1,8 +1,10 @@
 /**
- * What a join costs the clients: how long reads and writes at QUORUM take before a node joins and
- * while its ranges are copied to it, at the default throttle; in one run, of real agents on
- * loopback. The figures are kept in docs/benchmarks.md. Run: node --import tsx bench/foreground.ts
- * [--agents 4] [--rows 25000] [--bytes 4000] [--clients 4] [--runs 3] [-- FLAGS OF AGENTS]
+ * Measures how a join affects clients: QUORUM read and write latency before a node joins and while
+ * ranges are streamed to it at the default throttle. Uses real agents on loopback. The results are
+ * in docs/benchmarks.md.
+ *
+ *   node --import tsx bench/foreground.ts [--agents 4] [--rows 25000] [--bytes 4000] [--clients 4]
+ *     [--runs 3] [-- AGENT FLAGS]
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -26,7 +28,6 @@ const { values, positionals: flags } = parseArgs({
 })
 const [agents, rows, bytes] = [Number(values.agents), Number(values.rows), Number(values.bytes)]
 
-/** Before it is measured, and for as long as it is measured before, in ms. */
 const WARM = 5000
 const BEFORE = 15_000
 
@@ -45,7 +46,10 @@ async function founded(cluster: LiveCluster): Promise<string[]> {
   return Array.from({ length: agents }, (_, i) => cluster.url(`n${i + 1}`))
 }
 
-/** Starts one more agent; the command that would go on asking how it gets on is ended. */
+/**
+ * Starts one more agent, then kills the CLI process, which would otherwise keep polling for
+ * progress.
+ */
 async function add(cluster: LiveCluster): Promise<void> {
   const name = `n${agents + 1}`
   const command = cluster.start('local', 'add')
@@ -54,7 +58,7 @@ async function add(cluster: LiveCluster): Promise<void> {
   command.kill('SIGKILL')
 }
 
-/** Until the ring says that the joiner holds its ranges. */
+/** Waits until the joining node is a normal token owner. */
 async function joined(cluster: LiveCluster): Promise<void> {
   for (;;) {
     const { nodes } = await cluster.status('n1')

@@ -1,7 +1,7 @@
 /**
- * Drives the lab, a Python program that runs clusters of real agent processes in network namespaces
- * of their own, ours and HashiCorp's serf in turn, so that both meet the same machine at the same
- * hour.
+ * Drives the lab (bench/lab), a Python program that runs clusters of real agents in separate
+ * network namespaces. Murmuration and HashiCorp Serf run alternately, so that both see the same
+ * machine load.
  */
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
@@ -11,7 +11,7 @@ const run = promisify(execFile)
 
 export type System = 'serf' | 'murmur'
 
-/** One line of the lab: what was asked, and what was measured. */
+/** One result line printed by the lab. */
 export interface Measured {
   readonly system: System
   readonly version: string
@@ -19,7 +19,7 @@ export interface Measured {
   readonly result: Readonly<Record<string, unknown>>
 }
 
-/** What is missing to run it, each with the way to get it; empty when it can run. */
+/** Lists the lab's missing prerequisites, each with how to get it. Empty if the lab can run. */
 export async function missing(): Promise<string[]> {
   const lacks: string[] = []
   if (process.getuid?.() !== 0) lacks.push('root: network namespaces need it')
@@ -36,7 +36,7 @@ export async function missing(): Promise<string[]> {
 }
 
 /**
- * One fresh cluster of one system. Gives undefined, and says why on stderr, when the lab gave up.
+ * Runs an experiment on a fresh cluster. If the lab fails, logs the error and returns undefined.
  */
 export async function measure(
   system: System,
@@ -69,14 +69,17 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** A number at a path such as `false.events`, or undefined. */
+/** The number at a dotted path of the result, such as `false.events`, or undefined. */
 export function numberAt(measured: Measured, path: string): number | undefined {
   let value: unknown = measured.result
   for (const key of path.split('.')) value = isRecord(value) ? value[key] : undefined
   return typeof value === 'number' ? value : undefined
 }
 
-/** A number at a path of each of the result's `runs`, or the one number there is. */
+/**
+ * The number at a dotted path in each of the result's `runs`, or in the result itself if it has no
+ * runs.
+ */
 export function numbersAt(measured: Measured, path: string): number[] {
   const { runs } = measured.result
   const list = Array.isArray(runs)

@@ -1,13 +1,14 @@
 /**
- * The grid of the Lifeguard paper in the simulator: 128 nodes of which C stop and go, D ms still and I
- * ms running, sockets only, timers going on. Plain SWIM against ours as shipped: false positives, and
- * how soon a crash is known. Then what the shortest suspicion trades. Writes .murmur/lifeguard-grid.md.
+ * Reproduces the interval experiment of the Lifeguard paper in the simulator. C of 128 nodes
+ * alternate between D ms with blocked sockets and I ms of normal operation; their timers keep
+ * running. Compares plain SWIM with the default settings on false positives and detection time,
+ * then shows the trade-off of the minimum suspicion timeout. Writes .murmur/lifeguard-grid.md.
  *
- *   node --import tsx bench/lifeguard-grid.ts                 the grid printed there (about ten minutes)
- *   node --import tsx bench/lifeguard-grid.ts --all           the paper's whole grid (an hour of two cores)
+ *   node --import tsx bench/lifeguard-grid.ts         a subset of the grid (about ten minutes)
+ *   node --import tsx bench/lifeguard-grid.ts --all   the paper's full grid (an hour on two cores)
  *
- * The cells are measured by as many processes as there are processors; with `--rows FILE` they are kept
- * there one a line, and those that are there already are not measured again.
+ * Cells are measured by one process per CPU. `--rows FILE` saves one result per line and skips the
+ * cells already in the file.
  */
 import * as Plot from '@observablehq/plot'
 import { spawn } from 'node:child_process'
@@ -34,7 +35,10 @@ const all = process.argv.includes('--all')
 const SEED = 1
 const NODES = 128
 const SPAN = all ? 120_000 : 32_000
-/** C, D in ms and I in ms of the paper's interval experiment, or a part of each. */
+/**
+ * The paper's parameters: C stalled nodes, stall duration D (ms), and interval I (ms) between
+ * stalls.
+ */
 const C = all ? [1, 4, 8, 12, 16, 20, 24, 28, 32] : [4, 16, 32]
 const D = all ? [128, 512, 2048, 8192, 16_384, 32_768] : [2048, 8192]
 const I = all ? [1, 4, 16, 64, 256, 1024, 4096, 16_384] : [64]
@@ -87,7 +91,7 @@ function option(name: string): string | undefined {
   return at < 0 ? undefined : process.argv[at + 1]
 }
 
-/** Rows kept from before. */
+/** Reads the results that an earlier run saved to the `--rows` file. */
 function kept(): Row[] {
   const file = option('--rows')
   if (file === undefined || !existsSync(file)) return []
@@ -104,7 +108,7 @@ function nameOf({ c, d, i }: Cell): string {
   return `${c} ${d} ${i}`
 }
 
-/** Each nth of the cells, from the kth: `K/N`. */
+/** Parses `K/N` and selects every Nth cell, starting at index K. */
 function partOf(text: string): readonly Cell[] {
   const [k, n] = text.split('/').map(Number)
   return cells.filter((_, index) => index % (n ?? 1) === k)
@@ -118,7 +122,7 @@ function measured(cell: Cell): Row {
   return v.parse(rowShape, { ...cell, plain, ours })
 }
 
-/** All cells, each part by a process of its own. */
+/** Measures all cells, split across child processes. */
 async function whole(): Promise<Row[]> {
   const parts = Math.min(availableParallelism(), missing(cells).length)
   const rows = await Promise.all(Array.from({ length: parts }, (_, k) => ofPart(`${k}/${parts}`)))
@@ -141,16 +145,18 @@ async function ofPart(part: string): Promise<Row[]> {
   return rows
 }
 
-/** Each shortest suspicion as a point: how soon a crash is known, and the pause that is forgiven. */
+/**
+ * Plots detection time against the longest tolerated pause, with one point per suspicion factor.
+ */
 function tradeOffPlot(): string {
-  const label = 'Detection time against the pause that is forgiven, by suspicionFactor'
+  const label = 'Detection time against tolerated pause, by suspicionFactor'
   const place = { x: 'detection', y: 'pause' } as const
   const plot = draw(
     { label, height: 330 },
     {
       marginTop: 30,
       x: { label: 'seconds until half of the survivors know of a crash', domain: [0, 14] },
-      y: { label: 'longest pause that nobody calls down, s', domain: [0, 8], grid: true },
+      y: { label: 'longest pause without being marked down, s', domain: [0, 8], grid: true },
       marks: [
         Plot.line(tradeOff, { ...place, stroke: ink.ours, strokeWidth: 2 }),
         Plot.dot(tradeOff, { ...place, r: 5, fill: ink.ours, stroke: 'var(--back)' }),
@@ -184,7 +190,7 @@ function falseOf(measured: Measured | undefined): { all: number; healthy: number
   return { all: falseAlarms, healthy: falseAtHealthy }
 }
 
-/** Seconds until half of the survivors know of one crash, seed by seed. */
+/** For each seed, the seconds until half of the survivors have detected one crash. */
 function killsOf(settings: Settings): number[] {
   return Array.from({ length: KILLS }, (_, i) => {
     const { summary } = measure('detection', { nodes: NODES }, settings, SEED + i)
@@ -192,7 +198,7 @@ function killsOf(settings: Settings): number[] {
   })
 }
 
-/** The longest pause of one process, in whole seconds, after which nobody called it down. */
+/** The longest process pause, in whole seconds, for which no node marks the process down. */
 function tolerablePause(settings: Settings): number {
   for (let pause = 1000; pause <= 20_000; pause += 1000) {
     const once = { nodes: 30, stalled: 1, stop: pause, run: 60_000, span: pause, what: 'process' }
@@ -244,7 +250,7 @@ ${tradeOff.map((row) => `| ${row.suspicionFactor} | ${row.detection.toFixed(2)} 
 `
 }
 
-/** A row for each C and D: the whole grid has hundreds. */
+/** Aggregates to one row per C and D, because the full grid has hundreds of cells. */
 function summed(): (Omit<Row, 'i'> & { i: string })[] {
   return C.flatMap((c) =>
     D.map((d) => {

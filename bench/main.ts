@@ -1,13 +1,13 @@
 /**
- * `npm run bench`: everything that is claimed of speed, measured again. What is measured is kept in
- * bench/results.json, row by row, and the report is written from that.
+ * `npm run bench`: measures every performance claim. Results are saved to bench/results.json row by
+ * row, and the report is generated from that file.
  *
- *   npm run bench                       all of it (some three hours)
- *   npm run bench -- codec swim         parts of it: codec, swim, ring, ring-balance, data, requests,
- *                                       rested, outage, takeover, encryption
- *   npm run bench -- killed outage      how soon a death is known to all (20 minutes)
+ *   npm run bench                       everything (about three hours)
+ *   npm run bench -- codec swim         selected parts: codec, swim, ring, ring-balance, data,
+ *                                       requests, rested, outage, takeover, encryption
+ *   npm run bench -- killed outage      failure detection time (20 minutes)
  *   npm run bench -- steady --most 2    rows whose name contains a word, with fewer runs
- *   npm run bench -- report             only writes the report again
+ *   npm run bench -- report             only regenerates the report
  */
 import { execFile, execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -24,7 +24,8 @@ import { reportOf, type PartName, type Results } from './report.js'
 
 const RESULTS = 'bench/results.json'
 
-// Every Node process would read and parse this file of certificates at its start, which takes longer than the start.
+// Every Node process would parse this certificate file at startup, which more than doubles the
+// startup time.
 delete process.env['NODE_EXTRA_CA_CERTS']
 
 const words = process.argv.slice(2)
@@ -37,7 +38,7 @@ if (words.join() !== 'report') {
   execFileSync('node', ['scripts/build.mjs'], { stdio: 'inherit' })
   process.env['DIST_IS_BUILT'] = 'all'
 }
-/** It rests while all else is measured. */
+/** The clusters of this part stay idle while the other parts are measured. */
 const rested = wanted('rested') ? await begun('rested') : undefined
 if (wanted('codec')) await own('codec')
 if (wanted('swim')) await own('swim')
@@ -63,9 +64,10 @@ async function own(part: PartName): Promise<void> {
 }
 
 /**
- * Runs one part in a process of its own, bundled as the agent is.
+ * Starts one part in a child process, bundled like the agent.
  *
- * @returns closes its standard input, and keeps what it prints; undefined where something is missing
+ * @returns a function that closes the child's stdin and saves its result, or undefined if a
+ *   prerequisite is missing
  */
 async function begun(part: PartName): Promise<(() => Promise<void>) | undefined> {
   const lacks = ['requests', 'rested'].includes(part) ? await etcdLacks() : undefined
@@ -86,9 +88,9 @@ async function begun(part: PartName): Promise<(() => Promise<void>) | undefined>
     `--outfile=${built}`,
   ])
   const running = promisify(execFile)('node', ['--no-deprecation', built, '--json'])
-  // A part that rests may fail while others run: they go on, and it is told at the end.
+  // The idle part may fail while other parts run. Its error is thrown when its result is awaited.
   void running.catch(() => undefined)
-  // Its clusters start before anything else is measured.
+  // Wait for its clusters to start before measuring anything else.
   if (part === 'rested' && running.child.stderr !== null) await once(running.child.stderr, 'data')
   return async () => {
     running.child.stdin?.end()
@@ -122,7 +124,9 @@ async function agents(only: readonly string[]): Promise<void> {
   }
 }
 
-/** Says what it lacks. */
+/**
+ * Prints the lab's missing prerequisites and sets the exit code. Returns true if any is missing.
+ */
 async function lacksLab(): Promise<boolean> {
   const lacks = await missing()
   if (lacks.length === 0) return false
@@ -148,7 +152,7 @@ function readResults(): Results {
   }
 }
 
-/** What this very file wrote; its parts are not looked into. */
+/** A shallow check is enough, because this script wrote the file. */
 function isResults(value: unknown): value is Results {
   return isRecord(value) && isRecord(value['parts']) && isRecord(value['rows'])
 }

@@ -1,9 +1,9 @@
 /**
- * What a replica has that was killed while rows were written at QUORUM: rows that it reads at ONE
- * from itself, so many seconds after its return, without any read or command before. Real agents on
- * loopback; the others are killed for the count, so that nobody else can answer. Ends with 1 when
- * one is missing.
- * Run: node --import tsx bench/missed.ts [--rows 500] [--after 10] [--runs 3] [--program FILE]
+ * Checks that a replica catches up on QUORUM writes that it missed while down, without any read or
+ * command to trigger that. `--after` seconds after its restart the other agents are killed, and its
+ * rows are counted at level ONE. Uses real agents on loopback. Exits with 1 if a row is missing.
+ *
+ *   node --import tsx bench/missed.ts [--rows 500] [--after 10] [--runs 3] [--program FILE]
  */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -20,7 +20,6 @@ const { values } = parseArgs({
   },
 })
 const [rows, after] = [Number(values.rows), Number(values.after)]
-/** Rows that it takes before it is killed. */
 const BEFORE = Math.floor(rows / 5)
 
 async function put(url: string, from: number, to: number): Promise<void> {
@@ -43,7 +42,7 @@ async function held(url: string): Promise<number> {
   return count
 }
 
-/** The agent is gone at once, as with its machine. */
+/** Kills the agent without a graceful shutdown. */
 async function kill(cluster: LiveCluster, name: string): Promise<void> {
   await done(cluster, 'local', 'kill', name)
 }

@@ -1,14 +1,13 @@
 /**
- * A cluster that agents of a released build and of this one found together. It begins at the feature
- * level of the older ones, which are then exchanged one after another on their data directories; only
- * after that the level rises, the locks have voters and settings of one's own are taken. Rows that
- * were deleted keep their marks until then, and lose them once all replicas are proved equal. Ends with
- * 1 when anything else happens.
+ * Rolling upgrade test. Agents of a released build and of this build bootstrap a cluster at the
+ * older feature level. The old agents are then upgraded one at a time on their data directories.
+ * Only after that may the level rise, which enables lock voters and custom settings. Tombstones
+ * must be kept until then, and purged once repair has confirmed that the replicas match. Exits with
+ * 1 on any other outcome.
  *
  *   node --import tsx bench/mixed.ts [--released FILE] [--base-port PORT]
  *
- * FILE is the command of the released build, its dist/murmur.js; it is built from the history where
- * none is given.
+ * FILE is the released build's dist/murmur.js; by default it is built from the git history.
  */
 import type { ChildProcess } from 'node:child_process'
 import { join, resolve } from 'node:path'
@@ -25,7 +24,7 @@ const PATIENCE = 60_000
 const NAMES = ['n1', 'n2', 'n3'] as const
 type Name = (typeof NAMES)[number]
 
-/** What a record says that is looked at here. */
+/** The fields of the ring record that this test checks. */
 interface Told {
   readonly epoch: number
   readonly digest: string
@@ -42,7 +41,6 @@ const builds = {
   new: cluster.program,
 }
 const port = Number(values['base-port'] ?? (await freeBasePort()))
-/** The processes that run, by name. */
 const agents = new Map<Name, ChildProcess>()
 
 const gossipAt = (name: Name): string => `127.0.0.1:${port + NAMES.indexOf(name)}`
@@ -80,7 +78,7 @@ async function stop(name: Name): Promise<void> {
   agents.delete(name)
 }
 
-/** The record that an agent acts on; undefined while it has none. */
+/** Fetches an agent's current ring record, or undefined if it has none yet. */
 async function toldBy(name: Name): Promise<Told | undefined> {
   const stop = new AbortController()
   try {
@@ -92,14 +90,14 @@ async function toldBy(name: Name): Promise<Told | undefined> {
       if (data !== undefined) return JSON.parse(data) as Told
     }
   } catch {
-    // It starts, or has no ring yet.
+    // The agent is starting or has no ring yet.
   } finally {
     stop.abort()
   }
   return undefined
 }
 
-/** Waits until all act on one record that satisfies. */
+/** Waits until all agents have the same ring record and it satisfies `holds`. */
 async function agreed(what: string, holds: (told: Told) => boolean): Promise<void> {
   await until(what, async () => {
     const all = await Promise.all(NAMES.map(toldBy))
@@ -109,7 +107,10 @@ async function agreed(what: string, holds: (told: Told) => boolean): Promise<voi
   console.log(what)
 }
 
-/** Asks one agent by the command of this build. @returns what it printed, where it was refused */
+/**
+ * Runs this build's CLI against one agent.
+ * @returns the error output, or undefined on success
+ */
 async function ask(name: Name, ...words: readonly string[]): Promise<string | undefined> {
   cluster.program = builds.new
   const { code, err } = await cluster.murmur(...words, '--api', apiAt(name))
@@ -128,7 +129,7 @@ async function accepts(name: Name, ...words: readonly string[]): Promise<void> {
   if (said !== undefined) throw new Error(`${words.join(' ')} at ${name}: ${said}`)
 }
 
-/** Marks of deletions that all agents have forgotten since their start. */
+/** Total number of tombstones that the agents have purged since they started. */
 async function forgotten(): Promise<number> {
   const texts = await Promise.all(
     NAMES.map(async (name) => (await fetch(`http://${apiAt(name)}/metrics`)).text()),
@@ -137,7 +138,7 @@ async function forgotten(): Promise<number> {
   return texts.reduce((sum, text) => sum + Number(pattern.exec(text)?.[1] ?? 0), 0)
 }
 
-/** Every agent finds what was written, and nothing that was deleted. */
+/** Checks that every agent finds the written rows and none of the deleted ones. */
 async function readAll(): Promise<void> {
   for (const name of NAMES)
     for (let i = 0; i < ROWS; i++) {
@@ -157,11 +158,17 @@ try {
   start('n1', 'new')
   start('n2', 'old')
   start('n3', 'old')
-  await agreed('founded by both, at level 1', ({ features }) => features === 1)
+  await agreed('bootstrapped by both builds at feature level 1', ({ features }) => features === 1)
   await accepts('n1', 'config', 'set', 'autoReplaceAfter', '1800')
-  await agreed('both plan alike', ({ config }) => config['autoReplaceAfter'] === '1800')
+  await agreed(
+    'both builds apply a change from a new agent',
+    ({ config }) => config['autoReplaceAfter'] === '1800',
+  )
   await accepts('n2', 'config', 'reset', 'autoReplaceAfter')
-  await agreed('also what an old one asks for', ({ config }) => Object.keys(config).length === 0)
+  await agreed(
+    'both builds apply a change from an old agent',
+    ({ config }) => Object.keys(config).length === 0,
+  )
   await accepts('n2', 'keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
   for (let i = 0; i < ROWS; i++) await accepts('n2', 'kv', 'put', 'shop', `k${i}`, 'value')
   for (let i = 0; i < DELETED; i++) await accepts('n3', 'kv', 'delete', 'shop', `k${i}`)
@@ -174,30 +181,34 @@ try {
     )
     await refuses('n1', /needs feature level 2/, ...OWN)
   }
-  await agreed('all understand level 2, which is not used', (told) => {
+  await agreed('all agents support level 2, which is not enabled yet', (told) => {
     return understood(told) === '222' && told.features === 1 && told.locks === null
   })
   await readAll()
-  if ((await forgotten()) > 0) throw new Error('marks went while an older program may return')
+  if ((await forgotten()) > 0)
+    throw new Error('tombstones were purged while an older version could still rejoin')
   await accepts('n3', 'config', 'upgrade')
   await agreed('the level rises, and the locks have voters', ({ features, locks }) => {
     return features === 2 && locks?.voters.length === 3 && locks.before.length === 0
   })
   await accepts('n2', ...OWN)
-  await agreed('settings are taken', ({ config }) => config['app.schema'] === '7')
-  await until('all marks are forgotten', async () => {
+  await agreed('custom settings are accepted', ({ config }) => config['app.schema'] === '7')
+  await until('all tombstones are purged', async () => {
     await accepts('n1', 'repair', 'now')
     return (await forgotten()) === DELETED * NAMES.length
   })
   await readAll()
-  console.log('all marks are forgotten, and nothing is back')
+  console.log('all tombstones are purged, and no deleted row reappeared')
   await stop('n3')
   const { code, out, err } = await ending(start('n3', 'old'))
   const said = `${out}${err}`.trim().split('\n').at(-1) ?? ''
   if (code === 0 || !said.includes('data.newer')) throw new Error(`an old program says: ${said}`)
   console.log(`an old program is refused: ${said}`)
   start('n3', 'new')
-  await agreed('its data is as it was', ({ features }) => features === 2)
+  await agreed(
+    'the data directory is intact after the rejected downgrade',
+    ({ features }) => features === 2,
+  )
 } catch (error) {
   console.log(`WRONG: ${error instanceof Error ? error.message : String(error)}`)
   process.exitCode = 1

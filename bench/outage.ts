@@ -1,7 +1,7 @@
 /**
- * A whole machine goes: its agent runs on, but its cable is cut, so nothing is closed and nothing
- * refused. How soon the last of the others knows, by this build and by the released one in turn:
- * clusters of real processes, each in a network namespace of its own, on one bridge.
+ * Measures how long the last survivor takes to detect a machine outage, in this build and the
+ * released one. The victim's network link is taken down, so peers see no closed or refused
+ * connections. Each agent is a real process in its own network namespace, and all share one bridge.
  */
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -14,7 +14,7 @@ import { builtFrom } from './released.js'
 
 const RELEASED = 'da68b56'
 const AGENTS = 30
-/** Machines that go, one after the other, of each cluster. */
+/** Machines disconnected from each cluster, one at a time. */
 const VICTIMS = 6
 const REST = 15_000
 const LIMIT = 180_000
@@ -33,12 +33,15 @@ interface Agent {
 
 type Build = 'ours' | 'released'
 
-/** Seconds until the last survivor knew, of each machine, and how often another was called down. */
+/**
+ * Per build: the seconds until the last survivor detected each outage, and the false positives in
+ * `alarms`.
+ */
 export type OutageFigures = Readonly<Record<Build, readonly number[]>> & {
   readonly alarms: Readonly<Record<Build, number>>
 }
 
-/** @param rounds clusters of each build */
+/** @param rounds the number of clusters to measure per build */
 export async function outage(rounds: number): Promise<OutageFigures> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-outage-'))
   const took: Record<Build, number[]> = { ours: [], released: [] }
@@ -70,11 +73,11 @@ class Cluster {
   private readonly command: string
   private readonly folder: string
   private readonly net = `murmur-outage-${process.pid}`
-  /** At most AGENTS. */
+  /** Bounded by `AGENTS`. */
   private agents: Agent[] = []
-  /** One for each agent, at most AGENTS. */
+  /** One network namespace per agent; bounded by `AGENTS`. */
   private readonly spaces: string[] = []
-  /** Bounded by the run. */
+  /** Membership events logged by all agents; bounded by the length of the run. */
   private readonly said: Said[] = []
 
   constructor(command: string, folder: string) {
@@ -95,10 +98,10 @@ class Cluster {
     await sleep(REST)
   }
 
-  /** The machine of the last agent goes. @returns seconds until the last of the others knew */
+  /** @returns the seconds until the last survivor marked the disconnected agent down */
   async lose(): Promise<number> {
     const victim = this.agents.pop()
-    if (victim === undefined) throw new Error('nobody is left')
+    if (victim === undefined) throw new Error('no agent is left')
     const [since, before] = [performance.now(), this.said.length]
     ip('-n', this.net, 'link', 'set', `to${victim.index}`, 'down')
     const heard = (): Said[] =>
@@ -122,7 +125,7 @@ class Cluster {
     for (const space of [...this.spaces, this.net]) ip('netns', 'del', space)
   }
 
-  /** A machine: a namespace of its own, with a cable to the bridge. */
+  /** Creates a network namespace and connects it to the bridge with a veth pair. */
   private plug(index: number, address: string): string {
     const space = `${this.net}-${index}`
     ip('netns', 'add', space)
@@ -153,7 +156,7 @@ class Cluster {
     this.agents.push({ index, process: agent })
   }
 
-  /** Who said it of whom. */
+  /** Returns "observer subject" for each logged event of this type. */
   private tellers(event: string): string[] {
     return this.said.filter((said) => said.event === event).map(({ by, node }) => `${by} ${node}`)
   }

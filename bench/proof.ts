@@ -1,7 +1,7 @@
 /**
- * The proof with real processes: agents on loopback, clients that write and read throughout, nodes
- * that join, leave, are killed and replaced; then every store is looked into. Ends with 1 when
- * anything was lost, stale or out of place. A smaller size of the same runs in the test suite.
+ * End-to-end durability test with real agents on loopback. Clients read and write while nodes join,
+ * leave, crash and are replaced; then every store is inspected. Exits with 1 if a row is lost,
+ * stale or on the wrong node. The test suite runs a smaller version.
  *
  *   node --import tsx bench/proof.ts [--agents 8] [--rows 100000] [--bytes 200] [--clients 6]
  *     [--pause 5] [--rounds 1] [--copy-rate 2] [--seed 1] [--storage MODULE]
@@ -26,9 +26,8 @@ const { values } = parseArgs({
   },
 })
 
-/** Milliseconds after which a command hangs: it may move all rows. */
+/** Generous, because one command may move all rows. */
 const PATIENCE = 3_600_000
-/** Violations told one by one. */
 const TOLD = 20
 
 function say({ what, seconds }: Told): void {

@@ -1,7 +1,9 @@
-/** Why bars are missed, as far as that was measured: the end of the benchmark report. */
+/**
+ * Measured explanations for missed performance targets: the last section of the benchmark report.
+ */
 
 interface Reason {
-  /** The names of the figures that it explains. */
+  /** Matches the names of the report rows that this reason explains. */
   readonly of: RegExp
   readonly why: string
 }
@@ -55,7 +57,7 @@ const REASONS: readonly Reason[] = [
   },
 ]
 
-/** The last section of the report: each row that says `**no**`, with its reason. */
+/** Lists each report row marked `**no**`, with the reason why it missed its target. */
 export function missedLines(lines: readonly string[]): string[] {
   const missed = lines.filter((line) => line.startsWith('|') && line.includes('| **no** |'))
   if (missed.length === 0) return []

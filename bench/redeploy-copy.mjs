@@ -1,11 +1,14 @@
-/** One copy of a small service, for `redeploy.ts`: it leads a timer, owns some keys, and asks the owners of all keys. */
+/**
+ * One instance of a small service for `redeploy.ts`. It campaigns to run a timer, owns some shards,
+ * and sends requests to the owners of all keys.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { configurationOf, runAgent } from '../dist/index.js'
 
 const [name, bind, seeds] = process.argv.slice(2)
 const PARTS = 16
 const TICK = 100
-/** Time between two questions about the same key. */
+/** Delay between two requests for the same key. */
 const PAUSE = 50
 
 /** @param {string} what @param {number} [of] */

@@ -1,7 +1,7 @@
 /**
- * Redeploys a service of three copies that keep nothing, one copy after the other, while all of them ask the owners of keys and
- * one of them leads a timer. Says how long the timer and the owners were away after each end, and whether there were ever two of
- * them.
+ * Performs a rolling restart of a stateless service with three instances. All instances send
+ * requests to shard owners, and the leader runs a timer. Reports how long the timer and the shards
+ * were unavailable after each exit, and whether either ever had two owners.
  *
  *   npm run build && node --import tsx bench/redeploy.ts [SIGTERM | SIGKILL] [rounds] [redlock-copy.ts]
  */
@@ -18,7 +18,10 @@ interface Said {
 const [signal = 'SIGTERM', rounds = '10', program = 'redeploy-copy.mjs'] = process.argv.slice(2)
 const PORT = 20_000 + (process.pid % 20_000)
 const seeds = [0, 1, 2].map((number) => `127.0.0.1:${PORT + number}`).join()
-/** After it is a member, a copy has so long before the next one ends: with Redlock longer than a lease. */
+/**
+ * Delay between one instance joining and the next being stopped. With Redlock it must exceed the
+ * lease.
+ */
 const SETTLED = program === 'redeploy-copy.mjs' ? 2000 : 7000
 
 let lastTick = 0
@@ -27,7 +30,7 @@ let slowest = 0
 let answers = 0
 let doubles = 0
 const failures = new Map<string, number>()
-/** Who leads, and who owns each part, by name; bounded by the parts. */
+/** The current owner of the timer and of each shard; bounded by the number of shards. */
 const owners = new Map<string, ChildProcess>()
 
 function take(what: string, copy: ChildProcess): void {
@@ -70,7 +73,7 @@ async function isIn(copy: ChildProcess): Promise<void> {
   }
 }
 
-/** The median and the longest, and how many there are. */
+/** Formats the median, maximum and count. */
 function summary(gaps: readonly number[]): string {
   const ordered = [...gaps].sort((a, b) => a - b)
   const median = ordered[Math.floor(ordered.length / 2)] ?? 0

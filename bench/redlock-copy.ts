@@ -1,6 +1,6 @@
 /**
- * One copy of a small service that leads a timer by Redlock, for `redeploy.ts`: what others use in place of this project. It needs
- * a folder with the packages `redlock@5.0.0-beta.2` and `ioredis`, and a Redis server:
+ * The baseline for `redeploy.ts`: a service instance that uses Redlock to elect the runner of a
+ * timer. Needs a Redis server and a folder with the packages `redlock@5.0.0-beta.2` and `ioredis`:
  *
  *   REDLOCK=FOLDER REDIS_URL=redis://127.0.0.1:PORT node --import tsx bench/redeploy.ts SIGKILL 8 redlock-copy.ts
  */
@@ -20,7 +20,7 @@ if (REDLOCK === '' || REDIS_URL === '') throw new Error('Give REDLOCK and REDIS_
 const load = createRequire(join(REDLOCK, 'index.js'))
 const ioredis = load('ioredis') as { default: new (url: string) => Redis }
 const redlocks = load('redlock') as { default: new (clients: Redis[]) => Redlock }
-/** Milliseconds, as in the examples of Redlock. All else is as the library has it. */
+/** The lease used in Redlock's examples. All other options are the library's defaults. */
 const LEASE = 5000
 const TICK = 100
 
@@ -41,6 +41,6 @@ for (;;)
       say('rest')
     })
   } catch (error) {
-    // Another copy has had the lock through all tries of the library.
+    // An ExecutionError means that another instance held the lock through all retries; try again.
     if (!(error instanceof Error) || error.name !== 'ExecutionError') throw error
   }

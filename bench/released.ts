@@ -1,4 +1,4 @@
-/** An earlier build of the command, made from the history of this checkout. */
+/** Builds the CLI of an earlier commit from this checkout's git history. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,9 +9,9 @@ const BUILD =
   'process.exit((await build({ library: false })) ? 0 : 1))'
 
 /**
- * @param folder takes its sources, and its packages from the registry
- * @returns the file of the command
- * @throws {Error} where the history lacks the commit
+ * @param folder a new directory for the commit's sources and dependencies
+ * @returns the path of the built CLI
+ * @throws {Error} if the commit is not in the local history
  */
 export function builtFrom(commit: string, folder: string): string {
   mkdirSync(folder)

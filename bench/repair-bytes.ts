@@ -1,9 +1,11 @@
 /**
- * What repair costs the network: the bytes that the data planes of three agents exchange until a
- * replica has what it missed, where no hint names it: one row in a hundred was written anew while it
- * was away. Real agents on loopback; the rows are put into their stores. Ends with 1 when it is more
- * than twice the rows that differ and a hundredth of all rows.
- * Run: node --import tsx bench/repair-bytes.ts [--rows 1000000] [--bytes 200] [--changed 0.01]
+ * Measures the network cost of anti-entropy repair. One of three replicas has an outdated version
+ * of 1 % of the rows, and no hints exist for them. Counts the bytes that the data planes exchange
+ * until it has caught up. Uses real agents on loopback; the rows are written directly into their
+ * stores. Exits with 1 if the traffic exceeds twice the size of the differing rows plus 1 % of all
+ * data.
+ *
+ *   node --import tsx bench/repair-bytes.ts [--rows 1000000] [--bytes 200] [--changed 0.01]
  */
 import { randomBytes } from 'node:crypto'
 import { cp, mkdtemp, rm } from 'node:fs/promises'
@@ -28,10 +30,10 @@ const { values } = parseArgs({
   },
 })
 const [rows, bytes] = [Number(values.rows), Number(values.bytes)]
-/** One row in so many. */
+/** Every Nth row differs between the replicas. */
 const STEP = Math.round(1 / Number(values.changed))
 const BATCH = 20_000
-/** Nothing is compared any more when none was for so long, in ms. */
+/** Repair counts as finished after this long without a new round. */
 const CALM = 15_000
 const NAMES = ['n1', 'n2', 'n3']
 
@@ -56,10 +58,13 @@ async function stopAll(): Promise<void> {
 const epochs = (): (number | null)[] =>
   [...agents.values()].map((agent) => agent.node.status(agent.now()).epoch)
 
-/** Three agents with a keyspace on each of them, and stopped. @returns its label */
+/**
+ * Bootstraps three agents with a fully replicated keyspace, then stops them.
+ * @returns the keyspace's storage label
+ */
 async function found(): Promise<string> {
   for (const name of NAMES) await start(name)
-  await until(() => epochs().every((epoch) => epoch === 1), 'founded')
+  await until(() => epochs().every((epoch) => epoch === 1), 'a bootstrapped ring')
   const { api } = assertDefined(agents.get('n1'), 'n1')
   const body = JSON.stringify({ kind: 'create', keyspace: 'shop', replication: { dc1: 3 } })
   await fetch(`http://${api}/v1/changes`, { method: 'POST', body })
@@ -68,7 +73,10 @@ async function found(): Promise<string> {
   return 'shop@2'
 }
 
-/** Every so manieth row, stamped so; in order of key, so that LevelDB has little to compact. */
+/**
+ * Writes every `step`th row to n1's store with timestamp `millis`. Writing in key order minimizes
+ * LevelDB compaction.
+ */
 async function write(keyspace: string, step: number, millis: number): Promise<void> {
   const stamp = { millis, counter: 0, hostId: '00000000-0000-0000-0000-00000000000a' }
   const entries = Array.from({ length: Math.ceil(rows / step) }, (_, i) => {
@@ -81,13 +89,12 @@ async function write(keyspace: string, step: number, millis: number): Promise<vo
   await storage.close()
 }
 
-/** Gives it the store of n1. */
+/** Replaces a node's store with a copy of n1's. */
 async function copy(name: string): Promise<void> {
   await rm(join(base, name, 'rows'), { recursive: true })
   await cp(join(base, 'n1', 'rows'), join(base, name, 'rows'), { recursive: true })
 }
 
-/** The sum of a counter over all agents. */
 async function counted(metric: string): Promise<number> {
   const counts = [...agents.values()].map(async ({ api }) => {
     const text = await (await fetch(`http://${api}/metrics`)).text()

@@ -1,8 +1,10 @@
 /**
- * What repair costs the clients: how long reads and writes at QUORUM take while a replica is given
- * the rows that it missed, or while everything is compared, over the same without; in pairs, in
- * turn, of real agents on loopback. Run: node --import tsx bench/repair.ts [--what hints|compare]
- * [--pairs 10] [--seconds 60] [--rows 20000] [--bytes 200] [--clients 4] [-- FLAGS OF AGENTS]
+ * Measures how repair affects clients: QUORUM read and write latency during hinted handoff or a
+ * full comparison, relative to a baseline. Baseline and repair runs alternate, with real agents on
+ * loopback.
+ *
+ *   node --import tsx bench/repair.ts [--what hints|compare] [--pairs 10] [--seconds 60]
+ *     [--rows 20000] [--bytes 200] [--clients 4] [-- AGENT FLAGS]
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -29,10 +31,9 @@ const [rows, bytes, seconds] = [values.rows, values.bytes, values.seconds].map(N
   number,
   number,
 ]
-/** Clients work so long before they are measured, in ms. */
 const WARM = 3000
 const KINDS = ['read', 'write'] as const
-/** The median ratio that clients can bear: above it ends with 1. */
+/** The script exits with 1 if the median ratio to the baseline is higher. */
 const BAR = 1.25
 const GIVEN = /^murmur_rows_given_total (\d+)$/m
 const COMPARED = /^murmur_repair_rounds_total (\d+)$/m
@@ -47,7 +48,7 @@ async function importAll(cluster: LiveCluster, random: Random): Promise<void> {
   await done(cluster, 'kv', 'import', 'shop', 'rows.csv')
 }
 
-/** The p99 of clients of the two agents that stay, while `beside` goes on. */
+/** Measures the p99 latency of clients of n1 and n2 while `beside` runs. */
 async function measured(
   cluster: LiveCluster,
   random: Random,
@@ -72,7 +73,7 @@ async function measured(
   return { read: read ?? Number.NaN, write: write ?? Number.NaN }
 }
 
-/** What the two agents that stay have counted since their start. */
+/** Sums a counter over n1 and n2, the agents that are never restarted. */
 async function counted(cluster: LiveCluster, metric: RegExp): Promise<number> {
   const counts = ['n1', 'n2'].map(async (name) => {
     const text = await (await fetch(`${cluster.url(name)}/metrics`)).text()

@@ -1,4 +1,4 @@
-/** the benchmark report, made from what was measured. */
+/** Renders the benchmark report as Markdown from the saved results. */
 import { isRecord } from './lab.js'
 import { missedLines } from './reasons.js'
 import { requestLines } from './requests/report.js'
@@ -21,7 +21,7 @@ export type PartName =
 export interface Results {
   machine: string
   parts: Partial<Record<PartName, { readonly at: string; readonly figures: Part }>>
-  /** By the row's name. */
+  /** Keyed by row name. */
   rows: Record<string, RowFigures & { readonly at: string }>
 }
 
@@ -80,7 +80,7 @@ function agentTable(results: Results): string[] {
   return [...head, ...lines]
 }
 
-/** Against the released build, which judged a silent machine before lines were held. */
+/** Compares outage detection with the released build, which has no liveness connections. */
 function outageLines(results: Results): string[] {
   const part = results.parts.outage
   const what =
@@ -95,7 +95,7 @@ function outageLines(results: Results): string[] {
   ]
 }
 
-/** No peer: the locks of Redis and etcd are free when their time to live is over. */
+/** There is no baseline: Redis and etcd free a lock only when its TTL expires. */
 function takeoverLines({ parts: { takeover: part } }: Results): string[] {
   if (part === undefined) return []
   const of = (name: string): readonly number[] => numbersOf(part.figures[name])
@@ -174,7 +174,7 @@ function millions(spread: unknown): string {
     )
 }
 
-/** How rows move, each with its bar. */
+/** The section on range streaming, with a target for each figure. */
 function dataLines(results: Results): string[] {
   const part = results.parts.data
   if (part === undefined) return []

@@ -1,10 +1,10 @@
 /**
- * Requests: the empty one beside a bare server; rows, texts and locks beside etcd; how long an import takes and what
- * very many locks cost; how soon the next owner has a lock, and parts that programs share. Prints each figure beside
- * its bar; with --json all of them in one line.
+ * Request benchmarks: an empty request against a bare HTTP server; rows, value registers and locks
+ * against etcd; import time; the cost of many held locks; and handover time for locks and shards.
+ * Prints each figure with its target, or all figures as one line with --json.
  *
- *   node --import tsx bench/requests.ts [empty] [rows] [imports] [locks] [keys] [many] [hand-over] [sharing]
- *     [--rounds 5] [--json]
+ *   node --import tsx bench/requests.ts [empty] [rows] [imports] [locks] [keys] [many] [hand-over]
+ *     [sharing] [--rounds 5] [--json]
  */
 import { parseArgs } from 'node:util'
 import { buildCommand } from '../test/cli/live-cluster.js'

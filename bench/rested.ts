@@ -1,7 +1,7 @@
 /**
- * Started by `bench/main.ts`. Locks after an hour in which nobody asked for any, ours and etcd's: caches and compiled
- * code may be gone by then. Five clusters of each rest side by side, and are measured in turn. The rest ends with the
- * standard input, for the other parts run meanwhile.
+ * Compares lock latency with etcd after an idle hour, when caches and optimized code may be gone.
+ * Five clusters per system sit idle together and are then measured one at a time. The idle period
+ * also lasts until stdin closes, so that `bench/main.ts` can run other parts meanwhile.
  *
  *   node --import tsx bench/rested.ts [--minutes 60] [--rounds 5] [--json] < /dev/null
  */
@@ -47,7 +47,7 @@ async function all(): Promise<void> {
   try {
     const client = builtClient(folder)
     const resting: ChildProcess[] = []
-    // A process for each: the code of one program is not to be warm from the round before.
+    // One process per round, so that the client code is not warm from the previous round.
     for (let round = 1; round <= Number(values.rounds); round++) {
       const child = fork(fileURLToPath(import.meta.url), [client, String(round)], {
         execArgv: process.execArgv,
@@ -71,8 +71,9 @@ async function all(): Promise<void> {
 }
 
 /**
- * One cluster of each. Tells its parent when they rest, waits for its word, and tells it what was measured. The
- * machine has rested too, so that neither system is to be the first in every round.
+ * Runs one cluster per system: notifies the parent when idle, waits for its signal, then sends the
+ * measurements. The order alternates between rounds, because the first system also pays for waking
+ * the idle machine.
  */
 async function one(client: string, isEtcdFirst: boolean): Promise<void> {
   const tell = (message: unknown): unknown => process.send?.(message)
@@ -91,7 +92,7 @@ async function one(client: string, isEtcdFirst: boolean): Promise<void> {
   }
 }
 
-/** The next message of a child. Throws where it ends before. */
+/** Resolves with the child's next message, or rejects if the child exits first. */
 function heard(child: ChildProcess): Promise<unknown> {
   return new Promise((resolve, reject) => {
     child.once('message', resolve)

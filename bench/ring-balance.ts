@@ -1,7 +1,8 @@
 /**
- * How even the ring is while it grows and after it halves, as a table: ours, random tokens, and
- * what was measured of Cassandra's allocator. Run: node --import tsx bench/ring-balance.ts [--seeds
- * N] [--json]
+ * Prints the ownership imbalance of a ring as it grows and after it is halved, for the token
+ * allocator and for random tokens.
+ *
+ *   node --import tsx bench/ring-balance.ts [--seeds N] [--json]
  */
 import { parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
@@ -27,7 +28,7 @@ const say = (line: string): void => {
   if (!values.json) console.log(line)
 }
 
-/** One ring of every size up to TOP, each grown from the one before. */
+/** Returns a ring of every size up to `TOP`, each grown from the previous one. */
 function growth(racks: number, seed: number, tokensFor: typeof allocated): Ring[] {
   const rings = [Ring.of([])]
   for (let n = 1; n <= TOP; n++) {
@@ -50,7 +51,7 @@ function imbalance(ring: Ring, replication: Replication = RF3): number {
   return getImbalance(new Placement(ring, replication))
 }
 
-/** Half of each rack leaves, drawn from the seed. */
+/** Removes a seeded random half of each rack. */
 function halved(ring: Ring, seed: number): Ring {
   const racks = [...new Set(ring.members.map(({ rack }) => rack))]
   const random = Random.from(seed).fork('who leaves')

@@ -1,8 +1,9 @@
 /* oxlint-disable typescript/no-unsafe-call --
    these packages say nothing of the types of what is taken of them here */
 /**
- * The peers of the ring behind one face. A peer that is not installed is left out. Of cassandra-driver the parts that
- * its own client uses are taken: its tokenizer, and the token map of its metadata without a cluster behind it.
+ * Adapts other consistent-hashing libraries ("peers") to one interface for the ring benchmark.
+ * Libraries that are not installed are skipped. From cassandra-driver it uses the tokenizer and the
+ * metadata's token map, as the driver's client does, but without a cluster.
  */
 import { createRequire } from 'node:module'
 
@@ -84,7 +85,7 @@ const driver = (nodes) => {
   }
 }
 
-/** Those that are installed. @type {() => Maker[]} */
+/** @type {() => Maker[]} */
 export function peers() {
   const uniform = {
     distribution: 'uniform',
@@ -110,7 +111,10 @@ export function peers() {
   return all.filter(({ from }) => installed(from))
 }
 
-/** The driver's tokenizer as a function of bytes, or undefined. @type {() => ((key: Buffer) => unknown) | undefined} */
+/**
+ * Returns cassandra-driver's key hash function, or undefined if the driver is not installed.
+ * @type {() => ((key: Buffer) => unknown) | undefined}
+ */
 export function driverTokens() {
   if (!installed('cassandra-driver')) return undefined
   const { Murmur3Tokenizer } = load('cassandra-driver/lib/tokenizer.js')

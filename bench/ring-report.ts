@@ -1,4 +1,7 @@
-/** The ring's part of the benchmark report: every figure beside its bar and the fastest peer that counts. */
+/**
+ * Renders the ring section of the benchmark report: each figure with its target and the fastest
+ * comparable library.
+ */
 import * as v from 'valibot'
 
 const Row = v.object({

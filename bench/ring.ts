@@ -1,6 +1,9 @@
 /**
- * How fast tokens, owners and replica lists are, and what a ring costs to build, change, keep and plan with; ours and
- * the peers in the same run, in CPU time, the best of several rounds. Run: node --import tsx bench/ring.ts [--json]
+ * Measures token hashing, owner and replica lookups, and the cost of building, changing, holding
+ * and planning a ring. Other libraries are measured in the same run. Figures are CPU time, best of
+ * several rounds.
+ *
+ *   node --import tsx bench/ring.ts [--json]
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -27,7 +30,7 @@ function cpu(): number {
   return (user + system) / 1000
 }
 
-/** Calls a second, the best round. */
+/** Calls per second of CPU time, in the best round. */
 function rate(call: (i: number) => unknown): number {
   for (let i = 0; i < 50000; i++) call(i & (KEYS - 1))
   let best = 0
@@ -45,7 +48,7 @@ function rate(call: (i: number) => unknown): number {
   return best
 }
 
-/** Milliseconds of CPU, the least of several. */
+/** The lowest CPU time of `times` calls, in milliseconds. */
 function cost(times: number, call: (i: number) => unknown): number {
   let least = Infinity
   for (let i = 0; i < times; i++) {
@@ -65,7 +68,7 @@ async function heap(): Promise<number> {
   return heapUsed + arrayBuffers
 }
 
-/** KiB that a ring keeps alive, measured in a process of its own. */
+/** Memory that a ring retains, measured in a fresh process. */
 function kept(ring: string, nodes: number): string {
   const file = fileURLToPath(import.meta.url)
   const args = [...process.execArgv, file, '--kept', ring, String(nodes)]
@@ -78,7 +81,7 @@ async function printKept(name: string, nodes: number): Promise<void> {
   const all = claims(nodes, points)
   const named = forPeers(all)
   const build = (): unknown => peer?.make(named) ?? askedPlacement(all)
-  // Once for what the code itself keeps: it is not the ring's.
+  // Build once first, so that one-time allocations are not attributed to the ring.
   build()
   const before = await heap()
   const held = build()
@@ -86,7 +89,7 @@ async function printKept(name: string, nodes: number): Promise<void> {
   console.log(held === undefined ? '' : Math.round((after - before) / 1024))
 }
 
-/** With the table of replicas that the first question makes. */
+/** Includes the replica table, which the first lookup builds lazily. */
 function askedPlacement(all: readonly TokenAssignment[]): Placement {
   const placement = new Placement(Ring.of(all), RF3)
   placement.replicasAt(0)
@@ -112,7 +115,7 @@ function claims(nodes: number, tokens: number): TokenAssignment[] {
 const millions = (value: number): string => (value / 1e6).toFixed(2)
 const texts = Array.from({ length: KEYS }, (_, i) => `user:${(i * 2654435761) % 4294967296}:${i}`)
 const NO_KEY = new Uint8Array(0)
-/** 16 bytes each, as a UUID. */
+/** 16-byte keys, the size of a UUID. */
 const bytes = texts.map((_, i) => {
   const key = new Uint8Array(16)
   new DataView(key.buffer).setFloat64(4, Math.sqrt(i + 2))
@@ -139,7 +142,10 @@ interface Row {
   readonly add: number | null
   readonly drop: number | null
   readonly kib: number | null
-  /** Share of keys on which two nodes agree that learnt of the last member at different times. */
+  /**
+   * Fraction of keys with the same owner on two rings: one built at once, and one that added its
+   * last member later.
+   */
   readonly agree: number | null
 }
 
@@ -184,7 +190,7 @@ function theirs(nodes: number): Row[] {
     early.add(all.at(-1)?.name ?? '')
     const late = make(all)
     const agree = name.startsWith('cassandra')
-      ? 1 // Tokens are given to it, not chosen by it.
+      ? 1 // The driver is given its tokens, so insertion order cannot matter.
       : agreement(
           (i) => early.owner(text(i)),
           (i) => late.owner(text(i)),
@@ -264,7 +270,8 @@ interface Figures {
 }
 
 function measured(): Figures {
-  // First, as an operator meets it: nothing is compiled yet.
+  // Planning runs first, so that it is measured before JIT compilation, as an operator would see
+  // it.
   const plans = planning()
   const hash = tokens()
   return { hash, small: [...ours(100, 256), ...theirs(100)], large: ours(1000, 256), plans }

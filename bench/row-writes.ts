@@ -1,7 +1,8 @@
 /**
- * What a write and a read at QUORUM take, with and without the token of a lock, beside an earlier build: each has three agents
- * on loopback, and both are asked in turn by the same client, all kinds in each round, so that they meet the same machine. Prints
- * the median over all rounds, in milliseconds for each request, with the clients side by side.
+ * Compares QUORUM reads and writes, with and without a fencing token, against an earlier build.
+ * Each build has three agents on loopback. The same client alternates between them within each
+ * round, so that both see the same machine load. Prints the median over all rounds, in milliseconds
+ * per request.
  *
  *   node --import tsx bench/row-writes.ts BEFORE/dist/murmur.js [--rounds 3] [--clients 1,16,128]
  */
@@ -38,7 +39,7 @@ const kinds = [
 ] as const
 type Kind = (typeof kinds)[number]
 
-/** @returns how long each client waits for one answer on average, in milliseconds */
+/** @returns the mean time that a client waits for a response, in milliseconds */
 async function timeOf(
   client: string,
   voters: Voters,
@@ -60,7 +61,7 @@ async function timeOf(
   return (1000 * clients) / v.parse(Load, JSON.parse(stdout)).rate
 }
 
-/** Writes every row once, the guarded ones under their lock. */
+/** Writes every row once; the fenced rows are written with their fencing token. */
 async function fill(voters: Voters): Promise<void> {
   const url = `http://${voters.api('n1')}/v1/kv/bench/`
   for (let row = 0; row < ROWS; row++)

@@ -1,6 +1,5 @@
 /**
- * The rows of the comparison with serf: what is run, what is read from it, and the bar that binds
- * us.
+ * Defines the rows of the comparison with Serf: the experiment, the result to read, and the target.
  */
 
 import { median, said } from './statistics.js'
@@ -9,21 +8,26 @@ export interface RowPlan {
   readonly name: string
   readonly experiment: string
   readonly args: readonly string[]
-  /** Fresh clusters of ours, and of serf where fewer will do. */
+  /** Number of fresh clusters. Serf uses `theirs` instead, if that is set. */
   readonly runs: number
   readonly theirs?: number
-  /** What is read: the path in the lab's result, and how values become one figure. */
+  /** Dotted path of the value in the lab's result. `as` selects how the values are aggregated. */
   readonly read: string
   readonly as: 'median' | 'sum' | 'max'
   readonly unit: string
-  /** Ours must be at most this times serf's; or at most a fixed number. */
+  /**
+   * The target: at most a multiple of Serf's result, at most a fixed number, or fewer than Serf.
+   */
   readonly bar: { readonly times: number } | { readonly most: number } | { readonly fewer: true }
 }
 
-/** What an agent at rest may take: milliseconds of processor time a second, and MiB. With encryption a third more. */
+/**
+ * Budget of an idle agent: CPU in ms per second, memory in MiB, and the factor allowed with
+ * encryption.
+ */
 export const REST = { cpu: 4, memory: 70, sealed: 4 / 3 } as const
 
-/** Six from each fresh cluster. */
+/** Six kills per fresh cluster. */
 const KILLS = 54
 
 const detect = (kill: number): readonly string[] => [
@@ -39,7 +43,7 @@ export interface RowFigures {
   readonly name: string
   readonly serf: readonly number[]
   readonly murmur: readonly number[]
-  /** Clusters that did not finish: they are no figures, and no successes either. */
+  /** Clusters that did not finish. They contribute no values, and count as failures. */
   readonly failed: Readonly<Record<'serf' | 'murmur', number>>
 }
 
@@ -91,7 +95,7 @@ function plan(
   return { name, experiment, args, runs, read, unit, bar, as }
 }
 
-/** Kills, six of each fresh cluster; half of serf's fifty would take as long as all of ours. */
+/** A row for kill detection. Serf detects so much more slowly that it gets only three clusters. */
 function killed(
   name: string,
   read: string,
@@ -165,14 +169,13 @@ function loss(percent: number): RowPlan {
   )
 }
 
-/** One figure of several values. */
 export function figureOf(plan: RowPlan, values: readonly number[]): number {
   if (plan.as === 'median') return median(values)
   if (plan.as === 'max') return Math.max(...values)
   return values.reduce((sum, value) => sum + value, 0)
 }
 
-/** A figure in words, with its unit: the median with its range, or a sum with its parts. */
+/** Formats the median with its range, or the sum with its terms, including the unit. */
 export function inWords(plan: RowPlan, values: readonly number[]): string {
   if (values.length === 0) return 'none'
   if (plan.as !== 'sum') return `${said(values)} ${plan.unit}`
@@ -188,7 +191,7 @@ export function barInWords(plan: RowPlan): string {
   return plan.bar.times === 1 ? "at most serf's" : `at most ${plan.bar.times} of serf's`
 }
 
-/** Whether ours keeps its bar; undefined where one of them gave no figure. */
+/** Whether Murmuration meets the row's target; undefined if either system has no values. */
 export function holds(
   plan: RowPlan,
   { murmur: ours, serf: theirs, failed }: RowFigures,

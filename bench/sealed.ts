@@ -1,6 +1,7 @@
 /**
- * What encryption costs: bytes and processor time of a steady agent with and without a keyring, and
- * of serf with its own; and the longest turn of an agent at which 1,000 peers connect at once.
+ * Measures the cost of encryption: traffic and CPU time of an idle agent with and without a
+ * keyring, and of Serf with its own encryption. Also measures an agent's longest event-loop tick
+ * while 1,000 peers connect at once.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,10 +19,12 @@ const AGENTS = '30'
 const PEERS = 1000
 const PORT = 31_000
 const CLUSTER = 'storm'
-/** Quiet connections are ended after five seconds: that is part of it. */
+/** Long enough to include the closing of idle connections, which happens after five seconds. */
 const AFTER = 8000
 
-/** Runs inside the agent: processor time that one turn took, whenever it is the longest so far. */
+/**
+ * Injected into the agent: prints the CPU time of each event-loop tick that is the longest so far.
+ */
 const WATCH = `
 let last = process.cpuUsage(), longest = 0
 setInterval(() => {
@@ -38,13 +41,13 @@ type Kind = 'plain' | 'sealed' | 'serf'
 export type SealedFigures = Readonly<
   Record<Kind, Readonly<Record<'bytes' | 'cpu' | 'memory', number[]>>>
 > & {
-  /** Processor time with a keyring over that without. */
+  /** Ratios of CPU time with a keyring to CPU time without. */
   readonly ratios: readonly number[]
-  /** Milliseconds of processor time, one a storm. */
+  /** The longest event-loop tick of each connection storm, in milliseconds of CPU time. */
   readonly turns: readonly number[]
 }
 
-/** @param rounds clusters of each kind, and storms */
+/** @param rounds the number of clusters of each kind, and of connection storms */
 export async function sealed(rounds: number): Promise<SealedFigures> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-sealed-'))
   const key = generateKey([])
@@ -78,7 +81,7 @@ export async function sealed(rounds: number): Promise<SealedFigures> {
   return { ...figures, ratios, turns }
 }
 
-/** @returns the longest turn, in milliseconds of processor time */
+/** @returns the agent's longest event-loop tick, in milliseconds of CPU time */
 async function storm(dataDir: string, keyring: string, key: ClusterKey): Promise<number> {
   const own = ['--bind', `127.0.0.1:${PORT}`, '--api', 'off', '--cluster', CLUSTER]
   const watch = `data:text/javascript,${encodeURIComponent(WATCH)}`
@@ -97,7 +100,7 @@ async function storm(dataDir: string, keyring: string, key: ClusterKey): Promise
   longest = 0
   const connected = Array.from({ length: PEERS }, () => {
     const socket = connectTunnel({ host: '127.0.0.1', port: PORT }, key)
-    // On a busy machine the agent ends some that have waited too long for their turn.
+    // On a busy machine the agent closes some connections whose handshake has waited too long.
     socket.on('error', () => undefined)
     return new Promise((resolve) => socket.once('secureConnect', resolve).once('close', resolve))
   })

@@ -1,4 +1,4 @@
-/** A copy of a web server for `services.ts`: NAME HOST SEED. */
+/** One web server instance for `services.ts`. Arguments: NAME HOST SEED. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { configurationOf, runAgent } from '../dist/index.js'

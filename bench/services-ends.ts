@@ -1,9 +1,10 @@
 /**
- * 30 agents in one process: how soon is a killed service, or a killed host, out of the answers of all others, and a new copy
- * in them? How many bytes do 1,000 services add at rest, and how fast does one more agent answer DNS about them?
- * Three servers of Consul do the first in the same run.
+ * Service discovery with 30 agents in one process. Measures how soon all agents drop a killed
+ * service or host and list a new instance, the idle traffic that 1,000 services add, and DNS
+ * throughput and latency. The removal times are also measured for three Consul servers. Needs
+ * Debian's dnsperf.
  *
- *   npm run build && CONSUL=PATH node --import tsx bench/services-ends.ts      # dnsperf is Debian's
+ *   npm run build && CONSUL=PATH node --import tsx bench/services-ends.ts
  */
 import { fork, spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { Resolver } from 'node:dns/promises'
@@ -19,7 +20,7 @@ import { configurationOf } from '../src/agent/configuration/configuration.js'
 const AGENTS = 30
 const ROUNDS = 7
 const CONSUL_ROUNDS = 3
-/** Of the copies of `services-copy.mjs`. */
+/** Seed address for the agents and the `services-copy.mjs` instances. */
 const SEED = '127.8.0.1:7946'
 const CONSUL = process.env['CONSUL'] ?? 'consul'
 
@@ -53,7 +54,7 @@ async function server(host: string): Promise<ChildProcess> {
 const quantile = (values: readonly number[], part: number): number =>
   [...values].sort((a, b) => a - b)[Math.floor(values.length * part)] ?? NaN
 
-/** Milliseconds of each round, by what was waited for. */
+/** Duration of each round in milliseconds, by label. */
 const times = new Map<string, number[]>()
 async function timed(what: string, waited: Promise<void>): Promise<void> {
   const from = performance.now()
@@ -68,7 +69,7 @@ function tellTimes(): void {
   times.clear()
 }
 
-// ---- Ends and beginnings ----
+// ---- Instances starting and stopping ----
 
 const start = (i: number) =>
   runAgent(
@@ -81,7 +82,9 @@ const start = (i: number) =>
 const agents = [await start(1)]
 agents.push(...(await Promise.all(Array.from({ length: AGENTS - 1 }, (_, i) => start(i + 2)))))
 
-/** Resolves once the agents agree on how many instances are up: DNS answers from the same list. */
+/**
+ * Resolves once every agent lists `count` instances as up. DNS responses come from the same list.
+ */
 async function all(name: string | undefined, count: number): Promise<void> {
   const isSo = (): boolean =>
     agents.every(
@@ -96,16 +99,16 @@ for (let round = 0; round < ROUNDS; round++) {
   children.push(host)
   await once(host, 'message')
   await all('web', 1)
-  // Told of anew each time, or its returns would be damped.
+  // Register again in each round; otherwise flap damping would delay the service's return.
   const told = agents[1]?.serve({ name: 'api', port: 9101 })
   await sleep(2000)
   const api = await server('127.8.0.2')
-  await timed('a copy that listens is in the answers of all', all('api', 1))
+  await timed('a new instance is listed by all agents', all('api', 1))
   await sleep(1000 + 100 * Math.random())
   api.kill('SIGKILL')
-  await timed('a killed service is out of them', all('api', 0))
+  await timed('a killed service is dropped by all agents', all('api', 0))
   host.kill('SIGKILL')
-  await timed('a killed host is out of them', all('web', 0))
+  await timed('a killed host is dropped by all agents', all('web', 0))
   told?.end()
 }
 tellTimes()
@@ -155,7 +158,8 @@ if (isHere('dnsperf')) {
   )
   const ask = async (seconds: number, ...more: string[]): Promise<string> => {
     const argv = ['-s', '127.8.2.1', '-p', '8600', '-d', questions, '-l', String(seconds), ...more]
-    // Into a file: while a pipe to this busy process is full, dnsperf reads no answer, and counts the wait.
+    // Write to a file: dnsperf would block on a full pipe to this busy process and count that as
+    // latency.
     const file = join(folder, 'answers')
     const out = openSync(file, 'w')
     await once(spawn('dnsperf', argv, { stdio: ['ignore', out, 'inherit'] }), 'close')
@@ -186,7 +190,7 @@ function consul(i: number): ChildProcess {
   return run(CONSUL, 'agent', ...place, ...cluster, `-config-file=${file}`)
 }
 
-/** Resolves once the first two servers name so many instances. */
+/** Resolves once the DNS of the first two Consul servers returns `count` instances. */
 async function named(count: number): Promise<void> {
   for (const i of [1, 2]) {
     const resolver = new Resolver({ timeout: 500, tries: 1 })
@@ -203,16 +207,17 @@ if (isHere(CONSUL)) {
   for (let round = 0; round < CONSUL_ROUNDS; round++) {
     const host = consul(3)
     await named(3)
-    // A server that starts calls its service critical until the first check. Then anywhere between two checks.
+    // A starting server reports its service as critical until the first check. Wait for that, then
+    // kill at a random point between two checks.
     await sleep(12_000)
     await named(3)
     await sleep(10_000 * Math.random())
     api.kill('SIGKILL')
-    await timed('Consul: a killed service is out of the answers', named(2))
+    await timed('Consul: a killed service is dropped', named(2))
     api = await server('127.8.3.3')
     await named(3)
     host.kill('SIGKILL')
-    await timed('Consul: a killed host is out of them', named(2))
+    await timed('Consul: a killed host is dropped', named(2))
   }
   tellTimes()
 }

@@ -1,6 +1,7 @@
 /**
- * Three copies of a web server behind nginx, HAProxy and Traefik, which find them by DNS or by Consul's catalogue. All copies
- * are restarted one after another, then one is killed: how many requests fail, and for how long?
+ * Runs three web server instances behind nginx, HAProxy and Traefik, which discover them by DNS or
+ * the Consul catalog. Performs a rolling restart and then kills one instance. Reports how many
+ * requests fail, and for how long.
  *
  *   npm run build && TRAEFIK=PATH node --import tsx bench/services.ts
  */
@@ -14,9 +15,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { runAgent } from '../src/agent/agent.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 
-/** Requests a second, to each balancer. */
+/** Per load balancer. */
 const RATE = 200
-/** From the start of a balancer until it has found the copies. */
+/** Time for a newly started load balancer to discover the instances. */
 const FOUND = 6000
 const SEED = '127.7.0.9:7946'
 const [DNS, CATALOGUE] = ['127.0.0.1:8653', '127.0.0.1:8553']
@@ -79,7 +80,7 @@ const balancers = [
 interface Count {
   answered: number
   failed: number
-  /** Of the first and the last failure. */
+  /** Time of the first failure; `to` is that of the last. */
   from: number
   to: number
 }
@@ -136,7 +137,7 @@ for (const [key, { answered, failed, from, to }] of counts) {
   console.log(`${key}: ${failed} of ${answered + failed} failed${span}`)
 }
 for (const copy of copies) copy.kill('SIGKILL')
-// Killed, nginx would leave its worker behind.
+// Use SIGTERM: after SIGKILL, nginx would leave its worker process running.
 for (const program of programs) program.kill()
 await agent.stop('now')
 rmSync(folder, { recursive: true })

@@ -1,12 +1,18 @@
-/** How the cost of a settled cluster grows with its size, as bench/simulator.ts measures it. */
+/**
+ * Plots the simulation cost of a converged cluster against its size, as measured by
+ * bench/simulator.ts.
+ */
 import * as Plot from '@observablehq/plot'
 import { draw, ink } from '../simulations/laboratory/report/drawing.js'
 import { svgFile } from '../simulations/laboratory/report/figure.js'
 
-/** CPU seconds of one size. */
+/** The cost of simulating one cluster size. */
 export interface Cost {
   readonly hosts: number
-  /** For a second of virtual time, at rest and in the twenty after a crash. */
+  /**
+   * CPU seconds per virtual second while idle. `crash` is the same for the 20 seconds after a
+   * crash.
+   */
   readonly rest: number
   readonly crash: number
 }

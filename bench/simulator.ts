@@ -1,7 +1,7 @@
 /**
- * What the simulator costs, and what large clusters do in it: `node --import tsx bench/simulator.ts
- * [question] [hosts...]`; without a question all of them at the sizes of the page. Costs are CPU
- * time of this process. `growth` goes up to 10,000 hosts, and draws .murmur/simulator-growth.svg.
+ * Measures the simulator's CPU cost and the behaviour of large clusters: `node --import tsx
+ * bench/simulator.ts [benchmark] [hosts...]`. Without arguments it runs all benchmarks at their
+ * default sizes. `growth` goes up to 10,000 hosts and writes .murmur/simulator-growth.svg.
  */
 import { Inspector } from '../simulations/checks/inspector.js'
 import { properties } from '../simulations/checks/properties.js'
@@ -16,11 +16,11 @@ import { writeReport } from './report-file.js'
 
 const HELD = 20_000
 const EVENTS = 3_000_000
-/** About so many are sent; a host at rest sends so many a second, and the compiler warms up. */
+/** Approximate number of messages per measurement; large enough for the JIT compiler to warm up. */
 const MESSAGES = 300_000
 const A_SECOND = 3.8
 
-/** What checkers are told of it: so many who have known each other all along. */
+/** The scenario given to the checkers: `count` nodes that start out converged. */
 function scenarioOf(count: number): Scenario {
   const nodes = Array.from({ length: count }, (_, index) => ({
     name: `n${index}`,
@@ -52,7 +52,7 @@ function timed(work: () => void): number {
   return cpuSeconds() - from
 }
 
-/** Each event taken puts another a little later: the heap keeps its size. */
+/** Each popped event pushes a later one, so the heap keeps its size. */
 function heapPace(): void {
   const heap = new Heap<undefined>()
   let state = 1
@@ -73,7 +73,7 @@ interface Heard {
   readonly event: NodeEvent
 }
 
-/** A world, what its nodes said of views and cuts, and how many messages they sent. */
+/** A simulated world that counts messages and records view, cut and member-down events. */
 class Stage {
   readonly world = new World({ seed: 1 })
   readonly inspector: Inspector | undefined
@@ -81,7 +81,7 @@ class Stage {
   readonly heard: Heard[] = []
   sent = 0
 
-  /** @param scenario what checkers are told of it; null: there are none */
+  /** @param scenario the scenario for the checkers, or null to run without checkers */
   constructor(scenario: Scenario | null) {
     const { world } = this
     const checked = scenario !== null
@@ -106,7 +106,10 @@ class Stage {
     return this.world.hosts
   }
 
-  /** Lets time pass, and says what it cost. @returns CPU seconds */
+  /**
+   * Advances virtual time and prints the cost.
+   * @returns CPU seconds
+   */
   pass(what: string, span: Millis): number {
     this.sent = 0
     const seconds = timed(() => {
@@ -119,13 +122,12 @@ class Stage {
     return seconds
   }
 
-  /** What was heard of one kind since then. */
   of(kind: NodeEvent['kind'], since: Millis): Heard[] {
     return this.heard.filter(({ at, event }) => at >= since && event.kind === kind)
   }
 }
 
-/** Rest, a crash, rest again. */
+/** Measures an idle period, a crash, and the idle period after it. */
 function crash(count: number, checked: boolean): Cost {
   console.log(`${count} hosts${checked ? ', all checkers' : ''}`)
   const stage = new Stage(checked ? scenarioOf(count) : null)
@@ -142,7 +144,7 @@ function crash(count: number, checked: boolean): Cost {
   return { hosts: count, rest: rest / 20, crash: fall / 20 }
 }
 
-/** Messages of so many hosts at rest, without checkers and with all of them. */
+/** Measures message throughput of an idle cluster, without checkers and with all of them. */
 function messages(count: number): void {
   for (const checked of [false, true]) {
     console.log(`${MESSAGES} messages of ${count} hosts${checked ? ', all checkers' : ''}`)
@@ -155,7 +157,9 @@ function messages(count: number): void {
   }
 }
 
-/** All start at once, by one seed: until each knows all. */
+/**
+ * Starts all hosts at once with one seed node, and measures the time until membership converges.
+ */
 function bootstrap(count: number): void {
   const stage = new Stage(null)
   const { world } = stage
@@ -175,7 +179,7 @@ function bootstrap(count: number): void {
   )
 }
 
-/** One more joins a settled cluster: until the last view of it is published. */
+/** Adds one host to a converged cluster, and measures the time until the last view change. */
 function join(count: number): void {
   const stage = new Stage(null)
   const { world } = stage
@@ -190,7 +194,7 @@ function join(count: number): void {
   console.log(`join of 1 to ${count}: published by ${times.length}, the last after ${last} ms`)
 }
 
-/** Ten crash at once: the cuts that the others tell of. */
+/** Crashes ten hosts at once, and counts the cuts that the survivors report. */
 function ten(count: number): void {
   const stage = new Stage(null)
   const { world } = stage
@@ -216,7 +220,7 @@ function ten(count: number): void {
   )
 }
 
-/** What a settled cluster sends, headers included, by second and host. */
+/** Measures the bytes per second that each host of a converged cluster sends, headers included. */
 function bytes(count: number, seconds: number): void {
   const stage = new Stage(null)
   const { world } = stage
@@ -237,7 +241,7 @@ function bytes(count: number, seconds: number): void {
   console.log(`${count} at rest, ${seconds} s: ${mean} B/s a host, at most ${most} B in one second`)
 }
 
-/** Bounded by the sizes asked for. */
+/** Bounded by the number of requested sizes. */
 const costs: Cost[] = []
 
 const QUESTIONS: Record<string, (count: number) => void> = {

@@ -1,6 +1,6 @@
 /**
- * What one agent costs among many: `node --import tsx bench/size.ts WHAT NODES [SECONDS]`. bench/README.md
- * has the method, and says what each WHAT measures.
+ * Measures the cost of one agent in a large cluster: `node --import tsx bench/size.ts WHAT NODES
+ * [SECONDS]`. bench/README.md describes the method and each WHAT.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
@@ -10,7 +10,10 @@ import { deaths, traffic } from './size/simulated.js'
 
 const [what = '', size, seconds] = process.argv.slice(2)
 const nodes = Number(size)
-/** A whole number of the periods in which memberlist exchanges tables: 30, 90, 180 and 300 s at the four sizes. */
+/**
+ * A multiple of memberlist's push/pull interval, which is 30, 90, 180 and 300 s at the four
+ * measured sizes.
+ */
 const rest = 1000 * Number(seconds ?? (nodes > 1000 ? 300 : 180))
 const span = seconds === undefined ? RESTARTS : 1000 * Number(seconds)
 const PROGRAM = resolve('dist/bench/memberlist')
@@ -37,7 +40,7 @@ function built(): string {
   return PROGRAM
 }
 
-/** Runs this program again in a network namespace of its own, and `work` there. */
+/** Re-executes this script in a new network namespace, and runs `work` there. */
 async function alone(work: () => Promise<void>): Promise<void> {
   if (process.env['SIZE_IS_ALONE'] !== undefined) {
     execFileSync('ip', ['link', 'set', 'lo', 'up'])
@@ -46,7 +49,7 @@ async function alone(work: () => Promise<void>): Promise<void> {
     process.exit(0)
   }
   if (what === 'memberlist') built()
-  // Every Node process would read this file of certificates at its start.
+  // Every Node process would parse the extra certificate file at startup.
   const env = { ...process.env, SIZE_IS_ALONE: '1', NODE_EXTRA_CA_CERTS: undefined }
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
   process.exitCode = spawnSync('unshare', ['-rn', ...again], { env, stdio: 'inherit' }).status ?? 1

@@ -1,4 +1,4 @@
-/** Medians and ranges: what a noisy machine lets one say. */
+/** Medians and ranges, which are robust summaries of measurements on a noisy machine. */
 
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b)
@@ -8,7 +8,7 @@ export function median(values: readonly number[]): number {
   return (lower + upper) / 2
 }
 
-/** `3.1 (2.9-3.4, 6)`: median, range and how many. */
+/** Formats the median, range and count, such as `3.1 (2.9-3.4, 6)`. */
 export function said(values: readonly number[], digits = 2): string {
   if (values.length === 0) return 'none'
   const [low, high] = [Math.min(...values), Math.max(...values)]

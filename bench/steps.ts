@@ -1,8 +1,9 @@
 /**
- * Processor time of every step of an agent that goes over the whole ring, at the three sizes that
- * no step may stop an agent for more than 50 ms at: `node --import tsx bench/steps.ts`. Each run is
- * a process of its own, for there each step is met for the first time; the figure is the median of
- * five runs.
+ * Measures the CPU time of each agent operation that traverses the whole ring, at three ring sizes.
+ * No operation may block the event loop for more than 50 ms. Each run uses a fresh process, so that
+ * the code is cold; figures are medians of five runs.
+ *
+ *   node --import tsx bench/steps.ts
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -69,7 +70,7 @@ function runOf(size: { readonly nodes: number; readonly tokens: number }): Costs
   return JSON.parse(execFileSync(process.execPath, words, { encoding: 'utf8' })) as Costs
 }
 
-/** The life of a ring, step by step, as one agent meets it. */
+/** Times each operation in the order in which an agent would first run it. */
 function measure(count: number, tokens: number): Costs {
   setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
   const costs: Costs = {}
@@ -135,7 +136,7 @@ function measure(count: number, tokens: number): Costs {
   return costs
 }
 
-/** Milliseconds of processor time of this thread: the compiler's own do not hold it up. */
+/** Excludes V8's compiler threads, because they do not block the event loop. */
 function spent(): number {
   const [nanos] = readFileSync(`/proc/self/task/${process.pid}/schedstat`, 'utf8').split(' ')
   return Number(nanos) / 1e6

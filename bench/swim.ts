@@ -1,7 +1,7 @@
 /**
- * The `swim` package (swim-js 0.6.0), the one other SWIM in JavaScript that still runs: twenty
- * members in a process of their own on loopback, at one probe a second. Started by `bench/main.ts`;
- * prints one line of JSON.
+ * Benchmarks the `swim` package (swim-js 0.6.0), the only other JavaScript SWIM implementation that
+ * still runs: twenty members in one process on loopback, at one probe per second. Started by
+ * `bench/main.ts`; prints one line of JSON.
  */
 import { createRequire } from 'node:module'
 
@@ -19,7 +19,6 @@ interface Swim {
   leave(): void
 }
 
-/** Shape of the package's constructor, as far as it is used here. */
 type SwimClass = new (options: object) => Swim
 
 const FAULTY = 2

@@ -1,15 +1,16 @@
 /**
- * Started by `bench/main.ts`. Three copies of a program that runs an agent. The one that leads is killed: how soon does
- * another lead, and how soon has each part of a shared group an owner again? The copy that was killed starts anew with
- * its folder before the next kill.
+ * Measures failover among three instances of an application with an embedded agent. The leader is
+ * killed; the script times the election of a new leader and the reassignment of all shards. The
+ * killed instance restarts on its data directory before the next kill. Started by `bench/main.ts`.
  *
  *   npm run build && node --import tsx bench/takeover.ts [--kills 12] [--lock-ttl MS] [--json]
  *
- * First only the process is killed, then everything that it has started too, as when a container is killed: nobody is left
- * there who could say that it is dead.
+ * The first series kills only the process. The second also kills its children, like a container
+ * kill, so that no helper process can report the exit.
  *
- * With `--calm SECONDS` nobody is killed: how many milliseconds has the leader left of its lease at worst, while `--busy`
- * processes take all the time that they get? At 0 it loses its locks though it lives.
+ * With `--calm SECONDS` nothing is killed. Instead the script reports the leader's smallest
+ * remaining lease, in milliseconds, while `--busy` processes saturate the CPU. At 0 a live leader
+ * loses its locks.
  */
 import { fork, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -27,9 +28,9 @@ import { said } from './statistics.js'
 
 const COPIES = 3
 const PARTS = 64
-/** So long after its start a copy votes on locks, also with the longest time to live that is measured. */
+/** By this time after its start an instance votes on locks, even with the longest TTL measured. */
 const QUIET = 4000
-/** The next copy dies within so many milliseconds after that: at any moment between two renewals. */
+/** Random delay before each kill, so that kills fall anywhere between two lease renewals. */
 const SPREAD = 4000
 
 const { values, positionals } = parseArgs({
@@ -43,13 +44,18 @@ const { values, positionals } = parseArgs({
   },
 })
 
-/** Seconds until another copy led, and until the last part had an owner; `Alone`: with all that the dead one had started. */
+/**
+ * Seconds until there was a new leader, and until all shards had owners. `Alone`: the child
+ * processes were killed too.
+ */
 type Figures = Record<'leads' | 'parts' | 'leadsAlone' | 'partsAlone', number[]>
 
-/** What a copy tells: it is there, it leads, or it has begun with a part. */
+/**
+ * What an instance reports to its parent: readiness, leadership, or the number of a shard that it
+ * now owns.
+ */
 type Word = 'ready' | 'leads' | number
 
-/** How often a leader looks at what is left of its lease, in milliseconds. */
 const LOOK = 20
 
 const [folder, base, index] = positionals
@@ -57,7 +63,7 @@ if (folder === undefined && values.calm !== undefined) await rest(Number(values.
 else if (folder === undefined) await measure()
 else await copy(folder, Number(base), Number(index))
 
-/** The program of which there are three copies. */
+/** The application that each of the three child processes runs. */
 async function copy(dataDir: string, first: number, own: number): Promise<void> {
   const tell = (word: Word): unknown => process.send?.(word)
   process.once('disconnect', () => process.exit())
@@ -92,7 +98,7 @@ async function copy(dataDir: string, first: number, own: number): Promise<void> 
   })
 }
 
-/** Nobody is killed: what the leader has left of its lease. */
+/** Implements `--calm`: reports the leader's remaining lease without killing any instance. */
 async function rest(seconds: number): Promise<void> {
   const home = mkdtempSync(join(tmpdir(), 'murmur-takeover-'))
   const busy = Array.from({ length: Number(values.busy) }, () =>
@@ -116,7 +122,10 @@ async function rest(seconds: number): Promise<void> {
   }
 }
 
-/** @returns the least that was left of the lease in the worst seconds, and whether the lock was lost */
+/**
+ * @returns the ten lowest per-second minima of the remaining lease, the median minimum, and whether
+ *   the lock was lost
+ */
 async function lookAtLease(lock: Partial<GrantedLock>, seconds: number): Promise<unknown> {
   const least: number[] = []
   for (let second = 0; second < seconds; second++) {
@@ -186,7 +195,7 @@ async function measure(): Promise<void> {
   if (values.json) console.log(JSON.stringify(figures))
 }
 
-/** What a process has started. Linux alone tells. */
+/** Kills the children of a process. Linux only, because it reads /proc. */
 function killChildren(pid: number | undefined): void {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')
   for (const child of children.split(' ').filter(Boolean)) process.kill(Number(child), 'SIGKILL')

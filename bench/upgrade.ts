@@ -1,13 +1,12 @@
 /**
- * A rolling upgrade with real processes: a cluster of a released build is exchanged agent by agent
- * while clients write and read, and while both builds are there nodes join, leave and are removed,
- * each asked for at an old and at a new agent. Ends with 1 when a row is lost or stale, a healthy node
- * is called down, or a client at QUORUM is refused.
+ * Rolling upgrade test with real processes. A cluster of a released build is upgraded one agent at
+ * a time while clients read and write. While both builds are running, nodes join, leave and are
+ * removed, each through an old and a new agent. Exits with 1 if a row is lost or stale, a healthy
+ * node is marked down, or a QUORUM request is rejected.
  *
  *   node --import tsx bench/upgrade.ts [--released FILE] [--rows 3000] [--base-port PORT] [--seed 1]
  *
- * FILE is the command of the released build, its dist/murmur.js; it is built from the history where
- * none is given.
+ * FILE is the released build's dist/murmur.js; by default it is built from the git history.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -29,16 +28,16 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
   },
 })
-/** The commit whose data and agents every later build goes on with. */
+/** Every later build must be compatible with the data and agents of this commit. */
 const RELEASED = 'da68b56'
-/** Milliseconds after which a command, or a ring that does not settle, is given up. */
+/** Also limits the wait for a stable ring. */
 const PATIENCE = 120_000
 const CLIENTS = 4
 const PAUSE = 20
-/** Rows of 200 KB: together more than the answer to one question between agents may hold. */
+/** Rows of 200 KB, which together exceed the size limit of one response between agents. */
 const LARGE = Array.from({ length: 8 }, (_, i) => `large ${i}`)
 const LARGE_BYTES = 200_000
-/** Rows in one question of the last reading. */
+/** Rows per request in the final verification. */
 const BATCH = 500
 
 await buildCommand()
@@ -49,9 +48,9 @@ type Build = keyof typeof builds
 
 const ledger = new Ledger(Number(values.rows), 200)
 const wrong = ledger.wrong
-/** Which build each member is of. */
+/** The build of each member. */
 const members = new Map<string, Build>()
-/** Those that clients may ask. */
+/** The agents that clients may send requests to. */
 const asked = new Set<string>()
 const killed = new Set<string>()
 const random = Random.from(Number(values.seed))
@@ -84,7 +83,7 @@ function large(key: string): string {
   return `${key} `.padEnd(LARGE_BYTES, 'x')
 }
 
-/** All large rows in one question, and each by itself, through every agent. */
+/** Reads the large rows through every agent, both singly and in one batch. */
 async function readLarge(): Promise<void> {
   for (const [name, build] of members) {
     const url = `${cluster.url(name)}/v1/kv/shop`
@@ -133,7 +132,7 @@ function upgrade(name: string): Promise<void> {
 function joins(build: Build): Promise<void> {
   const name = `n${listLocalAgents(cluster.dir).length + 1}`
   return step(`${name} joins (${build})`, async () => {
-    // A port may be taken for a moment by the near end of somebody's connection.
+    // Retry, because the port may briefly be in use as the source port of another connection.
     await until('a joined node', async () => (await run(build, 'local', 'add')) !== '')
     members.set(name, build)
     asked.add(name)
@@ -184,7 +183,10 @@ async function begin(): Promise<void> {
   }
 }
 
-/** Nobody may call a node down that was not killed: those that are stopped say so before. */
+/**
+ * Checks that no agent logged an error, and that only killed nodes were marked down. Gracefully
+ * stopped nodes announce their exit.
+ */
 function falseAlarms(): void {
   for (const { name } of listLocalAgents(cluster.dir)) {
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
@@ -196,7 +198,7 @@ function falseAlarms(): void {
   }
 }
 
-/** At ALL: what is newer than what was acknowledged was written all the same. */
+/** Verifies every row at ALL. A value newer than the last acknowledged write is allowed. */
 async function readAll(): Promise<void> {
   for (let from = 0; from < ledger.keys.length; from += BATCH) {
     const texts = await textsAtAll(cluster.url('n1'), ledger.keys.slice(from, from + BATCH))
@@ -231,6 +233,8 @@ const counts = clients.map((client) => client.counts)
 console.log(`${counts.reduce((sum, { reads }) => sum + reads, 0)} reads`)
 console.log(`${counts.reduce((sum, { writes }) => sum + writes, 0)} writes at QUORUM`)
 for (const each of wrong.slice(0, 20)) console.log(`WRONG: ${each}`)
-console.log(wrong.length === 0 ? 'Nothing lost, stale or refused.' : `${wrong.length} wrong`)
+console.log(
+  wrong.length === 0 ? 'No rows lost or stale, and no requests rejected.' : `${wrong.length} wrong`,
+)
 await cluster.close()
 process.exitCode = wrong.length === 0 ? 0 : 1

@@ -1,20 +1,20 @@
 /**
- * Two agents inside one program: they find each other over loopback, say so, publish nothing, and
- * leave. Run it with `npx tsx examples/embed.ts`; it works in a project of yours as it stands.
+ * Runs two agents in one process. They discover each other over loopback, log membership events,
+ * and leave. Run it with `npx tsx examples/embed.ts`; it also works unchanged in your own project.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf, runAgent, type Agent, type Announcement } from 'murmuration-cluster'
 
-/** Port 0 takes any free one, and no agent of this program serves HTTP. */
+/** Port 0 selects a free port. The HTTP API is turned off. */
 function start(name: string, dataDir: string, seeds: readonly string[]): Promise<Agent> {
   return runAgent(
     configurationOf({ name, dataDir, seeds, cluster: 'embedded', bind: '127.0.0.1:0', api: 'off' }),
   )
 }
 
-/** Resolves when `agent` says that event of the node of that name. */
+/** Resolves when `agent` emits `event` for the named node. */
 function hears(agent: Agent, event: string, node: string): Promise<Announcement> {
   return new Promise((resolve) => {
     const unsubscribe = agent.subscribe((said) => {
@@ -39,7 +39,8 @@ await ada.ready
 const adaHasSettled = hears(ada, 'view.changed', 'ada')
 const bob = await start('bob', join(folder, 'bob'), [ada.address])
 react(bob)
-// Said once the members have been the same for a moment: a good time to act on them.
+// `view.changed` fires once membership has been stable for a moment, which is a good time to act on
+// it.
 await Promise.all([adaHasSettled, hears(bob, 'view.changed', 'bob')])
 const names = ada.node.status(ada.now()).nodes.map(({ name, liveness }) => `${name} ${liveness}`)
 console.log(`ada sees ${names.sort().join(', ')}`)

@@ -1,12 +1,13 @@
 /**
- * A data plane of one's own: stores that keep words in memory, each beside an agent, as
- * `word-store.ts` has them. Three of them keep every word three times; a fourth joins and copies what it
- * gains, while words are written, deleted and read, and what the others no longer keep goes. Then one is
- * away while more happens: once it is back it is given what it missed, and no deleted word returns. Run
+ * Demonstrates a custom data plane: in-memory word stores (`word-store.ts`), each next to an agent.
+ * Three stores hold every word with replication factor 3. A fourth joins and streams its ranges
+ * while words are written, deleted and read, and the others drop the ranges that they lose. Then
+ * one store is down during more writes; after its restart it catches up, and no deleted word
+ * reappears. Run
  *
  *   npx tsx examples/own-data.ts
  *
- * or, in a project of yours, with `valibot` installed beside it.
+ * In your own project, install `valibot` first.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -16,7 +17,7 @@ import { configurationOf, runAgent, type Agent } from 'murmuration-cluster'
 import { WordStore } from './word-store.js'
 
 const base = await mkdtemp(join(tmpdir(), 'own-data-'))
-/** Those that run, each with its store. */
+/** The running stores and their agents. */
 const running = new Map<WordStore, Agent>()
 
 async function begin(store: WordStore): Promise<void> {
@@ -38,7 +39,7 @@ async function end(store: WordStore): Promise<void> {
   running.delete(store)
 }
 
-/** The nodes that keep a word, as any agent says. */
+/** Returns the names of a word's replicas. Any agent can be queried. */
 async function keepersOf(word: string): Promise<string[]> {
   const [agent] = running.values()
   const query = new URLSearchParams({ keyspace: 'words', key: word }).toString()
@@ -47,7 +48,7 @@ async function keepersOf(word: string): Promise<string[]> {
   return v.parse(Answer, answer).endpoints.map(({ name }) => name)
 }
 
-/** Writes or deletes words, each at whatever store, and reads each at the next. */
+/** Writes or deletes each word through one store, and reads it back through the next. */
 async function write(words: readonly string[], what: 'there' | 'deleted' = 'there') {
   for (const [i, word] of words.entries()) {
     const stores = [...running.keys()]
@@ -61,7 +62,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await holds())) await new Promise((again) => setTimeout(again, 50))
 }
 
-/** Whether each word is where the ring has it, and nowhere else. */
+/** Whether each word is stored on exactly its replicas. */
 async function areRight(words: readonly string[]): Promise<boolean> {
   for (const word of words) {
     const keepers = await keepersOf(word)
@@ -71,7 +72,7 @@ async function areRight(words: readonly string[]): Promise<boolean> {
   return true
 }
 
-/** Whether all copies are proved equal, as `murmur repair status` shows it. */
+/** Whether repair has confirmed that all replicas match, as shown by `murmur repair status`. */
 async function areProved(): Promise<boolean> {
   const [agent] = running.values()
   const Keyspace = v.object({ provedTo: v.nullable(v.string()) })

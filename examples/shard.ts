@@ -1,10 +1,10 @@
 /**
- * Shards words over the ring of a live cluster, and follows it: who keeps how many words, and which
- * ones move when a node joins or leaves. Start a cluster with `murmur local up --detach`, then run
+ * Shards words over the ring of a live cluster, and prints how many each node owns and how many
+ * move when a node joins or leaves. Start a cluster with `murmur local up --detach`, then run
  *
- *   npx tsx examples/shard.ts [HOST:PORT of any agent] [a text whose words to take]
+ *   npx tsx examples/shard.ts [HOST:PORT of any agent] [a text file to take the words from]
  *
- * and in another terminal `murmur local add`, `murmur leave --api n2`. Ctrl-C ends it.
+ * In another terminal, try `murmur local add` and `murmur leave --api n2`. Stop with Ctrl-C.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import * as v from 'valibot'
@@ -12,7 +12,7 @@ import { formatToken, parseToken, Ring, tokenOf } from 'murmuration-cluster'
 
 const [, , api = '127.0.0.1:7980', file] = process.argv
 
-/** What is used of the answer of `GET /v1/ring`. */
+/** The fields of the `GET /v1/ring` response that this example uses. */
 const RingAnswer = v.object({
   waitingFor: v.array(v.unknown()),
   nodes: v.array(
@@ -26,11 +26,13 @@ const RingAnswer = v.object({
   ),
 })
 
-/** Events after which the ring may be another. */
+/** Events that may change the ring. */
 const CHANGES = 'member.up,member.facts,member.left,member.removed'
 const RETRY_MS = 500
 
-/** The distinct words of a text; a dictionary where there is one, else this project's pages. */
+/**
+ * The distinct words of the given file, or else of the system dictionary or this project's docs.
+ */
 function words(): string[] {
   const dictionary = '/usr/share/dict/words'
   const pages = ['README.md', 'docs/api.md', 'docs/settings.md', 'examples/README.md']
@@ -43,7 +45,10 @@ function besides(page: string): string {
   return new URL(`../${page}`, import.meta.url).pathname
 }
 
-/** The ring as the agent knows it now, with names for ids; undefined while tokens are on their way. */
+/**
+ * Fetches the agent's ring, with node names as IDs. Returns undefined while some tokens are still
+ * unknown.
+ */
 async function currentRing(): Promise<Ring | undefined> {
   const response = await fetch(`http://${api}/v1/ring`)
   const { nodes, waitingFor } = v.parse(RingAnswer, await response.json())
@@ -56,8 +61,8 @@ async function currentRing(): Promise<Ring | undefined> {
 }
 
 /**
- * The ring at the start of each connection to the event stream and after every event, so that none
- * is missed; connects again by itself.
+ * Yields the ring after each event, and on each connection so that no change is missed. Reconnects
+ * automatically.
  */
 async function* rings(): AsyncGenerator<Ring | undefined, never> {
   for (let answered = true; ;) {
@@ -74,7 +79,7 @@ async function* rings(): AsyncGenerator<Ring | undefined, never> {
       if (answered) console.error(`${api} does not answer, trying again (${String(error)})`)
       answered = false
     }
-    // Where the ring could not be read, this connection still stands.
+    // The event stream is still open if only fetching the ring failed.
     stop.abort()
     await new Promise((again) => setTimeout(again, RETRY_MS))
   }
@@ -115,12 +120,12 @@ function compare(before: Ring, after: Ring, all: readonly string[]): void {
   )
 }
 
-/** Where the word would be without a ring. */
+/** The word's node under hash-modulo-N sharding, for comparison. */
 function slot(word: string, { members }: Ring): number {
   return tokenOf(word).lo % members.length
 }
 
-/** Tells rings apart. */
+/** Equal for two rings only if they have the same tokens and owners. */
 function signature(ring: Ring): string {
   const own = Array.from({ length: ring.size }, (_, i) => {
     return `${formatToken(ring.tokenAt(i))} ${ring.ownerAt(i).id}`

@@ -1,19 +1,23 @@
-/** What a store of words knows of deletions, see `Repair, for a data plane of your own` in docs/api.md. */
+/**
+ * The repair watermarks that let a word store purge tombstones. See
+ * `Repair, for a data plane of your own` in docs/api.md.
+ */
 import { holds, tokenIn, type Range } from './word-ring.js'
 
 /**
- * Two times for each part of the ring, kept where the rows are. Up to its promise a store takes no
- * new write. Up to its floor all replicas were equal once: a word that it lacks was deleted.
+ * Two timestamps per ring segment, stored with the rows. `promise` is a write barrier: the store
+ * rejects new writes at or below it. `floor` is the purge watermark: all replicas matched up to it,
+ * so an older word that is missing here was deleted.
  */
 export class Bounds {
-  /** In order: each holds for the tokens behind `after`, up to the next. */
+  /** Sorted by token. Each segment covers the tokens above `after`, up to the next segment. */
   private steps = [{ after: -(2n ** 63n) - 1n, promise: 0, floor: 0 }]
 
   of(word: string): { readonly promise: number; readonly floor: number } {
     return this.at(tokenIn(word))
   }
 
-  /** What holds in all of a range. */
+  /** The highest write barrier and the lowest purge watermark in a range. */
   over(range: Range): { readonly promise: number; readonly floor: number } {
     const inside = this.cut(range)
     return {
@@ -37,7 +41,7 @@ export class Bounds {
     return this.steps.findLast(({ after }) => after < token) ?? { promise: 0, floor: 0 }
   }
 
-  /** The steps of a range, after its borders were made some. */
+  /** Splits the segments at both ends of a range, and returns those inside it. */
   private cut(range: Range) {
     for (const after of range.map(BigInt)) {
       if (this.steps.some((step) => step.after === after)) continue

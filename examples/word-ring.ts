@@ -1,6 +1,6 @@
 /**
- * The ring as a store of words goes by it: who takes the writes of a word, who is read, and which
- * requests come too late. All of it is one answer of `GET /v1/ranges`.
+ * A word store's view of the ring, from `GET /v1/ranges`: the write and read replicas of each word,
+ * and the epoch from which requests for it are valid.
  */
 import * as v from 'valibot'
 import { formatToken, tokenOf } from 'murmuration-cluster'
@@ -10,7 +10,7 @@ export type Range = v.InferOutput<typeof Range>
 
 const Served = v.object({
   range: Range,
-  /** While a range moves there are two sets: a write needs a majority of each. */
+  /** While a range moves there are two replica sets, and a write needs a majority of each. */
   writes: v.array(v.array(v.string())),
   reads: v.array(v.string()),
   since: v.number(),
@@ -18,10 +18,13 @@ const Served = v.object({
 type Served = v.InferOutput<typeof Served>
 const Ranges = v.object({ epoch: v.nullable(v.number()), served: v.array(Served) })
 
-/** Why a store does not answer: it has to ask for the ring, or whoever asked it has. */
+/**
+ * Why a request is rejected: this store's ring is outdated ('behind'), or the sender's is
+ * ('stale').
+ */
 export type Objection = 'behind' | 'stale'
 
-/** Left excluded, right included, wrapping where left >= right. */
+/** Whether a token is in the range (left, right]. The range wraps around if left >= right. */
 export function holds([left, right]: Range, token: bigint): boolean {
   const [from, to] = [BigInt(left), BigInt(right)]
   return from < to ? from < token && token <= to : from < token || token <= to
@@ -33,7 +36,7 @@ export class WordRing {
   epoch = 0
   private served: readonly Served[] = []
 
-  /** Goes by what the agent says, never by an earlier epoch. */
+  /** Fetches the ring from the agent, and adopts it only if its epoch is newer. */
   async look(api: string): Promise<void> {
     const answer: unknown = await (await fetch(`${api}/v1/ranges?keyspace=words`)).json()
     if (!v.is(Ranges, answer)) return
@@ -48,7 +51,7 @@ export class WordRing {
     return this.served.find(({ range }) => holds(range, token))
   }
 
-  /** The fence: what speaks against a request for a word that goes by some epoch. */
+  /** The epoch fence: returns the reason to reject a request sent under `epoch`, if any. */
   objection(word: string, epoch: number): Objection | undefined {
     if (epoch > this.epoch) return 'behind'
     return epoch < (this.of(word)?.since ?? Infinity) ? 'stale' : undefined

@@ -1,7 +1,7 @@
 /**
- * A store of words in memory, beside an agent that it knows by its HTTP API alone: it might as well
- * be a process in another language. Any of them takes words and questions for all. `own-data.ts` runs
- * several.
+ * An in-memory replicated word store. It uses only the HTTP API of its agent, so it could equally
+ * be a separate process in another language. Any store can coordinate a read or write of any word.
+ * `own-data.ts` runs several.
  */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
@@ -20,7 +20,7 @@ const Task = v.object({
   quorums: v.array(Quorum),
   refills: v.optional(v.boolean()),
 })
-/** What `GET /v1/moves/events` tells. */
+/** The events of `GET /v1/moves/events`. */
 const Copy = v.object({ move: v.string(), epoch: v.number(), tasks: v.array(Task) })
 const Over = v.object({ move: v.string() })
 const Drop = v.object({
@@ -29,7 +29,7 @@ const Drop = v.object({
 })
 const Part = v.object({ epoch: v.number(), range: Range, upTo: Time })
 const Round = v.object({ ...Part.entries, round: v.string(), replicas: v.array(Peer) })
-/** What is used of `GET /v1/gossip`: where each store listens. */
+/** The fields of `GET /v1/gossip` that are needed to find the other stores. */
 const Gossip = v.object({
   members: v.array(
     v.object({
@@ -39,33 +39,41 @@ const Gossip = v.object({
   ),
 })
 const Refusal = v.object({ error: v.object({ code: v.string(), message: v.string() }) })
-/** A word, when it was written or deleted, and which of the two. */
+/** A word, the timestamp of its last write or deletion, and which of the two that was. */
 const Row = v.tuple([v.string(), v.number(), v.picklist(['there', 'deleted'])])
-/** What stores tell each other of a range: see `Bounds` for the numbers. */
+/**
+ * The rows and watermarks of a range, as exchanged between stores. `Bounds` explains the
+ * watermarks.
+ */
 const Rows = v.object({ promise: v.number(), floor: v.number(), rows: v.array(Row) })
 
 type Row = v.InferOutput<typeof Row>
 type Rows = v.InferOutput<typeof Rows>
 type Task = v.InferOutput<typeof Task>
 
-/** Under this name a store tells the cluster where it listens. */
+/** Each store gossips its URL under this key. */
 const FACT = 'words'
-/** The ring has gone on, its agent has just begun and is behind, or the disk of that is slow. */
+/**
+ * Worth retrying: the epoch has advanced, the agent is still catching up, or the agent's disk is
+ * slow.
+ */
 const PASSING = new Set(['epoch.other', 'store.failed'])
-/** So often another store is asked that does not go by an epoch yet. */
+/** Limits the retries while another store has not reached an epoch yet. */
 const TRIES = 20
 
 export class WordStore {
   readonly name: string
-  /** Deleted ones are marks, until all replicas have them. */
+  /** Deleted words stay as tombstones until all replicas have them. */
   private readonly rows = new Map<string, Row>()
   private readonly bounds = new Bounds()
-  /** Ranges that are whole here, by the movement that is not over yet. */
+  /** The fully copied ranges of each unfinished range movement. */
   private readonly copied = new Map<string, Set<string>>()
   private readonly ring = new WordRing()
-  /** Its agent has taken its word on the epoch that it goes by: before that it answers nobody. */
+  /**
+   * False until the agent has accepted this store's epoch. Peer requests are rejected until then.
+   */
   private isServing = false
-  /** Where the other stores listen, by the host id of their nodes. */
+  /** The URLs of the other stores, by host ID. */
   private readonly places = new Map<string, string>()
   private api = ''
   private server: Server | undefined
@@ -82,29 +90,33 @@ export class WordStore {
     return this.rows.size
   }
 
-  /** A client writes or deletes a word, at any store: most of its replicas have it afterwards. */
+  /** Writes or deletes a word on a majority of its replicas. Can be called on any store. */
   async put(word: string, what: Row[2]): Promise<void> {
     await this.served(word, async (epoch) => {
       const before = await this.newest(word, epoch)
       if (before === undefined) return undefined
-      // Another store may have written with a clock that is ahead: an older time than that would change nothing.
+      // Exceed the stored timestamp, which may come from a faster clock; otherwise this write would
+      // be ignored.
       const time = Math.max(Date.now(), (before?.[1] ?? 0) + 1)
       return this.give([word, time, what], epoch)
     })
   }
 
-  /** A client asks whether a word is there, at any store. */
+  /** Reads from a majority of replicas whether a word exists. Can be called on any store. */
   async get(word: string): Promise<boolean> {
     return this.served(word, async (epoch) => {
       const newest = await this.newest(word, epoch)
       if (newest === undefined) return undefined
       if (newest === null) return false
-      // What was read once is read ever after, wherever the range moves.
+      // Write the result back, so that later reads see it too, even if the range moves.
       return (await this.give(newest, epoch)) && newest[2] === 'there'
     })
   }
 
-  /** A replica takes a version. @returns false: it comes too late, and needs a later time */
+  /**
+   * Applies a write as a replica.
+   * @returns false if the timestamp is at or below the write barrier
+   */
   write(row: Row): boolean {
     const [word, time] = row
     const held = this.rows.get(word)
@@ -114,7 +126,7 @@ export class WordStore {
     return true
   }
 
-  /** Begins beside an agent, and tells the other stores where. */
+  /** Starts serving next to an agent, and publishes this store's URL. */
   async begin(api: string): Promise<void> {
     this.api = `http://${api}`
     this.isServing = false
@@ -139,13 +151,13 @@ export class WordStore {
     )
   }
 
-  /** Is away, with all that it has. */
+  /** Stops serving, but keeps the data. */
   end(): void {
     this.server?.close()
     this.server = undefined
   }
 
-  /** Listens to the agent; what is told again after a break is done again. */
+  /** Handles an event stream of the agent. After a reconnect, repeated events are handled again. */
   private async follow(
     path: string,
     server: Server,
@@ -162,7 +174,10 @@ export class WordStore {
     }
   }
 
-  /** Goes by the ring as it is now, and says so until its agent takes it: movements wait for that. */
+  /**
+   * Adopts the current ring and reports its epoch until the agent accepts it. Range movements wait
+   * for this report.
+   */
   private async look(): Promise<void> {
     while (this.server !== undefined) {
       await this.ring.look(this.api)
@@ -186,31 +201,38 @@ export class WordStore {
     if (event === 'copy') await this.copy(v.parse(Copy, data))
     if (event === 'over') this.copied.delete(v.parse(Over, data).move)
     if (event === 'drop') await this.drop(v.parse(Drop, data))
-    // Beside the others, which may wait for long. What breaks off is asked for once more.
+    // Run in the background, because other events can take long. The agent requests a failed round
+    // again.
     if (event === 'promise') this.compare(v.parse(Round, data)).catch(() => undefined)
     if (event === 'raise') this.settle(v.parse(Part, data))
   }
 
-  /** What another store asks, of a word or of a range. @returns undefined: it is refused */
+  /**
+   * Handles another store's request for a word or a range.
+   * @returns undefined to reject the request
+   */
   private answer(asked: URLSearchParams, body: string): unknown {
     const epoch = Number(asked.get('epoch'))
     const word = asked.get('word')
-    // Whoever goes by a later epoch has to wait until this store does so too.
+    // A sender with a newer epoch must retry once this store has caught up.
     if (!this.isServing || epoch > this.ring.epoch) return undefined
     if (word !== null) {
-      // The fence. A store on a disk asks it again before it answers: the ring may have gone on.
+      // The epoch fence. A store with asynchronous disk I/O must check it again before responding,
+      // since the ring may change meanwhile.
       if (this.ring.objection(word, epoch) !== undefined) return undefined
       if (body === '') return this.rows.get(word) ?? null
       return this.write(v.parse(Row, JSON.parse(body))) ? null : undefined
     }
     const range: Range = [asked.get('left') ?? '', asked.get('right') ?? '']
     if (body !== '') this.merge(v.parse(Rows, JSON.parse(body)).rows)
-    // Whoever compares counts on it that nothing older comes after the answer.
+    // Repair relies on this store accepting no older write after it has responded.
     this.bounds.raise(range, { promise: Number(asked.get('promise')) })
     return this.within(range)
   }
 
-  /** Tries until it is done by one epoch, and the ring still has the word where it was then. */
+  /**
+   * Retries until `act` succeeds within one epoch and the word's replicas have not changed since.
+   */
   private async served<T>(word: string, act: (epoch: number) => Promise<T | undefined>) {
     for (let tries = 0; tries < TRIES; tries++) {
       const { epoch } = this.ring
@@ -222,7 +244,10 @@ export class WordStore {
     throw new Error(`too few replicas of ${word} answer`)
   }
 
-  /** The newest version that most replicas know, null where there is none; undefined where too few answer. */
+  /**
+   * Returns the newest version among a majority of replicas, null if there is none, or undefined
+   * without a quorum.
+   */
   private async newest(word: string, epoch: number): Promise<Row | null | undefined> {
     const reads = this.ring.of(word)?.reads ?? []
     const answers = await this.askAll(reads, { epoch, word })
@@ -231,14 +256,14 @@ export class WordStore {
     return rows.sort((a, b) => (isNewer(a, b) ? -1 : 1))[0] ?? null
   }
 
-  /** Most replicas take it, of each set that there is while the range moves. */
+  /** Writes to a majority of each replica set; there are two while the range moves. */
   private async give(row: Row, epoch: number): Promise<true | undefined> {
     const { writes } = this.ring.of(row[0]) ?? { writes: [[]] }
     const taken = await this.askAll(new Set(writes.flat()), { epoch, word: row[0] }, row)
     return writes.every((set) => isMost(set, taken)) ? true : undefined
   }
 
-  /** What those answer that do. */
+  /** Returns the successful responses by host ID. */
   private async askAll(
     hostIds: Iterable<string>,
     what: { readonly epoch: number; readonly word: string },
@@ -259,16 +284,18 @@ export class WordStore {
     this.copied.set(move, done)
     for (const task of tasks) {
       const name = [task.keyspace, ...task.range].join(' ')
-      // It was told before, and broke off: a long copy would never end if it began anew each time.
+      // Skip ranges finished before an interruption; a long copy might never finish if it always
+      // restarted.
       if (!done.has(name)) copied += await this.copyRange(task, epoch)
-      // A store on a disk syncs here, and keeps this there too: what counts as copied must not be lost.
+      // A disk-based store must sync the rows and persist this progress here, so that neither is
+      // lost.
       done.add(name)
     }
     console.log(`${this.name} copied ${copied} words of ${tasks.length} ranges`)
     await this.post(`moves/${move}/copied`)
   }
 
-  /** @returns how many words came */
+  /** @returns the number of words received */
   private async copyRange(task: Task, epoch: number): Promise<number> {
     const { range, source, others, quorums, refills } = task
     const theirs = new Set<string>()
@@ -282,23 +309,26 @@ export class WordStore {
       for (const [word] of from.rows) theirs.add(word)
       floors.set(hostId, from.floor)
     }
-    // The replica that loses the range has what was acknowledged. Where it does not answer, so many of
-    // the others are merged that each write acknowledged at a quorum is among them.
+    // Prefer the replica that loses the range, which has the acknowledged writes. If it does not
+    // respond, merge enough other replicas to intersect every write quorum.
     if (source !== null) await take(source)
     if (floors.size === 0) {
       for (const other of others) await take(other)
       const isEnough = quorums.every(({ of, needed }) => {
         return of.filter((hostId) => floors.has(hostId)).length >= needed
       })
-      // What stands is told anew then: the movement may be over, or have another source.
+      // Throwing reconnects, and the agent resends the current state. The movement may then be over
+      // or have another source.
       if (!isEnough) throw new Error('too few replicas are there')
     }
     if (floors.size === 0) return 0
     const floor = Math.min(...floors.values())
-    // What was deleted while this node had no part in the range, or came too late for all others.
+    // Remove old words that the sources lack: they were deleted while this node was not a replica,
+    // or were rejected by all others as too late.
     for (const [word, time] of refills === true ? [] : this.within(range).rows)
       if (time <= floor && !theirs.has(word)) this.rows.delete(word)
-    // Not before all rows are here: what is missing below a floor counts as deleted.
+    // Raise the floor only after all rows have arrived, because missing rows below it count as
+    // deleted.
     this.bounds.raise(range, { floor })
     return theirs.size
   }
@@ -306,14 +336,15 @@ export class WordStore {
   private async drop({ epoch, ranges }: v.InferOutput<typeof Drop>): Promise<void> {
     let gone = 0
     for (const { range, owners } of ranges) {
-      // A floor without its rows would call all of them deleted.
+      // Reset the watermarks first: a floor without its rows would imply that they were all
+      // deleted.
       this.bounds.forget(range)
       const held = this.within(range)
       if (held.rows.length === 0) continue
-      // Its owners may lack what only this store has: they merge it first.
+      // Hand the rows to the current owners first, in case only this store has some of them.
       for (const { hostId } of owners) await this.ask(hostId, range, epoch, { give: held })
       for (const row of held.rows) {
-        // Written anew meanwhile: the range may be about to come back.
+        // Keep rows that were rewritten meanwhile, since the range may be moving back here.
         if (this.rows.get(row[0]) === row) this.rows.delete(row[0])
       }
       gone += held.rows.length
@@ -322,7 +353,9 @@ export class WordStore {
     await this.post(`drops/${epoch}/dropped`)
   }
 
-  /** Gets what the other replicas have, and says which of them it has reached. */
+  /**
+   * Merges the rows of the other replicas, and reports to the agent which replicas were reached.
+   */
   private async compare({ round, ...part }: v.InferOutput<typeof Round>): Promise<void> {
     const { epoch, range, upTo, replicas } = part
     this.bounds.raise(range, { promise: upTo })
@@ -334,25 +367,26 @@ export class WordStore {
       this.merge(theirs.rows)
       reached.push(hostId)
     }
-    // As above: on a disk first.
+    // A disk-based store must sync the merged rows before reporting.
     await this.post(`repair/${round}/compared`, { reached })
   }
 
-  /** All replicas are equal up to then: the marks have done their work. */
+  /** All replicas match up to `upTo`, so older tombstones are no longer needed. */
   private settle({ range, upTo }: v.InferOutput<typeof Part>): void {
     this.bounds.raise(range, { floor: upTo })
     for (const [word, time, what] of this.within(range).rows)
       if (what === 'deleted' && time <= upTo) this.rows.delete(word)
   }
 
-  /** What other stores have: of two versions the newer one stays. */
+  /** Merges rows from another store; the newer version wins. */
   private merge(rows: readonly Row[]): void {
     for (const row of rows) {
       const [word, time, what] = row
       const held = this.rows.get(word)
       if (held !== undefined && !isNewer(row, held)) continue
       if (time > this.bounds.of(word).floor) this.rows.set(word, row)
-      // Every replica had it once: it was deleted since, and so is what a mark covers.
+      // Below the floor, a live row that is missing here was deleted, so it is ignored. A tombstone
+      // still deletes the older row.
       else if (what === 'deleted') this.rows.delete(word)
     }
   }
@@ -362,7 +396,10 @@ export class WordStore {
     return { ...this.bounds.over(range), rows }
   }
 
-  /** Exchanges rows of a range with another store, once that goes by the epoch. */
+  /**
+   * Exchanges the rows of a range with another store, retrying until that store has reached the
+   * epoch.
+   */
   private async ask(hostId: string, range: Range, epoch: number, what?: Exchanged): Promise<Rows> {
     for (let tries = 0; tries < TRIES; tries++) {
       try {
@@ -385,13 +422,13 @@ export class WordStore {
     return v.parse(Rows, await this.send(hostId, query, give))
   }
 
-  /** @throws where the other store is away, or refuses it */
+  /** @throws if the other store is unreachable or rejects the request */
   private async send(hostId: string, query: Record<string, string>, body?: unknown) {
     const place = this.places.get(hostId) ?? (await this.placeOf(hostId))
     const init = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
     const answer = await fetch(`${place}?${new URLSearchParams(query).toString()}`, init).catch(
       (error: unknown) => {
-        // It may have come back elsewhere.
+        // The store may have restarted on another port.
         this.places.delete(hostId)
         throw error
       },
@@ -401,7 +438,7 @@ export class WordStore {
     return said
   }
 
-  /** Where another store listens. */
+  /** Looks up another store's URL in the gossiped metadata, and caches it. */
   private async placeOf(hostId: string): Promise<string> {
     const gossip = v.parse(Gossip, await (await fetch(`${this.api}/v1/gossip`)).json())
     const member = gossip.members.find((each) => each.hostId === hostId)
@@ -419,14 +456,14 @@ export class WordStore {
 
 interface Exchanged {
   readonly give?: Rows
-  /** The other store takes nothing new up to then any more. */
+  /** A write barrier: the other store must reject new writes up to this timestamp. */
   readonly promise?: number
 }
 
-/** The other store lives, and may take it soon. */
+/** The other store is not ready yet, but may accept the request soon. */
 class NotYet extends Error {}
 
-/** Of two versions of one time the deletion counts, so that all replicas keep the same one. */
+/** A deletion wins a timestamp tie, so that all replicas keep the same version. */
 function isNewer([, time, what]: Row, [, held, was]: Row): boolean {
   return time === held ? what === 'deleted' && was === 'there' : time > held
 }
@@ -454,7 +491,7 @@ async function* eventsOf(url: string): AsyncGenerator<{ event: string; data: unk
       }
     }
   } finally {
-    // Whoever stops listening for an error connects again: an agent has room for few listeners.
+    // Close the stream before the caller reconnects, because an agent allows only a few listeners.
     await reader.cancel().catch(() => undefined)
   }
 }

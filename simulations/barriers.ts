@@ -1,16 +1,16 @@
 /**
- * Faults of the network between some hosts, which last for a while: cuts in one direction, partitions, packet
- * loss at a host, delay, refused connections, and frames that arrive twice.
+ * Temporary network faults between sets of hosts: one-way cuts, partitions, packet loss, delay,
+ * refused connections and duplicated frames.
  */
 import { assertNever } from '../src/base/assert.js'
 import type { Micros } from './clock.js'
 
-/** Hosts by their numbers. */
+/** A set of host indexes. */
 type Hosts = ReadonlySet<number>
 
 export type NetworkBarrier =
   | { readonly kind: 'cut'; readonly from: Hosts; readonly to: Hosts }
-  /** From `since` on cut for the time `on`, then open for the time `off`, and so on. */
+  /** Starting at `since`, the link alternates between cut for `on` and open for `off`. */
   | {
       readonly kind: 'flipflop'
       readonly from: Hosts
@@ -19,7 +19,7 @@ export type NetworkBarrier =
       readonly off: Micros
       readonly since: Micros
     }
-  /** The side of each host. Those that are on none form one more side together. */
+  /** The side of each host. All unlisted hosts form one further side. */
   | { readonly kind: 'partition'; readonly sides: ReadonlyMap<number, number> }
   | {
       readonly kind: 'lossy'
@@ -27,20 +27,20 @@ export type NetworkBarrier =
       readonly way: 'in' | 'out' | 'both'
       readonly share: number
     }
-  /** Messages from the first to the second take so much longer. */
+  /** Messages from `from` to `to` are delayed by `by`. */
   | { readonly kind: 'lag'; readonly from: Hosts; readonly to: Hosts; readonly by: Micros }
-  /** Something in between refuses connections from the first to the second, and may also drop datagrams. */
+  /** A middlebox refuses connections from `from` to `to`, and may also drop datagrams. */
   | {
       readonly kind: 'refuse'
       readonly from: Hosts
       readonly to: Hosts
       readonly datagrams: boolean
     }
-  /** A share of the frames to these hosts arrives a second time, up to `late` later. */
+  /** A fraction of the frames to these hosts is delivered again, up to `late` later. */
   | { readonly kind: 'echo'; readonly hosts: Hosts; readonly share: number; readonly late: Micros }
 
 export class Barriers {
-  /** The barriers in force; bounded by the scenario. */
+  /** Bounded by the scenario. */
   private readonly standing: NetworkBarrier[] = []
 
   raise(barrier: NetworkBarrier): void {
@@ -52,14 +52,13 @@ export class Barriers {
     if (place >= 0) this.standing.splice(place, 1)
   }
 
-  /** The share of messages from one host to another that is lost, 0..1. */
+  /** The fraction of messages from one host to another that is lost, 0..1. */
   loss(from: number, to: number, now: Micros): number {
     let passes = 1
     for (const barrier of this.standing) passes *= 1 - lossAt(barrier, from, to, now)
     return 1 - passes
   }
 
-  /** The extra delay from one host to another. */
   lag(from: number, to: number): Micros {
     let lag = 0
     for (const barrier of this.standing)
@@ -75,7 +74,7 @@ export class Barriers {
     return false
   }
 
-  /** The barrier that repeats frames to a host, if there is one. */
+  /** Returns the fault that duplicates frames to a host, if there is one. */
   echo(to: number): Extract<NetworkBarrier, { kind: 'echo' }> | undefined {
     for (const barrier of this.standing)
       if (barrier.kind === 'echo' && barrier.hosts.has(to)) return barrier

@@ -1,8 +1,8 @@
-/** The time of the simulated world, and the monotonic clock of a host, which may jump ahead or drift. */
+/** Simulated world time, and a host's monotonic clock, which may jump ahead or drift. */
 import { assert } from '../src/base/assert.js'
 import { NEVER, type Millis } from '../src/base/machine.js'
 
-/** Whole microseconds since the world began. Whole, because their sums are exact. */
+/** Microseconds since the start of the simulation. Always an integer, so that sums are exact. */
 export type Micros = number
 
 export function microsOf(millis: Millis): Micros {
@@ -10,18 +10,18 @@ export function microsOf(millis: Millis): Micros {
 }
 
 export class HostClock {
-  /** When the rate last changed, or the clock jumped. */
+  /** The world time of the last rate change or jump. */
   private since: Micros = 0
-  /** What the clock showed then, in microseconds. */
+  /** The clock's reading at the last rate change or jump, in microseconds. */
   private shown = 0
   private rate = 1
 
-  /** What the clock shows at a time of the world. */
+  /** Returns the clock's reading at the given world time. */
   at(time: Micros): Millis {
     return (this.shown + (time - this.since) * this.rate) / 1000
   }
 
-  /** The first time of the world at which the clock shows `millis` or more. */
+  /** Returns the earliest world time at which the clock reads at least `millis`. */
   when(millis: Millis): Micros {
     if (millis === NEVER) return NEVER
     let time = Math.ceil((millis * 1000 - this.shown) / this.rate) + this.since
@@ -35,9 +35,9 @@ export class HostClock {
     this.shown += microsOf(by)
   }
 
-  /** Changes how fast the clock runs. @param rate its seconds in a second of the world */
+  /** @param rate clock seconds per second of world time */
   run(time: Micros, rate: number): void {
-    assert(rate > 0, 'a clock that runs')
+    assert(rate > 0, 'a positive clock rate')
     this.restart(time)
     this.rate = rate
   }

@@ -1,7 +1,8 @@
 /**
- * The configurations that every scenario can be run with, so that the worth of each part is seen:
- * the protocol as shipped, SWIM as published, SWIM with each part of Lifeguard, and ours without
- * its held lines or one job of phi. All are settings of one and the same code.
+ * The protocol variants with which any scenario can run, to measure what each feature contributes:
+ * the default protocol, SWIM as published, SWIM with each part of Lifeguard, and the default
+ * protocol without liveness connections or without one use of phi. All are settings of the same
+ * code.
  */
 import type { GossipSettings } from '../src/gossip/settings.js'
 import { lifeguardParts, plainSwim } from './variants.js'
@@ -9,18 +10,21 @@ import { lifeguardParts, plainSwim } from './variants.js'
 export interface ProtocolVariant {
   readonly name: string
   readonly says: string
-  /** SWIM, or built on it: the names of memberlist's settings hold for it too. */
+  /** Whether the variant is SWIM or builds on it, so that memberlist's setting names apply. */
   readonly isSwim?: boolean
   readonly settings: Partial<GossipSettings>
-  /** A protocol with code of its own, which has none of these settings. */
+  /** Set for a protocol with a separate implementation, to which `settings` does not apply. */
   readonly own?: OwnSource
 }
 
-/** The module of a protocol, or the name of one that is built in: a plain value, so that threads can load it for themselves. */
+/**
+ * A protocol's module URL or built-in name, with its settings. It is plain data, so that worker
+ * threads can load the protocol themselves.
+ */
 export type OwnSource = OwnCode & { readonly settings: Readonly<Record<string, unknown>> }
 export type OwnCode = { readonly url: string } | { readonly builtIn: string }
 
-/** As shipped, in the profile that the run is given. */
+/** The default protocol, in the profile of the run. */
 export const SHIPPED: ProtocolVariant = {
   name: 'murmur',
   says: "murmur's protocol with all its features",
@@ -29,7 +33,7 @@ export const SHIPPED: ProtocolVariant = {
 
 const { probe, suspicion, buddy } = lifeguardParts
 
-/** In the order of tables and plots; the first is the one that others are compared with. */
+/** In the order of tables and plots. The first is the baseline for comparisons. */
 export const configurations: readonly ProtocolVariant[] = [
   SHIPPED,
   { name: 'swim', says: 'plain SWIM with fixed timeouts', isSwim: true, settings: plainSwim },

@@ -1,6 +1,6 @@
 /**
- * Distributions of the delay of a message. They are drawn with exact arithmetic only, so that a run is the same
- * on every machine.
+ * Distributions of message delay. Sampling uses only exactly specified arithmetic, so that a run is
+ * identical on every machine.
  */
 import { assertNever } from '../src/base/assert.js'
 import type { Millis } from '../src/base/machine.js'
@@ -10,11 +10,13 @@ import type { Random } from '../src/base/random.js'
 export type Delay =
   | { readonly kind: 'constant'; readonly of: Millis }
   | { readonly kind: 'uniform'; readonly from: Millis; readonly to: Millis }
-  /** `from`, and an exponential part with this mean. */
+  /** A minimum of `from`, plus an exponential part with this mean. */
   | { readonly kind: 'exponential'; readonly from: Millis; readonly mean: Millis }
-  /** `sigma` is the deviation of the logarithm. Round trips on the internet look like this, with a long tail. */
+  /**
+   * `sigma` is the standard deviation of the logarithm. Internet round trips have such a long tail.
+   */
   | { readonly kind: 'lognormal'; readonly median: Millis; readonly sigma: number }
-  /** Measured delays, of which each message draws one. */
+  /** Measured delays, sampled uniformly. */
   | { readonly kind: 'samples'; readonly of: readonly Millis[] }
 
 export function drawDelay(delay: Delay, random: Random): Millis {

@@ -1,4 +1,7 @@
-/** Faults of hosts, disks, clocks and links, as plain values. They do not depend on the machine that a host runs. */
+/**
+ * Faults of hosts, disks, clocks and links, as plain data. They are independent of the state
+ * machine that a host runs.
+ */
 import { assertNever } from '../src/base/assert.js'
 import type { Address, Machine, Millis } from '../src/base/machine.js'
 import type { NetworkBarrier } from './barriers.js'
@@ -9,9 +12,12 @@ import type { Override } from './links.js'
 
 export type Disturbance =
   | { readonly kind: 'start' | 'crash' | 'readdress'; readonly nodes: readonly string[] }
-  /** The whole machine goes down, not only the process: then nothing refuses connections. */
+  /**
+   * The whole machine goes down, not only the process, so connections time out instead of being
+   * refused.
+   */
   | { readonly kind: 'outage'; readonly nodes: readonly string[] }
-  /** `old`: with an earlier copy of its disk; `found`: with the disk that it lost before. */
+  /** `old`: with a backup of its disk; `found`: with the disk that it lost earlier. */
   | {
       readonly kind: 'restart'
       readonly nodes: readonly string[]
@@ -19,8 +25,8 @@ export type Disturbance =
     }
   | { readonly kind: 'stall'; readonly nodes: readonly string[]; readonly span: Millis }
   /**
-   * Stops and runs by turns, as in Lifeguard's interval experiment: the whole process, or only its sockets while
-   * its timers go on.
+   * Alternately pauses for `stop` and runs for `run`, as in Lifeguard's interval experiment.
+   * Affects the whole process, or only its sockets while timers keep firing.
    */
   | {
       readonly kind: 'blink'
@@ -36,7 +42,10 @@ export type Disturbance =
       readonly perInput: Millis
       readonly span: Millis
     }
-  /** These hosts share so many cores, and each step takes one for a time; without a span for good. */
+  /**
+   * These hosts share `cores` cores, and each step occupies one for `step`. Permanent if `span` is
+   * absent.
+   */
   | {
       readonly kind: 'crowd'
       readonly nodes: readonly string[]
@@ -45,7 +54,7 @@ export type Disturbance =
       readonly span?: Millis
     }
   | { readonly kind: 'clock'; readonly nodes: readonly string[]; readonly jump: Millis }
-  /** The clock shows `rate` seconds in a second. */
+  /** The clock advances by `rate` seconds per second. */
   | {
       readonly kind: 'drift'
       readonly nodes: readonly string[]
@@ -58,7 +67,7 @@ export type Disturbance =
       readonly storing: 'works' | 'fails' | 'hangs'
       readonly span: Millis
     }
-  /** Writes take up to so long; a crash before then loses them. */
+  /** Disk writes take up to `most`; a crash before then loses them. */
   | {
       readonly kind: 'writes'
       readonly nodes: readonly string[]
@@ -68,14 +77,14 @@ export type Disturbance =
   | LinkFault
 
 type LinkFault =
-  /** One way: messages from the first do not reach the second. */
+  /** One-way: messages from `from` do not reach `to`. */
   | {
       readonly kind: 'cut'
       readonly from: readonly string[]
       readonly to: readonly string[]
       readonly span: Millis
     }
-  /** The same, cut for the time `on` and open for the time `off`, by turns. */
+  /** A one-way link that alternates between cut for `on` and open for `off`. */
   | {
       readonly kind: 'flipflop'
       readonly from: readonly string[]
@@ -84,7 +93,7 @@ type LinkFault =
       readonly off: Millis
       readonly span: Millis
     }
-  /** Hosts that are on no side form one more side together. */
+  /** All unlisted hosts form one further side. */
   | {
       readonly kind: 'partition'
       readonly sides: readonly (readonly string[])[]
@@ -97,7 +106,7 @@ type LinkFault =
       readonly share: number
       readonly span: Millis
     }
-  /** One way: messages from the first take so much longer to the second. */
+  /** One-way: messages from `from` to `to` are delayed by `by`. */
   | {
       readonly kind: 'lag'
       readonly from: readonly string[]
@@ -106,8 +115,8 @@ type LinkFault =
       readonly span: Millis
     }
   /**
-   * One way: connections from the first to the second are refused although the processes run, as by a firewall or
-   * by a proxy that restarts. It may also break open connections, and drop datagrams.
+   * One-way: connections from `from` to `to` are refused although the processes are running, as by
+   * a firewall or a restarting proxy. May also break open connections and drop datagrams.
    */
   | {
       readonly kind: 'refuse'
@@ -117,7 +126,7 @@ type LinkFault =
       readonly datagrams: boolean
       readonly span: Millis
     }
-  /** A share of the frames to these hosts arrives a second time, up to `late` later. */
+  /** A fraction of the frames to these hosts is delivered again, up to `late` later. */
   | {
       readonly kind: 'echo'
       readonly nodes: readonly string[]
@@ -125,10 +134,13 @@ type LinkFault =
       readonly late: Millis
       readonly span: Millis
     }
-  /** Changes every link, or that between two datacenters. */
+  /** Overrides every link, or the link between two datacenters. */
   | ({ readonly kind: 'link'; readonly span: Millis } & Override)
 
-/** Makes a fault happen now, and ends it after its span. @param start starts a host, as its operator would */
+/**
+ * Injects a fault now, and ends it after its span.
+ * @param start starts a host, as its operator would
+ */
 export function disturb<M extends Machine<C, E>, C, E extends Telling>(
   kernel: Kernel<M, C, E>,
   fault: Disturbance,
@@ -167,7 +179,7 @@ export function disturb<M extends Machine<C, E>, C, E extends Telling>(
       const hosts = fault.nodes.map((name) => kernel.host(name))
       const processor = kernel.crowd(hosts, fault.cores, fault.step)
       if (fault.span === undefined) return
-      // A host that a later fault has given another processor keeps that one.
+      // Skip hosts that a later fault has moved to another processor.
       const here = (): VirtualHost<M>[] => hosts.filter((host) => host.processor === processor)
       return kernel.after(fault.span, () => here().forEach((host) => (host.processor = undefined)))
     }
@@ -282,7 +294,10 @@ function blink<M extends Machine<C, E>, C, E extends Telling>(
   }
 }
 
-/** An address on the next network: the second number of an address tells how often its host has moved. */
+/**
+ * Returns the same address in the next network. The second octet reflects how often the host has
+ * moved.
+ */
 function elsewhere(address: Address): Address {
   const [first = '', second = '0', ...rest] = address.split('.')
   return [first, (Number(second) + 16) % 256, ...rest].join('.')

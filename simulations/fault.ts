@@ -1,11 +1,16 @@
-/** The steps of a scenario as plain values, so that they can be drawn from a seed, written in files and shrunk. */
+/**
+ * The steps of a scenario as plain data, so that they can be drawn from a seed, stored in files and
+ * shrunk.
+ */
 import type { Millis } from '../src/base/machine.js'
 import { encodeUtf8 } from '../src/base/utf8.js'
 import type { NodeCommand } from '../src/cluster/node.js'
 import { disturb, type Disturbance } from './disturbance.js'
 import type { World } from './world.js'
 
-/** What operators and applications ask of a node. These are no faults, but are steps of the same scenarios. */
+/**
+ * Commands from operators and applications. They are not faults, but are scheduled in the same way.
+ */
 type Order =
   | { readonly kind: 'leave' | 'drain' | 'rejoin'; readonly nodes: readonly string[] }
   | {
@@ -21,7 +26,7 @@ type Order =
       readonly value: string
     }
 
-/** Sets the wall clocks of some hosts wrong, also for their later starts. */
+/** Offsets the wall clocks of some hosts. The offset persists across restarts. */
 interface WallClocks {
   readonly kind: 'wall'
   readonly nodes: readonly string[]
@@ -30,13 +35,12 @@ interface WallClocks {
 
 export type Fault = WallClocks | Disturbance | Order
 
-/** A fault at a time of the run. */
 export interface FaultStep {
   readonly at: Millis
   readonly fault: Fault
 }
 
-/** Plans the steps of a script, at times counted from the start of the world. */
+/** Schedules the steps, at times counted from the start of the simulation. */
 export function plan(world: World, steps: readonly FaultStep[]): void {
   for (const { at, fault } of steps) {
     world.after(at - world.now, () => {
@@ -45,7 +49,6 @@ export function plan(world: World, steps: readonly FaultStep[]): void {
   }
 }
 
-/** Makes a fault happen now. */
 export function inflict(world: World, fault: Fault): void {
   const order = (names: readonly string[], command: NodeCommand): void =>
     names.forEach((name) => {

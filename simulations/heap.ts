@@ -1,36 +1,38 @@
 /**
- * A priority queue of events by time. Events of the same time come in the order in which they were added, so that
- * runs repeat exactly. An event is four numbers and one reference, each in an array, so that none is allocated.
+ * A priority queue of events by time. Ties are broken by insertion order, so that runs are
+ * deterministic. An event is four numbers and one reference, stored in parallel arrays to avoid
+ * allocation.
  */
 import { assert } from '../src/base/assert.js'
 
-/** A shift by this finds the parent of a place. */
 const SHIFT = 2
-/** Children of a place: the tree is half as deep as a binary one. */
+/** A 4-ary tree is half as deep as a binary one. */
 const WAYS = 1 << SHIFT
 
 export class Heap<T> {
   size = 0
-  /** The event that was taken last: its time, its kind, two numbers and a reference. */
+  /**
+   * The fields of the most recently popped event: its time, its kind, two numbers and a payload.
+   */
   time = 0
   kind = 0
   a = 0
   b = 0
   what: T | undefined
   private pushed = 0
-  /** By place in the tree; like all arrays below bounded by the events that are planned. */
+  /** By heap index; like all arrays below, bounded by the scheduled events. */
   private times = new Float64Array(64)
   private orders = new Float64Array(64)
   /**
-   * The slot of each event, which has all else of it: only the slot moves within the tree. The places from `size` on
-   * have the free slots.
+   * Maps a heap index to the slot that holds the event's other fields, so that sifting need not
+   * move them. The entries from `size` on are the free slots.
    */
   private slots = new Int32Array(64)
   /** By slot, like the arrays below. */
   private kinds = new Uint8Array(64)
   private firsts = new Float64Array(64)
   private seconds = new Float64Array(64)
-  /** By slot; bounded likewise. */
+  /** By slot; bounded by the scheduled events. */
   private readonly whats: (T | undefined)[] = []
 
   constructor() {
@@ -43,7 +45,7 @@ export class Heap<T> {
   }
 
   push(time: number, kind: number, a: number, b: number, what: T): void {
-    assert(Number.isInteger(time), 'a time is whole')
+    assert(Number.isInteger(time), 'event times are integers')
     if (this.size === this.slots.length) this.grow()
     const slot = this.slots[this.size] ?? 0
     this.kinds[slot] = kind
@@ -53,9 +55,9 @@ export class Heap<T> {
     this.rise(this.size++, time, this.pushed++, slot)
   }
 
-  /** Removes the next event, and puts it into the fields above. */
+  /** Removes the earliest event, and exposes it through the public fields. */
   take(): void {
-    assert(this.size > 0, 'something is left to take')
+    assert(this.size > 0, 'the heap is not empty')
     const slot = this.slots[0] ?? 0
     this.time = this.times[0] ?? 0
     this.kind = this.kinds[slot] ?? 0
@@ -73,7 +75,7 @@ export class Heap<T> {
     let place = from
     while (place > 0) {
       const parent = (place - 1) >> SHIFT
-      // The new event was added last, so it stays below others of the same time.
+      // The new event was added last, so it stays below others with the same time.
       if ((times[parent] ?? 0) <= time) break
       times[place] = times[parent] ?? 0
       orders[place] = orders[parent] ?? 0

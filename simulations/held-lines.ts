@@ -1,9 +1,9 @@
 /**
- * The streams that hosts keep open to each other without sending on them. When a process ends, its operating system
- * closes these, and so the hosts at the other ends learn of it.
+ * Tracks the idle liveness connections between hosts. When a process exits, its operating system
+ * closes them, which notifies the peers.
  */
 export class HeldLines<Host> {
-  /** The other ends of the streams of each host; bounded by the edges. */
+  /** The connected peers of each host; bounded by the monitored peers. */
   private readonly ends = new Map<Host, Set<Host>>()
 
   open(one: Host, other: Host): void {
@@ -20,7 +20,10 @@ export class HeldLines<Host> {
     this.ends.get(other)?.delete(one)
   }
 
-  /** Closes all streams of a host. @returns the hosts at the other ends */
+  /**
+   * Closes all connections of a host.
+   * @returns the peers that were connected
+   */
   closeAll(of: Host): Host[] {
     const others = [...(this.ends.get(of) ?? [])]
     for (const other of others) this.close(of, other)

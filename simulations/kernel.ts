@@ -1,7 +1,8 @@
 /**
- * A discrete-event simulator for deterministic state machines. Each host runs a machine; the kernel carries messages
- * over links with delay and loss, and simulates disks, pauses, crashes and restarts in virtual time. The seed
- * decides every random choice, and a hash over all events shows whether two runs were the same.
+ * A discrete-event simulator for deterministic state machines. Each host runs one machine; the
+ * kernel carries messages over links with delay and loss, and simulates disks, pauses, crashes and
+ * restarts in virtual time. The seed determines every random choice, and a hash over all events
+ * shows whether two runs were identical.
  */
 import { assertNever, at, assertDefined } from '../src/base/assert.js'
 import { NEVER } from '../src/base/machine.js'
@@ -26,17 +27,17 @@ import { RunTrace } from './trace.js'
 
 export interface KernelOptions<M, E> {
   readonly seed: number
-  /** The link between any two hosts. */
+  /** The default link between any two hosts. */
   readonly link?: Partial<Link>
-  /** Changes of that link, for all or between two datacenters. */
+  /** Overrides of the default link. */
   readonly links?: readonly Override[]
-  /** Makes the machine of a host at each start. */
+  /** Creates a host's state machine at each start. */
   readonly birth: (host: VirtualHost<M>, now: Millis, random: Random) => M
-  /** Whether the process ends after this event of its machine. */
+  /** Whether the process exits after its machine emits this event. */
   readonly ends?: (event: E) => boolean
 }
 
-/** An event of a machine, of which the kernel reads only the kind. */
+/** An event emitted by a state machine. The kernel reads only its kind. */
 export interface Telling {
   readonly kind: string
 }
@@ -61,20 +62,28 @@ interface Closing {
 
 type Payload = Uint8Array | Closing | Write | (() => void) | undefined
 
-/** The time of a write. A crash before its end loses the write. */
+/** A crash before a write completes loses the write. */
 const DISK_DELAY: Micros = 1000
 
-/** Inputs that a process takes from its backlog before it looks at its timer, like an event loop. */
+/** Like an event loop, a process checks its timer after this many inputs from its backlog. */
 const READ_BEFORE_TIMER = 32
 
-/** The kinds of planned events, and the meaning of the two numbers of each. */
+/**
+ * The kinds of scheduled events. The comments give the meaning of each event's two numeric fields.
+ */
 const WHAT = {
-  /** A callback, without numbers. */
+  /** A callback; the numbers are unused. */
   act: 0,
-  /** The numbers of the addresses that it goes to and comes from. The host that has the address then gets it. */
+  /**
+   * The indexes of the destination and source addresses. The host that owns the destination at
+   * delivery receives the message.
+   */
   datagram: 1,
   frame: 2,
-  /** For this and all below: the host and its life. A later life does not get the event. */
+  /**
+   * This kind and those below: the host index and start count. The event is dropped if the host has
+   * restarted since.
+   */
   closed: 3,
   written: 4,
   wake: 5,
@@ -86,15 +95,18 @@ const DEFAULT_PLACE: HostPlace = { dc: 'dc1', rack: 'rack1' }
 export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
   /** The hosts in order of creation; bounded by the scenario. */
   readonly hosts: VirtualHost<M>[] = []
-  /** All events of machines, unless `onTold` was replaced; bounded by the length of the run. */
+  /** All emitted events, unless `onTold` was replaced; bounded by the length of the run. */
   readonly told: KernelEvent<E>[] = []
   onTold: (told: KernelEvent<E>) => void = (told) => void this.told.push(told)
   /** Called after every step of a host's machine. */
   onStep: (host: VirtualHost<M>) => void = () => undefined
-  /** For `flow`: resolves when no promise of a machine can go on by itself; undefined where none is open. */
+  /**
+   * Used by `flow`. Resolves once all async code of the machines is blocked; returns undefined if
+   * none is runnable.
+   */
   promises: () => Promise<void> | undefined = () => undefined
   readonly network: Network<M>
-  /** How many steps all machines have made. */
+  /** The total number of steps of all machines. */
   steps = 0
   protected readonly random: Random
   private readonly options: KernelOptions<M, E>
@@ -131,7 +143,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     return this.trace.hash
   }
 
-  /** Adds a host, which is not started yet. */
+  /** Adds a host without starting it. */
   add(name: string, place: Partial<HostPlace> = {}): VirtualHost<M> {
     const index = this.hosts.length
     const hostId = this.drawHostId(`host ${index}`)
@@ -147,7 +159,9 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     return assertDefined(this.byName.get(name), `host ${name}`)
   }
 
-  /** Starts the process of a host: makes its machine from what is on the disk, and gives it its first commands. */
+  /**
+   * Starts a host's process: creates its machine from the disk, and sends it the initial commands.
+   */
   begin(host: VirtualHost<M>, commands: readonly C[]): M {
     host.begin()
     const random = this.random.fork(`${host.address} life ${host.life}`)
@@ -157,7 +171,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     return node
   }
 
-  /** Ends the process of a host at once. Its disk stays. */
+  /** Kills a host's process immediately. The disk is retained. */
   crash(host: VirtualHost<M>): void {
     if (host.node !== undefined) host.diedAt = this.now
     host.end()
@@ -168,35 +182,35 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     this.network.breakLine(one, other, this.micros)
   }
 
-  /** Takes the disk of a host away, and with it the identity: after its next start it is a new node. */
+  /** Wipes a host's disk, and with it the identity, so that the host restarts as a new node. */
   loseDisk(host: VirtualHost<M>): void {
     host.changeDisk(this.drawHostId(`${host.address} after life ${host.life}`), new Map())
   }
 
-  /** Gives a host another address. Messages to the old one are lost from now on. */
+  /** Changes a host's address. Messages to the old address are lost from now on. */
   move(host: VirtualHost<M>, address: Address): void {
     this.network.detach(host)
     host.address = address
     this.network.attach(host)
   }
 
-  /** Stops the process of a host for a while, as SIGSTOP does. */
+  /** Pauses a host's process, as SIGSTOP does. */
   stall(host: VirtualHost<M>, span: Millis): void {
     this.hold(host, this.micros + microsOf(span))
   }
 
-  /** Stops the sockets of a host for a while, in both directions, while its timers go on. */
+  /** Blocks a host's sockets in both directions, while its timers keep firing. */
   block(host: VirtualHost<M>, span: Millis): void {
     host.blockedUntil = Math.max(host.blockedUntil, this.micros + microsOf(span))
     this.heap.push(host.blockedUntil, WHAT.resume, host.index, host.life, undefined)
   }
 
-  /** Makes each input of a host take a time; 0 makes it fast again. */
+  /** Sets the processing time of each input; 0 restores full speed. */
   slow(host: VirtualHost<M>, perInput: Millis): void {
     host.perInput = microsOf(perInput)
   }
 
-  /** Makes hosts share so many cores, of which each step of their machines takes one for a time. */
+  /** Makes hosts share `cores` cores. Each step of a machine occupies one for `step`. */
   crowd(hosts: readonly VirtualHost<M>[], cores: number, step: Millis): Processor {
     const processor = new Processor(cores, microsOf(step))
     for (const host of hosts) host.processor = processor
@@ -204,8 +218,8 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
   }
 
   /**
-   * Makes the clocks of a host jump. Backwards only the wall clock does, which the machine reads at its next start;
-   * a monotonic clock never goes back.
+   * Makes a host's clocks jump. A backward jump affects only the wall clock, which the machine
+   * reads at its next start; the monotonic clock never goes back.
    */
   jump(host: VirtualHost<M>, by: Millis): void {
     if (by < 0) host.clockOff += by
@@ -213,39 +227,38 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     this.rearm(host)
   }
 
-  /** Makes the clock of a host run fast or slow. @param rate its seconds in a second of the world */
+  /** @param rate clock seconds per second of world time */
   drift(host: VirtualHost<M>, rate: number): void {
     host.clock.run(this.micros, rate)
     this.rearm(host)
   }
 
-  /** Calls `act` after a time of the world. */
+  /** Calls `act` after `span` of world time. */
   after(span: Millis, act: () => void): void {
     this.heap.push(this.micros + Math.max(0, microsOf(span)), WHAT.act, 0, 0, act)
   }
 
-  /** Gives a command to the machine of a host. */
   tell(host: VirtualHost<M>, command: C): void {
     this.drive(host, (node, now) => node.command(command, now))
   }
 
-  /** Makes a step of a host's machine now, even while the host is held. */
+  /** Runs one step of a host's machine now, even if the host is paused. */
   drive(host: VirtualHost<M>, step: (node: M, now: Millis) => readonly Effect<E>[]): void {
     const { node } = host
     if (node !== undefined) this.perform(host, step(node, host.clock.at(this.micros)))
   }
 
-  /** Delivers bytes that no host of this world has sent now, such as junk or a late copy. */
+  /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
   inject(to: Address, from: Address, bytes: Uint8Array, via: Channel = 'datagram'): void {
     const host = this.network.at(to)
     if (host !== undefined) this.arrive(host, from, bytes, via)
   }
 
   /**
-   * Lets time pass.
+   * Advances virtual time by `span`.
    *
-   * @param most events after which it ends early
-   * @returns whether all of the time has passed
+   * @param most stop early after this many events
+   * @returns whether the whole span has elapsed
    */
   run(span: Millis, most = Infinity): boolean {
     const until = this.micros + microsOf(span)
@@ -260,7 +273,10 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     return true
   }
 
-  /** Lets time pass until a condition holds. @returns how long it took; undefined where it took longer than `limit` */
+  /**
+   * Advances time until a condition holds.
+   * @returns the elapsed time; undefined if it exceeded `limit`
+   */
   until(holds: () => boolean, limit: Millis, step: Millis = 50): Millis | undefined {
     const from = this.now
     while (!holds()) {
@@ -270,7 +286,9 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     return this.now - from
   }
 
-  /** Like `run`, for machines that use promises: time goes on only when all of these wait for an event. */
+  /**
+   * Like `run`, for machines with async code: time advances only once all of that code is blocked.
+   */
   async flow(span: Millis): Promise<void> {
     const until = this.micros + microsOf(span)
     const { heap } = this
@@ -285,7 +303,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     this.micros = until
   }
 
-  /** Like `until`, for machines that use promises. */
+  /** Like `until`, for machines with async code. */
   async flowUntil(
     holds: () => boolean,
     limit: Millis,
@@ -299,7 +317,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     return this.now - from
   }
 
-  /** The hosts whose processes run. */
+  /** The hosts whose processes are running. */
   get live(): VirtualHost<M>[] {
     return this.hosts.filter((host) => host.node !== undefined)
   }
@@ -319,7 +337,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     if (typeof what === 'function') return what()
     const host = at(this.hosts, a)
     if (host.life !== b || host.node === undefined) return
-    // Only the last wake that was planned counts; earlier ones stay on the heap.
+    // Only the most recently scheduled wake event counts; superseded ones stay on the heap.
     if (kind === WHAT.wake) return this.micros === host.armedAt ? this.wake(host) : undefined
     if (kind === WHAT.resume) return this.resume(host)
     if (what !== undefined)
@@ -354,7 +372,8 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     host.armedAt = NEVER
     const { node } = host
     if (node === undefined || this.micros < host.heldUntil) return
-    // Times are rounded up to microseconds, so within one of them the machine itself decides.
+    // Times are rounded up to microseconds, so within the last microsecond defer to the machine's
+    // own deadline.
     if (this.micros + 1 < host.dueAt) return this.armAt(host, host.dueAt)
     const now = host.clock.at(this.micros)
     if (node.wakeAt <= now) this.perform(host, node.wake(now))
@@ -366,7 +385,10 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     this.heap.push(until, WHAT.resume, host.index, host.life, undefined)
   }
 
-  /** Takes the inputs that came while a host was held, as a process does: messages first, then timers. */
+  /**
+   * Handles the inputs that arrived during a pause in the order of a real process: messages first,
+   * then timers.
+   */
   private resume(host: VirtualHost<M>): void {
     while (this.micros >= Math.max(host.heldUntil, host.blockedUntil)) {
       if (host.node === undefined) return
@@ -382,7 +404,6 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     }
   }
 
-  /** Carries out the effects of a step. */
   private perform(host: VirtualHost<M>, effects: readonly Effect<E>[]): void {
     const { trace } = this
     this.steps++

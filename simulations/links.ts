@@ -1,6 +1,6 @@
 /**
- * What happens to messages on their way. Datagrams may be delayed, lost, repeated, reordered and queued. Frames on a
- * stream are never lost; packet loss only delays them. A link connects two datacenters.
+ * Models messages in flight. Datagrams may be delayed, lost, duplicated, reordered and queued.
+ * Stream frames are never lost; packet loss only delays them. A link connects two datacenters.
  */
 import { assertDefined } from '../src/base/assert.js'
 import { NEVER, type Millis } from '../src/base/machine.js'
@@ -10,14 +10,14 @@ import { drawDelay, type Delay } from './delay.js'
 
 export interface Link {
   readonly delay: Delay
-  /** The share of datagrams that are lost, 0..1. */
+  /** The fraction of datagrams that are lost, 0..1. */
   readonly loss: number
-  /** The share of datagrams that arrive twice, the second time up to `lateMax` later. */
+  /** The fraction of datagrams that arrive twice, the second time up to `lateMax` later. */
   readonly repeated: number
-  /** The share of datagrams that arrive up to `lateMax` late, so that others overtake them. */
+  /** The fraction of datagrams that arrive up to `lateMax` late, and so are reordered. */
   readonly late: number
   readonly lateMax: Millis
-  /** Bytes a second for each sender; null for no limit. */
+  /** Bytes per second for each sender; null for no limit. */
   readonly capacity: number | null
 }
 
@@ -31,46 +31,48 @@ export const CALM: Link = {
   capacity: null,
 }
 
-/** Changes some properties of every link, or of those that are named. */
+/** Overrides some properties of every link, or of the selected links. */
 export interface Override {
-  /** Two datacenters, both ways. */
+  /** Two datacenters, in both directions. */
   readonly between?: readonly [string, string]
-  /** The nodes that send. */
+  /** The sending nodes. */
   readonly from?: readonly string[]
-  /** The nodes that are sent to. */
+  /** The receiving nodes. */
   readonly to?: readonly string[]
   readonly link: Partial<Link>
 }
 
-/** One end of a link. */
 export interface Station {
   readonly index: number
   readonly name: string
   readonly dc: string
 }
 
-/** After so long without an acknowledgement a stream breaks. */
+/** A stream breaks after this long without an acknowledgement. */
 export const STREAM_PATIENCE: Millis = 3000
-/** The first time-out before a lost segment is sent again. It doubles each time, as in TCP. */
+/** The retransmission timeout doubles after each loss, as in TCP. */
 const RETRANSMIT: Millis = 200
-/** The longest wait in the buffer before a narrow link. Datagrams that would wait longer are dropped. */
+/** On a link with limited bandwidth, datagrams that would be queued for longer are dropped. */
 const QUEUE_MAX: Micros = 500_000
-/** With more than so many streams, those whose last frame has arrived are forgotten. */
+/** Above this many tracked streams, those whose last frame has arrived are pruned. */
 const STREAMS_KEPT = 4096
 
 export class Links {
   private readonly random: Random
   private base: Link
-  /** The overrides in force, of which later ones win; bounded by the scenario. */
+  /** Later overrides take precedence; bounded by the scenario. */
   private readonly overrides: Override[] = []
-  /** Those of single nodes, which hold for fewer links than the others; bounded by the scenario. */
+  /** The overrides for specific nodes, which are applied last; bounded by the scenario. */
   private ofNodes: readonly OfNodes[] = []
-  /** The resulting link between two datacenters; bounded by their pairs. */
+  /** Caches the effective link between two datacenters; bounded by their pairs. */
   private readonly effective = new Map<string, Map<string, Link>>()
-  /** When the last frame from one host to another arrives; bounded, because past ones are forgotten. */
+  /**
+   * The arrival time of the last frame for each pair of hosts; bounded, because past entries are
+   * pruned.
+   */
   private readonly streams = new Map<number, Micros>()
   private streamsMax = STREAMS_KEPT
-  /** When the last bytes of a sender have left for a datacenter; bounded by senders and datacenters. */
+  /** When a sender's queue to a datacenter will be empty; bounded by senders and datacenters. */
   private readonly busy = new Map<string, Micros>()
 
   constructor(random: Random, link: Link, overrides: readonly Override[] = []) {
@@ -80,7 +82,7 @@ export class Links {
     this.changed()
   }
 
-  /** The link between any two datacenters that have none of their own. */
+  /** The default link, before overrides. */
   get link(): Link {
     return this.base
   }
@@ -90,7 +92,7 @@ export class Links {
     this.changed()
   }
 
-  /** Changes links until `lift` is called. */
+  /** Applies an override until `lift` is called. */
   override(what: Override): void {
     this.overrides.push(what)
     this.changed()
@@ -102,7 +104,6 @@ export class Links {
     this.changed()
   }
 
-  /** The link from one host to another. */
   from(from: Station, to: Station): Link {
     const link = this.between(from.dc, to.dc)
     if (this.ofNodes.length === 0) return link
@@ -113,7 +114,7 @@ export class Links {
     return merged(link, this.ofNodes.filter(isMeant))
   }
 
-  /** The link between two datacenters, without what holds for some of their nodes. */
+  /** The link between two datacenters, ignoring overrides for specific nodes. */
   between(from: string, to: string): Link {
     const found = this.effective.get(from)?.get(to)
     if (found !== undefined) return found
@@ -127,9 +128,9 @@ export class Links {
   }
 
   /**
-   * When a datagram arrives, NEVER when it is lost.
+   * Returns a datagram's arrival time, or `NEVER` if it is lost.
    *
-   * @param loss the share that barriers lose beside the link, 0..1
+   * @param loss the additional loss rate from network faults, 0..1
    */
   datagram(link: Link, loss: number, now: Micros): Micros {
     if (this.happens(link.loss) || this.happens(loss)) return NEVER
@@ -137,17 +138,17 @@ export class Links {
     return now + this.delay(link) + late
   }
 
-  /** When a datagram arrives a second time, NEVER when it does not. */
+  /** Returns the arrival time of a datagram's duplicate, or `NEVER` if there is none. */
   again(link: Link, now: Micros): Micros {
     return this.happens(link.repeated) ? now + this.delay(link) + this.lateness(link) : NEVER
   }
 
-  /** How much later a frame comes again, NEVER when it does not. */
+  /** Returns the delay of a frame's duplicate, or `NEVER` if there is none. */
   echo({ share, late }: { readonly share: number; readonly late: Micros }): Micros {
     return this.happens(share) ? Math.round(this.random.between(0, late)) : NEVER
   }
 
-  /** When bytes have left the sender over a link of limited capacity, NEVER when its buffer is full. */
+  /** Returns when the bytes will have left the sender, or `NEVER` if its queue is full. */
   leaves(link: Link, from: Station, to: Station, size: number, now: Micros): Micros {
     if (link.capacity === null) return now
     const pair = `${from.index} ${to.dc}`
@@ -159,7 +160,8 @@ export class Links {
   }
 
   /**
-   * When a frame arrives, which is never before the last one; NEVER when the stream breaks.
+   * Returns a frame's arrival time, which never precedes that of the previous frame, or `NEVER` if
+   * the stream breaks.
    *
    * @param lag extra delay
    */
@@ -192,7 +194,7 @@ export class Links {
     return microsOf(this.random.between(0, link.lateMax))
   }
 
-  /** Draws a random number only where the result is open, so that faults that are off do not change a run. */
+  /** Draws no random number for a probability of 0, so that disabled faults do not change a run. */
   private happens(share: number): boolean {
     return share > 0 && this.random.between(0, 1) < share
   }
@@ -206,14 +208,14 @@ export class Links {
     }))
   }
 
-  /** Forgets frames that have arrived: they no longer delay others. */
+  /** Drops the entries of frames that have arrived, which can no longer delay others. */
   private forget(now: Micros): void {
     for (const [pair, arrival] of this.streams) if (arrival <= now) this.streams.delete(pair)
     this.streamsMax = Math.max(STREAMS_KEPT, this.streams.size * 2)
   }
 }
 
-/** An override of some nodes, prepared for one look at each message. */
+/** An override for specific nodes, with sets for a fast lookup on each message. */
 interface OfNodes extends Pick<Override, 'between' | 'link'> {
   readonly from: ReadonlySet<string> | undefined
   readonly to: ReadonlySet<string> | undefined

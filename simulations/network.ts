@@ -1,4 +1,4 @@
-/** Carries messages between addresses, as far as links and barriers let them through. */
+/** Carries messages between addresses, subject to link properties and network faults. */
 import { at } from '../src/base/assert.js'
 import {
   NEVER,
@@ -24,10 +24,10 @@ const STREAM_PACKETS = 5
 const SEGMENT_OVERHEAD = 132
 const SEGMENT_PACKETS = 2
 
-/** Stands for an address without a number. */
+/** The index of an address that no host has ever had. */
 const NOWHERE = -1
 
-/** A message as it was sent, whatever becomes of it. */
+/** A message as it was sent, whether or not it arrives. */
 export interface Sent<M = Node> {
   readonly at: Millis
   readonly from: VirtualHost<M>
@@ -36,14 +36,17 @@ export interface Sent<M = Node> {
   readonly via: Channel
 }
 
-/** How the network plans events in the kernel. Addresses are given by their numbers. */
+/** Lets the network schedule events in the kernel. Addresses are passed by index. */
 export interface Carriage<M> {
   deliver(at: Micros, via: Channel, to: number, from: number, bytes: Uint8Array): void
   close(at: Micros, host: VirtualHost<M>, peer: Address, why: StreamCloseReason): void
 }
 
 export class Network<M> {
-  /** A filter that tests can set: whether messages get from one host to another. A stream needs both directions. */
+  /**
+   * A filter for tests: whether messages pass from one host to another. A stream needs both
+   * directions.
+   */
   passes: (from: VirtualHost<M>, to: VirtualHost<M>) => boolean = () => true
   /** Called for every message that is sent. */
   onSent: ((sent: Sent<M>) => void) | undefined
@@ -51,11 +54,11 @@ export class Network<M> {
   readonly barriers = new Barriers()
   private readonly lines = new HeldLines<VirtualHost<M>>()
   private readonly carriage: Carriage<M>
-  /** The number of each address that was ever used; bounded by the run. */
+  /** The index of each address ever used; bounded by the run. */
   private readonly numbers = new Map<Address, number>()
-  /** The addresses by number; bounded by the run. */
+  /** The addresses by index; bounded by the run. */
   private readonly addresses: Address[] = []
-  /** The hosts that have these addresses now; bounded by the run. */
+  /** The current host of each address, by index; bounded by the run. */
   private readonly owners: (VirtualHost<M> | undefined)[] = []
 
   constructor(links: Links, carriage: Carriage<M>) {
@@ -149,12 +152,15 @@ export class Network<M> {
       this.carriage.deliver(arrival + late, 'stream', there, from.addressNumber, bytes)
   }
 
-  /** Closes the streams of a process that has ended, as its system does. A machine that is off closes none. */
+  /**
+   * Closes the connections of an exited process, as its operating system would. If the machine is
+   * off, the peers are not notified.
+   */
   hangUp(ended: VirtualHost<M>, now: Micros): void {
     for (const other of this.lines.closeAll(ended)) if (!ended.dark) this.tell(other, ended, now)
   }
 
-  /** Closes the stream between two hosts at both ends, as a proxy in between could do. */
+  /** Closes the connection between two hosts at both ends, as a proxy could. */
   breakLine(one: VirtualHost<M>, other: VirtualHost<M>, now: Micros): void {
     if (!this.lines.isOpen(one, other)) return
     this.lines.close(one, other)

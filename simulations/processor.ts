@@ -1,11 +1,10 @@
-/** The cores of a machine that several processes share. Steps are done in the order in which they are asked for. */
+/** CPU cores shared by several processes. Steps run first come, first served. */
 import { at } from '../src/base/assert.js'
 import type { Micros } from './clock.js'
 
 export class Processor {
-  /** The time of one step. */
   private readonly step: Micros
-  /** When each core has no more steps to do; bounded by the cores. */
+  /** When each core becomes idle; bounded by the cores. */
   private readonly free: Micros[]
 
   constructor(cores: number, step: Micros) {
@@ -13,7 +12,10 @@ export class Processor {
     this.free = Array.from({ length: cores }, () => 0)
   }
 
-  /** @returns when a step that is asked for now is done */
+  /**
+   * Queues a step on the first core to become idle.
+   * @returns when the step completes
+   */
   work(now: Micros): Micros {
     const core = this.free.indexOf(Math.min(...this.free))
     const done = Math.max(now, at(this.free, core)) + this.step

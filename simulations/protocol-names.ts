@@ -1,7 +1,7 @@
 /**
- * The settings of SWIM and Lifeguard by the names that their users know: those of memberlist, which
- * Serf and Consul run on, and the letters of the papers. All become settings of our one protocol,
- * whose own names are taken as well.
+ * Accepts SWIM and Lifeguard settings under their familiar names: those of memberlist (used by Serf
+ * and Consul), and the symbols of the papers. They are translated to murmur's gossip settings,
+ * whose own names are accepted too.
  */
 import { findKey, resolveSettings, resolveOverrides, suggestName } from '../src/base/settings.js'
 import type { SettingDeclarations, SettingProblem, SettingValues } from '../src/base/settings.js'
@@ -13,7 +13,7 @@ import { builtInNamed } from './protocols/catalogue.js'
 type Given = Readonly<Record<string, string>>
 type Ours = Partial<GossipSettings>
 
-/** Defaults are those of plain SWIM and Lifeguard as they are compared here. */
+/** The defaults are those of the SWIM and Lifeguard variants used in comparisons. */
 export const memberlistSettings = {
   probeInterval: {
     kind: 'number',
@@ -94,7 +94,6 @@ export const memberlistSettings = {
 type Memberlist = SettingValues<typeof memberlistSettings>
 type Name = keyof Memberlist
 
-/** The letters of the papers. */
 const LETTERS: Readonly<Record<string, Name>> = {
   k: 'indirectChecks',
   lambda: 'retransmitMult',
@@ -121,7 +120,7 @@ const OURS: Readonly<Record<Name, (theirs: Memberlist) => Ours>> = {
   retransmitMult: (theirs) => ({ retransmits: theirs.retransmitMult }),
 }
 
-/** What a setting does nothing without: the part of Lifeguard that a protocol may lack. */
+/** The Lifeguard feature without which a setting has no effect. */
 const NEEDS: Partial<Record<Name, keyof GossipSettings>> = {
   suspicionMaxTimeoutMult: 'confirmations',
   awarenessMaxMultiplier: 'healthMax',
@@ -132,8 +131,8 @@ export type Tuned =
   | { readonly kind: 'refused'; readonly problems: readonly SettingProblem[] }
 
 /**
- * The protocol with settings of its own: `swim:suspicionMult=4`. Ours takes our own names; SWIM, and
- * what is built on it, those of memberlist and of the papers as well.
+ * Applies settings to a variant, as in `swim:suspicionMult=4`. All variants accept murmur's names;
+ * those based on SWIM also accept the names of memberlist and the papers.
  */
 function tuned(protocol: ProtocolVariant, given: Given): Tuned {
   const theirs: Partial<Record<Name, string>> = {}
@@ -166,7 +165,9 @@ function tuned(protocol: ProtocolVariant, given: Given): Tuned {
   return { kind: 'tuned', configuration }
 }
 
-/** A protocol with code of its own, with the values that are given for the settings that it declares. */
+/**
+ * Validates the given values against the settings that a separately implemented protocol declares.
+ */
 export function configured(
   { name, says, settings: declared, conflicts }: Omit<BuiltIn, 'start'>,
   code: OwnCode,
@@ -181,7 +182,7 @@ export function configured(
   return { kind: 'tuned', configuration: { name: named, says, settings: {}, own } }
 }
 
-/** The protocol of this name with these settings; undefined where there is none. */
+/** Returns the named protocol with these settings applied; undefined if the name is unknown. */
 export function protocolNamed(name: string, given: Given): Tuned | undefined {
   const builtIn = builtInNamed(name)
   if (builtIn !== undefined) return configured(builtIn, { builtIn: name }, given)
@@ -206,12 +207,12 @@ function hintFor(name: string, { isSwim }: ProtocolVariant): string {
   return near === undefined ? 'see murmur simulate protocols' : `did you mean ${near}?`
 }
 
-/** What a probe has left for its indirect ways. */
+/** The part of the probe interval that remains for indirect probes. */
 function rest({ probeInterval, probeTimeout }: Memberlist): number {
   return Math.max(1, probeInterval - probeTimeout)
 }
 
-/** Ours counts a suspicion in seconds, memberlist in probe intervals. */
+/** murmur measures the suspicion timeout in seconds, memberlist in probe intervals. */
 function seconds({ suspicionMult, probeInterval }: Memberlist): number {
   return (suspicionMult * probeInterval) / 1000
 }

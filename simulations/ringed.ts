@@ -1,6 +1,6 @@
 /**
- * A large cluster that starts with a ring: its members know each other, and have the first record on their disks. To
- * let them meet and found the ring would take far longer than the change that a test is about.
+ * Creates a large cluster with a preloaded ring: the members know each other and have the first
+ * record on disk. Discovery and bootstrap would take far longer than the change under test.
  */
 import { assertDefined } from '../src/base/assert.js'
 import { ringKeys } from '../src/cluster/durable-ring.js'
@@ -16,7 +16,7 @@ export interface Ringed {
   readonly nodes: number
   readonly seed?: number
   readonly tokens?: number
-  /** Settings that differ from their defaults, in order of name. */
+  /** Settings that differ from their defaults, sorted by name. */
   readonly config?: readonly ConfigEntry[]
 }
 
@@ -27,7 +27,9 @@ export function rackOf(index: number): string {
   return `rack${index % RACKS}`
 }
 
-/** A cluster of nodes `n0`, `n1`, ... on three racks, with a keyspace of three copies. */
+/**
+ * The nodes `n0`, `n1`, ... are spread over three racks, with one keyspace of replication factor 3.
+ */
 export function ringed({ nodes, seed = 1, tokens = TOKENS, config = [] }: Ringed): World {
   const world = new World({ seed, tokens })
   for (let i = 0; i < nodes; i++) world.add(`n${i}`, { rack: rackOf(i) })
@@ -40,7 +42,7 @@ export function ringed({ nodes, seed = 1, tokens = TOKENS, config = [] }: Ringed
   return world
 }
 
-/** A first record with a keyspace of three copies, and settings. */
+/** Returns a first ring record with the given settings and a keyspace of replication factor 3. */
 export function ringOf(
   founders: readonly JoiningNode[],
   config: readonly ConfigEntry[] = [],

@@ -1,7 +1,7 @@
 /**
- * Runs a scenario in two phases. In the first faults happen, and safety must hold at every moment. In the second there
- * are none, and at its end all live nodes must agree. The same scenario and seed give the same outcome on every
- * machine.
+ * Runs a gossip scenario in two phases. In the fault phase, the safety invariants must hold at
+ * every step. The recovery phase has no faults, and by its end all live nodes must agree. The same
+ * scenario and seed give the same outcome on every machine.
  */
 import type { Millis } from '../src/base/machine.js'
 import type { Check, Violation } from './checks/check.js'
@@ -16,15 +16,21 @@ import type { Transcript } from './transcript.js'
 import { World } from './world.js'
 
 export interface RunOptions {
-  /** Make further checkers or measurements for the run. */
+  /** Factories for additional checks or measurements. */
   readonly watchers?: readonly ((context: CheckContext) => Check)[]
-  /** Whether the properties of the protocol are checked, as is usual. Large runs that only measure do without. */
+  /**
+   * Whether to check the protocol's invariants; true by default. Large runs that only measure turn
+   * this off.
+   */
   readonly checked?: boolean
-  /** Whether the run ends at the first violation, and soon after all agree. */
+  /** Whether to stop at the first violation, or soon after convergence. */
   readonly hasty?: boolean
-  /** Called after each second of virtual time. @returns whether to go on */
+  /**
+   * Called after each second of virtual time.
+   * @returns whether to continue
+   */
   readonly onSecond?: (now: Millis, end: Millis) => boolean
-  /** Takes the messages of the nodes. */
+  /** Records the nodes' messages. */
   readonly transcript?: Transcript | undefined
 }
 
@@ -34,7 +40,7 @@ export interface Measures {
   readonly nodeHours: number
   /** The bytes that all nodes have sent, with headers. */
   readonly bytes: number
-  /** The time from the last fault until all live nodes agreed; null where they did not. */
+  /** The time from the last fault until all live nodes agreed; null if they never did. */
   readonly agreedAfter: Millis | null
 }
 
@@ -46,29 +52,28 @@ export interface RunOutcome {
   readonly passed: boolean
   readonly violations: readonly Violation[]
   readonly counts: RunCounts
-  /** How often a checker excused something, by the reason. */
+  /** How often the checks applied each exemption, by reason. */
   readonly excused: Readonly<Record<string, number>>
   readonly measures: Measures
 }
 
 const CLUSTER = 'world'
 
-/** Between two looks whether the nodes agree. */
+/** The interval between convergence checks. */
 const LOOK: Millis = 1000
-/** A hasty run ends when the nodes have agreed for so long. */
+/** A run that may stop early ends once the nodes have agreed for this long. */
 const STAY: Millis = 5000
 
-/** Agents resolve their seeds again after this time, and so find hosts that have moved. */
+/** Agents re-resolve their seeds at this interval, and so find hosts that have moved. */
 const RESOLVE: Millis = 30_000
 
-/** Runs a scenario to its end. */
 export function run(scenario: Scenario, seed: number, options: RunOptions = {}): RunOutcome {
   const running = new Run(scenario, seed, options)
   while (running.step(LOOK)) continue
   return running.outcome()
 }
 
-/** A run in steps, for callers that look at it in between. */
+/** A run that advances incrementally, so that callers can inspect it in between. */
 export class Run {
   readonly world: World
   readonly end: Millis
@@ -78,7 +83,7 @@ export class Run {
   private readonly inspector: Inspector
   private readonly tally = new RunTally()
   private nodeMillis = 0
-  /** When to look next. A step that ends among the events of that moment leaves the look to the next one. */
+  /** A step that reaches its event limit at exactly this time leaves the check to the next step. */
   private lookAt: Millis
   private agreedAt: Millis | null = null
 
@@ -95,11 +100,14 @@ export class Run {
     options.transcript?.listen(this.world, () => violations.length > 0)
     this.end = endOfTrouble(scenario) + scenario.calm
     this.prepare()
-    // Nodes that know each other from the beginning need a few milliseconds to start.
+    // Preloading the nodes has already advanced time by a few milliseconds.
     this.lookAt = (Math.floor(this.world.now / LOOK) + 1) * LOOK
   }
 
-  /** Lets at most so much time pass, and at most so many events happen. @returns whether the run goes on */
+  /**
+   * Advances by at most `span` of virtual time and `most` events.
+   * @returns whether the run continues
+   */
   step(span: Millis, most = Infinity): boolean {
     const { world } = this
     const look = Math.min(this.end, this.lookAt)
@@ -110,7 +118,7 @@ export class Run {
     return world.now < this.end && this.goesOn()
   }
 
-  /** The outcome of the run so far. Whether the nodes agree is checked only when the run is over. */
+  /** The outcome so far. The final agreement check runs only once the run is over. */
   outcome(): RunOutcome {
     const { violations } = this.inspector
     if (violations.length === 0 && this.over) this.inspector.end()
@@ -140,7 +148,7 @@ export class Run {
     for (const { at, fault } of scenario.steps) this.at(at, () => inflict(world, fault))
   }
 
-  /** Calls `act` at a time of the run, or at once if that is past. */
+  /** Calls `act` at the given time, or immediately if that has passed. */
   at(time: Millis, act: () => void): void {
     this.world.after(Math.max(0, time - this.world.now), act)
   }

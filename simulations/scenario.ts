@@ -1,6 +1,6 @@
 /**
- * A scenario as a value: the nodes, their links and settings, and the faults with their times. It may be drawn from a
- * seed, read from a file or made in code.
+ * A scenario as plain data: the nodes, their links and settings, and the timed faults. It can be
+ * drawn from a seed, read from a file or built in code.
  */
 import type { Millis } from '../src/base/machine.js'
 import type { GossipSettings, Profile } from '../src/gossip/settings.js'
@@ -11,7 +11,7 @@ export interface PlannedNode {
   readonly name: string
   readonly dc: string
   readonly rack: string
-  /** null where only a step starts the node. */
+  /** null if only a step starts the node. */
   readonly startAt: Millis | null
 }
 
@@ -19,32 +19,31 @@ export interface Scenario {
   readonly name: string
   readonly nodes: readonly PlannedNode[]
   /**
-   * Whether the nodes that start at 0 know each other from the beginning. In a large cluster it would take too long
-   * until all of them have met.
+   * Whether the nodes that start at time 0 begin as a formed cluster. In a large cluster, discovery
+   * would take too long.
    */
   readonly settled?: boolean
-  /** Of several changes of a link the last one counts. */
+  /** Later overrides take precedence. */
   readonly links: readonly Override[]
   readonly settings: { readonly profile: Profile } & Partial<GossipSettings>
   /** In any order. */
   readonly steps: readonly FaultStep[]
-  /** The time in which steps happen. A fault that lasts longer extends it. */
+  /** The duration of the fault phase. A fault that lasts longer extends it. */
   readonly trouble: Millis
-  /** The time after the last fault at whose end all live nodes must agree. */
+  /** The duration of the recovery phase, by whose end all live nodes must agree. */
   readonly calm: Millis
 }
 
-/** When the last fault is over. */
 export function endOfTrouble({ steps, trouble }: Scenario): Millis {
   return steps.reduce((end, { at, fault }) => Math.max(end, at + spanOf(fault)), trouble)
 }
 
-/** Whether a fault never ends. Only a busy machine may stay so: nodes must agree in spite of it. */
+/** Only CPU contention may be permanent: the nodes must converge despite it. */
 export function isForGood(fault: Fault): boolean {
   return fault.kind === 'crowd' && fault.span === undefined
 }
 
-/** How long a fault lasts; 0 where it happens at once, or never ends. */
+/** Returns 0 for instantaneous and permanent faults. */
 export function spanOf(fault: Fault): Millis {
   return 'span' in fault ? (fault.span ?? 0) : 0
 }

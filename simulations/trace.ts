@@ -1,10 +1,11 @@
 /**
- * A hash over a run: each step with its time, and each effect with its bytes. It has 64 bits, in two lanes of 32-bit
- * integer operations, which give the same result on every machine. It tells runs apart, and is no cryptographic hash.
+ * A 64-bit hash over a run: each step with its time, and each effect with its bytes. Two lanes of
+ * 32-bit integer operations give the same result on every machine. It distinguishes runs, but is
+ * not cryptographic.
  */
 import { scramble } from '../src/base/random.js'
 
-/** The prime of FNV-1a, and another multiplier for the second lane, so that the two have no common collisions. */
+/** The two lanes use different multipliers, so that their collisions are independent. */
 const PRIME = 0x01000193
 const OTHER = 0x85ebca6b
 
@@ -12,7 +13,7 @@ export class RunTrace {
   private low = 0x811c9dc5
   private high = 0x9e3779b9
 
-  /** Adds a whole number below 2^53. */
+  /** Adds an integer below 2^53. */
   number(value: number): void {
     const rest = Math.floor(value / 4294967296)
     this.low = Math.imul(this.low ^ value, PRIME)
@@ -20,7 +21,7 @@ export class RunTrace {
     this.high = Math.imul(this.high ^ (this.high >>> 13) ^ value, OTHER) + rest
   }
 
-  /** Adds the bytes of a message. By index, because an iterator takes three times as long. */
+  /** Loops by index, because an iterator takes three times as long. */
   bytes(bytes: Uint8Array): void {
     let { low, high } = this
     const { length } = bytes

@@ -1,4 +1,4 @@
-/** Records the messages of a run as text, one line a message, in the words of the golden scripts. */
+/** Records the messages of a run as text, one per line, in the format of the golden scripts. */
 import type { Channel, Millis } from '../src/base/machine.js'
 import { formatTaggedObject, formatWireMessage } from '../src/cluster/message-format.js'
 import { Node } from '../src/cluster/node.js'
@@ -11,13 +11,13 @@ import type { Network } from './network.js'
 
 /** Which messages of a run to record. */
 export interface Shown {
-  /** Only messages from or to these hosts; all messages where the list is empty. */
+  /** Only messages from or to these hosts; all messages if the list is empty. */
   readonly of: readonly string[]
-  /** null for all messages until a check fails. */
+  /** If null, records all messages until a check fails. */
   readonly during: { readonly from: Millis; readonly to: Millis } | null
 }
 
-/** The parts of a kernel that are needed here. */
+/** The subset of a kernel that a transcript uses. */
 interface Heard<M> {
   readonly hosts: readonly VirtualHost<M>[]
   readonly network: Network<M>
@@ -31,13 +31,16 @@ interface Said {
   readonly bytes: Uint8Array
 }
 
-/** Messages that are printed: the last ones, because the cause of a failure is mostly shortly before it. */
+/**
+ * Only the last messages are printed, because the cause of a failure usually comes shortly before
+ * it.
+ */
 const TOLD = 200
 
-/** Listens to the network of a run, and keeps the last of the wanted messages. */
+/** Listens to a run's network, and retains the most recent messages that match a filter. */
 export class Transcript {
   private readonly shown: Shown
-  /** At most twice TOLD. */
+  /** At most twice `TOLD`. */
   private said: Said[] = []
   private forgotten = 0
   private legend: HostLegend<unknown> | undefined
@@ -49,7 +52,7 @@ export class Transcript {
   }
 
   /**
-   * Begins to record. An earlier listener of the network still gets all messages.
+   * Starts recording. An existing network listener still receives all messages.
    *
    * @param isBroken whether a check has failed
    */
@@ -105,12 +108,14 @@ export function messageLine({ at, from, to, via, bytes }: Said, legend: MessageL
   return `${clockText(at)}  ${from} ${via === 'stream' ? '=>' : '->'} ${to}  ${words}`
 }
 
-/** The time at the beginning of a line, in seconds. */
+/** Formats the time at the start of a line, in seconds. */
 export function clockText(now: Millis): string {
   return (now / 1000).toFixed(3).padStart(8)
 }
 
-/** Names for the tags and host ids in messages, for all generations that the hosts have had. */
+/**
+ * Resolves the instance IDs and host IDs in messages to names, for all generations of the hosts.
+ */
 export class HostLegend<M> implements MessageLabels {
   private readonly hosts: () => Iterable<readonly [label: string, host: VirtualHost<M>]>
   /** Names by tag; bounded by the starts of the hosts. */
@@ -124,7 +129,10 @@ export class HostLegend<M> implements MessageLabels {
     this.hosts = hosts
   }
 
-  /** Learns the present tag of a host. It has to be called in each generation, because hosts forget earlier ones. */
+  /**
+   * Registers a host's current IDs. Must be called in each generation, because hosts do not retain
+   * earlier ones.
+   */
   learn(label: string, { hostId, node }: VirtualHost<M>): void {
     this.hostIds.set(hostId, label)
     if (node instanceof Node) this.tags.set(node.table.identity(0).tag, label)
@@ -140,7 +148,7 @@ export class HostLegend<M> implements MessageLabels {
     return this.hostIds.get(hostId)
   }
 
-  /** Sequence numbers begin anywhere; in a transcript they count from 1. */
+  /** Sequence numbers start at an arbitrary value, so a transcript renumbers them from 1. */
   readonly sequence = (sequence: number): string => {
     const number = this.sequences.get(sequence) ?? String(this.sequences.size + 1)
     this.sequences.set(sequence, number)

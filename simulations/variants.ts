@@ -1,14 +1,15 @@
 /**
- * Settings that make other protocols of the one that is shipped, to compare them: SWIM as published, and SWIM with parts
- * of Lifeguard (Dadgar, Phillips and Currey, DSN 2018, section V, with their numbers).
+ * Settings that turn murmur's protocol into others for comparison: SWIM as published, and SWIM with
+ * parts of Lifeguard (Dadgar, Phillips and Currey, DSN 2018, section V, with their parameters).
  */
 import type { GossipSettings } from '../src/gossip/settings.js'
 
 type Variant = Partial<GossipSettings>
 
 /**
- * Plain SWIM: a protocol period of 1 s with a time-out of 0.5 s, then ping-req to three members for the rest of it, and a
- * suspicion of 5 log10 N seconds. Everything else is off: phi, Lifeguard, and the checks for faults of the node itself.
+ * Plain SWIM: a protocol period of 1 s with a timeout of 0.5 s, then ping-req to three members for
+ * the rest of the period, and a suspicion timeout of 5 log10 N seconds. Everything else is off:
+ * phi, Lifeguard, and the detection of local faults.
  */
 export const plainSwim: Variant = {
   probePeriod: 1000,
@@ -29,7 +30,8 @@ export const plainSwim: Variant = {
   phiAccuses: false,
   nacks: false,
   buddy: false,
-  // Ours pings the accused instead. With neither, many a suspicion reaches all nodes but the one that could refute it.
+  // murmur skips suspects when gossiping and pings them instead. Without that ping, skipping would
+  // let many suspicions reach every node except the one that could refute them.
   skipSuspects: false,
   lifeProof: false,
   secondChance: false,
@@ -38,9 +40,9 @@ export const plainSwim: Variant = {
 
 /** The settings that add one part of Lifeguard to plain SWIM. */
 export const lifeguardParts = {
-  /** Probes that take longer with bad local health, which missing nacks also worsen. */
+  /** Probe timeouts grow as local health degrades, to which missed nacks contribute. */
   probe: { healthMax: 8, nacks: true },
-  /** Suspicions that begin six times as long, and shrink with up to three confirmations. */
+  /** The suspicion timeout starts six times as long, and shrinks with up to three confirmations. */
   suspicion: { confirmations: 3, suspicionRange: 6 },
   /** A ping to a suspected member carries the suspicion, so that it can refute at once. */
   buddy: { buddy: true },

@@ -19,23 +19,22 @@ export interface WorldOptions {
   readonly profile?: Profile
   readonly settings?: Partial<GossipSettings>
   readonly cluster?: string
-  /** The tokens that each node asks for. */
+  /** The number of tokens per node. */
   readonly tokens?: number
-  /** How many nodes found a ring together; 0 for gossip without a ring. */
+  /** The number of nodes that bootstrap the ring together; 0 for gossip without a ring. */
   readonly expect?: number
-  /** Whether the nodes have a data plane, so that movements wait until it has copied the rows. */
+  /** Whether the nodes have a data plane, so that movements wait for streaming. */
   readonly keepsData?: boolean
-  /** Makes the node of a host, where that is not a plain `Node`. */
+  /** Creates a host's node, if it is not a plain `Node`. */
   readonly make?: (options: NodeOptions, now: Millis, host: VirtualHost) => Node
 }
 
-/** The wall time at the beginning of the world, in epoch milliseconds. */
+/** In epoch milliseconds. */
 const EPOCH = 1_700_000_000_000
 
-/** After its start a node needs less than this to store its generation, before which it sends nothing. */
+/** A node persists its generation within this time of starting, and sends nothing before that. */
 const GENERATION_STORED: Millis = 5
 
-/** How many seeds a host has. */
 const SEEDS = 3
 
 export class World extends Kernel<Node, NodeCommand, NodeEvent> {
@@ -52,7 +51,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     super({ ...options, birth: (host, now, random) => birth(common, host, now, random), ends })
   }
 
-  /** Starts the node of a host, with what is on its disk. */
+  /** Starts a host's node from the state on its disk. */
   start(host: VirtualHost, seeds: readonly Address[] = []): Node {
     return this.begin(host, [{ kind: 'seeds', addresses: seeds }, { kind: 'start' }])
   }
@@ -65,7 +64,7 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     return hosts
   }
 
-  /** Starts hosts whose nodes know each other from the beginning, see `Scenario.settled`. */
+  /** Starts hosts as an already formed cluster, see `Scenario.settled`. */
   settle(hosts: readonly VirtualHost[]): void {
     for (const host of hosts) this.start(host)
     this.run(GENERATION_STORED)
@@ -80,13 +79,13 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
     }
   }
 
-  /** Sets the wall clock of a host wrong by `off`, also for later starts; 0 sets it right. */
+  /** Offsets a host's wall clock by `off`, also across restarts; 0 corrects it. */
   setClock(host: VirtualHost, off: Millis): void {
     host.clockOff = off
     this.drive(host, (node, now) => node.command({ kind: 'clock', wall: EPOCH + now + off }, now))
   }
 
-  /** The seeds in the configuration of a host: the first hosts, at their present addresses. */
+  /** Returns a host's configured seeds: the first other hosts, at their current addresses. */
   seedsOf(host: VirtualHost): Address[] {
     const others = this.hosts.filter((other) => other !== host).slice(0, SEEDS)
     return others.map(({ address }) => address)
@@ -129,7 +128,6 @@ function birth(common: Common, host: VirtualHost, now: Millis, random: Random): 
   )
 }
 
-/** Whether an agent stops after this event. */
 function ends(event: NodeEvent): boolean {
   return ['self.left', 'self.banned', 'identity.conflict'].includes(event.kind)
 }

@@ -1,7 +1,10 @@
-/** Any character of Unicode, to draw texts of: the unit 'binary' of fast-check takes two seconds to make. */
+/**
+ * A fast-check arbitrary for any Unicode character. The built-in 'binary' unit takes two seconds to
+ * initialize.
+ */
 import fc from 'fast-check'
 
-/** Halves of characters in UTF-16, which UTF-8 has no bytes for. */
+/** UTF-16 surrogates are skipped because UTF-8 cannot encode them. */
 const [FIRST_HALF, HALVES] = [0xd800, 0x800]
 
 export const anyCharacter = fc

@@ -1,6 +1,6 @@
 /**
- * The book is true: every rule is held against the book as it is, and has been seen to bite on a small
- * book with a fault planted. Nothing is written here; `npm run record` does that.
+ * Checks the book against its lint rules, and checks that each rule detects a fault planted in a
+ * small sample book. These tests write no files; `npm run record` updates the recorded outputs.
  */
 import { describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -30,18 +30,18 @@ import { PATIENCE } from './until.js'
 const book = readBook()
 const sound = await soundBook()
 
-describe('the book as it is', () => {
+describe('the real book passes each rule', () => {
   test.each(rules)('$name', async ({ check }) => {
     expect(await check(book)).toEqual([])
   })
 })
 
-describe('a rule of the book', () => {
-  test.each(rules)('$name: finds nothing in a sound book', async ({ check }) => {
+describe('book rules', () => {
+  test.each(rules)('$name: reports nothing for a valid book', async ({ check }) => {
     expect(await check(sound)).toEqual([])
   })
 
-  test.each(planted)('$rule: sees $fault', async ({ rule, plant, says }) => {
+  test.each(planted)('$rule: detects $fault', async ({ rule, plant, says }) => {
     const { check } = assertDefined(
       rules.find(({ name }) => name === rule),
       rule,
@@ -50,7 +50,7 @@ describe('a rule of the book', () => {
     expect(found.join('\n')).toMatch(says)
   })
 
-  test('has a fault planted for it', () => {
+  test('every rule has a planted fault', () => {
     const names = new Set(planted.map(({ rule }) => rule))
     expect(rules.map(({ name }) => name).filter((name) => !names.has(name))).toEqual([])
   })
@@ -59,7 +59,7 @@ describe('a rule of the book', () => {
 describe('the book', () => {
   const chapters = [...book.pages].filter(([page]) => PART_ONE.test(page))
 
-  test('has eleven chapters in its first part, each with an output, a figure and an experiment', () => {
+  test('has eleven chapters in Part I, each with an output and an experiment', () => {
     expect(chapters.length).toBe(11)
     for (const [page, text] of chapters) {
       expect(text).toContain('{{#include outputs/')
@@ -67,7 +67,7 @@ describe('the book', () => {
     }
   })
 
-  test('claims numbers, and shows every lesson', () => {
+  test('contains more than 20 checked claims and shows the output of every lesson', () => {
     const claims = chapters.flatMap(([, text]) => claimsOf(text))
     expect(claims.length).toBeGreaterThan(20)
     const outputs = [...book.parts].filter(([path]) => path.startsWith('outputs/'))
@@ -76,13 +76,13 @@ describe('the book', () => {
     expect(hidden.map(({ name }) => name)).toEqual([])
   })
 
-  test('has no figure that depends on when it was made', async () => {
+  test("renders a lesson's figure as a complete SVG document", async () => {
     const line = 'node scripts/lesson.mjs moved --keys 200 --svg x.svg'
     expect((await perform(line)).figure?.svg).toMatch(/^<svg [\s\S]*<\/svg>\n$/)
   })
 })
 
-describe('a command as a reader types it', () => {
+describe('the lesson command', () => {
   const lesson = (
     program: string,
     ...args: string[]
@@ -94,7 +94,7 @@ describe('a command as a reader types it', () => {
     return { code: done.status, out: done.stdout, err: done.stderr }
   }
 
-  test('prints what is recorded', () => {
+  test('prints the same output as a subprocess and in process', () => {
     const call = ['moved', '--keys', '500', '--json']
     expect(lesson('scripts/lesson.mjs', ...call)).toEqual({
       code: 0,
@@ -103,7 +103,7 @@ describe('a command as a reader types it', () => {
     })
   })
 
-  test('is told what was wrong with it, in one sentence', async () => {
+  test('reports invalid arguments in one sentence', async () => {
     const program = fileURLToPath(await bundled('book/workshop/lesson.ts'))
     expect(lesson(program, 'move').err).toBe(
       'lesson: there is no lesson move: did you mean moved?\n',
@@ -113,14 +113,14 @@ describe('a command as a reader types it', () => {
     expect(() => answer(['moved', '--node', '3'])).toThrow('did you mean nodes?')
   })
 
-  test('explains itself', () => {
+  test('lists all lessons and prints help for their flags', () => {
     const all = answer([]).text.replace(/\s+/g, ' ')
     for (const { name, about } of lessons) expect(all).toContain(` ${name} ${about}`)
     expect(answer(['moved', '--help']).text).toContain('--tokens')
   })
 })
 
-describe('an anchor', () => {
+describe('validation of a source anchor', () => {
   const source = (body: string): string => `/** A file. */\n${body}\nconst tail = 1\n`
   const wrapped = '// ANCHOR: a\nfunction f() {\n  g()\n}\n// ANCHOR_END: a'
   const method = 'class A {\n  // ANCHOR: a\n  m() {\n    g()\n  }\n  // ANCHOR_END: a\n}'
@@ -151,7 +151,7 @@ describe('an anchor', () => {
   })
 })
 
-test('the plain walk of the book takes the replicas that the agents take', () => {
+test("the book's simplified ring walk selects the same replicas as Placement", () => {
   const random = Random.from(7)
   for (let i = 0; i < 50; i++) {
     const [nodes, racks] = [random.int(8) + 3, random.int(4) + 1]
@@ -174,13 +174,13 @@ test('the plain walk of the book takes the replicas that the agents take', () =>
   }
 })
 
-test('fragments are those that mdBook makes', () => {
+test('heading fragments match those that mdBook generates', () => {
   const page =
     '# One `two` three\n## Who, why? *How*\n## Same\n## Same\n### Own {#mine}\n```\n# no\n```\n'
   expect(headings(page)).toEqual(['one-two-three', 'who-why-how', 'same', 'same-1', 'mine'])
 })
 
-test('the appendices name every command and every setting', () => {
+test('the generated appendices list commands and settings', () => {
   const pages = [...appendicesNow().values()].join('\n')
   for (const name of ['murmur status', 'murmur local up', '--data-dir', 'suspicion']) {
     expect(pages).toContain(name)

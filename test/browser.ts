@@ -1,4 +1,4 @@
-/** The Chromium of this machine, for tests of pages; undefined where there is none. */
+/** Locates the local Chromium for browser tests. The path is undefined if it is not installed. */
 import { onPath } from '../scripts/mdbook.mjs'
 
 const path = process.env['PATH'] ?? ''

@@ -1,9 +1,9 @@
-/** dist/ as its sources are now, for tests that use the command or the library as it is shipped. */
+/** Builds dist/ from the current sources, for tests that use the shipped command or library. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 
 const root = new URL('..', import.meta.url).pathname
-/** What stands there already: `command` where some tests alone are run, `all` where all are. */
+/** What the test runner has already built: `command` in a partial test run, `all` in a full run. */
 const built = process.env['DIST_IS_BUILT']
 
 export async function buildCommand(): Promise<void> {

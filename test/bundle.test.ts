@@ -1,4 +1,4 @@
-/** What bundling does: a late import must mean in the bundle what it means to Node. */
+/** Tests the bundled build. In particular, dynamic imports must behave as they do in plain Node. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { build } from 'esbuild'
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process'
@@ -28,14 +28,14 @@ describe('the bundle', () => {
   let folder = ''
 
   beforeAll(() => {
-    // Under node_modules, so that the packages are found from here as from dist.
+    // Created under node_modules so that packages resolve as they do from dist/.
     folder = mkdtempSync(join('node_modules', '.bundle-'))
     writeFileSync(join(folder, 'program.ts'), program)
   })
 
   afterAll(() => rmSync(folder, { recursive: true }))
 
-  test('finds the names of CommonJS packages, and the native part of the store', async () => {
+  test('resolves named exports of CommonJS packages and the native LevelDB binding', async () => {
     const outdir = join(folder, 'out')
     const entry = join(folder, 'program.ts')
     await build({ ...bundleOptions(entry), outdir, write: true })
@@ -46,7 +46,7 @@ describe('the bundle', () => {
     expect(readdirSync(join(outdir, 'chunks')).length).toBeGreaterThan(2)
   })
 
-  test('has an agent begin without an import that loads fetch', async () => {
+  test('does not import node:http or node:https, which load fetch, at agent startup', async () => {
     const { metafile } = await build({ ...agentOptions(), metafile: true })
     const begun = new Set(['dist/murmur-agent.js'])
     for (const file of begun)
@@ -68,7 +68,7 @@ describe('the bundle', () => {
     expect(JSON.parse(stdout)).toMatchObject({ version: manifest.version, commit: readCommit() })
   })
 
-  test('tells whoever has an old Node before it loads anything else', () => {
+  test('reports an unsupported Node version before loading anything else', () => {
     const old =
       'data:text/javascript,Object.defineProperty(process, "versions", { value: { node: "18.20.8" } })'
     const { stderr, status } = run('--import', old, 'dist/murmur.js', 'agent', '--new')
@@ -76,8 +76,8 @@ describe('the bundle', () => {
     expect(status).toBe(1)
   })
 
-  test('says an unforeseen error in a few lines, not in those of the bundle', () => {
-    // Once the command is there to meet it.
+  test('prints a short report for an uncaught error, without minified source lines', () => {
+    // Throws only after the command has installed its uncaughtException handler.
     const late =
       'data:text/javascript,const timer = setInterval(() => {' +
       'if (process.listenerCount("uncaughtException") === 0) return;' +

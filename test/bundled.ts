@@ -1,6 +1,6 @@
 /**
- * Programs that tests start and kill, as one file each: stripping the types of all that they import took
- * longer than what they do.
+ * Bundles a test subprocess into a single file. Stripping types from all its imports at each start
+ * would take longer than the test itself.
  */
 import { build } from 'esbuild'
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
@@ -8,10 +8,10 @@ import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { inPlace } from '../scripts/jest/bundle.mjs'
 
-/** Under node_modules, so that packages are found from here. */
+/** Under node_modules so that external packages resolve. */
 const FOLDER = resolve('node_modules/.cache/murmuration')
 
-/** @returns the URL of a module that does what the source does */
+/** @returns the file URL of the bundled module */
 export async function bundled(source: string): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: [source],

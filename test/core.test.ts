@@ -1,6 +1,6 @@
 /**
- * The core compiles without an operating system, and what needs one does not compile there. One run of the
- * compiler judges both: files that need one are planted among those of the core.
+ * Checks that the core compiles without Node or browser APIs, and that code using such APIs fails
+ * to compile there. One compiler run checks both, by adding deliberately invalid files to the core.
  */
 import { beforeAll, describe, expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
@@ -26,7 +26,10 @@ const COMPILER = 'node_modules/typescript-native/bin/tsc'
 const CORE = ['base', 'gossip', 'ring', 'cluster', 'rows']
 const CACHE = 'node_modules/.cache/murmuration'
 
-/** @returns what the compiler says of the core with these files in it, and each path that it has read */
+/**
+ * Compiles the core together with the given extra files.
+ * @returns the compiler's diagnostics and the list of files it read
+ */
 function compiled(texts: Readonly<Record<string, string>>): Promise<string> {
   mkdirSync(CACHE, { recursive: true })
   const folder = mkdtempSync(join(CACHE, 'core-'))
@@ -56,18 +59,18 @@ describe('the core', () => {
   const errors = (name: string): string[] =>
     lines.filter((line) => line.includes(`${name}.mts(`) && line.includes('error TS'))
 
-  test('is looked at: every floor gives files', () => {
+  test('includes files from every core layer', () => {
     for (const floor of CORE)
       expect(lines.filter((line) => line.includes(`/src/${floor}/`)).length).toBeGreaterThan(0)
   })
 
-  test('compiles, and allows plain computing', () => {
+  test('compiles, and accepts pure computation', () => {
     const names = Object.keys(planted).map((name) => `${name}.mts(`)
     const all = lines.filter((line) => line.includes('error TS'))
     expect(all.filter((line) => !names.some((name) => line.includes(name)))).toEqual([])
   })
 
-  test.each(Object.keys(planted))('refuses %s', (name) => {
+  test.each(Object.keys(planted))('rejects code that uses %s', (name) => {
     expect(errors(name).join('\n')).toMatch(/Cannot find (name|module)/)
   })
 })

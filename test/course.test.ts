@@ -1,8 +1,8 @@
 /**
- * Tests for each chapter that the reader writes: the book's complete node passes the checks of all chapters and
- * is told as their pages show it, and a planted bug is convicted by the check that is named. In the soak, all bugs
- * are, the node as it is after each chapter passes too, what the reader begins with fails each new check, and the
- * shipped node is held to the same.
+ * Tests each course chapter: the complete solution passes the checks with the output shown in the
+ * book, and a planted bug fails the expected check. The soak run also tries every planted bug and
+ * each intermediate solution, verifies that the skeleton fails each new check, and runs the checks
+ * against the production node.
  */
 import { describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
@@ -26,15 +26,15 @@ import {
 } from '../book/course/subjects.js'
 import { soaking } from './soak.js'
 
-/** After the one that is shown. */
+/** Seeds tried in addition to the one used in the book. */
 const OTHERS = [8, 9, 10, 11]
 
-/** Figures that take a moment: the soak draws all. */
+/** Chapters whose figures render quickly. The soak run renders all figures. */
 const DRAWN = [11.1, 13, 14, 15, 21, 22, 22.1, 23, 23.1, 24, 25, 29, 32.1]
 
 const all = await chapters()
 
-/** The promises that are broken. */
+/** Returns a description of each check that fails with any of the seeds. */
 async function broken(
   subject: Subject,
   checks: readonly AnyCheck[],
@@ -55,7 +55,7 @@ async function brokenWith(
   return wrong.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
 }
 
-/** By promise: chapters share checks, and the shipped node is the same in all of them. */
+/** Results for the production node, cached by check description because chapters share checks. */
 const ofOurs = new Map<string, Promise<string[]>>()
 
 function brokenByUs(check: AnyCheck): Promise<string[]> {
@@ -64,7 +64,7 @@ function brokenByUs(check: AnyCheck): Promise<string[]> {
   return found
 }
 
-test('what a node has saved is found again, though its log is trimmed', async () => {
+test('the journal restores all saved values after its log is trimmed', async () => {
   const log = new Log()
   const journal = await new Journal(log).read()
   for (let i = 0; i < 3000; i++) await journal.save(`key ${i % 7}`, `text ${i}`)
@@ -74,7 +74,7 @@ test('what a node has saved is found again, though its log is trimmed', async ()
   expect([...(await new Journal(log).read()).texts].sort()).toEqual(texts.sort())
 })
 
-test('a node whose disk takes no rows does not say that it has copied them', async () => {
+test('a node with a stalled disk does not report that streaming is complete', async () => {
   const nodes = (await solution(27)).cluster(4, SEED)
   const clients = new Clients(nodes, SEED)
   clients.change('n1', ['n1', 'n2', 'n3'])
@@ -84,7 +84,7 @@ test('a node whose disk takes no rows does not say that it has copied them', asy
   const sent = (text: string): boolean =>
     nodes.messages.some((m) => m.at > from && m.from === 'n4' && m.text.startsWith(text))
   clients.change('n1', ['n1', 'n2', 'n4'])
-  // Its questions are slow, so that its disk can be stopped before the first page comes.
+  // Delay n4's requests so that its disk can be stalled before the first page of rows arrives.
   nodes.fault({ kind: 'lag', from: ['n4'], to: ['n1', 'n2', 'n3'], by: 100, span: 8000 })
   while (!sent('copying copy?') && nodes.now < from + 5000) nodes.run(50)
   nodes.fault({ kind: 'disk', nodes: ['n4'], storing: 'hangs', span: 3000 })
@@ -94,7 +94,7 @@ test('a node whose disk takes no rows does not say that it has copied them', asy
 
 const BEGUN = readFileSync('book/course/start/node.ts', 'utf8')
 
-/** `mine/node.ts` after `take`. */
+/** Returns the source of `mine/node.ts` as the `take` command would leave it after a chapter. */
 function taken(text: string, until: number, form: readonly Chapter[] = all): string {
   return form
     .filter(({ number }) => number <= until)
@@ -107,7 +107,7 @@ function taken(text: string, until: number, form: readonly Chapter[] = all): str
     )
 }
 
-test('a list of parts in the earlier form is left alone, and becomes that of today when it is renewed', () => {
+test('a part list in the legacy layout is accepted, and is upgraded when regenerated', () => {
   const form = inEarlierForm(all)
   const old = taken(BEGUN, 35, form)
   expect(old).toContain('    ballot: new Moving(start),')
@@ -116,13 +116,13 @@ test('a list of parts in the earlier form is left alone, and becomes that of tod
   expect(taken(withoutParts(old, gone), 35)).toBe(taken(BEGUN, 35))
 })
 
-test('the list of parts grows by chapters, and an earlier part never comes back', () => {
+test('the part list grows with each chapter and never restores a replaced part', () => {
   const whole = taken(BEGUN, 35)
   expect(whole).toContain('    joining: new Joining(start, moving),')
   expect(whole).not.toContain('new Heartbeat(')
   const unheld = whole.replace('Joining(start, moving)', 'Joining(start, ballot)')
   expect(unusedIn(unheld, all, all).join()).toContain('it is `new Joining(start, moving)`')
-  // A reader's own list imports no more than it makes.
+  // A reader's handwritten file has no unused imports.
   const own = whole.replace(/^import .*heartbeat\.js'\n/gm, '')
   expect(taken(own, 28)).toBe(own)
   expect(unusedIn(own, all.slice(0, 2), all)).toEqual([])
@@ -132,7 +132,7 @@ test('the list of parts grows by chapters, and an earlier part never comes back'
   ])
 })
 
-/** By promise, of the complete node. */
+/** Results for the complete solution, cached by check description. */
 const ofWhole = new Map<string, readonly Judged[]>()
 
 describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const))(
@@ -141,7 +141,7 @@ describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapte
     const { number, checks, planted: bugs, part } = chapter
     const now = checks.filter(({ until }) => until === undefined || until <= number)
 
-    test('the complete node passes', async () => {
+    test('the complete solution passes and prints the recorded output', async () => {
       const isReplaced = all.some((later) => part && later.part?.instead === part.name)
       const known = isReplaced ? undefined : ofWhole
       const slow = soaking ? [] : checks.filter(({ isSlow }) => isSlow)
@@ -151,7 +151,7 @@ describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapte
       const command = `$ npm run mine -- ${number} --as solution`
       const recorded = readFileSync(`book/src/outputs/mine-${number}.txt`, 'utf8').split('\n')
       const isLeft = (line = ''): boolean => slow.some(({ promise }) => line.includes(promise))
-      // Behind a promise that a later chapter mends stands a second line, further in.
+      // A check that a later chapter fixes is followed by an indented continuation line.
       const shown = recorded.filter(
         (line, i) => !isLeft(line.startsWith(' '.repeat(8)) ? recorded[i - 1] : line),
       )
@@ -161,36 +161,40 @@ describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapte
 
     const quick = bugs.filter(({ isSlow }) => isSlow !== true)
     const tried = soaking ? bugs : quick.slice(0, 1)
-    test.each(tried.map((bug) => [bug.bug, bug] as const))('convicted: %s', async (_bug, bug) => {
-      const [wanted] = checks.filter(({ promise }) => promise.startsWith(bug.breaks))
-      const written = await planted(number, bug)
-      // At the one seed that readers run: a bug that shows only at another is not found for them.
-      expect(await brokenWith(written, wanted ? [wanted] : [], SEED)).not.toEqual([])
-    })
+    test.each(tried.map((bug) => [bug.bug, bug] as const))(
+      'detects the planted bug: %s',
+      async (_bug, bug) => {
+        const [wanted] = checks.filter(({ promise }) => promise.startsWith(bug.breaks))
+        const written = await planted(number, bug)
+        // Use only the seed that readers run with, since they would not see a failure under any
+        // other.
+        expect(await brokenWith(written, wanted ? [wanted] : [], SEED)).not.toEqual([])
+      },
+    )
 
     if (soaking || DRAWN.includes(number))
-      test('its figure is what a run draws', async () => {
+      test('the recorded figure matches a fresh run', async () => {
         const recorded = readFileSync(`book/src/figures/mine-${number}.svg`, 'utf8')
         expect(await figureOf(chapter, await solution(number))).toBe(recorded)
       })
 
     if (soaking ? number >= 23 : number === 27)
-      test('a node in the earlier form passes', async () => {
+      test('a solution in the legacy layout passes', async () => {
         const held = now.filter(({ isSlow }) => soaking || isSlow !== true)
         expect(await broken(await earlier(number), held, [SEED])).toEqual([])
       })
 
     if (!soaking) return
-    test('the node as it is after this chapter passes', async () => {
+    test('the solution up to this chapter passes', async () => {
       expect(await broken(await solution(number), now, [SEED, ...OTHERS])).toEqual([])
     })
 
-    test('what the reader begins with fails each new check', async () => {
+    test('the skeleton fails each new check', async () => {
       const found = await broken(await skeleton(number), now, [SEED])
       expect(found.map((each) => each.split(':')[0])).toEqual(now.map(({ promise }) => promise))
     })
 
-    test('the shipped node is held to the same', async () => {
+    test('the production node passes the applicable checks', async () => {
       const held = checks.filter(({ shipped }) => shipped)
       expect((await Promise.all(held.map(brokenByUs))).flat()).toEqual([])
     })

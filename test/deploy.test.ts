@@ -1,4 +1,7 @@
-/** The files under deploy/ say what the product knows: its settings, ports, folders and exit codes. */
+/**
+ * Checks that the files under deploy/ match the product's settings, ports, directories and exit
+ * codes.
+ */
 import { afterAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -22,7 +25,10 @@ import { until } from './until.js'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 
-/** What an agent makes of its file and variables. @throws where it would refuse or warn */
+/**
+ * Loads an agent configuration from environment variables and a file.
+ * @throws on any error or warning
+ */
 async function agentWith(env: Record<string, string>, config = ''): Promise<Configuration> {
   const flags = config === '' ? {} : { config }
   const loaded = await loadConfiguration({
@@ -35,13 +41,13 @@ async function agentWith(env: Record<string, string>, config = ''): Promise<Conf
   return loaded.configuration
 }
 
-/** All that a pattern finds in a template of the chart. */
+/** Returns the first capture group of every match in a Helm template. */
 function inChart(template: string, pattern: RegExp): string[] {
   const text = read(`deploy/helm/templates/${template}`)
   return [...text.matchAll(pattern)].map(([, found = '']) => found)
 }
 
-test('the chart names settings, variables, routes and commands that there are', () => {
+test('the Helm chart uses only existing settings, variables, routes and commands', () => {
   const names = Object.keys(agentSettings)
   const settings = inChart('_helpers.tpl', /(?<=^  |dict |crt" )"([a-z]\w+)" [("]/gm)
   const variables = inChart('racks.yaml', /name: (MURMUR_\w+)/g)
@@ -63,7 +69,7 @@ test('the chart names settings, variables, routes and commands that there are', 
   expect(options).toEqual(expect.arrayContaining(flags))
 })
 
-describe('the ring follows the pods', () => {
+describe('the Helm hook that adapts the ring to the pods', () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-ring-'))
   afterAll(() => rmSync(folder, { recursive: true }))
   const node = (name: string, more = {}) => ({
@@ -75,7 +81,10 @@ describe('the ring follows the pods', () => {
     rack: name.split('-')[1],
     ...more,
   })
-  /** @param api where the agents answer, and nowhere else */
+  /**
+   * Runs the chart's ring.mjs hook against a fake `murmur` CLI.
+   * @param api the only URL at which the fake agents respond
+   */
   const run = (
     { epoch, nodes, api = 'http://it' }: { epoch: number | null; nodes: object[]; api?: string },
     args: readonly string[],
@@ -109,13 +118,13 @@ describe('the ring follows the pods', () => {
   const shrink = ['shrink', ...pods]
   const two = { RUNNING_PODS: 'it-r1-0 it-r1-1' }
 
-  test('it is founded once all are there', () => {
+  test('bootstraps the ring once all pods are up, unless it already exists', () => {
     const found = ['found', ...pods]
     expect(run({ epoch: null, nodes }, found)).toMatchObject({ code: 0, asked: 'cluster found\n' })
     expect(run({ epoch: 3, nodes }, found)).toMatchObject({ code: 0, asked: '' })
   })
 
-  test('pods that go give their ranges away before, asked as they run now', () => {
+  test('decommissions departing pods first, using the API URL of the running release', () => {
     const asked = 'decommission id-it-r1-1 --wait\n'
     expect(run({ epoch: 3, nodes }, shrink)).toMatchObject({ code: 0, asked })
     const secure = { epoch: 3, nodes, api: 'https://it' }
@@ -123,32 +132,32 @@ describe('the ring follows the pods', () => {
     expect(run(secure, shrink, running)).toMatchObject({ code: 0, asked })
   })
 
-  test('nodes of another release are left alone', () => {
+  test('ignores nodes of another Helm release', () => {
     const others = [node('it-west-r1-0'), node('it-west-r1-1')]
     const all = { epoch: 3, nodes: [...nodes, ...others] }
     const asked = 'decommission id-it-r1-1 --wait\n'
     expect(run(all, shrink, two)).toMatchObject({ code: 0, asked })
-    // Somebody has scaled it up by hand: its pod goes as well.
+    // A pod that was added by manual scaling is decommissioned too.
     expect(run(all, shrink, { RUNNING_PODS: 'it-r1-0' })).toMatchObject({ code: 0, asked })
   })
 
   test.each<[string, object[], RegExp]>([
     [
-      'one is refused',
+      'the dry run rejects a departing node',
       [node('it-r1-1'), node('it-r2-0', { hostId: 'needed' })],
       /Cannot decommission it-r2-0:/,
     ],
     [
-      'they are too many',
+      'too few would remain for the replication factor',
       [node('it-r2-0'), node('it-r2-1')],
       /it-r2-0, it-r2-1: .* replication factor 2/,
     ],
     [
-      'one is down',
+      'a departing node is down',
       [node('it-r1-1'), node('it-r2-0', { liveness: 'down' })],
       /murmur remove it-r2-0/,
     ],
-  ])('no node leaves where %s', (_, more, why) => {
+  ])('decommissions no node if %s', (_, more, why) => {
     const all = { epoch: 3, nodes: [node('it-r1-0'), ...more] }
     expect(run(all, shrink)).toEqual({ code: 1, asked: '', why: expect.stringMatching(why) })
   })
@@ -160,12 +169,12 @@ describe('the ring follows the pods', () => {
       { cluster: 'murmur', keyring: '/etc/murmur/secret/none' },
       /\/etc\/murmur\/secret\/none .*Secret/,
     ],
-  ])('nor with the settings %j', (settings, why) => {
+  ])('decommissions no node with the invalid settings %j', (settings, why) => {
     const ended = run({ epoch: 3, nodes }, shrink, { SETTINGS: JSON.stringify(settings) })
     expect(ended).toEqual({ code: 1, asked: '', why: expect.stringMatching(why) })
   })
 
-  test('a release whose agents do not run can be changed, unless pods are to go', () => {
+  test('allows an upgrade while the agents are down, unless it removes pods', () => {
     const dead = { epoch: 3, nodes, api: 'nowhere' }
     expect(run(dead, shrink, { RUNNING_PODS: 'it-r1-0' })).toMatchObject({ code: 0, asked: '' })
     const refused = { code: 1, asked: '', why: expect.stringMatching(/it-r1-1: .* --no-hooks/) }
@@ -179,14 +188,14 @@ const Values = v.object({
 })
 const values = v.parse(Values, parse(read('deploy/helm/values.yaml')))
 
-test('volumes stay when pods are scaled away, until somebody asks for something else', () => {
+test('volumes are retained by default when pods are scaled down', () => {
   expect(values.storage.retention).toEqual({ whenScaled: 'Retain', whenDeleted: 'Retain' })
   expect(
     inChart('racks.yaml', /VolumeClaimRetentionPolicy: \{\{- toYaml \$\.Values\.(.*?) /g),
   ).toEqual(['storage.retention'])
 })
 
-test('a pod that is wanted again begins anew where its node had left, and else as it was', () => {
+test('a recreated pod wipes its volume only if its node had left the ring', () => {
   const volume = mkdtempSync(join(tmpdir(), 'murmur-volume-'))
   const [renew = ''] = inChart('racks.yaml', /- (cd \/var\/lib\/murmur; .*)/g)
   const begin = (): readonly string[] => {
@@ -203,7 +212,7 @@ test('a pod that is wanted again begins anew where its node had left, and else a
   rmSync(volume, { recursive: true })
 })
 
-test('an agent that stands still is ended within seconds, as systemd does it', () => {
+test('a pod that fails its startup or liveness probe is killed within 10 seconds', () => {
   const probes = inChart(
     'racks.yaml',
     /(startup|liveness)Probe:(?=[^]*?terminationGracePeriodSeconds: 10)/g,
@@ -211,7 +220,7 @@ test('an agent that stands still is ended within seconds, as systemd does it', (
   expect(probes).toEqual(['startup', 'liveness'])
 })
 
-test('an agent may take more memory than was ever measured', () => {
+test('memory limits exceed the measured peak by at least 50%', () => {
   const [, section = ''] = /^## Memory under load\n([^]*?)(?=^## |(?![^]))/m.exec(
     read('docs/benchmarks.md'),
   ) ?? ['']
@@ -223,12 +232,12 @@ test('an agent may take more memory than was ever measured', () => {
   expect(gibibytes).toEqual(['1Gi', '1G'])
 })
 
-test('the image says how its agent is, whatever that listens on', async () => {
+test("the image's health check works with the API disabled", async () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-image-'))
   const healthFile = join(folder, 'health')
   const text = read('deploy/Dockerfile').replaceAll('\\\n', '')
   const [, flags = '', check = ''] = /^HEALTHCHECK (.*?) *CMD (.*)$/m.exec(text) ?? []
-  // Debian 12 has a Docker and a podman that know no others.
+  // Docker and Podman in Debian 12 support no newer flags.
   expect(flags.match(/--[a-z-]+/g)).toEqual(['--interval', '--start-period'])
   expect(text).toContain('ENV MURMUR_HEALTH_FILE=')
   const env = { ...process.env, MURMUR_HEALTH_FILE: healthFile }
@@ -242,23 +251,23 @@ test('the image says how its agent is, whatever that listens on', async () => {
   expect(isWell()).toBe(false)
   await until(isWell)
   await agent.stop('now')
-  // A process may end at this moment.
+  // The health file must be gone once `stop` resolves, because the process may exit immediately.
   expect(isWell()).toBe(false)
   rmSync(folder, { recursive: true })
 })
 
-/** What the systemd unit sets. */
+/** Parses the key-value settings of the systemd unit. */
 function unit(): ReadonlyMap<string, string> {
   const lines = read('deploy/murmur.service').matchAll(/^(\w+)=(.*)$/gm)
   return new Map([...lines].map(([, key = '', value = '']) => [key, value]))
 }
 
-test('a container has as long to stop as a service', () => {
+test('Compose and systemd use the same stop timeout', () => {
   const [, seconds] = /^ {2}stop_grace_period: (\d+)s$/m.exec(read('deploy/compose.yaml')) ?? []
   expect(seconds).toBe(unit().get('TimeoutStopSec'))
 })
 
-test('the systemd unit leaves an agent alone that no restart mends, or that was told to end', async () => {
+test('the systemd unit does not restart an agent after a permanent error or a requested exit', async () => {
   const lasting = ['api.open', 'self.banned', 'identity.conflict', 'data.foreign'].map(getExitCode)
   expect(unit().get('RestartPreventExitStatus')).toBe(lasting.join(' '))
   expect(unit().get('SuccessExitStatus')).toBe(Object.values(SIGNAL_EXIT_CODES).sort().join(' '))

@@ -1,6 +1,6 @@
 /**
- * What ships, and the simulator, behaves the same on every machine and at any time: the rules of
- * .oxlintrc.json for that bite. Lint holds all sources to them.
+ * Checks that the lint rules in .oxlintrc.json detect nondeterministic code. These rules keep the
+ * product and the simulator independent of the machine and the time.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -10,7 +10,7 @@ import { dirname, join, resolve } from 'node:path'
 
 const OXLINT = resolve('node_modules/oxlint/bin/oxlint')
 
-/** What oxlint answers, as far as it is read here. */
+/** The part of oxlint's JSON output that this test reads. */
 interface Report {
   readonly diagnostics: readonly { readonly filename: string }[]
 }
@@ -45,7 +45,7 @@ const NO_FAULTS = {
   'src/index.ts': "export { b } from './b.js'",
 }
 
-/** A project with the same rules. */
+/** A temporary project with the same lint configuration. */
 const folder = mkdtempSync(join(tmpdir(), 'murmur-lint-'))
 let faulty: readonly string[]
 
@@ -65,10 +65,10 @@ afterAll(() => {
   rmSync(folder, { recursive: true })
 })
 
-test.each(Object.entries(FAULTS))('%s: %s is found', (path) => {
+test.each(Object.entries(FAULTS))('lint rejects %s: %s', (path) => {
   expect(faulty).toContain(path)
 })
 
-test.each(Object.entries(NO_FAULTS))('%s: %s is not', (path) => {
+test.each(Object.entries(NO_FAULTS))('lint allows %s: %s', (path) => {
   expect(faulty).not.toContain(path)
 })

@@ -1,6 +1,6 @@
 /**
- * deploy/fleet.sh on three hosts that are folders: each command runs with the folders of its host
- * mounted, and with a systemctl and a murmur that write down what they are asked.
+ * Tests deploy/fleet.sh against three fake hosts. Each host is a directory, bind-mounted in a
+ * private namespace, with stubs for systemctl and murmur that log their calls.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -20,7 +20,7 @@ beforeAll(() => {
   mkdirSync(join(base, 'deploy'))
   for (const file of ['fleet.sh', 'host.sh', 'murmur.service'])
     copyFileSync(`deploy/${file}`, join(base, 'deploy', file))
-  // `busy` names a host whose node may not stop now.
+  // The file `busy` names a host whose drain check fails.
   script(
     'murmur',
     `echo "$HOST murmur $1 $2" >>${said}`,
@@ -44,7 +44,7 @@ beforeAll(() => {
     for (const folder of ['opt', 'bin', 'etc/systemd/system'])
       mkdirSync(join(base, host, folder), { recursive: true })
     script(`${host}/bin/node`, 'exit 0')
-    // There is no user murmur here.
+    // The user murmur does not exist on the test machine.
     script(`${host}/bin/install`, 'exec /usr/bin/install $(echo "$*" | sed "s/-o murmur//")')
     script(`${host}/bin/id`, '[ $# = 2 ] && exit 0; echo 0')
     script(
@@ -57,10 +57,10 @@ beforeAll(() => {
   }
   script(
     'ssh',
-    // As root has it on hosts that are hardened.
+    // Root's umask on hardened hosts.
     'umask 077',
     'export HOST=$1 PATH=/usr/local/bin:/usr/bin:/bin',
-    // `gone` names a host whose connection breaks while it waits.
+    // The file `gone` names a host whose SSH connection drops during the upgrade.
     `case "$(cat ${base}/gone) $2" in "$HOST "*host.sh*) exec >&- ;; esac`,
     `exec unshare --map-root-user --mount sh -c 'cd ${base}/$HOST; mount --bind opt /opt; mount --bind bin /usr/local/bin
       mount --bind etc /etc; cd /; exec sh -c "$1"' - "$2"`,
@@ -93,7 +93,7 @@ function fleet(version: string, ...flags: readonly string[]): { code: number | n
   }
 }
 
-/** Who was asked whether it may stop, and who was started anew. */
+/** Returns the logged drain checks and restarts, in order. */
 const steps = (): readonly string[] =>
   readFileSync(said, 'utf8')
     .split('\n')
@@ -102,7 +102,7 @@ const steps = (): readonly string[] =>
 const mounts = spawnSync('unshare', ['--map-root-user', '--mount', 'true']).status === 0
 const here = mounts ? describe : describe.skip
 here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
-  test('begins a cluster by a code, one host after another, and leaves alone what is done', () => {
+  test('bootstraps a cluster host by host with a join code, and is idempotent', () => {
     const plan = fleet('1.0', '--new', '--dry-run')
     expect(plan).toEqual({
       code: 0,
@@ -122,7 +122,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     expect(readFileSync(join(base, 'db2/etc/murmur/agent.yaml'), 'utf8')).toBe(
       'cluster: orders\nrack: r2\nseeds: db1:7946\njoin: /etc/murmur/join\n',
     )
-    // The agent's own user reads what is in these.
+    // The agent's unprivileged user must be able to read these directories.
     for (const folder of ['opt/murmur', 'etc/murmur'])
       expect(statSync(join(base, 'db1', folder)).mode & 0o777).toBe(0o755)
     const code = readFileSync(join(base, 'fleet/join'), 'utf8')
@@ -138,7 +138,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     expect(steps()).toHaveLength(3)
   })
 
-  test('puts IPv6 addresses, which ssh takes bare, into brackets before a port', () => {
+  test('brackets IPv6 host addresses when it appends a port', () => {
     const folder = join(base, 'six')
     mkdirSync(folder)
     writeFileSync(join(folder, 'hosts'), 'root@2001:db8::5\n')
@@ -148,7 +148,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     expect(readFileSync(join(folder, 'join'), 'utf8')).toContain('--first [2001:db8::5]:7946 ')
   })
 
-  test('stops where a node may not, and goes on from there when it is called again', () => {
+  test('stops at a node that fails the drain check, and resumes there on the next run', () => {
     writeFileSync(join(base, 'busy'), 'db2')
     const { code, out } = fleet('2.0')
     expect([code, out]).toEqual([1, expect.stringContaining('db2: not upgraded')])
@@ -169,7 +169,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     )
   })
 
-  test('keeps the release before, also when only settings have changed since', () => {
+  test('keeps the previous release after a settings-only change', () => {
     appendFileSync(join(base, 'fleet/agent.yaml'), '\ndc: dc2')
     expect(fleet('2.0')).toMatchObject({
       code: 0,
@@ -179,7 +179,7 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     expect(releases.map((name) => name.split('-')[0]).sort()).toEqual(['1.0', '2.0'])
   })
 
-  test('changes nothing on a host once nobody listens any more', () => {
+  test('changes nothing on a host after the SSH connection drops', () => {
     const settings = (): string => readFileSync(join(base, 'db1/etc/murmur/agent.yaml'), 'utf8')
     const before = settings()
     appendFileSync(join(base, 'fleet/agent.yaml'), '\napi: 127.0.0.1:7999')
@@ -188,15 +188,18 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     expect([settings(), steps()]).toEqual([before, ['db1 murmur drain --check']])
   })
 
-  test('says so where it cannot found the ring', () => {
+  test('reports an error if it cannot bootstrap the ring', () => {
     writeFileSync(join(base, 'mute'), '')
     const { code, out } = fleet('2.0', '--new')
     expect([code, out]).toEqual([1, expect.stringContaining('db1: cannot query the agent')])
     rmSync(join(base, 'mute'))
   })
 
-  test.each([[['--wat']], [['--wait', 'long']], [['a', 'b']]])('%p is refused', (flags) => {
-    expect(fleet('2.0', ...flags).code).toBe(2)
-    expect(steps()).toEqual([])
-  })
+  test.each([[['--wat']], [['--wait', 'long']], [['a', 'b']]])(
+    'rejects the arguments %p',
+    (flags) => {
+      expect(fleet('2.0', ...flags).code).toBe(2)
+      expect(steps()).toEqual([])
+    },
+  )
 })

@@ -1,11 +1,14 @@
-/** The floors of the design hold, each exported type has a name of its own, and every rule is known to bite. */
+/**
+ * Checks the project's import layering and the uniqueness of exported type names, and checks that
+ * each layering rule detects a violation.
+ */
 import { expect, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { breaches, importsOf, sharedNames } from './floors.js'
 
-/** File, what it imports, and the rules that this breaks. */
+/** Deliberate violations: the file, its import, and the rules that the import breaks. */
 const planted: readonly (readonly [file: string, line: string, breaks: readonly string[]])[] = [
   ['src/base/up.ts', "import '../gossip/leaf.js'", ['floor of src/base']],
   ['src/gossip/aside.ts', "import '../ring/leaf.js'", ['floor of src/gossip']],
@@ -30,7 +33,7 @@ const planted: readonly (readonly [file: string, line: string, breaks: readonly 
   ],
   ['src/cli/out.ts', "import '../../test/leaf.js'", ['floor of src/cli']],
   ['src/base/one.ts', "import type { X } from './two.js'", ['no circle']],
-  ['src/base/two.ts', "import type { X } from './one.js'", []], // the same circle, reported once
+  ['src/base/two.ts', "import type { X } from './one.js'", []], // the same cycle, reported once
   ['src/cluster/socket.ts', "import 'node:dgram'", ['no operating system in the core']],
   ['src/gossip/package.ts', "import 'yaml'", ['one package in the core']],
   ['src/agent/package.ts', "import 'jest'", ['no development package at run time']],
@@ -43,7 +46,7 @@ const planted: readonly (readonly [file: string, line: string, breaks: readonly 
   ],
 ]
 
-/** What keeps the rules, so that a rule that bites everything is seen too. */
+/** Valid imports, which expose a rule that rejects too much. */
 const innocent: readonly (readonly [file: string, line: string])[] = [
   ['src/cluster/down.ts', "import '../gossip/leaf.js'\nimport '../ring/leaf.js'"],
   ['src/gossip/detector/down.ts', "import './leaf.js'\nimport '../leaf.js'"],
@@ -84,13 +87,13 @@ function plant(folder: string): void {
   }
 }
 
-test('every import of the project points to its own folder or to a lower floor', () => {
+test('every import stays within its layer or points to a lower one', () => {
   const imports = importsOf('.')
   expect(imports.length).toBeGreaterThan(1000)
   expect(breaches(imports)).toEqual([])
 })
 
-test('every rule catches the breach planted for it, and nothing else', () => {
+test('every rule detects its planted violation and nothing else', () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-floors-'))
   try {
     plant(folder)
@@ -104,6 +107,6 @@ test('every rule catches the breach planted for it, and nothing else', () => {
   }
 })
 
-test('no two files export a type of one name', () => {
+test('no two files export a type with the same name', () => {
   expect(sharedNames('.')).toEqual([])
 })

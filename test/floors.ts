@@ -1,6 +1,6 @@
 /**
- * The floors: an import points to a lower floor or to its own folder, never up, never sideways and
- * never in a circle. Types count as imports too.
+ * Import layering rules. A file may import from its own layer or a lower one, and imports must not
+ * form a cycle. Type-only imports count too.
  */
 import { existsSync, readFileSync, readdirSync, statSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
@@ -8,8 +8,8 @@ import { join, posix } from 'node:path'
 import * as v from 'valibot'
 
 /**
- * What the rows need of the cluster: its records, where they place a key, and what nodes tell each other. How a record
- * comes about is none of their business.
+ * The cluster modules that src/rows may import: ring records, replica placement and gossiped
+ * metadata. The consensus code is excluded.
  */
 const ringDoor: readonly string[] = [
   'src/cluster/record',
@@ -23,8 +23,8 @@ const ringDoor: readonly string[] = [
 ]
 
 /**
- * What the rest of the program may import of the folders in src/rows. The files that lie in it directly are for all,
- * and the simulator looks inside, as tests do.
+ * The modules in subdirectories of src/rows that the rest of src/ may import. Files directly in
+ * src/rows are always allowed. The simulator and tests are not restricted.
  */
 const rowsDoor: readonly string[] = [
   'src/rows/contract',
@@ -38,13 +38,16 @@ const rowsDoor: readonly string[] = [
   ),
 ]
 
-/** What runs simulations and recordings for people speaks as the command does. */
+/**
+ * CLI output modules, shared with the simulation and replay commands so that their output is
+ * consistent.
+ */
 const commandWords: readonly string[] = [
   ...['src/cli/layout', 'src/cli/terminal'],
   ...['agent-command', 'command-context', 'failure', 'text'].map((file) => `src/cli/${file}.ts`),
 ]
 
-/** For each folder, what it may import besides itself. A folder in a folder has a floor of its own. */
+/** What each layer may import besides itself. A listed subdirectory is a layer of its own. */
 const floors: Readonly<Record<string, readonly string[]>> = {
   'src/base': [],
   'src/gossip': ['src/base'],
@@ -65,7 +68,8 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows', 'src/agent'],
     ...commandWords,
   ],
-  // Answers and their words as the command has them; whatever needs Node does not compile there.
+  // The dashboard shares response types and formatting with the CLI. Code that needs Node does not
+  // compile there.
   'src/dashboard': ['src/base', 'src/client', 'src/cli/layout'],
   'src/cli': [
     ...['src/base', 'src/gossip', 'src/ring', 'src/cluster', 'src/rows', 'src/client', 'src/agent'],
@@ -73,7 +77,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-/** The rooms of a floor, from the lowest up: each may import those before it. */
+/** The sublayers of each layer, lowest first. Each may import only those listed before it. */
 const rooms: Readonly<Record<string, readonly string[]>> = {
   'src/gossip': ['wire', 'table', 'dissemination', 'probes', 'membership', 'detector'],
   'src/cluster': ['record', 'plan', 'locks', 'changes', 'reports'],
@@ -90,14 +94,14 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
 }
 
 /**
- * `system` is a module of Node, `development` a package that is not installed with this one, and `types`
- * one of which nothing is loaded.
+ * `system` is a Node built-in, `development` a devDependency, and `types` a type-only import of a
+ * devDependency. `nowhere` is an unresolved import.
  */
 type Kind = 'file' | 'package' | 'development' | 'types' | 'system' | 'nowhere'
 
 export interface Import {
   readonly from: string
-  /** A file from the project's folder, or the name of a package. */
+  /** A path relative to the project root, or a package name. */
   readonly to: string
   readonly kind: Kind
 }
@@ -151,13 +155,13 @@ const rules: readonly Rule[] = [
       isCore(from) && /package|development|types/.test(kind) && to !== '@noble/hashes',
   },
   {
-    // What ships as modules imports only what is installed with it; the command is a bundle.
+    // Library code may import only runtime dependencies. The CLI and the dashboard are bundled.
     name: 'no development package at run time',
     breaks: ({ from, kind }) =>
       kind === 'development' && isIn(from, ['src']) && !isIn(from, ['src/cli', 'src/dashboard']),
   },
   {
-    // An index.ts gathers names for other programs; inside, one imports the file that has the name.
+    // index.ts files are for external users. Internal code imports the declaring file directly.
     name: 'nothing imports the public face from inside',
     breaks: ({ from, to }) => isIn(from, ['src', 'simulations']) && isFace(to),
   },
@@ -169,10 +173,10 @@ const rules: readonly Rule[] = [
   { name: 'every import leads somewhere', breaks: ({ kind }) => kind === 'nowhere' },
 ]
 
-/** A statement at the beginning of a line, or a call in the middle of one. */
+/** Matches static imports and re-exports at the start of a line, and dynamic imports anywhere. */
 const IMPORTS = /^(?:import|export)\s(?:[^'"]*?\sfrom\s)?'([^'\n]+)'|\bimport\('([^'\n]+)'\)/gm
 
-/** Every import under src, simulations and examples of a project. */
+/** Collects every import under src, simulations and examples. */
 export function importsOf(root: string): Import[] {
   const manifest = v.parse(
     v.object({ name: v.string(), devDependencies: v.record(v.string(), v.string()) }),
@@ -211,7 +215,7 @@ function filesOf(root: string): string[] {
     .sort()
 }
 
-/** The source that an import names by what it is compiled to. */
+/** Maps an imported `.js` path to its source file. */
 function fileAt(root: string, path: string): string | undefined {
   const sources = ['ts', 'tsx', 'd.ts'].map((end) => path.replace(/js$/, end))
   return [path, ...sources].find(
@@ -219,7 +223,7 @@ function fileAt(root: string, path: string): string | undefined {
   )
 }
 
-/** Each breach as `rule: file -> what it imports`. */
+/** Formats each violation as `rule: file -> import`. */
 export function breaches(imports: readonly Import[]): string[] {
   return [
     ...imports.flatMap((each) =>
@@ -231,7 +235,7 @@ export function breaches(imports: readonly Import[]): string[] {
   ]
 }
 
-/** Two files that need each other are one idea, or lack a third below them. Each circle is told once. */
+/** Reports each import cycle once. To fix a cycle, merge the files or extract the shared code. */
 function circles(imports: readonly Import[]): string[][] {
   const next = new Map<string, string[]>()
   for (const { from, to } of imports) next.set(from, [...(next.get(from) ?? []), to])
@@ -251,8 +255,8 @@ function circles(imports: readonly Import[]): string[][] {
 const EXPORTED_TYPE = /^export (?:abstract )?(?:interface|type|class|enum) (\w+)/gm
 
 /**
- * Names of types that several files export, each with its files: whoever looks for one finds two. The lessons have
- * small copies of what ships, under the same names.
+ * Finds type names exported by more than one file, which make searches ambiguous. Examples are
+ * exempt, as are lessons, which reuse production names for simplified versions.
  */
 export function sharedNames(root: string): string[] {
   const files = new Map<string, string[]>()

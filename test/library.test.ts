@@ -1,11 +1,11 @@
-/** The library as its users' compiler sees it. */
+/** Type-checks sample programs against the built library, as a user's compiler would. */
 import { beforeAll, describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import ts from 'typescript'
 import { buildLibrary } from './built.js'
 
-/** Programs, each with what the compiler says of it; undefined: nothing. */
+/** Sample programs, each with its expected compiler error, or undefined if it must compile. */
 const PROGRAMS: Readonly<Record<string, readonly [text: string, says: RegExp | undefined]>> = {
   'settings as they are written': [
     `configurationOf({ name: 'a', seeds: ['b:1'], tokens: 8, kv: true, profile: 'wan' })`,
@@ -126,7 +126,7 @@ const IMPORTS =
   "import { Client } from '../dist/client/index.js'\n" +
   'export type Used = [typeof configurationOf, LockError, Agent, AgentEvent, Announcement]\n'
 
-/** Pages that begin with a program, which imports the library as users do. */
+/** Documentation pages whose first TypeScript example must compile. */
 const PAGES = ['README.md', 'docs/clients.md', 'docs/library.md']
 
 function firstProgram(page: string): string {
@@ -138,7 +138,7 @@ function firstProgram(page: string): string {
 
 const place = (name: string): string => resolve('test', `planted ${name.replace('/', ' ')}.ts`)
 
-describe('the library', () => {
+describe("the library's type declarations", () => {
   let program: ts.Program
 
   beforeAll(async () => {
@@ -171,12 +171,12 @@ describe('the library', () => {
     else expect(errorsOf(name)).toEqual([expect.stringMatching(says)])
   })
 
-  test.each(PAGES)('the first program of %s', (page) => {
+  test.each(PAGES)('the first example in %s compiles', (page) => {
     expect(firstProgram(page)).toContain('../dist/')
     expect(errorsOf(page)).toEqual([])
   })
 
-  test('tells an editor of each setting what it is for, with its default', () => {
+  test('document every setting with its default', () => {
     const checker = program.getTypeChecker()
     const source = program.getSourceFile(resolve('dist/agent/configuration/agent-settings.d.ts'))
     const given = source?.statements
@@ -193,7 +193,7 @@ describe('the library', () => {
       expect(each).toEqual([each[0], expect.stringMatching(/ Default: .+\.$/s)])
   })
 
-  test('has a line of documentation for every export', () => {
+  test('document every export', () => {
     const checker = program.getTypeChecker()
     const index = program.getSourceFile(resolve('dist/index.d.ts'))
     const module = index && checker.getSymbolAtLocation(index)

@@ -1,4 +1,4 @@
-/** The table of limits says what the code does. */
+/** Checks that the table in docs/limits.md matches the constants in the code. */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { maxHeaderSize } from 'node:http'

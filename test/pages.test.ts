@@ -1,8 +1,8 @@
 /**
- * The built book: mdBook warns of nothing, every page is there and every link leads somewhere. In a real browser, at the width of
- * a phone and in the dark: nothing for axe to find, nothing wider than the screen, and figures that do
- * what they say, from the disk too; each "Change it" prints in the page what it prints in a terminal.
- * Where there is no Chromium or no mdBook, this is skipped, and says so.
+ * Tests the built book: mdBook prints no warnings, all pages exist and all links resolve. In
+ * Chromium, at phone width and in dark mode, it checks accessibility (axe), overflow and the
+ * interactive figures. Each "Change it" exercise must print the same in the page as in a terminal.
+ * Skipped if Chromium or mdBook is missing.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -34,7 +34,7 @@ import { PATIENCE } from './until.js'
 const mdbook = present(process.env)
 const missing = browserPath === undefined ? 'Chromium' : mdbook === null ? 'mdBook' : undefined
 
-/** With figures to play with, and with tables; in the soak more of each. */
+/** One page with interactive figures and one with tables. The soak run adds more. */
 const PAGES = [
   ...['04-suspecting-the-dead.html', 'appendix/settings.html'],
   ...sample(
@@ -54,7 +54,10 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 }
 
-/** The first words of every output, and every table, that is wider than its place. */
+/**
+ * Browser script that returns the first characters of each output block or table that overflows its
+ * container.
+ */
 const CUT = `[...document.querySelectorAll('main pre > code:not(.language-ts), main .table-wrapper')]
   .filter((each) => each.scrollWidth > each.clientWidth + 1)
   .map((each) => each.textContent.trim().slice(0, 40))`
@@ -64,7 +67,7 @@ const axe = readFileSync('node_modules/axe-core/axe.min.js', 'utf8')
 const here = missing === undefined ? describe : describe.skip
 here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missing`}`, () => {
   let folder = ''
-  /** By mdBook, which ends well whatever it warns of. */
+  /** mdBook's output. Its exit code is 0 even if it prints warnings. */
   let said = ''
   let server: Server
   let browser: Browser
@@ -106,7 +109,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
     expect(complains(said) ? said : '').toBe('')
   })
 
-  test('are all that SUMMARY.md lists', () => {
+  test('include every page listed in SUMMARY.md', () => {
     const listed =
       readBook()
         .pages.get('SUMMARY.md')
@@ -116,15 +119,15 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
     expect(pages.filter((page) => !existsSync(join(folder, `${page}.html`)))).toEqual([])
   })
 
-  test('show outputs and tables of the first part whole, at every width', async () => {
+  test('show the outputs and tables of Part I without overflow at every width', async () => {
     const page = await newPage()
     const cut: string[] = []
     const firstPart = readdirSync(folder)
       .filter((each) => PART_ONE.test(each) && each.endsWith('.html'))
       .sort()
-    // All have the same style sheet: the soak looks at each.
+    // All pages share one style sheet, so only the soak run checks every page.
     for (const name of sample(firstPart, firstPart.slice(0, 3))) {
-      // Loaded narrow: a wide page opens its sidebar, which would stay.
+      // Load at phone width, because a wide page opens the sidebar, which then stays open.
       await page.setViewportSize(LOOKS[0])
       await page.goto(`${home}/${name}`)
       for (const { look, width, height } of LOOKS) {
@@ -137,13 +140,13 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
     await page.close()
   })
 
-  test('have links that lead somewhere', () => {
+  test('have no broken links', () => {
     expect(brokenLinks(folder)).toEqual([])
   })
 
   describe.each(LOOKS)('$look', ({ width, height, theme }) => {
     let page: Page
-    /** Of the page that is shown. */
+    /** Script errors on the current page. */
     let errors: string[] = []
 
     beforeAll(async () => {
@@ -154,19 +157,22 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
 
     afterAll(() => page.close())
 
-    // Colours are the same on all pages: in the dark one with a figure will do.
+    // All pages use the same colours, so one page with a figure is enough in dark mode.
     const pages = theme === 'light' ? PAGES : sample(PAGES, PAGES.slice(0, 1))
-    test.each(pages)('%s is clean and fits', async (name) => {
-      errors = []
-      await page.goto(`${home}/${name}`)
-      expect(await violations(page, sample(true, name === pages[0]))).toEqual([])
-      const beyond = await page.evaluate('document.documentElement.scrollWidth - innerWidth')
-      expect(beyond).toBe(0)
-      expect(errors).toEqual([])
-    })
+    test.each(pages)(
+      '%s has no accessibility violations, overflow or script errors',
+      async (name) => {
+        errors = []
+        await page.goto(`${home}/${name}`)
+        expect(await violations(page, sample(true, name === pages[0]))).toEqual([])
+        const beyond = await page.evaluate('document.documentElement.scrollWidth - innerWidth')
+        expect(beyond).toBe(0)
+        expect(errors).toEqual([])
+      },
+    )
   })
 
-  test('an infection that is started reaches all', async () => {
+  test('the epidemic figure spreads an infection to all live nodes', async () => {
     const page = await newPage()
     await page.clock.install()
     await page.goto(`${home}/03-epidemics.html`)
@@ -177,7 +183,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
     await page.close()
   })
 
-  test('figures to play with work from the disk', async () => {
+  test('interactive figures work from a file URL', async () => {
     const page = await newPage()
     await page.goto(pathToFileURL(join(folder, '04-suspecting-the-dead.html')).href)
     await page.getByText('the death is noticed after').first().waitFor()
@@ -193,7 +199,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
     await page.close()
   })
 
-  describe('"Change it", from the disk and on a phone', () => {
+  describe('"Change it" exercises, from a file URL at phone width', () => {
     const book = readBook()
     const changes = changesIn(book)
     const first = assertDefined(changes[0], 'a change')
@@ -205,7 +211,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
 
     afterAll(() => page.close())
 
-    /** The box of a change, on a page that is loaded anew unless it is shown. */
+    /** Locates an exercise's box, loading its page first if necessary. */
     async function boxOf(change: typeof first, on = page): Promise<Locator> {
       const address = pathToFileURL(join(folder, change.page.replace(/md$/, 'html'))).href
       if (on.url() !== address) await on.goto(address)
@@ -213,7 +219,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
       return on.locator('.change').nth(beside.indexOf(change))
     }
 
-    /** What is said at the end of a run that is begun by the keyboard. */
+    /** Runs an exercise with the keyboard shortcut and returns the final status message. */
     async function saidTo(box: Locator, lines?: string): Promise<string | null> {
       const editor = box.getByLabel('In its place')
       if (lines !== undefined) await editor.fill(lines)
@@ -222,7 +228,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
       return box.getByRole('status').textContent()
     }
 
-    test('is a difference wherever the book says so', () => {
+    test('every exercise in the text has a diff', () => {
       const said = [...book.pages].flatMap(([name, text]) =>
         (text.match(/\*\*Change it\.\*\*/g) ?? []).map(() => name),
       )
@@ -230,7 +236,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
     })
 
     test.each(sample(changes, [first]))(
-      '$page: $path prints what a terminal does',
+      '$page: $path prints the same output as in a terminal',
       async (change) => {
         const box = await boxOf(change)
         expect(await saidTo(box)).toMatch(/^Done\./)
@@ -265,11 +271,11 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
         ],
         [],
       ),
-    ])('%s is answered by a sentence', async (_, lines, sentence) => {
+    ])('%s produces an explanatory status message', async (_, lines, sentence) => {
       expect(await saidTo(await boxOf(first), lines)).toMatch(sentence)
     })
 
-    test('runs the line that stands there, and says it beside the prediction', async () => {
+    test('runs the original code and shows the result next to the prediction', async () => {
       const box = await boxOf(first)
       await box.getByRole('button', { name: 'As it was' }).click()
       await box.getByLabel('Your prediction').fill('4')
@@ -279,7 +285,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
 
     if (!soaking) return
 
-    test('ends what no count sees by a button, or else by the clock', async () => {
+    test('a runaway computation can be stopped by the button, and otherwise times out', async () => {
       const own = await newPage()
       await own.clock.install()
       const box = await boxOf(first, own)
@@ -301,7 +307,7 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
     test.each([
       ['without JavaScript', { javaScriptEnabled: false }, 'screen'],
       ['in print', {}, 'print'],
-    ] as const)('%s is the difference and its command', async (_, options, media) => {
+    ] as const)('%s, shows only the diff and its command', async (_, options, media) => {
       const own = await newPage(options)
       await own.emulateMedia({ media })
       const text = await (await boxOf(first, own)).innerText()
@@ -314,9 +320,9 @@ here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missi
 })
 
 /**
- * What axe finds, each as its rule and the first place.
+ * Returns the accessibility violations that axe finds, each with its rule and elements.
  *
- * @param coloured whether it compares colours too, which takes longer than all else
+ * @param coloured whether to check colour contrast, which is slower than all other rules together
  */
 async function violations(page: Page, coloured: boolean): Promise<unknown> {
   await page.evaluate(axe)

@@ -1,4 +1,7 @@
-/** Parsed source files. Apart from their text, for to load the compiler takes more than a second. */
+/**
+ * Helpers for inspecting TypeScript syntax trees. They are in a separate module because loading the
+ * compiler takes over a second.
+ */
 import ts from 'typescript'
 import type { Source } from './sources.js'
 
@@ -10,7 +13,7 @@ export function parse({ path, text }: Source): Parsed {
   return { path, text, tree: ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true) }
 }
 
-/** The nodes that a test picks, with their type narrowed. */
+/** Returns all syntax nodes that satisfy the type guard. */
 export function picked<T extends ts.Node>(source: Parsed, test: (node: ts.Node) => node is T): T[] {
   const found: T[] = []
   const visit = (node: ts.Node): void => {
@@ -21,12 +24,12 @@ export function picked<T extends ts.Node>(source: Parsed, test: (node: ts.Node) 
   return found
 }
 
-/** Where a node begins, as `path:line`. */
+/** Formats a node's start position as `path:line`. */
 export function place({ path, tree }: Parsed, node: ts.Node): string {
   return `${path}:${tree.getLineAndCharacterOfPosition(node.getStart(tree)).line + 1}`
 }
 
-/** A comment's words, without the marks around and before its lines. */
+/** Returns a comment's text without comment markers and with whitespace collapsed. */
 export function words(source: Parsed, range: ts.CommentRange): string {
   return source.text
     .slice(range.pos, range.end)

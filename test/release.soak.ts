@@ -1,6 +1,6 @@
 /**
- * The .deb on a bare Debian with systemd, without Node and without a network: a service, its upgrade, its end. It needs
- * root and debootstrap, which loads 80 MB of packages.
+ * Installs, upgrades and removes the .deb on a minimal Debian with systemd, without Node or a
+ * network. Requires root and debootstrap, which downloads 80 MB of packages.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process'
@@ -23,13 +23,16 @@ const root = join(folder, 'debian')
 const able = process.getuid?.() === 0 && spawnSync('debootstrap', ['--version']).status === 0
 let host: ChildProcess | undefined
 
-/** The process id of the host's systemd: unshare has started it, and knows it as its only child. */
+/** Returns the PID of the container's systemd, which is the only child of unshare. */
 function init(): string {
   const pid = host?.pid ?? 0
   return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim()
 }
 
-/** Runs a script on the host. @returns what it prints, errors too, and its exit code in a last line */
+/**
+ * Runs a shell script in the container.
+ * @returns stdout and stderr, followed by the exit code
+ */
 function on(script: string): string {
   const env = ['env', '-i', 'HOME=/root', 'PATH=/usr/sbin:/usr/bin:/sbin:/bin']
   const shell = ['sh', '-c', `cd /root; exec 2>&1; ${script}`]
@@ -38,7 +41,6 @@ function on(script: string): string {
   return `${stdout}${status}`
 }
 
-/** The process of the service's agent. */
 const agent = (): string => on('systemctl show murmur --property MainPID --value')
 
 beforeAll(async () => {
@@ -66,7 +68,7 @@ afterAll(async () => {
   const ended = new Promise((resolve) => host?.once('close', resolve))
   if (host?.kill('SIGKILL') === true) await ended
   const groups = `/sys/fs/cgroup/systemd/murmur-${host?.pid ?? ''}`
-  // Its processes are gone a moment after the first of them.
+  // Retry, because the container's other processes exit shortly after its init process.
   await until(() => {
     spawnSync('find', [groups, '-depth', '-type', 'd', '-exec', 'rmdir', '{}', ';'])
     return host === undefined || !existsSync(groups)
@@ -78,7 +80,7 @@ const onHost = able ? describe : describe.skip
 
 onHost('a .deb on a bare Debian 12', () => {
   test(
-    'has three agents in one ring by the lines of docs/install.md',
+    'forms a three-node ring with the commands in docs/install.md',
     async () => {
       const page = readFileSync('docs/install.md', 'utf8')
       const [, part = ''] = /\n## Run as a systemd service\n([^]*?)\n## /.exec(page) ?? []
@@ -98,7 +100,7 @@ onHost('a .deb on a bare Debian 12', () => {
   )
 
   test(
-    'drains the agent for an upgrade, and keeps settings that were changed',
+    'drains the agent during an upgrade and keeps modified settings',
     async () => {
       const before = agent()
       on('echo "# mine" >>/etc/murmur/agent.yaml')
@@ -126,7 +128,7 @@ onHost('a .deb on a bare Debian 12', () => {
   )
 
   test(
-    'keeps the data when it is removed, and not when it is purged',
+    'keeps the data on removal and deletes it on purge',
     () => {
       expect(on('dpkg --remove murmur')).toMatch(/\n0$/)
       expect(on('ls /var/lib/murmur/witness.json /etc/murmur/join')).toMatch(/\n0$/)

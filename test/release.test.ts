@@ -1,6 +1,6 @@
 /**
- * The files of a release: made twice they are the same, and those for Linux bring their Node. Where there is no Python,
- * this is skipped.
+ * Checks that release artifacts are reproducible and that the Linux ones bundle Node. Skipped if
+ * Python is missing.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -27,7 +27,10 @@ function put(path: string, text: string): void {
   writeFileSync(join(folder, path), text)
 }
 
-/** Makes all files of a small command, and says what bytes they have. @param TZ where it is made */
+/**
+ * Builds all artifacts for a stub command and returns their contents by file name.
+ * @param TZ the time zone of the build
+ */
 function make(TZ: string): ReadonlyMap<string, Buffer> {
   rmSync(made, { recursive: true, force: true })
   mkdirSync(made)
@@ -40,7 +43,7 @@ function make(TZ: string): ReadonlyMap<string, Buffer> {
   return new Map(readdirSync(made).map((name) => [name, readFileSync(join(made, name))]))
 }
 
-/** The members of a .deb: each has a line of 60 bytes before it, with its name and size. */
+/** Splits a .deb into its members. Each has a 60-byte header with its name and size. */
 function membersOf(deb: Buffer): ReadonlyMap<string, Buffer> {
   const members = new Map<string, Buffer>()
   for (let at = '!<arch>\n'.length; at < deb.length;) {
@@ -70,18 +73,18 @@ beforeAll(() => {
 
 afterAll(() => rmSync(folder, { recursive: true }))
 
-present('they have the same bytes whenever and wherever they are made', () => {
+present('release artifacts are byte-identical regardless of time zone and mtimes', () => {
   const first = make('UTC')
   const wheel = 'murmuration_cluster-1.2.3-py3-none-any.whl'
   expect([...first.keys()]).toEqual(
     expect.arrayContaining(['murmur-1.2.3-linux-x64.tar.gz', 'murmur_1.2.3_amd64.deb', wheel]),
   )
-  // Written anew, as in another checkout.
+  // Rewrite a file to change its mtime, as a fresh checkout would.
   put('content/package.json', '{ "type": "module" }')
   expect(make('Asia/Tokyo')).toEqual(first)
 })
 
-present('the command runs with its own Node, also by a link', () => {
+present("the tarball's command uses the bundled Node, even through a symlink", () => {
   const home = join(folder, 'home')
   mkdirSync(home)
   execFileSync('tar', ['-xzf', join(made, 'murmur-1.2.3-linux-x64.tar.gz'), '-C', home])
@@ -96,7 +99,7 @@ present('the command runs with its own Node, also by a link', () => {
   expect(readdirSync(native)).toEqual(['linux-x64'])
 })
 
-present('a .deb has what its system looks for, and keeps settings', () => {
+present('the .deb contains the unit, the command and agent.yaml as a conffile', () => {
   const members = membersOf(readFileSync(join(made, 'murmur_1.2.3_amd64.deb')))
   expect([...members.keys()]).toEqual(['debian-binary', 'control.tar.gz', 'data.tar.gz'])
   const inside = (name: string): string =>
@@ -110,11 +113,11 @@ present('a .deb has what its system looks for, and keeps settings', () => {
     expect(inside('data.tar.gz')).toContain(`\0./${path}\0`)
 })
 
-present('the wheel for Linux runs with its own Node, and asks for no other package', () => {
+present('the Linux wheel uses the bundled Node and has no dependencies', () => {
   const wheel = join(made, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl')
   const site = join(folder, 'site')
   execFileSync('python3', ['-m', 'zipfile', '--extract', wheel, site])
-  // As pip does.
+  // pip restores the executable bit, but zipfile does not.
   chmodSync(join(site, 'murmuration_cluster/bin/node'), 0o755)
   const call = ['-c', 'import murmuration_cluster as m; m.main()', 'status']
   expect(execFileSync('python3', call, { cwd: site, encoding: 'utf8' })).toBe(

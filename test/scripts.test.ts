@@ -1,4 +1,7 @@
-/** What the scripts decide before anything is installed, and the lock file that they trust. */
+/**
+ * Tests the build and install scripts, which run before any dependency is installed, and checks
+ * package-lock.json.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -8,27 +11,27 @@ import * as v from 'valibot'
 import { differing, located } from '../scripts/install.mjs'
 import { complaint } from '../scripts/node-version.mjs'
 
-/** A new folder with some of the files of this project. */
+/** Copies the given project files into a new temporary directory. */
 function copyOf(...names: readonly string[]): string {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-bare-'))
   for (const name of names) cpSync(name, join(folder, name), { recursive: true })
   return folder
 }
 
-describe('the Node that runs', () => {
-  test.each(['20.19.0', '20.20.2', '22.1.0', '24.0.0'])('%s will do', (version) => {
+describe('the Node version check', () => {
+  test.each(['20.19.0', '20.20.2', '22.1.0', '24.0.0'])('accepts %s', (version) => {
     expect(complaint(version)).toBeNull()
   })
 
   test.each(['18.20.4', '20.9.0', '20.18.3', '8.0.0'])(
-    '%s is too old, in one sentence',
+    'rejects %s with a one-sentence message',
     (version) => {
       expect(complaint(version)).toMatch(/^Murmuration needs Node 20\.19 .* Node [\d.]+: .*\.$/)
     },
   )
 })
 
-test('a part is built again where something changed, or is missing of what it made', () => {
+test('a build step reruns only if its input hash changed or an output is missing', () => {
   const folder = copyOf('scripts', 'package.json')
   const script = `
     import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -44,7 +47,7 @@ test('a part is built again where something changed, or is missing of what it ma
   expect([stdout, stderr]).toEqual(['made\n'.repeat(3), ''])
 })
 
-describe('what is installed', () => {
+describe('the dependency installer', () => {
   const lock = {
     '': { version: '0.1.0' },
     'node_modules/a': { version: '1.0.0', integrity: 'sha512-a' },
@@ -67,11 +70,11 @@ describe('what is installed', () => {
       { 'node_modules/a': { ...a, integrity: 'sha512-x' } },
       'node_modules/a is not the one of the lock file',
     ],
-  ])('%s', (_, present, difference) => {
+  ])('compares the lock file with an installation that has %s', (_, present, difference) => {
     expect(differing(lock, present)).toBe(difference)
   })
 
-  test('is installed by the build, which therefore loads where nothing is', () => {
+  test('the build script loads without any installed packages', () => {
     const folder = copyOf('scripts', 'package.json')
     const args = ['--input-type=module', '--eval', "await import('./scripts/build.mjs')"]
     const { stderr } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
@@ -80,7 +83,7 @@ describe('what is installed', () => {
   })
 
   const volumes = spawnSync('unshare', ['-rm', 'true']).status === 0 ? test : test.skip
-  volumes('is installed also where node_modules is a volume', () => {
+  volumes('works if node_modules is a mounted volume', () => {
     const folder = copyOf('scripts', '.npmrc')
     const own = { name: 'x', version: '1.0.0' }
     const lock = { ...own, lockfileVersion: 3, packages: { '': own } }
@@ -97,7 +100,7 @@ describe('what is installed', () => {
     expect([status, stdout.match(/\.installing|old/g)]).toEqual([0, null])
   })
 
-  test('comes from where the registry has each package, whatever a package is called here', () => {
+  test('derives registry URLs from real package names, including aliases', () => {
     const packages = {
       '': { name: 'own' },
       'node_modules/a/node_modules/@b/c': { version: '1.0.0', integrity: 'sha512-c' },
@@ -113,7 +116,7 @@ describe('what is installed', () => {
     ])
   })
 
-  test('without a lock file nothing can be said', () => {
+  test('reports a missing lock file', () => {
     expect(differing(null, lock)).toBe('there is no lock file')
   })
 })
@@ -133,16 +136,16 @@ describe('the lock file', () => {
   const entries = Object.entries(v.parse(Lock, JSON.parse(text)).packages)
   const packages = entries.filter(([path]) => path !== '')
 
-  test('names no download host', () => {
+  test('contains no registry URLs', () => {
     expect(text).not.toMatch(/"resolved"|https?:\/\/[^"]*\.tgz/)
   })
 
-  test('holds every package to its content', () => {
+  test('has an integrity hash for every package', () => {
     expect(packages.length).toBeGreaterThan(100)
     expect(packages.filter(([, entry]) => entry.integrity === undefined)).toEqual([])
   })
 
-  test('knows the builds for every platform, without which npm ci refuses it', () => {
+  test('lists the optional packages of every platform, as npm ci requires', () => {
     const known = new Set(packages.map(([path]) => path.replace(/^.*node_modules\//, '')))
     const wanted = packages.flatMap(([, entry]) => Object.keys(entry.optionalDependencies ?? {}))
     expect(wanted.length).toBeGreaterThan(10)

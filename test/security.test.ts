@@ -9,7 +9,7 @@ test('every claim in test/security-claims.md names an existing test', () => {
   const unheld = rows.filter((row) => {
     const [, path = '', title = ''] = /^\| .+ \| `(test\/[^`]+)`: (.+) \|$/.exec(row) ?? []
     const text = existsSync(path) ? readFileSync(path, 'utf8') : ''
-    // As it is called: a comment of these words holds nothing.
+    // Match the `test(` call, so that the same words in a comment do not count.
     return !new RegExp(`\\btest\\(\\s*'${escaped(title)}( \\(seed \\d+\\))?',`).test(text)
   })
   expect(unheld).toEqual([])

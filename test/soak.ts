@@ -1,17 +1,20 @@
 /**
- * What is tested in part by `npm test` and whole by `npm run soak`, which sets MURMUR_SOAK=1. A file
- * that has such a part asks here which one it is.
+ * Lets a test choose between a quick variant for `npm test` and a full one for `npm run soak`,
+ * which sets MURMUR_SOAK=1.
  */
 
-/** Whether there is time for everything. */
+/** True in the long-running soak run. */
 export const soaking = process.env['MURMUR_SOAK'] === '1'
 
-/** @returns `full` in the soak, `quick` in the suite */
+/** @returns `full` in the soak run, otherwise `quick` */
 export function sample<T>(full: T, quick: T): T {
   return soaking ? full : quick
 }
 
-/** @returns all of them in the soak, the first in the suite: of one story another seed seldom shows more */
+/**
+ * @returns all seeds in the soak run, otherwise only the first, since further seeds rarely find
+ *   more
+ */
 export function seeds(...all: readonly number[]): readonly number[] {
   return sample(all, all.slice(0, 1))
 }

@@ -1,4 +1,4 @@
-/** Source files, for tests that look at the code itself. */
+/** Reads source files for tests that inspect the code itself. */
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -8,7 +8,10 @@ export interface Source {
   readonly text: string
 }
 
-/** Every TypeScript file under the folders given that exist, in a fixed order. */
+/**
+ * Reads every TypeScript file under the given folders, in a stable order. Missing folders are
+ * skipped.
+ */
 export function sourcesUnder(...folders: readonly string[]): Source[] {
   return folders
     .filter((folder) => existsSync(folder))

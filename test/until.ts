@@ -1,16 +1,21 @@
-/** Awaiting what real processes and sockets do, however slow the machine is. */
+/** Helpers for waiting on real processes and sockets without depending on machine speed. */
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** Ends a test that hangs, and is no judgement on speed: five busy machines would not need it. */
+/** Only ends tests that hang. It is far longer than even a heavily loaded machine needs. */
 export const PATIENCE = 300_000
-/** What an agent says whose process stood still: on a busy machine that may come anywhere. */
+/**
+ * Events that an agent emits after a process pause. On a busy machine they can appear in any test.
+ */
 export const STANDSTILL: readonly string[] = ['node.stalled', 'health.changed']
 
-/** Between two questions: the first pause, and the longest. */
+/** The polling interval grows from the initial value to the maximum. */
 const POLL = 10
 const POLL_MAX = 200
 
-/** @param what is awaited, told where it never comes */
+/**
+ * Polls until the condition is true.
+ * @param what names the condition in the timeout error
+ */
 export async function until(
   holds: () => boolean | Promise<boolean>,
   what = String(holds),
@@ -23,7 +28,10 @@ export async function until(
   await coming(asked(), what).finally(() => (given.up = true))
 }
 
-/** For what a promise tells, such as the end of a process. @param what as above */
+/**
+ * Awaits a promise, such as a process exit, with a timeout.
+ * @param what names the awaited event in the timeout error
+ */
 export async function coming<T>(
   promise: Promise<T>,
   what: string,

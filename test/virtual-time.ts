@@ -1,4 +1,4 @@
-/** Time that passes only when nobody has anything else to do. */
+/** A virtual clock for tests. It jumps to the next timer after each turn of the event loop. */
 import { setImmediate as turn } from 'node:timers/promises'
 import type { StopSignal, WorkerClock } from '../src/base/timers.js'
 
@@ -11,14 +11,20 @@ export class VirtualTime {
   now = 0
   private readonly timers = new Set<Timer>()
 
-  /** @returns takes the call back */
+  /**
+   * Schedules a callback.
+   * @returns a function that cancels it
+   */
   after(span: number, act: () => void): () => void {
     const timer = { at: this.now + Math.max(0, span), act }
     this.timers.add(timer)
     return () => this.timers.delete(timer)
   }
 
-  /** @param late milliseconds that the process is woken too late */
+  /**
+   * Returns a clock driven by virtual time.
+   * @param late extra milliseconds added to every sleep, to simulate late wake-ups
+   */
   clock(late = 0): WorkerClock {
     return {
       now: () => this.now,
@@ -30,7 +36,10 @@ export class VirtualTime {
     }
   }
 
-  /** Goes on until something has come about, or up to a time. @returns whether it has */
+  /**
+   * Runs timers until the condition holds or no timer is due by `end`.
+   * @returns whether the condition was met
+   */
   async until(isOver: () => boolean, end: number): Promise<boolean> {
     for (;;) {
       await turn()

@@ -1,4 +1,7 @@
-/** Whatever is written can be read: a writer refuses what is above a limit of its reader. */
+/**
+ * Checks that every encoder rejects values that exceed its decoder's limits, so that everything
+ * written can be read.
+ */
 import { test } from '@jest/globals'
 import fc from 'fast-check'
 import { formats } from './decoders/pairs.js'

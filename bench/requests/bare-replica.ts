@@ -1,6 +1,7 @@
 /**
- * What Node itself costs a row at QUORUM: one of three replicas that know no ring, versions, checks or failures.
- * A write goes to LevelDB here and on both others, a read asks this replica and one other; two answers are enough.
+ * A minimal replica that shows the Node runtime's own cost of a QUORUM request. It has no ring,
+ * versions, checksums or failure handling. A write goes to the LevelDB of all three replicas, and a
+ * read to this replica and one other. Two responses complete a request.
  *
  *   node --import tsx bench/requests/bare-replica.ts FOLDER OWN-PORT HTTP-PORT OTHER-PORT OTHER-PORT
  */
@@ -10,7 +11,10 @@ import { ClassicLevel } from 'classic-level'
 
 const [folder = '', own, http, ...others] = process.argv.slice(2)
 const HOST = '127.0.0.1'
-/** Of a frame: its length, the number of its question, the length of the key. Key and value follow; a read has no value. */
+/**
+ * Frame header: frame length (4 bytes), request ID (4), key length (2). Key and value follow; a
+ * read has no value.
+ */
 const HEAD = 10
 const NOTHING = Buffer.alloc(0)
 
@@ -23,7 +27,10 @@ const store = new ClassicLevel<Buffer, Buffer>(folder, {
 })
 await store.open()
 
-/** Writes that came while the disk was busy, which one synced batch takes together; bounded by the clients. */
+/**
+ * Writes queued while the disk is busy, committed as one synced batch. Bounded by the number of
+ * clients.
+ */
 let waiting: { readonly key: Buffer; readonly value: Buffer; readonly done: Done }[] = []
 let isWriting = false
 
@@ -45,7 +52,7 @@ async function writeAll(): Promise<void> {
   isWriting = false
 }
 
-/** Joins the frames of a turn of the event loop. */
+/** Coalesces the frames of one event-loop tick into one socket write. */
 function senderTo(socket: Socket): Send {
   let frames: Buffer[] = []
   return (frame) => {
@@ -93,10 +100,10 @@ listen({ noDelay: true }, (socket) => {
   })
 }).listen(Number(own), HOST)
 
-/** Takes the answers to questions that are under way; bounded by the clients. */
+/** Handlers of the requests in flight, by request ID. Bounded by the number of clients. */
 const answers = new Map<number, Done>()
 let questions = 0
-/** Connected at the first request, when all three are there. */
+/** Connected lazily on the first request, when all three replicas are listening. */
 let peers: readonly Send[] | undefined
 
 function connected(): readonly Send[] {
@@ -113,7 +120,7 @@ function serve(
   value: Buffer,
 ): void {
   const key = Buffer.from(url.slice(url.lastIndexOf('/') + 1))
-  // Somebody asks whether this replica is there.
+  // An empty key is a readiness check.
   if (key.length === 0) return void response.end()
   peers ??= connected()
   const isRead = method === 'GET'

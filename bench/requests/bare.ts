@@ -1,4 +1,7 @@
-/** Three processes of bare-replica.ts on loopback: what Node itself costs a row at QUORUM. */
+/**
+ * Runs three bare-replica.ts processes on loopback, as a baseline for the Node runtime's cost of a
+ * QUORUM request.
+ */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { freeBasePort } from '../../test/cli/live-cluster.js'
@@ -9,7 +12,7 @@ const REPLICA = new URL('../../bench/requests/bare-replica.ts', import.meta.url)
 const PLACES = [0, 1, 2]
 
 export class BareReplicas extends Members {
-  /** Resolves when each of them answers. */
+  /** Resolves when all replicas respond. */
   async start(): Promise<void> {
     const port = await freeBasePort()
     const own = (place: number): string => String(port + place)

@@ -1,7 +1,7 @@
 /**
- * Locks that nobody else wants, ours and etcd's in turn: three voters or members on loopback, each
- * with a data directory on the same disk, and one program that asks. That of etcd is built on its
- * own client, clientv3/concurrency: through the gateway for JSON everything takes longer.
+ * Compares uncontended locks with etcd, in alternating rounds. Each system has three nodes on
+ * loopback with data directories on the same disk, and one client. The etcd client uses
+ * clientv3/concurrency, which is faster than the JSON gateway.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,7 +13,7 @@ import { Voters } from './voters.js'
 
 const COUNTS: Counts = { before: 500, alone: 500, together: 1000 }
 
-/** @param rounds clusters of each */
+/** @param rounds the number of fresh clusters per system */
 export async function besideEtcd(rounds: number): Promise<Figure[]> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-etcd-'))
   try {
@@ -29,7 +29,7 @@ export async function besideEtcd(rounds: number): Promise<Figure[]> {
   }
 }
 
-/** @param rest waited for before it counts */
+/** @param rest awaited between the warm-up and the measurement */
 export async function ofEtcd(
   folder: string,
   client: string,
@@ -45,7 +45,7 @@ export async function ofEtcd(
   }
 }
 
-/** @param rest called once all is warm, and waited for before it counts */
+/** @param rest called and awaited between the warm-up and the measurement */
 export async function ofVoters(counts = COUNTS, rest?: () => Promise<unknown>): Promise<Taken> {
   const voters = new Voters()
   try {

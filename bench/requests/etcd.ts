@@ -1,4 +1,4 @@
-/** Three members of etcd on loopback, and the program that asks them as their users do. */
+/** Runs a three-member etcd cluster on loopback, and the Go client that benchmarks it. */
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { openSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ const Printed = v.object({ alone: Times, together: Times, spent: v.number() })
 
 const Status = v.object({ header: v.object({ member_id: v.string() }), leader: v.string() })
 
-/** What to install, in one sentence; undefined when all is there. */
+/** Returns installation advice if etcd or Go is missing, otherwise undefined. */
 export async function etcdLacks(): Promise<string | undefined> {
   for (const command of ['etcd', 'go'])
     if ((await run('sh', ['-c', `command -v ${command}`]).catch(() => undefined)) === undefined)
@@ -26,7 +26,7 @@ export async function etcdLacks(): Promise<string | undefined> {
   return undefined
 }
 
-/** Builds the client. @returns its file */
+/** @returns the path of the executable */
 export function builtClient(folder: string): string {
   const file = join(folder, 'client')
   const cwd = new URL('../../bench/requests/client', import.meta.url).pathname
@@ -35,7 +35,7 @@ export function builtClient(folder: string): string {
 }
 
 export class Etcd extends Members {
-  /** Resolves when each of them takes writes. */
+  /** Resolves when all members accept writes. */
   async start(): Promise<void> {
     const port = await freeBasePort()
     const peers = MEMBERS.map((i) => `http://127.0.0.1:${port + i}`)
@@ -59,8 +59,8 @@ export class Etcd extends Members {
   }
 
   /**
-   * @param client from builtClient
-   * @param rest waited for before it counts
+   * @param client the path of the Go client
+   * @param rest awaited between the warm-up and the measurement
    */
   async take(client: string, counts: Counts, rest?: Promise<unknown>): Promise<Taken> {
     const numbers = Object.entries(counts).flatMap(([name, count]) => [`-${name}`, String(count)])
@@ -71,14 +71,20 @@ export class Etcd extends Members {
     return v.parse(Printed, JSON.parse(stdout))
   }
 
-  /** Through the gateway for JSON. @returns whether it was acknowledged */
+  /**
+   * Writes through the JSON gateway.
+   * @returns whether the write was acknowledged
+   */
   async write(member: number, value: string): Promise<boolean> {
     const body = JSON.stringify({ key: btoa('key'), value: btoa(value) })
     const answer = await this.ask(member, 'kv/put', body).catch(() => undefined)
     return answer?.ok ?? false
   }
 
-  /** Ends the leader. @returns another member */
+  /**
+   * Kills the leader.
+   * @returns the index of a surviving member
+   */
   async kill(): Promise<number> {
     const all = await Promise.all(
       MEMBERS.map(async (_, member) => {
@@ -97,7 +103,7 @@ export class Etcd extends Members {
   }
 }
 
-/** Its own check of health writes through a majority. */
+/** etcd's health check succeeds only if the member can reach a quorum. */
 async function isHealthy(url: string): Promise<boolean> {
   const answer = await fetch(`${url}/health`).catch(() => undefined)
   return answer?.ok ?? false

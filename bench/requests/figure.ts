@@ -1,4 +1,6 @@
-/** One line of the table of requests: what was measured, beside the bar that binds us. */
+/**
+ * A row of the report's request table: the measurements and the target (`bar`) that they must meet.
+ */
 import * as v from 'valibot'
 import { median } from '../statistics.js'
 
@@ -7,18 +9,18 @@ const Numbers = v.array(v.number())
 export const Figure = v.object({
   what: v.string(),
   unit: v.string(),
-  /** One of each round. */
+  /** One value per round. */
   ours: Numbers,
   bar: v.object({
-    /** Those of etcd, or of a bare server, in the same rounds. */
+    /** The baseline (etcd or a bare server), measured in the same rounds. */
     etcd: v.optional(Numbers, []),
-    /** So many times that of etcd is enough. */
+    /** The result may be at most this multiple of the baseline. */
     times: v.optional(v.number(), 1),
-    /** Of a rate: this share of theirs is enough. */
+    /** For rates: the result must be at least this fraction of the baseline. */
     share: v.optional(v.number()),
-    /** It is told, and binds us to nothing. */
+    /** The figure is informational and has no target. */
     none: v.optional(v.boolean(), false),
-    /** A number that holds on its own, whatever etcd does. */
+    /** An absolute upper limit, independent of the baseline. */
     most: v.optional(v.number()),
   }),
 })
@@ -30,7 +32,7 @@ export function holds({ ours, bar }: Figure): boolean {
   return median(ours) <= most
 }
 
-/** The value that a share of all do not exceed. */
+/** Nearest-rank quantile. */
 export function quantile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b)
   return sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN

@@ -1,4 +1,4 @@
-/** Somebody holds a lock and ends in one way or another: how soon the next one has it. */
+/** Measures how soon a waiter gets a lock after its holder exits, for several kinds of exit. */
 import { once } from 'node:events'
 import type { ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
@@ -7,11 +7,11 @@ import type { Agent } from '../../src/index.js'
 import type { Figure } from './figure.js'
 import { Voters } from './voters.js'
 
-/** Each end, so often. */
+/** Repetitions of each kind of exit. */
 const ROUNDS = 3
-/** The agent through which clients hold their locks. */
+/** The agent that the holding client connects to. */
 const AT = 'n3'
-/** What `murmur lock` runs: it says its number, and the time at which it is told to end. */
+/** The child of `murmur lock`. Prints its PID at startup, and the time when it receives SIGTERM. */
 const WORK =
   "process.on('SIGTERM', () => { console.log(Date.now()); process.exit() }); " +
   'setInterval(() => {}, 1000); console.log(process.pid)'
@@ -39,12 +39,12 @@ export async function handOvers(): Promise<Figure[]> {
   }
 }
 
-/** A client that holds a lock. */
+/** A `murmur lock` process that holds a lock. */
 interface Client {
   readonly command: ChildProcess
-  /** Of its child. */
+  /** PID of the command's child process. */
   readonly pid: number
-  /** The next line of the child. */
+  /** Reads the child's next output line as a number. */
   readonly said: () => Promise<number>
 }
 
@@ -73,7 +73,7 @@ class HandOvers {
     })
   }
 
-  /** From the moment at which the program that held it was told to end its work. */
+  /** Measured from the moment the holder's abort signal fires. */
   async agentDrains(): Promise<number> {
     const name = this.name()
     const agent = await this.voters.join('drained')
@@ -90,7 +90,7 @@ class HandOvers {
     return took
   }
 
-  /** From the moment at which the child of its client was told to end. */
+  /** Measured from the moment the client's child receives SIGTERM. */
   async agentStops(): Promise<number> {
     let ended: Promise<void> | undefined
     const took = await this.afterClient(({ said }) => {
@@ -102,7 +102,7 @@ class HandOvers {
     return took
   }
 
-  /** All that runs there ends at once, one of the three voters with it. */
+  /** Kills the client, its child and its agent, which is one of the three lock voters. */
   async hostDies(): Promise<number> {
     const took = await this.afterClient(({ command, pid }) => {
       command.kill('SIGKILL')
@@ -120,7 +120,10 @@ class HandOvers {
     return this.afterwards(name, () => end(client))
   }
 
-  /** @param end ends whoever has it. @returns milliseconds from the end that it tells */
+  /**
+   * @param end stops the holder and returns the time at which it stopped
+   * @returns the milliseconds from that time until the waiter has the lock
+   */
   private async afterwards(name: string, end: () => Promise<number> | number): Promise<number> {
     const waits = deferred<undefined>()
     const granted = this.next.lock(name, { onWaiting: () => waits.resolve(undefined) })
@@ -136,7 +139,7 @@ class HandOvers {
   private async client(name: string): Promise<Client> {
     const work = [process.execPath, '-e', WORK]
     const command = this.voters.murmur('lock', name, '--api', this.voters.api(AT), '--', ...work)
-    if (command.stdout === null) throw new Error('its output is not heard')
+    if (command.stdout === null) throw new Error('the command has no stdout pipe')
     const lines = createInterface({ input: command.stdout })[Symbol.asyncIterator]()
     const said = async (): Promise<number> => {
       const line = await lines.next()

@@ -1,4 +1,4 @@
-/** `murmur kv import` of many rows into three agents, which all keep each of them. */
+/** Measures `murmur kv import` into three agents with replication factor 3. */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,7 +27,7 @@ export async function imports(rounds: number): Promise<Figure[]> {
   }
 }
 
-/** How long the command takes with fresh agents. */
+/** Imports the file into a fresh cluster and returns the duration in seconds. */
 async function secondsOf(file: string): Promise<number> {
   const voters = new Voters(['--kv'])
   try {

@@ -1,7 +1,7 @@
 /**
- * A key that is written again and again, as Patroni does: in three agents with --consul, and in three members
- * of etcd through its gateway for JSON, in turn. Then the member dies that matters most: of etcd the leader,
- * of ours the one that made the last changes. How soon does another take a write?
+ * Repeatedly writes one key, as Patroni does, to three agents with --consul and to three etcd
+ * members through the JSON gateway. Then kills the most important node (etcd's leader; the agent
+ * that made the last writes) and measures how soon another node accepts a write.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,27 +12,30 @@ import { Etcd } from './etcd.js'
 import { quantile, type Figure } from './figure.js'
 import { Voters } from './voters.js'
 
-/** Three of a kind, and how to write through one of them. */
+/** A three-node cluster under test. */
 interface Store {
-  /** @returns whether it was acknowledged */
+  /** @returns whether the write was acknowledged */
   write(member: number, value: string): Promise<boolean>
-  /** Ends the member that matters most. @returns another one */
+  /**
+   * Kills the most important node.
+   * @returns the index of a surviving node
+   */
   kill(): Promise<number>
 }
 
 interface Seen {
   readonly times: readonly number[]
-  /** Of writes through one member after the other. */
+  /** Latencies of writes that rotate through the nodes. */
   readonly inTurn: readonly number[]
-  /** Until a write was acknowledged that began after the death. */
+  /** Time from the kill until the first acknowledgement of a write started after it. */
   readonly gap: number
 }
 
 const WRITES = 300
-/** After the death one begins so often, whatever became of those before. */
+/** After the kill, a new write starts at this interval without waiting for earlier ones. */
 const PACE = 20
 
-/** @param rounds clusters of each */
+/** @param rounds the number of fresh clusters per system */
 export async function keysBesideEtcd(rounds: number): Promise<Figure[]> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-store-'))
   const [ours, theirs]: [Seen[], Seen[]] = [[], []]
@@ -99,7 +102,7 @@ async function see(store: Store): Promise<Seen> {
   return { times, inTurn, gap: assertDefined(gap, 'a write') }
 }
 
-/** @param member through which to write */
+/** @param member selects the node for the nth write */
 async function written(store: Store, member: (place: number) => number): Promise<number[]> {
   const times: number[] = []
   for (let i = 0; i < WRITES; i++) {

@@ -1,7 +1,7 @@
 /**
- * Requests over HTTP beside those of others, asked by the same program in turn: `/readyz` beside a bare Node
- * server that answers the same; rows at QUORUM, and a text as Patroni writes it, beside three members of etcd; rows
- * beside three bare Node programs too, to tell our own share from that of the runtime.
+ * HTTP request benchmarks, with the same Go client for every system. Compares `/readyz` with a bare
+ * Node server, and QUORUM rows and Patroni-style key writes with a three-member etcd. Rows are also
+ * compared with three bare Node replicas, to separate this project's overhead from the runtime's.
  */
 import { execFile, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -20,14 +20,14 @@ import { Voters, VOTERS } from './voters.js'
 
 const run = promisify(execFile)
 
-/** What the client measured, in milliseconds where it is no rate. */
+/** The output of the Go client. Times are in milliseconds. */
 const Load = v.object({
   rate: v.number(),
   p50: v.number(),
   p99: v.number(),
-  /** Processor time of all servers for one request. */
+  /** CPU time of all servers per request. */
   spent: v.number(),
-  /** What part of the machine's processors the clients took. */
+  /** Fraction of the machine's CPUs that the clients used. */
   clients: v.number(),
 })
 type Load = v.InferOutput<typeof Load>
@@ -38,25 +38,25 @@ interface Servers {
   readonly pids: readonly number[]
 }
 
-/** The same question to ours and to others. */
+/** One workload, run against both Murmuration and a baseline. */
 interface Duel {
   readonly what: string
   readonly question: 'read' | 'write' | 'get'
   readonly clients: number
   readonly ours: Servers
   readonly theirs: Servers
-  /** Of their rate, that ours must reach; where there is none, the latencies alone are judged. */
+  /** Fraction of the baseline's request rate to reach. If absent, the rate has no target. */
   readonly share?: number
-  /** How many times their latencies are enough. */
+  /** Highest allowed latency, as a multiple of the baseline's. */
   readonly times?: number
   readonly rows: number
 }
 
 const ROWS = 1000
-/** Clients at a time. */
+/** Numbers of concurrent clients. */
 const CROWDS = [1, 16, 128]
 
-/** One after the other take longer. */
+/** A single client is slower, so it sends fewer requests. */
 const ALONE = ['-before', '300', '-count', '500']
 const TOGETHER = ['-before', '3000', '-count', '5000']
 
@@ -66,7 +66,10 @@ const head = { 'content-type': 'application/json', 'content-length': body.length
 require('node:http').createServer((_, response) => response.writeHead(200, head).end(body))
   .listen(Number(process.argv[2]), '127.0.0.1')`
 
-/** `/readyz`, which asks nothing. @param rounds how often each is asked, in turn */
+/**
+ * Measures `/readyz`, which involves no other node.
+ * @param rounds runs per server, alternating
+ */
 export async function emptyRequests(rounds: number): Promise<Figure[]> {
   return withClient(async (client) => {
     const voters = new Voters(['--kv'])
@@ -95,7 +98,7 @@ export async function emptyRequests(rounds: number): Promise<Figure[]> {
   })
 }
 
-/** Rows at QUORUM, and a text that is changed. */
+/** Measures QUORUM reads and writes of rows, and updates of a value register. */
 export async function rowsBesideEtcd(rounds: number): Promise<Figure[]> {
   return withClient(async (client, folder) => {
     const voters = new Voters(['--kv'])
@@ -166,7 +169,7 @@ export async function founded(voters: Voters): Promise<void> {
   )
 }
 
-/** Writes each row once, as the client names them. */
+/** Writes each row once, under the keys that the Go client uses. */
 async function filled(servers: readonly Servers[]): Promise<void> {
   const value = 'v'.repeat(100)
   for (let row = 0; row < ROWS; row++)

@@ -1,24 +1,23 @@
-/** Very many locks of one session: what they cost the voters while nobody does anything with them. */
+/** Measures the idle traffic and memory of lock voters while one session holds 100,000 locks. */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Figure } from './figure.js'
 import { Voters, VOTERS } from './voters.js'
 
 const LOCKS = 100_000
-/** Asked for side by side. */
 const AT_ONCE = 1000
-/** Milliseconds of quiet that are measured: six renewals of a session. */
+/** Covers six session renewals. */
 const QUIET = 20_000
-/** Milliseconds after which V8 has given back what it needed while the locks came. */
+/** Long enough for V8 to release the memory that it needed while the locks were acquired. */
 const CALM = 180_000
-/** Gossip goes on meanwhile, and never costs quite the same. */
+/** Allows for variation in the background gossip traffic. */
 const NOISE = 1.1
 const MIB = 2 ** 20
 
 interface Cost {
-  /** Bytes that all voters sent and took while it was quiet. */
+  /** Bytes that all voters sent and received during the idle period. */
   readonly traffic: number
-  /** Private bytes of each voter after it. */
+  /** Private memory of each voter after the idle period, in bytes. */
   readonly memory: readonly number[]
 }
 
@@ -57,7 +56,7 @@ async function quietCost(voters: Voters, calm = 0): Promise<Cost> {
   return { traffic, memory: VOTERS.map((name) => privateBytes(voters.pid(name))) }
 }
 
-/** On the wires between agents, by the voters' own counters. */
+/** Total traffic between agents, from the voters' metrics. */
 async function bytesOf(voters: Voters): Promise<number> {
   const texts = await Promise.all(
     VOTERS.map(async (name) => (await fetch(`http://${voters.api(name)}/metrics`)).text()),

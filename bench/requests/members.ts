@@ -1,4 +1,4 @@
-/** Processes of one system that is compared with ours. */
+/** Base class for the processes of a system that Murmuration is compared with. */
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
@@ -9,7 +9,7 @@ export class Members {
   protected readonly processes: ChildProcess[] = []
   urls: readonly string[] = []
 
-  /** @param folder takes their data */
+  /** @param folder a new directory for the processes' data */
   constructor(folder: string) {
     this.folder = folder
     mkdirSync(folder)

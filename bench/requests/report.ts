@@ -1,4 +1,4 @@
-/** The requests' part of the benchmark report. */
+/** Renders the request section of the benchmark report. */
 import * as v from 'valibot'
 import { median, said } from '../statistics.js'
 import { Figure, holds } from './figure.js'
@@ -9,7 +9,7 @@ interface Part {
   readonly figures: unknown
 }
 
-/** @param rested locks after an hour of rest */
+/** @param rested the results for locks after an idle hour */
 export function requestLines(part: Part | undefined, rested: Part | undefined): string[] {
   if (part === undefined) return []
   const figures = [...figuresIn(part), ...figuresIn(rested)]

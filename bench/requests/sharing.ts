@@ -1,7 +1,7 @@
 /**
- * Three programs own the parts of a group, and a fourth joins: how long until all parts are where
- * they belong, and whether one ever had two owners. Each is a process of its own, this very program
- * with `--sharer`.
+ * A fourth instance joins three that own the shards of a group. Measures how long rebalancing
+ * takes, and whether a shard ever had two owners. Each instance is a child process that runs this
+ * benchmark with `--sharer`.
  */
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,10 +15,10 @@ import type { Figure } from './figure.js'
 
 const PARTS = 256
 const FOUNDERS = 3
-/** Milliseconds without a change after which the parts have settled. */
+/** Ownership counts as stable after this long without a change. */
 const QUIET = 5000
 
-/** What a sharer says: first where it is, then of each part that it has it, or has it no more. */
+/** A worker first sends its address, then one message for each shard that it gains or loses. */
 const Said = v.union([
   v.object({ address: v.string(), at: v.number() }),
   v.object({ part: v.number(), owns: v.boolean(), at: v.number() }),
@@ -32,7 +32,10 @@ interface Change {
   readonly at: number
 }
 
-/** Runs in the process of a sharer. @param seed '' for the first */
+/**
+ * Entry point of a worker process.
+ * @param seed empty for the first worker
+ */
 export async function share(dataDir: string, seed: string, expect: number): Promise<void> {
   const say = (said: Said): unknown => process.connected && process.send?.(said)
   const tell = (part: number, owns: boolean): unknown => say({ part, owns, at: now() })
@@ -71,7 +74,7 @@ interface Outcome {
 async function joinOfFourth(): Promise<Outcome> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-sharing-'))
   const sharers: ChildProcess[] = []
-  /** Bounded by the run. */
+  /** Bounded by the length of the run. */
   const changes: Change[] = []
   const begin = async (seed: string, expect: number) => {
     const words = ['--sharer', join(folder, String(sharers.length)), seed, String(expect)]
@@ -83,7 +86,7 @@ async function joinOfFourth(): Promise<Outcome> {
       if ('part' in read) changes.push({ by, ...read })
     })
     const ready = v.parse(Said, heard[0])
-    if (!('address' in ready)) throw new Error('a sharer did not say where it is')
+    if (!('address' in ready)) throw new Error('a worker did not report its address')
     return ready
   }
   try {
@@ -102,7 +105,7 @@ async function joinOfFourth(): Promise<Outcome> {
   }
 }
 
-/** Until so many own all parts between them, and nothing has changed for a while. */
+/** Waits until `count` workers own all shards between them and ownership has stopped changing. */
 function settled(changes: readonly Change[], count: number): Promise<void> {
   return until(() => {
     const { owners } = replayed(changes)
@@ -112,7 +115,10 @@ function settled(changes: readonly Change[], count: number): Promise<void> {
   }, `${PARTS} parts owned by ${count}`)
 }
 
-/** Who owns which part in the end, and the parts that somebody had before the one before had stopped. */
+/**
+ * Returns the final owner of each shard, and the shards that were started before their previous
+ * owner stopped.
+ */
 function replayed(changes: readonly Change[]) {
   const owners = new Map<number, ChildProcess>()
   const twice = new Set<number>()
@@ -125,7 +131,7 @@ function replayed(changes: readonly Change[]) {
   return { owners, twice }
 }
 
-/** The same in all processes of this machine. */
+/** A clock that is comparable across the processes of this machine. */
 function now(): number {
   return performance.timeOrigin + performance.now()
 }

@@ -1,19 +1,19 @@
-/** Locks that nobody else wants. client/locks.go does the very same with etcd. */
+/** The workload for uncontended locks. client/locks.go runs the same workload against etcd. */
 import type { Agent, Lock } from '../../src/index.js'
 
 export interface Counts {
-  /** Locks taken and released one after the other before it counts, for connections, caches and compiled code. */
+  /** Sequential warm-up locks, to open connections, fill caches and trigger JIT compilation. */
   readonly before: number
-  /** Locks taken and released one after the other. */
+  /** Locks acquired and released sequentially. */
   readonly alone: number
-  /** Locks of one session taken side by side, then released. */
+  /** Locks acquired concurrently by one session, then released. */
   readonly together: number
 }
 
-/** `before`, for clusters that then rest: V8 has compiled by then what is hot. */
+/** Warm-up count for clusters that then sit idle: enough for V8 to optimize the hot code. */
 export const BEFORE_REST = 5000
 
-/** In milliseconds; of locks side by side from the moment at which all were begun. */
+/** In milliseconds. Concurrent operations are measured from their common start. */
 export interface Times {
   readonly lock: readonly number[]
   readonly release: readonly number[]
@@ -22,13 +22,13 @@ export interface Times {
 export interface Taken {
   readonly alone: Times
   readonly together: Times
-  /** Processor time that voters or members took for one lock alone and its release, in milliseconds. */
+  /** Server CPU time per sequential lock and release, in milliseconds. */
   readonly spent: number
 }
 
 /**
- * @param spent processor time of the voters until now, in milliseconds
- * @param rest called once all is warm, and waited for before it counts
+ * @param spent returns the voters' total CPU time so far, in milliseconds
+ * @param rest called and awaited between the warm-up and the measurement
  */
 export async function take(
   agent: Agent,
@@ -66,7 +66,10 @@ async function sideBySide(agent: Agent, prefix: string, count: number): Promise<
   return { lock, release: await atOnce(locks, (each) => each.release()) }
 }
 
-/** Does the same with all. @returns when each was done */
+/**
+ * Runs `work` on all items concurrently.
+ * @returns the milliseconds until each one finished
+ */
 async function atOnce<T>(all: readonly T[], work: (each: T) => Promise<void>): Promise<number[]> {
   const begun = performance.now()
   return Promise.all(

@@ -1,6 +1,6 @@
 /**
- * Three agents on loopback, processes of their own, which keep the locks. Those who ask are agents
- * in this process: they belong to the ring too, and keep none.
+ * A cluster of three lock voters, each a separate process on loopback. The clients are agents in
+ * this process, which join the ring but are not lock voters.
  */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,15 +20,15 @@ const MURMUR = new URL('../../dist/murmur.js', import.meta.url).pathname
 export class Voters {
   private readonly folder = mkdtempSync(join(tmpdir(), 'murmur-voters-'))
   private readonly processes = new Map<VoterName, ChildProcess>()
-  /** Those in this process; bounded by the bench. */
+  /** The client agents in this process; bounded by the benchmark. */
   private readonly agents: Agent[] = []
   private port = 0
   private readonly flags: readonly string[]
   private readonly command: string
 
   /**
-   * @param flags of the agents, beside their own
-   * @param command the build that they run
+   * @param flags extra flags for the voters
+   * @param command the path of the CLI build to run
    */
   constructor(flags: readonly string[] = [], command = MURMUR) {
     this.flags = flags
@@ -40,7 +40,7 @@ export class Voters {
     await Promise.all(VOTERS.map((name) => this.run(name)))
   }
 
-  /** Starts one of them, perhaps again. Resolves once it is ready. */
+  /** Starts or restarts a voter, and resolves once it is ready. */
   async run(name: VoterName): Promise<void> {
     const own = ['--name', name, '--bind', this.gossip(name), '--api', this.api(name)]
     const shared = ['--expect', String(VOTERS.length), '--seeds', this.seeds.join()]
@@ -62,17 +62,20 @@ export class Voters {
     }, `an agent ${name} that is ready`)
   }
 
-  /** HOST:PORT of its API. */
+  /** HOST:PORT of the voter's HTTP API. */
   api(name: VoterName): string {
     return `127.0.0.1:${this.port + VOTERS.length + VOTERS.indexOf(name)}`
   }
 
-  /** HOST:PORT where Patroni would ask it. */
+  /** HOST:PORT of the voter's Consul-compatible API. */
   consul(name: VoterName): string {
     return `127.0.0.1:${this.port + 2 * VOTERS.length + VOTERS.indexOf(name)}`
   }
 
-  /** Of a key, as Patroni writes it. @returns whether it was acknowledged */
+  /**
+   * Writes a key through the Consul API, as Patroni does.
+   * @returns whether the write was acknowledged
+   */
   async write(voter: number, value: string): Promise<boolean> {
     const url = `http://${this.consul(VOTERS[voter] ?? 'n1')}/v1/kv/key`
     const signal = AbortSignal.timeout(15_000)
@@ -80,13 +83,16 @@ export class Voters {
     return answer?.ok ?? false
   }
 
-  /** Ends the first, through which all writes went. @returns another one */
+  /**
+   * Kills n1, which coordinated the writes.
+   * @returns the index of a surviving voter
+   */
   async kill(): Promise<number> {
     await this.end('n1', 'SIGKILL')
     return 1
   }
 
-  /** Processor time of all until now, in milliseconds, by proc(5): a tick is 10 ms. */
+  /** Total CPU time of the voters so far. proc(5) reports it in ticks of 10 ms. */
   get spent(): number {
     const ticks = VOTERS.map((name) => {
       const line = readFileSync(`/proc/${this.pid(name)}/stat`, 'utf8')
@@ -100,7 +106,7 @@ export class Voters {
     return assertDefined(this.processes.get(name)?.pid, `process of ${name}`)
   }
 
-  /** Sends it a signal. Resolves when it has ended. */
+  /** Sends a signal to a voter and resolves when it has exited. */
   async end(name: VoterName, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const agent = this.processes.get(name)
     if (agent?.exitCode !== null || agent.signalCode !== null) return
@@ -109,12 +115,11 @@ export class Voters {
     await ended
   }
 
-  /** The command. */
   murmur(...words: readonly string[]): ChildProcess {
     return spawn(process.execPath, [this.command, ...words])
   }
 
-  /** One more agent, in this process. Resolves once the ring has it. */
+  /** Starts an agent in this process and resolves once it has joined the ring. */
   async join(name: string): Promise<Agent> {
     const own = { name, seeds: this.seeds, dataDir: join(this.folder, name) }
     const agent = await runAgent(configurationOf({ ...own, bind: '127.0.0.1:0', api: 'off' }))

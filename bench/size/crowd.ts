@@ -1,9 +1,10 @@
 /**
- * Plays all members of a cluster but one, which is a real agent. Each has an address and a socket of its own, and all
- * share one member table.
+ * Emulates all members of a cluster except one, which is a real agent. Each emulated member has its
+ * own address and socket, and all share one member table.
  *
- * In a cluster each member receives as much as it sends, on average. So the crowd is a mirror: for each probe and each
- * gossip message of the agent, a member drawn at random sends the agent one with the same rumors.
+ * On average, a member of a real cluster receives as much as it sends. The emulation therefore
+ * mirrors the agent: for each probe or gossip message from the agent, a random member sends one
+ * back with the same rumors.
  */
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
@@ -63,7 +64,9 @@ const [AGENT_HOST, AGENT_PORT] = ['127.72.200.1', 7000]
 export const AGENT: Address = `${AGENT_HOST}:${AGENT_PORT}`
 const PORT = 7946
 const TOKENS = 16
-/** News rides on the next mirrored message, or has one of its own after so many ms. */
+/**
+ * A pending rumor is piggybacked on the next mirrored message, or sent on its own after this delay.
+ */
 const ROUND = 200
 const WEB = { id: 'web:8080', name: 'web', host: '', port: 8080, tags: [], texts: [] }
 
@@ -71,10 +74,10 @@ export function addressOf(row: MemberIndex): Address {
   return `127.72.${Math.floor(row / 250)}.${(row % 250) + 1}:${PORT}`
 }
 
-/** Sends a frame back on the connection that brought one. */
+/** Sends a frame back on the connection that the request arrived on. */
 type Reply = (bytes: Uint8Array) => void
 
-/** Where a message says who sends it, it names the member that speaks. */
+/** Writes the identity and metadata of the impersonated member in place of the local member's. */
 class Voice extends RumorWriter {
   speaker: MemberIndex = SELF
   greets = false
@@ -89,9 +92,12 @@ class Voice extends RumorWriter {
 }
 
 export class Crowd {
-  /** How often the agent accused a member that ran: a sign that the crowd was too slow for it. */
+  /**
+   * How often the agent suspected a running member, which indicates that the emulation was too
+   * slow.
+   */
   accused = 0
-  /** Since when the agent has shown the same table, and sent no rumor. */
+  /** The time since which the agent has had a matching table digest and sent no rumors. */
   quietSince = Infinity
   private readonly random = Random.from(1)
   private readonly members = new MemberTable()
@@ -109,12 +115,15 @@ export class Crowd {
   private readonly hasRing: boolean
   private ring: EncodedRecord | undefined
   private agent: MemberIndex = NO_MEMBER
-  /** The rumors on the agent's last ack, for the next ack to it. */
+  /** The rumors from the agent's last ack, to be mirrored on the next ack to the agent. */
   private owed: readonly Rumor[] = []
-  /** What the agent has not heard yet; bounded by the restarts of a round. */
+  /** Rumors not yet sent to the agent; bounded by the restarts within `ROUND`. */
   private readonly news: Rumor[] = []
 
-  /** @param hasRing whether all are members of a ring, the agent too, and each played one has a service */
+  /**
+   * @param hasRing whether all members, including the agent, form a ring, with one service per
+   *   emulated member
+   */
   constructor(played: number, hasRing: boolean) {
     const { members, outbox, clocks, random } = this
     const settings = createGossipSettings('lan')
@@ -122,7 +131,7 @@ export class Crowd {
     const rumorWriter = new Voice(members, nobody, settings.factInline, settings.datagram)
     const parts = { members, outbox, clocks, rumorWriter, counters: new Counters() }
     const tombstones = { canAcknowledge: true }
-    // Its queue of rumors stays empty: only what is mirrored rides on messages.
+    // The sender's rumor queue stays empty, so that messages carry only mirrored rumors.
     this.post = new MessageSender(
       { ...parts, tombstones, rumors: new RumorQueue(1) },
       this.cluster,
@@ -146,7 +155,10 @@ export class Crowd {
     }
   }
 
-  /** To be called in a network namespace: one listener takes the connections to all addresses. */
+  /**
+   * Must run in its own network namespace, because one TCP listener accepts connections for all
+   * addresses.
+   */
   async listen(): Promise<void> {
     const rows = new Map<string | undefined, MemberIndex>()
     for (let row = 0; row < this.members.end; row++) {
@@ -162,7 +174,10 @@ export class Crowd {
     await once(server.listen(PORT, '0.0.0.0'), 'listening')
   }
 
-  /** Another member tells the agent that this one went down. It comes back, and greets the agent as it greets all. */
+  /**
+   * Emulates a restart: the agent is notified that the member is down, and later the member
+   * introduces its new generation.
+   */
   restart(row: MemberIndex): void {
     const { members } = this
     const { identity, incarnation } = members.member(row)
@@ -239,7 +254,7 @@ export class Crowd {
     if (rumors.length > 0) this.say(this.anybody(), { kind: 'gossip' }, rumors)
   }
 
-  /** Takes what the agent says of itself, and refutes what it holds against a member that runs. */
+  /** Stores the agent's identity and metadata, and refutes its suspicions of running members. */
   private hear(rumor: Rumor): void {
     const { members } = this
     if (rumor.kind === 'fact') return this.facts.handleEntry(rumor, NO_MEMBER, true, 0)
@@ -266,7 +281,7 @@ export class Crowd {
         return { hostId, name, address, dc, rack, tokens: TOKENS, features: MAX_FEATURE_LEVEL }
       })
       const { record } = ringOf(founders)
-      // Voters have most to do, so the agent takes a seat where only a committee votes.
+      // Make the agent a ring voter, because voters do the most work.
       const seats = [...new Set([agent.hostId, ...record.committee])]
       const committee = seats.slice(0, record.committee.length).sort()
       this.ring = assertDefined(encodeRecord({ ...record, committee }), 'a record that fits')
@@ -275,7 +290,10 @@ export class Crowd {
     for (let row = 0; row < this.agent; row++) this.publish(row)
   }
 
-  /** What a node publishes when it starts: its tokens, and its ring or that it has none. */
+  /**
+   * Sets the metadata that a node publishes at startup: its tokens, and its ring or bootstrap
+   * state.
+   */
   private publish(row: MemberIndex): void {
     const tokens = generateInitialTokens(this.members.identity(row).hostId, TOKENS)
     const held = this.ring && { ...this.head(row), intents: hashRequestIds([]), votes: true }
@@ -297,7 +315,7 @@ export class Crowd {
     return { sender, clusterId: digest, epoch: 1, digest, ballots: 0 }
   }
 
-  /** Gives the record of the ring to an agent that asks for it. Nobody votes. */
+  /** Responds to the agent's request for the ring record. Paxos messages are ignored. */
   private showRing(row: MemberIndex, bytes: Uint8Array, reply?: Reply): void {
     const body = decodeRingMessage(bytes)?.body
     if (body?.kind !== 'ask' || this.ring === undefined) return

@@ -1,12 +1,15 @@
-/** What happens to a cluster in every run of bench/README.md. memberlist/main.go has the same numbers. */
+/**
+ * The restart schedule of the benchmarks in bench/README.md. memberlist/main.go uses the same
+ * numbers.
+ */
 import type { Millis } from '../../src/base/machine.js'
 
-/** A tenth restarts within this time, one after the other at an even pace. */
+/** A tenth of the nodes restart during this period, at even intervals. */
 export const RESTARTS: Millis = 60_000
-/** Each is stopped in good order, and starts again after this time. */
+/** Each node is stopped gracefully and started again after this time. */
 export const AWAY: Millis = 2000
 
-/** Which of so many nodes restart, and when. Never the first few, which are the seeds. */
+/** Selects the nodes that restart, and when. The first few nodes are seeds and never restart. */
 export function restarts(nodes: number): { readonly index: number; readonly at: Millis }[] {
   const count = Math.floor(nodes / 10)
   return Array.from({ length: count }, (_, i) => ({

@@ -1,6 +1,7 @@
 /**
- * One real process among played members, in a network namespace of their own. The kernel counts: the processor time
- * of all threads of that process, its memory, and every byte and packet with the headers of IP, UDP and TCP.
+ * Measures one real process among emulated members, in a separate network namespace. All figures
+ * come from the kernel: CPU time of all threads, memory, and bytes and packets including IP, UDP
+ * and TCP headers.
  */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,27 +13,29 @@ import type { Millis } from '../../src/base/machine.js'
 import { addressOf, AGENT, CLUSTER, Crowd } from './crowd.js'
 import { RESTARTS, restarts } from './plan.js'
 
-/** No rumor for so long: the start is over. */
+/** Startup counts as finished after this long without a rumor. */
 const QUIET: Millis = 5000
-/** V8 gives back the memory of the start meanwhile. */
+/** Lets V8 release the memory that it used during startup. */
 const COOLING: Millis = 45_000
 
 const API = '127.72.200.1:7001'
-/** The first ones load and compile code, and are not counted. */
+/** The first metrics scrapes load and compile code, so they are not measured. */
 const [FIRST_SCRAPES, SCRAPES] = [3, 10]
 
 interface Cluster {
   readonly measured: ChildProcess
-  /** Resolves when it knows all, and has no rumor left. */
+  /** Resolves when the measured process knows all members and has no rumors left to send. */
   started(): Promise<unknown>
   restart(index: number): void
-  /** How often the measured one accused a member that ran. */
+  /** How often the measured process suspected a running member. */
   accused(): number
-  /** Where it serves metrics, if it does. */
+  /** Absent if the process serves no metrics. */
   readonly metrics?: string
 }
 
-/** All that were started end with this process. */
+/**
+ * Spawns a child that is killed when this process exits. An earlier exit of the child is an error.
+ */
 function started(command: string, words: readonly string[]): ChildProcess {
   const child = spawn(command, words, { stdio: ['pipe', 'pipe', 'ignore'] })
   process.on('exit', () => child.kill('SIGKILL'))
@@ -58,7 +61,7 @@ export async function murmur(nodes: number, hasRing: boolean): Promise<Cluster> 
     measured,
     async started() {
       while (performance.now() - crowd.quietSince < QUIET) await sleep(500)
-      if (isInRing !== hasRing) throw new Error('The agent has not taken the ring')
+      if (isInRing !== hasRing) throw new Error('The agent has not applied the ring record')
     },
     restart: (index) => crowd.restart(index),
     accused: () => crowd.accused,
@@ -66,7 +69,7 @@ export async function murmur(nodes: number, hasRing: boolean): Promise<Cluster> 
   }
 }
 
-/** @param program that of the folder memberlist, built */
+/** @param program the path of the binary built from bench/size/memberlist */
 export async function memberlist(nodes: number, program: string): Promise<Cluster> {
   const said = async ({ stdout }: ChildProcess): Promise<string> =>
     stdout === null ? '' : String(await once(stdout, 'data')).trim()
@@ -96,7 +99,7 @@ function counts({ pid }: ChildProcess): Counts {
   )
   const [, bytes, packets] = /lo: *(\d+) +(\d+)/.exec(readFileSync('/proc/net/dev', 'utf8')) ?? []
   const cpu = nanos.reduce((sum, each) => sum + each, 0) / 1e6
-  // Loopback counts both directions. What one member sends is half of it, on average.
+  // The loopback counters include both directions, so on average the measured member sent half.
   return { at: performance.now(), cpu, bytes: Number(bytes) / 2, packets: Number(packets) / 2 }
 }
 
@@ -105,7 +108,10 @@ function memory({ pid }: ChildProcess): string {
   return `${(Number(kib) / 1024).toFixed(0)} MiB`
 }
 
-/** Prints what the start costs, `rest` of rest, and the restart of a tenth. */
+/**
+ * Prints the cost of startup, of an idle period, of a tenth of the members restarting, and of a
+ * metrics scrape.
+ */
 export async function measure(cluster: Cluster, nodes: number, rest: Millis): Promise<void> {
   const { measured } = cluster
   const watch = async (what: string, span: Millis): Promise<void> => {

@@ -1,4 +1,7 @@
-/** A whole cluster in the simulator: what a node sends on average, and how soon all know of a death. */
+/**
+ * Simulates a whole cluster to measure the mean traffic per node and the time until all nodes
+ * detect a crash.
+ */
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { at } from '../../src/base/assert.js'
@@ -6,24 +9,24 @@ import type { Millis } from '../../src/base/machine.js'
 import { said } from '../statistics.js'
 import { AWAY, restarts } from './plan.js'
 
-/** Lines are open by then. */
+/** Long enough for the liveness connections to open. */
 const WARM: Millis = 3000
 
-/** Bytes of a header that the simulator counts, and the kernel does not on loopback. */
+/** The simulator counts this header, but the kernel's loopback counters do not. */
 const ETHERNET = 14
 
 interface Death {
   readonly at: Millis
   readonly isDark: boolean
-  /** When each node first said so. */
+  /** When each observer first marked the node down. */
   readonly known: Map<string, Millis>
 }
 
 class Cluster {
   readonly world = new World({ seed: 1 })
-  /** By name; bounded by the run. */
+  /** Keyed by node name; bounded by the crashes of the run. */
   readonly deaths = new Map<string, Death>()
-  /** Those that restart, which are not waited for; bounded by the hosts. */
+  /** Restarting nodes, which are not required to detect crashes; bounded by the hosts. */
   readonly restarting = new Set<string>()
 
   constructor(nodes: number, isRestarting: boolean) {
@@ -44,14 +47,17 @@ class Cluster {
     }
   }
 
-  /** @param isDark the whole machine goes, so that no connection is closed or refused */
+  /**
+   * @param isDark whether the whole machine fails, so that peers see no closed or refused
+   *   connections
+   */
   kill(host: VirtualHost, isDark: boolean): void {
     this.deaths.set(host.name, { at: this.world.now, isDark, known: new Map() })
     host.dark = isDark
     this.world.crash(host)
   }
 
-  /** Lets time pass until all know of each death. */
+  /** Runs the simulation until all nodes have detected every crash. */
   mourn(): void {
     const { world, deaths, restarting } = this
     const others = world.live.filter(({ name }) => !restarting.has(name))
@@ -82,7 +88,10 @@ export function traffic(nodes: number, isRestarting: boolean, span: Millis): voi
   console.log(`${bytes.toFixed(0)} B/s, ${packets.toFixed(1)} packets/s`)
 }
 
-/** Processes and machines die in turn, a second apart: five of each, but one among ten, and one among more than 1,000. */
+/**
+ * Alternates process crashes and machine failures, one second apart. There are five of each, or one
+ * of each in clusters below 100 or above 1,000 nodes.
+ */
 export function deaths(nodes: number, isRestarting: boolean): void {
   const cluster = new Cluster(nodes, isRestarting)
   const { world } = cluster

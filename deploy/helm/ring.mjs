@@ -1,9 +1,12 @@
 /**
- * What the Jobs of the chart do around a change of a release: node ring.mjs found|shrink PREFIX POD...
+ * The Helm chart's hook Jobs: node ring.mjs found|shrink PREFIX POD...
  *
- * Shrink runs before it, and asks the agents as they run now: RUNNING_API, RUNNING_PODS. It refuses a change that
- * would do harm, has nodes whose pods are to go give their ranges to others, and holds the RACKS back. Found runs after
- * it: it lets one rack after another take the change, and makes the pods the first members once all are there.
+ * `shrink` runs before an upgrade, against the running agents (RUNNING_API, RUNNING_PODS). It
+ * rejects unsafe upgrades, decommissions the nodes whose pods will be removed, and pauses the
+ * rollout of the RACKS.
+ *
+ * `found` runs afterwards. It rolls the change out one rack at a time, and bootstraps the ring, if
+ * there is none, once all pods are up.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
@@ -19,13 +22,13 @@ import { hold, inTurn, statefulSets } from './turns.mjs'
 
 const [task, prefix = '', ...pods] = process.argv.slice(2)
 const { RUNNING_API, RUNNING_PODS = '', RACKS = '', SETTINGS, PAUSE_MS = '2000' } = process.env
-/** Agents may be about to come back. */
+/** Allows for agents that are restarting. */
 const TRIES = 10
 
 const wordsOf = (/** @type {string} */ text) => text.split(' ').filter((word) => word !== '')
 const pause = () => sleep(Number(PAUSE_MS))
 
-/** Why the change is not made, with the next step. */
+/** An error whose message explains why the upgrade was rejected and what to do next. */
 class Refusal extends Error {}
 
 /** @param {string[]} args */
@@ -34,7 +37,7 @@ function murmur(...args) {
 }
 
 /**
- * The answer of a command; undefined where it fails, and has said why.
+ * Runs a command and parses its JSON output. Returns undefined if it fails; the error is on stderr.
  *
  * @param {string[]} args
  */
@@ -47,10 +50,10 @@ function answerOf(...args) {
 }
 
 /**
- * What an agent says, once one does.
+ * Polls for the cluster status.
  *
  * @param {number} tries
- * @returns {Promise<Status | undefined>} undefined where none did
+ * @returns {Promise<Status | undefined>} undefined if no agent responded
  */
 async function status(tries) {
   for (let i = 0; i < tries; i++) {
@@ -79,15 +82,15 @@ async function shrink() {
   if (RUNNING_API) process.env['MURMUR_API'] = RUNNING_API
   const wanted = SETTINGS === undefined ? undefined : checked(SETTINGS)
   const racks = statefulSets(wordsOf(RACKS))
-  // Fails here, before any node has left, where Kubernetes does not answer.
+  // Fail before any node is decommissioned if the Kubernetes API is unreachable.
   await racks.read()
   const running = wordsOf(RUNNING_PODS)
   const going = running.filter((pod) => !pods.includes(pod))
   const said = await status(going.length > 0 ? TRIES : 1)
   if (said === undefined) unasked(going)
   else {
-    // Earlier releases of the chart do not say it. Then only the prefix tells, with which the name of another release may
-    // begin, too.
+    // Older chart versions do not set RUNNING_PODS. The fallback is the name prefix, which may also
+    // match another release.
     const sets = new Set([...running, ...pods].map(setOf))
     const ours = said.nodes.filter(({ name, state }) => {
       const isOurs = running.length > 0 ? sets.has(setOf(name)) : name.startsWith(prefix)
@@ -101,7 +104,7 @@ async function shrink() {
 }
 
 /**
- * Reads the new settings as the agents of the new image will.
+ * Validates the new settings with the agent of the new image.
  *
  * @param {string} settings as JSON
  * @returns {{ cluster: string, dc: string }}
@@ -192,13 +195,13 @@ function checkTogether(gone, all) {
     }
 }
 
-/** The StatefulSet of a pod. @param {string} pod */
+/** @param {string} pod */
 function setOf(pod) {
   return pod.replace(/-\d+$/, '')
 }
 
 /**
- * Agents that do not run, or not as before, may be what the change is to mend.
+ * Allows an upgrade without reachable agents, since it may be the fix, unless it removes pods.
  *
  * @param {string[]} going
  */

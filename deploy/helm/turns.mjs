@@ -1,7 +1,7 @@
 /**
- * Lets one rack after another take a change. Kubernetes changes the pods of one StatefulSet one at a time, and stops at
- * one that does not get ready, but it begins with all StatefulSets at once. So each is held back by its `partition`
- * before the change, and let go once those before it are back.
+ * Rolls out a change one rack at a time. Kubernetes updates the pods of a StatefulSet one by one
+ * and stops at an unready pod, but it starts on all StatefulSets at once. So each StatefulSet is
+ * paused through its `partition` before the upgrade, and released once the previous ones are ready.
  */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -10,19 +10,22 @@ import { text } from 'node:stream/consumers'
 
 /**
  * @typedef {object} Rack
- * @property {string} name of its StatefulSet
- * @property {number} wanted pods
- * @property {number} ready pods
- * @property {boolean} isNew whether all pods that it has are as they are to be
- * @property {boolean} isSeen whether these numbers are of its latest change
- * @property {number} partition pods with a lower number stay as they are
+ * @property {string} name the name of the rack's StatefulSet
+ * @property {number} wanted the desired number of pods
+ * @property {number} ready the number of ready pods
+ * @property {boolean} isNew whether all existing pods are up to date
+ * @property {boolean} isSeen whether the controller has observed the latest spec
+ * @property {number} partition pods with a lower ordinal are not updated
  *
  * @typedef {object} Racks
- * @property {() => Promise<Rack[]>} read those that there are
+ * @property {() => Promise<Rack[]>} read lists the racks that exist
  * @property {(name: string, partition: number) => Promise<unknown>} set
  */
 
-/** Pauses for which a rack is waited for that lacked pods before the change: a minute. It may be a lost zone. */
+/**
+ * How long to wait (about a minute) for a rack that already had unready pods before the upgrade.
+ * Its zone may be lost.
+ */
 const FOR_LACKING = 30
 
 /** @param {Racks} racks */
@@ -32,8 +35,9 @@ export async function hold(racks) {
 
 /**
  * @param {Racks} racks
- * @param {{ pause: () => Promise<unknown>, hasReserve: () => boolean, say?: (text: string) => void }} ring
- *   `hasReserve`: whether it can do without one more node, whichever that is
+ * @param {{ pause: () => Promise<unknown>, hasReserve: () => boolean, say?: (text: string) => void
+ *   }} ring
+ *   `hasReserve`: whether the ring tolerates the loss of any one more node
  */
 export async function inTurn(racks, { pause, hasReserve, say = console.log }) {
   let first = await racks.read()
@@ -64,7 +68,8 @@ export async function inTurn(racks, { pause, hasReserve, say = console.log }) {
     }
   }
 
-  // Where no pod is ready, none can be lost, and those that a change mends need each other to get ready.
+  // Racks without a ready pod are released at once: they have no availability to lose, and their
+  // pods may need each other to become ready.
   const waiting = first.filter(({ isNew, ready }) => !isNew && ready > 0)
   for (const rack of first) if (!waiting.includes(rack)) await letGo(rack.name)
   waiting.sort((a, b) => Number(lacking.includes(b.name)) - Number(lacking.includes(a.name)))
@@ -92,7 +97,7 @@ export function statefulSets(names) {
           name: metadata.name,
           wanted: spec.replicas,
           ready: status.readyReplicas ?? 0,
-          // Pods that are to go stay as they are until they do.
+          // Pods that are being scaled away are never updated, so they do not count.
           isNew: (status.updatedReplicas ?? 0) >= Math.min(spec.replicas, status.replicas),
           isSeen: status.observedGeneration >= metadata.generation,
           partition: spec.updateStrategy.rollingUpdate?.partition ?? 0,
@@ -108,10 +113,10 @@ export function statefulSets(names) {
  * @param {'GET' | 'PATCH'} method
  * @param {string} name
  * @param {object} [change]
- * @returns {Promise<any>} the StatefulSet; undefined where there is none
+ * @returns {Promise<any>} the StatefulSet, or undefined if it does not exist
  */
 async function ask(method, name, change) {
-  // Kubernetes renews the token while a pod runs.
+  // Read on every call, because Kubernetes rotates the token while the pod runs.
   const own = (/** @type {string} */ file) =>
     readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${file}`, 'utf8')
   const asking = request({

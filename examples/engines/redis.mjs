@@ -1,38 +1,38 @@
 /**
- * The rows of an agent in a Redis of its own, here or on another host:
+ * A storage engine that keeps an agent's rows in a dedicated Redis, local or remote:
  *
  *     npm install ioredis
  *     redis-server --port 6390 --appendonly yes --appendfsync always
  *     REDIS_URL=redis://127.0.0.1:6390 murmur agent --kv --storage ./redis.mjs
  *
- * You give up room: Redis has all rows in memory, and each key twice, for it keeps no map in order. With
- * another `appendfsync` a power cut also takes the writes of the last second, which this node had
+ * The cost is memory: Redis holds all rows in RAM, and each key twice, because it has no ordered
+ * map. With any other `appendfsync` setting, a power failure can lose writes that this node has
  * acknowledged.
  */
 import { Redis } from 'ioredis'
 
-/** Rows that are read at a time, unless they have more bytes than PAGE_BYTES. */
+/** Rows read per batch. A batch is split if its values exceed PAGE_BYTES. */
 const PAGE = 100
 const PAGE_BYTES = 256 * 1024
-/** All keys in order, and the value of each. */
+/** A sorted set of all keys, and a hash from key to value. */
 const [KEYS, VALUES] = ['murmur:keys', 'murmur:values']
 
 export default async function open() {
   const redis = new Redis(process.env.REDIS_URL ?? 'redis://127.0.0.1:6379', { lazyConnect: true })
   /** @type {Error | undefined} */
   let last
-  // Whoever asks is told of it; Redis is looked for again meanwhile.
+  // Failed commands reject on their own, and ioredis reconnects in the background.
   redis.on('error', (error) => (last = error))
   try {
     await redis.connect()
   } catch (error) {
     redis.disconnect()
-    // `connect` says no more than that the connection is closed.
+    // Prefer the underlying error: `connect` only reports that the connection is closed.
     throw last ?? error
   }
 
   /**
-   * The first keys of a span: `[` takes the bound in, `(` leaves it out.
+   * Reads the first keys of a span. `[` marks an inclusive bound and `(` an exclusive one.
    *
    * @type {(span: import('murmuration-cluster').Span) => Promise<Buffer[]>}
    */
@@ -42,7 +42,7 @@ export default async function open() {
   }
 
   /**
-   * Keys in groups whose values have about PAGE_BYTES.
+   * Splits keys into groups whose values total about PAGE_BYTES.
    *
    * @param {Buffer[]} keys
    */
@@ -80,10 +80,10 @@ export default async function open() {
         if (keys.length === 0) return
         for (const some of await groups(keys)) {
           const values = await redis.hmgetBuffer(VALUES, ...some)
-          // One that was deleted since has no value.
+          // Skip keys that were deleted after the page was read.
           yield some.flatMap((key, i) => (values[i] ? [{ key, value: values[i] }] : []))
         }
-        // The key directly behind the last.
+        // Continue from the smallest key after the last one.
         next = Buffer.concat([keys[keys.length - 1], Buffer.of(0)])
       }
     },

@@ -1,26 +1,26 @@
 /**
- * The rows of an agent in SQLite, a file in its data directory:
+ * A storage engine that keeps an agent's rows in a SQLite file in its data directory:
  *
  *     npm install node-sqlite3-wasm
  *     murmur agent --kv --storage ./sqlite.mjs
  *
- * You give up speed: SQLite runs here as WebAssembly in the thread of the agent, which does nothing else
- * while it syncs a write. You get a file that every tool reads, also while the agent is stopped.
+ * The cost is speed: SQLite runs as WebAssembly on the agent's thread, and blocks it while a write
+ * is synced. In return, standard tools can read the file, even while the agent is stopped.
  */
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import sqlite from 'node-sqlite3-wasm'
 
-/** Bytes of values that are read at a time. */
+/** Approximate size of one scan batch. */
 const PAGE = 256 * 1024
 
-/** @param {string} directory belongs to the rows of this agent alone */
+/** @param {string} directory reserved for this agent's rows */
 export default function open(directory) {
   const file = join(directory, 'rows.sqlite')
-  // The lock of an agent that was killed stays behind in this port of SQLite.
+  // This port of SQLite leaves its lock behind when the process is killed.
   rmSync(`${file}.lock`, { recursive: true, force: true })
   const db = new sqlite.Database(file)
-  // With FULL a power cut may bring back the journal of the last write, which undoes that.
+  // With FULL, a power failure could restore the last write's journal and so roll that write back.
   db.exec(`PRAGMA synchronous = EXTRA;
     CREATE TABLE IF NOT EXISTS rows (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID`)
   const get = db.prepare('SELECT value FROM rows WHERE key = ?')
@@ -53,13 +53,13 @@ export default function open(directory) {
         let size = 0
         for (const { key, value } of span.iterate([next, to])) {
           rows.push({ key, value })
-          // A short row takes room too.
+          // Add a fixed overhead, so that batches of tiny rows are bounded too.
           size += Buffer.byteLength(value) + 100
           if (size >= PAGE) break
         }
         if (rows.length === 0) return
         yield rows
-        // The key directly behind the last.
+        // Continue from the smallest key after the last one.
         next = Buffer.concat([rows[rows.length - 1].key, Buffer.of(0)])
       }
     },

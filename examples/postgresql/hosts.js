@@ -1,6 +1,6 @@
 /**
- * Three hosts on this machine, each with an agent, Patroni and a PostgreSQL. Patroni finds the agent beside
- * it where it would look for Consul, and nothing else keeps its state.
+ * Emulates three hosts on this machine, each with an agent, Patroni and PostgreSQL. Patroni uses
+ * the local agent's Consul-compatible API as its only configuration store.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import {
@@ -17,9 +17,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /**
- * @typedef {{ name: string, role: string, state: string }} Member as Patroni says it
- * @typedef {{ folder: string, port: number, loopWait?: number }} Place where the three live: an empty
- *   folder, and the first of fifteen free ports
+ * @typedef {{ name: string, role: string, state: string }} Member as reported by Patroni
+ * @typedef {{ folder: string, port: number, loopWait?: number }} Place an empty folder for the
+ *   hosts,
+ *   and the first of fifteen free ports
  */
 
 const MURMUR = fileURLToPath(new URL('../../dist/murmur.js', import.meta.url))
@@ -27,7 +28,7 @@ const PACKAGES = '/usr/lib/postgresql'
 const PASSWORDS = { postgres: 'super', replicator: 'rep', rewinder: 'rew' }
 const COUNT = 3
 
-/** What is missing for this on a machine, '' for nothing. */
+/** Returns the name of a missing prerequisite, or '' if all are installed. */
 export function missing() {
   if (serverFolder() === undefined) return 'PostgreSQL'
   return spawnSync('patroni', ['--version']).status === 0 ? '' : 'Patroni'
@@ -43,7 +44,10 @@ function serverFolder() {
     .find((folder) => existsSync(join(folder, 'initdb')))
 }
 
-/** PostgreSQL does not run as root. @returns {{ uid?: number, gid?: number }} */
+/**
+ * PostgreSQL refuses to run as root, so root uses the postgres user.
+ * @returns {{ uid?: number, gid?: number }}
+ */
 function databaseUser() {
   if (process.getuid?.() !== 0) return {}
   const idOf = (/** @type {string} */ flag) =>
@@ -80,7 +84,7 @@ export class Host {
     this.startAgent()
     const { folder, user } = this
     const settings = join(folder, 'patroni.yml')
-    // JSON is YAML, too.
+    // JSON is valid YAML.
     writeFileSync(settings, JSON.stringify(this.settings(), undefined, 2))
     if (user.uid !== undefined) chownSync(folder, user.uid, user.gid ?? 0)
     this.patroni = this.run('patroni', 'patroni', [settings], user)
@@ -103,17 +107,20 @@ export class Host {
     this.agent = this.run('agent', process.execPath, [MURMUR, 'agent', ...own, ...ring, ...kept])
   }
 
-  /** The host loses its power. */
+  /** Kills all processes of the host, like a power failure. */
   kill() {
     for (const pid of this.processes()) signal(pid, 'SIGKILL')
   }
 
-  /** All processes of the host stand still, or go on. @param {boolean} still */
+  /**
+   * Pauses or resumes all processes of the host.
+   * @param {boolean} still true to pause
+   */
   freeze(still) {
     for (const pid of this.processes()) signal(pid, still ? 'SIGSTOP' : 'SIGCONT')
   }
 
-  /** Ends it in order. */
+  /** Shuts the host down gracefully. */
   async stop() {
     await ended(this.patroni, 'SIGTERM')
     await ended(this.agent, 'SIGTERM')
@@ -124,13 +131,13 @@ export class Host {
     this.startAgent()
   }
 
-  /** The process of its PostgreSQL, 0 for none. */
+  /** The PID of the PostgreSQL server, or 0 if there is none. */
   server() {
     const file = join(this.folder, 'data', 'postmaster.pid')
     return existsSync(file) ? Number(readFileSync(file, 'utf8').split('\n')[0]) : 0
   }
 
-  /** The agent, Patroni, the server of PostgreSQL and what that has begun. */
+  /** The PIDs of the agent, Patroni, the PostgreSQL server and their children. */
   processes() {
     const found = [this.agent?.pid, this.patroni?.pid, this.server()].filter(
       (pid) => pid && pid > 0,
@@ -185,7 +192,7 @@ export class Host {
           ...{ ttl: 20, loop_wait: loopWait, retry_timeout: 5, synchronous_mode: true },
           postgresql: { use_pg_rewind: true, parameters: { shared_buffers: '32MB' } },
         },
-        // Without the two for `auth` every user of this machine would be let in without a password.
+        // Without the two `auth` options, any local user could connect without a password.
         initdb: [
           ...[{ encoding: 'UTF8' }, 'data-checksums'],
           ...[{ 'auth-local': 'peer' }, { 'auth-host': 'scram-sha-256' }],
@@ -197,7 +204,7 @@ export class Host {
         bin_dir: serverFolder(),
         pgpass: join(folder, 'pgpass'),
         authentication: { superuser, replication, rewind },
-        // A replica need not wait until the primary has its next checkpoint.
+        // So that a new replica need not wait for the primary's next checkpoint.
         basebackup: [{ checkpoint: 'fast' }],
         parameters: { unix_socket_directories: folder },
       },
@@ -230,7 +237,7 @@ function signal(pid, name) {
   try {
     process.kill(pid, name)
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Starts three databases on this machine, shows which of them takes writes, and lets you kill that one. README.md
- * says what it needs.
+ * Starts three PostgreSQL servers on this machine, shows which one is the primary, and lets you
+ * kill it. README.md lists the prerequisites.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,7 +23,7 @@ console.log(`Three databases begin. Their logs are in ${folder}.
 Say kill, and the host of the primary dies; start, and it returns; quit.`)
 
 const lines = createInterface({ input: process.stdin })
-/** The primary's host that was killed last, and when. */
+/** The most recently killed primary, and when it was killed. */
 let killed = { name: '', at: 0 }
 const over = new AbortController()
 lines.on('line', (line) => void obey(line.trim()))

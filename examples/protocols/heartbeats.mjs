@@ -1,10 +1,10 @@
 /**
- * A protocol for the simulator: every node sends every other a heartbeat, and whoever is silent for too long is down.
+ * An example protocol for the simulator: all-to-all heartbeats with a fixed timeout.
  *
  *     murmur simulate detection --compare ./heartbeats.mjs:timeout=3000
  *
- * A heartbeat is `NAME ADDRESS`: its sender, and any address that the sender knows, so that all find each other. A
- * goodbye is `-NAME`.
+ * A heartbeat is `NAME ADDRESS`: the sender's name and a random address that it knows, so that all
+ * nodes discover each other. A leave message is `-NAME`.
  *
  * @import { SimulatedEffect, SimulatedNode, SimulatedMachine } from 'murmuration-cluster'
  */
@@ -35,9 +35,9 @@ export const settings = {
  */
 export function start({ name, address, seeds, members, random, settings: given, now }) {
   const [interval, timeout] = [Number(given['interval']), Number(given['timeout'])]
-  /** When each member that is up was heard last, by name. */
+  /** Time of the last heartbeat from each live member, by name. */
   const heard = new Map(members.map((member) => [member.name, now]))
-  /** Where to send: the seeds, and whoever was ever heard. */
+  /** Heartbeat targets: the seeds and every address learned since. */
   const addresses = new Set([...seeds, ...members.map(({ address }) => address)])
 
   /** @param {string} text */
@@ -52,7 +52,7 @@ export function start({ name, address, seeds, members, random, settings: given, 
   const tell = (kind, member) => ({ kind: 'event', event: { kind, member } })
 
   return {
-    // Not all at the same moment.
+    // A random offset keeps the nodes from sending at the same moment.
     wakeAt: now + random.between(0, interval),
 
     wake(time) {

@@ -1,7 +1,7 @@
 /**
- * A room where it lives: in one process at a time, which puts the changes of all writers in order.
- * What a writer is told to be safe is in the rows of the cluster, and others see only that: when
- * this process dies, whoever opens the room next has all of it.
+ * The server side of a room. One process at a time owns a room and orders the changes of all
+ * writers. A change is acknowledged and shown to others only after it is stored in the cluster, so
+ * the next owner has it if this process dies.
  */
 import { applied, isChange, pastAll } from './text.js'
 
@@ -10,34 +10,40 @@ import { applied, isChange, pastAll } from './text.js'
  * @typedef {{ by: string, turn: number, change: Change }} Entry
  * @typedef {{ text: string, version: number, log: Entry[], turns: Record<string, number> }} Stored
  * @typedef {{ by: string, turn: number, version: number, changes: Change[] }} Edit
- * @typedef {object} Rows both try until it is done, or the room is to live elsewhere
+ * @typedef {object} Rows both methods retry until they succeed or the room changes owner
  * @property {() => Promise<string | null>} read
  * @property {(value: string) => Promise<void>} write
  */
 
-/** Longest text, in characters. */
+/** In characters. */
 const TEXT_MAX = 50_000
-/** Letters of changes that are remembered: who missed more of them is given the whole text. */
+/**
+ * Size of the change log, in characters of JSON. A reader that is further behind gets the full
+ * text.
+ */
 const LOG_MAX = 20_000
-/** Writers whose last turn is remembered. */
+/** Number of writers whose last sequence number (`turn`) is kept for deduplication. */
 const WRITERS = 200
 
 export class Room {
   /** @type {Stored} */
   #now = { text: '', version: 0, log: [], turns: {} }
-  /** The same as the rows have it. */
+  /** The state that is durably stored in the cluster. */
   #safe = this.#now
   /** @type {Rows} */
   #rows
   /** @type {AbortSignal} */
   #signal
   #writing = false
-  /** Woken when more is safe, and when the room goes elsewhere. @type {(() => void)[]} */
+  /**
+   * Called when a write finishes or the room changes owner.
+   * @type {(() => void)[]}
+   */
   #waiting = []
 
   /**
    * @param {Rows} rows
-   * @param {AbortSignal} signal aborts when it is to live elsewhere
+   * @param {AbortSignal} signal aborted when this process loses the room
    */
   static async open(rows, signal) {
     const room = new Room(rows, signal)
@@ -54,8 +60,8 @@ export class Room {
   }
 
   /**
-   * What is new since a version: changes, or the whole text where these are forgotten, and for who
-   * has none yet and says -1. Waits for news as long as there are none.
+   * Long-polls for the changes since `version`. Returns the full text instead if the log no longer
+   * reaches back that far, or if the reader is new and sends -1.
    *
    * @param {{ by: string, version: number, wait: number }} reader
    */
@@ -68,8 +74,8 @@ export class Room {
   }
 
   /**
-   * Takes the changes of one writer, who may send them again until it is told that they are safe:
-   * each turn counts once.
+   * Applies a writer's changes and resolves once they are stored. Retries are safe, because each
+   * `turn` is applied only once.
    *
    * @param {Edit} edit
    */
@@ -101,7 +107,7 @@ export class Room {
     return { stale: false }
   }
 
-  /** One write at a time: what comes meanwhile goes with the next. */
+  /** Keeps one write in flight. Changes that arrive meanwhile go into the next write. */
   async #write() {
     if (this.#writing) return
     this.#writing = true
@@ -109,7 +115,8 @@ export class Room {
       const next = this.#now
       await this.#rows.write(JSON.stringify(next)).then(
         () => (this.#safe = next),
-        // It is gone from here, and nobody was told that this is safe.
+        // The room has changed owner. These changes were never acknowledged, so they can be
+        // dropped.
         () => undefined,
       )
       this.#wake()
@@ -137,10 +144,11 @@ function latest(log) {
 }
 
 /**
- * What a browser sent, or undefined where it is none of it.
+ * Parses a browser's request. Returns undefined if it is invalid.
  *
  * @param {string} body
- * @returns {{ kind: 'read', by: string, version: number, wait: number } | { kind: 'edit' } & Edit | undefined}
+ * @returns {{ kind: 'read', by: string, version: number, wait: number } | { kind: 'edit' } & Edit |
+ *   undefined}
  */
 export function readAsked(body) {
   const { kind, by, version, wait, turn, changes } = JSON.parse(body)

@@ -1,4 +1,6 @@
-/** The text of a room in the rows of the cluster, over the HTTP API of the agent beside it. */
+/**
+ * Stores the text of a room in the cluster's key-value store, through the local agent's HTTP API.
+ */
 import { setTimeout as pause } from 'node:timers/promises'
 
 /** @typedef {import('./room.js').Rows} Rows */
@@ -10,12 +12,13 @@ const PAUSE = 100
 /**
  * @param {{ api: string }} agent
  * @param {string} room
- * @param {import('murmuration-cluster').Tenure} tenure of its part: its signal ends reading and
- *   writing, and from whoever had the part before no write is taken any more
+ * @param {import('murmuration-cluster').Tenure} tenure the lease on the room's shard. Its signal
+ *   cancels
+ *   requests, and its fencing token locks out the previous owner
  * @returns {Rows}
  */
 export function rowsOf({ api }, room, { lock, token, signal }) {
-  // URLs drop these names, encoded or not: the row would be asked for without end.
+  // URL normalization removes these names even if encoded, so the request would be retried forever.
   if (['', '.', '..'].includes(room)) throw new RangeError(`no room can be called "${room}"`)
   const query = new URLSearchParams({ fence: `${lock}:${token}` })
   const url = `http://${api}/v1/kv/${KEYSPACE}/${encodeURIComponent(room)}`
@@ -27,9 +30,9 @@ export function rowsOf({ api }, room, { lock, token, signal }) {
         const said = /** @type {any} */ (await answer.json())
         if (answer.ok) return said
       } catch {
-        // The connection broke, or the part is to live elsewhere: then the pause throws.
+        // The connection failed, or the shard was lost. In the second case the pause below throws.
       }
-      // Until enough replicas answer, and at first until the keyspace is there.
+      // Retry until the keyspace exists and enough replicas respond.
       await pause(PAUSE, undefined, { signal })
     }
   }
@@ -41,7 +44,10 @@ export function rowsOf({ api }, room, { lock, token, signal }) {
   }
 }
 
-/** The wish is kept until it is done: it is said until it was taken, or the keyspace is there. */
+/**
+ * Retries until the keyspace exists or the agent accepts the request, which the agent then keeps
+ * until it is applied.
+ */
 export async function createKeyspace(/** @type {{ api: string }} */ { api }) {
   const body = JSON.stringify({ kind: 'create', keyspace: KEYSPACE, replication: { dc1: COPIES } })
   for (;;) {

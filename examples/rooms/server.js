@@ -1,7 +1,7 @@
 /**
- * Rooms in which several browsers write one text. Each agent of a cluster runs this and serves the
- * page; every room lives in exactly one of them, and any of them takes any request. README.md says
- * how to start it; in a server of your own, call it with what `runAgent` gives.
+ * Collaborative text rooms. Every agent runs this module and serves the page. Each room is owned by
+ * exactly one agent, and any agent accepts requests for any room. README.md explains how to start
+ * it. In your own server, call the default export with the result of `runAgent`.
  */
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -15,11 +15,17 @@ import { createKeyspace, rowsOf } from './rows.js'
  * @typedef {{ tenure: import('murmuration-cluster').Tenure, since: number, rooms: Map<string, Promise<Room>> }} Part
  */
 
-/** For good: the row of a room is guarded by the lock of its part, and a row has one lock. */
+/**
+ * Must never change: a room's row is fenced by the lock of its shard, and a row can have only one
+ * lock.
+ */
 const PARTS = 64
-/** The page of an agent is so far above its API: http://127.0.0.1:8080 for the first local one. */
+/**
+ * The page's port is the API port plus this offset: http://127.0.0.1:8080 for the first local
+ * agent.
+ */
 const PORTS = 100
-/** Under this key each agent tells the others where its page is. */
+/** Each agent gossips the URL of its page under this key. */
 const PAGE = 'page'
 
 const files = new Map([
@@ -43,11 +49,14 @@ export default async function serveRooms(agent) {
   })
   agent.command({ kind: 'publish', key: PAGE, value: Buffer.from(page) })
   const close = () => server.close()
-  // It rejects where the agent had to end by itself, which whoever runs the agent is told.
+  // `ended` rejects if the agent failed. The code that started the agent reports that error.
   agent.ended.then(close, close)
 }
 
-/** Takes part: rooms whose part this agent owns live here. @param {Agent} agent */
+/**
+ * Joins the shard group, and hosts the rooms of the shards that this agent owns.
+ * @param {Agent} agent
+ */
 function shareRooms(agent) {
   /** @type {Map<number, Part>} */
   const parts = new Map()
@@ -83,7 +92,7 @@ async function answer(agent, share, request, response) {
   const nodes = nodesOf(agent)
   const { origin } = request.headers
   if (origin !== undefined) {
-    // Any page that a browser shows could write here: only those of these agents may.
+    // Allow only the agents' own pages as origins; otherwise any website could write here.
     if (!nodes.some(({ page }) => page === origin)) return response.writeHead(403).end()
     response.setHeader('access-control-allow-origin', origin)
   }
@@ -99,11 +108,14 @@ async function answer(agent, share, request, response) {
   const [room] = rooms
   if (pathname !== '/ask' || room === undefined) return response.writeHead(404).end()
   const body = Buffer.concat(await request.toArray())
-  // Each turn of a writer counts once: it does no harm to ask twice.
+  // Retries are safe, because the room deduplicates each writer's edits.
   return response.end(await share.ask(room, body, { repeatable: true }))
 }
 
-/** All agents that have a page, whether or not they are up. @param {Agent} agent */
+/**
+ * Lists all agents that serve the page, including those that are down.
+ * @param {Agent} agent
+ */
 function nodesOf(agent) {
   const nodes = agent.node.view(agent.now()).members.flatMap(({ name, liveness, facts }) => {
     const page = facts.find(({ key }) => key === PAGE)?.value

@@ -10,7 +10,7 @@
  */
 
 /**
- * The change that makes one text of another, as one piece.
+ * Computes the change from `before` to `after`, as one contiguous replacement.
  *
  * @param {string} before
  * @param {string} after
@@ -31,7 +31,10 @@ export function changeOf(before, after) {
   return trimmed(steps)
 }
 
-/** Whether a cut there would part the halves of one character. @param {string} text @param {number} at */
+/**
+ * @param {string} text
+ * @param {number} at
+ */
 function isHalf(text, at) {
   return (
     /^[\uDC00-\uDFFF]/.test(text.slice(at, at + 1)) && /[\uD800-\uDBFF]$/.test(text.slice(0, at))
@@ -39,9 +42,10 @@ function isHalf(text, at) {
 }
 
 /**
+ * Applies a change to a text.
  * @param {string} text
  * @param {Change} change
- * @throws {RangeError} when it goes beyond the end of the text
+ * @throws {RangeError} if the change extends past the end of the text
  */
 export function applied(text, change) {
   let place = 0
@@ -60,11 +64,11 @@ export function applied(text, change) {
 }
 
 /**
- * Carries two changes of one text past each other.
+ * Transforms two concurrent changes against each other.
  *
- * @param {Change} first of two that put text in at one place its own comes first
+ * @param {Change} first its text comes first if both insert at the same position
  * @param {Change} second
- * @returns {[Change, Change]} the first as it is after the second, and the second after the first
+ * @returns {[Change, Change]} `first` to apply after `second`, and `second` to apply after `first`
  */
 export function past(first, second) {
   const one = /** @type {Step[]} */ ([])
@@ -104,8 +108,8 @@ export function pastAll(change, others) {
 }
 
 /**
- * Where a caret is after a change of somebody else: text put in there comes behind it, so that two
- * who write at one place do not mix their letters.
+ * Returns the caret's position after a remote change. Text inserted at the caret goes after it, so
+ * that two people typing at one position do not interleave their letters.
  *
  * @param {number} place
  * @param {Change} change
@@ -126,7 +130,7 @@ export function placeAfter(place, change) {
 }
 
 /**
- * Whether something that came over a network is a change.
+ * Validates a change received from the network.
  *
  * @param {unknown} value
  * @returns {value is Change}
@@ -138,14 +142,14 @@ export function isChange(value) {
   )
 }
 
-/** A change, step by step. */
+/** Consumes the steps of a change incrementally. */
 class Walk {
   /** @param {Change} change */
   constructor(change) {
     this.steps = [...change]
   }
 
-  /** The text that is put in here, '' for none. */
+  /** Consumes and returns the current step if it is an insertion; otherwise returns ''. */
   takeText() {
     const [step] = this.steps
     if (typeof step !== 'string') return ''
@@ -153,13 +157,17 @@ class Walk {
     return step
   }
 
-  /** Characters of one kind from here on; for ever behind the last step. */
+  /** Characters left in the current retain or delete step; infinite after the last step. */
   get length() {
     const [step] = this.steps
     return typeof step === 'number' ? Math.abs(step) : Infinity
   }
 
-  /** Goes on by so many of them. @param {number} length @returns whether they are kept */
+  /**
+   * Consumes part of the current step.
+   * @param {number} length
+   * @returns whether the characters are retained
+   */
   walk(length) {
     const [step] = this.steps
     if (typeof step !== 'number') return true
@@ -170,7 +178,11 @@ class Walk {
   }
 }
 
-/** Adds a step, joined to one of its kind. @param {Step[]} steps @param {Step} step */
+/**
+ * Appends a step, merging it with the last one if they are of the same kind.
+ * @param {Step[]} steps
+ * @param {Step} step
+ */
 function push(steps, step) {
   const last = steps.at(-1)
   if (step === 0 || step === '') return
@@ -180,7 +192,11 @@ function push(steps, step) {
   else steps.push(step)
 }
 
-/** Without what only keeps the end. @param {Step[]} steps @returns {Change} */
+/**
+ * Drops a final retain step, which is implied.
+ * @param {Step[]} steps
+ * @returns {Change}
+ */
 function trimmed(steps) {
   const last = steps.at(-1)
   return typeof last === 'number' && last > 0 ? steps.slice(0, -1) : steps

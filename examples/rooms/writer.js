@@ -1,23 +1,25 @@
 /**
- * What one browser knows of a room: the text as its owner last told it, and after it what was typed
- * here. That is kept until it comes back among the changes of all, and carried past those of others
+ * The browser's state of a room: the last text confirmed by the owner, plus local changes. A local
+ * change is kept until it appears in the owner's log, and is transformed against remote changes
  * meanwhile.
  */
 import { applied, changeOf, pastAll } from './text.js'
 
 /**
  * @typedef {import('./text.js').Change} Change
- * @typedef {{ version: number, log: { by: string, change: Change }[] }} News changes since a version
- * @typedef {{ version: number, text: string, turn: number }} Whole the text itself, where these are
- *   forgotten, and the last turn of this writer that is in it
+ * @typedef {{ version: number, log: { by: string, change: Change }[] }} News changes since a
+ *   version
+ * @typedef {{ version: number, text: string, turn: number }} Whole the full text, sent if the log
+ *   is too
+ *   short, and this writer's last turn that it includes
  */
 
 export class Writer {
-  /** As the owner of the room knows it. */
+  /** This writer's ID. */
   by
-  /** What the browser shows. */
+  /** The text that the browser shows. */
   shown = ''
-  /** Of the text that the owner told; -1 before it told any. */
+  /** Version of the confirmed text; -1 before the first response. */
   version = -1
   #told = ''
   #turn = 0
@@ -31,19 +33,25 @@ export class Writer {
     this.by = by
   }
 
-  /** Changes that are not known to be safe. */
+  /** Number of local changes that are not confirmed yet. */
   get waiting() {
     return this.#sent.length + this.#typed.length
   }
 
-  /** @param {string} text what is shown now */
+  /**
+   * Records a local edit.
+   * @param {string} text the new content of the editor
+   */
   type(text) {
     const change = changeOf(this.shown, text)
     if (change.length > 0) this.#typed = [...this.#typed, change]
     this.shown = text
   }
 
-  /** What to send, again and again until there is something else; undefined for nothing. */
+  /**
+   * The edit to send, or undefined. Stays the same until it is confirmed; reading it then starts
+   * the next turn.
+   */
   get turn() {
     if (this.version < 0) return undefined
     if (this.#sent.length === 0 && this.#typed.length > 0) {

@@ -1,6 +1,7 @@
 /**
- * Three copies of a web server, and a balancer that asks its agent which of them are up. 200 requests a second go through
- * it. Kill a copy with 1, 2 or 3, restart all of them one after another with r, and end with q.
+ * Three web server instances behind a load balancer that gets the live instances from its agent.
+ * 200 requests per second go through it. Press 1, 2 or 3 to kill an instance, r for a rolling
+ * restart, and q to quit.
  *
  *     npm run build && node examples/services/main.js
  */
@@ -11,11 +12,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { configurationOf, runAgent } from 'murmuration-cluster'
 
 const COPIES = [1, 2, 3]
-/** Requests a second. */
 const RATE = 200
 const BALANCER = 8300
 
-/** One copy: an HTTP server, and an agent that tells the others of it. @param {string} name @param {string} seed */
+/**
+ * Runs one instance: an HTTP server, and an agent that registers it as a service.
+ * @param {string} name
+ * @param {string} seed
+ */
 async function serve(name, seed) {
   if (!process.connected) return
   process.on('disconnect', () => process.exit())
@@ -31,7 +35,10 @@ async function serve(name, seed) {
   process.send?.('ready')
 }
 
-/** @param {string} seed @returns a copy in a process of its own */
+/**
+ * @param {string} seed
+ * @returns the instance's child process
+ */
 async function start(/** @type {number} */ copy, seed) {
   const child = fork(process.argv[1] ?? '', [`web${copy}`, seed])
   await once(child, 'message')
@@ -63,7 +70,10 @@ async function balance() {
   return agent
 }
 
-/** Asks again and again, and counts who answered. @param {Map<string, number>} counts */
+/**
+ * Sends requests continuously, and counts the responses by instance.
+ * @param {Map<string, number>} counts
+ */
 function ask(counts) {
   const count = (/** @type {string} */ who) => counts.set(who, (counts.get(who) ?? 0) + 1)
   setInterval(() => {
@@ -82,7 +92,10 @@ async function main() {
   ask(counts)
   console.log('web1 to web3 answer. Press 1, 2 or 3 to kill one, r to restart all, q to end.')
 
-  /** Ends a copy, and starts it anew. @param {number} i @param {NodeJS.Signals} signal */
+  /**
+   * @param {number} i
+   * @param {NodeJS.Signals} signal
+   */
   const restart = async (i, signal) => {
     const ended = copies[i]
     ended?.kill(signal)
@@ -103,12 +116,12 @@ async function main() {
         await restart(i, 'SIGTERM')
       }
   }
-  /** One thing after the other, or a copy would be started twice. */
+  /** Handle keys one at a time; otherwise an instance could be started twice. */
   let pressed = Promise.resolve()
   if (process.stdin.isTTY) process.stdin.setRawMode(true)
   process.stdin.on('data', (keys) => {
     for (const key of String(keys)) {
-      // The copies end with this process.
+      // The instances exit when this process does.
       if (key === 'q' || key === '\u0003') process.exit()
       pressed = pressed.then(() => press(key))
     }

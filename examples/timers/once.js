@@ -1,14 +1,17 @@
 /**
- * Timers that every process of a cluster has, and of which each run happens in one of them: for node-cron
- * and for @nestjs/schedule, or whatever else calls a function at a time.
+ * Distributed timers: every process has the same schedule, but each run executes in only one of
+ * them. Works with node-cron, @nestjs/schedule or any other scheduler.
  */
 import { LockError } from 'murmuration-cluster'
 
-/** Milliseconds by which the clocks of the processes may differ: whoever comes later finds the run taken. */
+/**
+ * A run's lock is held this long, so that a process with a slow clock still finds the run taken.
+ */
 const LATE = 30_000
 
 /**
- * For `setRunCoordinator` of node-cron, tried with 4.6, and tasks with `distributed: true`.
+ * A coordinator for node-cron's `setRunCoordinator` and tasks with `distributed: true`. Tested with
+ * 4.6.
  *
  * @param {import('murmuration-cluster').Agent} agent
  */
@@ -16,7 +19,7 @@ export function coordinatorOf(agent) {
   /** @type {Map<string, import('murmuration-cluster').Lock>} */
   const runs = new Map()
   return {
-    /** @param {string} key of one run of one task */
+    /** @param {string} key identifies one run of one task */
     async shouldRun(key) {
       const lock = await tried(agent, `cron/${key}`)
       if (lock !== undefined) runs.set(key, lock)
@@ -32,18 +35,20 @@ export function coordinatorOf(agent) {
 }
 
 /**
- * The guard for a method with `@Cron` of @nestjs/schedule, tried with 12.0:
+ * Guards a `@Cron` method of @nestjs/schedule (tested with 12.0):
  * `return once(this.agent, 'report', () => ...)`.
  *
  * @param {Pick<import('murmuration-cluster').Agent, 'lock'>} agent
  * @param {string} name
  * @param {() => unknown} run
- * @param {number} late less than the time between two runs
+ * @param {number} late minimum time to hold the lock; must be shorter than the interval between
+ *   runs
  */
 export async function once(agent, name, run, late = LATE) {
   const lock = await tried(agent, `once/${name}`)
   if (lock === undefined) return
-  // Counted from the beginning of the run: after a long one the next may be due at once, and somebody has to get it.
+  // Count from the start of the run: after a long run the next may be due at once, and must find
+  // the lock free.
   const over = new Promise((resolve) => setTimeout(resolve, late).unref())
   try {
     await run()
@@ -55,7 +60,8 @@ export async function once(agent, name, run, late = LATE) {
 /**
  * @param {Pick<import('murmuration-cluster').Agent, 'lock'>} agent
  * @param {string} name
- * @returns {Promise<import('murmuration-cluster').Lock | undefined>} undefined where another process has it
+ * @returns {Promise<import('murmuration-cluster').Lock | undefined>} undefined if another process
+ *   holds the lock
  */
 async function tried(agent, name) {
   try {

@@ -1,6 +1,6 @@
 /**
- * Checks at the end of a run that all live nodes agree: exactly the live nodes are alive in every member table, with
- * their newest facts, and all tables have the same digest.
+ * Checks at the end of a run that all live nodes agree: every member table lists exactly the live
+ * nodes as alive, with their latest metadata, and all tables have the same digest.
  */
 import type { Node } from '../../src/cluster/node.js'
 import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
@@ -9,7 +9,7 @@ import type { VirtualHost } from '../host.js'
 import type { Check } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-/** A host whose node runs, with its member table. */
+/** A host with a running node, and that node's member table. */
 export interface Living {
   readonly host: VirtualHost
   readonly table: ReadonlyMemberTable
@@ -39,7 +39,6 @@ export class Agreement implements Check {
   }
 }
 
-/** The hosts whose nodes run, with their tables. */
 export function livingOf(hosts: readonly VirtualHost[]): Living[] {
   return hosts.flatMap((host) => (speaks(host.node) ? [{ host, table: host.node.table }] : []))
 }
@@ -48,7 +47,10 @@ function speaks(node: Node | undefined): node is Node {
   return node?.running === true
 }
 
-/** Whether these nodes agree and are right. Equal digests mean equal tables, so only one is compared with the truth. */
+/**
+ * Whether the member tables are equal and correct. Equal digests imply equal tables, so only the
+ * first is compared with the actual state.
+ */
 export function agree(living: readonly Living[]): boolean {
   const first = living[0]?.table
   if (first === undefined) return true
@@ -56,14 +58,14 @@ export function agree(living: readonly Living[]): boolean {
   return same && misbeliefs(first, living).length === 0 && !living.some(suspects)
 }
 
-/** Whether a node suspects somebody. The digest does not show it, because a suspicion is local. */
+/** Whether a node suspects any member. Suspicion is local, so the digest does not reflect it. */
 function suspects({ table }: Living): boolean {
   for (let row = SELF; row < table.end; row++)
     if (table.has(row) && table.state(row) === 'suspect') return true
   return false
 }
 
-/** The errors in a member table, in words. */
+/** Describes each difference between a member table and the actual set of live nodes. */
 function misbeliefs(table: ReadonlyMemberTable, living: readonly Living[]): string[] {
   const wrong: string[] = []
   const expected = new Map(living.map((other) => [other.table.identity(SELF).hostId, other]))

@@ -1,6 +1,6 @@
 /**
- * Checks the member table of a node now and then: each host id has one row, the counts are right, the queues are within
- * their bounds, and the events that the node has given lead to the same members as the table.
+ * Periodically audits each member table: every host ID has one entry, the counts are correct, the
+ * queues are within their bounds, and the emitted events imply the same membership as the table.
  */
 import type { Node, NodeEvent } from '../../src/cluster/node.js'
 import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
@@ -9,7 +9,10 @@ import type { VirtualHost } from '../host.js'
 import type { Check, HostStep } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-/** Steps of a node between two checks: so many for each row, which keeps the cost of a step constant, and at least. */
+/**
+ * The interval between audits grows with the table, which keeps the amortized cost of a step
+ * constant.
+ */
 const STEPS_A_ROW = 4
 const STEPS_MIN = 32
 
@@ -25,7 +28,10 @@ export class Audit implements Check {
   private readonly context: CheckContext
   /** By host index; bounded by the hosts. */
   private readonly watched: Watched[] = []
-  /** The nodes that know each other from the beginning, so without events; bounded by the hosts. */
+  /**
+   * Nodes whose tables are preloaded with each other, and so emit no join events; bounded by the
+   * hosts.
+   */
   private readonly settled: ReadonlySet<string>
 
   constructor(context: CheckContext) {

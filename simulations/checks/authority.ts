@@ -1,6 +1,6 @@
 /**
- * Checks that what a node believes of another comes from that node: it existed, it had this incarnation and version, and
- * it published exactly these facts up to that version.
+ * Checks that a node's view of a member originates from that member: the member existed, reached
+ * this incarnation and version, and published exactly this metadata up to that version.
  */
 import type { MetadataEntry } from '../../src/gossip/wire/metadata-set.js'
 import type { Identity } from '../../src/gossip/identity.js'

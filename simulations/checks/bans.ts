@@ -1,4 +1,7 @@
-/** Checks that a removed or replaced member stays so, in every generation, and is never forgotten. */
+/**
+ * Checks that a removed or replaced member stays banned in every generation, and that its entry is
+ * never dropped.
+ */
 import { isBanned } from '../../src/gossip/precedence.js'
 import { inWords, type Check, type RowChange } from './check.js'
 import type { CheckContext } from './check-context.js'

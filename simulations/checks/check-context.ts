@@ -1,4 +1,7 @@
-/** What every check is given: the scenario, what has really happened, and a way to report violations. */
+/**
+ * The context passed to every check: the scenario, the ground truth, and a callback to report
+ * violations.
+ */
 import type { GossipSettings } from '../../src/gossip/settings.js'
 import type { VirtualHost } from '../host.js'
 import type { Scenario } from '../scenario.js'

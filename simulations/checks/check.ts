@@ -1,11 +1,14 @@
-/** The interface of a check, which watches a run and reports when one property of the protocol is violated. */
+/**
+ * The interface of an invariant check, which observes a run and reports violations of one protocol
+ * property.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import type { Node, NodeEvent } from '../../src/cluster/node.js'
 import type { TableChange, MemberSnapshot } from '../../src/gossip/table/members.js'
 import type { VirtualHost } from '../host.js'
 import type { Sent } from '../network.js'
 
-/** A change of one row in the member table of a host. `after` is null where the row was dropped. */
+/** A change to one entry in a host's member table. `after` is null if the entry was dropped. */
 export interface RowChange {
   readonly host: VirtualHost
   readonly change: TableChange
@@ -22,7 +25,10 @@ export interface HostStep {
 export interface Check {
   /** The name in reports. */
   readonly name: string
-  /** Called at the first step of a process. Its table may have restored rows already. */
+  /**
+   * Called at the first step of a process. Its table may already contain entries restored from
+   * disk.
+   */
   began?(step: HostStep): void
   /** Called for each change of a member table, in order. */
   changed?(change: RowChange): void
@@ -30,7 +36,7 @@ export interface Check {
   stepped?(step: HostStep): void
   /** Called for each message. */
   sent?(sent: Sent): void
-  /** Called for each event that a node gives. */
+  /** Called for each event that a node emits. */
   told?(event: NodeEvent, host: VirtualHost, now: Millis): void
   /** Called once at the end of the run. */
   ended?(hosts: readonly VirtualHost[], now: Millis): void
@@ -43,7 +49,7 @@ export interface Violation {
   readonly what: string
 }
 
-/** A row in words, for a violation. */
+/** Formats a member table entry for a violation report. */
 export function inWords(stood: MemberSnapshot | null): string {
   if (stood === null) return 'nothing'
   const { identity, state, incarnation, version } = stood

@@ -1,6 +1,6 @@
 /**
- * Checks that a node drops a tombstone only when all members have it. Otherwise one of them, even one that is down now,
- * could bring the dead member back.
+ * Checks that a node drops a tombstone only once all members have it. Otherwise a member without
+ * it, even one that is currently down, could resurrect the dead member.
  */
 import type { InstanceId } from '../../src/gossip/identity.js'
 import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
@@ -30,7 +30,9 @@ export class Collection implements Check {
     }
   }
 
-  /** Whether a host, or its disk if it is down, has this member as one that is not gone. */
+  /**
+   * Whether a host (or its disk, if the host is down) still lists the member without a tombstone.
+   */
   private lacks(host: VirtualHost, life: number, tag: InstanceId): boolean {
     if (host.life !== life) return false
     if (host.node !== undefined) return holds(host.node.table, tag)

@@ -1,12 +1,15 @@
 /**
- * Counts how often checkers let something pass that they would otherwise report, by the reason. The swarm shows the
- * numbers: an exception that applies to all of a kind hides bugs.
+ * Counts, by reason, how often a checker tolerates something that it would otherwise report. The
+ * swarm prints the counts, because an exemption that applies too often hides bugs.
  */
 export class Excuses {
-  /** By reason; bounded by the exceptions in the code. */
+  /** By reason; bounded by the exemptions in the code. */
   readonly counts: Record<string, number> = {}
 
-  /** @returns true, to stand at the end of the condition for the exception */
+  /**
+   * Records one use of an exemption.
+   * @returns always true, so that the call can be the last operand of the exemption's condition
+   */
   allow(why: string): boolean {
     this.counts[why] = (this.counts[why] ?? 0) + 1
     return true

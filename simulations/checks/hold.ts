@@ -1,15 +1,17 @@
-/** How long the faults of a scenario can keep a process from reading its messages and looking at its timers. */
+/** Computes how long a scenario's faults can keep a process from handling messages and timers. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Fault } from '../fault.js'
 import type { Scenario } from '../scenario.js'
 
-/** The most messages that wait in a socket. */
 const BACKLOG = 250
 
-/** A process that runs for less than this between two holds does not catch up, so that they count as one. */
+/**
+ * Two pauses separated by less than this count as one, because the process cannot catch up between
+ * them.
+ */
 const BREATH: Millis = 1000
 
-/** The longest time for which a process may be held up. */
+/** Returns the longest time for which any process may be paused. */
 export function longestHold({ steps }: Scenario): Millis {
   const holds = steps
     .map(({ at, fault }) => ({ at, end: at + holdOf(fault) }))

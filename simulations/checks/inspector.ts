@@ -1,4 +1,7 @@
-/** Calls the hooks of all checks as things happen in a world, and collects the violations. */
+/**
+ * Dispatches the events of a simulated world to the hooks of all checks, and collects the
+ * violations.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import { createGossipSettings } from '../../src/gossip/settings.js'
 import type { VirtualHost } from '../host.js'
@@ -9,22 +12,21 @@ import type { CheckContext } from './check-context.js'
 import { Excuses } from './excuses.js'
 import { Truth } from './truth.js'
 
-/** Violations kept of one run. The first one matters most, because later ones may be its consequences. */
+/** Limit per run. The first violation matters most, because later ones may be its consequences. */
 const VIOLATIONS_MAX = 50
 
 export class Inspector {
-  /** At most VIOLATIONS_MAX. */
+  /** At most `VIOLATIONS_MAX`. */
   readonly violations: Violation[] = []
   readonly excuses = new Excuses()
   private readonly world: World
-  private readonly checks: readonly Check[] // bounded by those of a run
+  private readonly checks: readonly Check[] // bounded by the checks of a run
   private readonly began: readonly Hooked<'began'>[] // bounded by the checks
   private readonly changed: readonly Hooked<'changed'>[] // bounded by the checks
   private readonly stepped: readonly Hooked<'stepped'>[] // bounded by the checks
-  /** The last life seen of each host, by its index; bounded by the hosts. */
+  /** The last observed start count of each host, by host index; bounded by the hosts. */
   private readonly lives: number[] = []
 
-  /** @param makers make the checks */
   constructor(
     world: World,
     scenario: Scenario,

@@ -1,6 +1,6 @@
 /**
- * Checks that only live nodes become members or come back from `down`. Neither old gossip nor an old disk may make a
- * member of a node that has ended.
+ * Checks that only live nodes become members or recover from `down`. Neither stale gossip nor a
+ * stale disk may add a node whose process has ended.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { SELF } from '../../src/gossip/table/members.js'
@@ -9,7 +9,7 @@ import { inWords, type Check, type RowChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 import { longestHold } from './hold.js'
 
-/** The longest time that a message may take: it was true when it was sent. */
+/** A message may be in flight for this long, so it can describe a node that has since ended. */
 const UNDER_WAY: Millis = 6000
 
 export class OnlyTheLiving implements Check {

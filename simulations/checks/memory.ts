@@ -1,4 +1,7 @@
-/** Checks that a crash makes no node forget a tombstone: it stores each one soon, and restores it when it starts. */
+/**
+ * Checks that tombstones survive a crash: a node persists each one promptly and restores it on
+ * startup.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import { GOSSIP_STORAGE_KEYS, restoreGossipState } from '../../src/gossip/table/persisted-state.js'
 import { SELF } from '../../src/gossip/table/members.js'
@@ -21,7 +24,7 @@ interface Owed {
 export class Memory implements Check {
   readonly name = 'memory'
   private readonly context: CheckContext
-  /** Bounded by the tombstones that are made within STORED_WITHIN. */
+  /** Bounded by the tombstones created within `STORED_WITHIN`. */
   private readonly owed = new Map<VirtualHost, readonly Owed[]>()
 
   constructor(context: CheckContext) {

@@ -1,4 +1,6 @@
-/** Checks that the generation, incarnation and version of a member never go back in a member table. */
+/**
+ * Checks that the generation, incarnation and version of a member never decrease in a member table.
+ */
 import { inWords, type Check, type RowChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 

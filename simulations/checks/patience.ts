@@ -1,6 +1,7 @@
 /**
- * Checks that nobody is declared down too early. A live node must have had the shortest suspicion time to refute, since
- * somebody first suspected it. An ended process may be found dead sooner, but not before a quick restart would be over.
+ * Checks that no member is declared down too early. A live node must have had at least the minimum
+ * suspicion timeout to refute, counted from the first suspicion by any node. An exited process may
+ * be declared down sooner, but not before a quick restart could have completed.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { InstanceId } from '../../src/gossip/identity.js'
@@ -18,7 +19,10 @@ export class Patience implements Check {
   private readonly leastDead: Millis
   /** Hosts whose clocks jump forward, so that their suspicions end early; bounded by the hosts. */
   private readonly jumped: ReadonlySet<string>
-  /** The incarnations that these hosts declared down, which others then believe; bounded by the refutations. */
+  /**
+   * Incarnations that hosts with a clock jump declared down, which other nodes then adopt; bounded
+   * by the refutations.
+   */
   private readonly hasty = new Map<InstanceId, Set<number>>()
   /** When each incarnation was first suspected; bounded by the refutations. */
   private readonly accused = new Map<InstanceId, Map<number, Millis>>()
@@ -30,7 +34,7 @@ export class Patience implements Check {
     )
     const fastest = rates.reduce((most, rate) => Math.max(most, rate), 1)
     this.least = (context.settings.suspicionFactor * 1000) / fastest
-    // Where a proxy has closed a stream, the wait may have begun before the process ended.
+    // If a proxy closed a stream, the crash wait may have started before the process exited.
     const breaks = context.scenario.steps.some(
       ({ fault }) => fault.kind === 'refuse' && fault.breaks,
     )
@@ -52,8 +56,8 @@ export class Patience implements Check {
     const since = this.accused.get(tag)?.get(after.incarnation)
     const instance = this.context.truth.of(tag)
     const drained = (instance?.endedAt ?? null) !== null
-    // A node sends nothing until it has stored its next generation. Behind a firewall that refuses connections it then
-    // looks as if it had ended.
+    // A node sends nothing until it has stored its next generation. Behind a firewall that refuses
+    // connections, it is then indistinguishable from an exited process.
     const isMute = instance?.host.node?.running === false
     const isPatient = since !== undefined && now - since >= this.least - 1
     const { excuses } = this.context
@@ -70,8 +74,8 @@ export class Patience implements Check {
   }
 
   /**
-   * Whether a node that knows only one other is cut off by a proxy that refuses everything. Then the other looks as if
-   * it had ended, and there is no third member to ask.
+   * Whether a node with a single peer is cut off by a proxy that refuses all traffic. The peer then
+   * appears to have exited, and there is no third member for an indirect probe.
    */
   private isAloneWith(host: VirtualHost, now: Millis): boolean {
     if ((host.node?.table.present ?? 0) > 1) return false
@@ -92,7 +96,7 @@ export class Patience implements Check {
     return now - (host.life === life ? host.diedAt : lastAt) >= this.leastDead - 1
   }
 
-  /** A clock that has jumped forward ends suspicions early, and others believe it. */
+  /** A forward clock jump ends suspicions early, and other nodes adopt the result. */
   private believe(tag: InstanceId, incarnation: number): void {
     this.context.excuses.allow('a clock that has jumped ends suspicions early')
     this.hasty.set(tag, (this.hasty.get(tag) ?? new Set()).add(incarnation))

@@ -1,6 +1,6 @@
 /**
- * Checks that within a generation a state is replaced only by one that takes precedence (SWIM, section 4.2). The rules
- * are written here a second time, and independently of the code of the node.
+ * Checks that within a generation a state is replaced only by one that takes precedence (SWIM,
+ * section 4.2). The rules are deliberately reimplemented here, independently of the node's code.
  */
 import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.js'
 import { inWords, type Check, type RowChange } from './check.js'

@@ -1,6 +1,6 @@
 /**
- * Checks that a node stores its generation before it sends anything under it, so that no generation of a host id is used
- * twice.
+ * Checks that a node persists its generation before sending under it, so that a host ID never
+ * reuses a generation.
  */
 import { Reader } from '../../src/base/bytes.js'
 import { GOSSIP_STORAGE_KEYS } from '../../src/gossip/table/persisted-state.js'
@@ -21,7 +21,10 @@ export class Promises implements Check {
   private readonly context: CheckContext
   /** The generation on each disk when last read, by host index; bounded by the hosts. */
   private readonly stored: Stored[] = []
-  /** The last generation that each host id has used, and in which life; bounded by the host ids. */
+  /**
+   * The last generation that each host ID used, and the start count at the time; bounded by the
+   * host IDs.
+   */
   private readonly spoken = new Map<
     HostId,
     { readonly life: number; readonly generation: number }

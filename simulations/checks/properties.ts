@@ -1,4 +1,4 @@
-/** The checks of every run. */
+/** Factories for the invariant checks that apply to every gossip run. */
 import { Agreement } from './agreement.js'
 import { Audit } from './audit.js'
 import { Authority } from './authority.js'

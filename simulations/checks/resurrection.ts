@@ -1,7 +1,7 @@
 /**
- * Checks that a generation that has left or was banned never comes back in the same member table, not even after its
- * tombstone was dropped. There is one exception: a node that was started with an old copy of its disk may have dropped
- * a tombstone too early, and then hear of an earlier generation as down.
+ * Checks that a generation that left or was banned never reappears in the same member table, even
+ * after its tombstone is dropped. One exception: a node started from a stale disk may drop a
+ * tombstone too early, and then learn of an earlier generation as down.
  */
 import type { HostId } from '../../src/gossip/identity.js'
 import { isGone, isPresent } from '../../src/gossip/precedence.js'
@@ -12,7 +12,10 @@ import type { CheckContext } from './check-context.js'
 export class Resurrection implements Check {
   readonly name = 'resurrection'
   private readonly context: CheckContext
-  /** The last generation of each host id that was gone in the table of a host; bounded by hosts and tombstones. */
+  /**
+   * For each host, the highest tombstoned generation of each host ID; bounded by hosts and
+   * tombstones.
+   */
   private readonly graves = new Map<VirtualHost, Map<HostId, number>>()
 
   constructor(context: CheckContext) {

@@ -1,6 +1,7 @@
 /**
- * Checks that no node believes itself suspected or dead: it refutes such news in the step in which it hears it. Only a
- * node that leaves or drains has itself as gone, and it then stops sending.
+ * Checks that no node lists itself as suspect or dead: it must refute such an update in the step
+ * that receives it. Only a leaving or draining node lists itself as gone, and it then stops
+ * sending.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { SELF } from '../../src/gossip/table/members.js'
@@ -10,7 +11,10 @@ import { inWords, type Check, type RowChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 import { longestHold } from './hold.js'
 
-/** Added to the time in which a leaving node tells others, because clocks drift and steps may be late. */
+/**
+ * Added to the time for which a leaving node may keep sending, to allow for clock drift and late
+ * steps.
+ */
 const SLACK: Millis = 5000
 
 export class SelfBelief implements Check {

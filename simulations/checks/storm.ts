@@ -1,6 +1,6 @@
 /**
- * Checks that no node sends too many messages in a second, and that none asks to be woken again and again at the same
- * time, which would hold up the simulation for ever.
+ * Checks that no node exceeds a message rate limit, and that no node keeps scheduling a wake-up for
+ * the current instant, which would livelock the simulation.
  */
 import { assert } from '../../src/base/assert.js'
 import type { VirtualHost } from '../host.js'
@@ -8,11 +8,14 @@ import type { Sent } from '../network.js'
 import type { Check, HostStep } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-/** The most messages a second: so many for each row, and so many more. Even repairs need far fewer. */
+/**
+ * A node may send `BESIDE` messages per second, plus this many per member. Even anti-entropy needs
+ * far fewer.
+ */
 const A_ROW = 100
 const BESIDE = 2000
 
-/** The most steps of a node at one time. Fewer messages can wait for it. */
+/** Exceeds the number of messages that can be queued for a node, so only a livelock reaches it. */
 const AT_ONCE = 10_000
 
 interface Second {
@@ -44,13 +47,13 @@ export class Storm implements Check {
     if (second.sent === most) this.context.report(from, `sent ${most} messages within a second`)
   }
 
-  /** Throws instead of reporting, because a run in which time stands still would never end. */
+  /** Throws instead of reporting, because a run in which time does not advance would never end. */
   stepped({ host, now }: HostStep): void {
     const second = this.of(host)
     if (second.at !== now) second.steps = 0
     second.at = now
     second.steps++
-    // Tested here as well, so that the text is not made at every step.
+    // The condition is outside the assertion to avoid building the message at every step.
     if (second.steps >= AT_ONCE) assert(false, `time passes for ${host.name} at ${now} ms`)
   }
 

@@ -1,6 +1,6 @@
 /**
- * Counts what happens in a run, to see that the checks had something to check. Where a count stays 0 in a whole swarm,
- * the swarm has not tested that case.
+ * Coverage counters for a run. A count that stays 0 across a whole swarm means that the case was
+ * never tested.
  */
 import type { Node, NodeEvent } from '../../src/cluster/node.js'
 import { SELF } from '../../src/gossip/table/members.js'
@@ -9,7 +9,7 @@ import type { VirtualHost } from '../host.js'
 import type { Sent } from '../network.js'
 import type { Check, HostStep, RowChange } from './check.js'
 
-/** The counts at the start, in the order in which they are printed. */
+/** The keys are in print order. */
 const NOTHING = {
   steps: 0,
   messages: 0,
@@ -85,7 +85,7 @@ export class RunTally implements Check {
     this.nodes.clear()
   }
 
-  /** Adds the counters of a host's last node, when it has ended. */
+  /** Adds the counters of a host's previous node, after that node has stopped. */
   private collect(host: VirtualHost): void {
     const counted = this.nodes.get(host)?.counters() ?? {}
     this.counts.syncs += counted['syncs'] ?? 0

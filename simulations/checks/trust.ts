@@ -12,7 +12,7 @@ import { isForGood, spanOf } from '../scenario.js'
 import type { Check } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-/** The time after which another fault has no effect on local health any more. */
+/** After this time, a fault no longer affects local health. */
 const QUIET: Millis = 40_000
 
 /** With fewer live members there are not enough relays. */
@@ -22,7 +22,7 @@ export class Trust implements Check {
   readonly name = 'trust'
   private readonly context: CheckContext
   private readonly whole: boolean
-  /** When nodes start and faults other than crashes last; bounded by the steps. */
+  /** The periods of node starts and of faults other than crashes; bounded by the steps. */
   private readonly disturbed: readonly (readonly [from: Millis, to: Millis])[]
   /** The last local health score of each host; bounded by the hosts. */
   private readonly scores = new Map<VirtualHost, number>()
@@ -52,8 +52,8 @@ export class Trust implements Check {
   }
 
   /**
-   * Whether at most one of the members in a table has ended, and enough others live to relay. A member that was declared
-   * down in this very step still counts, because the node had probed it before.
+   * Whether at most one member in the table has exited, and enough others are alive to relay
+   * probes. A member declared down in this step still counts, because the node probed it earlier.
    */
   private canBeHelped(table: ReadonlyMemberTable, now: Millis): boolean {
     let [there, missing] = [0, 0]

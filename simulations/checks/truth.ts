@@ -1,4 +1,4 @@
-/** What has really happened in a run, with which the checks compare what nodes believe. */
+/** The ground truth of a run. The checks compare the nodes' member tables with it. */
 import type { Millis } from '../../src/base/machine.js'
 import type { MetadataEntry, MetadataSet } from '../../src/gossip/wire/metadata-set.js'
 import type { Identity, InstanceId } from '../../src/gossip/identity.js'
@@ -14,13 +14,13 @@ export interface Instance {
   readonly life: number
   incarnation: number
   version: number
-  /** Its newest facts. */
+  /** The instance's current metadata. */
   facts: MetadataSet
-  /** All facts that it has published, by version; bounded by the scenario. */
+  /** Every metadata entry that the instance has published, by version; bounded by the scenario. */
   readonly published: Map<number, MetadataEntry>
-  /** When it made its last step. */
+  /** The time of the instance's last step. */
   lastAt: Millis
-  /** When it announced that it leaves or drains. */
+  /** When the instance announced a leave or drain. */
   endedAt: Millis | null
 }
 
@@ -40,13 +40,16 @@ export class Truth implements Check {
     return host.node === undefined ? undefined : this.of(host.node.table.identity(SELF).tag)
   }
 
-  /** Whether an instance runs, and has not announced its end. */
+  /** Whether an instance is running and has not announced a leave or drain. */
   lives({ identity, host, endedAt }: Instance): boolean {
     if (endedAt !== null || host.node === undefined) return false
     return host.node.table.identity(SELF).tag === identity.tag
   }
 
-  /** When an instance announced its end or made its last step; null while it lives. */
+  /**
+   * Returns when an instance announced a leave or drain, or else made its last step; null while it
+   * is alive.
+   */
   gone(instance: Instance): Millis | null {
     return instance.endedAt ?? (this.lives(instance) ? null : instance.lastAt)
   }

@@ -1,6 +1,6 @@
 /**
- * Checks that messages can be decoded, are within the size limit, and have the incarnation of their sender. That
- * incarnation makes up for a refutation that was lost.
+ * Checks that messages can be decoded, respect the size limit, and carry their sender's
+ * incarnation. That incarnation compensates for a lost refutation.
  */
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { SELF } from '../../src/gossip/table/members.js'
@@ -12,7 +12,9 @@ import type { Sent } from '../network.js'
 import type { Check } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-/** One message of so many is decoded, because that takes longer than to send it. */
+/**
+ * Only one in this many messages is decoded, because decoding costs more than simulating the send.
+ */
 const SAMPLE = 16
 
 export class WireCheck implements Check {

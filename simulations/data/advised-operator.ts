@@ -1,6 +1,7 @@
 /**
- * Somebody who does at night what the doctor says, word by word, at virtual hosts. Only what a step leaves open is
- * decided by how things are: whether a node runs, whether its disk is gone, whether a change is still wanted.
+ * A simulated operator who follows the doctor's advice literally on virtual hosts. The operator
+ * inspects the world only to evaluate the condition of a step: whether a node is running, its disk
+ * is lost, or a change is still wanted.
  */
 import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -10,22 +11,25 @@ import { findStopObjections } from '../../src/cluster/reports/stop-safety.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 
-/** What an operator looks after. */
+/** The cluster that an operator manages. */
 export interface Site {
   readonly world: World
   readonly hosts: readonly VirtualHost[]
-  /** What is found to be gone for good, by host id: such an agent cannot be started again. */
+  /** Host IDs of agents that are permanently lost and cannot be restarted. */
   readonly gone?: ReadonlySet<string>
-  /** Carries out what is done by hand: frees a disk, mends a network, copies a keyring. */
+  /** Applies a manual fix: frees disk space, repairs the network, or copies a keyring. */
   readonly mend?: () => void
-  /** Whether the agents came back at other addresses than the others know. */
+  /** Whether the agents restarted at new addresses that their peers do not know. */
   readonly moved?: true
 }
 
-/** Types a command at the agent of a host. @returns why it was refused, '' where it was not */
+/**
+ * Runs a CLI command against a host's agent.
+ * @returns the reason for a rejection, or '' on success
+ */
 type Typing = (at: VirtualHost, argv: readonly string[]) => Promise<string>
 
-/** The cases in which something cannot be started again. */
+/** Step conditions that apply only if a node cannot be restarted. */
 const GONE: ReadonlySet<AdvisedStep['when']> = new Set([
   'gone',
   'each gone',
@@ -41,13 +45,13 @@ function isCalled({ name, hostId }: VirtualHost, called: string): boolean {
 export class Operator {
   private readonly site: Site
   private readonly type: Typing
-  /** The host at which advice is asked for. */
+  /** The host on which the operator runs `murmur doctor`. */
   at: VirtualHost
-  /** Whether a step was taken that may lose data, as a last resort. */
+  /** Whether the operator executed a last-resort step that may lose data. */
   lost = false
-  /** Hosts that the advice of the hour wants left alone; bounded by the hosts. */
+  /** Hosts that the current advice says to leave untouched; bounded by the hosts. */
   private kept: readonly string[] = []
-  /** The host that was stopped last: a new agent is started there. */
+  /** The most recently stopped host. A `join` step starts a new agent on it. */
   private stopped: VirtualHost | undefined
 
   constructor(site: Site, at: VirtualHost, type: Typing) {
@@ -56,10 +60,10 @@ export class Operator {
     this.type = type
   }
 
-  /** Takes the steps of one finding in their order. */
+  /** Executes the steps of one finding in order. */
   async follow(steps: readonly AdvisedStep[]): Promise<void> {
     this.kept = steps.flatMap((step) => (step.do === 'keep' ? step.nodes : []))
-    // What is not to be had any more leads to the next way, and one way is enough.
+    // Steps can be alternatives: if a node cannot be started, only the first fallback is executed.
     let before: AdvisedStep['do'] | undefined
     let isGone = false
     for (const step of steps) {
@@ -97,12 +101,12 @@ export class Operator {
     return this.site.hosts.some((host) => isCalled(host, called) && host.node !== undefined)
   }
 
-  /** @returns false where it is not possible, because a disk is gone */
+  /** @returns false if the step is impossible because a disk is lost */
   private async take(step: AdvisedStep): Promise<boolean> {
     const { world, hosts, mend } = this.site
     switch (step.do) {
       case 'start':
-        // Such an agent has lost the directory.
+        // An agent named by `step.at` has lost its data directory, so it cannot be restarted.
         return step.at === undefined && step.nodes.map((name) => this.start(name)).every(Boolean)
       case 'stop':
         this.stop(step.node)
@@ -125,7 +129,7 @@ export class Operator {
       }
       case 'run': {
         const at = hosts.find(({ name }) => name === step.on) ?? this.at
-        // What another agent says counts from now on.
+        // From now on, follow the advice of that agent.
         if (step.argv.join(' ') === 'murmur doctor') this.at = at
         const others = hosts.filter((host) => host !== at).map(({ address }) => address)
         const argv = getStepCommand(step) ?? []
@@ -192,7 +196,7 @@ export class Operator {
     const node = assertDefined(host.node, `${called}, which runs`)
     if (!halts && findStopObjections(node.view(world.now), node.ringView()).length > 0) return
     this.stop(called)
-    // Keys are given to an agent that runs, all other settings before its start.
+    // Keys are installed on a running agent; all other settings are fixed before it starts.
     const isKeyed = flags.includes('--keyring')
     if (!isKeyed) this.site.mend?.()
     world.start(host, world.seedsOf(host))
@@ -201,7 +205,10 @@ export class Operator {
     this.site.mend?.()
   }
 
-  /** The section of the runbook: the newest one, or all that still vote, go on alone, and the others join them anew. */
+  /**
+   * Follows a recovery section of the runbook: the survivors (one or all of the nodes that still
+   * vote) recover the ring, and the other nodes rejoin with empty disks.
+   */
   private recover(section: string): void {
     const { world, gone } = this.site
     this.lost = true

@@ -1,4 +1,7 @@
-/** An operator who knows nothing but what the doctor says at one agent, and does that, one finding after the other. */
+/**
+ * Drives a simulated operator who knows only the doctor's findings at one agent, and follows them
+ * one at a time.
+ */
 import { AUTO_REBALANCE_MAX_IMBALANCE } from '../../src/cluster/changes/rules.js'
 import { diagnose } from '../../src/cluster/reports/doctor.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
@@ -13,7 +16,7 @@ export class Advised {
   private readonly world: World
   private readonly onFollowed: () => void
   private operator: Operator | undefined
-  /** The advice that was taken; bounded by the run. */
+  /** Bounded by the run. */
   private readonly taken = new Set<string>()
 
   constructor(world: World, onFollowed: () => void) {
@@ -21,7 +24,7 @@ export class Advised {
     this.onFollowed = onFollowed
   }
 
-  /** What the doctor still asks for, the grave things first. */
+  /** The findings that still require action, critical ones first. */
   get open(): readonly Finding<string>[] {
     const { world } = this
     const { node } = this.operator?.at ?? {}
@@ -31,7 +34,10 @@ export class Advised {
     return left.sort((a, b) => Number(b.grave) - Number(a.grave))
   }
 
-  /** Follows the gravest finding whose advice was not taken yet. Once there is none, it begins anew. */
+  /**
+   * Follows the most severe finding whose advice has not been tried. Once all have been tried,
+   * starts over.
+   */
   async follow(): Promise<void> {
     const { world, taken } = this
     const asked = world.live.find(({ node }) => node?.record !== undefined) ?? world.live[0]
@@ -53,20 +59,23 @@ export class Advised {
   }
 }
 
-/** It asks for more machines than the operator has. */
+/** This finding is ignored, because resolving it needs more machines than the operator has. */
 const WISH = 'keyspace.few-nodes'
 
-/** What is to be done only if waiting takes too long is not due in the minutes of a run. */
+/** Steps that apply only after a long wait never become due in a run of a few minutes. */
 function isDeed({ do: deed, when }: Finding['steps'][number]): boolean {
   return deed !== 'wait' && deed !== 'keep' && when !== 'late'
 }
 
-/** What is done by hand: in the calm only clocks are left to be mended. */
+/** The only manual fix needed after the fault phase is to correct the clocks. */
 function mend(world: World): void {
   for (const host of world.hosts) if (host.life > 0) world.setClock(host, 0)
 }
 
-/** Asks for the change that a command makes. @returns '' for a command that is taken */
+/**
+ * Submits the request that corresponds to a CLI command.
+ * @returns '' if the command is accepted, else the reason
+ */
 function typed(world: World, at: VirtualHost, argv: readonly string[]): string {
   const [, command, called = ''] = argv
   if (command === 'forget') {
@@ -107,7 +116,7 @@ function wishOf(
       const hostId = idOf(first)
       const heir = world.live.findLast(({ replaces }) => replaces && idOf(replaces) === hostId)
       const seen = node?.view(world.now).members.find((each) => each.hostId === heir?.hostId)
-      // A fault may have kept the newcomer from being met.
+      // A fault may have kept this node from discovering the replacement.
       if (seen === undefined || node?.record === undefined) return undefined
       const { name, address, dc, rack, tokenCount: tokens } = seen
       const { features } = node.record.record

@@ -1,6 +1,6 @@
 /**
- * Simulated clients that read and write rows through random coordinators, one operation at a time each, and check every
- * answer with the `History`.
+ * Simulated clients that read and write rows through random coordinators. Each has one operation in
+ * flight at a time, and every response is checked against the `History`.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
@@ -42,43 +42,46 @@ export interface Load {
   readonly keys: number
   /** The mean pause of a client between two operations. */
   readonly pause: Millis
-  /** One write of so many deletes the row. */
+  /** One in this many writes is a deletion. */
   readonly deletions?: number
   /** Whether most operations are at ONE. */
   readonly atOne?: boolean
-  /** Whether rows are written as in an import, with one question to each replica for many. */
+  /** Whether rows are written through the batch API, as in an import. */
   readonly batches?: boolean
   /** Whether half of the keys are protected by a lock, whose fencing token most of their reads and writes carry. */
   readonly guards?: boolean
-  /** Whether one operation of eight is on a key that is too long for the engine. */
+  /** Whether one in eight operations uses a key that is too long for the engine. */
   readonly longKeys?: boolean
-  /** Whether all that is wrong in the run is one disk, or those keys: everything else must be served then. */
+  /**
+   * Whether the only fault is one disk or the long keys. All unaffected operations must then
+   * succeed.
+   */
   readonly isServed?: boolean
 }
 
-/** Takes what happens to operations, beside the history. */
+/** Receives the counts and violations that the clients observe. */
 export interface ClientCounter {
   count(what: string): void
-  /** Reports a violation. */
   broken(check: RingCheck, host: VirtualHost, what: string): void
   readonly excuses: Excuses
-  /** Whether the answers of this coordinator count. */
+  /** Whether this coordinator's responses are subject to the consistency checks. */
   binds(host: VirtualHost): boolean
-  /** The disk of a host. */
   rowsOf(hostId: string): RowStore
-  /** Whether external stores keep the rows. */
   readonly isOutside: boolean
-  /** Called when a write was acknowledged by the replicas that the record of this epoch names. */
+  /** Called when a write is acknowledged by the replicas of the given epoch. */
   wrote(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void
 }
 
-/** The time-out of an operation at its coordinator. */
+/** Enforced by the coordinator. */
 const PATIENCE: Millis = 2000
-/** A client gives up a coordinator after this time, because one that has crashed never answers. */
+/** A client abandons an operation after this time, because a crashed coordinator never responds. */
 const SILENCE: Millis = 3000
-/** The time between two attempts to read a row at the end of a run. */
+/**
+ * The delay between read attempts at the end of a run, and the longest delay before a write is
+ * retried.
+ */
 const AGAIN: Millis = 500
-/** The consistency levels to draw from: mostly quorums, because the others promise little. */
+/** The consistency levels to draw from: mostly quorums, because the others guarantee little. */
 const LEVELS: readonly ConsistencyLevel[] = [
   'QUORUM',
   'QUORUM',
@@ -91,25 +94,25 @@ const LEVELS: readonly ConsistencyLevel[] = [
   'EACH_QUORUM',
 ]
 
-/** Reads at these levels see everything that a holder of the lock was answered. */
+/** Reads at these levels observe everything that was acknowledged or returned to a lock holder. */
 const MEETS_ALL: ReadonlySet<ConsistencyLevel> = new Set(['QUORUM', 'EACH_QUORUM', 'ALL'])
 const LOCK = 'till'
 /** The length of a key that is too long for some engines. */
 const LONG = 80
 
 interface Session {
-  /** The newest stamp that the client has seen. */
+  /** The highest timestamp that the client has observed. */
   seen: HlcTime
-  /** The number of its last operation, which is under way while `busy`. */
+  /** The sequence number of the last operation, which is in flight while `busy`. */
   turn: number
   busy: boolean
 }
 
-/** A write, and what was known when its client first tried it. */
+/** A write, including the state of its first attempt if it is a retry. */
 interface Writing {
   readonly text: string | null
   readonly fence?: Fence | undefined
-  /** For a write that is repeated, because its outcome is unknown. */
+  /** Set if the write is retried because its outcome is unknown. */
   readonly first?: { readonly stamp: RowTimestamp; readonly floor: ReadFloor }
 }
 
@@ -126,12 +129,14 @@ export class Clients {
   private readonly random: Random
   private readonly load: Load
   private values = 0
-  /** The token of the newest holder of the lock. */
+  /** The fencing token of the latest lock holder. */
   private token = 1
   private stopped = false
-  /** The sessions whose last operation is under way; bounded by the clients. */
+  /** Sessions with an operation in flight; bounded by the clients. */
   private readonly served = new Set<Session>()
-  /** What writes had, of which the client was told that nothing was done; bounded by the run. */
+  /**
+   * Values of writes that were reported as not applied. No read may return one; bounded by the run.
+   */
   private readonly undone = new Set<string>()
 
   constructor(world: World, history: History, counter: ClientCounter, random: Random, load: Load) {
@@ -151,19 +156,24 @@ export class Clients {
     this.stopped = true
   }
 
-  /** Whether no operation is under way: after `stop` no more writes will be acknowledged then. */
+  /**
+   * Whether no operation is in flight. If so after `stop`, no further write will be acknowledged.
+   */
   get isIdle(): boolean {
     return this.served.size === 0
   }
 
-  /** Reads every key that a client has written, and tries again until it succeeds. @returns the keys still unread */
+  /**
+   * Reads every key that a client has written, retrying until it succeeds.
+   * @returns the keys not yet read; the set shrinks as reads succeed
+   */
   readAll(level: ConsistencyLevel): { readonly unread: ReadonlySet<string> } {
     const unread = new Set(this.history.keys)
     for (const key of unread) this.readUntil(key, level, unread)
     return { unread }
   }
 
-  /** Deletes some rows and writes others, without the token of a lock. */
+  /** Deletes some rows and overwrites others, without a fencing token. */
   changeSome(): void {
     for (const key of this.history.keys) {
       const text = this.random.int(2) === 0 ? null : `v${++this.values}`
@@ -208,7 +218,10 @@ export class Clients {
     else this.write(session, key, level, host, fence)
   }
 
-  /** Draws the token for an operation. Some are outdated, as of holders that do not know that they have lost the lock. */
+  /**
+   * Draws the fencing token for an operation. Some are stale, to model holders that are unaware of
+   * having lost the lock.
+   */
   private fenceFor(key: string): Fence | undefined {
     const { random, load } = this
     if (load.guards !== true || Number(key.slice(1)) % 2 === 1 || random.int(8) === 0)
@@ -287,7 +300,7 @@ export class Clients {
     })
   }
 
-  /** Checks that neither a disk that hangs nor a key that is too long keeps anybody else from being served. */
+  /** Checks that a hung disk or an oversized key does not make unrelated operations fail. */
   private checkServed(
     host: VirtualHost,
     key: string,
@@ -312,7 +325,7 @@ export class Clients {
     )
   }
 
-  /** The client tries a write again, perhaps through another coordinator. */
+  /** Retries a write, possibly through another coordinator. */
   private repeat(session: Session, key: string, level: ConsistencyLevel, writing: Writing): void {
     this.counter.count('writes repeated')
     this.world.after(this.random.between(0, AGAIN), () => {
@@ -320,7 +333,10 @@ export class Clients {
     })
   }
 
-  /** Checks that a coordinator which keeps the row itself has on its disk what it acknowledges before the deadline. */
+  /**
+   * Checks that a coordinator that is also a replica has stored a write that it acknowledges before
+   * the deadline.
+   */
   private checkOwnDisk(host: VirtualHost, node: DataNode, key: string, version: Uint8Array): void {
     const record = node.record?.record
     const keyspace = record?.keyspaces.find(({ name }) => name === KEYSPACE)
@@ -331,7 +347,7 @@ export class Clients {
     if (copies === undefined || moving !== undefined || !includesReplica(copies, host.hostId))
       return
     const rows = this.counter.rowsOf(host.hostId)
-    // A disk that was slow may have promised a round of repair meanwhile to take no more of that time.
+    // While a slow disk was writing, repair may have raised the write barrier above this timestamp.
     const isLate = getWatermarkTime(version) <= rows.bounds.at(stored).promise
     if (rows.fills > 0 || isLate || rows.isRotten(stored) || rows.knows(stored, version)) return
     this.counter.broken(
@@ -371,7 +387,7 @@ export class Clients {
     })
   }
 
-  /** Checks the answer of a read with the history. */
+  /** Checks the result of a read against the history. */
   private check(
     session: Session,
     key: string,
@@ -387,12 +403,15 @@ export class Clients {
       decodeRowEntry({ key: encodeRowKey(KEYSPACE, encodeUtf8(key)), value }),
       'a row',
     )
-    // Clients, like coordinators, do not follow a stamp that is too far ahead.
+    // Like coordinators, clients ignore a timestamp that is too far in the future.
     const isFollowed = !isTooFarAhead(row.stamp, host.node?.time(this.world.now) ?? 0)
     if (isFollowed && compareHlcTimes(row.stamp, session.seen) > 0) session.seen = row.stamp
   }
 
-  /** Checks that a read does not show a write with a lower token than one whose holder had an answer before. */
+  /**
+   * Checks that a read returns neither a rejected write, nor a write whose fencing token is lower
+   * than that of an operation that completed earlier.
+   */
   private checkTokens(
     key: string,
     before: number,
@@ -414,7 +433,9 @@ export class Clients {
     if (fence !== undefined) this.tokenOrder.answeredTo(fence, key, text)
   }
 
-  /** Has a coordinator serve a client, which begins no other operation until that has ended, or for SILENCE. */
+  /**
+   * Runs an operation on a coordinator. The session stays busy until it ends or `SILENCE` elapses.
+   */
   private serve(
     host: VirtualHost,
     node: DataNode,
@@ -448,7 +469,7 @@ export class Clients {
   }
 }
 
-/** Whether the client was told that nothing was done. */
+/** Whether the result guarantees that the write was not applied. */
 function isUndone(wrote: PutResult | undefined): boolean {
   if (wrote?.kind !== 'ended') return true
   return wrote.outcome.kind === 'failed' && wrote.outcome.trouble === 'unavailable'

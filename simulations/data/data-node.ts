@@ -1,4 +1,7 @@
-/** A node with its data plane as one machine of the simulator. Both are the classes that agents run. */
+/**
+ * Combines a node and its data plane into one simulated state machine. Both are the production
+ * classes.
+ */
 import { createFinding } from '../../src/cluster/reports/finding.js'
 import type { Address, Channel, Effect, StreamCloseReason, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -31,41 +34,49 @@ import { Workers } from './workers.js'
 
 type Effects = readonly Effect<NodeEvent>[]
 
-/** The numbers reserved for the questions of one life of a host, so that those of the next are others. */
+/**
+ * Each start of a host gets its own range of RPC IDs, so that IDs are not reused after a restart.
+ */
 const LIFE = 2 ** 32
 
 const FAILING = createFinding('disk.failing', { error: 'simulated failure' })
 
-/** What a `DataNode` needs beside the options of its node. */
+/** The options of a `DataNode`, in addition to those of its node. */
 export interface DataNodeOptions {
-  /** The number of this start of the host, which tells its questions from earlier ones. */
+  /** The host's start count, which selects the range of RPC IDs. */
   readonly life: number
-  /** The rows on its disk. */
+  /** The rows on the host's disk. */
   readonly rows: RowStore
-  /** The longest time that its disk takes. */
+  /** Returns the maximum latency of the disk. */
   readonly latency: () => Millis
   readonly engine: EngineLimits
   readonly random: Random
   /** Whether the host runs an older build, without repair. */
   readonly isReleased: boolean
-  /** The present mean time between rounds of repair; undefined where there are none. */
+  /** Returns the current mean interval between repair rounds; undefined if repair is disabled. */
   readonly repairs: (() => Millis) | undefined
-  /** Present where an external store keeps the rows. */
+  /** Set if an external store holds the rows. */
   readonly outside: Pick<StoreAgentHost, 'breaks' | 'claims'> | undefined
   readonly count: (what: RingCount, more?: number) => void
-  /** Called when the node finds that its rows are an earlier copy. */
+  /** Called when the node detects that its rows were restored from a stale disk. */
   readonly onEarlier: () => void
-  /** Called when a floor has risen. */
+  /** Called when repair raises a purge watermark. */
   readonly onProved: () => void
-  /** Called when a question to another node is given up too early. */
+  /** Called when an RPC to another node is abandoned too early. */
   readonly onCut: (what: string) => void
-  /** Called when so many rows were read in a scan. */
+  /** Called with the number of rows that a scan has read. */
   readonly onScanned: (rows: number) => void
-  /** Called for each piece of a copy. @param piece names the rows, their source and the movement */
+  /**
+   * Called for each streamed chunk.
+   * @param piece identifies the rows, their source and the range movement
+   */
   readonly onCopied: (piece: string) => void
-  /** Called when rows of other owners were deleted. */
+  /** Called when rows of ranges that the node no longer owns are deleted. */
   readonly onDropped: (spare: ObsoleteRange, gone: readonly Entry[], record?: RingRecord) => void
-  /** Called when promises of this node can go on. The caller then lets them, and calls `flush`. */
+  /**
+   * Called when async code of this node can resume. The caller must drain the microtask queue and
+   * then call `flush`.
+   */
   readonly stir: () => void
   /** Called for each message that the node sends. */
   readonly onSaid: (bytes: Uint8Array) => void
@@ -76,7 +87,7 @@ export class DataNode extends Node {
   private readonly keeping: DataNodeOptions
   private readonly process: VirtualProcess
   private isFailing = false
-  /** Keeps the rows, or has an external store keep them. */
+  /** Serves the rows, from the built-in store or through an external one. */
   private readonly keeper: Workers | StoreAgent
   /** The ring as the external store knows it. */
   private readonly storeRing: StoreRing | undefined
@@ -143,7 +154,9 @@ export class DataNode extends Node {
     return this.after(step)
   }
 
-  /** As an agent does, which says that its disk fails for as long as that keeps it from voting. */
+  /**
+   * Like a real agent, publishes a `disk.failing` finding for as long as the disk prevents voting.
+   */
   private tellDisk(isFailing: boolean, now: Millis): Effects {
     if (this.isFailing === isFailing) return []
     this.isFailing = isFailing
@@ -155,7 +168,8 @@ export class DataNode extends Node {
     const { process } = this
     process.now = now
     const step = super.closed(peer, why, now)
-    // A lost stream is noticed late, and later questions went over another stream.
+    // A lost stream is detected late. Calls made since then used another stream, and are
+    // unaffected.
     process.rpc.lost(peer, why === 'lost' ? now - STREAM_PATIENCE : now)
     process.stir()
     return this.after(step)
@@ -166,12 +180,12 @@ export class DataNode extends Node {
     return this.auditRules(this.process.now)
   }
 
-  /** Whether promises have asked for anything since the last step. */
+  /** Whether async code has queued any work since the last step. */
   get isWanting(): boolean {
     return this.process.isWanting
   }
 
-  /** Does what promises have asked for since the last step. */
+  /** Executes the work that async code has queued since the last step. */
   flush(now: Millis): Effects {
     this.process.now = now
     const step: NodeEffects = []
@@ -191,7 +205,7 @@ export class DataNode extends Node {
     return Math.min(super.wakeAt, this.process.schedule.next)
   }
 
-  /** The record by which rows are served, which may be an earlier one where an external store keeps them. */
+  /** The ring record used to serve rows. An external store may lag behind its node. */
   get serving(): RingRecord | undefined {
     const { record, storeRing } = this
     if (storeRing?.trusted !== true || storeRing.epoch === record?.record.epoch)
@@ -199,24 +213,30 @@ export class DataNode extends Node {
     return this.sight.history.findLast(({ epoch }) => epoch === storeRing.epoch)
   }
 
-  /** The epoch of that record; 0 without one. */
+  /** The epoch of the ring record used to serve rows; 0 without one. */
   get servingEpoch(): number {
     return this.storeRing?.trusted === true ? this.storeRing.epoch : this.sight.epoch
   }
 
-  /** What the external store does with a request; undefined without one, or while it is away. */
+  /**
+   * Returns how the external store would handle a request; undefined if there is no such store or
+   * it is unavailable.
+   */
   ruling(request: ReplicaRowRequest): EpochFenceDecision | undefined {
     return this.storeRing?.trusted === true ? this.storeRing.rule(request) : undefined
   }
 
-  /** Begins an operation that a client asks this node to coordinate. */
+  /** Starts a client operation with this node as coordinator. */
   serve(begin: (keyValue: KeyValue) => void, now: Millis): Effects {
     this.process.now = now
     this.keeper.coordinate(begin)
     return []
   }
 
-  /** Takes a snapshot of the cluster. @param then takes it; not called where an external store keeps the rows */
+  /**
+   * Takes a snapshot of the cluster.
+   * @param then receives the snapshot; not called if an external store holds the rows
+   */
   save(then: (saved: Saved) => void, now: Millis): Effects {
     this.process.now = now
     const record = this.record?.record
@@ -224,13 +244,16 @@ export class DataNode extends Node {
     return []
   }
 
-  /** Takes a row of another coordinator, as any write: in turn with those that are under way. */
+  /**
+   * Applies a row from another coordinator like any other write, serialized with the writes in
+   * flight.
+   */
   copied(entry: Entry): void {
     if (this.keeper instanceof Workers) this.keeper.copied(entry)
     else this.keeping.rows.merge(entry)
   }
 
-  /** Gives up all questions under way. */
+  /** Fails all RPCs in flight. */
   loseAll(now: Millis): Effects {
     this.process.now = now
     this.process.rpc.loseAll()
@@ -238,7 +261,7 @@ export class DataNode extends Node {
     return []
   }
 
-  /** Passes the events of the node on to the parts that keep rows. */
+  /** Forwards the node's events to the data plane, and reports the stream messages it sends. */
   private after(effects: Effects): Effects {
     for (const effect of effects) {
       if (effect.kind === 'stream') this.keeping.onSaid(effect.bytes)
@@ -247,7 +270,10 @@ export class DataNode extends Node {
     return effects
   }
 
-  /** Makes the view of an external store. Half of the stores outlive their agent, and keep the view that they had. */
+  /**
+   * Creates the external store's view of the ring. Half of the stores outlive their agent and
+   * retain their previous view.
+   */
   private storeRingOf({ rows, random }: DataNodeOptions): StoreRing {
     const storeRing = new StoreRing(this.self, this.sight)
     const livesOn = rows.storeRing?.trusted === true && !rows.notes.isSetBack

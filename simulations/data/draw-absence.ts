@@ -1,18 +1,18 @@
 /**
- * Draws a ring in which one node stays dead while another one returns: what does not need the dead one must be done all
- * the same. With two copies, no majority has the rows that only these two keep.
+ * Draws scenarios in which one node stays dead while another returns. All work that does not need
+ * the dead node must still complete. With replication factor 2, the rows stored only on these two
+ * nodes have no quorum.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { inOneRack, type RingScenario } from './ring-scenario.js'
 
-/** One scenario of so many is one of these. */
 const SHARE = 48
 const KEYS = 120
-/** A node whose copies are held to the slowest rate gives a row a second. */
+/** At the lowest streaming rate, a node sends one row per second. */
 const SLOWEST: Millis = KEYS * 1000
 
-/** Replaces a scenario by such an absence, or leaves it as it is. */
+/** Occasionally replaces the scenario with one in which a node stays dead. */
 export function withAbsence(drawn: RingScenario, random: Random): RingScenario {
   return random.int(SHARE) === 0 ? drawAbsence(drawn, random) : drawn
 }
@@ -27,7 +27,7 @@ export function drawAbsence(drawn: RingScenario, random: Random): RingScenario {
   return {
     ...{ name: drawn.name, ...ring },
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
-    // With one token each, many rows in a row have the same replicas.
+    // With one token per node, many consecutive rows have the same replicas.
     ...{ tokens: 1, copies: random.pick([2, 2, 3]), disk: 4, writes: 0 },
     load: { clients: 4, keys: KEYS, pause: 50, guards: false, atOne: true },
     steps: [

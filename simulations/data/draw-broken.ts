@@ -1,15 +1,15 @@
 /**
- * Draws runs in which the only copy of many rows moves to a newcomer that is cut off as soon as it begins to copy. In the
- * other scenarios a copy that breaks off has hardly any rows left to bring, or other replicas have them too.
+ * Draws scenarios in which the only replica of many rows moves to a joining node that is cut off as
+ * soon as streaming starts. In other scenarios, an interrupted stream has few rows left, or other
+ * replicas have them too.
  */
 import type { Random } from '../../src/base/random.js'
 import { inOneRack, type RingScenario } from './ring-scenario.js'
 
-/** One scenario of so many is one of these. */
 const SHARE = 128
 const FOUNDERS = 3
 
-/** Replaces a scenario by such a run, or leaves it as it is. */
+/** Occasionally replaces the scenario with one that interrupts streaming. */
 export function withBrokenCopy(drawn: RingScenario, random: Random): RingScenario {
   if (random.int(SHARE) > 0) return drawn
   const ring = inOneRack(drawn, FOUNDERS)
@@ -21,7 +21,7 @@ export function withBrokenCopy(drawn: RingScenario, random: Random): RingScenari
     ...{ name: drawn.name, ...ring, links: [{ link }], tokens: 1, copies: 1 },
     ...{ load: { clients: 4, keys: 120, pause: 40, guards: false }, disk: 50, writes: 0 },
     steps: [
-      // Longer than a stream waits for an answer.
+      // The partition outlasts the stream timeout.
       { at, act: { kind: 'trap', on: 'copy', wait, what: 'cut off', span: 6000, to: [] } },
       { at: at + 1, act: { kind: 'start', nodes: [newcomer] } },
     ],

@@ -1,11 +1,10 @@
 /**
- * Sets the clocks as those of real hosts are: no two show quite the same. In one run of ten there is no other trouble, for
- * faults that clocks alone cause must show there too.
+ * Adds realistic clock skew to every scenario. One run in ten has no other faults, to expose bugs
+ * that skew alone causes.
  */
 import type { Random } from '../../src/base/random.js'
 import { inOneRack, type RingScenario, type RingStep } from './ring-scenario.js'
 
-/** How far apart the clocks are, in milliseconds. */
 const APART = [20, 20, 5000]
 const CALM = { copies: 3, trouble: 8000, disk: 4, writes: 0 }
 

@@ -1,20 +1,19 @@
 /**
- * Draws runs with one thing wrong with what keeps the rows: an engine that does not take long keys, a disk that hangs or is
- * full, or scans that take long. Only whoever needs it may notice.
+ * Draws scenarios with a single storage fault: an engine that rejects long keys, a hung or full
+ * disk, or slow scans. Only operations that depend on the faulty storage may be affected.
  */
 import type { Random } from '../../src/base/random.js'
 import { inOneRack, type RingScenario, type RingStep } from './ring-scenario.js'
 
-/** One scenario of so many is one of these. */
 const SHARE = 48
-/** The shortest keys that an engine may be limited to. */
+/** The lowest key size limit that an engine may have. */
 const SHORT = 75
-/** Such an engine has read fifteen rows when whoever asked for them gives up: they stand for millions. */
+/** At this rate a scan times out after 15 rows, which models a scan over millions. */
 const SLOW = 1000
 
 type Story = Pick<RingScenario, 'engine' | 'steps' | 'trouble' | 'load'>
 
-/** Replaces a scenario by such a run, or leaves it as it is. */
+/** Occasionally replaces the scenario with one that has a storage fault. */
 export function withEngine(drawn: RingScenario, random: Random): RingScenario {
   if (random.int(SHARE) > 0) return drawn
   const ring = inOneRack(drawn, 4)
@@ -48,7 +47,7 @@ function withHangingDisk(random: Random, { nodes, founders }: Ring): Story {
   }
 }
 
-/** A newcomer has no room for what it copies. */
+/** A joining node has no disk space for the rows that it streams. */
 function withFullDisk(random: Random, { nodes }: Ring): Story {
   const newcomer = nodes.at(-1)?.name ?? ''
   const at = Math.round(random.between(3000, 5000))
@@ -60,7 +59,10 @@ function withFullDisk(random: Random, { nodes }: Ring): Story {
   return { load, steps, trouble: at + 14_000 }
 }
 
-/** A node is not to leave after all: others have copied a few of its rows, far between, and give them back. */
+/**
+ * A decommission is cancelled. The other nodes must then scan for the few scattered rows that they
+ * have streamed, and hand them back.
+ */
 function withSlowScans(random: Random, { nodes, founders }: Ring): Story {
   const node = nodes[founders - 1]?.name ?? ''
   const at = Math.round(random.between(8000, 10_000))

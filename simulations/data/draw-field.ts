@@ -1,7 +1,8 @@
 /**
- * Adds faults that clusters have in practice: wrong wall clocks, disks that fail for a while, nodes that return while
- * they are being removed, removals that are no longer needed, and lost rows. Each kind is in a part of the scenarios, and
- * draws from its own fork of the seed, so that the rest of a scenario does not depend on it.
+ * Adds faults that occur in production: wrong wall clocks, temporary disk failures, nodes that
+ * return during their removal, obsolete removal requests, and data loss. Each kind appears in a
+ * fraction of the scenarios and uses its own fork of the seed, so it does not affect the rest of
+ * the scenario.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -9,26 +10,31 @@ import { majority } from '../../src/cluster/record/record.js'
 import type { PlannedNode } from '../scenario.js'
 import type { RingScenario, RingStep } from './ring-scenario.js'
 
-/** The scenario for which a kind of fault is drawn. */
+/** The properties of the scenario for which a fault is drawn. */
 interface Stage {
   readonly founders: readonly string[]
   /** The nodes that may join later. */
   readonly others: readonly string[]
   readonly trouble: Millis
-  /** Whether a range loses its majority with one node, which then can be removed only with `loseData`. */
+  /**
+   * Whether one dead node costs a range its quorum, so that removing the node requires `loseData`.
+   */
   readonly loseData: boolean
-  /** A node that can replace a founder. */
+  /** Returns a spare node that can replace the given initial member. */
   readonly heirOf: (name: string) => string | undefined
 }
 
 type Draw = (random: Random, stage: Stage) => RingStep[]
 
-/** Each kind is in one scenario of so many. */
+/** Each kind of fault appears in one in this many scenarios. */
 const SHARE = 7
 
 const DAY: Millis = 86_400_000
 const YEAR = 365 * DAY
-/** How far clocks are off. Generations more than a year ahead are not believed; the last is a clock at its factory date. */
+/**
+ * Generations more than a year in the future are rejected. The last offset is a clock reset to its
+ * factory date.
+ */
 const OFF: readonly Millis[] = [
   ...[2 * YEAR, 2 * YEAR, 20 * YEAR],
   ...[30 * DAY, DAY / 8, 300_000],
@@ -39,7 +45,7 @@ const KINDS: readonly (readonly [string, Draw])[] = [
   ['wrong clocks', wrongClocks],
   ['refusing disks', refusingDisks],
 ]
-/** These take half a minute, which is too long to simulate with clients that hardly pause. */
+/** These faults span half a minute, which is too slow to simulate under a heavy client load. */
 const STORIES: readonly (readonly [string, Draw])[] = [
   ['returns', returns],
   ['stale intents', staleIntents],
@@ -47,7 +53,7 @@ const STORIES: readonly (readonly [string, Draw])[] = [
 ]
 const LEISURE: Millis = 100
 
-/** Adds such faults to a scenario, which becomes longer if needed. */
+/** Adds operational faults to a scenario, and extends its fault phase if necessary. */
 export function withField(drawn: RingScenario, random: Random): RingScenario {
   const names = drawn.nodes.map(({ name }) => name)
   const founders = names.slice(0, drawn.founders)
@@ -72,7 +78,7 @@ export function withField(drawn: RingScenario, random: Random): RingScenario {
   return { ...drawn, steps: steps.sort((a, b) => a.at - b.at), trouble }
 }
 
-/** Sets the clocks of fewer than half of the founders wrong. */
+/** Sets wrong wall clocks on a minority of the initial members. */
 function wrongClocks(random: Random, { founders, others, trouble }: Stage): RingStep[] {
   const most = Math.max(1, Math.ceil(founders.length / 2) - 1)
   const wrong = random.sample(founders, random.pick([1, most]))
@@ -92,7 +98,10 @@ function wrongClocks(random: Random, { founders, others, trouble }: Stage): Ring
   return steps
 }
 
-/** Lets the disks of some nodes refuse all writes for a while, and sometimes restarts one of these meanwhile. */
+/**
+ * Makes all disk writes fail on some nodes for a while, and sometimes restarts one of them during
+ * the failure.
+ */
 function refusingDisks(random: Random, { founders, others, trouble }: Stage): RingStep[] {
   const names = [...founders, ...others.slice(0, 2)]
   return Array.from({ length: 1 + random.int(4) }, (): RingStep[] => {
@@ -132,14 +141,14 @@ function returns(random: Random, { founders, trouble, loseData, heirOf }: Stage)
           ? { kind: 'ask', by, request: remove }
           : { kind: 'replace', node, by: heir },
     },
-    // Another change, whose ballot may find what that proposal has left.
+    // A later change, whose Paxos round may recover the value accepted for the removal.
     { at: asked + random.between(4000, 12_000), act: { kind: 'ask', by, request: create } },
   ]
 }
 
 /**
- * Somebody asks to remove a node that soon comes back, perhaps while there is no majority. When that node is down again
- * later, the old request must not remove it.
+ * An operator requests the removal of a node that soon returns, possibly while there is no quorum.
+ * If the node fails again later, the stale request must not remove it.
  */
 function staleIntents(random: Random, { founders, trouble, loseData }: Stage): RingStep[] {
   const [by = '', node = '', ...rest] = random.sample(founders, founders.length)
@@ -163,7 +172,7 @@ function staleIntents(random: Random, { founders, trouble, loseData }: Stage): R
   return [...steps, { at: random.between(asked, back), act: cancel }]
 }
 
-/** A node dies without which some range has no majority, and is removed together with its rows. */
+/** A node that some range needs for its quorum dies, and is removed with data loss accepted. */
 function losses(random: Random, { founders, trouble, loseData }: Stage): RingStep[] {
   const [node = '', by = '', ...rest] = random.sample(founders, founders.length)
   if (!loseData || rest.length === 0 || random.int(3) > 0) return []

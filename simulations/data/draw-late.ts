@@ -1,16 +1,15 @@
 /**
- * Draws runs in which writes are on their way while replicas are compared: one of two replicas hears a coordinator much
- * later than the other one does. A write that is stamped just before a promise then comes to the first replica after that
- * has been compared, and to the second when the round is over.
+ * Draws scenarios in which writes are in flight during repair: a coordinator's messages reach one
+ * of two replicas much later than the other. A write timestamped just before a write barrier then
+ * reaches the first replica after its comparison, and the second after the round has ended.
  */
 import type { Random } from '../../src/base/random.js'
 import { inOneRack, type RingScenario } from './ring-scenario.js'
 
-/** One scenario of so many is one of these. */
 const SHARE = 64
 const FOUNDERS = 3
 
-/** Replaces a scenario by such a run, or leaves it as it is. */
+/** Occasionally replaces the scenario with one that has late writes. */
 export function withLateWrites(drawn: RingScenario, random: Random): RingScenario {
   if (random.int(SHARE) > 0) return drawn
   const ring = inOneRack(drawn, FOUNDERS)
@@ -21,7 +20,8 @@ export function withLateWrites(drawn: RingScenario, random: Random): RingScenari
   return {
     ...{ name: drawn.name, ...ring, tokens: 1, copies: 2, writes: 0 },
     links: [{ link: { delay: near, loss: 0 } }, { from: [late], to: [deaf], link: { delay: far } }],
-    // Half of the writes delete: a row that lies over an older one may still be on its way to a replica.
+    // Half of the writes are deletions, so a tombstone that shadows an older row may still be in
+    // flight to a replica.
     load: { clients: 12, keys: 40, pause: 40, guards: false, deletions: 2, atOne: true },
     disk: random.pick([50, 400, 1000]),
     steps: [],

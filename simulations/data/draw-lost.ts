@@ -1,16 +1,17 @@
 /**
- * Adds a node that is lost for good while the ring changes: one that copies rows, or a member that the change needs. An
- * operator then only removes that node, and the change must end.
+ * Adds the permanent loss of a node during a ring change: either a streaming node or a member that
+ * the change depends on. The operator then only removes that node, and the change must terminate.
  */
 import type { Random } from '../../src/base/random.js'
 import type { PlannedNode } from '../scenario.js'
 import type { RingAct, RingScenario, RingStep } from './ring-scenario.js'
 
-/** One scenario of so many has this. */
 const SHARE = 6
-/** One of so many of these creates a keyspace meanwhile. */
+/** One in this many lost-node scenarios also creates a keyspace. */
 const CREATING = 4
-/** Scenarios whose clients pause for less do not have it, because they would take too long to simulate. */
+/**
+ * Scenarios with a heavier client load are skipped, because they would take too long to simulate.
+ */
 const LEISURE = 100
 /** After this time all nodes know that a node is down. */
 const LONG_DEAD = 20_000
@@ -64,7 +65,7 @@ function isRemoval(act: RingAct): boolean {
   return act.kind === 'ask' && act.request.kind === 'remove'
 }
 
-/** Makes the next node that copies rows lose its disk. */
+/** Makes the next node that streams rows lose its disk. */
 function trap(wait: number, span: number): RingAct {
   return { kind: 'trap', on: 'copy', wait, what: 'lost disk', span, to: [] }
 }

@@ -1,12 +1,11 @@
 /**
- * Lets external stores keep the rows in a part of the scenarios. Damaged or old disks are left out, because such a store
- * has to handle them itself, and so are nodes of an older build, which do not repair.
+ * Switches a fraction of the scenarios to external stores. These have no corrupt or stale disks,
+ * which an external store must handle itself, and no nodes of an older build, which do not repair.
  */
 import type { Random } from '../../src/base/random.js'
 import { keepsSound } from './draw-rows.js'
 import type { RingScenario } from './ring-scenario.js'
 
-/** One scenario of so many has external stores. */
 const SHARE = 6
 
 export function withExternalStores(drawn: RingScenario, random: Random): RingScenario {

@@ -1,19 +1,20 @@
 /**
- * Begins a run about an hour after a founder has died, when a policy of the ring gives it up. It comes back at about that
- * time, with the rows that it had.
+ * Starts a run about an hour after an initial member died, when a ring policy is due to remove it.
+ * The node returns at about that time with its old rows.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { RingScenario, RingStep } from './ring-scenario.js'
 
-/** One scenario of so many is one of these: an hour takes some seconds to simulate. */
+/** Rare, because simulating an hour takes several seconds. */
 const SHARE = 64
-/** `autoReplaceAfter`. */
+/** The value of the `autoReplaceAfter` setting. */
 const HOUR: Millis = 3_600_000
 
 export function withPast(drawn: RingScenario, random: Random): RingScenario {
   const { founders, trouble, outside } = drawn
-  // An external store that loses its connection again and again for an hour is another story.
+  // External stores are excluded: they would keep reconnecting for the whole hour, which is a
+  // different scenario.
   if (random.int(SHARE) > 0 || founders < 3 || outside !== undefined) return drawn
   const node = `n${founders}`
   const ago = HOUR - Math.round(random.between(0, 2 * trouble))

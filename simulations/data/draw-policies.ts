@@ -132,7 +132,10 @@ function drawReplacementOfLiveJoiner(random: Random): RingStep[] {
   ]
 }
 
-/** A newcomer dies while its request waits for a decommission, which leaves the ring uneven. */
+/**
+ * A joining node dies while its request is queued behind a decommission, which leaves the ring
+ * unbalanced.
+ */
 function drawAbandonedJoinRequest(random: Random): RingStep[] {
   const request = { kind: 'decommission', node: VICTIM, force: false } as const
   return [

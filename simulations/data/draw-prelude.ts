@@ -22,7 +22,7 @@ export function withPrelude(drawn: RingScenario, random: Random): RingScenario {
 
 /** @param staysDown a founder that is stopped first, and is not restarted after the shutdown */
 export function drawPrelude(random: Random, founders: readonly string[], staysDown?: string): Past {
-  // Somebody must keep its address, or the nodes could not find each other again.
+  // One node must keep its address, or the nodes could not find each other again.
   const movable = founders.slice(1)
   const moved = movable.filter(() => random.int(2) === 0)
   const shutdown = {

@@ -1,7 +1,7 @@
 /**
- * Adds repair to a part of the scenarios, with faults that it has to cope with: long absences, messages that arrive again
- * after minutes, disks that lose rows or bring deleted ones back, and nodes of an older build. At the end of these runs
- * all replicas must be equal, and no tombstone may be left.
+ * Enables repair in a fraction of the scenarios, with faults that it must tolerate: long outages,
+ * duplicates that arrive minutes late, disks that lose or resurrect rows, and nodes of an older
+ * build. At the end of such a run all replicas must be equal, and no tombstone may remain.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -10,12 +10,14 @@ import { keepsSound } from './draw-rows.js'
 import type { RingScenario, RingStep } from './ring-scenario.js'
 import type { RowFault } from './row-faults.js'
 
-/** One scenario of so many has repair. */
 const SHARE = 3
-/** One of so many of these repairs all the time. */
+/** One in this many repair scenarios repairs continuously. */
 const BUSY = 3
 const MINUTE: Millis = 60_000
-/** Runs whose clients pause for less have no absences, because their many writes would take too long to simulate. */
+/**
+ * Runs with a heavier client load have no outages, because their writes would take too long to
+ * simulate.
+ */
 const LEISURE: Millis = 100
 
 /** Adds repair to some scenarios. */
@@ -66,7 +68,7 @@ function lateMessages(random: Random, { trouble }: RingScenario, names: readonly
   return [{ at: random.between(0, trouble), act }]
 }
 
-/** Faults of disks. A disk may lose rows only where a majority of the replicas still has them. */
+/** A disk may lose rows only if a majority of the replicas still has them. */
 function diskFaults(random: Random, drawn: RingScenario, names: readonly string[]): RowFault[] {
   const old = { kind: 'recall', node: random.pick(names) } as const
   const lost = { kind: 'lose', node: random.pick(names), oneIn: random.pick([1, 3]) } as const
@@ -77,7 +79,10 @@ function diskFaults(random: Random, drawn: RingScenario, names: readonly string[
   return isHeld ? [old, lost] : [old]
 }
 
-/** Founders that run an older build at first. There are none where locks protect rows, which that build does not know. */
+/**
+ * Picks initial members that start on an older build. Picks none if rows are fenced, which that
+ * build does not support.
+ */
 function released(
   random: Random,
   { load, trouble }: RingScenario,

@@ -30,7 +30,7 @@ const NODES = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
 const SETTLE_MS: Millis = 15_000
 const KEYSPACE = 'other'
 
-/** The story of a seed; undefined for most seeds. */
+/** Returns undefined for most seeds. */
 export function pickRevisionStory(random: Random): RevisionStory | undefined {
   return random.int(SEEDS_PER_STORY) === 0 ? random.pick(REVISION_STORIES) : undefined
 }

@@ -1,4 +1,7 @@
-/** Draws a scenario of ring changes from a seed. Like the scenarios of gossip, each has only some kinds of steps. */
+/**
+ * Draws a ring-change scenario from a seed. As in swarm testing of gossip, each scenario enables
+ * only a subset of the step kinds.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { withClocks } from './draw-clocks.js'
@@ -24,7 +27,7 @@ import type { RingAct, OperatorRequest, RingScenario, RingStep } from './ring-sc
 import { drawRevisions, pickRevisionStory } from './draw-revisions.js'
 
 const NODES = 9
-/** In one run of so many the operator does what the doctor says. */
+/** In one in this many runs, the operator follows the doctor's advice. */
 const ADVISED = 4
 
 const kinds = [
@@ -63,10 +66,10 @@ const kinds = [
 
 type Kind = (typeof kinds)[number]
 
-/** Each of these costs a node for good. With too many of them no majority is left. */
+/** Each of these faults loses a node permanently, so too many of them would destroy the quorum. */
 const RARE = new Set<Kind>(['lost disk', 'old disk'])
 
-/** The nodes of a scenario, and what has happened to them so far. */
+/** The state of the nodes after the steps drawn so far. */
 interface Cast {
   readonly random: Random
   readonly names: readonly string[]
@@ -78,7 +81,6 @@ interface Cast {
   readonly lost: Set<string>
 }
 
-/** Draws a scenario from a seed. */
 export function drawRing(seed: number): RingScenario {
   const random = Random.from(seed).fork('ring scenario')
   const story = wishStoryOf(random.fork('wishes'))
@@ -109,9 +111,9 @@ export function drawRing(seed: number): RingScenario {
     steps: drawSteps(random.fork('steps'), nodes, founders, trouble, size),
     trouble,
   }
-  // Each part draws from its own fork of the seed, so that the others do not depend on it.
+  // Each stage uses its own fork of the seed, so that the stages are independent.
   const field = withField(drawn, random.fork('field'))
-  // Before the faults of rows, which are allowed only where each row keeps an intact replica.
+  // This must precede the row faults, which are allowed only if each row retains an intact replica.
   const lost = withLostNode(field, random.fork('lost for good'))
   const more = drawRows(random.fork('rows'), { ...drawn, steps: lost.steps })
   const steps = [...lost.steps, ...more].sort((a, b) => a.at - b.at)
@@ -179,7 +181,10 @@ function drawSteps(
     .sort((a, b) => a.at - b.at)
 }
 
-/** Lets a node that is to be removed or replaced crash before, as a rule, because only dead nodes can be. */
+/**
+ * Usually crashes the target of a removal or replacement in advance, because only dead nodes are
+ * eligible.
+ */
 function before({ random, down }: Cast, act: RingAct, at: Millis): RingStep[] {
   const removed = act.kind === 'ask' && act.request.kind === 'remove' ? act.request.node : ''
   const node = act.kind === 'replace' ? act.node : removed
@@ -189,7 +194,7 @@ function before({ random, down }: Cast, act: RingAct, at: Millis): RingStep[] {
 }
 
 const MOVES: readonly Kind[] = ['join', 'decommission', 'remove', 'replace', 'rebalance', 'alter']
-/** The steps of a race; others would end it. */
+/** The step kinds used in race scenarios. Other kinds would end the race. */
 const RACING = ['join', 'decommission', 'rebalance', 'alter', 'cancel', 'writes', 'trap'] as const
 const SLOWING = ['writes', 'lag', 'stall', 'cut', 'lossy', 'trap', 'slow'] as const
 
@@ -219,7 +224,7 @@ function regrets({ random, there }: Cast, kind: Kind, at: Millis): RingStep[] {
     at: at + random.between(300, 9000),
     act: { kind: 'ask', by, request: { kind: 'cancel' } },
   }))
-  // Nodes that stand still hold the movement up in its stage meanwhile.
+  // Paused nodes hold the movement in its current stage while the cancellations arrive.
   const nodes = random.sample([...there], random.int(3))
   const stall: RingAct = { kind: 'stall', nodes, span: random.pick([3000, 8000]) }
   return [...cancels, { at: at + random.between(300, 3000), act: stall }]

@@ -1,7 +1,7 @@
 /**
- * Draws scenarios in which nodes repair all the time, with the faults that the rules of repair are made for: late writes
- * and writes with old stamps, ranges that move, and a disk that is an earlier copy. Each row is written seldom, because
- * the next write would hide an error.
+ * Draws scenarios with continuous repair and the faults that its rules address: late writes, writes
+ * with old timestamps, range movements, and a stale disk. Each row is written rarely, because the
+ * next write would mask an error.
  */
 import type { Random } from '../../src/base/random.js'
 import { drawTrouble } from './draw-trouble.js'
@@ -9,10 +9,9 @@ import type { RingAct, RingScenario, RingStep } from './ring-scenario.js'
 
 const kinds = ['lag', 'cut', 'echo', 'stall', 'writes', 'crash', 'move', 'old stamps'] as const
 
-/** The numbers of replicas. Two are a majority in both cases. */
+/** A quorum is two replicas in both cases. */
 const COPIES = [2, 3] as const
 
-/** Changes a scenario so that its nodes repair all the time. */
 export function withRounds(drawn: RingScenario, random: Random): RingScenario {
   const founders = random.pick([3, 3, 4])
   const nodes = drawn.nodes.map((node, i) => ({
@@ -65,7 +64,8 @@ function drawSteps(
     case 'move':
       return [{ at, act: drawMove(random, names, newcomers) }]
     case 'old stamps': {
-      // A new replica takes writes that are too late for the others, until it has taken over their promises.
+      // Until a new replica has inherited the write barriers, it accepts writes that the other
+      // replicas reject as too old.
       const nodes = random.sample(names, random.pick([1, 2]))
       const then = at + random.between(0, 2500)
       const clock = { kind: 'clock', nodes, jump: random.pick([-600_000, -3000, -3000]) } as const

@@ -1,6 +1,6 @@
 /**
- * Draws faults of disks and clocks that affect rows, for a part of the scenarios. A disk damages rows only where each row
- * keeps an intact replica, see `keepsSound`.
+ * Draws disk and clock faults that affect rows, for a fraction of the scenarios. A disk corrupts
+ * rows only if each row retains an intact replica, see `keepsSound`.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -21,7 +21,8 @@ export function drawRows(random: Random, run: RingScenario): RingStep[] {
         const span = random.pick([300, 1500, 5000])
         return { kind, nodes: random.sample(names, random.pick([1, 1, 2])), span }
       }
-      // Also while ranges move to a newcomer, which then refuses writes that others acknowledge.
+      // Also fill the disks of joining nodes, which then reject writes that other replicas
+      // acknowledge.
       const coming = newcomersIn(run.steps).map(({ at, name }) => ({
         at: Math.round(at + random.between(1000, 8000)),
         act: draw([name, random.pick(founders)]),
@@ -61,8 +62,8 @@ function newcomersIn(steps: readonly RingStep[]): { at: Millis; name: string }[]
 }
 
 /**
- * Whether each row always has two replicas in each datacenter. They must be in the same one, because only its own
- * replicas need to have a write at LOCAL_QUORUM.
+ * Whether each row always has two replicas in each datacenter. The count is per datacenter, because
+ * a LOCAL_QUORUM write need not reach the others.
  */
 export function keepsSound({ copies, founders, nodes, steps }: RingScenario): boolean {
   const dcs = nodes.slice(0, founders).map(({ dc }) => dc)
@@ -70,7 +71,6 @@ export function keepsSound({ copies, founders, nodes, steps }: RingScenario): bo
   return copies > 1 && !isAlone && !steps.some(({ act }) => takesCopies(act))
 }
 
-/** Whether a step may leave rows with fewer replicas. */
 function takesCopies(act: RingAct): boolean {
   if (act.kind === 'replace') return true
   if (act.kind === 'trap') return act.what === 'lost disk'

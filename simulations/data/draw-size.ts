@@ -1,6 +1,6 @@
 /**
- * The sizes of scenarios of ring changes. Most are short and small, because a few changes of a few nodes show most
- * errors, and more such runs fit into the same time.
+ * The sizes of ring-change scenarios. Most are short and small: a few changes on a few nodes expose
+ * most bugs, and more such runs fit into the same time.
  */
 import type { Millis } from '../../src/base/machine.js'
 
@@ -10,10 +10,10 @@ export interface Size {
   readonly clients: readonly number[]
   /** Mean pauses of a client between two operations. */
   readonly pauses: readonly Millis[]
-  /** The shortest and the longest time with faults. */
+  /** `from` and `to` bound the duration of the fault phase. */
   readonly from: Millis
   readonly to: Millis
-  /** Whether one node is slow throughout, and there are only changes of the ring and faults that delay. */
+  /** Whether one node is slow throughout, and the only steps are ring changes and delays. */
   readonly isRace: boolean
 }
 
@@ -26,7 +26,7 @@ const SMALL: Size = {
   isRace: false,
 }
 
-/** Longer, with more founders and clients. */
+/** Longer, with more initial members and clients. */
 const LARGE: Size = {
   ...SMALL,
   founders: [2, 3, 3, 4, 4, 5],
@@ -35,7 +35,10 @@ const LARGE: Size = {
   to: 32_000,
 }
 
-/** With many writes, because a request with an old record does harm only while some nodes have a new one and others not. */
+/**
+ * Has many writes, because a request with a stale epoch is harmful only in the short window in
+ * which nodes have different records.
+ */
 const RACE: Size = { ...SMALL, clients: [6], pauses: [20, 40], to: 9000, isRace: true }
 
 export const SIZES: readonly Size[] = [SMALL, SMALL, LARGE, RACE, RACE]

@@ -1,12 +1,12 @@
 /**
- * Draws movements of ranges that have rows which some replicas lack, since otherwise it hardly matters from where a range
- * is copied, or whether its former replica hands its rows over. There are so many keys that some rows are not touched
- * again before their range has moved, which would mend them.
+ * Draws range movements in which some replicas are missing rows. With equal replicas, neither the
+ * choice of streaming source nor the former replica's handover would matter. There are enough keys
+ * that some rows are not accessed, and thereby repaired, before their range moves.
  */
 import type { Random } from '../../src/base/random.js'
 import { inOneRack, type RingAct, type RingScenario, type RingStep } from './ring-scenario.js'
 
-/** One scenario of so many is one of these: they take five to ten times as long to simulate as the others. */
+/** Rare, because these scenarios take five to ten times as long to simulate as the others. */
 const SHARE = 48
 const LOAD = { clients: 4, pause: 100, guards: false, deletions: 8 }
 const LINK = { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } as const
@@ -20,7 +20,7 @@ interface Cast {
 type Story = Pick<RingScenario, 'load' | 'steps' | 'trouble' | 'repairs' | 'afterwards'> &
   Partial<Pick<RingScenario, 'copies' | 'tokens'>>
 
-/** Replaces a scenario by such a movement, or leaves it is. */
+/** Occasionally replaces the scenario with a movement of under-replicated rows. */
 export function withSoleRows(drawn: RingScenario, random: Random): RingScenario {
   if (random.int(SHARE) > 0) return drawn
   const count = random.pick([3, 4])
@@ -40,8 +40,8 @@ export function withSoleRows(drawn: RingScenario, random: Random): RingScenario 
 }
 
 /**
- * A coordinator that one replica does not hear dies for good, and with it its hints. Its ranges are then copied from the
- * two replicas that are left, of which one lacks its last writes.
+ * A coordinator that cannot reach one replica dies permanently, and its hints are lost. Its ranges
+ * are then streamed from the two remaining replicas, one of which missed its last writes.
  */
 function inheritance(random: Random, { founders, newcomer }: Cast): Story {
   const [lost = '', deaf = '', by = '', fourth] = founders
@@ -62,8 +62,9 @@ function inheritance(random: Random, { founders, newcomer }: Cast): Story {
 }
 
 /**
- * A node takes writes alone, because the disks of the others are full, and then is down while another one joins. When it
- * is back it has the only copy of some rows, and hands them over to owners whose disks are full again.
+ * One node accepts writes alone because the other disks are full, and is then down during a join.
+ * On its return it is the only replica of some rows, and must hand them over to owners whose disks
+ * are full again.
  */
 function handover(random: Random, { founders: [alone = '', ...others], newcomer }: Cast): Story {
   const from = random.between(1000, 3000)
@@ -77,13 +78,14 @@ function handover(random: Random, { founders: [alone = '', ...others], newcomer 
     { at: back + 1, act: { kind: 'start', nodes: [alone] } },
   ]
   const load = { ...LOAD, keys: 120, atOne: true }
-  // Only when all replicas are equal is it known that a write is lost which one of them had acknowledged.
+  // The loss of a write that only one replica acknowledged can be detected only after repair has
+  // made all replicas equal.
   return { steps, trouble: back + 5000, load, repairs: 3000, afterwards: [] }
 }
 
 /**
- * The only replicas of the rows are slow to store records, and go on taking writes by the former one while a newcomer
- * would copy from them.
+ * The only replicas are slow to persist ring records, so they still accept writes under the old
+ * epoch when a joining node is ready to stream from them.
  */
 function unaware(random: Random, { founders, newcomer }: Cast): Story {
   const from = random.between(1000, 3000)

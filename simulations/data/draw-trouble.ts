@@ -1,6 +1,6 @@
 /**
- * Draws faults of nodes and links for the scenarios of ring changes. Most affect one or two nodes, because a protocol
- * that needs majorities shows its errors where the others go on.
+ * Draws node and link faults for ring-change scenarios. Most affect only one or two nodes, because
+ * a quorum protocol reveals its bugs when the remaining nodes keep making progress.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'

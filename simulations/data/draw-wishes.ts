@@ -1,16 +1,17 @@
 /**
- * Draws what operators ask for in a small ring without clients. They change their mind: two values of a setting in a
- * moment, a join that is cancelled while it waits, a newcomer that is started again with other settings. They set something
- * while a policy waits for somebody. And they have filled what has a limit: the settings, and the facts of a node.
+ * Draws operator requests for a small ring without clients. The scenarios cover revised requests
+ * (two values of a setting in quick succession, a cancelled join, a joining node restarted with
+ * other settings), a setting changed while a policy is blocked, and the limits on settings and node
+ * metadata.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import type { RingAct, OperatorRequest, RingScenario, RingStep } from './ring-scenario.js'
 
 const MINUTE: Millis = 60_000
-/** As many settings as a record has room for. */
+/** The number of settings that fit into a ring record. */
 const SETTINGS_MAX = 4096
-/** Bytes of facts: a program publishes all for which there is room, and then there is none for one more. */
+/** Sizes in bytes. Publishing all of them in order fills the node's metadata quota exactly. */
 const FACTS = [30_000, 30_000, 4000, 1000, 400, 200, 100, 50, 50, 20, 20, 10, 5, 1, 1, 1]
 
 export const STORIES = [
@@ -34,10 +35,10 @@ const STEPS: Readonly<Record<WishStory, (random: Random) => RingStep[]>> = {
   'full facts': fullFacts,
 }
 
-/** One seed in so many of the ring swarm tells such a story. */
+/** One in this many seeds of the ring swarm draws a request scenario. */
 const SHARE = 16
 
-/** The story of a seed; undefined for most. */
+/** Returns undefined for most seeds. */
 export function wishStoryOf(random: Random): WishStory | undefined {
   return random.int(SHARE) === 0 ? random.pick(STORIES) : undefined
 }
@@ -51,7 +52,7 @@ export function drawWishes(seed: number, story: WishStory): RingScenario {
     founders: 3,
     nodes: names.map((name, i) => ({ name, dc: 'dc1', rack: 'rack1', startAt: i < 3 ? 0 : null })),
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
-    // Of three copies one may be on a dead node, and others can still join.
+    // With replication factor 3, a node can still join while one replica is dead.
     copies: story === 'a setting beside a policy' ? 3 : 2,
     ...{ tokens: 4, disk: 4, writes: 0 },
     load: { clients: 0, keys: 1, pause: 1000, guards: false },
@@ -72,7 +73,10 @@ function anotherValue(random: Random): RingStep[] {
   ]
 }
 
-/** With two copies a join that gets ranges of a dead node waits for it. */
+/**
+ * With replication factor 2, a join that takes over ranges of a dead node is blocked until that
+ * node returns.
+ */
 function waitingJoin(random: Random): RingStep[] {
   return [
     { at: 500, act: { kind: 'crash', nodes: ['n3'] } },
@@ -110,7 +114,10 @@ function replacement(random: Random): RingStep[] {
   ]
 }
 
-/** A newcomer knows a death for less long than the others, who want the dead node removed after an hour. */
+/**
+ * After an hour, the older members want the dead node removed. A node that joined later has
+ * observed a shorter downtime, and disagrees.
+ */
 function besidePolicy(random: Random): RingStep[] {
   const asked = random.between(61, 70) * MINUTE
   const policy = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
@@ -123,7 +130,7 @@ function besidePolicy(random: Random): RingStep[] {
   ]
 }
 
-/** One more setting fits, the next does not, and the ring goes on. */
+/** One more setting fits and the next does not. The ring must keep making progress. */
 function fullSettings(random: Random): RingStep[] {
   const at = random.between(1000, 6000)
   const set = (name: string, value: string): RingAct =>
@@ -136,7 +143,7 @@ function fullSettings(random: Random): RingStep[] {
   ]
 }
 
-/** Programs publish as many facts as their nodes may have, and one does so before its node has joined. */
+/** Applications fill the metadata quota of two nodes, one of them before it has joined. */
 function fullFacts(random: Random): RingStep[] {
   const at = random.between(1000, 6000)
   const fill = (node: string, from: Millis): RingStep[] =>

@@ -1,6 +1,7 @@
 /**
- * Checks what repair promises: all replicas of a row are equal, and no tombstone is left. There are two exceptions: rows
- * that a wrong clock has stamped far ahead wait until that time, and tombstones of rows that a lock protects stay.
+ * Checks the guarantees of repair: all replicas of a row are equal, and no tombstone remains. There
+ * are two exceptions: rows with a far-future timestamp are not repaired until that time, and
+ * tombstones of fenced rows are retained.
  */
 import { compareBytes } from '../../src/base/byte-order.js'
 import type { Millis } from '../../src/base/machine.js'
@@ -21,15 +22,17 @@ import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/r
 import type { RunningDisks } from './known-misses.js'
 import type { Placed, RowStore } from './row-store.js'
 
-/** Rows with stamps further ahead than this are not compared. */
+/** Rows with timestamps further in the future than this are not compared. */
 const AHEAD: Millis = 1_000_000
 
 /**
- * Checks the floors of replicas. A replica must know every version at or below its floor that any other replica holds:
- * it has that version or a later one, or has dropped its tombstone. Versions that only a minority holds do not count if
- * there is a later one, because a round of repair may have copied them just after another replica was compared.
+ * Checks the purge watermarks of replicas. For every version at or below its watermark that any
+ * other replica holds, a replica must have that version or a later one, or have purged its
+ * tombstone. A superseded version that only a minority holds is exempt, because a repair round may
+ * have copied it just after another replica was compared.
  *
- * @param everywhere whether former replicas count too, which must hand over their rows before any floor rises
+ * @param everywhere whether to include former replicas, which must hand over their rows before any
+ *   watermark rises
  */
 export function unknownBelowFloors(
   record: RingRecord,
@@ -40,18 +43,18 @@ export function unknownBelowFloors(
   const all = ids.map(rowsOf)
   return [...rowsOn(record, all)].flatMap(([row, { key, place }]) => {
     const places = placesIn(record, row, place)
-    // While a range moves, some replicas have not copied its rows yet.
+    // While a range moves, some replicas have not streamed its rows yet.
     if (places === undefined || places.writes.length > 1) return []
     const owners = places.reads.members.map(({ id }) => rowsOf(id))
-    // An earlier copy of a disk has rows that all others have deleted.
+    // A stale disk has rows that all other replicas have deleted.
     const holders = (everywhere ? all : owners).filter(({ isEarlier }) => !isEarlier)
-    // Rows that a lock protects are ordered by its tokens, and not by time.
+    // Fenced rows are ordered by fencing token, not by timestamp.
     const versions = holders
       .flatMap((rows) => rows.valueOf(row) ?? [])
       .filter((version) => !hasGuardOrToken(version))
     const [first = null] = versions
     const isFirst = (value: Uint8Array | null): boolean => value !== null && areSame(value, first)
-    // A quick way out for the usual case, in which all replicas are equal.
+    // Fast path: all replicas are equal.
     if (versions.every(isFirst) && owners.every((rows) => isFirst(rows.valueOf(row)))) return []
     const latest = [...versions].sort(compareBytes).at(-1)
     const due = versions.filter((version) => {
@@ -63,7 +66,8 @@ export function unknownBelowFloors(
     const isLacking = owners.some((rows) => {
       const [held, { floor }] = [rows.valueOf(row), rows.bounds.at(key)]
       return due.some((version) => {
-        // A replica without a tombstone may have dropped it, and a row over an older one may still be on its way.
+        // A replica without the tombstone may have purged it, and a write that replaces an older
+        // row may still be in flight.
         const isSettled = (held === null) === isUnguardedTombstone(version)
         return (
           getWatermarkTime(version) <= floor && !isSettled && compareVersions(version, held) > 0
@@ -74,7 +78,10 @@ export function unknownBelowFloors(
   })
 }
 
-/** The rows that differ between replicas, or of which a tombstone is left. @param time epoch milliseconds */
+/**
+ * Describes the rows that differ between replicas or still have a tombstone.
+ * @param time epoch milliseconds
+ */
 export function unequal(
   record: RingRecord,
   { live, rowsOf }: RunningDisks,
@@ -95,8 +102,8 @@ export function unequal(
 }
 
 /**
- * Rows that members still have, although other members are their replicas now. Until these have been handed over they may
- * be the only copy of a write at ONE.
+ * Describes the rows still stored by members that no longer own them. Until it is handed over, such
+ * a row may be the only copy of a write at ONE.
  */
 export function leftBehind(record: RingRecord, { live, rowsOf }: RunningDisks): readonly string[] {
   const members = record.members.map(({ hostId }) => hostId).filter((id) => live.includes(id))
@@ -109,7 +116,7 @@ export function leftBehind(record: RingRecord, { live, rowsOf }: RunningDisks): 
   return [...new Set(found)].map((name) => `a former replica has ${name}`)
 }
 
-/** Whether a row is stamped so far ahead that repair leaves it alone. */
+/** Whether a row's timestamp is so far in the future that repair skips it. */
 export function isAhead(held: readonly (Uint8Array | null)[], time: Millis): boolean {
   return held.some((value) => value !== null && decodeVersionMillis(value) > time + AHEAD)
 }
@@ -118,7 +125,7 @@ function areSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a === b || (a !== null && b !== null && compareBytes(a, b) === 0)
 }
 
-/** All rows in these stores, by the text of their keys. */
+/** Returns all rows in these stores, by their key as a string. */
 function rowsOn(record: RingRecord, stores: readonly RowStore[]): ReadonlyMap<string, Placed> {
   const rows = new Map<string, Placed>()
   for (const keyspace of record.keyspaces)
@@ -126,7 +133,7 @@ function rowsOn(record: RingRecord, stores: readonly RowStore[]): ReadonlyMap<st
   return rows
 }
 
-/** The replicas of rows under each record, by the text of their keys. Kept, because every check needs them. */
+/** Caches the replicas of each row under each ring record, because every check needs them. */
 const placed = new WeakMap<RingRecord, Map<string, ReplicaPlan | undefined>>()
 
 function placesIn(record: RingRecord, row: string, place: RowLocation): ReplicaPlan | undefined {
@@ -136,7 +143,7 @@ function placesIn(record: RingRecord, row: string, place: RowLocation): ReplicaP
   return held.get(row)
 }
 
-/** The name that clients use for a row. */
+/** Extracts the client's key from a storage key. */
 export function nameOf(key: Uint8Array): string {
   return new TextDecoder().decode(key.subarray(key.indexOf(0) + 9))
 }

@@ -1,16 +1,18 @@
-/** The messages of the simulated data plane, which share streams with those of the nodes. */
+/**
+ * Encodes the messages of the simulated data plane, which share streams with gossip and consensus.
+ */
 import { Reader, Writer } from '../../src/base/bytes.js'
 import type { Entry } from '../../src/rows/storage.js'
 import { range as rangeOf } from '../../src/cluster/record/fields.js'
 import type { Exchange, Exchanged } from './store-process.js'
 
-/** The first byte of these messages. No message of gossip or consensus begins with it. */
+/** The first byte of a data-plane message. No gossip or consensus message starts with it. */
 const MARK = 0x44
 const FRAME_BYTES = 1_000_000
 const KINDS = ['exchange', 'exchanged', 'rpc'] as const
 
 export type StoreFrame =
-  /** A question between external stores. */
+  /** A repair request between external stores. */
   | { readonly kind: 'exchange'; readonly id: number; readonly exchange: Exchange }
   | { readonly kind: 'exchanged'; readonly id: number; readonly answer: Exchanged }
   /** A message of `VirtualRpc`. */
@@ -18,7 +20,6 @@ export type StoreFrame =
 
 const out = new Writer(FRAME_BYTES)
 
-/** Whether bytes are a message of the data plane. */
 export function isOfData(bytes: Uint8Array): boolean {
   return bytes[0] === MARK
 }
@@ -63,7 +64,7 @@ function readEntries(from: Reader): readonly Entry[] {
   return entries
 }
 
-/** @returns undefined for junk */
+/** @returns undefined if the bytes are malformed */
 export function readFrame(bytes: Uint8Array): StoreFrame | undefined {
   const from = new Reader(bytes)
   const mark = from.u8()

@@ -1,7 +1,8 @@
 /**
- * Checks the answers to clients. A read must return the newest write that was acknowledged or read before it began, or a
- * later one, if the two consistency levels overlap, and nothing that no client wrote. Stored versions are compared as bytes,
- * whose order is that of their stamps.
+ * Records client operations and checks their results. If the consistency levels overlap, a read
+ * must return the latest write acknowledged or read before it started, or a later one. It must
+ * never return a value that no client wrote. Stored versions are compared as bytes, which sort by
+ * timestamp.
  */
 import { compareBytes } from '../../src/base/byte-order.js'
 import { compareHlcTimes } from '../../src/rows/hybrid-clock.js'
@@ -20,13 +21,16 @@ import type { RingRecord } from '../../src/cluster/record/record.js'
 import { meets } from './meeting.js'
 import { TokenOrder } from './token-order.js'
 
-/** Any key, to decode a version without its own. */
+/** Used to decode a version whose key is irrelevant. */
 const ANY = encodeRowKey('any', new Uint8Array())
 
-/** What a read must return at least. */
+/** The oldest version that a read may return. */
 export interface ReadFloor {
   readonly version: Uint8Array | null
-  /** How often data had been lost when the read began. If it has been lost since, nothing is required. */
+  /**
+   * The number of data losses before the read started. After a further loss, the bound no longer
+   * applies.
+   */
   readonly losses: number
 }
 
@@ -39,25 +43,24 @@ export interface Coordinating {
 /** A majority of all replicas, or of those in one datacenter. */
 type Reach = 'quorum' | `dc ${string}`
 
-/** A version that all replicas have acknowledged, with the record that named them. */
+/** A version that all replicas acknowledged, with the ring record that defined those replicas. */
 interface Everywhere {
   readonly version: Uint8Array
   readonly record: RingRecord
 }
 
-/** A write of a client. */
 interface Write {
   readonly version: Uint8Array
-  /** The acknowledged version, which has a later stamp where the coordinator had to write it again. */
+  /** The acknowledged version. Its timestamp is later if the coordinator had to rewrite the row. */
   told?: Uint8Array
 }
 
 export class History {
-  /** Checks the rows that a lock protects. */
+  /** Checks the fenced rows. */
   readonly tokenOrder = new TokenOrder()
-  /** Every write that a client tried, by key; bounded by the run. */
+  /** Every write that a client attempted, by key; bounded by the run. */
   private readonly written = new Map<string, Write[]>()
-  /** The newest acknowledged version by key and reach; bounded by the run. */
+  /** The newest acknowledged version by key and quorum scope; bounded by the run. */
   private readonly floors = new Map<string, Map<Reach, Uint8Array>>()
   /** The newest version that was acknowledged at ALL under each record, by key; bounded by the run. */
   private readonly everywhere = new Map<string, Everywhere[]>()
@@ -65,7 +68,7 @@ export class History {
   private readonly latest = new Map<string, Uint8Array>()
   private readonly keyspace: string
   private readonly dcs: readonly string[] // bounded by the scenario
-  /** Whether replicas drop tombstones once all of them have had these. */
+  /** Whether replicas purge a tombstone once all of them have received it. */
   forgets = false
   private losses = 0
 
@@ -74,18 +77,21 @@ export class History {
     this.dcs = dcs
   }
 
-  /** A client begins a write, which may fail. */
+  /** Records the start of a write, which may still fail. */
   tried(key: string, version: Uint8Array): void {
     this.written.set(key, [...(this.written.get(key) ?? []), { version }])
   }
 
-  /** A client has read a version. Later reads must return it or a later one. */
+  /** Records that a client read a version. Later reads must return it or a later one. */
   read(key: string, level: ConsistencyLevel, by: Coordinating, version: Uint8Array): void {
     // While a range moves, a read at ALL needs only a majority of the replicas that are not read from.
     this.raise(key, this.reachOf(level === 'ALL' ? 'QUORUM' : level, by.dc), version)
   }
 
-  /** A write was acknowledged. @param first the version that the client tried, if the coordinator wrote a later one */
+  /**
+   * Records an acknowledged write.
+   * @param first the version that the client attempted, if the coordinator wrote a later one
+   */
   acknowledged(
     key: string,
     level: ConsistencyLevel,
@@ -106,7 +112,7 @@ export class History {
     this.everywhere.set(key, [...others, isNewer ? { version, record } : held])
   }
 
-  /** What a read that begins now must return at least. */
+  /** Returns the oldest version that a read starting now may return. */
   floor(key: string, level: ConsistencyLevel, by: Coordinating): ReadFloor {
     const { keyspace, losses } = this
     const everywhere = (this.everywhere.get(key) ?? []).filter(({ record: written }) =>
@@ -119,10 +125,14 @@ export class History {
     return { version: met.sort(compareBytes).at(-1) ?? null, losses }
   }
 
-  /** Checks an answer to a read. @returns what is wrong with it */
+  /**
+   * Checks the result of a read.
+   * @returns a description of the violation, if any
+   */
   wrong(key: string, floor: ReadFloor, got: Uint8Array | null): string | undefined {
     const version = floor.losses === this.losses ? floor.version : null
-    // When an old disk has brought a deleted row back, its new tombstone has the old stamp of that row.
+    // If a stale disk resurrected a deleted row, the new tombstone carries that row's old
+    // timestamp.
     const isGone = got === null || isTombstoneVersion(got)
     if (isGone && version !== null && this.mayBeGone(key, version)) return undefined
     if (version !== null && (got === null || compareBytes(got, version) < 0)) {
@@ -137,24 +147,30 @@ export class History {
   }
 
   /**
-   * Checks a row when all its replicas are equal. Then every acknowledged write must be there, or a later one, even if
-   * its level was ONE.
+   * Checks a row once all its replicas are equal. It must then reflect every acknowledged write,
+   * even one at ONE.
    */
   lost(key: string, got: Uint8Array | null): string | undefined {
     const version = this.latest.get(key) ?? null
     return this.wrong(key, { version, losses: this.losses }, got)
   }
 
-  /** Checks a row of a snapshot, which must have what a majority has acknowledged, and nothing that was deleted since. */
+  /**
+   * Checks a row in a snapshot, which must contain what a quorum acknowledged and nothing that was
+   * deleted since.
+   */
   unsaved(key: string, got: Uint8Array | null): string | undefined {
     const promised = this.promised(key)
-    // A read may have found a bid alone, which is no row.
+    // The version may hold only a fencing token and no value.
     const held = promised && decodeRowVersion(promised)
     const version = promised && held && isWritten(held) ? promised : null
     return this.wrong(key, { version, losses: this.losses }, got)
   }
 
-  /** Whether a version may be gone, because somebody tried to delete it and the tombstone was dropped. */
+  /**
+   * Whether a version may legitimately be absent, because a client attempted to delete it and the
+   * tombstone was purged.
+   */
   mayBeGone(key: string, version: Uint8Array): boolean {
     return this.forgets && (isTombstoneVersion(version) || this.isDeleted(key, version))
   }
@@ -167,9 +183,9 @@ export class History {
   }
 
   /**
-   * Checks that an acknowledged write is not hidden by an earlier one.
+   * Checks that an acknowledged write is not shadowed by an earlier write with a higher timestamp.
    *
-   * @param floor what a read had to return when the write began
+   * @param floor the lower bound for reads at the time when the write started
    */
   hidden(key: string, { version, losses }: ReadFloor, written: Uint8Array): string | undefined {
     const isHidden = version !== null && compareBytes(version, written) > 0
@@ -187,7 +203,9 @@ export class History {
     return this.floors.keys()
   }
 
-  /** An operator has given up data, so that acknowledged writes may be lost. */
+  /**
+   * Records that an operator accepted data loss, after which acknowledged writes may be missing.
+   */
   giveUp(): void {
     this.losses++
     this.tokenOrder.giveUp()
@@ -195,7 +213,10 @@ export class History {
     this.everywhere.clear()
   }
 
-  /** A disk has lost rows or was set back, so that a read of this one replica may miss writes at ALL. */
+  /**
+   * Records that a disk lost rows or was rolled back, after which a read of that replica alone may
+   * miss writes at ALL.
+   */
   doubt(): void {
     this.losses++
     this.everywhere.clear()
@@ -210,7 +231,10 @@ export class History {
     }
   }
 
-  /** The majorities that a read or a write at a level includes. Two operations overlap if they have one in common. */
+  /**
+   * Returns the quorums that an operation at this level includes. Two operations overlap if they
+   * share one.
+   */
   private reachOf(level: ConsistencyLevel, dc: string): Reach[] {
     switch (level) {
       case 'ONE':
@@ -227,12 +251,15 @@ export class History {
   }
 }
 
-/** Whether a version is this write, perhaps with a later stamp that its coordinator gave it. */
+/**
+ * Whether a version results from this write, possibly with a later timestamp assigned by its
+ * coordinator.
+ */
 function isOf({ version, told }: Write, got: Uint8Array): boolean {
   if (compareBytes(version, got) === 0) return true
   if (told !== undefined && !hasGuardOrToken(got) && compareBytes(got, told) > 0) return false
   const [then, now] = [version, got].map((value) => decodeRowEntry({ key: ANY, value }))
-  // A new holder of the lock writes the row again with its own stamp.
+  // A new lock holder rewrites the row with its own timestamp.
   if (now?.guard?.own === false) return compareVersions(then?.value ?? null, now.value) === 0
   if (then === undefined || then.stamp.hostId !== now?.stamp.hostId) return false
   const isSame = compareHlcTimes(now.stamp, then.stamp) === 0 && hasGuardOrToken(got)
@@ -240,14 +267,19 @@ function isOf({ version, told }: Write, got: Uint8Array): boolean {
   return (isSame || isLater) && compareVersions(then.value, now.value) === 0
 }
 
-/** Whether a version is the tombstone for a deleted row that an old disk has brought back, which has its stamp. */
+/**
+ * Whether a version is the tombstone that deletes this write again after a stale disk resurrected
+ * it. Such a tombstone has the write's timestamp.
+ */
 function isEndOf(write: Write, got: Uint8Array): boolean {
   const [then, now] = [decodeRowVersion(write.version), decodeRowVersion(got)]
   if (then === undefined || now?.value !== null) return false
   return isOf(write, encodeRowVersion({ ...now, value: then.value }))
 }
 
-/** Whether a version only says that there was no row when a new holder of the lock took it over. */
+/**
+ * Whether a version only records that the row did not exist when a new lock holder took it over.
+ */
 function isNothing(got: Uint8Array): boolean {
   const version = decodeRowVersion(got)
   if (version?.value !== null) return false

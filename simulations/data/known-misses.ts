@@ -1,6 +1,6 @@
 /**
- * Checks that replicas that lack acknowledged writes are known: when one was asked to take such a write and does not have
- * it, the cluster must report that this replica may lack rows.
+ * Checks that missed writes are reported: if a replica was sent an acknowledged write and does not
+ * have it, the cluster must list that replica as possibly missing rows.
  */
 import {
   includesReplica,
@@ -16,7 +16,6 @@ import type { HostId } from '../../src/gossip/identity.js'
 import { KEYSPACE } from './keyspace.js'
 import type { RowStore } from './row-store.js'
 
-/** An acknowledged write. */
 interface Written {
   readonly key: string
   readonly version: Uint8Array
@@ -25,7 +24,6 @@ interface Written {
 }
 
 export interface RunningDisks {
-  /** The nodes that run. */
   readonly live: readonly HostId[]
   readonly rowsOf: (hostId: HostId) => RowStore
 }
@@ -38,7 +36,7 @@ export class KnownMisses {
     this.written.push(write)
   }
 
-  /** Acknowledged rows that are still damaged at one of their replicas. */
+  /** Describes the acknowledged rows that are still corrupt at one of their replicas. */
   damaged(record: RingRecord, { live, rowsOf }: RunningDisks): string[] {
     const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
     if (keyspace === undefined) return []
@@ -57,14 +55,20 @@ export class KnownMisses {
     })
   }
 
-  /** Replicas that lack acknowledged writes without a report of it. @param record the newest one */
+  /**
+   * Describes the replicas that miss acknowledged writes although no node reports it.
+   * @param record the latest ring record
+   */
   problems(record: RingRecord, disks: RunningDisks): string[] {
     const told = new Set(disks.live.flatMap((hostId) => disks.rowsOf(hostId).notes.told))
     const isUnknown = (id: HostId): boolean => !told.has(id)
     return this.lacking(record, disks, isUnknown).map((what) => `${what}, and no node reports it`)
   }
 
-  /** Replicas that still lack writes although a majority of the replicas of these rows is there. */
+  /**
+   * Describes the replicas that still miss writes although a majority of the row's replicas is
+   * alive.
+   */
   late(record: RingRecord, disks: RunningDisks): string[] {
     const { live } = disks
     return this.lacking(record, disks, (id, keepers) => {
@@ -73,7 +77,7 @@ export class KnownMisses {
     })
   }
 
-  /** @param counts whether a replica, beside all others of a row, has to have it */
+  /** @param counts whether a replica must have the row, given all replicas of that row */
   private lacking(
     record: RingRecord,
     disks: RunningDisks,
@@ -90,7 +94,7 @@ export class KnownMisses {
       const keepers = getReplicaPlan(record, place)?.reads.members ?? []
       const { unheard, isSetBack } = disks.rowsOf(by).notes
       if (!live.includes(by) || isSetBack) continue
-      // Former replicas give the keepers what these lack, before they delete it.
+      // A former replica hands a row over to the current replicas before deleting it.
       const formers = live.filter((hostId) => keepers.every(({ id }) => id !== hostId))
       const isComing = formers.some((hostId) => {
         const held = disks.rowsOf(hostId).get(key)
@@ -100,7 +104,7 @@ export class KnownMisses {
       const ids = keepers.map(({ id }) => id)
       for (const id of ids) {
         const store = disks.rowsOf(id)
-        // A replica that has copied the range since then has only what its sources had.
+        // A replica that streamed the range after the write has only what its sources had.
         const isOwn = then.epoch >= store.filledAt && !store.hasDropped(key)
         const isAsked = isOwn && asked.some((copies) => includesReplica(copies, id))
         if (!isAsked || unheard.has(id) || !counts(id, ids) || store.isRotten(key)) continue
@@ -113,9 +117,10 @@ export class KnownMisses {
 }
 
 /**
- * Whether only one replica had a version, which is enough for a write at ONE, and its disk has damaged that. A replica to
- * which the range was moving may have the version too. It was not asked when the damaged row was restored, and may have
- * given the version back since. @param then where the row was when it was written
+ * Whether a version was on a single replica (enough for a write at ONE) whose disk has corrupted
+ * it. A pending replica is ignored: it was not consulted when the corrupt row was restored, and may
+ * have handed the version back since.
+ * @param then the row's replicas at the time of the write
  */
 function isLost(
   key: Uint8Array,

@@ -1,6 +1,7 @@
 /**
- * Says whether a read at ONE must see a write at ALL. It must if every replica that it may read from was written to. A
- * coordinator with an old record may read from a former replica, because the end of a movement waits only for a majority.
+ * Decides whether a read at ONE must see a write at ALL. It must if the write went to every replica
+ * that the read may use. A coordinator with a stale ring record may read from a former replica,
+ * because the end of a movement waits only for a majority.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'

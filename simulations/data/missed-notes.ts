@@ -1,4 +1,7 @@
-/** What the checks know of the notes of a host on replicas that may lack writes, over all its lives. */
+/**
+ * Tracks a host's missed-write log (the replicas that may lack writes) across restarts, for the
+ * checks.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import { REPLICA_REQUEST_METHOD } from '../../src/rows/requests/key-value.js'
 import { MissedLog, type StoredMisses } from '../../src/rows/requests/missed-log.js'
@@ -20,21 +23,26 @@ interface NotesHost {
 }
 
 export class MissedNotes {
-  /** What the disk has of its notes. */
+  /** The log as stored on disk. */
   stored: StoredMisses = { missed: [] }
-  /** What the node gossips of them. */
+  /** The log as published in gossip. */
   said: Uint8Array | null = null
-  /** Replicas that had not answered a write when this host crashed, or that it had not noted on disk; bounded by the hosts. */
+  /**
+   * Replicas whose missed writes a crash of this host may have left unrecorded: a response was
+   * outstanding, or the entry was not yet on disk; bounded by the hosts.
+   */
   readonly unheard = new Set<HostId>()
-  /** Whether the disk was replaced by an old one, so that notes are lost. */
+  /** Whether the disk was replaced by a stale one, which loses log entries. */
   isSetBack = false
-  /** How many writes each replica has not answered yet; bounded by the hosts. */
+  /** The number of writes in flight to each replica; bounded by the hosts. */
   private readonly open = new Map<HostId, number>()
 
-  /** The last life of the host. */
   private life: Pick<NotesHost, 'plane' | 'sight'> | undefined
 
-  /** Opens the notes in a new life of the host. @param write resolves when the disk can take the file */
+  /**
+   * Opens the log after the host starts.
+   * @param write resolves when the disk has accepted the file
+   */
   log(host: NotesHost, write: () => Promise<void>): MissedLog {
     const { process, sight, command } = host
     this.begin()
@@ -55,7 +63,8 @@ export class MissedNotes {
   }
 
   private begin(): void {
-    // Its own replica held requests back, maybe its own writes too, until it could trust its disk or had a record.
+    // The local replica was deferring requests, possibly including local writes, until it had
+    // validated its disk and had a ring record.
     if (this.life?.plane.waits === true) this.unheard.add(this.life.sight.self)
     for (const [hostId, count] of this.open) if (count > 0) this.unheard.add(hostId)
     const stored = new Set(this.stored.missed.map(({ hostId }) => hostId))
@@ -64,17 +73,16 @@ export class MissedNotes {
     this.said = null
   }
 
-  /** The replicas that may lack rows according to the node. */
+  /** The replicas that the node reports as possibly missing rows. */
   get told(): readonly HostId[] {
     return this.said === null ? [] : decodeMissedWrites(this.said).map(({ hostId }) => hostId)
   }
 
-  /** Whether some replica has not answered yet. */
   get waits(): boolean {
     return [...this.open.values()].some((count) => count > 0)
   }
 
-  /** Asks a replica, and notes a write that it has not answered yet. */
+  /** Sends an RPC to a replica, and tracks it while in flight if it is a write. */
   ask(rpc: Rpc, ...question: Parameters<Rpc['ask']>): Promise<Uint8Array> {
     const [, method, body] = question
     const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
@@ -82,7 +90,10 @@ export class MissedNotes {
     return request?.ask.kind === 'write' ? this.until(request.to, answer) : answer
   }
 
-  /** A replica is asked to take a write. @param answer settles when it has answered, or no answer will come */
+  /**
+   * Counts a write to a replica as in flight.
+   * @param answer settles when the replica responds or the call fails
+   */
   async until<T>(hostId: HostId, answer: Promise<T>): Promise<T> {
     const { open } = this
     open.set(hostId, (open.get(hostId) ?? 0) + 1)

@@ -1,7 +1,7 @@
 /**
- * What an operator does when no more faults happen: sets clocks right, stops nodes with old disks, and removes nodes that
- * are gone for good. Every change of the ring must end after that, unless a majority of the voters or of the replicas of
- * some range is lost.
+ * The operator's actions after the fault phase: correct clocks, stop nodes with stale disks, and
+ * remove permanently lost nodes. Every ring change must then terminate, unless the voters or the
+ * replicas of some range have lost their majority.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { HostId } from '../../src/gossip/identity.js'
@@ -20,15 +20,14 @@ import { Placement, getEffectiveLocation } from '../../src/ring/placement.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 
-/** Whether the node with this host id runs, knows the ring and may vote. */
+/** Whether the node with this host ID is running, has a ring record and may vote. */
 type Stays = (hostId: HostId) => boolean
 
-/** A clock counts as wrong when it is further off than this. */
 const WRONG: Millis = 60_000
 
 /**
- * Sets wrong clocks right, but only if these are half of all or more, because then the ring cannot know which are right.
- * It must cope with fewer.
+ * Corrects wrong clocks only if at least half of all clocks are wrong, because the cluster then
+ * cannot determine the right time. It must tolerate a minority.
  */
 export function setClocks(world: World): void {
   const started = world.hosts.filter(({ life }) => life > 0)
@@ -36,7 +35,7 @@ export function setClocks(world: World): void {
   if (2 * wrong.length >= started.length) for (const host of wrong) world.setClock(host, 0)
 }
 
-/** Stops nodes that may not vote any more, and asks for the removal of all members that are gone. */
+/** Stops nodes that may no longer vote, and requests the removal of all lost members. */
 export function tidyUp(world: World, record: RingRecord): void {
   for (const host of world.live) if (isMuted(host)) world.crash(host)
   const stays = staying(world)
@@ -44,7 +43,8 @@ export function tidyUp(world: World, record: RingRecord): void {
   if (asked === undefined) return
   for (const { hostId } of record.members) {
     if (stays(hostId)) continue
-    // An operator has to confirm this for a newcomer of such a movement, because it might only be cut off.
+    // Removing the joining node of a movement that is rolling back requires confirmation, because
+    // the node might only be partitioned.
     const loseData = record.moves.some(
       (move) => move.stage === 'back' && getJoiningHosts(move).includes(hostId),
     )
@@ -53,7 +53,10 @@ export function tidyUp(world: World, record: RingRecord): void {
   }
 }
 
-/** Whether a majority is left of the voters, and of the replicas of each range in each datacenter. */
+/**
+ * Whether a majority of the voters survives, and a majority of each range's replicas in each
+ * datacenter.
+ */
 export function isSalvageable(world: World, record: RingRecord): boolean {
   const stays = staying(world)
   return groupsOf(record, stays).every(
@@ -62,7 +65,7 @@ export function isSalvageable(world: World, record: RingRecord): boolean {
 }
 
 function groupsOf(record: RingRecord, stays: Stays): (readonly HostId[])[] {
-  // A movement to a newcomer that is gone is turned back, if all agents are new enough for that.
+  // A movement to a lost joining node is rolled back, if the feature level supports that.
   const isNeeded = (hostId: HostId): boolean =>
     stays(hostId) ||
     !hasFeature(record.features, 'removalDuringMovement') ||
@@ -70,7 +73,7 @@ function groupsOf(record: RingRecord, stays: Stays): (readonly HostId[])[] {
   const hasSome = ({ length }: readonly HostId[]): boolean => length > 0
   const groups: (readonly HostId[])[] = [getRingVoters(record).map(({ hostId }) => hostId)]
   for (const move of record.moves) {
-    // A movement in its first stage can always be turned back.
+    // A movement in its first stage can always be rolled back.
     if (move.stage === 'prepare') continue
     const { oldGroups, newGroups } = getAffectedReplicas(record, move)
     groups.push(...oldGroups, ...newGroups.map((group) => group.filter(isNeeded)).filter(hasSome))

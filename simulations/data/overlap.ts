@@ -1,8 +1,12 @@
 /**
- * Checks invariants I2 and I3 for all requests that would be possible now, and not only for those that clients make.
- * First, no quorum read under any agreed record may miss a write that a majority has acknowledged. Second, if requests
- * under two placements can still succeed, writes of the one must reach the replicas that the other reads. Third, after a
- * movement has passed a barrier, no request from before the stage that waited for it may succeed.
+ * Checks invariants I2 and I3 for all requests that could succeed now, not only for those that
+ * clients make:
+ *
+ * 1. No quorum read under any agreed record may miss a write that a majority acknowledged.
+ * 2. If requests under two placements can still succeed, writes under one must reach the replicas
+ *   read under the other.
+ * 3. Once a movement has passed a barrier, no request from before the stage that waited for it may
+ *   succeed.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -19,14 +23,13 @@ import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/r
 import type { HostId } from '../../src/gossip/identity.js'
 import { KEYSPACE } from './keyspace.js'
 
-/** The epochs in which a key had one placement. */
+/** A range of epochs in which a key had the same placement. */
 interface Era {
   readonly since: number
   until: number
   readonly places: ReplicaPlan
-  /** Whether a cancelled movement was on its way back. */
+  /** Whether a cancelled movement was rolling back. */
   readonly isBack: boolean
-  /** Whether there was a barrier before this era. */
   readonly behindBarrier: boolean
 }
 
@@ -35,11 +38,11 @@ interface Problem {
   readonly what: string
 }
 
-/** The present state of the replicas. */
+/** Queries the current state of the replicas. */
 export interface Replicas {
   /** Whether a replica would serve a request of this epoch. @param key always the same array for the same key */
   serves(hostId: HostId, epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean
-  /** Whether a replica has this version or a newer one, or has dropped its tombstone. */
+  /** Whether a replica has this version or a newer one, or has purged its tombstone. */
   knows(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean
 }
 
@@ -48,7 +51,7 @@ interface Watched {
   readonly place: RowLocation
   /** Oldest first; bounded by the records of the run. */
   readonly eras: Era[]
-  /** How many records the eras include. */
+  /** The number of ring records already processed. */
   seen: number
 }
 
@@ -116,7 +119,10 @@ function newWatched(label: string, name: string): Watched {
   }
 }
 
-/** Pairs of placements of which one can be read and the other written, but the reads do not see the writes. */
+/**
+ * Describes pairs of a readable and a writable placement in which the reads would not see the
+ * writes.
+ */
 function strangers(readable: readonly Era[], writable: readonly Era[]): string[] {
   return readable.flatMap((reading) =>
     writable
@@ -129,8 +135,9 @@ function strangers(readable: readonly Era[], writable: readonly Era[]): string[]
 }
 
 /**
- * Placements that should be over. A barrier waits until a majority has the record of the stage before it, so nothing
- * from before that stage may succeed any more.
+ * Describes placements that are still usable although a barrier should have ended them. A barrier
+ * waits until a majority has the record of the preceding stage, so no request from before that
+ * stage may succeed.
  */
 function undead(eras: readonly Era[], alive: readonly Era[]): string[] {
   const last = eras.findLastIndex(({ behindBarrier }) => behindBarrier)
@@ -171,7 +178,10 @@ function can(
   return ready >= majority(copies.members.length)
 }
 
-/** Whether a majority would serve a read of an epoch without a version that it should know. */
+/**
+ * Whether a majority of replicas would serve a read of this epoch while all of them lack the given
+ * version.
+ */
 function canMiss(
   copies: ReplicaSet,
   epoch: number,

@@ -24,7 +24,10 @@ import type { RingCheck } from './ring-counts.js'
 
 /** How often downtime is sampled, and the rules of each node are audited. */
 const SAMPLE_INTERVAL: Millis = 2000
-/** Voters date a failure differently, and a ballot takes time; together by less than this. */
+/**
+ * An upper bound on the disagreement between voters about the time of a failure, plus the duration
+ * of a ballot.
+ */
 const TOLERANCE: Millis = 60_000
 
 type Report = (check: RingCheck, host: VirtualHost, what: string) => void
@@ -39,7 +42,7 @@ export class PolicyChecks {
   /** When each member was last found to be due for autoReplace. */
   private readonly lastDueAt = new Map<HostId, Millis>()
   private readonly operatorRequests = new Set<string>()
-  /** Nodes that were told why they cannot join. */
+  /** Nodes whose join was rejected with a reason. */
   private readonly rejected = new Set<HostId>()
 
   constructor(hosts: () => readonly VirtualHost[], report: Report) {

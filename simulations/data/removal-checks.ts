@@ -1,9 +1,11 @@
 /**
- * Checks that members are removed or replaced only rightly. A majority of the voters must have had the member as down
- * when they accepted the change; a member that returns later is too late. And the request must still be in force: it
- * ends when the member comes back, when the agent that was asked ends, and when an operator cancels it.
+ * Checks that every removal or replacement is justified. A majority of the voters must have
+ * considered the member down when they accepted the change; a later return does not count. The
+ * request must also still be valid: it ends when the member returns, the requesting agent exits, or
+ * an operator cancels it.
  *
- * Cancelling a join bans the joining node, so the same quorum is required unless an operator asked for it.
+ * Cancelling a join bans the joining node, so it needs the same quorum unless an operator requested
+ * it.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { getRemovedHosts, NO_AUTHOR, type ChangeRequest } from '../../src/cluster/change-request.js'
@@ -24,9 +26,9 @@ import { createVoterRollback, isCancelled } from '../../src/cluster/changes/requ
 import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 
-/** When a member has been back for so long, the agent that was asked must have noticed. */
+/** The requesting agent must notice a member's return within this time. */
 const BACK: Millis = 3000
-/** After this time all nodes must know that a request has ended. */
+/** All nodes must learn within this time that a request has ended. */
 const TOLD: Millis = 10_000
 
 /** A proposed record that removes or replaces members. */
@@ -43,25 +45,27 @@ interface Asked {
   readonly life: number
   wasGone: boolean
   backSince: Millis | null
-  /** When the request ended. */
   overAt: Millis | null
 }
 
 export class RemovalChecks {
-  /** Proposed records by digest, null for those that remove nobody; bounded by the proposals of the run. */
+  /**
+   * Proposed records by digest, null for those that remove no member; bounded by the proposals of
+   * the run.
+   */
   private readonly values = new Map<RecordDigest, Value | null>()
-  private readonly ballots = new Map<string, Value>() // bounded likewise
-  /** By the id of the intent; bounded by the scenario. */
+  private readonly ballots = new Map<string, Value>() // bounded by the proposals of the run
+  /** By request ID; bounded by the scenario. */
   private readonly asked = new Map<string, Asked>()
 
-  /** An operator has made a request to a host. */
+  /** Records an operator's request to a host. */
   intended(host: VirtualHost, intent: ChangeRequest): void {
     const { life } = host
     const begun = { wasGone: false, backSince: null, overAt: null }
     this.asked.set(intent.id, { intent, host, life, ...begun })
   }
 
-  /** Whether an operator has ever given up a member with its data. */
+  /** Whether an operator ever requested the removal of this member with data loss accepted. */
   isGivenUp(hostId: HostId): boolean {
     return [...this.asked.values()].some(
       ({ intent: { wish } }) =>
@@ -69,7 +73,7 @@ export class RemovalChecks {
     )
   }
 
-  /** Looks which requests have ended. Called after each step. */
+  /** Marks the requests that have ended. Called after each step. */
   look(now: Millis): void {
     for (const asked of this.asked.values()) {
       if (asked.overAt !== null) continue
@@ -85,7 +89,10 @@ export class RemovalChecks {
     }
   }
 
-  /** Takes a message that a host sends. @param parent the agreed record that it builds on */
+  /**
+   * Observes a Paxos message that a host sends.
+   * @param parent the agreed record that the proposal extends
+   */
   said(host: VirtualHost, { head, body }: RingMessage, parent: EncodedRecord, now: Millis): void {
     if (body.kind === 'accept') {
       const value = this.valueOf(body.value, parent, () =>
@@ -96,12 +103,12 @@ export class RemovalChecks {
       this.ballots.set(nameOf(head.epoch, ballot), value)
       this.agrees(host, head.epoch, ballot, now)
     } else if (body.kind === 'accepted') this.agrees(host, head.epoch, body.ballot, now)
-    // This answer to a ballot means that the voter has no objection to its value.
+    // This kind of nack means that the voter has no objection to the ballot's value.
     else if (body.kind === 'bound' && body.ballot.by === NO_AUTHOR)
       this.agrees(host, head.epoch, body.by, now)
   }
 
-  /** What is wrong with the removals and replacements in a new record. */
+  /** Describes the unjustified removals and replacements in a new record. */
   problems(parent: EncodedRecord, held: EncodedRecord): string[] {
     const { record } = held
     const gone = this.values.get(held.digest)?.gone ?? givenUpIn(parent.record, record)
@@ -137,7 +144,7 @@ export class RemovalChecks {
     if (!value.gone.some((other) => node?.isPresent(other) === true)) value.by.set(hostId, now)
   }
 
-  /** @returns null for a record that removes or replaces nobody */
+  /** @returns null for a record that removes or replaces no member */
   private valueOf(
     bytes: Uint8Array,
     parent: EncodedRecord,
@@ -159,8 +166,8 @@ function nameOf(epoch: number, { round, by }: Ballot): string {
 }
 
 /**
- * The joining nodes whose join a proposal cancels although no operator asked for that. Joins that
- * cannot finish because another member is being removed are left out: they end with that removal.
+ * Returns the joining nodes whose join a proposal cancels without an operator's request. Excludes
+ * joins that cannot finish because another member is being removed; they end with that removal.
  */
 function findAbandonedJoiners(
   proposer: VirtualHost,
@@ -185,7 +192,10 @@ function findAbandonedJoiners(
   })
 }
 
-/** The members whose removal or replacement begins with a record, or happens in it at once. */
+/**
+ * Returns the members whose removal or replacement starts in `after`, or completes in it
+ * immediately.
+ */
 function givenUpIn(before: RingRecord, after: RingRecord): HostId[] {
   const candidates = new Set(before.moves.flatMap(({ nodes }) => nodes))
   const begun = after.moves.filter(({ kind }) => kind === 'remove' || kind === 'replace')

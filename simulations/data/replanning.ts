@@ -1,7 +1,7 @@
 /**
- * Checks invariant I9, that the same inputs give the same plan on every node. It plans each proposal again, from copies
- * of its inputs and with these in another order. The nodes of a simulation cannot check that themselves, because they
- * share a cache of plans.
+ * Checks invariant I9: the same inputs produce the same plan on every node. Each proposal is
+ * replanned from cloned inputs in reverse order. Simulated nodes cannot detect a difference
+ * themselves, because they share a plan cache.
  */
 import { computePlan, type PlannerInputs } from '../../src/cluster/plan/plan.js'
 import type { RingMessage } from '../../src/cluster/changes/message.js'
@@ -9,12 +9,17 @@ import { digestHex } from '../../src/cluster/record/digest.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 
 export class Replanning {
-  /** The last proposal checked. Each goes to several voters one after the other, and needs only one check. */
+  /** A proposal is sent to several voters in a row, and needs only one check. */
   private last = ''
 
-  /** Checks a message. @param parent the agreed record that it builds on @returns what is wrong with it */
+  /**
+   * Checks a Paxos message.
+   * @param parent the agreed record that the proposal extends
+   * @returns a description of the violation, if any
+   */
   problemOf({ head, body }: RingMessage, parent: EncodedRecord): string | undefined {
-    // An accept without inputs is that of Paxos itself: its record was judged when the inputs went round.
+    // An accept without inputs re-proposes a value that was validated when it was first sent with
+    // its inputs.
     if (body.kind !== 'accept' || body.inputs === null) return undefined
     const name = `${head.epoch} ${body.ballot.round} ${body.ballot.by}`
     if (name === this.last) return undefined

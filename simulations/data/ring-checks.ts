@@ -1,6 +1,6 @@
 /**
- * Runs all checks of a scenario of ring changes, collects their violations, and counts what happens. The checks
- * themselves are in files of their own.
+ * Runs all checks of a ring-change scenario, and collects their violations and coverage counts.
+ * Most checks are implemented in their own files.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -40,7 +40,7 @@ import { WorkBudget } from './work.js'
 import { Wishes, type Complaint } from './wishes.js'
 import { RequestOrder } from './request-order.js'
 
-/** Violations kept of one run. The first one matters most, because later ones may be its consequences. */
+/** Limit per run. The first violation matters most, because later ones may be its consequences. */
 const VIOLATIONS_MAX = 20
 
 const COUNTED: Partial<Record<NodeEvent['kind'], RingCount>> = {
@@ -62,7 +62,7 @@ export class RingChecks implements ClientCounter, Replicas {
   readonly history: History
   readonly counts: RingCounts = { ...NOTHING_YET }
   readonly excuses = new Excuses()
-  /** At most VIOLATIONS_MAX. */
+  /** At most `VIOLATIONS_MAX`. */
   readonly violations: Violation[] = []
   private readonly hosts: () => readonly VirtualHost[]
   private readonly now: () => Millis
@@ -79,17 +79,21 @@ export class RingChecks implements ClientCounter, Replicas {
   /** Whether no operator intervenes, see `Policies`. */
   isUnattended = false
   readonly claims = new StoreClaims(this)
-  /** Whether external stores keep the rows. */
   isOutside = false
   /** By host id; bounded by the disks of the run. */
   private readonly stores = new Map<HostId, RowStore>()
   /** The last epoch seen at each node; bounded by the disks of the run. */
   private readonly epochs = new Map<HostId, number>()
-  /** The highest epoch that each node has ever confirmed, also if its disk was set back; bounded likewise. */
+  /**
+   * The highest epoch that each node ever confirmed, even if its disk was rolled back; bounded by
+   * the disks of the run.
+   */
   private readonly confirmed = new Map<HostId, number>()
-  /** Nodes that were told that they have left, and so may end; bounded by the disks of the run. */
+  /**
+   * Nodes that were notified of their decommission and may exit; bounded by the disks of the run.
+   */
   private readonly released = new Set<HostId>()
-  /** The epoch of the last record with which an operator gave up data; 0 if there is none. */
+  /** The epoch of the last record that applied an accepted data loss; 0 if there is none. */
   private gaveUpAt = 0
 
   constructor(hosts: () => readonly VirtualHost[], now: () => Millis, dcs: readonly string[]) {
@@ -107,7 +111,7 @@ export class RingChecks implements ClientCounter, Replicas {
     this.overlap = new Overlap(this.watch.records, this)
   }
 
-  /** The disk of a node. */
+  /** Returns a node's row store, creating it on first use. */
   rowsOf(hostId: HostId): RowStore {
     const held = this.stores.get(hostId)
     if (held !== undefined) return held
@@ -116,27 +120,26 @@ export class RingChecks implements ClientCounter, Replicas {
     return made
   }
 
-  /** A coordinator with a wrong clock has written a row again. */
+  /** Records a row that a coordinator with a wrong clock has rewritten. */
   restamped(key: Uint8Array, value: Uint8Array): void {
     this.counts['rows stamped ahead']++
     const row = assertDefined(decodeRowEntry({ key, value }), 'a row')
     this.history.tried(assertDefined(readUtf8(row.key), 'the key of a client'), value)
   }
 
-  /** A disk has lost rows, or was replaced by an earlier copy. */
+  /** Records that a disk lost rows or was replaced by a stale one. */
   setBack(what: 'rows lost' | 'rows recalled', rows: number): void {
     this.counts[what] += rows
     this.history.doubt()
   }
 
-  /** A node has found that its rows are an earlier copy. */
+  /** Checks that a node which reports a stale disk really has one. */
   foundEarlier(host: VirtualHost): void {
     this.counts['old rows told']++
     if (!this.rowsOf(host.hostId).isEarlier)
       this.broken('old rows', host, 'its rows are reported as stale, but are its latest')
   }
 
-  /** A disk has damaged rows. */
   rotted(rows: number): void {
     this.counts['rows damaged'] += rows
   }
@@ -145,7 +148,6 @@ export class RingChecks implements ClientCounter, Replicas {
     if (isCount(what)) this.counts[what] += more
   }
 
-  /** Reports a violation. */
   broken(check: RingCheck, host: VirtualHost, what: string): void {
     if (this.violations.length >= VIOLATIONS_MAX) return
     if (this.isSetBack && this.excuses.allow('the newest record was lost with most disks')) return
@@ -153,7 +155,6 @@ export class RingChecks implements ClientCounter, Replicas {
     this.violations.push({ at, check, host: host.name, what })
   }
 
-  /** Takes an event of a node. */
   told(host: VirtualHost, event: NodeEvent): void {
     const counted = COUNTED[event.kind]
     if (counted !== undefined) this.counts[counted]++
@@ -167,7 +168,6 @@ export class RingChecks implements ClientCounter, Replicas {
     if (event.kind === 'ring.conflict') this.broken('chain', host, 'two records of one epoch met')
   }
 
-  /** Takes a message that a node sends. */
   said(host: VirtualHost, bytes: Uint8Array): void {
     const message = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
     const now = this.now()
@@ -181,12 +181,10 @@ export class RingChecks implements ClientCounter, Replicas {
     if (problem !== undefined) this.broken('plan', host, problem)
   }
 
-  /** A node has read so many rows in a scan. */
   scanned(host: VirtualHost, rows: number): void {
     this.exceeded(host, this.work.scans(host, rows, this.now()))
   }
 
-  /** A node was sent some rows of a copy. */
   copied(host: VirtualHost, rows: string): void {
     this.exceeded(host, this.work.copies(host, rows, this.now()))
   }
@@ -202,7 +200,7 @@ export class RingChecks implements ClientCounter, Replicas {
     if (intent === undefined) return
     this.wishes.asked(host, intent)
     this.requestOrder.submitted(intent, this.now())
-    // To cancel the intent makes another one, which is expected as well.
+    // Cancelling a request creates another request, which is expected as well.
     this.watch.intended(createRequestCancellation(intent).id)
     if (getRemovedHosts(intent.wish).length > 0) this.removals.intended(host, intent)
   }
@@ -220,7 +218,7 @@ export class RingChecks implements ClientCounter, Replicas {
     this.overlaps(host, [...this.history.keys])
   }
 
-  /** All nodes have this record from before the run. */
+  /** Registers a record that was written to all disks directly, without consensus. */
   began(held: EncodedRecord): void {
     this.watch.begin(held)
   }
@@ -235,27 +233,30 @@ export class RingChecks implements ClientCounter, Replicas {
     return this.watch.isSetBack
   }
 
-  /** A host is about to lose its disk, or to get an older one. */
+  /** Called before a host loses its disk or gets a stale one. */
   loses(host: VirtualHost, to: keyof typeof DISKS): void {
     if (to !== 'found' || host.lostDisk !== undefined) this.counts[DISKS[to]]++
     this.watch.excuse(host.hostId)
     if (to === 'old') this.rowsOf(host.hostId).notes.isSetBack = true
   }
 
-  /** Whether answers of this coordinator count. They do not while it has a record from before data was given up. */
+  /**
+   * Whether this coordinator's responses are checked. They are not while its record predates an
+   * accepted data loss.
+   */
   binds({ node }: VirtualHost): boolean {
     const isCurrent = (node?.record?.record.epoch ?? 0) >= this.gaveUpAt
     return isCurrent || !this.excuses.allow('a coordinator knows nothing of data given up')
   }
 
-  /** A coordinator has acknowledged a write, which the record of this epoch led to its replicas. */
+  /** Records a write that a coordinator acknowledged using the replicas of the given epoch. */
   wrote(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void {
     const record = this.watch.records.find((agreed) => agreed.epoch === epoch)
     if (record !== undefined) this.knownMisses.add({ key, version, by: host.hostId, record })
     this.promised(key)
   }
 
-  /** Whether coordinators still wait for the answers of replicas to writes. */
+  /** Whether any coordinator still awaits a replica's response to a write. */
   get writing(): boolean {
     return this.live.some((hostId) => this.rowsOf(hostId).notes.waits)
   }
@@ -268,30 +269,33 @@ export class RingChecks implements ClientCounter, Replicas {
     return this.hosts().flatMap(({ node, hostId }) => (node === undefined ? [] : [hostId]))
   }
 
-  /** How many acknowledged rows are damaged at a replica. */
+  /** The number of acknowledged rows that are corrupt at a replica. */
   get damaged(): number {
     const { newest } = this
     return newest === undefined ? 0 : this.knownMisses.damaged(newest, this.disks).length
   }
 
-  /** The rows that repair has still to make equal, or whose tombstones are left. */
+  /** The rows that still differ between replicas or still have tombstones. */
   get unequal(): readonly string[] {
     const { newest, disks, time } = this
     return newest === undefined ? [] : unequal(newest, disks, time)
   }
 
-  /** The rows that former replicas have still to hand over. */
+  /** The rows that former replicas have yet to hand over. */
   get leftBehind(): readonly string[] {
     const { newest, disks } = this
     return newest === undefined ? [] : leftBehind(newest, disks)
   }
 
-  /** The time in epoch milliseconds, as a live node knows it. */
+  /** The cluster time in epoch milliseconds, according to a live node. */
   private get time(): Millis {
     return this.hosts().flatMap(({ node }) => node?.time(this.now()) ?? [])[0] ?? 0
   }
 
-  /** Checks the floors of the replicas, unless disks have lost or damaged rows. See `unknownBelowFloors`. */
+  /**
+   * Checks the replicas' purge watermarks, unless disks have lost or corrupted rows. See
+   * `unknownBelowFloors`.
+   */
   lookAtFloors(everywhere: boolean): void {
     const { newest, disks, counts } = this
     const [host] = this.hosts()
@@ -303,8 +307,8 @@ export class RingChecks implements ClientCounter, Replicas {
   }
 
   /**
-   * Checks, when all replicas are equal, that no acknowledged write is lost, whatever its level. Not where disks have
-   * damaged rows, because these may have been the only copies of writes at ONE.
+   * Checks, once all replicas are equal, that no acknowledged write is lost at any consistency
+   * level. Skipped if disks corrupted rows, which may have been the only copies of writes at ONE.
    */
   lookForLost(): void {
     const { newest, history, counts, time } = this
@@ -331,7 +335,7 @@ export class RingChecks implements ClientCounter, Replicas {
     }
   }
 
-  /** The newest writes that a majority has acknowledged; none after an operator has given up data. */
+  /** The latest writes that a majority acknowledged; empty after an accepted data loss. */
   get promises(): readonly Entry[] {
     const keyspace = this.newest?.keyspaces.find(({ name }) => name === KEYSPACE)
     if (keyspace === undefined || this.hasGivenUp) return []
@@ -343,7 +347,7 @@ export class RingChecks implements ClientCounter, Replicas {
     })
   }
 
-  /** An agent has said something wrong about an external store. */
+  /** Reports a false statement by an agent about an external store. */
   lied(what: string): void {
     const [host] = this.hosts()
     if (host !== undefined) this.broken('sayings', host, what)
@@ -353,7 +357,7 @@ export class RingChecks implements ClientCounter, Replicas {
     return { live: this.live, rowsOf: (hostId) => this.rowsOf(hostId) }
   }
 
-  /** The checks for the end of a run. */
+  /** Checks at the end of a run that all missed writes are reported and no row is still corrupt. */
   settled(): void {
     const { newest, disks } = this
     const [host] = this.hosts()
@@ -362,25 +366,24 @@ export class RingChecks implements ClientCounter, Replicas {
     for (const what of this.knownMisses.damaged(newest, disks)) this.broken('rot', host, what)
   }
 
-  /** What live replicas still lack although a majority of the replicas is there. */
+  /** The writes that live replicas still miss although a majority of the replicas is alive. */
   get lateRows(): readonly string[] {
     const { newest, disks } = this
     return newest === undefined ? [] : this.knownMisses.late(newest, disks)
   }
 
-  /** Checks whether changes that could be made are late. */
+  /** Checks that no request which could be applied is overdue. */
   lookForLate(): void {
     const { newest } = this
     if (newest !== undefined) this.complain(this.wishes.late(newest, this.hosts(), this.now()))
   }
 
-  /** Whether every node that is to join has joined. */
   get areIn(): boolean {
     const { newest } = this
     return newest === undefined || this.wishes.outside(newest, this.hosts()).length === 0
   }
 
-  /** Checks, when all agree, that operators have what they asked for. */
+  /** Checks, after convergence, that the ring reflects the operators' requests. */
   lookAtWishes(): void {
     const { newest } = this
     if (newest === undefined) return
@@ -397,7 +400,10 @@ export class RingChecks implements ClientCounter, Replicas {
     for (const { host, what } of about) this.broken('wishes', host, what)
   }
 
-  /** Checks, when all agree, that the agent of each node that has left was told to end. */
+  /**
+   * Checks, after convergence, that every decommissioned node was notified so that its agent can
+   * exit.
+   */
   lookForLeft(): void {
     const left = new Set(
       this.newest?.banned.flatMap(({ hostId, as }) => (as === 'left' ? hostId : [])),
@@ -413,10 +419,10 @@ export class RingChecks implements ClientCounter, Replicas {
   }
 
   /**
-   * Checks invariant I6 when a node has deleted rows: by its record other nodes own their range, no movement of that
-   * range is under way, and all owners have confirmed that record.
+   * Checks invariant I6 after a node deletes rows: according to its record, other nodes own the
+   * range, the range is not moving, and all owners have confirmed that record.
    *
-   * @param record the record by which the node decided, if not its present one
+   * @param record the record on which the node based the deletion, if not its current one
    */
   dropped(
     host: VirtualHost,
@@ -450,12 +456,12 @@ export class RingChecks implements ClientCounter, Replicas {
 
   serves(hostId: HostId, epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean {
     const host = this.hosts().find((other) => other.hostId === hostId)
-    // A replica does not answer with a damaged row.
+    // A replica never serves a corrupt row.
     if (this.stores.get(hostId)?.isRotten(key) === true) return false
     const node = host?.node
     if (host === undefined) return false
-    // A node that is down will go on with the newest record that it had. An old disk does not change that, because
-    // the node first asks the others.
+    // A node that is down will resume with the latest record it had. This holds even for a stale
+    // disk, because the node consults its peers first.
     if (!(node instanceof DataNode)) {
       const applied = this.confirmed.get(hostId) ?? 0
       return !this.rulings.isPast(this.watch.records, applied, epoch, key)
@@ -470,7 +476,8 @@ export class RingChecks implements ClientCounter, Replicas {
 
   knows(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean {
     const rows = this.stores.get(hostId)
-    // An external store has only one floor for a copied range, so it may have dropped a tombstone above that.
+    // An external store has a single watermark per streamed range, so it may have purged a
+    // tombstone above it.
     const isForgotten = this.isOutside && rows?.get(key) === null && isTombstoneVersion(version)
     return isForgotten || (rows?.knows(key, version) ?? false)
   }
@@ -494,7 +501,8 @@ export class RingChecks implements ClientCounter, Replicas {
   private handOver(record: RingRecord, parent: RingRecord): void {
     const gives = ({ loseData, stage, since }: Move): boolean =>
       loseData && stage === 'read-new' && since === record.epoch
-    // An old replica that was given up with its data may come back by the record of before the barrier, and answer.
+    // A former replica that was removed with data loss may return with a record from before the
+    // barrier, and serve requests.
     const passesOver = (move: Move): boolean =>
       !move.loseData &&
       move.stage === 'read-new' &&

@@ -1,5 +1,6 @@
 /**
- * What is counted in a run of ring changes. Where a count stays 0 in a whole swarm, the swarm has not tested that case.
+ * Coverage counters for a ring-change run. A count that stays 0 across a whole swarm means that the
+ * case was never tested.
  */
 export const NOTHING_YET = {
   'ballots won': 0,

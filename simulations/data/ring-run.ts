@@ -1,7 +1,8 @@
 /**
- * Runs a scenario of ring changes in two phases, with clients at work. In the first faults happen, and the invariants
- * must hold at every moment. In the second there are none: all live nodes must agree on the ring, every acknowledged row
- * must be readable, and repair must make all replicas equal.
+ * Runs a ring-change scenario under client load, in two phases. In the fault phase, the safety
+ * invariants must hold at every step. In the recovery phase there are no faults: all live nodes
+ * must agree on the ring, every acknowledged row must be readable, and repair must make all
+ * replicas equal.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
@@ -48,41 +49,43 @@ export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
   readonly agreedAfter: Millis | null
 }
 
-/** The time to found a ring. */
 const FOUNDING: Millis = 20_000
-/** The time to agree in the second phase, and after that for each change that has had to wait. */
+/** The time allowed for convergence in the recovery phase, and again for each queued change. */
 const CALM: Millis = 120_000
-/** The time without agreement after which an operator does something. */
+/** The operator intervenes after this long without convergence. */
 const ROUND: Millis = 8000
-/** The time after which a supervisor restarts an agent. */
 const SUPERVISED: Millis = 1000
-/** The time between two checks of all floors. */
+/** The interval of the periodic checks of watermarks and overdue requests. */
 const LOOK: Millis = 500
-/** The mean time between rounds of repair while the run only waits. */
+/** The mean interval between repair rounds while the run is only waiting. */
 const LEISURELY: Millis = 10_000
-/** The most attempts to remove dead members, which takes one after the other. */
+/** Dead members are removed one at a time, so several attempts may be needed. */
 const REMOVALS = 8
-/** The most findings of the doctor to follow, and the time in which the advice of each shows. */
 const ADVICE = 12
 const SETTLING: Millis = 30_000
-/** The most attempts to upgrade, which fail while some agent is still old. */
+/** An attempt fails while any agent still runs an older build. */
 const UPGRADES = 8
-/** The time to read all rows. Single reads may fail where disks are slow or ranges move. */
+/** Allows for retries, because single reads may fail if disks are slow or ranges are moving. */
 const READING: Millis = 60_000
-/** The time between two attempts to take a snapshot. */
 const AGAIN: Millis = 1000
-/** The time to repair, in which each node leads some rounds for each piece. */
+/** Long enough for each node to lead several rounds for each repair segment. */
 const REPAIRING: Millis = 120_000
-/** The time to repair rows that were stamped ahead. Clocks jump by less than this. */
+/**
+ * Rows with future timestamps are repaired only once that time arrives. Clocks jump by less than
+ * this.
+ */
 const AHEAD: Millis = 1_200_000
-/** The time after which a round that is under way has ended, even on the slowest disks. */
+/** A repair round in flight ends within this time, even on the slowest disks. */
 const ROUNDS_END: Millis = 30_000
-/** The time in which all replicas answer a write, even on the slowest disks. */
+/** All replicas respond to a write within this time, even on the slowest disks. */
 const ANSWER: Millis = 10_000
-/** Rows of other owners are deleted soon, so that it would show if that were too soon. */
+/** A short grace period before obsolete ranges are deleted exposes premature deletions. */
 const HASTY = withDefaults(ringSettings, { dropGrace: 1000 })
 
-/** Runs a scenario to its end. @param hasty whether to end soon after the first violation */
+/**
+ * Runs a scenario to completion.
+ * @param hasty whether to stop soon after the first violation
+ */
 export function runRing(
   scenario: RingScenario,
   seed: number,
@@ -100,7 +103,10 @@ export class RingRun {
   readonly world: World
   readonly checks: RingChecks
   private readonly clients: Clients
-  /** The host ids that found the ring. Others join, also a founder with a new disk. Bounded by the scenario. */
+  /**
+   * The host IDs that bootstrap the ring. Any other ID joins, including that of an initial member
+   * with a new disk. Bounded by the scenario.
+   */
   private readonly founders = new Set<HostId>()
   private readonly traps: Traps
   /** Names of the nodes that still run an older build; bounded by the scenario. */
@@ -108,9 +114,9 @@ export class RingRun {
   private readonly promises = new VirtualPromises()
   private readonly advised: Advised
   private nodeMillis = 0
-  /** Whether to end soon after the first violation. */
+  /** Whether to stop soon after the first violation. */
   private isHasty = false
-  /** Whether the run only waits for late messages or for a time. */
+  /** Whether the run is only waiting for late messages or for time to pass. */
   private isWaiting = false
   private isCalm = false
   private began: Millis = 0
@@ -218,7 +224,7 @@ export class RingRun {
     return this.outcome(await this.calm())
   }
 
-  /** Does what the promises of a node have asked for. */
+  /** Executes the work that a node's async code has queued. */
   private flush(host: VirtualHost): void {
     const { node } = host
     if (node instanceof DataNode && node.isWanting)
@@ -235,7 +241,7 @@ export class RingRun {
     const founders = hosts.slice(0, scenario.founders)
     for (const { hostId } of founders) this.founders.add(hostId)
     for (const host of hosts) host.writes = scenario.writes
-    // A founder with a wrong clock has it from its first start on.
+    // An initial member with a wrong clock has it from its first start.
     for (const { at, act } of scenario.steps)
       if (at === 0 && act.kind === 'wall') perform(world, act)
     for (const host of founders) world.start(host, world.seedsOf(host))
@@ -271,7 +277,7 @@ export class RingRun {
       checks.broken('policies', world.host('n1'), `${what} after ${within} ms without faults`)
   }
 
-  /** Lets the ring have been through what the scenario says. */
+  /** Plays the scenario's history, which precedes the fault phase. */
   private async age(): Promise<void> {
     const { world, checks } = this
     const { past = {} } = this.scenario
@@ -320,7 +326,10 @@ export class RingRun {
     this.world.after(LOOK, () => this.watchMarks())
   }
 
-  /** The mean time between two rounds of repair that a node leads; undefined without repair. */
+  /**
+   * Returns the mean interval between the repair rounds that a node leads; undefined if repair is
+   * disabled.
+   */
   private get pause(): (() => Millis) | undefined {
     const { repairs } = this.scenario
     return repairs === undefined ? undefined : () => (this.isWaiting ? LEISURELY : repairs)
@@ -336,7 +345,7 @@ export class RingRun {
     return this.scenario.features ?? MAX_FEATURE_LEVEL
   }
 
-  /** Upgrades a node to the present build. */
+  /** Restarts a node on the current build. */
   private exchange(name: string): void {
     const { world, checks } = this
     const host = world.host(name)
@@ -352,7 +361,7 @@ export class RingRun {
     const { world, checks } = this
     const isDone = (): boolean => (checks.newest?.features ?? this.features) >= this.features
     for (let i = 0; i < UPGRADES && !isDone(); i++) {
-      // A member that is gone would hold the upgrade up, because it may have an older build.
+      // A lost member would block the upgrade, because it may have an older build.
       await this.tidyUp()
       const [host] = world.live.filter(({ node }) => node?.record !== undefined)
       if (host !== undefined)
@@ -362,7 +371,7 @@ export class RingRun {
     return isDone()
   }
 
-  /** Checks that what does not need a dead node is done while it stays dead. */
+  /** Checks that work which does not need the dead node completes while that node stays dead. */
   private async absence(): Promise<void> {
     const { world, checks } = this
     const { absent } = this.scenario
@@ -378,7 +387,7 @@ export class RingRun {
       )
   }
 
-  /** The second phase. @returns how long it took until all live nodes agreed; null if they did not */
+  /** @returns the time until all live nodes agreed; null if they never did */
   private async calm(): Promise<Millis | null> {
     const { world, checks } = this
     const from = world.now
@@ -409,10 +418,10 @@ export class RingRun {
   }
 
   /**
-   * Waits for nodes that have asked to join. All agree also in the pause between two changes, so those that wait come only now,
-   * one after the other, and the operator stays for them.
+   * Waits for pending joins. The cluster also looks converged between two changes, so queued joins
+   * may still run one after another, and may need the operator.
    *
-   * @returns false where they do not come in, and no majority is left that could bring them
+   * @returns false if the joins did not complete and no quorum is left to complete them
    */
   private async admit(): Promise<boolean> {
     const { world, checks } = this
@@ -422,13 +431,14 @@ export class RingRun {
     while (world.now < until) {
       if ((await world.flowUntil(() => checks.areIn && agree(world), ROUND, 250)) !== undefined)
         return true
-      // A newcomer that waits for nothing is not helped: it has to join, or to be told why it does not.
+      // The operator helps only if a change is blocked. An unblocked join must complete, or be
+      // rejected with a reason.
       if (views().some(({ holds }) => holds.length > 0)) await this.tidyUp()
     }
     return this.salvageable
   }
 
-  /** Does what the doctor says, until it has nothing more to say. */
+  /** Follows the doctor's advice until no finding is left. */
   private async advise(): Promise<void> {
     const { world, checks, advised } = this
     for (let i = 0; i < ADVICE; i++) {
@@ -441,7 +451,7 @@ export class RingRun {
       checks.broken('advice', world.host('n1'), `does not help: ${first.what}. ${first.next}`)
   }
 
-  /** What does not come is a violation, unless no majority is left that could bring it. */
+  /** Reports a lack of progress as a liveness violation, unless a required quorum is lost. */
   private stuck(what: string): void {
     const { checks, world } = this
     if (this.salvageable) checks.broken('liveness', world.host('n1'), what)
@@ -453,14 +463,14 @@ export class RingRun {
     return newest !== undefined && !isSetBack && isSalvageable(this.world, newest)
   }
 
-  /** Reads all rows, and then checks repair. */
+  /** Reads all rows, then checks snapshots and repair. */
   private async readAll(): Promise<void> {
     const { world, checks } = this
     let unread = await this.readAt('QUORUM')
-    // At ALL every replica is asked, and so mends its damaged rows.
+    // A read at ALL contacts every replica, which repairs corrupt rows.
     if (unread === 0 && checks.damaged > 0) unread = await this.readAt('ALL')
     if (unread === 0) {
-      // The slowest replicas answer a write long after its client.
+      // The slowest replicas respond to a write long after the client has its result.
       const isDone = (): boolean => !checks.writing && this.clients.isIdle
       await world.flowUntil(isDone, ANSWER, 250)
       for (const host of world.live)
@@ -472,29 +482,31 @@ export class RingRun {
       await this.repaired()
       return
     }
-    // Where a node notices only now that its disk is an old copy, no majority may be left.
+    // If a node detects its stale disk only now, no quorum may be left.
     this.stuck(`${unread} promised rows cannot be read`)
   }
 
-  /** Checks that repair makes all replicas equal and drops all tombstones, also after faults of the disks. */
+  /**
+   * Checks that repair makes all replicas equal and purges all tombstones, also after disk faults.
+   */
   private async repaired(): Promise<void> {
     const { world, checks, scenario, clients } = this
-    // A node that has found its disk to be an old copy does not repair, but waits for an operator.
+    // A node that has detected a stale disk does not repair, but waits for an operator.
     const isWhole = world.live.every(({ node }) => node?.trusted === true)
     if (scenario.repairs === undefined) return
     if (!isWhole && checks.excuses.allow('no repair while a node waits for an operator')) return
     if (!(await this.upgrade())) {
-      // A new keyspace with one copy may be on a node that is gone for good.
+      // A new keyspace with replication factor 1 may be on a permanently lost node.
       this.stuck('no agreement on what all understand')
       return
     }
-    // Repair waits for members that are gone until they are removed.
+    // Repair is blocked by lost members until they are removed.
     for (let i = 0; i < REMOVALS && !this.isComplete; i++) {
       await this.tidyUp()
       await world.flowUntil(() => this.isComplete, ROUND, 250)
     }
     if (!this.isComplete && checks.excuses.allow('no repair while a member is gone')) return
-    // Messages that arrive late must not bring deleted rows back.
+    // Late messages must not resurrect deleted rows.
     await this.wait(this.lastAt - world.now)
     if (!(await this.areEqual()) || scenario.afterwards === undefined) return
     if (!(await this.areHandedOver()) || !(await this.areEqual())) return
@@ -504,16 +516,16 @@ export class RingRun {
     await this.pass(ANSWER)
     if (!(await this.areEqual())) return
     for (const [place, act] of scenario.afterwards.entries()) {
-      // A round of repair that is under way may rely on what the replicas had before the next fault.
+      // A repair round in flight may rely on what the replicas held before the next fault.
       if (scenario.afterwards[place - 1]?.kind !== 'hang') await this.wait(ROUNDS_END)
       applyRowFault(world, checks, act)
       if (act.kind === 'hang') {
-        // Rounds begin and wait for this disk, and so the next fault comes amid them.
+        // Repair rounds start and block on this disk, so the next fault hits them midway.
         await this.pass(act.span * 0.75)
         continue
       }
       await this.checkSaved()
-      // All rows must be readable before repair has mended the fault, and afterwards.
+      // All rows must be readable both before and after repair fixes the fault.
       const isRead = async (): Promise<boolean> => (await this.readAt('QUORUM')) === 0
       if ((await isRead()) && (await this.areEqual()) && (await isRead())) continue
       checks.broken('liveness', world.host('n1'), `promised rows cannot be read after ${act.kind}`)
@@ -525,13 +537,13 @@ export class RingRun {
   private async checkSaved(): Promise<void> {
     const { world, checks } = this
     const { outside, engine } = this.scenario
-    // A snapshot reads all rows, for which such an engine takes hours.
+    // A snapshot scans all rows, which would take hours on the slow engine.
     if (outside !== undefined || engine?.perRow !== undefined) return
     const state: { saved?: Saved; by?: VirtualHost } = {}
     const save = (): void => {
       if (state.saved !== undefined) return
       const host = world.live.find(({ node }) => node?.trusted === true)
-      // All may have started a moment ago, and still ask each other whether their disks are their last.
+      // All nodes may have just restarted, and still be validating their disks with their peers.
       if (host === undefined) return world.after(AGAIN, save)
       const then = (saved: Saved): void => {
         if (saved === undefined) world.after(AGAIN, save)
@@ -540,7 +552,7 @@ export class RingRun {
       world.drive(host, (node, now) => (node instanceof DataNode ? node.save(then, now) : []))
     }
     save()
-    // A snapshot shares the pace of each node with repair, and may take as long.
+    // A snapshot shares each node's rate limit with repair, and may take as long.
     await world.flowUntil(() => state.saved !== undefined, REPAIRING, 250)
     const { saved, by } = state
     if (saved === undefined || by === undefined) {
@@ -554,21 +566,21 @@ export class RingRun {
     }
   }
 
-  /** Whether all members run and agree. */
+  /** Whether all members are running and agree on the ring. */
   private get isComplete(): boolean {
     const { world, checks } = this
     const live = new Set(world.live.map(({ hostId }) => hostId))
     return agree(world) && (checks.newest?.members.every(({ hostId }) => live.has(hostId)) ?? false)
   }
 
-  /** Waits until all replicas are equal. @returns whether they are */
+  /** @returns whether all replicas became equal in time */
   private async areEqual(): Promise<boolean> {
     const { world, checks } = this
     const isDone = (): boolean => this.isOver || checks.unequal.length === 0
     if ((await world.flowUntil(isDone, REPAIRING, 250)) !== undefined) return !this.isOver
-    // Ranges may move to a node that had asked to join before it was lost.
+    // Ranges may be moving to a node that requested to join and was then lost.
     await this.tidyUp()
-    // Repair leaves rows that are stamped ahead alone until that time.
+    // Repair skips rows with future timestamps until that time arrives.
     this.isWaiting = true
     const isLate = (await world.flowUntil(isDone, AHEAD, 1000)) === undefined
     this.isWaiting = false
@@ -578,7 +590,10 @@ export class RingRun {
     return false
   }
 
-  /** Waits until former replicas have handed over all rows. @returns whether they have */
+  /**
+   * Waits until former replicas have handed over all rows.
+   * @returns whether they did so in time
+   */
   private async areHandedOver(): Promise<boolean> {
     const { world, checks } = this
     const isDone = (): boolean => this.isOver || checks.leftBehind.length === 0
@@ -588,7 +603,7 @@ export class RingRun {
     return false
   }
 
-  /** When the last repeated message arrives. */
+  /** The latest time at which a duplicated message can arrive. */
   private get lastAt(): Millis {
     const ends = this.scenario.steps.map(({ at, act }) =>
       act.kind === 'echo' ? at + act.span + act.late : 0,
@@ -596,14 +611,20 @@ export class RingRun {
     return this.began + Math.max(0, ...ends)
   }
 
-  /** Reads all rows. @returns how many could not be read */
+  /**
+   * Reads all rows at the given level.
+   * @returns the number that could not be read
+   */
   private async readAt(level: ConsistencyLevel): Promise<number> {
     const { unread } = this.clients.readAll(level)
     await this.world.flowUntil(() => unread.size === 0, READING, 250)
     return unread.size
   }
 
-  /** Removes dead members, as an operator does, or does what the doctor says. */
+  /**
+   * Acts as the operator: follows the doctor's advice if the scenario enables that, or else removes
+   * lost members.
+   */
   private async tidyUp(): Promise<void> {
     const { newest } = this.checks
     if (this.scenario.advised === true) await this.advised.follow()
@@ -646,7 +667,7 @@ export class RingRun {
   }
 }
 
-/** The record that follows, with so many settings of users. */
+/** Returns a successor record with `count` custom settings. */
 function withSettings({ record, digest }: EncodedRecord, count: number): EncodedRecord {
   const config = Array.from({ length: count }, (_, i) => {
     return { name: `app.${String(i).padStart(5, '0')}`, value: '1' }
@@ -667,7 +688,7 @@ function hasKeyspace(node: VirtualHost['node']): boolean {
   return (node?.record?.record.keyspaces.length ?? 0) > 0
 }
 
-/** Whether all live nodes have the same record without movements, and have each other as up. */
+/** Whether all live nodes have the same record, with no movements, and consider each other up. */
 function agree({ live }: World): boolean {
   const records = live.flatMap(({ node }) => node?.record ?? [])
   const [first] = records
@@ -676,7 +697,7 @@ function agree({ live }: World): boolean {
   return live.every(({ node }) => live.every(({ hostId }) => node?.isPresent(hostId) === true))
 }
 
-/** What each node waits for, in words. */
+/** Formats each node's epoch and the reasons why its changes are blocked. */
 function standing(world: World): string {
   return world.live
     .map(({ name, node }) => {

@@ -1,4 +1,6 @@
-/** A scenario of ring changes as a value: the nodes, the load, the faults and the requests of operators. */
+/**
+ * Describes a ring-change scenario as plain data: nodes, workload, faults and operator requests.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.js'
@@ -11,13 +13,13 @@ import { KEYSPACE } from './keyspace.js'
 import type { RowFault } from './row-faults.js'
 import type { EngineLimits } from './virtual-storage.js'
 
-/** A replication factor for one datacenter, or without `dc` for each. */
+/** A replication factor for one datacenter, or for every datacenter if `dc` is absent. */
 interface Replicas {
   readonly copies: number
   readonly dc?: string
 }
 
-/** A request of an operator to a node. Nodes are given by name. */
+/** An operator's request to a node. Nodes are identified by name. */
 export type OperatorRequest =
   | ({ readonly kind: 'create'; readonly keyspace: string } & Replicas)
   | { readonly kind: 'drop keyspace'; readonly keyspace: string }
@@ -30,34 +32,39 @@ export type OperatorRequest =
   | { readonly kind: 'cancel' }
   /** Cancels the first request of an operator that the node knows. */
   | { readonly kind: 'cancel intent' }
-  /** Cancels the join of a node, as long as it waits. */
+  /** Cancels a node's join while it is still queued. */
   | { readonly kind: 'cancel join'; readonly node: string }
   | { readonly kind: 'configure'; readonly name: string; readonly value: string }
 
 /**
- * What a trap does to a node, for its span. late: messages to some others take so much longer; slow disk: writes take up
- * to so long; lost disk: the node is gone for good, and after the span a new one starts on its host.
+ * The fault that a trap injects into a node for its span. `late`: messages to some peers are
+ * delayed by the span. `slow disk`: writes take up to the span. `lost disk`: the node is lost
+ * permanently, and a new one starts on its host after the span.
  */
 export type Snare = 'crash' | 'stall' | 'cut off' | 'late' | 'slow disk' | 'lost disk'
 
 export type RingAct =
   | Fault
   | { readonly kind: 'ask'; readonly by: string; readonly request: OperatorRequest }
-  /** When a movement reaches its second stage, these nodes crash for a while, and `by` is asked to cancel it. */
+  /**
+   * When a movement reaches its second stage, these nodes crash temporarily, and `by` requests its
+   * cancellation.
+   */
   | { readonly kind: 'ambush'; readonly nodes: readonly string[]; readonly by: string }
-  /** Hits the next node that does `on`, after `wait`. */
+  /** Injects a fault into the next node that performs `on`, after a delay of `wait`. */
   | {
       readonly kind: 'trap'
       readonly on: 'proposed' | 'changed' | 'copy'
       readonly wait: Millis
       readonly what: Snare
       readonly span: Millis
-      /** The others to which messages are late. */
+      /** The peers to which messages are delayed. */
       readonly to: readonly string[]
     }
   /**
-   * Starts a node that is down just when somebody proposes to remove or replace it. The proposer does not learn of that,
-   * its messages to some others are late, and after a while it crashes for `span`, or not where that is 0.
+   * Restarts a dead node just as its removal or replacement is proposed. The proposer does not
+   * learn of the restart, and its messages to `to` are delayed by `late`. After `after`, the
+   * proposer crashes for `span`, unless that is 0.
    */
   | {
       readonly kind: 'return'
@@ -70,7 +77,7 @@ export type RingAct =
   | RowFault
   /** Starts a new node that replaces another. */
   | { readonly kind: 'replace'; readonly node: string; readonly by: string }
-  /** Starts a node again, with another rack or to replace another node. */
+  /** Restarts a node in another rack, or as a replacement for another node. */
   | {
       readonly kind: 'settings'
       readonly node: string
@@ -83,13 +90,13 @@ export interface RingStep {
   readonly act: RingAct
 }
 
-/** What the ring has been through when clients and faults begin. */
+/** What happens to the ring before clients and faults start. */
 export interface Past {
-  /** Users have made so many settings of their own. */
+  /** The number of custom settings already in the ring record. */
   readonly settings?: number
-  /** This node died so long ago, and the ring is to remove nodes that are down for long. */
+  /** A node that died `ago` milliseconds earlier, with `autoReplace` enabled. */
   readonly death?: { readonly node: string; readonly ago: Millis }
-  /** These founders were restarted at another address. */
+  /** Initial members that were restarted at another address. */
   readonly moved?: readonly string[]
   /** Then all nodes were stopped in turn (`drain`) or lost power (`outage`), and were restarted. */
   readonly shutdown?: {
@@ -114,17 +121,17 @@ export interface Policies {
 
 export interface RingScenario {
   readonly name: string
-  /** So many of the first nodes found the ring. */
+  /** The number of nodes, from the start of `nodes`, that bootstrap the ring. */
   readonly founders: number
   readonly nodes: readonly PlannedNode[]
   readonly links: readonly Override[]
   readonly tokens: number
-  /** Copies in each datacenter, for the keyspace that clients use. */
+  /** The replication factor per datacenter of the clients' keyspace. */
   readonly copies: number
   readonly load: Load
-  /** The longest time that a disk takes for a row. */
+  /** The maximum disk latency for a row. */
   readonly disk: Millis
-  /** The longest time that a disk takes for the state of a node, beyond a millisecond. */
+  /** The maximum disk latency for node state, in addition to the base latency of 1 ms. */
   readonly writes: Millis
   readonly engine?: EngineLimits
   readonly past?: Past
@@ -134,24 +141,33 @@ export interface RingScenario {
    * record's digest, which seeds tokens and turns, so a stored scenario needs it to stay the same run.
    */
   readonly features?: number
-  /** In order of time. */
+  /** In chronological order. */
   readonly steps: readonly RingStep[]
+  /** The duration of the fault phase. */
   readonly trouble: Millis
-  /** The mean time between two rounds of repair that a node leads; absent for no repair. */
+  /**
+   * The mean interval between the repair rounds that a node leads; absent if repair is disabled.
+   */
   readonly repairs?: Millis
-  /** Present where external stores keep the rows: the mean time between two breaks of their connections. */
+  /** Set if external stores hold the rows: the mean time between failures of their connections. */
   readonly outside?: Millis
-  /** After the trouble this node stays dead, and what does not need it must be done within this time. */
+  /**
+   * This node stays dead after the fault phase. Work that does not need it must complete within the
+   * given time.
+   */
   readonly absent?: { readonly node: string; readonly within: Millis }
-  /** Whether the operator of the calm does what the doctor says, and knows nothing else. */
+  /** Whether the operator relies only on the doctor's advice in the recovery phase. */
   readonly advised?: boolean
-  /** Faults of disks after all replicas were equal, one after the other. Only a `hang` lasts into the next. */
+  /**
+   * Disk faults that are injected one at a time once all replicas are equal. Only a `hang` overlaps
+   * with the next fault.
+   */
   readonly afterwards?: readonly RowFault[]
-  /** Founders that run an older build, without repair, until this time. */
+  /** Initial members that run an older build, without repair, until the given time. */
   readonly released?: readonly { readonly name: string; readonly until: Millis }[]
 }
 
-/** The wishes that come from operators. Nodes form the others themselves. */
+/** The kinds of change that operators request. Nodes request the other kinds themselves. */
 const BY_OPERATORS: ReadonlySet<string> = new Set<RingChange['kind']>([
   'leave',
   'remove',
@@ -161,7 +177,7 @@ const BY_OPERATORS: ReadonlySet<string> = new Set<RingChange['kind']>([
   'alter',
 ])
 
-/** Makes a step happen now. `Traps` and `applyRowFault` do the other kinds. */
+/** Executes a scenario action now. `Traps` and `applyRowFault` handle the remaining kinds. */
 export function perform(
   world: World,
   act: Exclude<RingAct, RowFault | { kind: 'ambush' | 'trap' | 'return' }>,
@@ -232,7 +248,10 @@ function wishOf(world: World, request: OperatorRequest, by: string): RingChange 
   }
 }
 
-/** The nodes of a scenario in one rack, of which the first ones found the ring; the others wait for their start. */
+/**
+ * Places all nodes of a scenario in one rack. The first `founders` nodes bootstrap the ring; the
+ * others are not started.
+ */
 export function inOneRack(
   { nodes }: RingScenario,
   founders: number,
@@ -243,12 +262,12 @@ export function inOneRack(
   return { founders, nodes: placed }
 }
 
-/** The wish for a keyspace with so many copies in each datacenter. */
+/** Returns the change that creates a keyspace with this replication factor in each datacenter. */
 export function createWish(world: World, name: string, copies: number): RingChange {
   return { kind: 'create', name, replication: inEach(world, copies) }
 }
 
-/** A replication with so many copies in each datacenter that has members. */
+/** Returns a replication strategy with this factor in each datacenter that has members. */
 function inEach(world: World, copies: number): Replication {
   const members = world.live.flatMap(({ node }) => node?.record?.record.members ?? [])
   const dcs = [...new Set(members.map(({ dc }) => dc))].sort()

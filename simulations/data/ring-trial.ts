@@ -1,4 +1,4 @@
-/** Draws and runs the scenario of ring changes of a seed, and shrinks one that fails. */
+/** Draws and runs the ring-change scenario of a seed, and shrinks it if it fails. */
 import process from 'node:process'
 import { setImmediate } from 'node:timers/promises'
 import { shrinkSteps, type Fails } from '../swarm/shrink.js'
@@ -8,7 +8,6 @@ import { drawRing } from './draw-ring.js'
 import { runRing } from './ring-run.js'
 import type { RingScenario } from './ring-scenario.js'
 
-/** The most runs to shrink one scenario. */
 const SHRINKING_RUNS = 200
 
 /** Runs the scenario of a seed. */
@@ -33,11 +32,11 @@ export async function tryRing(
   const nodes = scenario.nodes.length
   const thrown: unknown[] = []
   const hear = (error: unknown): unknown => thrown.push(error)
-  // An agent ends when a promise rejects for which nobody waits.
+  // An unhandled rejection would terminate a real agent, so it fails the run.
   process.on('unhandledRejection', hear)
   try {
     const outcome = await runRing(scenario, seed, true, transcript)
-    // Until then Node does not tell of them.
+    // Node.js reports unhandled rejections only after the microtask queue has drained.
     await setImmediate()
     if (thrown.length > 0) return thrownTrial(seed, nodes, thrown[0])
     const { violations, counts, excused, nodeHours, agreedAfter } = outcome
@@ -50,7 +49,7 @@ export async function tryRing(
   }
 }
 
-/** Ends the time for faults soon after the last step, if the scenario still fails. */
+/** Ends the fault phase soon after the last step, if the scenario still fails then. */
 async function briefer(scenario: RingScenario, fails: Fails<RingScenario>): Promise<RingScenario> {
   const last = scenario.steps.at(-1)?.at ?? 0
   const brief = { ...scenario, trouble: Math.min(scenario.trouble, last + 1000) }

@@ -1,8 +1,14 @@
 /**
- * Checks the chain of ring records whenever a node has a new one: each epoch has one record (I1), new replicas are read
- * only when their copies are on disk (I4), no range is in two movements (I5), a majority of the voters has accepted each
- * record (I7), banned members never return (I8), and the ring changes only on request (I10). Besides, no movement may
- * begin that has to wait for a dead node.
+ * Checks the chain of ring records whenever a node adopts a new one:
+ *
+ * - I1: each epoch has one record.
+ * - I4: a new replica is read only once its streamed data is on disk.
+ * - I5: no range is in two movements.
+ * - I7: a majority of the voters accepted each record.
+ * - I8: banned members never return.
+ * - I10: the ring changes only on request.
+ *
+ * In addition, no movement may start that would wait for a dead node.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { restoreRing, ringKeys, type RestoredRing } from '../../src/cluster/durable-ring.js'
@@ -30,14 +36,15 @@ import type { Excuses } from '../checks/excuses.js'
 import type { VirtualHost } from '../host.js'
 import type { RingCheck } from './ring-counts.js'
 
-/** What the watch needs of its owner. */
 interface Listener {
   readonly excuses: Excuses
   now(): Millis
   count(what: string): void
-  /** Reports a violation. */
   broken(check: RingCheck, host: VirtualHost, what: string): void
-  /** Called when a new record appears. @returns what is wrong with the removals in it */
+  /**
+   * Called when a new record appears.
+   * @returns the violations found in its removals
+   */
   committed(held: EncodedRecord, parent: EncodedRecord): readonly string[]
 }
 
@@ -49,10 +56,13 @@ export class RingWatch {
   readonly agreed: EncodedRecord[] = [] // bounded by the run
   /** The last record seen at each host; bounded by the hosts. */
   private readonly last = new Map<VirtualHost, { life: number; held: EncodedRecord }>()
-  /** Host ids whose disks were lost or set back, with the newest epoch at that time; bounded by the faults. */
+  /**
+   * Host IDs whose disks were lost or rolled back, with the latest epoch at that time; bounded by
+   * the faults.
+   */
   private readonly excused = new Map<string, number>()
   private setBack = false
-  /** When each node made its last step; bounded by the nodes of the run. */
+  /** Bounded by the nodes of the run. */
   private readonly seen = new Map<string, Millis>()
   /** The last vote seen on each disk; bounded by the nodes of the run. */
   private readonly votes = new Map<string, Uint8Array | undefined>()
@@ -60,7 +70,7 @@ export class RingWatch {
   private readonly accepted = new Map<string, Millis>()
   /** When the last record was agreed on. */
   private changedAt: Millis = 0
-  /** The ids of the intents of operators; bounded by the scenario. */
+  /** The IDs of the operators' requests; bounded by the scenario. */
   private readonly asked = new Set<string>()
 
   constructor(hosts: () => readonly VirtualHost[], listener: Listener) {
@@ -68,20 +78,20 @@ export class RingWatch {
     this.listener = listener
   }
 
-  /** All nodes have this record from before, which nobody has seen them agree on. */
+  /** Registers a record that was written to all disks directly, without consensus. */
   begin(held: EncodedRecord): void {
     this.agreed.push(held)
     this.records.push(held.record)
   }
 
-  /** A disk is lost or set back, so that its votes cannot be checked any more. */
+  /** Records that a disk was lost or rolled back, so that its votes can no longer be checked. */
   excuse(hostId: string): void {
     this.excused.set(hostId, this.records.length)
   }
 
   /**
-   * Whether the newest record is lost: a majority of its voters has lost their disks since, and no live node has it. No
-   * protocol can keep its promises then, so that nothing is checked any more.
+   * Whether the latest record is lost: a majority of its voters have lost their disks, and no live
+   * node has it. No protocol can keep its guarantees then, so all further checks are skipped.
    */
   get isSetBack(): boolean {
     this.setBack ||= this.isForgotten()
@@ -152,14 +162,14 @@ export class RingWatch {
       if (record.moves.every((move) => move.id !== id)) this.listener.count(ENDED[stage])
   }
 
-  /** An operator has made a request with this id. */
   intended(id: string): void {
     this.asked.add(id)
   }
 
   /**
-   * Changes that nobody asked for. Nodes that join or were upgraded make requests themselves, and the voters may turn
-   * back movements that wait for dead nodes. Policies remove who has been dead for long, and level a ring at rest.
+   * Describes changes that have no request behind them. Besides operators, there are legitimate
+   * automatic sources: joining and upgraded nodes, voters that roll back a movement blocked by a
+   * dead node, and the removal and rebalancing policies.
    */
   private unasked(parent: RingRecord, record: RingRecord): string[] {
     const known = new Set([...parent.moves, ...parent.settled].map(({ id }) => id))
@@ -169,8 +179,8 @@ export class RingWatch {
     const unasked = [...ids].filter((id) => !this.asked.has(id) && !turned.has(id))
     const programs = new Map(parent.members.map((member) => [member.hostId, member.features]))
     const news = record.members.filter((member) => programs.get(member.hostId) !== member.features)
-    // A newcomer that takes the place of another one, which has not joined yet, asks for the end of that join too. Once
-    // the other one is read from, its join first goes back.
+    // A node that takes over from an unfinished joiner also requests the cancellation of that join.
+    // If the joiner is already being read from, its join is rolled back first.
     const cancelled = [
       ...record.banned.filter(({ as, epoch }) => as === 'cancelled' && epoch === record.epoch),
       ...record.moves.filter(({ stage, since }) => stage === 'back' && since === record.epoch),
@@ -180,7 +190,7 @@ export class RingWatch {
     return [`no node requested some of ${unasked.join(', ')} of epoch ${record.epoch}`]
   }
 
-  /** What the policies of the ring ask for. */
+  /** Returns the changes in `record` that the automatic policies justify. */
   private due(parent: RingRecord, record: RingRecord): readonly unknown[] {
     const { autoReplace, autoReplaceAfter, autoRebalance, rebalancePause } = parseClusterSettings(
       parent.config,
@@ -209,7 +219,7 @@ export class RingWatch {
     return !isAlive && this.hosts().some(({ node }) => node?.isForgetful() === true)
   }
 
-  /** Nodes that a record makes readable although their copies are not on disk. */
+  /** Describes the nodes that a record makes readable before their streamed data is on disk. */
   private early(parent: EncodedRecord, record: RingRecord): string[] {
     return record.moves
       .filter(({ since, stage }) => since === record.epoch && stage === 'read-new')
@@ -221,8 +231,8 @@ export class RingWatch {
   }
 
   /**
-   * Movements that begin although a node that has to copy was dead when the first voter accepted them. Later does not
-   * count, because from then on ballots may have to choose this record.
+   * Describes movements whose streaming target was already dead when the first voter accepted them.
+   * A later death is no violation, because from then on Paxos may be forced to choose this record.
    */
   private vain({ record, bytes }: EncodedRecord): string[] {
     const acceptedAt = this.accepted.get(String(bytes)) ?? this.listener.now()
@@ -265,7 +275,10 @@ export class RingWatch {
   }
 }
 
-/** Restores only these parts of the state on a disk, because all of it would take long; undefined where it is damaged. */
+/**
+ * Restores only the named keys from a disk, because a full restore would be slow; undefined if the
+ * state is corrupt.
+ */
 function restored(
   disk: ReadonlyMap<string, Uint8Array> | undefined,
   ...names: readonly (keyof typeof ringKeys)[]
@@ -279,7 +292,7 @@ function restored(
   return stored.kind === 'restored' ? stored.ring : undefined
 }
 
-/** Some nodes notice a death or a record so much earlier than others. */
+/** Nodes may notice the same failure or record this far apart. */
 const APART: Millis = 60_000
 /** After this time all nodes know that a node is dead. */
 const NOTICED: Millis = 15_000
@@ -305,7 +318,7 @@ function successorProblems(before: RingRecord, after: RingRecord): string[] {
   ]
 }
 
-/** Checks that a movement goes only to a stage that may follow. */
+/** Checks that a movement only advances to a permitted stage. */
 function stageProblem(move: Move, after: RingRecord): string[] {
   const next = after.moves.find(({ id }) => id === move.id)?.stage ?? 'gone'
   const lawful = {
@@ -316,7 +329,7 @@ function stageProblem(move: Move, after: RingRecord): string[] {
   return lawful[move.stage].includes(next) ? [] : [`a movement from ${move.stage} to ${next}`]
 }
 
-/** Replicas that are new in a record, and to which no movement has copied the range. */
+/** Describes the new replicas in a record to which no movement has streamed the range. */
 function replicaProblems(before: RingRecord, after: RingRecord): string[] {
   const done = before.moves.filter(
     ({ id, stage }) => stage === 'read-new' && after.moves.every((move) => move.id !== id),
@@ -340,7 +353,10 @@ function replicaProblems(before: RingRecord, after: RingRecord): string[] {
   })
 }
 
-/** Ranges that are in two movements. For certainty it simply compares all movements at all tokens. */
+/**
+ * Describes ranges that are in two movements, by brute force: it compares all movements at all
+ * tokens.
+ */
 function sharedRanges(record: RingRecord): string[] {
   if (record.moves.length < 2) return []
   return record.keyspaces.flatMap((keyspace) => {

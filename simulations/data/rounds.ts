@@ -1,6 +1,7 @@
 /**
- * Has the `Repairer` of an agent lead a round for one piece now and then, where an operator, a node that has returned or
- * a disputed row would. An agent compares each piece twice a day, which no run lasts for.
+ * Periodically triggers a repair round for one segment, as an operator, a returning node or a read
+ * mismatch would. On its own an agent repairs each segment only twice a day, and no run lasts that
+ * long.
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
@@ -11,15 +12,21 @@ import type { WatermarkMap } from '../../src/rows/store/repair-watermarks.js'
 import { getRangeSpans } from '../../src/rows/row.js'
 import type { Span } from '../../src/rows/storage.js'
 
-/** How far back the promise of a round lies. With shorter times more writes come too late for it. */
+/**
+ * How far in the past a round's write barrier lies. The shorter the lag, the more writes arrive
+ * below the barrier.
+ */
 const BEHIND: readonly Millis[] = [0, 20, 200, 2000]
-/** How long a node waits after another one has come up. */
+/** How long a node waits before repairing after a peer comes up. */
 const SETTLING: readonly Millis[] = [0, 0, 1500]
 
 /** The length of a token in a storage key. */
 const TOKEN_BYTES = 8
 
-/** The times of a `Repairer`, drawn anew whenever it asks. @param pause the present mean time between two rounds */
+/**
+ * Returns timings for a `Repairer` that are redrawn on each access.
+ * @param pause returns the current mean interval between rounds
+ */
 export function roundTimes(random: Random, pause: () => Millis): RepairTimes {
   return {
     get pollInterval() {
@@ -35,7 +42,7 @@ export function roundTimes(random: Random, pause: () => Millis): RepairTimes {
   }
 }
 
-/** @param bounds the present bounds of the rows */
+/** @param bounds returns the current repair watermarks of the rows */
 export function promptRounds(
   repairer: Repairer,
   time: ServiceClock,
@@ -49,14 +56,14 @@ export function promptRounds(
       const floors = segments.map(({ keyspace, range }) =>
         Math.min(...getRangeSpans(keyspace, range).map((span) => bounds().least(span).floor)),
       )
-      // Mostly the piece with the lowest floor, as an agent does.
+      // Like an agent, prefer the segment with the lowest purge watermark.
       const least = floors.indexOf(Math.min(...floors))
       const { keyspace, range } = at(
         segments,
         random.int(3) === 0 ? random.int(segments.length) : least,
       )
       repairer.hasten(keyspace, range)
-      // Only a disputed piece is compared by others than its first replica.
+      // Unless a segment is disputed, only its first replica compares it.
       if (random.int(2) === 0) repairer.dispute(keyIn(at(getRangeSpans(keyspace, range), 0)))
     }
     plan()
@@ -67,7 +74,10 @@ export function promptRounds(
   plan()
 }
 
-/** A storage key in a span of tokens. Without bytes for a token, zeros stand for the least one. */
+/**
+ * Returns a storage key within a token span. If the span's start has no token bytes, the zero
+ * padding is the lowest token.
+ */
 function keyIn({ from }: Span): Uint8Array {
   const key = new Uint8Array(from.length + TOKEN_BYTES)
   key.set(from)

@@ -1,4 +1,7 @@
-/** Faults of disks and clocks that affect stored rows. No client may notice them, and no write may be lost. */
+/**
+ * Disk and clock faults that affect stored rows. They must be invisible to clients, and must not
+ * lose a write.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { TIMESTAMP_BOUND_KEY } from '../../src/rows/store/latest-timestamp.js'
@@ -7,17 +10,20 @@ import { DataNode } from './data-node.js'
 import type { RowStore } from './row-store.js'
 
 export type RowFault =
-  /** The disk of a node damages one of so many rows. */
+  /** A node's disk corrupts one in `oneIn` rows. */
   | { readonly kind: 'rot'; readonly node: string; readonly oneIn: number }
-  /** The disk of a node loses one of so many rows that all replicas had. */
+  /** A node's disk loses one in `oneIn` of the rows that all replicas had. */
   | { readonly kind: 'lose'; readonly node: string; readonly oneIn: number }
-  /** A node restarts with an earlier copy of its rows. */
+  /** A node restarts with its rows restored from a backup. */
   | { readonly kind: 'recall'; readonly node: string }
   /** The disks of these nodes are full for a while. */
   | { readonly kind: 'full'; readonly nodes: readonly string[]; readonly span: Millis }
-  /** The disks of these nodes write nothing for a while, and answer then. */
+  /** The disks of these nodes block all writes for a while, and then complete them. */
   | { readonly kind: 'hang'; readonly nodes: readonly string[]; readonly span: Millis }
-  /** A coordinator whose clock was ahead has written one of so many rows of these nodes again. */
+  /**
+   * A coordinator with a fast clock rewrites one in `oneIn` rows of these nodes, with timestamps
+   * that are `by` later.
+   */
   | {
       readonly kind: 'ahead'
       readonly nodes: readonly string[]
@@ -25,7 +31,7 @@ export type RowFault =
       readonly by: Millis
     }
 
-/** A record, because the compiler notices a kind that is missing here. */
+/** A `Record`, so that the compiler reports a missing kind. */
 const KINDS: Readonly<Record<RowFault['kind'], true>> = {
   rot: true,
   lose: true,
@@ -35,23 +41,20 @@ const KINDS: Readonly<Record<RowFault['kind'], true>> = {
   ahead: true,
 }
 
-/** Whether a step of a scenario is such a fault. */
 export function isRowFault(act: { readonly kind: string }): act is RowFault {
   return Object.hasOwn(KINDS, act.kind)
 }
 
-/** The disks of the hosts, and the callbacks that tell the checks of such faults. */
+/** The hosts' row stores, and the callbacks that notify the checks of row faults. */
 export interface Stores {
   rowsOf(hostId: HostId): RowStore
-  /** A row was written again with a later stamp. */
+  /** Called when a row is rewritten with a later timestamp. */
   restamped(key: Uint8Array, version: Uint8Array): void
-  /** A disk has damaged rows. */
   rotted(rows: number): void
-  /** A disk has lost rows, or was replaced by an earlier copy. */
+  /** Called when a disk loses rows or is restored from a backup. */
   setBack(what: 'rows lost' | 'rows recalled', rows: number): void
 }
 
-/** Makes such a fault happen now. */
 export function applyRowFault(world: World, stores: Stores, act: RowFault): void {
   const storeOf = (name: string): RowStore => stores.rowsOf(world.host(name).hostId)
   switch (act.kind) {
@@ -82,7 +85,8 @@ export function applyRowFault(world: World, stores: Stores, act: RowFault): void
           if (node instanceof DataNode) node.copied(entry)
           else {
             storeOf(name).merge(entry)
-            // No store takes a stamp above its bound. Without one, as older releases leave it, it looks at all rows.
+            // A store holds no timestamp above its stored upper bound. Deleting the bound makes it
+            // rescan all rows, as on a disk from an older release.
             storeOf(name).write([{ key: TIMESTAMP_BOUND_KEY, value: null }])
           }
         }

@@ -1,6 +1,6 @@
 /**
- * The simulated disk under the rows of a host, which outlives its crashes. The storage of an agent changes rows with
- * `write`. An external store uses `merge`, `bid`, `drop` and `settle` instead.
+ * The simulated disk that holds a host's rows and survives its crashes. An agent's storage changes
+ * rows through `write`. An external store uses `merge`, `bid`, `drop` and `settle` instead.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -28,7 +28,7 @@ import { MissedNotes } from './missed-notes.js'
 import type { StoreRing } from './store-ring.js'
 import { rangeContains, type Range } from '../../src/ring/range.js'
 
-/** A row with its place on the ring, which is kept because every search for a range needs it. */
+/** A row with its ring position, which is cached because every range query needs it. */
 export interface Placed extends Entry {
   readonly place: RowLocation
 }
@@ -46,36 +46,42 @@ interface Copy {
 }
 
 export class RowStore {
-  /** By the text of the key; bounded by the keys of the clients. */
+  /** By the key as a string; bounded by the keys of the clients. */
   private rows = new Map<string, Placed>()
-  /** The last copy of the disk; bounded by the keys of the clients. */
+  /** The last backup of the disk; bounded by the keys of the clients. */
   private copy: Copy = { rows: new Map(), beside: new Map() }
-  /** Entries that are no rows: the bounds of the pieces, and a note on locks. Bounded by the pieces. */
+  /**
+   * Entries that are not rows: the repair watermarks, and a marker for fenced rows. Bounded by the
+   * repair segments.
+   */
   private beside = new Map<string, Entry>()
-  /** Rows that the disk has damaged, and that are not mended yet; bounded by the keys of the clients. */
+  /** Corrupt rows that are not yet repaired; bounded by the keys of the clients. */
   private readonly rotten = new Set<string>()
-  /** Rows that were deleted here because others own them, or were mended; bounded by the keys of the clients. */
+  /**
+   * Rows that were deleted after a handover, or overwritten while corrupt; bounded by the keys of
+   * the clients.
+   */
   private readonly dropped = new Set<string>()
-  /** The epoch at which the last copy to this node began; 0 before any. */
+  /** The epoch at which the last streaming to this node started; 0 before any. */
   filledAt = 0
-  /** Ranges that an external store has copied; bounded by the movements of a run. */
+  /** Ranges that an external store has streamed; bounded by the movements of a run. */
   readonly copied = new Set<string>()
   /** The ring as an external store knows it. */
   storeRing: StoreRing | undefined
-  /** The log of the mover, which has how far its copies are. */
+  /** The write-ahead log that records streaming progress. */
   readonly copies: LogRecords = { first: 0, all: [] }
   private numbers: WatermarkMap | undefined
-  /** Whether the disk was replaced by an earlier copy. */
+  /** Whether the disk was restored from a backup. */
   isEarlier = false
   readonly notes = new MissedNotes()
-  /** The last version of each row that the disk has damaged; bounded by the rows. */
+  /** The version that each row had when it was last corrupted; bounded by the rows. */
   private readonly damaged = new Map<string, Uint8Array>()
-  /** How many faults fill the disk at present; 0 if it has room. */
+  /** The number of active disk-full faults; 0 if the disk has space. */
   fills = 0
-  /** When the disk writes again, if it hangs. */
+  /** The time until which writes hang. */
   hangsUntil: Millis = 0
 
-  /** The promises and floors of the rows. */
+  /** The write barriers and purge watermarks of the rows. */
   get bounds(): WatermarkMap {
     return (this.numbers ??= WatermarkMap.fromEntries(this.between(WATERMARK_KEYS_SPAN)))
   }
@@ -85,7 +91,10 @@ export class RowStore {
     this.numbers = next
   }
 
-  /** Writes changes of an agent. @returns how many damaged rows were mended by that */
+  /**
+   * Applies an agent's changes.
+   * @returns the number of corrupt rows that they repaired
+   */
   write(changes: readonly Change[]): number {
     const before = this.rotten.size
     for (const { key, value } of changes) {
@@ -112,14 +121,17 @@ export class RowStore {
       .map(([, { key, value }]) => ({ key, value }))
   }
 
-  /** Notes that rows were deleted because others own them. @returns those that are gone */
+  /**
+   * Records that rows were deleted after their handover to other owners.
+   * @returns the entries that are really gone
+   */
   handedOver(entries: readonly Entry[]): readonly Entry[] {
     const gone = entries.filter(({ key }) => !this.rows.has(nameOf(key)))
     for (const { key } of gone) this.dropped.add(nameOf(key))
     return gone
   }
 
-  /** Does the same as `VersionedStore.put`. */
+  /** Equivalent to `VersionedStore.put`. */
   merge({ key, value }: Entry, origin: WriteOrigin = 'copy'): WriteResult {
     const name = nameOf(key)
     const verdict = decideWrite(value, this.rows.get(name)?.value, this.bounds.at(key), origin)
@@ -127,12 +139,14 @@ export class RowStore {
     return verdict.result
   }
 
-  /** Makes a copy of the disk. */
   save(): void {
     this.copy = { rows: new Map(this.rows), beside: new Map(this.beside) }
   }
 
-  /** Replaces the disk by its copy. @returns how many deleted rows that brings back */
+  /**
+   * Replaces the disk with its backup.
+   * @returns the number of deleted rows that this resurrects
+   */
   recall(): number {
     const { rows, beside } = this.copy
     const back = [...rows].filter(([name]) => isDeleted(this.rows.get(name)))
@@ -143,7 +157,10 @@ export class RowStore {
     return back.length
   }
 
-  /** Loses one of so many rows below the floors. @returns how many it has lost */
+  /**
+   * Loses one in `oneIn` of the rows at or below the purge watermarks.
+   * @returns the number of rows lost
+   */
   lose(oneIn: number): number {
     const proved = [...this.rows].filter(([, { key, value }]) => {
       return getWatermarkTime(value) <= this.bounds.at(key).floor
@@ -153,7 +170,10 @@ export class RowStore {
     return gone.length
   }
 
-  /** Deletes rows that the source of a copy knows to be deleted. @param entries the rows of the source */
+  /**
+   * Deletes the rows that a streaming source knows to be deleted.
+   * @param entries the source's rows
+   */
   shed(entries: readonly Entry[], source: readonly WatermarkSpan[]): void {
     const theirs = new Set(entries.map(({ key }) => nameOf(key)))
     const extra = [...this.rows].flatMap(([name, entry]) => (theirs.has(name) ? [] : [entry]))
@@ -161,7 +181,10 @@ export class RowStore {
       this.set(nameOf(key), key, left)
   }
 
-  /** Does the same as `VersionedStore.bid`. @returns the row afterwards */
+  /**
+   * Equivalent to `VersionedStore.bid`.
+   * @returns the resulting row
+   */
   bid(key: Uint8Array, bid: FenceToken): Uint8Array {
     const name = nameOf(key)
     const held = this.rows.get(name)?.value
@@ -171,12 +194,15 @@ export class RowStore {
     return value
   }
 
-  /** One of so many rows, with a stamp that is `by` later. */
+  /**
+   * Returns one in `oneIn` rows, each with its timestamp advanced by `by`. Does not change the
+   * store.
+   */
   later(oneIn: number, by: Millis): readonly Entry[] {
     const found: Entry[] = []
     for (const [name, { key, value }] of this.rows) {
       const row = decodeRowEntry({ key, value })
-      // Chosen by the key, so that it is the same rows on all replicas.
+      // Selected by key, so that all replicas select the same rows.
       const isMeant = (key.at(-1) ?? 0) % oneIn === 0 && !this.rotten.has(name)
       if (row === undefined || !isMeant) continue
       const stamp = { ...row.stamp, millis: row.stamp.millis + by }
@@ -185,7 +211,10 @@ export class RowStore {
     return found
   }
 
-  /** Damages one of so many rows. @returns how many */
+  /**
+   * Corrupts one in `oneIn` rows.
+   * @returns the number of rows corrupted
+   */
   rot(oneIn = 1): number {
     let i = 0
     const before = this.rotten.size
@@ -193,7 +222,7 @@ export class RowStore {
       if (i++ % oneIn !== 0 || this.rotten.has(name)) continue
       this.rotten.add(name)
       this.damaged.set(name, value)
-      // Changes the last byte, so that the row stays readable, but is wrong.
+      // Flip a bit of the last byte, so that the row still decodes but is wrong.
       const last = value.length - 1
       const damaged = value.map((byte, at) => (at === last ? byte ^ 1 : byte))
       this.set(name, key, damaged)
@@ -201,7 +230,7 @@ export class RowStore {
     return this.rotten.size - before
   }
 
-  /** Whether this disk had a version, or a newer one, and has damaged it. */
+  /** Whether this disk had the given version, or a newer one, and corrupted it. */
   hasDamaged(key: Uint8Array, version: Uint8Array): boolean {
     const had = this.damaged.get(nameOf(key))
     return had !== undefined && compareBytes(had, version) >= 0
@@ -232,22 +261,23 @@ export class RowStore {
     )
   }
 
-  /** Adds all rows of a keyspace to a map, by the text of their keys. */
+  /** Adds all rows of a keyspace to a map, by their key as a string. */
   addTo(all: Map<string, Placed>, keyspace: string): void {
     for (const [name, row] of this.rows) if (row.place.keyspace === keyspace) all.set(name, row)
   }
 
-  /** @param name the text of the key */
   valueOf(name: string): Uint8Array | null {
     return this.rows.get(name)?.value ?? null
   }
 
-  /** The rows of a range, in the order of their keys. */
   inOrder(keyspace: string, range: Range): Entry[] {
     return this.within(keyspace, range).sort((a, b) => compareBytes(a.key, b.key))
   }
 
-  /** Does the same as `VersionedStore.settle`. @returns how many tombstones were dropped */
+  /**
+   * Equivalent to `VersionedStore.settle`.
+   * @returns the number of tombstones purged
+   */
   settle(marks: readonly Entry[]): number {
     let forgotten = 0
     for (const { key, value } of marks) {
@@ -261,11 +291,11 @@ export class RowStore {
     return forgotten
   }
 
-  /** Whether this disk has a version or a newer one, or has dropped its tombstone. */
+  /** Whether this disk has the given version or a newer one, or has purged its tombstone. */
   knows(key: Uint8Array, version: Uint8Array): boolean {
     const held = this.get(key)
     if (held !== null && compareBytes(held, version) >= 0) return true
-    // Of a row that was deleted there may be left the token of a lock that was shown for it.
+    // A deleted row may leave behind an entry with only its fencing token.
     const isGone = held === null || decodeVersionMillis(held) === 0
     return isGone && getWatermarkTime(version) <= this.bounds.at(key).floor
   }
@@ -299,12 +329,12 @@ function isDeleted(held: Entry | undefined): boolean {
   return held === undefined || isTombstoneVersion(held.value)
 }
 
-/** Whether an entry is no row. No keyspace begins with this character. */
+/** No keyspace name starts with `!`, so such keys are never rows. */
 function isBeside(name: string): boolean {
   return name.startsWith('!')
 }
 
-/** The text of a key. `apply` is possible because these keys are short, and six times as fast as a spread. */
+/** `apply` is safe because these keys are short, and is six times as fast as a spread. */
 function nameOf(key: Uint8Array): string {
   return String(Reflect.apply(String.fromCharCode, undefined, key))
 }

@@ -1,6 +1,6 @@
 /**
- * Answers whether a replica would serve a request, with the rules that agents use. The answers are kept, because the
- * checks ask often, and an answer depends only on the records of the replica, which never change.
+ * Decides whether a replica would serve a request, using the production rules. Results are cached,
+ * because the checks query them often and they depend only on the replica's immutable ring records.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import { hasPlanChangedSince, checkEpochFence } from '../../src/rows/requests/epoch-fence.js'
@@ -34,7 +34,10 @@ export class Rulings {
     })
   }
 
-  /** Whether a replica that has all records up to the epoch `applied` refuses a request of an earlier one. */
+  /**
+   * Whether a replica that has all records up to epoch `applied` rejects a request of the given
+   * earlier epoch.
+   */
   isPast(records: History, applied: number, epoch: number, key: Uint8Array): boolean {
     if (applied <= epoch) return false
     const rulings = entryOf(this.past, key, (): ByRequest => new Map())
@@ -54,7 +57,6 @@ interface Store<K, V> {
   set(key: K, value: V): unknown
 }
 
-/** The value of a key, which is made if there is none. */
 function entryOf<K, V>(store: Store<K, V>, key: K, make: () => V): V {
   const held = store.get(key)
   if (held !== undefined) return held

@@ -1,14 +1,17 @@
-/** Takes a snapshot of the cluster at a simulated node, as `murmur snapshot save` does, for the checks of its rows. */
+/**
+ * Takes a cluster snapshot at a simulated node, as `murmur snapshot save` does, so that its rows
+ * can be checked.
+ */
 import { readUtf8 } from '../../src/base/utf8.js'
 import type { Snapshots } from '../../src/rows/copying/snapshots.js'
 import { decodeRowEntry } from '../../src/rows/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { KEYSPACE } from './keyspace.js'
 
-/** The stored versions by the key of the client; undefined: no snapshot could be taken. */
+/** The stored versions by client key; undefined if the snapshot failed. */
 export type Saved = ReadonlyMap<string, Uint8Array> | undefined
 
-/** Resolves with undefined where too few nodes can be asked, or one breaks off. */
+/** Resolves to undefined if too few nodes are available, or if one fails midway. */
 export async function savedRows(snapshots: Snapshots, record: RingRecord): Promise<Saved> {
   const { there, short } = snapshots.checkCoverage(record, false)
   if (short.length > 0) return undefined

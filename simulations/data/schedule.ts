@@ -1,9 +1,9 @@
-/** The timers of a simulated node. They end with it when it crashes. */
+/** The timers of a simulated node. They are discarded when it crashes. */
 import { NEVER, type Effect, type Millis } from '../../src/base/machine.js'
 import { partitionPoint } from '../../src/base/binary-search.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
 
-/** The effects of a step of a node, to which callbacks add theirs. */
+/** The effects of one step of a node. Timer callbacks append to them. */
 export type NodeEffects = Effect<NodeEvent>[]
 type Act = (step: NodeEffects, now: Millis) => void
 
@@ -13,12 +13,12 @@ interface Due {
 }
 
 export class Schedule {
-  /** Latest first, and of the same time the last added first; bounded by what is under way. */
+  /** Sorted in reverse firing order; bounded by the operations in flight. */
   private readonly waiting: Due[] = []
-  /** The time of the next one. */
+  /** The time at which the next timer fires. */
   next: Millis = NEVER
 
-  /** @returns takes the timer back */
+  /** @returns a function that cancels the timer */
   add(time: Millis, act: Act): () => void {
     const { waiting } = this
     const due = { at: time, act }
@@ -28,7 +28,10 @@ export class Schedule {
     return () => this.remove(due)
   }
 
-  /** Removes those that are due. @returns them, earliest first */
+  /**
+   * Removes the timers that are due.
+   * @returns their callbacks, earliest first
+   */
   take(now: Millis): Act[] {
     if (now < this.next) return []
     const { waiting } = this

@@ -1,6 +1,6 @@
 /**
- * The agent of an external store, simulated with the code that agents run: it tells the store what to do, takes its
- * answers, and has its copies compared. Beside the store there is a coordinator for its clients.
+ * Simulates the agent of an external store with production code: it sends commands to the store,
+ * handles the responses, and drives repair. A coordinator for clients runs alongside the store.
  */
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -43,16 +43,19 @@ import { storeRows } from './store-rows.js'
 import type { VirtualProcess } from './virtual-process.js'
 import type { WatchedPlane } from './watched-plane.js'
 
-/** The time-out of a store that asks another one. */
+/** The timeout of a request from one store to another. */
 const SILENCE: Millis = 3000
 
-/** Checks what an agent says of its store. */
+/** Checks what an agent reports about its store. */
 interface Judge {
-  /** A store has connected to its agent. */
+  /** Called when a store connects to its agent. */
   began(hostId: HostId): void
-  /** A store is said to have all writes to these pieces from before it connected. */
+  /** Checks a report that a store has all writes to these segments from before it connected. */
   current(hostId: HostId, pieces: readonly RepairSegment[]): void
-  /** All replicas under this record are said to be equal, up to the promise of the question. */
+  /**
+   * Checks a report that all replicas under this record are equal up to the request's write
+   * barrier.
+   */
   proved(question: RepairRoundRequest, record: RingRecord): void
 }
 
@@ -66,9 +69,12 @@ export interface StoreAgentHost {
   readonly rows: RowStore
   readonly random: Random
   readonly node: Pick<Node, 'record' | 'ringView' | 'said' | 'view'>
-  /** The present mean time between rounds of repair. */
+  /** Returns the current mean interval between repair rounds. */
   readonly repairs: () => Millis
-  /** The mean time between two breaks of the store's connection; undefined when there are no more. */
+  /**
+   * Returns the mean time between failures of the store's connection; undefined once faults have
+   * ended.
+   */
   readonly breaks: () => Millis | undefined
   readonly latency: () => Millis
   readonly claims: Judge
@@ -83,19 +89,28 @@ export class StoreAgent implements AgentOfStore {
   private readonly misses: MissedLog
   private readonly external: ExternalStore
   private readonly store: StoreProcess
-  /** Tells the store of news of the ring; undefined while it is not connected. */
+  /** Notifies the store of ring changes; undefined while the store is disconnected. */
   private tell: (() => void) | undefined
-  /** Epochs that the store has confirmed, and that are not on disk yet; bounded by the epochs of a run. */
+  /**
+   * Epochs that the store has confirmed but the agent has not yet persisted; bounded by the epochs
+   * of a run.
+   */
   private words: { readonly epoch: number; readonly then: (isTaken: boolean) => void }[] = []
-  /** Questions of the store to others; bounded by what it has under way. */
+  /** Callbacks of the store's requests to other stores; bounded by the requests in flight. */
   private readonly exchanges = new Map<number, (answer?: Exchanged) => void>()
   private numbers: number
-  /** The pieces of this node under a record. Kept, because they are needed after each comparison. */
+  /**
+   * This node's repair segments under a ring record. Cached, because they are needed after each
+   * comparison.
+   */
   private cut:
     | { readonly record: RingRecord; readonly pieces: readonly RepairSegment[] }
     | undefined
 
-  /** @param origin questions are numbered from here on: above all of earlier starts, whose answers may still come */
+  /**
+   * @param origin the first request ID. It must exceed all IDs of earlier starts, whose responses
+   *   may still arrive.
+   */
   constructor(host: StoreAgentHost, origin: number) {
     const { sight, random, process, rows, repairs } = host
     const { time, rpc } = process
@@ -157,12 +172,12 @@ export class StoreAgent implements AgentOfStore {
     promptRounds(repairer, time, random.fork('repair'), repairs, () => replica.bounds)
   }
 
-  /** Whether the process of the store has ended, so that nobody can read or write its rows. */
+  /** Whether the store's process has exited, which makes its rows unavailable. */
   get isAway(): boolean {
     return this.store.isAway
   }
 
-  /** Has the coordinator beside the store serve a client, unless their process has ended. */
+  /** Runs a client operation on the store's coordinator, unless their shared process has exited. */
   coordinate(act: (keyValue: KeyValue) => void): void {
     if (!this.isAway) act(this.keyValue)
     this.own.process.stir()
@@ -178,14 +193,17 @@ export class StoreAgent implements AgentOfStore {
     this.own.process.stir()
   }
 
-  /** An answer to or from the coordinator beside the store, which gets lost when their process has ended. */
+  /**
+   * Fails a response to or from the store's coordinator if their shared process has exited
+   * meanwhile.
+   */
   private async whileThere<T>(answer: Promise<T>): Promise<T> {
     const value = await answer
     if (this.isAway) throw new RpcError('broken', 'the process has ended')
     return value
   }
 
-  /** Answers a question of a round for the store. */
+  /** Responds to a repair request on behalf of the store. */
   private said(question: RepairRoundRequest): Promise<RepairResponse | undefined> {
     return new Promise((resolve) => {
       this.external.replica.handleRequest(question, (said) => {
@@ -194,14 +212,14 @@ export class StoreAgent implements AgentOfStore {
           this.own.count('floors raised')
           if (record !== undefined) this.own.claims.proved(question, record)
         }
-        // Before others can hear of this answer, and then call all pieces up to date.
+        // Check before responding, because peers may then report all segments as up to date.
         this.judgeCurrent()
         resolve(said)
       })
     })
   }
 
-  /** Takes a question or an answer of another store. */
+  /** Handles a request or response from another store. */
   exchanged(frame: Extract<StoreFrame, { kind: 'exchange' | 'exchanged' }>, from: Address): void {
     this.own.process.stir()
     const { id } = frame
@@ -276,7 +294,10 @@ export class StoreAgent implements AgentOfStore {
     this.external.replica.reportCompared(round, reached)
   }
 
-  /** Confirms the epochs that are on disk now. @param upTo 0 where the command was refused */
+  /**
+   * Confirms the epochs that are now persisted.
+   * @param upTo 0 if the command was rejected
+   */
   private taken(upTo: number): void {
     const words = this.words.filter(({ epoch }) => upTo === 0 || epoch <= upTo)
     this.words = this.words.filter((word) => !words.includes(word))

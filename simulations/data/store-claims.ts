@@ -1,4 +1,7 @@
-/** Checks what agents say of external stores: that all replicas of a range are equal, and that one is up to date. */
+/**
+ * Checks what agents report about external stores: that all replicas of a range are equal, and that
+ * a store is up to date.
+ */
 import { compareBytes } from '../../src/base/byte-order.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { getWatermarkTime } from '../../src/rows/store/write-rules.js'
@@ -21,14 +24,12 @@ import type { History } from './history.js'
 import type { RingCount } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
 
-/** What has really happened in the run. */
 interface Truth {
-  /** The newest writes that a majority has acknowledged. */
+  /** The latest writes that a majority acknowledged. */
   readonly promises: readonly Entry[]
   readonly history: Pick<History, 'mayBeGone'>
   rowsOf(hostId: HostId): RowStore
   count(what: RingCount): void
-  /** Reports a violation. */
   lied(what: string): void
 }
 
@@ -41,16 +42,16 @@ export class StoreClaims {
     this.truth = truth
   }
 
-  /** A store has connected to its agent. */
+  /** Called when a store connects to its agent. */
   began(hostId: HostId): void {
     this.before.set(hostId, this.truth.promises)
   }
 
-  /** A store is said to have all writes to these pieces from before it connected. */
+  /** Checks a report that a store has all writes to these segments from before it connected. */
   current(hostId: HostId, pieces: readonly RepairSegment[]): void {
     const { truth, before } = this
     const rows = truth.rowsOf(hostId)
-    // There are no promises after an operator has given up data.
+    // After an accepted data loss, no write is guaranteed.
     if (pieces.length === 0 || truth.promises.length === 0) return
     truth.count('stores up to date')
     for (const { key, value } of before.get(hostId) ?? []) {
@@ -59,14 +60,17 @@ export class StoreClaims {
         return keyspace === place.keyspace && rangeContains(range, place.token)
       })
       const held = rows.get(key)
-      // The row may have been deleted since, and its tombstone dropped.
+      // The row may have been deleted since, and its tombstone purged.
       const isGone = held === null && truth.history.mayBeGone(nameOf(key), value)
       if (isMeant && !isGone && !rows.knows(key, value) && isOlder(held, value))
         truth.lied(`${hostId} lacks ${nameOf(key)} though it is reported as up to date`)
     }
   }
 
-  /** All replicas under this record are said to be equal, up to the promise of the question. */
+  /**
+   * Checks a report that all replicas under this record are equal up to the request's write
+   * barrier.
+   */
   proved(
     { keyspace, range, promise }: Pick<RepairRoundRequest, 'keyspace' | 'range' | 'promise'>,
     record: RingRecord,
@@ -82,13 +86,19 @@ export class StoreClaims {
   }
 }
 
-/** Whether a replica lacks a version. It may have dropped a tombstone already. */
+/**
+ * Whether a replica lacks a version. A missing tombstone does not count, because it may have been
+ * purged.
+ */
 function isOlder(held: Uint8Array | null, value: Uint8Array): boolean {
   if (isTombstoneVersion(value) && (held === null || isTombstoneVersion(held))) return false
   return held === null || compareBytes(withoutBid(held), withoutBid(value)) < 0
 }
 
-/** A version without the token of a new holder of the lock, which replicas take at any time, one before the other. */
+/**
+ * Strips the fencing token of a new lock holder from a version. Replicas accept that token at any
+ * time, so they may differ in it.
+ */
 function withoutBid(bytes: Uint8Array): Uint8Array {
   const version = hasGuardOrToken(bytes) ? decodeRowVersion(bytes) : undefined
   if (version === undefined) return bytes

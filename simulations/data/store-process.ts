@@ -1,7 +1,7 @@
 /**
- * An external store that follows the manual: it copies ranges, hands over rows that others own now, compares its rows
- * with other stores, and tells its agent what it has done. It is slow, says things late or twice, loses its connection,
- * and crashes apart from its agent.
+ * Simulates an external store that follows the manual: it streams ranges, hands over rows that it
+ * no longer owns, compares its rows with other stores, and reports to its agent. It is also slow,
+ * reports late or twice, loses its connection, and crashes independently of its agent.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -23,17 +23,15 @@ import { formatToken } from '../../src/ring/token.js'
 import type { StoreRing, ToldRanges } from './store-ring.js'
 import type { RowStore } from './row-store.js'
 
-/** The time between two attempts to ask another store. */
 const AGAIN: Millis = 200
-/** The longest delay of what a store says late or twice. */
+/** The maximum delay of a late or duplicated report to the agent. */
 const LATE: Millis = 5000
-/** How long news of the agent may take to the store. */
+/** The possible delays of notifications from the agent to the store. */
 const HEARING: readonly Millis[] = [1, 20, 500]
-/** One question of so many gets no answer while there are faults. */
+/** During the fault phase, one in this many requests gets no response. */
 const BUSY = 4
-/** After one unanswered question of so many a store copies from another source. */
+/** After one in this many failed requests, a store switches to another streaming source. */
 const PATIENCE = 4
-/** How long a store may be disconnected. */
 const AWAY: readonly Millis[] = [1, 300, 2000, 8000]
 
 interface Part {
@@ -42,13 +40,13 @@ interface Part {
   readonly range: Range
 }
 
-/** A question to another store for its rows of a range. */
+/** A request to another store for its rows in a range. */
 export interface Exchange extends Part {
-  /** The other store must know this epoch to answer. */
+  /** The other store responds only if it knows this epoch. */
   readonly epoch: number
-  /** The other store must take no new writes with stamps up to this. */
+  /** The write barrier: the other store must reject new writes with timestamps up to this. */
   readonly promise: Millis
-  /** Rows that the other store takes before it answers. */
+  /** Rows that the other store merges before it responds. */
   readonly given: readonly Entry[]
 }
 
@@ -56,19 +54,25 @@ export interface Exchanged extends RepairWatermarks {
   readonly entries: readonly Entry[]
 }
 
-/** News from the agent. `record` says that there is a new ring record, as `GET /v1/watch` does. */
+/** A notification from the agent. `record` signals a new ring record, as `GET /v1/watch` does. */
 export type Heard = MoveNotification | StoreRepairOrder | { readonly kind: 'record' }
 
-/** The API of the agent, as far as a store needs it. */
+/** The part of the agent's API that a store uses. */
 export interface AgentOfStore {
-  /** The epoch of its record. */
+  /** The epoch of the agent's ring record. */
   readonly epoch: number
   isDown(hostId: HostId): boolean
   /** @returns undefined while there is no ring */
   ranges(): ToldRanges | undefined
-  /** Says that the store serves by this epoch. @param then called with whether the agent accepts that */
+  /**
+   * Reports that the store serves under this epoch.
+   * @param then called with whether the agent accepted the report
+   */
   serve(epoch: number, then: (isTaken: boolean) => void): void
-  /** Connects for news. @returns a function that disconnects */
+  /**
+   * Subscribes to notifications.
+   * @returns a function that unsubscribes
+   */
   follow(listener: (told: Heard) => void): () => void
   copied(move: string): void
   dropped(epoch: number): void
@@ -80,38 +84,43 @@ export interface StoreHost {
   readonly rows: RowStore
   readonly storeRing: StoreRing
   readonly random: Random
-  /** The mean time between two breaks of the connection; undefined when there are no more. */
+  /** Returns the mean time between connection failures; undefined once faults have ended. */
   readonly breaks: () => Millis | undefined
-  /** The longest time that the disk takes. */
+  /** Returns the maximum latency of the disk. */
   readonly latency: () => Millis
   after(span: Millis, act: () => void): void
-  /** Called when the store has learned of another ring, for which requests may have waited. */
+  /** Called when the store learns of a new ring, for which requests may be waiting. */
   ringChanged(): void
-  /** @param then called without an answer where none came */
+  /**
+   * Sends a request to another store.
+   * @param then called with the response, or without one on timeout
+   */
   ask(to: HostId, exchange: Exchange, then: (answer?: Exchanged) => void): void
-  /** Called when rows of other owners were deleted. */
+  /** Called when rows of ranges that the store no longer owns are deleted. */
   onDropped(spare: ObsoleteRange, gone: readonly Entry[]): void
   count(what: 'stores broken off' | 'stores compared' | 'marks forgotten', more?: number): void
 }
 
-/** What a piece of work waits for: the answer of another store, a time, or the end of other work. */
+/**
+ * What a coroutine can wait for: another store's response, a delay, or the end of other coroutines.
+ */
 type Wait = { readonly to: HostId; readonly exchange: Exchange } | Millis | readonly Work[]
 type Work<T = void> = Generator<Wait, T, Exchanged | undefined>
 
 export class StoreProcess {
-  /** Whether its process has ended. */
+  /** Whether the store's process has exited. */
   isAway = false
   private readonly host: StoreHost
-  /** Counts crashes, to drop the work of earlier lives. */
+  /** Used to abandon coroutines that started before a crash. */
   private life = 0
   private leave: () => void = () => undefined
-  /** Copies and drops that are still to do; bounded by the movements of a run. */
+  /** Queued streaming and cleanup tasks; bounded by the movements of a run. */
   private orders: (() => Work)[] = []
   private isWorking = false
   private isConnected = false
-  /** The last epoch that it has confirmed on this connection. */
+  /** The last epoch confirmed on the current connection. */
   private said = 0
-  /** The ranges to copy, by movement; bounded by the movements of the record. */
+  /** The ranges to stream, by movement; bounded by the movements of the record. */
   private readonly copies = new Map<string, readonly RangeStreamTask[]>()
 
   constructor(host: StoreHost) {
@@ -120,19 +129,26 @@ export class StoreProcess {
     this.plan()
   }
 
-  /** Answers another store. @returns undefined for no answer */
+  /**
+   * Handles a request from another store.
+   * @returns undefined if no response is sent
+   */
   asked({ keyspace, range, promise, given, epoch }: Exchange): Exchanged | undefined {
     const { rows, storeRing } = this.host
     if (!storeRing.trusted || storeRing.epoch < epoch) return undefined
     const isBusy = this.host.breaks() !== undefined && this.host.random.int(BUSY) === 0
     if (this.isAway || isBusy || (given.length > 0 && rows.fills > 0)) return undefined
-    // A store that compares relies on this: no older write may come after the answer.
+    // Raise the write barrier first: the comparing store relies on no older write being accepted
+    // after the response.
     this.bind({ keyspace, range }, { promise })
     for (const entry of given) rows.merge(entry)
     return this.within({ keyspace, range })
   }
 
-  /** Asks the agent for the ring, and confirms its epoch. A store that has started serves once that is accepted. */
+  /**
+   * Fetches the ring from the agent and confirms its epoch. After a start, the store serves only
+   * once the agent accepts that.
+   */
   look(): void {
     const { host, life } = this
     const { storeRing, agent } = host
@@ -160,7 +176,7 @@ export class StoreProcess {
     const { host, life } = this
     this.isConnected = true
     this.said = 0
-    // One delay for all news of a connection, so that these come in order.
+    // All notifications of a connection have the same delay, so that they arrive in order.
     const span = host.random.pick(HEARING)
     this.leave = host.agent.follow((told) => {
       host.after(span, () => {
@@ -179,7 +195,10 @@ export class StoreProcess {
     })
   }
 
-  /** Breaks the connection, or ends the process with all that is not on disk. */
+  /**
+   * Breaks the connection, and in half of the cases also crashes the process, which loses all
+   * in-memory state.
+   */
   private breakOff(): void {
     const { host } = this
     if (!this.isConnected) return
@@ -212,7 +231,7 @@ export class StoreProcess {
       case 'drop':
         return this.enqueue(() => this.drop(told.drop))
       case 'promise':
-        // At once, because the orders in the queue may take long.
+        // Bypass the queue, because the queued tasks may take a long time.
         return this.run(this.compare(told))
       case 'raise':
         return this.settle(told)
@@ -235,7 +254,8 @@ export class StoreProcess {
     const { agent, rows } = this.host
     yield tasks.map((task) => this.copyRange(move, epoch, task))
     const isHere = (task: RangeStreamTask): boolean => rows.copied.has(nameOf(move, task))
-    // If the connection broke, the agent orders the copy again, which then goes on after these ranges.
+    // If the connection broke, the agent requests streaming again, which then skips the completed
+    // ranges.
     if (this.copies.get(move)?.every(isHere) !== true) return
     rows.filledAt = Math.max(rows.filledAt, epoch)
     this.say(() => agent.copied(move))
@@ -271,7 +291,8 @@ export class StoreProcess {
       const bounds = { promise: 0, floor: Math.min(...floors.values()) }
       const spans = getRangeSpans(keyspace, range).map((span) => ({ ...span, bounds }))
       if (task.refills !== true) rows.shed(entries, spans)
-      // Only when all rows are here, because a row that is missing below the floor counts as deleted.
+      // Raise the watermark only once all rows are here, because a row that is missing below it
+      // counts as deleted.
       this.bind(task, bounds)
     }
     rows.copied.add(nameOf(move, task))
@@ -284,14 +305,14 @@ export class StoreProcess {
       const { keyspace, range, owners } = spare
       const given = this.within(spare).entries
       const exchange = { epoch: drop.epoch, keyspace, range, promise: 0, given }
-      // The owners first merge these rows, because this store may have the only copy.
+      // The owners merge these rows first, because this store may have the only copy.
       for (const owner of given.length === 0 ? [] : owners)
         while ((yield* this.ask(owner, exchange)) === undefined) {
           if (isOver()) return
           yield AGAIN
         }
       if (isOver()) return
-      // Without the rows, a floor would mean that all of them were deleted.
+      // Reset the watermarks: without the rows, they would imply that all rows were deleted.
       for (const span of getRangeSpans(keyspace, range))
         host.rows.bounds = host.rows.bounds.with(span, () => ({ promise: 0, floor: 0 }))
       host.onDropped(spare, host.rows.drop(given))
@@ -299,7 +320,7 @@ export class StoreProcess {
     this.say(() => host.agent.dropped(drop.epoch))
   }
 
-  /** Merges the rows of the other replicas, and tells the agent which of them have answered. */
+  /** Merges the rows of the other replicas, and reports to the agent which of them responded. */
   private *compare(order: Extract<StoreRepairOrder, { kind: 'promise' }>): Work {
     const { round, epoch, upTo, replicas, keyspace, range } = order
     this.bind(order, { promise: upTo })
@@ -312,19 +333,22 @@ export class StoreProcess {
     this.say(() => this.host.agent.compared(round, reached))
   }
 
-  /** All replicas are equal up to a time, so the tombstones up to it are dropped. */
+  /**
+   * Raises the purge watermark to the time up to which all replicas are equal, and purges the
+   * tombstones below it.
+   */
   private settle(order: Extract<StoreRepairOrder, { kind: 'raise' }>): void {
     this.bind(order, { floor: order.upTo })
     const forgotten = this.host.rows.settle(this.within(order).entries)
     this.host.count('marks forgotten', forgotten)
   }
 
-  /** @returns undefined where the other store is down or does not answer */
+  /** @returns undefined if the other store is down or does not respond */
   private *ask(to: HostId, exchange: Exchange): Work<Exchanged | undefined> {
     return this.host.agent.isDown(to) ? undefined : yield { to, exchange }
   }
 
-  /** Merges an answer. @returns whether there was room on the disk */
+  /** @returns false if the disk is full */
   private *take(part: Part, { promise, entries }: Exchanged): Work<boolean> {
     const { rows, random, latency } = this.host
     yield random.between(0, latency())
@@ -334,7 +358,7 @@ export class StoreProcess {
     return true
   }
 
-  /** Tells the agent something, sometimes late or twice. */
+  /** Sends a report to the agent, sometimes late or twice. */
   private say(post: () => void): void {
     const { host } = this
     const isLate = host.random.int(4) === 0
@@ -358,7 +382,7 @@ export class StoreProcess {
       rows.bounds = rows.bounds.with(span, raiseWatermarksTo(by))
   }
 
-  /** Continues some work, unless the process has ended since it began. */
+  /** Advances a coroutine. It is not resumed after a crash. */
   private run(work: Work, ended = (): void => undefined, answer?: Exchanged): void {
     const { life, host } = this
     const { done, value } = work.next(answer)
@@ -379,7 +403,6 @@ export class StoreProcess {
   }
 }
 
-/** The name of a range in a movement. */
 function nameOf(move: string, { keyspace, range }: Part): string {
   return [move, keyspace, formatToken(range.left), formatToken(range.right)].join(' ')
 }

@@ -1,6 +1,6 @@
 /**
- * The ring as an external store knows it, from its last answer of `GET /v1/ranges` alone. The rules for such stores are
- * in docs/own-data.md.
+ * An external store's view of the ring, derived only from the last response to `GET /v1/ranges`.
+ * The rules for such stores are in docs/own-data.md.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import type { ReplicaSet, ReplicaPlan, RowLocation } from '../../src/cluster/plan/replica-plan.js'
@@ -18,7 +18,7 @@ import { rangeContains, type Range } from '../../src/ring/range.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
 import { parseToken } from '../../src/ring/token.js'
 
-/** An empty record. Of the real ones a store learns only the epoch, the feature level and its keyspace. */
+/** Of a real record, a store learns only the epoch, the feature level and its keyspace. */
 const UNTOLD: RingRecord = {
   epoch: 0,
   parent: '',
@@ -38,7 +38,7 @@ const UNTOLD: RingRecord = {
   why: [],
 }
 
-/** The answer of the agent, with the feature level from `GET /v1/cluster`. */
+/** The response to `GET /v1/ranges`, with the feature level from `GET /v1/cluster`. */
 export interface ToldRanges {
   readonly ranges: KeyspaceRanges
   readonly features: number
@@ -51,9 +51,12 @@ interface Piece extends ReplicaPlan {
 
 export class StoreRing implements RingReader, RingAccess {
   readonly self: HostId
-  /** Empty, and bounded by that, because a store keeps no earlier records. */
+  /** Always empty, and so bounded, because a store retains no earlier records. */
   readonly history: readonly RingRecord[] = []
-  /** Whether the agent has confirmed that the store serves. Before that the store answers nobody. */
+  /**
+   * Whether the agent has confirmed that the store may serve. Until then the store responds to no
+   * request.
+   */
   trusted = false
   record: RingRecord | undefined
   private readonly liveness: Pick<RingReader, 'dc' | 'isPresent'>
@@ -80,12 +83,15 @@ export class StoreRing implements RingReader, RingAccess {
     return this.liveness.isPresent(hostId)
   }
 
-  /** Takes over the view of a store that has outlived its agent. */
+  /** Adopts the view of a store that outlived its agent. */
   goOn({ keyspace, pieces, record, trusted }: StoreRing): void {
     Object.assign(this, { keyspace, pieces, record, trusted })
   }
 
-  /** Takes an answer of the agent, unless it is not newer. @returns whether it was taken */
+  /**
+   * Applies a response from the agent if it has a newer epoch.
+   * @returns whether it was applied
+   */
   follow({ ranges, features }: ToldRanges): boolean {
     const { epoch, label, keyspace: name } = ranges
     if (epoch === null || epoch <= this.epoch) return false
@@ -103,7 +109,7 @@ export class StoreRing implements RingReader, RingAccess {
     return this.pieceOf(place)
   }
 
-  /** What the store does with a request. */
+  /** Decides how the store handles a request. */
   rule({ epoch, to, ask }: ReplicaRowRequest): EpochFenceDecision {
     if (to !== this.self) return { kind: 'refuse', why: `it is meant for ${to}` }
     if (epoch > this.epoch) return { kind: 'behind' }
@@ -127,7 +133,7 @@ function piecesOf({ served, writers, replication }: KeyspaceRanges): Piece[] {
   const members = new Map(writers.map(({ hostId: id, dc, rack }) => [id, { id, dc, rack }]))
   const memberOf = (hostId: HostId): Member => assertDefined(members.get(hostId), 'a writer')
   const dcs = [...new Set(writers.map(({ dc }) => dc))]
-  // The number of copies does not matter here, because the sets of replicas are given.
+  // The replication factor is irrelevant here, because the replica sets are explicit.
   const kept = replication.startsWith('Simple')
     ? simpleStrategy(1)
     : networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, 1])))

@@ -1,4 +1,4 @@
-/** The rows of an external store, as the coordinators beside it read and write them. */
+/** Adapts an external store's rows to the storage interfaces that its coordinator uses. */
 import type { KeyValueDeps } from '../../src/rows/requests/key-value.js'
 import { MAX_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import { StorageError } from '../../src/rows/storage.js'
@@ -7,8 +7,8 @@ import type { RowStore } from './row-store.js'
 import type { Turn } from './virtual-storage.js'
 
 /**
- * @param self the host of the store
- * @param turn resolves after the delay of the disk
+ * @param self the store's host ID
+ * @param turn resolves after the disk latency
  * @param refused called when the disk is full
  */
 export function storeRows(

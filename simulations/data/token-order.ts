@@ -1,41 +1,50 @@
 /**
- * Checks rows that a lock protects: after a holder of the lock has got an answer, no read may show a write with a lower
- * token, unless that answer already had it.
+ * Checks fenced rows: once a lock holder's operation has completed, no read may return a write with
+ * a lower fencing token, unless that operation already returned the same value.
  */
 import type { Fence } from '../../src/rows/version.js'
 
-/** An answer to a holder: the row that it read or wrote. */
+/** The value that a lock holder read or wrote. */
 interface Answered {
   readonly token: number
-  /** null for no row. */
+  /** null if the row does not exist. */
   readonly value: string | null
 }
 
 export class TokenOrder {
-  /** The token with which each value was written, 0 for none. Each is written once. Bounded by the run. */
+  /**
+   * The fencing token with which each value was written, 0 for none. Values are unique. Bounded by
+   * the run.
+   */
   private readonly authors = new Map<string, number>()
   /** Rows that a holder may have deleted, after which writes need no token; bounded by the keys. */
   private readonly freed = new Set<string>()
   /** By key, oldest first; bounded by the run. */
   private readonly answered = new Map<string, Answered[]>()
 
-  /** A client begins a write, which may fail. */
+  /** Records the start of a write, which may still fail. */
   tried(key: string, value: string | null, fence: Fence | undefined): void {
     if (value !== null) this.authors.set(value, fence?.token ?? 0)
     else if (fence !== undefined) this.freed.add(key)
   }
 
-  /** A holder has got an answer. */
+  /** Records a completed operation of a lock holder. */
   answeredTo({ token }: Fence, key: string, value: string | null): void {
     this.answered.set(key, [...(this.answered.get(key) ?? []), { token, value }])
   }
 
-  /** How many answers holders have got so far. A read that begins now must respect them. */
+  /**
+   * The number of completed fenced operations on a key. A read that starts now must respect them.
+   */
   before(key: string): number {
     return this.answered.get(key)?.length ?? 0
   }
 
-  /** Checks an answer to a read. @param before what `before` returned when the read began */
+  /**
+   * Checks the result of a read.
+   * @param before the number of completed fenced operations when the read started
+   * @returns a description of the violation, if any
+   */
   wrong(key: string, before: number, value: string | null): string | undefined {
     if (value === null) return undefined
     const author = this.authors.get(value) ?? 0
@@ -47,7 +56,7 @@ export class TokenOrder {
     return `a write of ${key} with token ${author} shows after token ${later.token} was answered`
   }
 
-  /** An operator has given up data, so that earlier answers do not count any more. */
+  /** Forgets all results, because an operator accepted data loss. */
   giveUp(): void {
     this.answered.clear()
   }

@@ -1,6 +1,7 @@
 /**
- * Faults that happen at an event instead of a time: when a node proposes a record, begins to copy, or has a new record.
- * A fault at a random time would hardly ever hit the few milliseconds after such an event, in which it matters.
+ * Faults that are triggered by an event instead of a time: a node proposes a record, starts
+ * streaming, or adopts a new record. A fault at a random time would rarely hit the critical
+ * milliseconds after such an event.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
@@ -16,15 +17,15 @@ type Return = Extract<RingAct, { kind: 'return' }>
 
 /** How long the nodes of an ambush are down, which keeps the movement in its second stage. */
 const AMBUSH: Millis = 12_000
-/** When the movement is cancelled meanwhile. */
+/** When cancellation is requested, counted from the start of the ambush. */
 const CANCELS: readonly Millis[] = [4000, 7000, 10_000]
 
 export class Traps {
   private readonly world: World
   /** Bounded by the scenario. */
   private readonly ambushes: Ambush[] = []
-  private readonly traps: Trap[] = [] // bounded likewise
-  private readonly returns: Return[] = [] // bounded likewise
+  private readonly traps: Trap[] = [] // bounded by the scenario
+  private readonly returns: Return[] = [] // bounded by the scenario
   private armed = true
   private readonly loses: (host: VirtualHost) => void
 
@@ -34,19 +35,18 @@ export class Traps {
     this.loses = loses
   }
 
-  /** Adds a trap, which hits once. */
+  /** Adds a trap, which fires once. */
   set(act: Ambush | Trap | Return): void {
     if (act.kind === 'ambush') this.ambushes.push(act)
     else if (act.kind === 'return') this.returns.push(act)
     else this.traps.push(act)
   }
 
-  /** Ends all traps. */
   disarm(): void {
     this.armed = false
   }
 
-  /** Takes an event of a node, which may set off a trap. */
+  /** Fires the traps that match a node's event. */
   told(name: string, event: NodeEvent): void {
     const { world } = this
     const { kind } = event
@@ -65,7 +65,7 @@ export class Traps {
     for (const ambush of this.ambushes.splice(0)) world.after(0, () => spring(world, ambush))
   }
 
-  /** Ends a node for good. Later a new one starts on its host. */
+  /** Crashes a node and wipes its disk. A new node starts on the host after `span`. */
   private lose(host: VirtualHost, span: Millis): void {
     const { world } = this
     if (host.node === undefined) return

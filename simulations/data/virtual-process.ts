@@ -1,6 +1,6 @@
 /**
- * What the process of a simulated agent gives the parts that keep rows: a clock with timers, and connections to other
- * nodes. These parts use promises. What they ask of the node while promises go on is done in its next step.
+ * The process environment of a simulated data plane: a clock, timers and RPC. The data plane is
+ * async code, so its calls into the node are deferred to the node's next step.
  */
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { ServiceClock } from '../../src/base/timers.js'
@@ -13,18 +13,21 @@ export type ProcessAct = (step: NodeEffects, now: Millis) => void
 export class VirtualProcess {
   readonly time: ServiceClock
   readonly rpc: VirtualRpc
-  /** The timers, which end when the host crashes. */
+  /** The timers, which are discarded when the host crashes. */
   readonly schedule = new Schedule()
-  /** The time of the present step. */
+  /** The time of the current step. */
   now: Millis
-  /** Called when promises can go on. The caller then lets them, and calls `flush`. */
+  /**
+   * Signals that async code can resume. The simulator then drains the microtask queue and calls
+   * `flush`.
+   */
   readonly stir: () => void
-  /** What promises have asked for, until the next `flush`; bounded by what one step causes. */
+  /** Actions deferred until the next `flush`; bounded by what one step causes. */
   private wanted: ProcessAct[] = []
 
   /**
-   * @param origin questions are numbered from here on. No number may come again after a restart: an answer to the
-   * former process may still arrive
+   * @param origin the first RPC ID. IDs must not be reused after a restart, because a response to
+   *   the previous process may still arrive.
    */
   constructor(origin: number, now: Millis, stir: () => void) {
     this.now = now
@@ -47,7 +50,7 @@ export class VirtualProcess {
     this.rpc = new VirtualRpc(this.time, origin, (to, bytes) => this.say(to, bytes))
   }
 
-  /** Does something in the next step of the node. */
+  /** Defers an action to the node's next step. */
   want(act: ProcessAct): void {
     this.wanted.push(act)
   }
@@ -56,7 +59,7 @@ export class VirtualProcess {
     return this.wanted.length > 0
   }
 
-  /** Does what promises have asked for. */
+  /** Runs the deferred actions. */
   flush(step: NodeEffects, now: Millis): void {
     const { wanted } = this
     this.wanted = []

@@ -1,6 +1,7 @@
 /**
- * Runs promises in virtual time. After a step of a node, all promises that can go on do so before the next event, and
- * what they ask of the node happens at the same virtual moment. The order is the same in every run with one seed.
+ * Runs async code in virtual time. After each step the microtask queue is drained before the next
+ * event, and the resulting calls into the node happen at the same virtual time. The order is
+ * deterministic for a given seed.
  */
 import { nextTick } from 'node:process'
 
@@ -8,12 +9,18 @@ export class VirtualPromises {
   /** By host, in the order of their steps; bounded by the hosts. */
   private readonly stirred = new Map<string, () => void>()
 
-  /** Promises of a host can go on. @param flush does afterwards what they have asked for */
+  /**
+   * Marks a host as having async code that can resume.
+   * @param flush runs the host's deferred actions afterwards
+   */
   stir(host: string, flush: () => void): void {
     this.stirred.set(host, flush)
   }
 
-  /** Lets all promises go on as far as they can. @returns undefined if there are none */
+  /**
+   * Runs all async code until it blocks.
+   * @returns undefined if there is nothing to run
+   */
   settle(): Promise<void> | undefined {
     return this.stirred.size === 0 ? undefined : this.settled()
   }
@@ -22,7 +29,7 @@ export class VirtualPromises {
     while (this.stirred.size > 0) {
       const all = [...this.stirred.values()]
       this.stirred.clear()
-      // Node runs this callback when no promise can go on any more.
+      // Node.js runs this callback once the microtask queue is empty.
       await new Promise<void>((resolve) => {
         nextTick(resolve)
       })

@@ -1,6 +1,6 @@
 /**
- * An `Rpc` over the simulated network: questions, and streams with a few pieces under way at a time. Questions to one node
- * share a connection, or one for each lane, as those of an agent do.
+ * An `Rpc` over the simulated network: request-response calls, and streams with windowed flow
+ * control. As in an agent, calls to a node share one connection per lane.
  */
 import { Reader, Writer } from '../../src/base/bytes.js'
 import type { Address, Millis } from '../../src/base/machine.js'
@@ -11,7 +11,7 @@ import type { ServiceClock } from '../../src/base/timers.js'
 import { RpcError, unknownMethodError } from '../../src/base/rpc.js'
 import type { CallOptions, StreamChunk, Rpc, Service } from '../../src/base/rpc.js'
 
-/** The most pieces of a stream that are sent and not read yet. */
+/** The maximum number of chunks that are sent but not yet consumed. */
 const WINDOW = 2
 const BYTES = 1_000_000
 
@@ -20,37 +20,36 @@ const KINDS = ['ask', 'open', 'more', 'leave', 'answer', 'piece', 'end', 'refuse
 interface Saying {
   readonly kind: (typeof KINDS)[number]
   readonly id: number
-  /** The name of a method. */
+  /** The method name. */
   readonly text?: string
-  /** Of a piece or an end: how many pieces of its stream were sent before it. */
+  /** For `piece` and `end`: the number of chunks sent before this message. */
   readonly turn?: number
-  /** The position in a stream, or the code of a refusal. */
+  /** The position in a stream, or the error code of a rejection. */
   readonly place?: Uint8Array
   readonly body?: Uint8Array
 }
 
 type Heard = Saying | RpcError
 
-/** A question or a stream of this side. */
+/** A call or stream that this side initiated. */
 interface Asked {
   readonly to: Address
   readonly at: Millis
-  /** That of a question; a stream has one of its own. */
+  /** Set for calls only; each stream has its own connection. */
   readonly connection?: Connection
   readonly hear: (heard: Heard) => void
 }
 
-/** A connection for questions. */
+/** A connection shared by calls. */
 interface Connection {
   readonly calls: PendingCalls<PendingCall>
-  /** How many answers have come over it. */
+  /** The number of responses received. */
   received: number
 }
 
-/** A stream to the other side. */
 interface Outflow {
   readonly to: Address
-  /** How many pieces the other side still has room for. */
+  /** The number of further chunks that the receiver accepts. */
   room: number
   left: boolean
   wake: () => void
@@ -62,19 +61,22 @@ export class VirtualRpc implements Rpc {
   private readonly time: ServiceClock
   private readonly send: (to: Address, bytes: Uint8Array) => void
   private service: Service | undefined
-  /** By number; bounded by what is under way. */
+  /** By ID; bounded by the calls in flight. */
   private readonly asked = new Map<number, Asked>()
-  /** By address and number; bounded by what is under way. */
+  /** By address and ID; bounded by the streams in flight. */
   private readonly flows = new Map<string, Outflow>()
-  /** The connections for further questions, by address and lane; bounded by the nodes of the run. */
+  /** The connections for new calls, by address and lane; bounded by the nodes of the run. */
   private readonly connections = new Map<string, Connection>()
   private ids: number
-  /** Called when a question is given up although its time is not over and the network has not lost it. */
+  /** Called when a call is failed before its timeout, although the network has not lost it. */
   onCut: (what: string) => void = () => undefined
-  /** Called for each piece of a stream that this side has asked for, by its method and body. */
+  /** Called for each chunk received, with the method and body of the stream's request. */
   onPiece: (method: string, body: Uint8Array, piece: StreamChunk) => void = () => undefined
 
-  /** @param origin questions are numbered from here on: above all of earlier starts, whose answers may still come */
+  /**
+   * @param origin the first call ID. It must exceed all IDs of earlier starts, whose responses may
+   *   still arrive.
+   */
   constructor(time: ServiceClock, origin: number, send: (to: Address, bytes: Uint8Array) => void) {
     this.time = time
     this.ids = origin
@@ -127,14 +129,16 @@ export class VirtualRpc implements Rpc {
     return Promise.resolve()
   }
 
-  /** The connection to an address has ended, and with it everything that was sent there until `before`. */
+  /**
+   * Fails the calls to a peer that started at or before `before`, and cancels the streams to it.
+   */
   lost(peer: Address, before: Millis): void {
     for (const { to, at, hear } of [...this.asked.values()])
       if (to === peer && at <= before) hear(new RpcError('broken', 'the connection ended'))
     for (const flow of this.flows.values()) if (flow.to === peer) leave(flow)
   }
 
-  /** Gives up all questions under way. */
+  /** Fails all calls in flight, except streams. */
   loseAll(): void {
     for (const { connection, hear } of [...this.asked.values()])
       if (connection !== undefined) hear(new RpcError('broken', 'the connection ended'))
@@ -238,12 +242,13 @@ export class VirtualRpc implements Rpc {
     timeout: Millis,
   ): AsyncGenerator<Saying, void, undefined> {
     const id = ++this.ids
-    /** Bounded by WINDOW. */
+    /** Bounded by `WINDOW`. */
     const heard: Heard[] = []
     let wake: () => void = () => undefined
     let due = 0
     const hear = (one: Heard): void => {
-      // The network repeats and loses single messages. Within a connection, TCP does neither.
+      // The simulated network duplicates and drops single messages, which TCP does not do within a
+      // connection, so enforce the sequence.
       if (!(one instanceof RpcError) && one.kind !== 'refuse') {
         if (one.turn !== due) return
         due++
@@ -312,7 +317,7 @@ function written({ kind, id, turn, text = '', place = NONE, body = NONE }: Sayin
   return out.take()
 }
 
-/** What one side says to the other in a message of an `rpc` frame. */
+/** Decodes the payload of an `rpc` frame. */
 export function readSaying(bytes: Uint8Array): Saying {
   const from = new Reader(bytes)
   const kind = KINDS[from.u8()] ?? 'end'

@@ -1,7 +1,7 @@
 /**
- * A `Storage` and a `Wal` on a simulated disk, which is slow, may be full, and may damage rows. Writes that are under way
- * when the host crashes change nothing. One that was refused appears with the next write or start, as from the log of
- * LevelDB.
+ * A `Storage` and a `Wal` on a simulated disk that is slow, may fill up, and may corrupt rows.
+ * Writes in flight during a crash have no effect. A failed write takes effect with the next write
+ * or start, as if replayed from LevelDB's log.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { WATERMARK_KEYS_SPAN, decodeWatermarkStep } from '../../src/rows/store/repair-watermarks.js'
@@ -19,37 +19,36 @@ import {
 import type { Logged, Position, Wal } from '../../src/rows/wal.js'
 import type { LogRecords, RowStore } from './row-store.js'
 
-/** Entries in a batch of a scan: few, because these runs have few rows and should need several batches. */
+/** Small, so that the few rows of a run still need several batches. */
 const BATCH = 4
 
-/** Resolves after the delay of the disk. */
+/** Resolves after the disk latency. */
 export type Turn = () => Promise<void>
 
 interface Watch {
   count(what: 'rows refused' | 'rows mended' | 'floors raised', more?: number): void
-  /** Called when a floor has risen. */
+  /** Called when a purge watermark rises. */
   onProved(): void
-  /** Called when so many rows were read. */
   onScanned(rows: number): void
 }
 
-/** An engine under the rows that is not as quick as the embedded one, or takes less. */
+/** Models a storage engine that is slower or more restrictive than the embedded one. */
 export interface EngineLimits {
-  /** The longest key that it takes, in bytes. */
+  /** The maximum key length in bytes. */
   readonly keyBytes?: number
-  /** How long it takes for each row of a scan or a digest. */
+  /** The time per row of a scan or digest. */
   readonly perRow?: Millis
 }
 
 export interface StorageTurns {
-  /** Mostly without delay, as from a cache. */
+  /** Usually immediate, as from a cache. */
   readonly read: Turn
   readonly write: Turn
-  /** For so many rows of a scan; absent: they take no time. */
+  /** The delay for scanning this many rows; if absent, scans take no time. */
   readonly scan?: (rows: number) => Promise<unknown>
 }
 
-/** The last write that each disk has refused, until it appears. */
+/** Each disk's last failed write, until it takes effect. */
 const refused = new WeakMap<RowStore, readonly Change[]>()
 
 export class VirtualStorage implements Storage {
@@ -58,7 +57,7 @@ export class VirtualStorage implements Storage {
   private readonly watch: Watch
   private readonly keyBytes: number
 
-  /** @param keyBytes the longest key that it takes */
+  /** @param keyBytes the maximum key length */
   constructor(rows: RowStore, turns: StorageTurns, watch: Watch, keyBytes = MAX_STORAGE_KEY_BYTES) {
     this.rows = rows
     this.turns = turns
@@ -93,7 +92,7 @@ export class VirtualStorage implements Storage {
   async *scan(span: Span): AsyncGenerator<readonly Entry[], void, undefined> {
     await this.turns.read()
     const entries = this.rows.between(span)
-    // A row that is mended meanwhile was read as it was before.
+    // A scan reads a snapshot, so a row that is repaired meanwhile is still seen as corrupt.
     const bad = entries.find(({ key }) => this.rows.isRotten(key))
     const whole = bad === undefined ? entries : entries.slice(0, entries.indexOf(bad))
     for (let from = 0; from < whole.length; from += BATCH) {
@@ -129,14 +128,13 @@ export class VirtualStorage implements Storage {
     return Promise.resolve()
   }
 
-  /** Has a write appear that was refused before. */
+  /** Applies the last failed write, if there is one. */
   private settle(): void {
     const left = refused.get(this.rows)
     if (left !== undefined) this.watch.count('rows mended', this.rows.write(left))
     refused.delete(this.rows)
   }
 
-  /** Whether a change raises a floor. */
   private raises({ key, value }: Change): boolean {
     if (value === null || !isBound(key)) return false
     const step = decodeWatermarkStep({ key, value })
@@ -156,7 +154,7 @@ function isBound(key: Uint8Array): boolean {
 export class VirtualWal implements Wal {
   private readonly records: LogRecords
   private readonly turn: Turn
-  /** The last change. Each waits for the one before. */
+  /** Operations are serialized: each waits for the previous one. */
   private work: Promise<unknown> = Promise.resolve()
 
   constructor(records: LogRecords, turn: Turn) {

@@ -1,4 +1,4 @@
-/** The `DataPlane` of a simulated node, which tells the checks what it does. */
+/** The `DataPlane` of a simulated node, with hooks for the checks. */
 import type { Millis } from '../../src/base/machine.js'
 import type { ReplyCallback } from '../../src/rows/requests/key-value.js'
 import { DataPlane, type PutRequest } from '../../src/rows/requests/data-plane.js'
@@ -7,7 +7,9 @@ import { decodeVersionTimestamp } from '../../src/rows/row.js'
 import type { Entry } from '../../src/rows/storage.js'
 import type { RowTimestamp } from '../../src/rows/version.js'
 
-/** A write whose client hears of each attempt before any replica does. */
+/**
+ * A write whose `tried` callback receives the timestamp of each attempt before any replica does.
+ */
 export interface Trying extends PutRequest {
   readonly tried?: (stamp: RowTimestamp) => void
 }
@@ -15,7 +17,7 @@ export interface Trying extends PutRequest {
 type Shift<All extends readonly unknown[]> = All extends [unknown, ...infer Rest] ? Rest : never
 
 export class WatchedPlane extends DataPlane<ReplyCallback> {
-  /** Called when a replica has refused a request because it has a newer record. */
+  /** Called when a replica rejects a request because it has a newer ring record. */
   onStale: () => void = () => undefined
 
   override stamped(

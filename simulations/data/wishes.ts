@@ -1,7 +1,7 @@
 /**
- * Checks that an operator gets what was asked for last: the later of two values of a setting stays, a join that was
- * cancelled while it waited stays cancelled, and a node joins as the settings of its last start say. Changes that need no
- * node that is down are made soon, whatever else waits.
+ * Checks that the operator's last request wins: the later of two values of a setting persists, a
+ * join cancelled while queued stays cancelled, and a node joins with the settings of its last
+ * start. A change that needs no dead node must be applied promptly, even if others are blocked.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { ChangeRequest } from '../../src/cluster/change-request.js'
@@ -14,50 +14,59 @@ import {
 import type { VirtualHost } from '../host.js'
 import type { RequestEndCode } from '../../src/cluster/changes/request-texts.js'
 
-/** A value that an operator gives to a setting, and since when a majority of the voters could have agreed on it. */
+/**
+ * A value that an operator requested for a setting. `since` is when a quorum of voters became
+ * available to apply it.
+ */
 interface Setting {
-  /** That of the request. */
+  /** The request ID. */
   readonly id: string
   readonly value: string
   readonly by: VirtualHost
   since: Millis | null
 }
 
-/** What is wrong, and at which host. */
 export interface Complaint {
   readonly host: VirtualHost
   readonly what: string
 }
 
-/** A majority that is there for so long agrees on a setting. Ballots on slow disks take some seconds. */
+/**
+ * A quorum that is available for this long must apply a setting. Ballots take several seconds on
+ * slow disks.
+ */
 const SOON: Millis = 60_000
 
 export class Wishes {
   /** The last value of each setting; bounded by the scenario. */
   private readonly settings = new Map<string, Setting>()
-  /** Newcomers whose join was cancelled, with their life then; bounded by the scenario. */
+  /**
+   * Joining nodes whose join was cancelled, with their start count at the time; bounded by the
+   * scenario.
+   */
   private readonly cancelled = new Map<VirtualHost, number>()
-  /** Newcomers that were told why they stay outside, with their life then; bounded by the scenario. */
+  /**
+   * Nodes whose request was rejected or withdrawn, with their start count at the time; bounded by
+   * the scenario.
+   */
   private readonly told = new Map<VirtualHost, number>()
 
-  /** An operator has asked a host for this. */
   asked(by: VirtualHost, { id, wish }: ChangeRequest): void {
     if (wish.kind === 'configure')
       this.settings.set(wish.name, { id, value: wish.value, by, since: null })
   }
 
-  /** A host has given up a wish of its own. */
+  /** Records that a host withdrew one of its own requests. */
   withdrawn(host: VirtualHost, wish: string, code: RequestEndCode): void {
     if (wish === 'join' && code.startsWith('cancel')) this.cancelled.set(host, host.life)
     this.refused(host)
   }
 
-  /** A host was told why it may not do what it wishes. */
   refused(host: VirtualHost): void {
     this.told.set(host, host.life)
   }
 
-  /** Looks whether settings are late. @returns those that have just become so */
+  /** Returns the settings that have just missed their deadline. Each is reported only once. */
   late(record: RingRecord, hosts: Hosts, now: Millis): Complaint[] {
     const open = [...this.settings].filter(([name, setting]) => isOpen(record, name, setting))
     if (open.length === 0) return []
@@ -74,7 +83,7 @@ export class Wishes {
     })
   }
 
-  /** What is wrong when all agree. */
+  /** Returns the violations found after convergence. */
   problems(record: RingRecord, hosts: Hosts): Complaint[] {
     const settings = [...this.settings].flatMap(([name, setting]) => {
       const { value, by } = setting
@@ -98,7 +107,7 @@ export class Wishes {
     return [...settings, ...nodes, ...outside]
   }
 
-  /** Nodes that run to join the ring, have not, and were not told why. */
+  /** Returns the running nodes that have neither joined the ring nor been rejected. */
   outside(record: RingRecord, hosts: Hosts): Hosts {
     const known = new Set([...record.members, ...record.banned].map(({ hostId }) => hostId))
     return hosts.filter(
@@ -110,7 +119,7 @@ export class Wishes {
 
 type Hosts = readonly VirtualHost[]
 
-/** Whether a setting has another value than was asked for, and the ring has not refused that. */
+/** Whether a setting still differs from the requested value, and the request was not rejected. */
 function isOpen(record: RingRecord, name: string, { id, value }: Setting): boolean {
   const isRefused = record.settled.some((each) => each.id === id && each.outcome === 'refused')
   return valueOf(record, name) !== value && !isRefused

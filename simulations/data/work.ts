@@ -1,23 +1,27 @@
 /**
- * Holds nodes to a budget of work. What is tried again for ever shows here long before it breaks a promise: ballots on a
- * record that nobody can decide, and rows that are asked for, read or copied again and again.
+ * Limits the work that a node may do. Endless retries exceed a budget long before they violate a
+ * guarantee: for example ballots on an undecidable record, or rows that are requested, scanned or
+ * streamed repeatedly.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { VirtualHost } from '../host.js'
 
-/** The most of something that one node does in a span. */
+/** A per-node limit within a time window. */
 interface Budget {
   readonly most: number
   readonly span: Millis
 }
 
-/** Ballots on the successor of one record. Runs with every fault need fewer than ten. */
+/** Ballots for the successor of one record. Even runs with every fault need fewer than ten. */
 const BALLOTS: Budget = { most: 60, span: 60_000 }
-/** Messages about rows, for clients, copies and repair. Two hundred are many, for the clients of a run are few. */
+/**
+ * Data-plane messages for clients, streaming and repair. With the few clients of a run, 200 is
+ * already high.
+ */
 const MESSAGES: Budget = { most: 2000, span: 1000 }
-/** Rows read in scans and digests. Two thousand are many, in runs that compare copies all the time. */
+/** Rows read by scans and digests. Even with continuous repair, 2000 is already high. */
 const SCANNED: Budget = { most: 5000, span: 10_000 }
-/** Copies of the same rows from one source, for one movement and one start of a node. Two are many. */
+/** Transfers of the same rows from one source, per movement and process. Two is already high. */
 const COPIED: Budget = { most: 20, span: 60_000 }
 
 interface Done {
@@ -29,32 +33,45 @@ interface Done {
 export class WorkBudget {
   /** Bounded by the hosts. */
   private readonly ballots = new Map<VirtualHost, Done>()
-  /** Bounded likewise. */
+  /** Bounded by the hosts. */
   private readonly messages = new Map<VirtualHost, Done>()
-  /** Bounded likewise. */
+  /** Bounded by the hosts. */
   private readonly scanned = new Map<VirtualHost, Done>()
-  /** By what is copied; bounded by the movements of a run and their rows. */
+  /** By streamed chunk; bounded by the movements of a run and their rows. */
   private readonly copied = new Map<string, Done>()
 
-  /** A host begins a ballot on the record after this epoch. @returns what is wrong */
+  /**
+   * Counts a ballot for the successor of this epoch.
+   * @returns a violation if that exhausts the budget
+   */
   begins(host: VirtualHost, epoch: number, now: Millis): string | undefined {
     if (!exceeds(this.ballots, host, { of: epoch, now }, BALLOTS)) return undefined
     return `begins ${BALLOTS.most} ballots after epoch ${epoch} within ${BALLOTS.span} ms`
   }
 
-  /** A host sends a message about rows. @returns what is wrong */
+  /**
+   * Counts a data-plane message.
+   * @returns a violation if that exhausts the budget
+   */
   sends(host: VirtualHost, now: Millis): string | undefined {
     if (!exceeds(this.messages, host, { now }, MESSAGES)) return undefined
     return `sends ${MESSAGES.most} messages about rows within ${MESSAGES.span} ms`
   }
 
-  /** A host reads so many rows in a scan. @returns what is wrong */
+  /**
+   * Counts scanned rows.
+   * @returns a violation if that exhausts the budget
+   */
   scans(host: VirtualHost, rows: number, now: Millis): string | undefined {
     if (!exceeds(this.scanned, host, { now }, SCANNED, rows)) return undefined
     return `reads ${SCANNED.most} rows in scans within ${SCANNED.span} ms`
   }
 
-  /** A host is sent some rows of a copy. @param rows names them, their source and the movement @returns what is wrong */
+  /**
+   * Counts a received chunk.
+   * @param rows identifies the rows, their source and the movement
+   * @returns a violation if that exhausts the budget
+   */
   copies(host: VirtualHost, rows: string, now: Millis): string | undefined {
     const what = `${host.name} ${host.life} ${rows}`
     if (!exceeds(this.copied, what, { now }, COPIED)) return undefined
@@ -62,7 +79,10 @@ export class WorkBudget {
   }
 }
 
-/** Counts some more. @returns whether that is the first time that the budget is used up */
+/**
+ * Adds to the usage of the current window.
+ * @returns true only for the call that reaches the limit
+ */
 function exceeds<Of>(
   all: Map<Of, Done>,
   by: Of,

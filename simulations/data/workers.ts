@@ -1,4 +1,7 @@
-/** The `RowServices` of an agent on a simulated disk, with what the checks need to know of their work. */
+/**
+ * Runs an agent's `RowServices` on a simulated disk, and records what the checks need to know about
+ * them.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import { STREAM_ROWS_METHOD } from '../../src/rows/copying/streaming-source.js'
@@ -31,18 +34,20 @@ import type { VirtualProcess } from './virtual-process.js'
 import { VirtualStorage, VirtualWal, type EngineLimits } from './virtual-storage.js'
 import type { WatchedPlane } from './watched-plane.js'
 
-/** How many ranges are copied at a time, as in an agent. */
+/** The number of ranges streamed at a time, as in an agent. */
 const PARALLEL = 4
-/** Bytes of copies a second: mostly without a limit, for these runs have few rows. */
+/** In bytes per second. Mostly 0 (unlimited), because these runs have few rows. */
 const RATES = [0, 0, 1000]
 
-/** One read of so many has to wait for the disk. */
+/** One in this many reads waits for the disk. */
 const UNCACHED = 8
-/** One write of so many is slow. The others are QUICK times as fast, because otherwise they would pile up. */
+/**
+ * One in this many writes is slow. The others are `QUICK` times as fast, or writes would pile up.
+ */
 const SLOW = 4
 const QUICK = 20
 
-/** The services that a build without repair does not know. */
+/** The RPC methods that a build without repair does not have. */
 const NEWER = /^(repair|hints|hasten)\//
 
 export interface WorkersHost {
@@ -51,43 +56,55 @@ export interface WorkersHost {
   readonly plane: WatchedPlane
   readonly rows: RowStore
   readonly random: Random
-  /** The longest time that the disk takes. */
+  /** Returns the maximum latency of the disk. */
   readonly latency: () => Millis
   readonly engine: EngineLimits
-  /** The number of this start of the host. */
+  /** The host's start count. */
   readonly life: number
   /** Whether the host runs an older build, without repair. */
   readonly isReleased: boolean
-  /** The present mean time between rounds of repair; undefined where there are none. */
+  /** Returns the current mean interval between repair rounds; undefined if repair is disabled. */
   readonly repairs: (() => Millis) | undefined
   readonly command: (command: NodeCommand) => void
   readonly count: (what: RingCount, more?: number) => void
-  /** Called when the rows are found to be an earlier copy. */
+  /** Called when the node detects that its rows were restored from a stale disk. */
   readonly onEarlier: () => void
-  /** Called when a floor has risen. */
+  /** Called when repair raises a purge watermark. */
   readonly onProved: () => void
-  /** Called when so many rows were read in a scan. */
+  /** Called with the number of rows that a scan has read. */
   readonly onScanned: (rows: number) => void
-  /** Called for each piece of a copy. @param piece names the rows, their source and the movement */
+  /**
+   * Called for each streamed chunk.
+   * @param piece identifies the rows, their source and the range movement
+   */
   readonly onCopied: (piece: string) => void
-  /** Called when rows of other owners were deleted. @param record the record by which that was decided */
+  /**
+   * Called when rows of obsolete ranges are deleted.
+   * @param record the ring record that justified the deletion
+   */
   readonly dropped: (spare: ObsoleteRange, gone: readonly Entry[], record: RingRecord) => void
 }
 
 export class Workers {
   private readonly host: WorkersHost
   private readonly versions: WatchedStore
-  /** Until the disk has been read, everything waits, as an agent does before it starts its node. */
+  /**
+   * Resolves once the disk has been read. All calls wait for it, as an agent does before it starts
+   * its node.
+   */
   private readonly opening: Promise<void>
   private services: RowServices | undefined
-  /** Ranges of other owners, whose rows may be deleted; bounded by the ranges of the record. */
+  /** Ranges that this node no longer owns and may delete; bounded by the ranges of the record. */
   private spares: readonly ObsoleteRange[] = []
   private forgotten = 0
-  /** The epoch at which the copy of each movement began here; bounded by the movements of a run. */
+  /**
+   * The epoch at which each movement started streaming to this node; bounded by the movements of a
+   * run.
+   */
   private readonly epochs = new Map<string, number>()
   /**
-   * For each movement the replicas from which each part was copied, by the upper bound of the part: a copy that goes on
-   * after a break has another lower bound. Bounded by the movements of a run.
+   * For each movement, the source replicas of each subrange. Subranges are keyed by their upper
+   * bound, because a resumed stream has a different lower bound. Bounded by the movements of a run.
    */
   private readonly sources = new Map<string, Map<string, Set<string>>>()
 
@@ -136,7 +153,7 @@ export class Workers {
         settings: { rate: random.fork('pace').pick(RATES), linkRate: 0, parallel: PARALLEL },
         time,
         plane: host.plane,
-        // Above 0, which in a question stands for a replica that has not answered yet.
+        // Must be positive: in a repair request, 0 denotes a replica that has not responded yet.
         sessionId: host.life + 1,
         ...(host.repairs && { repairTimes: roundTimes(random.fork('times'), host.repairs) }),
         size: () => 0,
@@ -151,29 +168,30 @@ export class Workers {
     })
   }
 
-  /** Takes an event of the node. */
   hear(event: NodeEvent): void {
     if (event.kind === 'ring.copy') this.epochs.set(event.move, event.epoch)
     if (event.kind === 'ring.drop') this.spares = event.spares
     this.whenOpen((services) => services.handleEvent(event))
   }
 
-  /** Has this node coordinate operations of a client. */
+  /** Runs a client operation with this node as coordinator. */
   coordinate(act: (keyValue: KeyValue) => void): void {
     this.whenOpen(({ keyValue }) => act(keyValue))
   }
 
-  /** Takes a snapshot of the cluster. */
   save(record: RingRecord, then: (saved: Saved) => void): void {
     this.whenOpen(({ snapshots }) => void savedRows(snapshots, record).then(then))
   }
 
-  /** Takes a row of another coordinator, as any write: in turn with those that are under way. */
+  /**
+   * Applies a row from another coordinator like any other write, serialized with the writes in
+   * flight.
+   */
   copied(entry: Entry): void {
     this.versions.put(entry).catch(() => undefined)
   }
 
-  /** Counts what has been done since the last call. */
+  /** Reports the tombstones purged since the last call. */
   count(): void {
     const { purgedTombstones = 0 } = this.services?.repairReplica ?? {}
     if (purgedTombstones > this.forgotten)
@@ -209,7 +227,7 @@ export class Workers {
     count(isMerged ? 'copies merged' : 'copies of the replaced')
   }
 
-  /** Removes rows for the cleaner, and reports them to the host. */
+  /** Deletes rows for range cleanup, and reports them to the checks. */
   private async remove(entries: readonly Removal[], may: () => boolean): Promise<boolean> {
     const { sight, rows, dropped } = this.host
     let record: RingRecord | undefined
@@ -225,7 +243,7 @@ export class Workers {
     return isAllowed
   }
 
-  /** The `Rpc` of the services, which also notes the sources of copies, and writes that were not answered yet. */
+  /** Wraps the RPC layer to record streaming sources and writes in flight. */
   private watched(): Rpc {
     const { sources } = this
     const { isReleased, process, rows } = this.host
@@ -247,7 +265,7 @@ export class Workers {
   }
 }
 
-/** The way in for rows, which also notes writes of clients that are not on the disk yet. */
+/** A `VersionedStore` that also tracks client writes until they are on disk. */
 class WatchedStore extends VersionedStore {
   private readonly notes: MissedNotes
   private readonly self: string

@@ -1,6 +1,6 @@
 /**
- * The commands of `murmur simulate`: one for each named scenario, with the options that it declares, one
- * for scenarios in files, and the swarm. Their work is imported when they are called.
+ * Defines the subcommands of `murmur simulate`: one per named scenario with its declared options,
+ * one for scenario files, and the swarm. Their implementations are imported lazily.
  */
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
 import { catalogue } from '../scenarios/catalogue.js'
@@ -12,10 +12,10 @@ import { addShow } from './show.js'
 import { seedsIn, type SeedSeries } from './sweep/seeds.js'
 import type { SwarmOptions } from './swarm/options.js'
 
-/** For help and completion, which do not load the experiments. */
+/** Duplicated here so that help and completion need not load the experiments. */
 const PAPERS = ['swim', 'lifeguard', 'phi-accrual', 'cassandra', 'rapid', 'rapid-conflicts']
 
-/** Adds these commands to the `simulate` that `program` has. */
+/** Adds the subcommands to the program's existing `simulate` command. */
 export function addSimulations(program: Command, context: CommandContext): void {
   const simulate = program.commands.find((command) => command.name() === 'simulate')
   if (simulate === undefined) return
@@ -39,7 +39,7 @@ export function addSimulations(program: Command, context: CommandContext): void 
   simulate
     .command('paper')
     .description('reproduce a published experiment and compare the results')
-    // Not `choices()`, whose refusal would come before that with the nearest name.
+    // Not `choices()`, whose error would preempt the one that suggests the nearest name.
     .addArgument(
       Object.assign(new Argument('[NAME]', 'the experiment; omit it to list them'), {
         argChoices: PAPERS,
@@ -75,7 +75,7 @@ function fileCommand(simulate: Command, context: CommandContext): void {
     .argument('[FILE]', 'the scenario file; murmur simulate FILE works too')
     .allowExcessArguments(false)
   withCommon(command).action(async (file: string | undefined, options: SimulateOptions) => {
-    // `murmur simulate` alone: what there is to run.
+    // A bare `murmur simulate` lists what can be run.
     if (file === undefined) {
       context.out.write(simulate.helpInformation())
       return

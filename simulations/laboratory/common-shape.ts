@@ -1,5 +1,5 @@
 /**
- * The shapes that all scenario files have in common, with a message for each way in which a value can be wrong. Editors
+ * Validation schemas shared by all scenario files, with a message for each kind of error. Editors
  * show the descriptions, see `schema.ts`.
  */
 import * as v from 'valibot'
@@ -17,7 +17,7 @@ const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|min|h)$/
 const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, h: 3_600_000 }
 const LONGEST = 30 * 86_400_000
 
-/** Milliseconds, or a text with its unit. */
+/** A duration: a number of milliseconds, or a string with a unit. */
 export const span = v.pipe(
   v.union(
     [v.number(), v.pipe(v.string(), v.regex(DURATION), v.transform(millisOf))],
@@ -49,7 +49,7 @@ export function whole(least: number, most: number, otherwise = 'must be a number
   )
 }
 
-/** A value of one kind, with what that kind is. */
+/** The schema of one variant of a union on `kind`, with a description for editors. */
 export function kindOf<const K extends string, E extends v.ObjectEntries>(
   kind: K,
   is: string,
@@ -58,7 +58,6 @@ export function kindOf<const K extends string, E extends v.ObjectEntries>(
   return v.pipe(v.strictObject({ kind: v.literal(kind), ...entries }), v.description(is))
 }
 
-/** The most measured delays of a distribution. */
 const SAMPLES_MAX = 10_000
 const samples = v.pipe(
   v.array(span, 'must be a list of durations'),
@@ -111,7 +110,7 @@ export const link = v.strictObject({
   ),
 })
 
-/** Changes links: all, those between two datacenters, or those from some nodes to others. */
+/** Overrides all links, those between two datacenters, or those from some nodes to others. */
 export const override = {
   between: v.exactOptional(
     v.pipe(

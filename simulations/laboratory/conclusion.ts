@@ -1,4 +1,4 @@
-/** Interprets the measurements of a simulation: its main result, and what murmur pays for it. */
+/** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
 import type { Summary } from '../measures/summary.js'
 import { figureText, measureWords } from '../measures/words.js'
 import type { Figure } from '../scenarios/named.js'
@@ -21,7 +21,7 @@ const PHRASES = {
 
 type Measure = keyof typeof PHRASES
 
-/** The measures that answer each kind of scenario, best first. */
+/** The most relevant measures for each kind of scenario, best first. */
 const ANSWERS: Readonly<Record<Figure, readonly Measure[]>> = {
   detection: ['detectionLastMs', 'agreedMs'],
   infection: ['arrivalLastMs', 'factLastMs', 'agreedMs'],
@@ -31,7 +31,7 @@ const ANSWERS: Readonly<Record<Figure, readonly Measure[]>> = {
   phi: ['detectionLastMs', 'agreedMs'],
 }
 
-/** One line with the measure that answers the scenario, and the number of false alarms. */
+/** Returns one line with the scenario's key measure and the number of false alarms. */
 export function describeConclusion(figure: Figure, results: Results): string {
   const answer = ANSWERS[figure].find((key) => typeof results.ours[key] === 'number')
   const keys: Measure[] = answer === undefined ? ['falseAlarms'] : [answer, 'falseAlarms']

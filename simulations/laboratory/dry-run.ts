@@ -1,17 +1,15 @@
-/** `--dry-run`: says in words what a simulation would do, and runs nothing. */
+/** `--dry-run`: describes what a simulation would do, without running it. */
 import { formatList } from '../../src/base/format-list.js'
 import { endOfTrouble, type Scenario } from '../scenario.js'
 import { formatTable } from '../../src/cli/layout/table.js'
 import { faultWords, linkWords, timeText } from './fault-words.js'
 import type { RehearsalPlan } from './plan.js'
 
-/** Steps that are printed; the others are counted. */
 const STEPS_MAX = 30
 
-/** Protocols that are named; more are counted. */
 const NAMED_MAX = 4
 
-/** How much a sweep would run. */
+/** The size of a sweep. */
 export interface SweepExtent {
   readonly combinations: number
   readonly seeds: number

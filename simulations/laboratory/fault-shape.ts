@@ -1,4 +1,6 @@
-/** The faults of scenario files. Each has its description here, which editors and docs/scenarios.md show. */
+/**
+ * Schemas of the faults in scenario files. Editors and docs/scenarios.md show these descriptions.
+ */
 import * as v from 'valibot'
 import { kindOf, name, names, override, rate, share, span, whole } from './common-shape.js'
 
@@ -16,7 +18,6 @@ const yes = v.boolean('must be true or false')
 const nodes = names
 const ends = { from: names, to: names, span }
 
-/** Faults of nodes that run or do not. */
 const lives = [
   kindOf('start', 'the nodes start for the first time', { nodes }),
   kindOf('crash', 'the process crashes; its disk is kept', { nodes }),
@@ -105,7 +106,10 @@ const disks = [
   }),
 ] as const
 
-/** Faults that every kind of scenario has: they do not depend on the machine that a host runs. */
+/**
+ * Faults available in every kind of scenario, because they are independent of the state machine
+ * that a host runs.
+ */
 export const disturbances = [...lives, ...processes, ...network, ...disks] as const
 
 const orders = [
@@ -126,8 +130,8 @@ const orders = [
   ),
 ] as const
 
-/** The faults of scenarios of gossip and of ring changes. */
+/** The faults of gossip and ring-change scenarios. */
 export const faults = [...disturbances, ...orders] as const
 
-/** All kinds of faults, for hints where one is mistyped. */
+/** Used to suggest a correction for a mistyped kind. */
 export const KINDS: readonly string[] = faults.map(({ entries }) => entries.kind.literal)

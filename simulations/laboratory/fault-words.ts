@@ -1,4 +1,4 @@
-/** The faults of a scenario in words, for `--dry-run`. */
+/** Describes the faults of a scenario in English, for `--dry-run`. */
 import { assertNever } from '../../src/base/assert.js'
 import { formatList } from '../../src/base/format-list.js'
 import type { Fault } from '../fault.js'
@@ -6,13 +6,13 @@ import type { Delay } from '../delay.js'
 import type { Override } from '../links.js'
 import { spanOf } from '../scenario.js'
 
-/** `n2 and n3 crash`, or `nothing passes from n1 to n2 for 20 s`. */
+/** For example `n2 and n3 crash`, or `traffic from n1 to n2 is dropped for 20 s`. */
 export function faultWords(fault: Fault): string {
   const span = spanOf(fault)
   return `${happening(fault)}${span === 0 ? '' : ` for ${timeText(span)}`}`
 }
 
-/** `250 ms`, `20 s`, `1.5 min`, as a scenario file has times. */
+/** Formats a duration as in a scenario file: `250 ms`, `20 s`, `2.5 min`. */
 export function timeText(millis: number): string {
   if (millis < 1000) return `${rounded(millis)} ms`
   return millis < 120_000 ? `${rounded(millis / 1000)} s` : `${rounded(millis / 60_000)} min`
@@ -84,7 +84,7 @@ function happening(fault: Fault): string {
   }
 }
 
-/** `links between east and west: lognormal delay, 5 % loss`. */
+/** For example `links between east and west have 20 ms median delay, 5 % loss`. */
 export function linkWords({ between, from, to, link }: Override): string {
   const ends = [
     between === undefined ? '' : ` between ${between.join(' and ')}`,

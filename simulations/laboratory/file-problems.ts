@@ -1,4 +1,4 @@
-/** What can be wrong with a scenario file: each problem with its path and its reason. */
+/** Validation errors in scenario files, each with a path and a message. */
 import * as v from 'valibot'
 import { findClosestName } from '../../src/base/closest-name.js'
 import type { Fault } from '../fault.js'
@@ -11,7 +11,10 @@ export interface FileProblem {
 
 type Issue = v.BaseIssue<unknown>
 
-/** A problem that the shape of the file found. @param kinds the kinds that a step may have */
+/**
+ * Converts a schema validation issue.
+ * @param kinds the valid step kinds, for suggestions
+ */
 export function problemOf(issue: Issue, kinds: readonly string[]): FileProblem {
   const path = v.getDotPath(issue) ?? 'the file'
   if (issue.received === 'undefined') return { path, says: 'is missing' }
@@ -27,7 +30,10 @@ export function problemOf(issue: Issue, kinds: readonly string[]): FileProblem {
   return { path, says: `${issue.message} (got ${issue.received})` }
 }
 
-/** Names that no node has, and names that two nodes share. @param used the names in each step */
+/**
+ * Reports duplicate node names, and references to unknown nodes.
+ * @param used the node references in each step
+ */
 export function strangeNames(
   nodes: readonly PlannedNode[],
   used: readonly { readonly path: string; readonly names: readonly NamedNode[] }[],
@@ -52,15 +58,13 @@ function unknown(name: string, known: ReadonlySet<string>): string {
   return `unknown node ${name}${near === undefined ? '' : `, did you mean ${near}?`}`
 }
 
-/** A name of a node, and the field of a step that has it. */
+/** A node name, and the field of a step in which it appears. */
 export type NamedNode = readonly [field: string, name: string]
 
-/** The names in a list. */
 export function listedIn(field: string, names: readonly string[]): NamedNode[] {
   return names.map((name, i) => [`${field}.${i}`, name])
 }
 
-/** The nodes that a fault names. */
 export function namesIn(fault: Fault): NamedNode[] {
   switch (fault.kind) {
     case 'cut':

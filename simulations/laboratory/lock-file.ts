@@ -1,6 +1,6 @@
 /**
- * A scenario of locks from a file, such as the swarm writes of a failure. Only these scenarios have
- * `voters`.
+ * Parses a lock scenario from a file, such as the swarm writes for a failure. Only lock scenarios
+ * have `voters`.
  */
 import * as v from 'valibot'
 import type { LockFault, LockScenario } from '../locks/lock-scenario.js'
@@ -32,7 +32,7 @@ const ACTS: readonly string[] = [...disturbances, ...own].flatMap(({ entries: { 
 const shape = v.strictObject({
   name: v.optional(name),
   agents: names,
-  /** How many of the agents, from the first, are voters. */
+  /** The number of agents, from the start of the list, that are lock voters. */
   voters: whole(1, MAX_LOCK_VOTERS),
   load: v.strictObject({
     callers: whole(0, 1000),

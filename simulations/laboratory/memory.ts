@@ -1,7 +1,7 @@
 /**
- * Estimates the memory that a simulation needs, and refuses one that does not fit before it starts.
- * Settled nodes, which know each other from the beginning, share one member table. Nodes that join later
- * have a row of their own for every other node, with its evidence, in memory and on their virtual disks.
+ * Estimates a simulation's memory use, and rejects it up front if it does not fit. Nodes that start
+ * as a formed cluster share one member table. A node that joins later has its own entry for every
+ * other node, in memory and on its virtual disk.
  */
 import { freemem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
@@ -10,26 +10,31 @@ import type { Scenario } from '../scenario.js'
 import { usageError } from '../../src/cli/failure.js'
 
 /**
- * Bytes, fitted to the largest size of the process in these runs: `detection` with 300 and 1,500 nodes, a
- * crash among 10,000, `bootstrap` with 100 and 220.
+ * Fitted to the peak process size of these runs: `detection` with 300 and 1,500 nodes, a crash
+ * among 10,000, and `bootstrap` with 100 and 220.
  */
 const PROCESS_BYTES = 110e6
 const NODE_BYTES = 120_000
 const SHARED_ROW_BYTES = 12
 const MET_ROW_BYTES = 4000
 
-/** The share of the memory that is in the heap, which Node limits; the rest is in typed arrays. */
+/**
+ * The fraction of memory that is on the heap, which Node.js limits; the rest is in typed arrays.
+ */
 const HEAP_SHARE = 0.6
 
 type Cluster = Pick<Scenario, 'nodes' | 'settled'>
 
-/** The cluster as it counts for memory: the nodes of the protocols of other authors share no table. */
+/**
+ * Returns the cluster to use for the estimate. Nodes of the built-in third-party protocols share no
+ * table.
+ */
 export function largestOf(cluster: Cluster, protocols: readonly ProtocolVariant[]): Cluster {
   const sharesNone = protocols.some(({ own }) => own !== undefined && 'builtIn' in own)
   return sharesNone ? { nodes: cluster.nodes, settled: false } : cluster
 }
 
-/** @throws {CommandFailure} naming what is needed, the limit, and how many nodes fit */
+/** @throws {CommandFailure} stating the required memory, the limit, and how many nodes fit */
 export function refuseTooLarge(cluster: Cluster, limit = memoryLimit()): void {
   const nodes = cluster.nodes.length
   const share = settledShare(cluster)
@@ -43,12 +48,15 @@ export function refuseTooLarge(cluster: Cluster, limit = memoryLimit()): void {
   )
 }
 
-/** How many simulations of a cluster the machine can hold side by side; one at least, which `refuseTooLarge` checks. */
+/**
+ * The number of simulations of a cluster that fit into memory at once. At least 1, which
+ * `refuseTooLarge` verifies.
+ */
 export function fitSideBySide(cluster: Cluster, free = freeMemory()): number {
   return Math.max(1, Math.floor(free / memoryFor(cluster.nodes.length, settledShare(cluster))))
 }
 
-/** @param share of the nodes that are settled, 0..1 */
+/** @param share the fraction of nodes that start as a formed cluster, 0..1 */
 function memoryFor(nodes: number, share: number): number {
   const known = nodes * share
   const shared = known * known
@@ -60,7 +68,7 @@ function settledShare({ nodes, settled }: Cluster): number {
   return settled === true ? nodes.filter(({ startAt }) => startAt === 0).length / nodes.length : 0
 }
 
-/** The memory that the process can have: what the machine has free, and what the limit of the heap allows. */
+/** The smaller of the free memory and what the heap limit allows. */
 function memoryLimit(): number {
   return Math.min(freeMemory(), getHeapStatistics().heap_size_limit / HEAP_SHARE)
 }

@@ -1,4 +1,4 @@
-/** The options of every simulation, and the files that they name. */
+/** The options common to all simulations, and the writing of their output files. */
 import { resolve } from 'node:path'
 import type { CommandContext } from '../../src/cli/command-context.js'
 import { CommandFailure } from '../../src/cli/failure.js'
@@ -9,7 +9,7 @@ import type { SeedSeries } from './sweep/seeds.js'
 
 export interface SimulateOptions extends ShowOptions {
   readonly seed: number
-  /** Several of them: a sweep. */
+  /** If set, runs a sweep over these seeds. */
   readonly seeds?: SeedSeries | undefined
   readonly profile?: 'lan' | 'calm' | 'wan'
   /** `key=value`, in the order given. */

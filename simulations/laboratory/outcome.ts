@@ -1,6 +1,4 @@
-/**
- * The outcome of a simulation as other programs read it; docs/simulations.md describes the shape.
- */
+/** The JSON output of a simulation; docs/simulations.md describes the format. */
 import { assertDefined } from '../../src/base/assert.js'
 import type { RunOutcome } from '../run.js'
 import type { Summary } from '../measures/summary.js'
@@ -11,7 +9,10 @@ export interface SimulateJson extends Omit<RunOutcome, 'measures'> {
   readonly measures: RunOutcome['measures'] & Readonly<Record<string, unknown>>
 }
 
-/** The outcome of the protocol as shipped, with the measures of the other configurations in `comparison`. */
+/**
+ * Returns the outcome of the default protocol, with the measures of the other variants in
+ * `comparison`.
+ */
 export function outcomeOf(plan: RehearsalPlan, arms: readonly Arm[]): SimulateJson {
   const [shipped, ...others] = arms
   if (shipped === undefined) throw new RangeError('a plan runs at least one configuration')

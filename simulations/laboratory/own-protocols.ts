@@ -1,4 +1,4 @@
-/** Loads protocols from the modules that `--compare ./mine.mjs` names. */
+/** Loads custom protocols from the modules named in `--compare ./mine.mjs`. */
 import { basename, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { errorMessage } from '../../src/base/error-details.js'
@@ -7,7 +7,10 @@ import { configured } from '../protocol-names.js'
 import { usageError } from '../../src/cli/failure.js'
 import { protocolsIn, type ComparedProtocol, type Modules } from './plan.js'
 
-/** The protocols of `--compare` that are files. @throws {CommandFailure} where one cannot be used */
+/**
+ * Loads the entries of `--compare` that are files.
+ * @throws {CommandFailure} if one cannot be loaded
+ */
 export async function modulesIn(compare: string | undefined, cwd: string): Promise<Modules> {
   const names = compare === undefined ? [] : protocolsIn(compare).map(({ name }) => name)
   const files = names.filter((name) => /\.m?js$/.test(name))
@@ -29,7 +32,7 @@ export async function modulesIn(compare: string | undefined, cwd: string): Promi
   return new Map(await Promise.all(modules))
 }
 
-/** @throws {Error} where the module is not there, or has no protocol */
+/** @throws {Error} if the module is missing or exports no protocol */
 export async function protocolAt(url: string): Promise<SimulatedProtocol> {
   const found: unknown = await import(url)
   if (isProtocol(found)) return found

@@ -1,4 +1,6 @@
-/** `murmur simulate paper`: repeats a published experiment, and prints both results side by side. */
+/**
+ * `murmur simulate paper`: reproduces a published experiment, and prints both results side by side.
+ */
 import { papers } from '../papers/catalogue.js'
 import type { Paper } from '../papers/paper.js'
 import type { Summary } from '../measures/summary.js'
@@ -11,10 +13,9 @@ import { fitSideBySide } from './memory.js'
 import type { SimulateOptions } from './options.js'
 import { runInThreads } from './sweep/threads.js'
 
-/** Longest line of text: longer ones are hard to read. */
 const MEASURE = 100
 
-/** @param name undefined: lists them */
+/** @param name the experiment; if undefined, lists all experiments */
 export async function simulatePaper(
   name: string | undefined,
   options: Pick<SimulateOptions, 'json' | 'figure'>,

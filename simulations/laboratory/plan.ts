@@ -1,4 +1,4 @@
-/** What to simulate: a scenario with its settings, and the configurations of the protocol to run it with. */
+/** What to simulate: a scenario with its settings, and the protocol variants to run it with. */
 import { formatList } from '../../src/base/format-list.js'
 import { findClosestName } from '../../src/base/closest-name.js'
 import { findKey, resolveOverrides, type SettingProblem } from '../../src/base/settings.js'
@@ -16,18 +16,18 @@ export interface RehearsalPlan {
   readonly scenario: Scenario
   /** The question that the scenario answers. */
   readonly asks: string
-  /** The plot that answers it. */
+  /** The scenario's main plot. */
   readonly figure: Figure
   readonly seed: number
   /** The options of the scenario and their values, as text. */
   readonly options: readonly (readonly [name: string, value: string])[]
-  /** The units of its options, where they have one. */
+  /** The units of the scenario's options, for those that have one. */
   readonly units?: Readonly<Record<string, string>>
-  /** What `--set` gives. */
+  /** The values of `--set`. */
   readonly settings: Readonly<Record<string, string>>
   readonly profile: Profile
   readonly configurations: readonly ProtocolVariant[]
-  /** The command that repeats this run. */
+  /** The command that reproduces this run. */
   readonly command: string
 }
 
@@ -37,16 +37,22 @@ export interface ComparedProtocol {
   readonly settings: Readonly<Record<string, string>>
 }
 
-/** Protocols from files, by the names in `--compare`: each makes a configuration of its settings. */
+/**
+ * Custom protocols by their name in `--compare`. Each function builds a variant from the given
+ * settings.
+ */
 export type Modules = ReadonlyMap<string, (settings: ComparedProtocol['settings']) => Tuned>
 
-/** Up to so many nodes all configurations are run without --compare; with more, each of them takes long. */
+/**
+ * Without `--compare`, all variants are run up to this cluster size. Larger runs would take too
+ * long.
+ */
 const COMPARED_UP_TO = 128
 
-/** What `all` stands for: the other settings of our own code. */
+/** What `--compare all` means: the other variants of murmur's own code. */
 const VARIANTS = configurations.filter((each) => each !== SHIPPED)
 
-/** The scenario with the profile and the settings that the options ask for. */
+/** Returns the scenario with `--profile` and `--set` applied. */
 export function withSettings(scenario: Scenario, options: SimulateOptions): Scenario {
   const changed = options.profile === undefined ? {} : { profile: options.profile }
   const given = settingsGiven(options.set ?? [])
@@ -61,7 +67,7 @@ export function withSettings(scenario: Scenario, options: SimulateOptions): Scen
   return { ...scenario, settings }
 }
 
-/** All problems in one sentence, whose last words may be a question. */
+/** Joins all problems into one sentence, which may end in a question. */
 export function problemsText(problems: readonly SettingProblem[]): string {
   const text = problems.map(({ says }) => says).join('; ')
   return text.endsWith('?') ? text : `${text}.`
@@ -81,9 +87,10 @@ function settingsGiven(texts: readonly string[]): Record<string, unknown> {
 }
 
 /**
- * The configurations to run: the protocol as shipped, then those asked for.
+ * Returns the variants to run: the default protocol, then the requested ones.
  *
- * @param asked --compare @param modules the protocols that it names by their files
+ * @param asked the value of `--compare`
+ * @param modules the custom protocols that it names
  */
 export function configurationsFor(
   asked: string | undefined,
@@ -95,7 +102,10 @@ export function configurationsFor(
   return [...new Set([SHIPPED, ...named])]
 }
 
-/** Reads `swim:suspicionMult=4,probeInterval=500,lifeguard`, where settings belong to the protocol before them. */
+/**
+ * Parses `swim:suspicionMult=4,probeInterval=500,lifeguard`. A setting belongs to the protocol that
+ * precedes it.
+ */
 export function protocolsIn(text: string): ComparedProtocol[] {
   const asked: { name: string; settings: Record<string, string> }[] = []
   for (const part of text.split(',').filter((each) => each !== '')) {
@@ -135,7 +145,7 @@ function unknown(name: string): never {
   throw usageError(`--compare: unknown protocol ${name}: ${hint}`)
 }
 
-/** Warnings about `--set` for the protocols that keep a value of their own for that setting. */
+/** Returns a warning for each `--set` that some compared protocol ignores or overrides. */
 export function unaffected(set: readonly string[], compared: readonly ProtocolVariant[]): string[] {
   return set.flatMap((text) => {
     const [given = '', value] = text.split('=')

@@ -1,16 +1,16 @@
 /**
- * Threads that each work on one task at a time. A run depends on its seed alone, so it does not matter
- * which thread takes it.
+ * A pool of worker threads that each run one task at a time. A run depends only on its seed, so any
+ * thread may take it.
  */
 import { setFlagsFromString } from 'node:v8'
 import { Worker } from 'node:worker_threads'
 import { assertDefined } from '../../src/base/assert.js'
 
 /**
- * Flags of V8. Each thread compiles the protocol for itself, and by default 40% of the processor time of
- * twenty runs goes into optimizing functions that hardly run afterwards. With this interrupt budget a
- * function has to run six times as long before V8 optimizes it. Simulations also make many short-lived
- * objects, for which larger semi-spaces save collections.
+ * Each thread compiles the protocol separately, and by default 40% of the CPU time of twenty runs
+ * goes into optimizing functions that rarely run afterwards. With this interrupt budget, a function
+ * must run six times as long before V8 optimizes it. Simulations also allocate many short-lived
+ * objects, so larger semi-spaces save garbage collections.
  */
 const FLAGS = ['--interrupt-budget=400000', '--min-semi-space-size=16', '--max-semi-space-size=32']
 
@@ -20,27 +20,30 @@ interface Order<Task, Answer> {
   readonly failed: (why: Error) => void
 }
 
-/** @typeParam Task what a thread is sent. @typeParam Answer what it sends back */
+/** @typeParam Task the message sent to a worker. @typeParam Answer the worker's response */
 export class Pool<Task, Answer> {
   private readonly file: URL
   private readonly threads: number
-  /** The threads that run; bounded by `threads`. */
+  /** Bounded by `threads`. */
   private readonly workers = new Set<Worker>()
-  /** Workers that wait for a task; bounded by the workers. */
+  /** Bounded by the workers. */
   private readonly idle: Worker[] = []
-  /** The task of each other worker; bounded by the workers. */
+  /** The current task of each busy worker; bounded by the workers. */
   private readonly busy = new Map<Worker, Order<Task, Answer>>()
-  /** Tasks that wait for a worker; bounded by the calls of `ask` that are open. */
+  /** Tasks waiting for a worker; bounded by the pending calls of `ask`. */
   private readonly waiting: Order<Task, Answer>[] = []
 
-  /** @param file the module that runs in each thread @param threads how many are started, as they are needed */
+  /**
+   * @param file the module that runs in each thread
+   * @param threads the maximum number of threads, which are started on demand
+   */
   constructor(file: URL, threads: number) {
     this.file = file
     this.threads = threads
     for (const flag of FLAGS) setFlagsFromString(flag)
   }
 
-  /** The answer to a task. Rejects where the thread that works on it dies; another thread takes its place. */
+  /** Runs a task. Rejects if its worker dies; a new worker is started in its place. */
   ask(task: Task): Promise<Answer> {
     return new Promise((done, failed) => {
       this.waiting.push({ task, done, failed })
@@ -82,7 +85,7 @@ export class Pool<Task, Answer> {
     return worker
   }
 
-  /** Forgets a thread that has died. It is called for `error` and again for `exit`. */
+  /** Removes a dead worker. Idempotent, because it is called for both `error` and `exit`. */
   private bury(worker: Worker, why: Error): void {
     if (!this.workers.delete(worker)) return
     const place = this.idle.indexOf(worker)

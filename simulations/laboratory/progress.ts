@@ -1,11 +1,13 @@
-/** How far simulations are, on stderr: a bar in a terminal, and elsewhere a line from time to time. */
+/**
+ * Reports the progress of simulations on stderr: a bar in a terminal, otherwise an occasional line.
+ */
 import type { CommandContext } from '../../src/cli/command-context.js'
 import { createProgress, type Progress } from '../../src/cli/terminal/progress.js'
 
-/** Between two lines, and before the first: short work prints none. */
+/** Also the delay before the first line, so that short runs print nothing. */
 const LINE_MS = 10_000
 
-/** Does work with its progress shown. `stopped` tells it of Ctrl-C. */
+/** Runs `work` with a progress display. Its `stopped` argument returns true after Ctrl-C. */
 export async function withProgress<T>(
   context: CommandContext,
   work: (progress: Pick<Progress, 'update'>, stopped: () => boolean) => Promise<T>,

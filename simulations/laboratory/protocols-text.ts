@@ -1,4 +1,4 @@
-/** `murmur simulate protocols`: lists the protocols and settings that `--compare` knows. */
+/** `murmur simulate protocols`: lists the protocols and settings that `--compare` accepts. */
 import { describeValidRange, type SettingDeclarations } from '../../src/base/settings.js'
 import { configurations } from '../configurations.js'
 import { memberlistSettings } from '../protocol-names.js'

@@ -1,6 +1,6 @@
 /**
- * Runs a plan in short slices, between which the progress is painted and Ctrl-C is heard. A run that was
- * stopped keeps what it has measured so far, marked as incomplete.
+ * Runs a plan in short slices, so that progress can be drawn and Ctrl-C handled in between. An
+ * interrupted run keeps its measurements so far, marked as incomplete.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SHIPPED, type ProtocolVariant } from '../configurations.js'
@@ -9,27 +9,30 @@ import type { Transcript } from '../transcript.js'
 import type { RehearsalPlan } from './plan.js'
 import { startRun } from './start-run.js'
 
-/** What was measured with one configuration; as in a clinical trial, the arms are compared. */
+/** The measurements of one protocol variant. */
 export interface Arm {
   readonly configuration: ProtocolVariant
   readonly measured: Measured
 }
 
 export interface RehearsalWatch {
-  /** Is told how much of the plan is done, 0..1, and which configuration runs. */
+  /** Receives the completed fraction of the plan, 0..1, and the name of the running variant. */
   readonly at: (share: number, name: string) => void
   readonly stopped: () => boolean
 }
 
-/** A slice ends after so many events, some tens of milliseconds of work, or after so much virtual time. */
+/**
+ * A slice ends after this many events (tens of milliseconds of work), or after `SLICE_SPAN` of
+ * virtual time.
+ */
 const SLICE_EVENTS = 1000
 const SLICE_SPAN = 2000
 
 /**
- * Runs each configuration of a plan, the protocol as shipped first.
+ * Runs each variant of a plan, the default protocol first.
  *
- * @param transcript is told the messages of that first run
- * @returns fewer arms than planned where it was stopped
+ * @param transcript records the messages of that first run
+ * @returns fewer results than planned if interrupted
  */
 export async function rehearse(
   plan: RehearsalPlan,

@@ -1,4 +1,4 @@
-/** A scenario of ring changes from a file, checked field by field and then as a whole. */
+/** Parses a ring-change scenario from a file, validating each field and then the whole. */
 import * as v from 'valibot'
 import type { RingAct, RingScenario } from '../data/ring-scenario.js'
 import {
@@ -14,7 +14,7 @@ export type ReadRing =
   | { readonly kind: 'ring'; readonly ring: RingScenario }
   | { readonly kind: 'broken'; readonly problems: readonly FileProblem[] }
 
-/** Whether a file has a scenario of ring changes: only these have founders. */
+/** Only ring-change scenarios have `founders`. */
 export function isOfRing(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'founders' in value
 }

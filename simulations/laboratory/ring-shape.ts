@@ -1,4 +1,4 @@
-/** The shape of a file with a scenario of ring changes, such as the swarm writes of a failure. */
+/** The schema of a ring-change scenario file, such as the swarm writes for a failure. */
 import * as v from 'valibot'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { links, name, names, span, whole } from './common-shape.js'
@@ -30,7 +30,7 @@ const what = v.picklist(
   ['crash', 'stall', 'cut off', 'late', 'slow disk', 'lost disk'],
   'must be crash, stall, cut off, late, slow disk or lost disk',
 )
-/** Further nodes that a trap or a return affects; most affect none. */
+/** Further nodes that a `trap` or `return` affects; usually empty. */
 const others = v.array(name, 'must be a list of names')
 const request = v.variant('kind', requests, `must have a kind: ${REQUESTS.join(', ')}`)
 
@@ -44,7 +44,7 @@ const rowTrouble = [
     kind: v.literal('ahead'),
     nodes: names,
     oneIn: whole(1, 10_000),
-    // Not a `span`, which a run bounds: a clock may be years ahead.
+    // Not a `span`, whose limit is too low: a clock may be years ahead.
     by: v.pipe(v.number('must be a number'), v.minValue(0, 'cannot be negative')),
   }),
 ] as const
@@ -78,12 +78,12 @@ const own = [
   }),
 ] as const
 
-/** All kinds of steps, for hints where one is mistyped. */
+/** Used to suggest a correction for a mistyped kind. */
 export const ACTS: readonly string[] = [...KINDS, ...own.map(({ entries }) => entries.kind.literal)]
 
 export const ringShape = v.strictObject({
   name: v.optional(name),
-  /** How many of the nodes, from the first, found the ring. */
+  /** The number of nodes, from the start of the list, that bootstrap the ring. */
   founders: whole(1, 64),
   nodes: listed,
   links: v.optional(links, []),
@@ -100,18 +100,18 @@ export const ringShape = v.strictObject({
     longKeys: v.exactOptional(v.boolean()),
     isServed: v.exactOptional(v.boolean()),
   }),
-  /** The longest that a disk takes to write a row. */
+  /** The maximum disk latency for a row. */
   disk: v.optional(span, 0),
-  /** The longest that a disk takes to write the state of a node. */
+  /** The maximum disk latency for node state. */
   writes: v.optional(span, 0),
-  /** An engine under the rows that takes only short keys, or so long for each row that it scans. */
+  /** Limits of the storage engine: the maximum key length, and the scan time per row. */
   engine: v.exactOptional(
     v.strictObject({
       keyBytes: v.exactOptional(whole(75, 65_536)),
       perRow: v.exactOptional(span),
     }),
   ),
-  /** What the ring has been through before. */
+  /** What happens to the ring before clients and faults start. */
   past: v.exactOptional(
     v.strictObject({
       settings: v.exactOptional(whole(0, 4096)),
@@ -145,14 +145,17 @@ export const ringShape = v.strictObject({
     [],
   ),
   trouble: span,
-  /** The mean time between two rounds of repair that a node begins. */
+  /** The mean interval between the repair rounds that a node leads. */
   repairs: v.exactOptional(span),
   outside: v.exactOptional(span),
-  /** A node that stays dead after the trouble, and the time in which all that does not need it must be done. */
+  /**
+   * A node that stays dead after the fault phase, and the deadline for all work that does not need
+   * it.
+   */
   absent: v.exactOptional(v.strictObject({ node: name, within: span })),
   advised: v.exactOptional(yes),
   afterwards: v.exactOptional(v.array(v.variant('kind', rowTrouble), 'must be a list of acts')),
-  /** Nodes that run the released program, and when each changes to the present one. */
+  /** Nodes that start on an older build, and when each is upgraded. */
   released: v.exactOptional(
     v.array(v.strictObject({ name, until: span }), 'must be a list of nodes'),
   ),

@@ -1,4 +1,4 @@
-/** Runs a scenario of ring changes or of locks from a file, and prints what happened. */
+/** Runs a ring-change or lock scenario from a file, and prints the result. */
 import { flagName } from '../../src/base/settings.js'
 import type { RingScenario } from '../data/ring-scenario.js'
 import { tryRing } from '../data/ring-trial.js'
@@ -12,7 +12,6 @@ import type { SimulateOptions } from './options.js'
 import { saidText, shownOf } from './show.js'
 import { countLines } from './swarm/swarm-text.js'
 
-/** Options that only scenarios of gossip have. */
 const GOSSIP_ONLY = ['profile', 'set', 'compare', 'report', 'figure', 'csv', 'dryRun'] as const
 
 export async function simulateRing(

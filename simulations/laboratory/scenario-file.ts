@@ -1,6 +1,6 @@
 /**
- * Reads a scenario file in YAML or JSON. It is checked field by field and then as a whole, and all its
- * problems are reported at once.
+ * Reads a scenario file in YAML or JSON. It validates each field and then the whole, and reports
+ * all problems at once.
  */
 import { basename, extname, resolve } from 'node:path'
 import * as v from 'valibot'
@@ -29,16 +29,15 @@ import type { ScenarioShape } from './scenario-shape.js'
 export type ReadScenario =
   | {
       readonly kind: 'scenario'
-      /** The scenario, of which churn depends on the seed. */
+      /** Builds the scenario for a seed, which determines the churn. */
       readonly scenarioOf: (seed: number) => Scenario
     }
   | { readonly kind: 'broken'; readonly problems: readonly FileProblem[] }
 
-/** Problems that are printed; the others are counted. */
 const MOST_TOLD = 50
-/** The largest file: twenty times what the swarm writes for a thousand nodes. */
+/** Twenty times what the swarm writes for a thousand nodes. */
 export const SCENARIO_BYTES = 4 * 1024 * 1024
-/** The most ends of one churn, all of which are planned before the run. */
+/** Per churn step. All churn events are scheduled before the run starts. */
 const COMINGS_MAX = 100_000
 const PROFILES: readonly Profile[] = ['lan', 'calm', 'wan']
 
@@ -86,7 +85,7 @@ export function readScenario(value: unknown, fallback: string): ReadScenario {
   return { kind: 'scenario', scenarioOf }
 }
 
-/** The nodes that steps and links name, with the places of the names. */
+/** Returns the node names used in steps and links, with their paths. */
 function namedIn({ steps, links }: ScenarioShape) {
   const ofSteps = steps.map(({ fault }, i) => ({
     path: `steps.${i}.fault`,
@@ -99,7 +98,10 @@ function namedIn({ steps, links }: ScenarioShape) {
   return [...ofSteps, ...ofLinks]
 }
 
-/** Warnings about links between datacenters without nodes. Earlier releases ran such files too, so they are not refused. */
+/**
+ * Warns about links to datacenters that have no nodes. Released versions accept such files, so this
+ * is not an error.
+ */
 export function strangePlaces({ nodes, links }: Scenario): string[] {
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
   return links.flatMap(({ between = [] }, i) =>
@@ -128,7 +130,7 @@ function tooMuchChurn({ steps }: ScenarioShape): FileProblem[] {
 
 function parsed(text: string, file: string): unknown {
   try {
-    // YAML holds JSON too.
+    // YAML is a superset of JSON.
     const document = parseYamlDocument(text)
     const [error] = document.errors
     if (error !== undefined) throw error
@@ -155,7 +157,7 @@ function plansOf(nodes: ScenarioShape['nodes']): readonly PlannedNode[] {
   return 'count' in nodes ? nodesOf(nodes.count, nodes) : nodes
 }
 
-/** The settings that the file gives, apart from the profile, which is in the same field. */
+/** Separates the profile from the other settings, which share one field, and validates them. */
 function settingsIn({ settings }: ScenarioShape) {
   const { profile = 'lan', ...given } = settings
   const { values: chosen, problems } = resolveOverrides(gossipSettings, given)
@@ -187,7 +189,7 @@ function scenarioFrom(
     fault.kind === 'churn' ? [] : [{ at, fault }],
   )
   const others = participants(nodes, steps)
-  // The same for all seeds: the last end of a churn could come any time before.
+  // Use the latest possible end of each churn, so that the duration is the same for all seeds.
   const over = churns.map(({ at, churn }) => at + churn.span + churn.away)
   const times = [
     ...nodes.map(({ startAt }) => startAt ?? 0),
@@ -202,7 +204,7 @@ function scenarioFrom(
   return { name, nodes, settled, links, settings, steps: [...steps, ...coming], trouble, calm }
 }
 
-/** The nodes of a churn that names none: those that no other step names. */
+/** A churn without `nodes` affects the nodes that no other step references. */
 function participants(nodes: readonly PlannedNode[], steps: readonly FaultStep[]): string[] {
   const named = new Set(steps.flatMap(({ fault }) => namesIn(fault).map(([, name]) => name)))
   return nodes.flatMap(({ name }) => (named.has(name) ? [] : [name]))

@@ -1,6 +1,6 @@
 /**
- * The shape of a scenario file. The file is the `Scenario` of the simulator written down, with short forms for many nodes
- * and many steps. Fields with a default may be left out, and unknown fields are refused.
+ * The schema of a scenario file: a serialized `Scenario`, with shorthands for many nodes and many
+ * steps. Fields with a default may be omitted, and unknown fields are rejected.
  */
 import * as v from 'valibot'
 import { kindOf, links, name, names, span, whole } from './common-shape.js'
@@ -24,7 +24,10 @@ const spread = v.strictObject({
   dcs: v.optional(names, ['dc1']),
   racks: v.optional(whole(1, 1000), 1),
 })
-/** The three ways to write nodes. They are told apart first, so that a mistake is reported for the one that was meant. */
+/**
+ * The three ways to specify nodes. The form is chosen before validation, so that errors refer to
+ * the intended one.
+ */
 export const NODE_FORMS = [count, spread, listed] as const
 
 const churn = kindOf(
@@ -44,7 +47,6 @@ const churn = kindOf(
   },
 )
 
-/** What a step of a scenario file can have. */
 export const happenings = [...faults, churn] as const
 export const HAPPENINGS: readonly string[] = [...KINDS, 'churn']
 

@@ -1,4 +1,7 @@
-/** `murmur simulate schema`: the shape of a scenario file as JSON schema, by which editors complete and check one. */
+/**
+ * `murmur simulate schema`: the scenario file format as JSON Schema, for completion and validation
+ * in editors.
+ */
 import { toJsonSchema, type ConversionConfig } from '@valibot/to-json-schema'
 import {
   acceptedNames,
@@ -10,9 +13,9 @@ import { gossipSettings } from '../../src/gossip/settings.js'
 import { NODE_FORMS, scenarioShape, settings } from './scenario-shape.js'
 
 const HOW = {
-  // The values as they are written, before texts such as `20 s` are read.
+  // Describe values as written, before strings such as `20 s` are parsed.
   typeMode: 'input',
-  // Editors know this version best.
+  // The draft with the best editor support.
   target: 'draft-07',
   errorMode: 'ignore',
 } as const satisfies ConversionConfig
@@ -30,7 +33,7 @@ export function scenarioSchema(): object {
 function nodesSchema() {
   const forms = NODE_FORMS.map((form) => {
     const schema = toJsonSchema(form, HOW)
-    // It is said once for the whole schema.
+    // Only the root schema declares `$schema`.
     delete schema.$schema
     return schema
   })

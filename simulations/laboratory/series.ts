@@ -1,4 +1,4 @@
-/** `--csv`: every series of a simulation, one value a line, for other tools to plot. */
+/** `--csv`: all time series of a simulation, one value per line, for other tools to plot. */
 import type { Recorded } from '../measures/recorder.js'
 import type { Arm } from './rehearsal.js'
 
@@ -9,7 +9,6 @@ export type SeriesLine = readonly [
   value: number | '',
 ]
 
-/** The columns of a series. */
 export const SERIES = ['measure', 'about', 'ms', 'value'] as const
 
 export function csvOf(arms: readonly Arm[]): string {
@@ -21,7 +20,10 @@ export function csvOf(arms: readonly Arm[]): string {
   return [csvLine(['configuration', ...SERIES]), ...lines].join('')
 }
 
-/** One line of CSV. Values with commas or quotes are quoted: the names of some measures and protocols have commas. */
+/**
+ * Quotes values that contain commas, quotes or newlines. Some measure and protocol names contain
+ * commas.
+ */
 export function csvLine(cells: readonly (string | number | boolean | null)[]): string {
   const texts = cells.map((cell) => {
     const text = String(cell ?? '')

@@ -1,4 +1,6 @@
-/** `--show messages`: which messages of a simulated run are printed before its outcome. */
+/**
+ * `--show messages`: selects the messages of a simulated run that are printed before its outcome.
+ */
 import { InvalidArgumentError, Option, type Command } from 'commander'
 import type { Shown } from '../transcript.js'
 
@@ -31,12 +33,11 @@ export function addShow(command: Command): Command {
     )
 }
 
-/** Which messages to show; undefined for none. */
+/** Returns undefined if no messages are to be shown. */
 export function shownOf({ show, of = [], during }: ShowOptions): Shown | undefined {
   return show === undefined ? undefined : { of, during: during ?? null }
 }
 
-/** The messages as they are printed above the outcome. */
 export function saidText(lines: readonly string[]): string {
   return lines.length === 0 ? '' : `${lines.join('\n')}\n\n`
 }

@@ -1,4 +1,4 @@
-/** `murmur simulate`: makes a plan of the options, runs it, and prints and writes what was measured. */
+/** `murmur simulate`: builds a plan from the options, runs it, and outputs the measurements. */
 import { Random } from '../../src/base/random.js'
 import { flagName } from '../../src/base/settings.js'
 import { SHIPPED } from '../configurations.js'
@@ -30,7 +30,10 @@ import { summaryText } from './summary-table.js'
 
 type Given = SimulateOptions & Readonly<Record<string, unknown>>
 
-/** Runs a scenario of the catalogue. @throws {CommandFailure} where it failed or was stopped */
+/**
+ * Runs a scenario from the catalogue.
+ * @throws {CommandFailure} if the run fails or is interrupted
+ */
 export async function simulateNamed(
   named: NamedScenario,
   options: Given,
@@ -67,7 +70,10 @@ export async function simulateNamed(
   )
 }
 
-/** Runs a scenario from a file. @throws {CommandFailure} where it failed or was stopped */
+/**
+ * Runs a scenario from a file.
+ * @throws {CommandFailure} if the run fails or is interrupted
+ */
 export async function simulateFile(
   file: string,
   options: SimulateOptions,
@@ -136,7 +142,7 @@ function planned(
   }
 }
 
-/** One run or several, and how to plan each. */
+/** One or more runs, and a function that plans each. */
 interface Runs extends Pick<Sweep, 'combinations' | 'command'> {
   readonly planOf: (
     combination: Combination,
@@ -145,7 +151,7 @@ interface Runs extends Pick<Sweep, 'combinations' | 'command'> {
   ) => RehearsalPlan
 }
 
-/** Does a single run, or a sweep where there are several seeds or values. */
+/** Runs a single simulation, or a sweep if there are several seeds or values. */
 async function simulateAll(
   { combinations, planOf, command }: Runs,
   options: SimulateOptions,
@@ -226,7 +232,6 @@ function textOf(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value)
 }
 
-/** The command that repeats a run. */
 function commandOf(
   name: string,
   given: Readonly<Record<string, unknown>>,

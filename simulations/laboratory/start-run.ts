@@ -1,4 +1,4 @@
-/** Starts a measured run, of our protocol or of one from a module. */
+/** Starts a measured run of murmur's protocol, a built-in alternative, or a custom module. */
 import { assertDefined } from '../../src/base/assert.js'
 import type { OwnSource } from '../configurations.js'
 import { MeasuredRun, type Measuring } from '../measures/measured.js'
@@ -12,9 +12,9 @@ import { protocolAt } from './own-protocols.js'
 export interface Started {
   readonly scenario: Scenario
   readonly seed: number
-  /** Whether safety and agreement are checked, which only the protocol as shipped promises. */
+  /** Whether to check safety and convergence, which only the default protocol guarantees. */
   readonly checked: boolean
-  /** Where the protocol is not ours. */
+  /** Set if the protocol has a separate implementation. */
   readonly own: OwnSource | undefined
 }
 

@@ -1,4 +1,7 @@
-/** The outcome of a simulation as text: figures, a comparison of configurations, and how to repeat it. */
+/**
+ * Formats the outcome of a simulation as text: measurements, a comparison of protocols, and the
+ * command that reproduces it.
+ */
 import { measureWords, comparedIn, figureText } from '../measures/words.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'

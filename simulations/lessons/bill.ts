@@ -1,4 +1,7 @@
-/** The cost of membership: packets and bytes a second of the busiest node, for four protocols and several cluster sizes. */
+/**
+ * Lesson on the cost of membership: packets and bytes per second of the busiest node, for four
+ * protocols and several cluster sizes.
+ */
 import { at } from '../../src/base/assert.js'
 import type { Machine, Millis } from '../../src/base/machine.js'
 import type { Kernel, Telling } from '../kernel.js'

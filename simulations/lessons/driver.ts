@@ -1,4 +1,7 @@
-/** One driver fills an empty store, dies, and is followed by another one that has to learn what the stores hold. */
+/**
+ * Lesson on placement driver failover: a driver fills an empty store and crashes, and its successor
+ * must first learn the stores' loads.
+ */
 import { at } from '../../src/base/assert.js'
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { KernelEvent } from '../kernel.js'
@@ -29,19 +32,19 @@ const END: Millis = 120_000
 const SAMPLE: Millis = 1000
 
 const DRIVER = addressOf(0)
-/** The share of the stores that the first driver waits for. */
+/** The fraction of the stores whose reports the first driver waits for. */
 const FIRST_WAIT = 1
-/** How many stores the second driver waits for. */
+/** The compared fractions of the stores whose reports the second driver waits for. */
 const WAITS = [0, 0.5, 1] as const
 const NAMES = ['none', 'half of them', 'all'] as const
 
 interface Driven {
-  /** Ranges moved until each second. */
+  /** The cumulative number of ranges moved, for each second. */
   readonly moved: readonly number[]
-  /** Moves until the first driver died. */
+  /** The moves before the first driver crashed. */
   readonly before: number
   readonly after: number
-  /** From the death of the first driver until the second one decided. */
+  /** The time from the crash to the second driver's first decision. */
   readonly standstill: Millis
 }
 
@@ -95,7 +98,7 @@ function driven({ stores, news, seed }: Chosen, wait: number): Driven {
   )
   const nodes = [at(kernel.hosts, 0).name]
   faultAfter(kernel, DEATH, { kind: 'crash', nodes })
-  // The next driver has the address of the first one, so that no store has to look for it.
+  // The successor reuses the address, so that the stores need not discover it.
   faultAfter(kernel, DEATH + ELECTION, { kind: 'start', nodes })
   const moved: number[] = []
   for (let time = 0; time <= END; time += SAMPLE) {

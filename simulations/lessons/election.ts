@@ -1,4 +1,7 @@
-/** How long a cluster is without a leader after it dies, for several random parts of the election time-out. */
+/**
+ * Lesson on leader election: how long a cluster is leaderless after a crash, for several amounts of
+ * jitter in the election timeout.
+ */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { fixed, lesson, quantile, seed, page } from './lesson.js'
@@ -42,15 +45,14 @@ const options = {
   seed,
 } as const
 
-/** The random parts of the time-out that are compared. */
 const SPREADS: readonly Millis[] = [1, 5, 15, 50, 150]
 const DEATH: Millis = 3000
 const PATIENCE: Millis = 12_000
 
 interface Trial {
-  /** From the death of the leader until the next one leads; Infinity if none did in time. */
+  /** The time from the crash until a new leader is elected; Infinity if none was in time. */
   readonly time: Millis
-  /** Terms before that in which there was a candidate, and nobody won. */
+  /** The number of terms that ended in a split vote. */
   readonly split: number
 }
 
@@ -128,7 +130,7 @@ function trial({ nodes, wait, delay }: Chosen, spread: Millis, seed: number): Tr
   const settings = { heartbeat: wait / 3, wait, spread }
   const link = { delay: { kind: 'uniform', from: delay / 3, to: delay } } as const
   const kernel = toyCluster(nodes, { seed, link }, (birth) => new Voter(settings, birth))
-  // Without a random part there may never be a leader.
+  // With too little jitter, no leader may ever be elected.
   const first = kernel.until(() => leaders(kernel.told).length > 0, PATIENCE)
   if (first === undefined) return { time: Infinity, split: Infinity }
   kernel.run(DEATH + (seed % 50))

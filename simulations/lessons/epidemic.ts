@@ -1,4 +1,7 @@
-/** How a rumor spreads by push, pull or both, with lost messages, and when nodes stop telling it. */
+/**
+ * Lessons on how a rumor spreads by push, pull or both, with message loss and a limit on
+ * retransmission.
+ */
 import { at } from '../../src/base/assert.js'
 import { log10 } from '../../src/base/math.js'
 import { fixed, lesson, seed, page } from './lesson.js'
@@ -48,12 +51,12 @@ const LIMIT = 60
 const WAYS = ['push', 'pull', 'both'] as const
 
 export interface Spreading {
-  /** The round in which each node learnt it, in order; the first is 0. */
+  /** The round in which each node received the rumor, ascending; the first is 0. */
   readonly learnt: readonly number[]
   readonly messages: number
 }
 
-/** Lets a rumor spread until all nodes know it or the time is over. */
+/** Spreads a rumor until all nodes have it or the time limit is reached. */
 export function spreading(
   nodes: number,
   settings: RumorSettings,
@@ -143,7 +146,7 @@ function curve(learnt: readonly number[], nodes: number): [number, number][] {
 const SIZES = [10, 30, 100, 300, 1000]
 const RUNS = 5
 
-/** The same for clusters of several sizes. */
+/** Measures the propagation time for several cluster sizes. */
 export const growth = lesson(
   'growth',
   'how long a rumor takes in larger and larger clusters',

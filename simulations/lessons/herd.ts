@@ -1,4 +1,7 @@
-/** Many stores fill an empty one, and each decides alone, from loads that it heard some time ago. */
+/**
+ * Lesson on herding: many stores fill an empty one, each deciding independently from stale load
+ * reports.
+ */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { fixed, lesson, page, seed, stores } from './lesson.js'
@@ -33,7 +36,7 @@ const END: Millis = 120_000
 const SAMPLE: Millis = 1000
 
 interface Filling {
-  /** The load of the newcomer in each second. */
+  /** The load of the new store, for each second. */
   readonly newcomer: readonly number[]
   readonly moves: number
   /** The largest load divided by the mean, at the end. */

@@ -1,6 +1,7 @@
 /**
- * A node joins. The new ring spreads by gossip, and after a fixed delay the data is copied, even if some nodes have not
- * heard of the ring by then. Counts the acknowledged writes that the new owner never gets.
+ * Lesson on joins: the new ring spreads by gossip, and the data is streamed after a fixed delay,
+ * even if some nodes still use the old ring. Counts the acknowledged writes that the new owner
+ * never receives.
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
@@ -45,10 +46,13 @@ const PERIOD: Millis = 1000
 const OLD = '10.0.0.0:7946'
 
 interface Joined {
-  /** Writes that only the old owner acknowledged after the copy. Writes by the new ring go to both owners. */
+  /**
+   * Writes that reached only the old owner after streaming. Writes under the new ring go to both
+   * owners.
+   */
   readonly lost: number
   readonly refused: number
-  /** How many nodes did not know the new ring when the copy began. */
+  /** The number of nodes that did not know the new ring when streaming started. */
   readonly unaware: number
 }
 
@@ -89,7 +93,7 @@ export const joining = lesson(
   },
 )
 
-/** Lets the nodes write by turns while one joins. */
+/** The nodes take turns writing while one node joins. */
 function joined(
   nodes: number,
   { loss, deaf, seed }: { loss: number; deaf: Millis; seed: number },
@@ -114,7 +118,7 @@ function joined(
     kernel.after(i * WRITE_EACH, () => kernel.tell(host, ['write', String(i)]))
   }
   const owner = at(kernel.hosts, 0)
-  // With a fence, the old owner knows the new ring before the copy begins.
+  // With fencing, the old owner learns the new ring before streaming starts.
   if (fence) kernel.after(delay, () => kernel.tell(owner, ['learn']))
   let unaware = 0
   kernel.after(delay, () => {

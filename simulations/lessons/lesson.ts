@@ -1,6 +1,6 @@
 /**
- * A lesson is an experiment for the book. It has options, and gives a text, numbers that the book can quote, and a figure.
- * The same options give the same result, byte for byte.
+ * A lesson is an experiment for the book. It takes options and returns text, numbers that the book
+ * can quote, and a figure. The same options give the same result, byte for byte.
  */
 import {
   resolveSettings,
@@ -12,7 +12,7 @@ import {
 export interface Told {
   readonly kind: 'told'
   readonly text: string
-  /** Numbers by name, which the text of the book is checked with. */
+  /** Named numbers against which the book's text is checked. */
   readonly measures: Readonly<Record<string, number>>
   /** SVG. */
   readonly figure: string
@@ -20,7 +20,7 @@ export interface Told {
 
 export interface Lesson {
   readonly name: string
-  /** What it shows, in one sentence without a full stop. */
+  /** What the lesson shows, in one sentence without a full stop. */
   readonly about: string
   readonly options: SettingDeclarations
   tell(given: Readonly<Record<string, unknown>>): Told | Refused
@@ -31,7 +31,7 @@ export interface Refused {
   readonly problems: readonly SettingProblem[]
 }
 
-/** Makes a lesson, whose `run` gets checked options. */
+/** Creates a lesson. `run` receives validated options. */
 export function lesson<const D extends SettingDeclarations>(
   name: string,
   about: string,
@@ -49,7 +49,7 @@ export function lesson<const D extends SettingDeclarations>(
   }
 }
 
-/** The option for the seed, in every lesson that draws random numbers. */
+/** The seed option, shared by all lessons that use randomness. */
 export const seed = {
   kind: 'number',
   unit: '',
@@ -59,7 +59,7 @@ export const seed = {
   why: 'random seed: the same seed gives the same run',
 } as const
 
-/** The option for the size, in the lessons that fill an empty store. */
+/** The cluster size option, shared by the lessons that fill an empty store. */
 export const stores = {
   kind: 'number',
   unit: 'stores',
@@ -69,7 +69,7 @@ export const stores = {
   why: 'number of stores; the last one starts empty',
 } as const
 
-/** A table as text. The first column is aligned left, and the others right. */
+/** The first column is left-aligned, and the others right-aligned. */
 export function table(rows: readonly (readonly (string | number)[])[]): string {
   const widths: number[] = []
   for (const row of rows) {
@@ -84,12 +84,11 @@ function padded(cell: string | number, width: number, column: number): string {
   return column === 0 ? String(cell).padEnd(width) : String(cell).padStart(width)
 }
 
-/** A number with so many decimals. */
 export function fixed(value: number, decimals = 1): string {
   return value.toFixed(decimals)
 }
 
-/** A quantile by the nearest rank; 0.5 is the median. */
+/** A nearest-rank quantile; 0.5 is the median. */
 export function quantile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b)
   const place = Math.ceil(share * sorted.length) - 1
@@ -107,10 +106,13 @@ export function measuresOf(
   return measures
 }
 
-/** Characters in a line, which also fit on a phone. */
+/** Narrow enough for a phone. */
 const WIDTH = 60
 
-/** Wraps a text at WIDTH. @param indent spaces before all lines but the first */
+/**
+ * Wraps text at `WIDTH`.
+ * @param indent spaces before all lines but the first
+ */
 export function wrapped(text: string, indent = 0): string {
   const lines: string[] = []
   let line = ''
@@ -125,7 +127,7 @@ export function wrapped(text: string, indent = 0): string {
   return [...lines, line].join(`\n${' '.repeat(indent)}`)
 }
 
-/** The text of a lesson: sentences, a table, and perhaps a last sentence. */
+/** Formats a lesson's text: sentences, a table, and an optional closing sentence. */
 export function page(
   sentences: readonly string[],
   rows: readonly (readonly (string | number)[])[],

@@ -1,4 +1,4 @@
-/** How many keys move when a node joins, for four ways to place them. */
+/** Lesson on key placement: how many keys move when a node joins, for four placement schemes. */
 import { at } from '../../src/base/assert.js'
 import { scramble } from '../../src/base/random.js'
 import { randomTokens } from '../../src/ring/allocate.js'
@@ -37,13 +37,13 @@ const options = {
 } as const
 
 // ANCHOR: placers
-/** A placer says which of so many nodes a key belongs to. */
+/** Maps a key to a node index, given the number of nodes. */
 type Placer = (key: string, nodes: number) => number
 
-/** The remainder of the key's hash. */
+/** The key's hash modulo the number of nodes. */
 const byRemainder: Placer = (key, nodes) => hash(key) % nodes
 
-/** The node that draws the highest lot for this key; each draws for itself. */
+/** Each node scores the key independently, and the highest score wins. */
 const byHighestLot: Placer = (key, nodes) => {
   const lots = Array.from({ length: nodes }, (_, node) => scramble(hash(key), node))
   return lots.indexOf(Math.max(...lots))
@@ -51,7 +51,7 @@ const byHighestLot: Placer = (key, nodes) => {
 // ANCHOR_END: placers
 
 // ANCHOR: by-ring
-/** The node whose token comes first, clockwise from the key's place on the ring. */
+/** The node with the first token clockwise from the key's position. */
 function byRing(tokens: number, chance: number): Placer {
   const rings = new Map<number, Ring>()
   return (key, nodes) => {
@@ -62,7 +62,7 @@ function byRing(tokens: number, chance: number): Placer {
 }
 // ANCHOR_END: by-ring
 
-/** A ring of so many nodes. The larger ring has all tokens of the smaller one, as when a node joins. */
+/** A larger ring contains all tokens of a smaller one, as after a join. */
 function grown(nodes: number, tokens: number, chance: number): Ring {
   let ring = Ring.of([])
   for (let node = 0; node < nodes; node++) {
@@ -76,7 +76,7 @@ function hash(key: string): number {
   return hashKey(encodeUtf8(key)).lo
 }
 
-/** The share of keys that have another node when one more has joined. */
+/** The fraction of keys whose owner changes when one node joins. */
 function movedShare(place: Placer, nodes: number, keys: readonly string[]): number {
   return keys.filter((key) => place(key, nodes) !== place(key, nodes + 1)).length / keys.length
 }

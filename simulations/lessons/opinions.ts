@@ -1,4 +1,7 @@
-/** What several nodes believe about one of them, while a link is cut, and later when that node dies. */
+/**
+ * Lesson on diverging views: what each node believes about one peer while a link is cut, and later
+ * when that peer crashes.
+ */
 import { at } from '../../src/base/assert.js'
 import type { Address, Millis } from '../../src/base/machine.js'
 import { fixed, lesson, seed, page } from './lesson.js'
@@ -144,7 +147,6 @@ function wronglyDown(bands: readonly Band[]): number {
   return early.reduce((sum, { from, to }) => sum + Math.min(to, DEATH_AT / 1000) - from, 0)
 }
 
-/** For how many seconds the observers disagreed. */
 function dividedFor(rows: readonly (readonly Band[])[]): number {
   const moments = rows.flatMap((bands) => bands.map(({ from }) => from)).sort((a, b) => a - b)
   let sum = 0

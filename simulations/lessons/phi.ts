@@ -1,6 +1,6 @@
 /**
- * phi over time, from the detector that agents run: heartbeats arrive late or get lost, the sender pauses, and at the end
- * it dies.
+ * Lesson on phi over time, using the production detector: heartbeats are delayed or lost, the
+ * sender pauses, and finally it crashes.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { ln } from '../../src/base/math.js'
@@ -82,13 +82,15 @@ export interface Stream {
 
 export interface Curve {
   readonly points: readonly (readonly [seconds: number, phi: number])[]
-  /** How often phi passed the threshold while the sender lived. */
+  /** How often phi crossed the threshold while the sender was alive. */
   readonly falseAlarms: number
-  /** From the death until phi passed the threshold; Infinity if it did not in time. */
+  /**
+   * The time from the crash until phi crossed the threshold; Infinity if it did not within the run.
+   */
   readonly detection: Millis
 }
 
-/** The times at which heartbeats arrive. They are sent each second, with a random delay, and some get lost. */
+/** Heartbeats are sent every second with a random delay, and some are lost. */
 function arrivals(stream: Stream): Millis[] {
   const random = Random.from(stream.seed).fork('heartbeats')
   const found: Millis[] = []

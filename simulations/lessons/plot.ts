@@ -1,6 +1,6 @@
 /**
- * Plots as SVG, the same on every machine. Colours come from the page (`--series-0` and so on), with defaults for a file
- * that is opened alone.
+ * Renders plots as SVG, identically on every machine. Colours come from the page (`--series-0` and
+ * so on), with defaults for a standalone file.
  */
 import { svgElement, escapeXml, svgText, svgTooltip } from '../../src/ring/svg.js'
 
@@ -23,7 +23,7 @@ export interface Series {
 }
 
 export interface Plot {
-  /** What it shows, in a sentence that screen readers read instead. */
+  /** A one-sentence description for screen readers. */
   readonly title: string
   readonly x: Axis
   readonly y: Axis
@@ -41,7 +41,6 @@ const LEGEND = 20
 
 export const COLOURS = ['#0072b2', '#d55e00', '#008060', '#a8518a', '#8f6a00', '#3a6ea5'] as const
 
-/** Draws a plot. */
 export function plot(figure: Plot): string {
   const top = 10 + LEGEND * Math.ceil(figure.series.length / 2)
   const place = placing(figure, top)
@@ -96,7 +95,7 @@ function placing(figure: Plot, top: number): Placing {
   }
 }
 
-/** The place of a value on an axis, 0..1. Values beyond the axis are drawn at its end. */
+/** Returns 0..1. Values beyond the axis are clamped. */
 function along(axis: Axis, value: number): number {
   const inside = Math.min(axis.to, Math.max(axis.from, value))
   if (axis.log !== true) return (inside - axis.from) / (axis.to - axis.from)
@@ -169,7 +168,7 @@ function curve({ points, as, words }: Series, index: number, place: Placing): st
   return svgElement('path', { d: path.join(''), class: `line s${index}`, ...dash(index) })
 }
 
-/** The dash pattern of a series, to tell them apart without colours. */
+/** Dash patterns distinguish the series without colour. */
 function dash(index: number): Record<string, string> {
   const pattern = ['', '7 3', '2 3', '10 3 2 3', '4 2', '1 3'][index] ?? ''
   return pattern === '' ? {} : { 'stroke-dasharray': pattern }

@@ -1,4 +1,7 @@
-/** How often a read misses the write before it, for several numbers of replicas that reads and writes wait for. */
+/**
+ * Lesson on quorums: how often a read misses the preceding write, for several read and write quorum
+ * sizes.
+ */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { fixed, lesson, quantile, seed, page } from './lesson.js'

@@ -1,4 +1,6 @@
-/** A picture of a small ring: which node owns a key, and which nodes have its copies. */
+/**
+ * Lesson with a picture of a small ring: which node owns a key, and which nodes are its replicas.
+ */
 import { at } from '../../src/base/assert.js'
 import { randomTokens } from '../../src/ring/allocate.js'
 import { Ring } from '../../src/ring/ring.js'
@@ -46,7 +48,7 @@ const options = {
 
 const KEYS = ['user:17', 'user:18', 'user:19']
 
-/** The range of a token, as shares of the circle from the top. */
+/** A token's range, as fractions of the circle clockwise from the top. */
 interface Spot extends Place {
   readonly from: number
   readonly to: number
@@ -124,7 +126,10 @@ const WIDTH = 460
 const HEIGHT = 340
 const [X, Y, RADIUS, BAND] = [WIDTH / 2, HEIGHT / 2, 112, 26]
 
-/** Draws arcs as dashes of circles, and turns labels into place, because sines may differ between machines. */
+/**
+ * Draws arcs as dashed circles and positions labels by rotation, because `Math.sin` may differ
+ * between machines.
+ */
 function picture(
   names: readonly string[],
   spots: readonly Spot[],
@@ -174,7 +179,7 @@ function dot(place: number): string {
   return svgElement('circle', { ...spot, fill: 'var(--fg,#222)', transform: turn(place) })
 }
 
-/** A label at a place of the circle. It is turned back, so that it stands upright. */
+/** The label is counter-rotated so that it stays upright. */
 function turned(place: number, radius: number, words: string): string {
   const back = `rotate(${(-place * 360).toFixed(2)} ${X} ${Y - radius})`
   const style = { 'text-anchor': 'middle', transform: `${turn(place)} ${back}` }

@@ -1,4 +1,7 @@
-/** How evenly tokens divide a ring, when they are random, and when they are chosen for the ring. */
+/**
+ * Lesson on ring balance: how evenly tokens divide a ring when they are random, and when they are
+ * allocated.
+ */
 import { at } from '../../src/base/assert.js'
 import { allocateTokens, randomTokens } from '../../src/ring/allocate.js'
 import type { Member } from '../../src/ring/member.js'
@@ -39,10 +42,10 @@ const options = {
 } as const
 
 const COUNTS = [1, 2, 4, 8, 16, 32, 64, 128, 256]
-/** The most tokens per node that are chosen. That takes long for more, and gains hardly anything. */
+/** Allocating more tokens per node is slow, and gains almost nothing. */
 const MOST_CHOSEN = 16
 
-/** Gives a node that joins its tokens. */
+/** Returns the tokens of a joining node. */
 type Choice = (ring: Ring, joiner: Member, tokens: number, purpose: string) => Token[]
 
 function imbalance(ring: Ring, copies: number): number {

@@ -50,9 +50,9 @@ const LOSSES = [0, 0.05, 0.1, 0.15, 0.2]
 interface Outcome {
   /** Live nodes that were declared dead in the first minute. */
   readonly falseDeaths: number
-  /** Seconds from a death until the last node knew; Infinity if one never did. */
+  /** Seconds from the crash until the last node detected it; Infinity if some node never did. */
   readonly all: number
-  /** Messages of a node in a second. */
+  /** Messages per node and second. */
   readonly messages: number
 }
 

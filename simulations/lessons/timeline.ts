@@ -26,7 +26,6 @@ const RIGHT = 16
 const TOP = 50
 const ROW = 20
 
-/** Draws a timeline. */
 export function timeline(figure: Timeline): string {
   const { from, to, rows, states } = figure
   const x = (value: number): number => {

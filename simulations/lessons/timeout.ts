@@ -1,4 +1,6 @@
-/** What the time-out of a failure detector costs, in false alarms and in time until all know of a death. */
+/**
+ * Lesson on the failure detector timeout: the trade-off between false alarms and detection time.
+ */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { fixed, lesson, measuresOf, seed, page } from './lesson.js'
@@ -42,9 +44,9 @@ const QUIET: Millis = 240_000
 const END: Millis = QUIET + 12_000
 
 interface Cost {
-  /** False alarms of all observers together in a minute. */
+  /** False alarms per minute, summed over all observers. */
   readonly falseAlarms: number
-  /** Seconds until all observers knew of the death. */
+  /** Seconds until all observers had detected the crash. */
   readonly all: number
 }
 
@@ -94,7 +96,7 @@ function costOf(wait: Millis, loss: number, slow: number, nodes: number, seed: n
   }
 }
 
-/** Seconds from the death until an observer had the victim as down for good. */
+/** Seconds from the crash until an observer marked the victim down for the last time. */
 function lastDown(
   told: readonly { at: Millis; by: string; event: { kind: string; peer: string } }[],
   observer: string,
@@ -125,7 +127,7 @@ function drawn(costs: readonly Cost[]): string {
         name: 'timeouts from 1.1 to 8 s',
         as: 'dots',
         points: costs.map(({ all, falseAlarms }) => [all, falseAlarms] as const),
-        // The words of 2.5 s would lie on those of 3 s.
+        // The label of 2.5 s would overlap that of 3 s.
         words: TIMEOUTS.map((wait) => (wait === 2500 ? '' : `${wait / 1000} s`)),
       },
     ],

@@ -1,15 +1,16 @@
 /**
- * Counts verdicts of `down` on members that run. As in the Lifeguard paper (section V), a false positive is a verdict on
- * a healthy member, which is one that no fault was aimed at. Those that come from healthy members are counted again,
- * because they are worse. Verdicts on members with faults are counted apart.
+ * Counts how often running members are declared down. As in the Lifeguard paper (section V), a
+ * false positive concerns a healthy member: one that no fault targets. False positives raised by
+ * healthy members are also counted separately, because they are worse. Impaired members have their
+ * own count.
  */
 
 export interface Alarms {
-  /** On healthy members, by any member. */
+  /** Healthy members declared down by any member. */
   falseAlarms: number
-  /** On healthy members, by healthy members. */
+  /** Healthy members declared down by healthy members. */
   falseAtHealthy: number
-  /** On members that run but stood still, were cut off or slow, or lost packets. */
+  /** Members declared down while running but paused, cut off, slow, or losing packets. */
   aboutTroubled: number
   suspicions: number
   refutations: number
@@ -23,14 +24,14 @@ export class AlarmCount {
     suspicions: 0,
     refutations: 0,
   }
-  /** Names of the members with faults; bounded by the nodes of the world. */
+  /** Names of the members that faults target; bounded by the nodes of the world. */
   private readonly troubled: ReadonlySet<string>
 
   constructor(troubled: ReadonlySet<string>) {
     this.troubled = troubled
   }
 
-  /** Counts a verdict on a member that runs. */
+  /** Records that `by` declared the running member `about` down. */
   wronged(by: string, about: string): void {
     if (this.troubled.has(about)) {
       this.counts.aboutTroubled++

@@ -1,4 +1,4 @@
-/** Tells the recorder of a run what the nodes are to find out about a fault. */
+/** Registers with a run's recorder which updates the nodes should learn as a result of a fault. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Fault } from '../fault.js'
 import type { RunRecorder } from './recorder.js'

@@ -1,14 +1,17 @@
-/** Two models of how news spreads, to compare a run with. Both reckon with shares of the nodes, and without loss. */
+/**
+ * Two theoretical models of how an update spreads, for comparison with a run. Both use fractions of
+ * the nodes and assume no loss.
+ */
 import { assert } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
 import { exp } from '../../src/base/math.js'
 
 export interface Epidemic {
   readonly nodes: number
-  /** How many others a node tells at once when it learns the news, and again in each period. */
+  /** The number of peers to which a node sends an update on receipt, and again in each period. */
   readonly fanout: number
   readonly period: Millis
-  /** How many others a node tells in all. */
+  /** The total number of times that a node sends an update. */
   readonly sends: number
   /** The mean delay of a message. */
   readonly delay: Millis
@@ -16,16 +19,16 @@ export interface Epidemic {
 
 export interface KnowingShare {
   readonly after: Millis
-  /** The share of the other nodes that know the news, 0..1. */
+  /** The fraction of the other nodes that have the update, 0..1. */
   readonly share: number
 }
 
-/** The most steps, each as long as one delay: enough for any cluster. */
+/** Each step lasts one message delay. This is enough for any cluster. */
 const STEPS_MAX = 20_000
 
 /**
- * The epidemic of Kermack and McKendrick in steps of one delay. In each step the share of nodes that do not know the
- * news is multiplied by e^-m, where m is the number of messages per node.
+ * The Kermack-McKendrick epidemic, in steps of one message delay. Each step multiplies the fraction
+ * of nodes without the update by e^-m, where m is the number of messages per node.
  */
 export function epidemic({ nodes, fanout, period, sends, delay }: Epidemic): KnowingShare[] {
   assert(nodes >= 2 && delay > 0, 'an epidemic needs two nodes and some delay')

@@ -1,6 +1,9 @@
-/** Figures of samples; null where there are none. */
+/** Summary statistics. Each is null if there are no samples. */
 
-/** A quantile by the nearest rank, so that it is one of the samples. @param sorted the samples, smallest first */
+/**
+ * A nearest-rank quantile, which is always one of the samples.
+ * @param sorted the samples in ascending order
+ */
 export function quantile(sorted: readonly number[], share: number): number | null {
   if (sorted.length === 0) return null
   const rank = Math.max(1, Math.ceil(share * sorted.length))

@@ -1,11 +1,11 @@
 /** The 95 % confidence interval of a mean, by Student's t. */
 import { mean } from './figures.js'
 
-/** Each is null of fewer than two samples. */
+/** All fields are null if there are fewer than two samples. */
 export interface MeanInterval {
-  /** The standard deviation of the samples, with n - 1. */
+  /** The sample standard deviation, with n - 1. */
   readonly deviation: number | null
-  /** Not cut at 0, so that mean ± half of the width stays true. */
+  /** Not clamped at 0, so that the interval stays symmetric around the mean. */
   readonly meanLow: number | null
   readonly meanHigh: number | null
 }
@@ -25,10 +25,13 @@ const FEW = [
   2.228139, 2.200985, 2.178813, 2.160369, 2.144787, 2.13145,
 ]
 
-/** The same quantile of the normal distribution. */
+/** The 0.975 quantile of the normal distribution. */
 const Z = 1.959963984540054
 
-/** Beyond the table by the expansion in 1/df (Abramowitz and Stegun, 26.7.5), which is off by less than 1e-6 there. */
+/**
+ * Beyond the table, uses the expansion in 1/df (Abramowitz and Stegun, 26.7.5), whose error there
+ * is below 1e-6.
+ */
 function studentT(df: number): number {
   const s = Z * Z
   const terms = [

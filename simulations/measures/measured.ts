@@ -1,4 +1,6 @@
-/** Runs a scenario and measures it, in steps, so that a caller can show the progress and stop before the end. */
+/**
+ * Runs and measures a scenario incrementally, so that the caller can show progress and stop early.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import { Run, type RunOutcome } from '../run.js'
 import type { Scenario } from '../scenario.js'
@@ -10,7 +12,7 @@ import { followedIn, troubledBy } from './trouble.js'
 
 export interface Measured {
   readonly traceHash: string
-  /** What was checked; undefined for a protocol of one's own. */
+  /** The result of the checks; undefined for a protocol with a separate implementation. */
   readonly outcome?: RunOutcome
   readonly recorded: Recorded
   readonly summary: Summary
@@ -20,16 +22,19 @@ export interface Measured {
 }
 
 export interface MeasuredOptions {
-  /** Whether the properties of the protocol are checked. Other protocols may violate them. */
+  /** Whether to check the protocol's invariants. Other variants may violate them. */
   readonly checked: boolean
   readonly transcript?: Transcript | undefined
 }
 
-/** A run that is measured, of whatever protocol. */
+/** A measured run of any protocol. */
 export interface Measuring {
   readonly now: Millis
   readonly end: Millis
-  /** Lets at most so much time pass, and at most so many events happen. @returns whether the run goes on */
+  /**
+   * Advances by at most `span` of virtual time and `most` events.
+   * @returns whether the run continues
+   */
   step(span: Millis, most?: number): boolean
   readonly measured: Measured
 }
@@ -75,7 +80,9 @@ export class MeasuredRun implements Measuring {
     }
   }
 
-  /** Plans calls of the recorder. The run has planned its faults already, so that these come first. */
+  /**
+   * The run has already scheduled its faults, so at equal times they precede these recorder calls.
+   */
   private plan(): void {
     const { run, recorder } = this
     for (const { at, fault } of this.scenario.steps)

@@ -1,6 +1,6 @@
 /**
- * Records what the report on a run needs: how news spread, false alarms, traffic, the number of different member tables,
- * and phi on one edge. It does not influence the run.
+ * Records the data for a run's report: update propagation, false alarms, traffic, the number of
+ * distinct member tables, and phi for one monitored peer. It does not influence the run.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { NodeEvent } from '../../src/cluster/node.js'
@@ -10,7 +10,7 @@ import { AlarmCount, type Alarms } from './alarms.js'
 import { Spreading, type SpreadNews, type Spread } from './spread.js'
 import { TrafficMeter, type TrafficWindow } from './traffic.js'
 
-/** The parts of a host that are needed here. */
+/** The subset of a host that the recorder reads. */
 export interface RecordedHost {
   readonly name: string
   readonly hostId: string
@@ -24,7 +24,7 @@ export interface RecordedHost {
     | undefined
 }
 
-/** The recorded events, as the nodes of any protocol can tell them. */
+/** The recorded events, in a form that any protocol can emit. */
 export type Noted =
   | { readonly kind: 'gossip.started'; readonly self: Pick<Identity, 'generation'> }
   | {
@@ -43,14 +43,14 @@ export interface Recorded {
   readonly spreads: readonly Spread[]
   readonly alarms: Readonly<Alarms>
   readonly traffic: readonly TrafficWindow[]
-  /** How many different member tables the running nodes had. */
+  /** The number of distinct member tables among the running nodes, over time. */
   readonly tables: readonly Sample[]
-  /** How many different sizes there were in `view.changed` events. */
+  /** The number of distinct sizes in `view.changed` events. */
   readonly viewSizes: number
-  /** The edge whose phi was recorded: its observer and its subject. */
+  /** The observer and the monitored peer whose phi was recorded. */
   readonly edge: { readonly by: string; readonly of: string } | null
   readonly phi: readonly Sample[]
-  /** When all member tables first had all nodes; null if they never had. */
+  /** When all member tables first contained all nodes; null if they never did. */
   readonly wholeAt: Millis | null
 }
 
@@ -60,17 +60,19 @@ export interface Sample {
 }
 
 export interface Watched {
-  /** Names of the nodes with faults. */
+  /** Names of the nodes that faults target. */
   readonly troubled: ReadonlySet<string>
   /** The node whose phi is recorded. */
   readonly followed: string | undefined
 }
 
-/** The time between two samples of the tables and of phi. */
+/** The interval between samples of the tables and of phi. */
 export const SAMPLE: Millis = 250
-/** Traffic is measured over so many samples, which makes a second. */
+/** Traffic is measured in windows of one second. */
 const SAMPLES_A_WINDOW = 4
-/** An edge that ends after fewer samples of phi is replaced by another one. */
+/**
+ * If monitoring stops after fewer phi samples than this, the recorder switches to another observer.
+ */
 const LEAST_PHI = 20
 
 export class RunRecorder implements Check {
@@ -80,18 +82,18 @@ export class RunRecorder implements Check {
   private readonly followed: string | undefined
   private readonly alarms: AlarmCount
   private readonly traffic = new TrafficMeter()
-  /** News that still spread, by kind and node; bounded by the scenario. */
+  /** Updates that are still propagating, by kind and node; bounded by the scenario. */
   private readonly open = new Map<string, Spreading>()
-  /** All news; bounded by the scenario. */
+  /** All tracked updates; bounded by the scenario. */
   private readonly spreads: Spreading[] = []
   /** The present generation of each node, by name; bounded by the nodes of the world. */
   private readonly generations = new Map<string, number>()
-  /** Names of the nodes that end or have ended; bounded by the nodes of the world. */
+  /** Names of the nodes that are stopping or have stopped; bounded by the nodes of the world. */
   private readonly ending = new Set<string>()
   /** Bounded by the sizes that a view can have. */
   private readonly sizes = new Set<number>()
   private readonly tables: Sample[] = [] // bounded by the length of the run
-  private readonly phi: Sample[] = [] // bounded likewise
+  private readonly phi: Sample[] = [] // bounded by the length of the run
   private edge: { readonly by: RecordedHost; readonly of: RecordedHost } | undefined
   private wholeAt: Millis | null = null
   private samples = 0
@@ -101,13 +103,12 @@ export class RunRecorder implements Check {
     this.alarms = new AlarmCount(watched.troubled)
   }
 
-  /** Sets the hosts to record. */
   look(hosts: readonly RecordedHost[]): void {
     this.hosts = hosts
     this.byName = new Map(hosts.map((host) => [host.name, host]))
   }
 
-  /** Something has happened to a node, of which all running nodes should learn. */
+  /** Starts tracking an update about a node, which all running nodes should receive. */
   news(news: SpreadNews, about: string, now: Millis): void {
     this.endNews(about, news)
     const audience = this.running().map(({ name }) => name)
@@ -116,7 +117,7 @@ export class RunRecorder implements Check {
     this.spreads.push(spreading)
   }
 
-  /** These nodes end, or announce that they will. */
+  /** Records that these nodes have stopped, or announced that they will. */
   end(names: readonly string[]): void {
     for (const name of names) {
       this.ending.add(name)
@@ -124,7 +125,6 @@ export class RunRecorder implements Check {
     }
   }
 
-  /** Takes an event of a node. */
   told(event: NodeEvent | Noted, { name: by }: RecordedHost, now: Millis): void {
     switch (event.kind) {
       case 'gossip.started':
@@ -193,7 +193,10 @@ export class RunRecorder implements Check {
     if (this.open.get(key)?.knows(by, now) === true) this.open.delete(key)
   }
 
-  /** Closes earlier news of a node that are outdated: after a restart its crash, after a crash its arrival. */
+  /**
+   * Stops tracking a node's superseded updates: its crash after a restart, or its join after a
+   * crash.
+   */
   private endNews(about: string, news: SpreadNews): void {
     if (news === 'fact') return
     for (const older of ['fall', 'departure', 'arrival'] as const) {
@@ -216,7 +219,10 @@ export class RunRecorder implements Check {
     else if (this.phi.length < LEAST_PHI) this.followAnother(now)
   }
 
-  /** Begins again with another edge, because edges change while the cluster forms. */
+  /**
+   * Restarts the phi series with another observer, because monitored peers change while the cluster
+   * forms.
+   */
   private followAnother(now: Millis): void {
     this.phi.length = 0
     this.edge = this.findEdge(now)

@@ -1,23 +1,25 @@
 /**
- * Records how a piece of news spreads: how long each node took to learn it. Nodes that end before they know do not count,
- * nor do those that still do not know when newer news has made this one outdated.
+ * Records how an update propagates: how long each node took to receive it. Nodes are excluded if
+ * they stop before receiving it, or still lack it when a newer update supersedes it.
  */
 import type { Millis } from '../../src/base/machine.js'
 
-/** fall: a crash or a drain; departure: a leave; arrival: a start; fact: a published fact. */
+/**
+ * `fall`: a crash or drain; `departure`: a leave; `arrival`: a start; `fact`: a metadata update.
+ */
 export type SpreadNews = 'fall' | 'departure' | 'arrival' | 'fact'
 
-/** How a piece of news has spread, as a plain value. */
+/** The propagation of one update, as plain data. */
 export interface Spread {
   readonly news: SpreadNews
-  /** The name of the node that the news is about. */
+  /** The name of the node that the update is about. */
   readonly about: string
   readonly since: Millis
-  /** How many nodes should learn it. */
+  /** The number of nodes that should receive the update. */
   readonly audience: number
-  /** How long each of the nodes took that know it, shortest first. */
+  /** The delay of each node that received the update, ascending. */
   readonly took: readonly Millis[]
-  /** The names of these nodes, in the same order. */
+  /** The names of the receiving nodes, in the order of `took`. */
   readonly who: readonly string[]
 }
 
@@ -25,13 +27,13 @@ export class Spreading {
   readonly news: SpreadNews
   readonly about: string
   readonly since: Millis
-  /** Whether newer news of the same node has made this one outdated. */
+  /** Whether a newer update about the same node has superseded this one. */
   private closed = false
-  /** Names of the nodes that do not know yet; bounded by the nodes of the world. */
+  /** Names of the nodes that have not received the update; bounded by the nodes of the world. */
   private readonly waiting: Set<string>
   /** Bounded by the nodes of the world. */
   private readonly took: Millis[] = []
-  /** Who took so long; bounded likewise. */
+  /** The node of each delay; bounded by the nodes of the world. */
   private readonly who: string[] = []
 
   constructor(news: SpreadNews, about: string, since: Millis, audience: readonly string[]) {
@@ -42,7 +44,10 @@ export class Spreading {
     this.waiting.delete(about)
   }
 
-  /** A node has learned the news. @returns whether all nodes know now */
+  /**
+   * Records that a node received the update.
+   * @returns whether all nodes have it now
+   */
   knows(name: string, now: Millis): boolean {
     if (!this.closed && this.waiting.delete(name)) {
       this.took.push(now - this.since)
@@ -51,12 +56,12 @@ export class Spreading {
     return this.waiting.size === 0
   }
 
-  /** A node ends, and so will not learn the news. */
+  /** Excludes a node that has stopped, and so will never receive the update. */
   ended(name: string): void {
     this.waiting.delete(name)
   }
 
-  /** Newer news has made this one outdated. */
+  /** Stops tracking, because a newer update has superseded this one. */
   overtaken(): void {
     this.closed = true
     this.waiting.clear()

@@ -1,11 +1,14 @@
-/** The figures of one run: flat, named with their units, the same for every scenario. */
+/**
+ * The measures of one run: a flat record whose keys include the unit and are the same for every
+ * scenario.
+ */
 import type { Millis } from '../../src/base/machine.js'
 import { endOfTrouble, type Scenario } from '../scenario.js'
 import { ascending, mean, most, quantile } from './figures.js'
 import type { Recorded } from './recorder.js'
 import type { SpreadNews } from './spread.js'
 
-/** A figure is null where the run had nothing to measure. */
+/** A measure is null if the run had nothing to measure. */
 export type Summary = Readonly<Record<string, number | null>>
 
 const NEWS: readonly (readonly [news: SpreadNews, measure: string])[] = [
@@ -38,7 +41,10 @@ export function summaryOf(recorded: Recorded, scenario: Scenario): Summary {
   }
 }
 
-/** How long nodes took to learn all news of a kind. `First` is the median of the times of the first node to learn each. */
+/**
+ * Summarizes the delays of all updates of one kind. `First` is the median, over the updates, of the
+ * first receiver's delay.
+ */
 function spreadFigures(recorded: Recorded, news: SpreadNews, name: string): Summary {
   const spreads = recorded.spreads.filter((each) => each.news === news && each.audience > 0)
   if (spreads.length === 0) return {}
@@ -54,12 +60,12 @@ function spreadFigures(recorded: Recorded, news: SpreadNews, name: string): Summ
   }
 }
 
-/** The news that changes member tables. Published facts do not. */
+/** The updates that change membership. Metadata updates do not. */
 const MEMBERSHIP: ReadonlySet<SpreadNews> = new Set(['fall', 'departure', 'arrival'])
 
 /**
- * The time from the last fault until all tables were the same for good, and right; null if they are not. The times of
- * the news count too, because all tables may change between two samples.
+ * The time from the last fault until all tables were permanently equal and correct; null if they
+ * never were. Propagation times count too, because all tables may change between two samples.
  */
 function agreedAfter({ tables, spreads }: Recorded, calmFrom: Millis): Millis | null {
   const lastDiffering = tables.findLastIndex(({ value }) => value > 1)

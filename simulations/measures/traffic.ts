@@ -1,7 +1,6 @@
-/** Measures the bytes that nodes send, with headers, in windows of time. */
+/** Measures the bytes that nodes send, including headers, in time windows. */
 import type { Millis } from '../../src/base/machine.js'
 
-/** The parts of a host that are needed here. */
 export interface Sender {
   readonly bytesSent: number
 }
@@ -9,9 +8,9 @@ export interface Sender {
 export interface TrafficWindow {
   /** The end of the window. */
   readonly at: Millis
-  /** The mean bytes a second of the nodes that run. */
+  /** The mean bytes per second of the running nodes. */
   readonly mean: number
-  /** The bytes a second of the node that sent most. */
+  /** The bytes per second of the busiest node. */
   readonly most: number
 }
 
@@ -22,7 +21,7 @@ export class TrafficMeter {
   private readonly before = new Map<Sender, number>()
   private since: Millis = 0
 
-  /** Ends a window, and begins the next one. */
+  /** Ends the current window and starts the next. */
   close(running: readonly Sender[], now: Millis): void {
     const seconds = (now - this.since) / 1000
     if (seconds <= 0) return

@@ -1,16 +1,20 @@
-/** Says which nodes of a scenario have faults, so that verdicts on the others are false alarms. */
+/**
+ * Determines which nodes a scenario's faults impair. Declaring any other running node down is a
+ * false alarm.
+ */
 import type { Fault } from '../fault.js'
 import type { Scenario } from '../scenario.js'
 
-/** The names of the nodes that may rightly be suspected although they run. */
+/** Returns the nodes that may legitimately be suspected while running. */
 export function troubledBy({ nodes, steps }: Scenario): ReadonlySet<string> {
   const all = nodes.map(({ name }) => name)
   return new Set(steps.flatMap(({ fault }) => (fault.kind === 'partition' ? all : namesIn(fault))))
 }
 
 /**
- * The nodes with which something is wrong while they run. Crashes, starts and orders do not count, and neither do faults
- * of all links or of whole datacenters, because then no node is healthier than the others.
+ * Returns the nodes that a fault impairs while they run. Crashes, starts and commands do not count.
+ * Neither do faults of all links or of whole datacenters, because no node is then healthier than
+ * the others.
  */
 function namesIn(fault: Fault): readonly string[] {
   switch (fault.kind) {
@@ -36,14 +40,20 @@ function namesIn(fault: Fault): readonly string[] {
   }
 }
 
-/** The smaller side of a cut, which counts as the faulty one; both where they are equal, and the one that is named. */
+/**
+ * The smaller side of a cut counts as the faulty one. Returns both if they are equal, or the only
+ * one that is specified.
+ */
 function fewer(one: readonly string[], other: readonly string[]): readonly string[] {
   if (one.length === 0 || other.length === 0) return [...one, ...other]
   if (one.length === other.length) return [...one, ...other]
   return one.length < other.length ? one : other
 }
 
-/** The node whose phi is recorded: the first with a fault or an order, else the last one. */
+/**
+ * Returns the node whose phi is recorded: the first target of a fault or command, or else the last
+ * node.
+ */
 export function followedIn({ nodes, steps }: Scenario): string | undefined {
   for (const { fault } of steps) {
     const [name] = 'nodes' in fault && fault.kind !== 'start' ? fault.nodes : namesIn(fault)

@@ -1,4 +1,4 @@
-/** The names and units of the figures of a run, as they are printed. */
+/** The printed labels and units of a run's measures. */
 import type { Summary } from './summary.js'
 
 export type Unit = 'ms' | 'bytes/s' | 'count'
@@ -26,7 +26,7 @@ function spreadWords(name: keyof typeof news): Record<string, Worded> {
   }
 }
 
-/** By the key in the summary, in the order in which they are printed. */
+/** By summary key, in print order. */
 export const measureWords: Readonly<Record<string, Worded>> = {
   ...spreadWords('detection'),
   ...spreadWords('departure'),
@@ -46,7 +46,7 @@ export const measureWords: Readonly<Record<string, Worded>> = {
   mostBytesPerSecond: { words: 'traffic per node, peak', unit: 'bytes/s' },
 }
 
-/** The figures in a comparison of configurations, with short names. */
+/** The measures in a comparison of protocols, with short column headers. */
 const COMPARED: readonly (readonly [key: string, short: string])[] = [
   ['detectionMedianMs', 'detect p50'],
   ['detectionLastMs', 'detect max'],
@@ -61,7 +61,7 @@ const COMPARED: readonly (readonly [key: string, short: string])[] = [
   ['steadyBytesPerSecond', 'traffic'],
 ]
 
-/** The figures of a comparison that are not 0 or absent in all of these runs. */
+/** Returns the columns that have a non-zero value in at least one run. */
 export function comparedIn(summaries: readonly Summary[]): (readonly [string, string])[] {
   return COMPARED.filter(([key]) =>
     summaries.some(
@@ -70,7 +70,7 @@ export function comparedIn(summaries: readonly Summary[]): (readonly [string, st
   ).map(([key, short]) => [key, short])
 }
 
-/** A figure with its unit, as in `3.67 s`, `203 ms` or `17`; a dash where there is none. */
+/** Formats a value with its unit, as in `3.67 s`, `203 ms` or `17`; a dash if there is no value. */
 export function figureText(value: number | null | undefined, unit: Unit): string {
   if (value === null || value === undefined) return '-'
   switch (unit) {

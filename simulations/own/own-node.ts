@@ -1,6 +1,6 @@
 /**
- * A node that runs a protocol from a module. It calls the module, checks what comes back, and keeps the set of members
- * that the node believes to be up.
+ * A simulated node that runs a custom protocol. It calls the protocol, validates the results, and
+ * tracks which members the node considers up.
  */
 import type { Address, Channel, StreamCloseReason, Millis } from '../../src/base/machine.js'
 import type { Machine } from '../../src/base/machine.js'
@@ -11,7 +11,6 @@ import type {
   SimulatedMemberEvent,
 } from '../../src/base/simulated-protocol.js'
 
-/** What the scenario asks of a node. */
 export type ScenarioOrder =
   | { readonly kind: 'leave' }
   | { readonly kind: 'publish'; readonly key: string; readonly value: Uint8Array }
@@ -20,7 +19,7 @@ type Effects = readonly SimulatedEffect[]
 
 const NEWS: ReadonlySet<unknown> = new Set(['up', 'down', 'suspect', 'refuted', 'fact'])
 
-/** A mistake in the module of a protocol, in words for its author. */
+/** A bug in a custom protocol, with a message for its author. */
 export class ProtocolError extends Error {
   override readonly name = 'ProtocolError'
 }
@@ -28,11 +27,14 @@ export class ProtocolError extends Error {
 export class OwnNode implements Machine<ScenarioOrder, SimulatedMemberEvent> {
   private readonly name: string
   private readonly machine: SimulatedMachine
-  /** The members that are up as far as this node knows, itself included; bounded by the nodes of the scenario. */
+  /**
+   * The members that this node considers up, including itself; bounded by the nodes of the
+   * scenario.
+   */
   private readonly up: Set<string>
   private sum = 0
 
-  /** @param members that it knows to be up from the beginning */
+  /** @param members the members that are known to be up from the start */
   constructor(name: string, members: readonly string[], start: () => SimulatedMachine) {
     this.name = name
     this.up = new Set()
@@ -49,12 +51,12 @@ export class OwnNode implements Machine<ScenarioOrder, SimulatedMemberEvent> {
     throw new ProtocolError(`wakeAt of ${this.name} must be a time, not ${String(at)}`)
   }
 
-  /** The beliefs of this node, in the form of a member table. */
+  /** This node's view, in the shape of a member table. */
   get table() {
     return { digest: this.sum, present: this.up.size }
   }
 
-  /** No protocol but ours has a phi to record. */
+  /** Only murmur's protocol exposes phi. */
   phi(): null {
     return null
   }
@@ -140,7 +142,7 @@ function isEffect(value: unknown): value is SimulatedEffect {
   )
 }
 
-/** The words of an error and the first place in its stack, which is in the module. */
+/** Returns an error's message and its top stack frame, which is in the protocol's module. */
 function whereOf(thrown: unknown): string {
   const text = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown)
   const [words = '', place = ''] = text.split(/\n(?= {4}at )/)

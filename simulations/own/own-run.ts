@@ -1,7 +1,7 @@
 /**
- * Runs a scenario with a protocol from a module, or one of other authors that is built in, and measures the same as of our
- * own. Its nodes live in the same virtual network and have the same faults. Properties are not checked: what it promises is
- * not known here.
+ * Runs a scenario with a custom or built-in third-party protocol, with the same virtual network,
+ * faults and measurements as murmur's. No invariants are checked, because the protocol's guarantees
+ * are unknown.
  */
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -39,13 +39,13 @@ export class OwnRun implements Measuring {
   private readonly own: OwnProtocol
   private readonly recorder: RunRecorder
   private readonly kernel: Kernel<OwnNode, ScenarioOrder, SimulatedMemberEvent>
-  /** The nodes that know each other from the beginning; bounded by the scenario. */
+  /** The nodes that start as a formed cluster; bounded by the scenario. */
   private settled: readonly SimulatedMember[] = []
   /** The names of all nodes; bounded by the scenario. */
   private readonly names: ReadonlySet<string>
-  /** When each node was started last, by its own clock; bounded by the scenario. */
+  /** When each node last started, by its own clock; bounded by the scenario. */
   private readonly starts = new Map<string, Millis>()
-  /** The lists that the nodes were given, by name; bounded by the scenario. */
+  /** The seed list passed to each node, by name; bounded by the scenario. */
   private readonly seeds = new Map<string, Address[]>()
 
   constructor(scenario: Scenario, seed: number, own: OwnProtocol) {
@@ -98,7 +98,8 @@ export class OwnRun implements Measuring {
       const startAt = nodes[i]?.startAt ?? null
       if (!isFirst(i) && startAt !== null) kernel.after(startAt, () => this.begin(host))
     }
-    // As in a run of ours, a fault comes before the record of it, and both before a sample.
+    // As in a murmur run, at equal times the order is: fault, its registration with the recorder,
+    // sample.
     for (const { at, fault } of steps) kernel.after(at, () => this.inflict(fault))
     for (const { at, fault } of steps) kernel.after(at, () => announce(recorder, fault, this.now))
     for (let at = SAMPLE; at <= this.end; at += SAMPLE) kernel.after(at, () => recorder.sample(at))
@@ -108,7 +109,7 @@ export class OwnRun implements Measuring {
     if (host.node !== undefined) return
     this.kernel.begin(host, [])
     this.note(host, { kind: 'gossip.started', self: { generation: host.life } })
-    // The kernel reads when to wake a machine after each of its steps, and this one has made none yet.
+    // Run an empty step, because the kernel reads a machine's wake-up time only after a step.
     this.kernel.drive(host, () => [])
   }
 
@@ -151,12 +152,13 @@ export class OwnRun implements Measuring {
       }
       case 'readdress':
         disturb(kernel, fault, (host) => this.begin(host))
-        // Our agents resolve their seeds again, and so find hosts that have moved.
+        // Update the seed lists in place, because murmur's agents also re-resolve their seeds and
+        // find moved hosts.
         return this.seeds.forEach((seeds, name) => seeds.splice(0, SEEDS, ...this.seedsOf(name)))
       case 'ban':
         throw new ProtocolError("the scenario has a ban, which only murmur's protocol supports")
       case 'wall':
-        // These machines are given no wall clock.
+        // These protocols have no wall clock.
         return
       default:
         return disturb(kernel, fault, (host) => this.begin(host))
@@ -174,7 +176,7 @@ export class OwnRun implements Measuring {
         note({ kind: 'member.up', member })
         break
       case 'down':
-        // It ended by a crash or after a leave: the recorder knows which.
+        // Report both: only the recorder knows whether the member crashed or left.
         note({ kind: 'member.down', member })
         note({ kind: 'member.left', member })
         break

@@ -1,10 +1,13 @@
-/** How long Cassandra's detector takes in a cluster of a hundred: the one number on it in section 6 of its paper. */
+/**
+ * Reproduces the only failure detector figure in the Cassandra paper (section 6): the detection
+ * time in a cluster of 100 nodes.
+ */
 import { mean } from '../measures/figures.js'
 import { intervalOf } from '../measures/interval.js'
 import { nodeName, nodesOf, scenarioOf } from '../scenarios/cluster.js'
 import { protocol, runOf, type Paper } from './paper.js'
 
-/** By threshold; 8 is the default of Cassandra. */
+/** By threshold; 8 is Cassandra's default. */
 const PUBLISHED = [
   ['5', '15 s (about)'],
   ['8', '-'],
@@ -12,7 +15,7 @@ const PUBLISHED = [
 
 const NODES = 100
 const SEEDS = 3
-/** Until then the windows fill, so that their first sample no longer counts. */
+/** Late enough for the sampling windows to fill, so that their initial value no longer matters. */
 const CRASH_AT = 60_000
 
 const scenario = scenarioOf('detection', {

@@ -1,4 +1,4 @@
-/** The experiments that can be repeated, by the names of their papers. */
+/** The published experiments that can be reproduced. */
 import { cassandra } from './cassandra.js'
 import { lifeguard } from './lifeguard.js'
 import type { Paper } from './paper.js'

@@ -1,9 +1,14 @@
-/** False positives of SWIM with the parts of Lifeguard: Table IV of its paper. */
+/**
+ * Reproduces Table IV of the Lifeguard paper: SWIM's false positives with each part of Lifeguard.
+ */
 import { Random } from '../../src/base/random.js'
 import { stall } from '../scenarios/stall.js'
 import { protocol, runOf, type Paper } from './paper.js'
 
-/** By configuration: FP and FP-, as shares of plain SWIM's in percent. */
+/**
+ * By variant: the paper's FP and FP- (false positives at healthy members), as a percentage of plain
+ * SWIM's.
+ */
 const PUBLISHED = [
   ['swim', '100', '100'],
   ['swim+probe', '67.7', '32.9'],
@@ -12,7 +17,7 @@ const PUBLISHED = [
   ['lifeguard', '1.5', '1.9'],
 ] as const
 
-/** One cell of the paper's grid, for a quarter of its time. */
+/** One cell of the paper's parameter grid, run for a quarter of its duration. */
 const CELL = { nodes: 128, stalled: 16, stop: 8192, run: 64, span: 32_768 }
 
 export const lifeguard: Paper = {

@@ -1,6 +1,6 @@
 /**
- * An experiment from the literature that can be repeated here: what to run, and how its published
- * figures stand beside ours. Every published value was read in the source that is named.
+ * A published experiment that can be reproduced here: what to run, and how to compare the results.
+ * Every published value was read from the cited source.
  */
 import type { OwnSource, ProtocolVariant } from '../configurations.js'
 import type { Summary } from '../measures/summary.js'
@@ -11,15 +11,15 @@ export interface Paper {
   readonly name: string
   /** Authors, title, venue, and the figure or table. */
   readonly source: string
-  /** What the figure is known for, in a sentence. */
+  /** The paper's claim, in one sentence. */
   readonly shows: string
-  /** The parameters of both, and where ours are smaller. */
+  /** The parameters of the paper and of the reproduction, including any reduction in scale. */
   readonly setting: string
   readonly runs: readonly PaperRun[]
-  /** @param of the figures of each run, in the order of `runs` */
+  /** @param of the measures of each run, in the order of `runs` */
   readonly table: (of: readonly Summary[]) => Comparison
   readonly plot: PaperPlot
-  /** Where ours differ, and why. */
+  /** How the reproduced results differ, and why. */
   readonly differs: string
 }
 
@@ -29,16 +29,19 @@ export interface PaperRun {
   readonly own: OwnSource | undefined
 }
 
-/** What `--figure` draws of the table, against its first column. */
+/** The table columns that `--figure` plots against the first column. */
 interface PaperPlot {
   readonly title: string
   readonly unit: string
-  /** The indexes of two columns, whose cells begin with a number where they have one. */
+  /**
+   * The indexes of the measured and the published column. Cells that do not start with a number are
+   * skipped.
+   */
   readonly here: number
   readonly published: number
 }
 
-/** The published values stand in the last columns. */
+/** The published values are in the last columns. */
 export interface Comparison {
   readonly head: readonly string[]
   readonly rows: readonly (readonly string[])[]

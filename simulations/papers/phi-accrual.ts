@@ -1,6 +1,7 @@
 /**
- * What the threshold of an accrual detector trades: Figures 8 and 9 of its report. Heartbeats are
- * drawn here as the report describes them, and judged by the detector that `--compare phi-accrual` runs.
+ * Reproduces Figures 8 and 9 of the phi accrual report: the trade-off between mistakes and
+ * detection time. Heartbeats are generated as the report describes, and fed to the detector of
+ * `--compare phi-accrual`.
  */
 import { Random } from '../../src/base/random.js'
 import { ln } from '../../src/base/math.js'
@@ -8,7 +9,7 @@ import { Intervals } from '../protocols/intervals.js'
 import { timeoutOf } from '../protocols/phi-accrual.js'
 import type { Paper } from './paper.js'
 
-/** By threshold: mistakes a second, and the time until a crash is detected, in seconds. */
+/** By threshold: mistakes per second, and the detection time in seconds. */
 const PUBLISHED = [
   [1, '0.087', '0.258'],
   [2, '0.050', '0.269'],
@@ -24,13 +25,16 @@ const PUBLISHED = [
   [16, '0.0011', '2.567'],
 ] as const
 
-/** Milliseconds, as the report measured them. */
+/** The interval and round trip are as measured in the report. */
 const INTERVAL = 103.5
 const ROUND_TRIP = 283.3
 const SAMPLES = 1000
-/** An hour and a half; the report has a week. */
+/** An hour and a half; the report covers a week. */
 const HEARTBEATS = 50_000
-/** One heartbeat of so many is late, by so much on average: chosen to fit the report's times up to 8. */
+/**
+ * The frequency and mean delay of late heartbeats are fitted to the report's detection times up to
+ * phi 8.
+ */
 const LATE = 100
 const LATENESS = 50
 
@@ -65,12 +69,12 @@ export const phiAccrual: Paper = {
 }
 
 interface Judged {
-  /** A second. */
+  /** Per second. */
   readonly mistakes: number
   readonly detection: number
 }
 
-/** Each silence is judged by the window as it was when it began. */
+/** Each interval is evaluated against the window as it was when the interval began. */
 function judged(): Judged[] {
   const random = Random.from(1)
   const limits = PUBLISHED.map(([phi]) =>
@@ -82,7 +86,7 @@ function judged(): Judged[] {
   let before = 0
   for (let i = 0; i < HEARTBEATS + SAMPLES; i++) {
     const late = random.int(LATE) === 0 ? -LATENESS * ln(random.between(1e-9, 1)) : 0
-    // One that is overtaken says nothing new.
+    // An overtaken heartbeat carries no new information.
     const arrival = Math.max(before, i * INTERVAL + late)
     const silence = arrival - before
     before = arrival

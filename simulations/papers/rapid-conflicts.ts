@@ -1,4 +1,7 @@
-/** How often Rapid's cut detector proposes too early: Figure 11 of its paper, by the detector that `--compare rapid` runs. */
+/**
+ * Reproduces Figure 11 of the Rapid paper: how often the cut detector proposes too early. Uses the
+ * detector of `--compare rapid`.
+ */
 import { Random } from '../../src/base/random.js'
 import { CutDetector } from '../protocols/rapid/cut-detector.js'
 import type { Paper } from './paper.js'
@@ -38,7 +41,7 @@ export const rapidConflicts: Paper = {
     'other, as one of them does in about 2 % of the draws from a thousand.',
 }
 
-/** In percent. */
+/** The percentage of alert orderings that lead to an incomplete cut. */
 export function conflictRate(H: number, L: number, orders = ORDERS): number {
   const random = Random.from(1)
   const alerts = Array.from({ length: FAILURES * K }, (_, i) => ({

@@ -1,11 +1,17 @@
-/** How many sizes of the cluster applications see while it forms: Table 1 of Rapid. */
+/**
+ * Reproduces Table 1 of the Rapid paper: how many distinct cluster sizes applications see during
+ * bootstrap.
+ */
 import { Random } from '../../src/base/random.js'
 import { bootstrap } from '../scenarios/bootstrap.js'
 import { protocol, runOf, type Paper } from './paper.js'
 
 const NODES = 50
 
-/** Of 1,000 processes. Memberlist tells each change at once, as SWIM does here without a quiet time. */
+/**
+ * The published values are for 1,000 processes. Memberlist reports each change at once, like SWIM
+ * without debouncing here.
+ */
 const ROWS = [
   [
     'swim, without debouncing',

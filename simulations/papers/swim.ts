@@ -1,4 +1,7 @@
-/** The time until a crash is first detected does not grow with the group: Figure 3(a) of SWIM. */
+/**
+ * Reproduces Figure 3(a) of the SWIM paper: the time to the first detection of a crash is
+ * independent of the group size.
+ */
 import { Random } from '../../src/base/random.js'
 import { suspicionTimeout } from '../../src/gossip/detector/failure-detector.js'
 import { mean } from '../measures/figures.js'
@@ -6,7 +9,7 @@ import type { Summary } from '../measures/summary.js'
 import { detection } from '../scenarios/detection.js'
 import { protocol, runOf, type Paper } from './paper.js'
 
-/** By size: the mean of the crashes that the figure shows for groups around it, in periods. */
+/** By size: the mean of the figure's data points for nearby group sizes, in protocol periods. */
 const PUBLISHED = [
   [12, '1.11 (9 to 12)'],
   [20, '1.98 (18 to 21)'],
@@ -16,9 +19,11 @@ const PUBLISHED = [
 
 const SEEDS = 25
 const PERIOD = 2000
-/** The shortest suspicion that can be set: the paper times the accusation, not the end of it. */
+/**
+ * The lowest allowed value, because the paper measures the start of a suspicion, not its timeout.
+ */
 const SUSPICION_FACTOR = 0.1
-/** Plain SWIM's suspicion has one length: no confirmation shortens it. */
+/** Plain SWIM has a fixed suspicion timeout, which confirmations do not shorten. */
 const PLAIN_SUSPICION = {
   suspicionFactor: SUSPICION_FACTOR,
   suspicionRange: 1,
@@ -59,7 +64,6 @@ export const swim: Paper = {
     'probe in shuffled round-robin order instead of at random.',
 }
 
-/** Milliseconds from the crash of a run to the first verdict. */
 function detectedAfter({ detectionFirstMs }: Summary): number {
   if (typeof detectionFirstMs === 'number') return detectionFirstMs
   throw new RangeError('no node detected the crash in one of the runs')

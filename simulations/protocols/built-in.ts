@@ -1,6 +1,6 @@
 /**
- * What the protocols of other authors have in common here. Each is written anew from its sources, against the contract
- * of a protocol of one's own, and is measured as such a one is.
+ * Shared support for the built-in third-party protocols. Each is reimplemented from its sources
+ * against the custom protocol interface, and is measured like a custom protocol.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import { Writer } from '../../src/base/bytes.js'
@@ -24,7 +24,7 @@ export interface BuiltIn extends SimulatedProtocol {
   readonly name: string
   readonly says: string
   readonly settings: SettingDeclarations
-  /** What is wrong with values that are valid one by one. */
+  /** Reports conflicts between values that are individually valid. */
   readonly conflicts: (given: SimulatedNode['settings']) => readonly SettingProblem[]
 }
 
@@ -34,7 +34,7 @@ interface Declared<D extends SettingDeclarations> extends Pick<BuiltIn, 'name' |
   readonly start: (node: SimulatedNode, settings: SettingValues<D>) => SimulatedMachine
 }
 
-/** Makes a protocol whose functions get their settings with types. */
+/** Defines a protocol whose functions receive typed settings. */
 export function builtIn<const D extends SettingDeclarations>(declared: Declared<D>): BuiltIn {
   const { settings, conflicts = () => [], start } = declared
   return {
@@ -44,14 +44,14 @@ export function builtIn<const D extends SettingDeclarations>(declared: Declared<
   }
 }
 
-/** A name, an address or a key. */
+/** The codec for a name, an address or a key. */
 export const word = text(1024)
-/** Items of a list: more than a simulation has nodes. */
+/** Exceeds the number of nodes in any simulation. */
 export const ITEMS_MAX = 100_000
-/** The longest message, which names all nodes. */
+/** Large enough for a message that lists all nodes. */
 const BYTES_MAX = 1 << 21
 
-/** One for all nodes, made when the first of them sends. */
+/** Shared by all nodes, and allocated on first use. */
 let writer: Writer | undefined
 
 /** Collects the effects of a step. */
@@ -61,13 +61,15 @@ export class StepEffects<M> {
   /** Bounded by one step. */
   private effects: SimulatedEffect[] = []
 
-  /** @param via `stream`: over connections that stay open */
+  /** @param via `stream` sends over persistent connections */
   constructor(codec: Codec<M>, via: 'send' | 'stream') {
     this.codec = codec
     this.via = via
   }
 
-  /** The virtual network loses bytes and repeats them, and never changes them. */
+  /**
+   * Cannot fail, because the virtual network drops and duplicates messages but never corrupts them.
+   */
   read(bytes: Uint8Array): M {
     return assertDefined(decodeBytes(this.codec, bytes), 'a message')
   }
@@ -95,9 +97,9 @@ export class StepEffects<M> {
   }
 }
 
-/** One life of a node. */
+/** Identifies one process of a node. */
 interface Life {
   readonly name: string
-  /** In whole milliseconds. */
+  /** In integer milliseconds. */
   readonly started: Millis
 }

@@ -1,10 +1,12 @@
 /**
- * The gossip and the failure detector of Apache Cassandra (Lakshman and Malik, 2009, section 5.3), as `Gossiper` and
- * `FailureDetector` of its 3.x line have them. Each second a node raises its heartbeat, and exchanges what is newer with a
- * live node in three messages over TCP. Any newer heartbeat is a sign of life, whoever brings it. Each node convicts for
- * itself, and no verdict is passed on.
+ * The gossip and failure detector of Apache Cassandra (Lakshman and Malik, 2009, section 5.3),
+ * following `Gossiper` and `FailureDetector` in version 3.x. Every second, a node increments its
+ * heartbeat and exchanges newer state with a live node in three messages over TCP. Any newer
+ * heartbeat is a sign of life, even if it is relayed. Each node convicts independently, and
+ * convictions are not gossiped.
  *
- * Left out: the shadow round, tokens, and removal with its quarantine. A node that leaves shuts down, which is believed at once also at second hand.
+ * Omitted: the shadow round, tokens, and removal with its quarantine. A leave is modelled as a
+ * shutdown, which takes effect immediately even when it is learned indirectly.
  */
 import { blob, list, struct, union, varint, type Infer } from '../../src/base/codec.js'
 import type { Address, Millis } from '../../src/base/machine.js'
@@ -63,14 +65,17 @@ export const cassandra = builtIn({
 })
 
 const SAMPLES = 1000
-/** With exponential intervals phi is the silence in mean intervals, divided by this. */
+/** With exponential intervals, phi is the silence divided by the mean interval and by ln 10. */
 const LN10 = ln(10)
-/** The version of a node that has shut down, which no heartbeat outdoes. */
+/** The version of a node that has shut down, which exceeds every heartbeat. */
 const SHUT_DOWN = 2 ** 31 - 1
-/** A longer fact is not published, and counts as missed. */
+/** A longer value is not published, and counts as missed. */
 const VALUE_MAX = 1 << 16
 
-/** `started` is Cassandra's generation; `version` counts heartbeats and facts alike. */
+/**
+ * `started` is Cassandra's generation; `version` is incremented by both heartbeats and metadata
+ * updates.
+ */
 const digest = { name: word, started: varint, version: varint }
 const Digest = struct(digest)
 const Fact = struct({ key: word, value: blob(VALUE_MAX), version: varint })
@@ -91,12 +96,14 @@ interface Endpoint {
   readonly address: Address
   readonly started: Millis
   version: number
-  /** The latest of each key. */
+  /** The latest value of each key. */
   facts: State['facts']
-  /** `new`: heard of, and not yet answering. Such a one is in neither of the sets that gossip picks from. */
+  /**
+   * `new`: known from gossip, but has not responded yet. Such an endpoint is never picked as a
+   * gossip target.
+   */
   status: 'new' | 'live' | 'unreachable'
   readonly window: Intervals
-  /** When a newer heartbeat came last. */
   last: Millis
 }
 
@@ -173,7 +180,10 @@ class Gossiper implements SimulatedMachine {
     return this.out.take()
   }
 
-  /** A live node; sometimes an unreachable one, so that it is found again; sometimes a seed, so that islands meet. */
+  /**
+   * Picks a live node, sometimes an unreachable one so that it is rediscovered, and sometimes a
+   * seed so that partitions merge.
+   */
   private partners(): Address[] {
     const { random, seeds } = this.node
     const [live, unreachable] = [this.addressesOf('live'), this.addressesOf('unreachable')]
@@ -205,7 +215,7 @@ class Gossiper implements SimulatedMachine {
         this.mark(each, 'unreachable')
   }
 
-  /** What to ask for, where the digest is newer than what is known here. */
+  /** Returns the digest to request, if the peer's digest is newer than the local state. */
   private lacking({ name, started, version }: Digest): Digest[] {
     const mine = this.endpoints.get(name)
     if (mine === undefined || mine.started < started) return [{ name, started, version: 0 }]
@@ -238,7 +248,8 @@ class Gossiper implements SimulatedMachine {
     }
     endpoint.version = Math.max(known, state.version)
     if (endpoint.version === SHUT_DOWN) this.mark(endpoint, 'unreachable')
-    // Hearsay ends a silence, but only its own answer brings a node back.
+    // A relayed heartbeat resets the silence, but only a direct echo response marks a node live
+    // again.
     else if (endpoint.status !== 'live') this.out.send([endpoint.address], { kind: 'echo' })
   }
 
@@ -248,7 +259,9 @@ class Gossiper implements SimulatedMachine {
     endpoint.last = now
   }
 
-  /** Takes a node, or a new generation of it. One that restarts before it is convicted stays live. */
+  /**
+   * Adds a node or a new generation of it. A node that restarts before it is convicted stays live.
+   */
   private meet(met: Pick<Endpoint, 'name' | 'address' | 'started'>, now: Millis): Endpoint {
     const { name, address, started } = met
     const former = this.endpoints.get(name)

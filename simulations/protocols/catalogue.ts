@@ -1,4 +1,4 @@
-/** The protocols of other authors that `--compare` knows by name. */
+/** The third-party protocols that `--compare` accepts by name. */
 import type { BuiltIn } from './built-in.js'
 import { cassandra } from './cassandra.js'
 import { phiAccrual } from './phi-accrual.js'

@@ -1,12 +1,12 @@
 /**
- * The sampling window of an accrual detector. Every node has one for every other, so it takes memory only as it fills,
- * which that of our own detector does not.
+ * The sampling window of an accrual detector. Every node has one per peer, so unlike the window of
+ * murmur's detector it allocates memory only as it fills.
  */
 import type { Millis } from '../../src/base/machine.js'
 
 export class Intervals {
   private readonly size: number
-  /** A ring once it is full; bounded by `size`. */
+  /** A ring buffer once it is full; bounded by `size`. */
   private readonly samples: Millis[] = []
   private added = 0
   private sum = 0

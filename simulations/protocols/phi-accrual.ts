@@ -1,10 +1,11 @@
 /**
- * The phi accrual failure detector (Hayashibara, Défago, Yared and Katayama, report IS-RR-2004-010 of JAIST, section IV):
- * heartbeats in datagrams, whose intervals are taken for normal. A node is down while the probability of so long a silence
- * is below 10^-threshold.
+ * The phi accrual failure detector (Hayashibara, Défago, Yared and Katayama, report IS-RR-2004-010
+ * of JAIST, section IV). Heartbeats are datagrams whose intervals are assumed to be normally
+ * distributed. A node is down while the probability of its silence is below 10^-threshold.
  *
- * The report has one sender and one receiver. Here every node is both for every other. So that nodes meet, a heartbeat names
- * one more address. A node that leaves only falls silent, and facts do not spread.
+ * The report has one sender and one receiver; here every node monitors every other. For discovery,
+ * each heartbeat carries one more address: if a knows b and c, its heartbeats eventually introduce
+ * b to c. A leaving node just goes silent, and metadata is not propagated.
  */
 import { struct, varint, type Infer } from '../../src/base/codec.js'
 import type { Address, Millis } from '../../src/base/machine.js'
@@ -65,12 +66,15 @@ export const phiAccrual = builtIn({
   start: (node, settings) => new Heartbeats(node, settings),
 })
 
-/** The report judges only with a full window, which takes longer than a run. Until so many intervals are seen they are assumed. */
+/**
+ * The report requires a full window, which takes longer than a run to fill. Until this many
+ * intervals have been seen, an assumed distribution is used.
+ */
 const WARM = 10
-/** The deviation that is assumed so long, as a share of the interval. */
+/** The standard deviation assumed during warm-up, as a fraction of the interval. */
 const COLD_DEVIATION = 0.25
 
-/** Makes the function that says after what silence phi reaches the threshold. */
+/** Returns a function that computes the silence after which phi reaches the threshold. */
 export function timeoutOf(settings: Settings): (window: Intervals) => Millis {
   const { interval, threshold, minStdDeviation } = settings
   const deviations = normalDeviations(threshold)
@@ -105,7 +109,7 @@ interface Watched {
   readonly name: string
   readonly started: Millis
   readonly window: Intervals
-  /** Of the latest heartbeat; 0 before the first. */
+  /** The sequence number of the latest heartbeat; 0 before the first. */
   sequence: number
   last: Millis
   /** When phi reaches the threshold; Infinity while the node is down. */
@@ -120,7 +124,7 @@ class Heartbeats implements SimulatedMachine {
   private readonly out = new StepEffects<Infer<typeof Heartbeat>>(Heartbeat, 'send')
   /** By name; bounded by the nodes. */
   private readonly watched = new Map<string, Watched>()
-  /** Where heartbeats go; bounded by the addresses of the run. */
+  /** The destinations of heartbeats; bounded by the addresses of the run. */
   private readonly addresses: Set<Address>
   private beatAt: Millis
   private sequence = 0
@@ -161,7 +165,8 @@ class Heartbeats implements SimulatedMachine {
     if (peer.sequence > 0) peer.window.add(now - peer.last)
     peer.sequence = sequence
     peer.last = now
-    // Without jitter the deviation is 0, and a heartbeat that is on time must still come first.
+    // Without jitter the deviation is 0, so add a margin to let a punctual heartbeat precede the
+    // deadline.
     peer.deadline = now + this.timeout(peer.window) + 0.01
     this.wakeAt = Math.min(this.wakeAt, peer.deadline)
     return this.out.take()

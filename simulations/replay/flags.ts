@@ -1,6 +1,6 @@
 /** The options of `murmur replay`. */
 export interface ReplayFlags {
-  /** Milliseconds after the beginning of the file, or epoch milliseconds. */
+  /** Milliseconds after the start of the file, or epoch milliseconds. */
   readonly until?:
     | { readonly kind: 'after'; readonly millis: number }
     | { readonly kind: 'at'; readonly wall: number }

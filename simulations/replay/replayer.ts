@@ -1,6 +1,6 @@
 /**
- * Runs a recorded node again: the same inputs at the same times must have the same effects. Stops
- * at the end, at a time, at an event, or at the first step that differs from its record.
+ * Replays a recorded node: the same inputs at the same times must produce the same effects. Stops
+ * at the end, at a time, at an event, or at the first step that differs from the recording.
  */
 import type { Effect, Millis } from '../../src/base/machine.js'
 import type { Node, NodeCommand, NodeEvent } from '../../src/cluster/node.js'
@@ -11,18 +11,17 @@ import type { Input, StepOutcome, Trace } from '../../src/agent/recording/trace.
 
 export type Until =
   | { readonly kind: 'end' }
-  /** No step later than this, in epoch milliseconds, is taken. */
+  /** Stop before any step later than this, in epoch milliseconds. */
   | { readonly kind: 'time'; readonly wall: number }
-  /** The step in which such an event is told is the last. */
+  /** Stop after the step that emits an event of this kind. */
   | { readonly kind: 'event'; readonly event: string }
 
-/** A step that was taken again. */
 export interface Replayed {
   /** Counts from 1 over all segments. */
   readonly number: number
   readonly now: Millis
   readonly input: Input<NodeCommand>
-  /** Empty where it threw. */
+  /** Empty if the step threw. */
   readonly effects: readonly Effect<NodeEvent>[]
   readonly outcome: StepOutcome
 }
@@ -39,9 +38,9 @@ export type ReplayStop =
 
 export interface Replay {
   readonly stop: ReplayStop
-  /** Steps taken again, all the same as their records. */
+  /** The number of steps replayed, all of which matched the recording. */
   readonly steps: number
-  /** The machine's time of the last of them. */
+  /** The node's time at the last matching step. */
   readonly now: Millis
   readonly traceHash: string
 }
@@ -61,12 +60,12 @@ export class Replayer {
     this.now = recording.head.now
   }
 
-  /** Epoch milliseconds of a time of the machine. */
+  /** Converts a time of the node to epoch milliseconds. */
   wall(now: Millis): number {
     return this.recording.head.wall + now - this.recording.head.now
   }
 
-  /** @param onStep told of every step, before a difference is looked for */
+  /** @param onStep called for every step, before it is compared with the recording */
   run(until: Until, onStep: (step: Replayed) => void = () => undefined): Replay {
     for (;;) {
       const stop = this.step(until, onStep)

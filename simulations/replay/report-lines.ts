@@ -1,4 +1,7 @@
-/** The report of a replay as text: how far it went and why it stopped, then the node at that moment. */
+/**
+ * Formats a replay report as text: how far it got, why it stopped, and the node's state at that
+ * point.
+ */
 import { formatPhi } from '../../src/cli/layout/phi.js'
 import { formatStatus } from '../../src/cli/layout/status.js'
 import { formatPaddedTable, formatTable } from '../../src/cli/layout/table.js'
@@ -6,7 +9,7 @@ import { formatClockTime, formatDateTime, formatElapsed } from '../../src/cli/la
 import type { Colours } from '../../src/cli/command-context.js'
 import type { DifferenceReport, Report } from './report.js'
 
-/** Entries of evidence shown; all of them are in the JSON. */
+/** The JSON output has all entries. */
 const EVIDENCE_SHOWN = 20
 
 export function reportLines(report: Report, colours: Colours): string[] {

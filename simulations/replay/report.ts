@@ -14,14 +14,16 @@ export interface Report {
   /** Wall times, ISO 8601. */
   readonly began: string
   readonly at: string
-  /** How many steps of this segment had the recorded outcome. */
+  /** The number of steps in this segment that matched the recording. */
   readonly steps: number
-  /** The number of the last of these steps, counted over all segments. */
+  /** The number of the last matching step, counted over all segments. */
   readonly step: number
-  /** Why the replay ended there. */
+  /** Why the replay stopped. */
   readonly stopped: 'end' | 'cut' | 'damaged' | 'time' | 'event' | 'difference'
   readonly traceHash: string
-  /** The hash that the agent wrote at the end of the segment; null where the replay did not get there. */
+  /**
+   * The hash that the agent wrote at the end of the segment; null if the replay did not reach it.
+   */
   readonly recordedHash: string | null
   readonly difference: DifferenceReport | null
   readonly status: ClusterStatus

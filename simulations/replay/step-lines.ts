@@ -1,4 +1,4 @@
-/** One step of a replay in words: its time and input, and below them its effects. */
+/** Formats one replayed step: its time and input, followed by its effects. */
 import { toEventPayload } from '../../src/agent/events/events.js'
 import type { StepOutcome, EffectFingerprint } from '../../src/agent/recording/trace.js'
 import type { Replayed } from './replayer.js'
@@ -10,7 +10,10 @@ import { computeInstanceId, type HostId, type InstanceId } from '../../src/gossi
 import type { MessageLabels } from '../../src/gossip/wire/format-message.js'
 import { formatEventSummary } from '../../src/cli/layout/event-text.js'
 
-/** Names for the tags in messages. The members of the node are read again when an unknown tag comes. */
+/**
+ * Resolves the instance IDs in messages to node names. An unknown ID triggers a reload of the
+ * node's members.
+ */
 export class NodeLegend implements MessageLabels {
   private readonly node: Node
   /** Bounded by the members of the node, each with all generations that were seen. */
@@ -33,7 +36,7 @@ export class NodeLegend implements MessageLabels {
   readonly host = (hostId: HostId): string | undefined => this.node.identityOf(hostId)?.name
 }
 
-/** @param began the time of the node at the beginning of the file */
+/** @param began the node's time at the start of the file */
 export function stepLines(step: Replayed, began: Millis, legend: MessageLabels): string[] {
   const head = `${String(step.number).padStart(6)}  ${sinceText(step.now - began)}`
   const effects = step.outcome.kind === 'failed' ? [step.outcome.why] : effectLines(step, legend)
@@ -44,7 +47,7 @@ export function effectLines({ effects }: Replayed, legend: MessageLabels): strin
   return effects.map((effect) => effectWords(effect, legend))
 }
 
-/** The recorded outcome of a step. A recording has only the kind, the name and a checksum of each effect. */
+/** A recording has only the kind, the name and a checksum of each effect. */
 export function outcomeLines(outcome: StepOutcome): string[] {
   return outcome.kind === 'failed' ? [outcome.why] : outcome.prints.map(printWords)
 }

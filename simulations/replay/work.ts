@@ -1,4 +1,4 @@
-/** `murmur replay`: reads a segment of a recording, runs it again, and prints the report. */
+/** `murmur replay`: reads a segment of a recording, replays it, and prints the report. */
 import { errorMessage } from '../../src/base/error-details.js'
 import { escapeDeep, escapeText } from '../../src/base/escape-text.js'
 import { readFile } from 'node:fs/promises'
@@ -13,7 +13,7 @@ import { reportLines } from './report-lines.js'
 import { reportOf, type Report } from './report.js'
 import { NodeLegend, stepLines } from './step-lines.js'
 
-/** @throws {CommandFailure} where the run differs from its record, or the file cannot be read */
+/** @throws {CommandFailure} if the replay differs from the recording, or the file cannot be read */
 export async function replayFile(
   file: string,
   flags: ReplayFlags,
@@ -56,7 +56,7 @@ function untilOf({ until, untilEvent }: ReplayFlags, replayer: Replayer, began: 
   )
 }
 
-/** Prints each step with --trace. */
+/** Returns a callback that prints each step, if `--trace` is set. */
 function stepPrinter(
   flags: ReplayFlags,
   context: CommandContext,
@@ -68,7 +68,9 @@ function stepPrinter(
   return (step) => out.write(`${stepLines(step, head.now, legend).map(escapeText).join('\n')}\n`)
 }
 
-/** Why the command ends with a failure after it has printed the report; undefined where it does not. */
+/**
+ * Returns the error with which the command exits after printing the report; undefined on success.
+ */
 function failureOf(report: Report, { untilEvent }: ReplayFlags): string | undefined {
   const { stopped, file, step, steps, difference, recordedHash, traceHash } = report
   if (stopped === 'difference')

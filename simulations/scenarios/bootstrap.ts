@@ -1,6 +1,7 @@
 /**
- * Bootstrap: a whole cluster starts, at once or over a while, and each node knows three seeds. As in the evaluation of
- * Rapid, the sizes are counted that applications see until the cluster is whole (Suresh et al., ATC 2018, table 1).
+ * Bootstrap: a whole cluster starts, at once or over a period, and each node knows three seeds. As
+ * in Rapid's evaluation, it counts the cluster sizes that applications see until the cluster has
+ * formed (Suresh et al., ATC 2018, table 1).
  */
 import { nodesOf, scenarioOf } from './cluster.js'
 import { named, nodesOption } from './named.js'

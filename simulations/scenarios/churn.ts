@@ -1,13 +1,13 @@
-/** Churn: again and again a node crashes, drains or leaves, and comes back a little later. */
+/** Churn: at regular intervals a node crashes, drains or leaves, and returns a little later. */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { FaultStep } from '../fault.js'
 import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
 import { named, nodesOption } from './named.js'
 
-/** How long a node stays away, which is long enough for all others to learn of its crash. */
+/** Long enough for all other nodes to detect a crash. */
 const AWAY: Millis = 12_000
-/** So many of the first nodes stay, because they are the seeds of the others. */
+/** The first nodes never stop, because they are the seeds of the others. */
 const STAY = 3
 
 export const churn = named({

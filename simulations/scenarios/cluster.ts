@@ -1,8 +1,10 @@
-/** Makes the nodes of a scenario, and fills in what most scenarios have in common. */
+/** Helpers that create a scenario's nodes and fill in common defaults. */
 import type { Millis } from '../../src/base/machine.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
 
-/** When the first fault happens. Before it the nodes measure the intervals that phi needs. */
+/**
+ * The time of the first fault. Before it, the nodes collect the interval samples that phi needs.
+ */
 export const SETTLED: Millis = 15_000
 
 interface Shape {
@@ -12,7 +14,7 @@ interface Shape {
   readonly startAt?: (index: number) => Millis | null
 }
 
-/** Nodes n1, n2 and so on, in the datacenters and racks by turns. */
+/** Creates the nodes n1, n2 and so on, assigned round-robin to datacenters and racks. */
 export function nodesOf(count: number, shape: Shape = {}): PlannedNode[] {
   const { dcs = ['dc1'], racks = 1, startAt = () => 0 } = shape
   return Array.from({ length: count }, (_, index) => ({
@@ -31,7 +33,7 @@ export function namesOf(nodes: readonly PlannedNode[]): string[] {
   return nodes.map(({ name }) => name)
 }
 
-/** Makes a scenario. Unless `parts` says otherwise, the nodes know each other from the beginning, on good links. */
+/** By default, the nodes start as a formed cluster on fault-free links. */
 export function scenarioOf(
   name: string,
   parts: Pick<Scenario, 'nodes' | 'steps' | 'trouble' | 'calm'> & Partial<Scenario>,

@@ -1,18 +1,21 @@
-/** Churn at a rate: nodes end at random moments, and each comes back after a time. */
+/** Churn at a given rate: nodes stop at random times, and each returns after a fixed downtime. */
 import type { Millis } from '../../src/base/machine.js'
 import { ln } from '../../src/base/math.js'
 import type { Random } from '../../src/base/random.js'
 import type { FaultStep } from '../fault.js'
 
 export interface Churn {
-  /** The mean time between two ends. Ends are a Poisson process, as of machines that do not know of each other. */
+  /** The mean time between stops. Stops form a Poisson process, as for independent machines. */
   readonly every: Millis
   readonly away: Millis
   readonly span: Millis
   readonly how: 'crash' | 'outage' | 'drain' | 'leave'
 }
 
-/** The steps of a churn that begins at a time, in their order. A node that is away does not end again. */
+/**
+ * Returns the churn's steps in chronological order, starting at `from`. A node that is down is not
+ * stopped again.
+ */
 export function comings(
   names: readonly string[],
   { every, away, span, how }: Churn,
@@ -20,7 +23,7 @@ export function comings(
   random: Random,
 ): FaultStep[] {
   const steps: FaultStep[] = []
-  /** When each node is back; bounded by the names. */
+  /** When each node may be stopped again; bounded by the names. */
   const back = new Map<string, Millis>()
   const next = (): Millis => -every * ln(1 - random.between(0, 1))
   for (let at = from + next(); at < from + span; at += next()) {

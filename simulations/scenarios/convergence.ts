@@ -1,4 +1,4 @@
-/** Convergence: one more node joins a cluster at rest, then a node publishes a fact. */
+/** Convergence: one node joins an idle cluster, and then a node publishes a metadata value. */
 import type { FaultStep } from '../fault.js'
 import { nodeName, nodesOf, SETTLED, scenarioOf } from './cluster.js'
 import { named, nodesOption } from './named.js'

@@ -1,4 +1,4 @@
-/** Detection: in a cluster at rest one node, every tenth or a whole rack crashes at one moment. */
+/** Detection: in an idle cluster, one node, every tenth node or a whole rack crashes at once. */
 import type { Scenario } from '../scenario.js'
 import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
 import { named, nodesOption } from './named.js'

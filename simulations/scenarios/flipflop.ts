@@ -8,7 +8,6 @@ import { named, nodesOption } from './named.js'
 
 const SPAN = 120_000
 const HALF = 20_000
-/** The share of packets that a faulty node loses when it sends. */
 const LOST = 0.8
 
 export const flipflop = named({

@@ -1,5 +1,6 @@
 /**
- * Loss: every link loses a share of its datagrams for a time, and in the middle a node crashes.
+ * Loss: every link temporarily drops a fraction of its datagrams, and a node crashes halfway
+ * through.
  */
 import type { FaultStep } from '../fault.js'
 import { nodeName, nodesOf, SETTLED, scenarioOf } from './cluster.js'

@@ -1,4 +1,7 @@
-/** A named scenario: the question that it answers, its options, and how to make a scenario of them. */
+/**
+ * A named scenario: the question that it answers, its options, and how to build a `Scenario` from
+ * them.
+ */
 import {
   resolveSettings,
   type SettingDeclarations,
@@ -9,12 +12,12 @@ import type { NumberSetting } from '../../src/base/settings.js'
 import type { Random } from '../../src/base/random.js'
 import type { Scenario } from '../scenario.js'
 
-/** The plot that shows the answer of a scenario best. */
+/** The plot that best shows a scenario's result. */
 export type Figure = 'infection' | 'detection' | 'alarms' | 'tables' | 'traffic' | 'phi'
 
 interface Described {
   readonly name: string
-  /** The question that it answers, in one line. */
+  /** The question that the scenario answers, in one line. */
   readonly asks: string
   readonly figure: Figure
 }
@@ -26,7 +29,7 @@ interface Making<D extends SettingDeclarations> extends Described {
 
 export interface NamedScenario extends Described {
   readonly options: SettingDeclarations
-  /** Checks the given options, and makes a scenario. Options that are not given have their defaults. */
+  /** Validates the options, applies their defaults, and builds the scenario. */
   readonly build: (given: Readonly<Record<string, unknown>>, random: Random) => Built
 }
 
@@ -34,7 +37,7 @@ export type Built =
   | { readonly kind: 'scenario'; readonly scenario: Scenario }
   | { readonly kind: 'refused'; readonly problems: readonly SettingProblem[] }
 
-/** Makes a named scenario, whose `make` gets checked options. */
+/** Defines a named scenario. Its `make` function receives validated options. */
 export function named<const D extends SettingDeclarations>(making: Making<D>): NamedScenario {
   const { name, asks, figure, options, make } = making
   const build = (given: Readonly<Record<string, unknown>>, random: Random): Built => {
@@ -46,7 +49,7 @@ export function named<const D extends SettingDeclarations>(making: Making<D>): N
   return { name, asks, figure, options, build }
 }
 
-/** The most nodes of a simulation. Memory may limit it further, and is estimated before the start. */
+/** Memory may impose a lower limit, which is estimated before the run. */
 const NODES_MAX = 20_000
 
 /** The option for the size of the cluster. */

@@ -1,4 +1,6 @@
-/** Partition: the cluster is cut in two for so long that each side declares the other down. */
+/**
+ * Partition: the cluster is split in two for long enough that each side declares the other down.
+ */
 import type { FaultStep } from '../fault.js'
 import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
 import { named, nodesOption } from './named.js'

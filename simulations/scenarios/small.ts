@@ -1,4 +1,6 @@
-/** Small: one, two or three nodes, where there is nobody to relay and no majority to ask. */
+/**
+ * Small: clusters of one to three nodes, which have few or no relays and no majority to consult.
+ */
 import type { FaultStep } from '../fault.js'
 import { nodeName, nodesOf, SETTLED, scenarioOf } from './cluster.js'
 import { named, nodesOption } from './named.js'

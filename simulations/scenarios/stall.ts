@@ -1,13 +1,13 @@
 /**
- * Stall: some nodes stop and run by turns, as on an overloaded machine. This is the interval experiment of the Lifeguard
- * paper (Dadgar, Phillips and Currey, DSN 2018, section V).
+ * Stall: some nodes alternately pause and run, as on an overloaded machine. This is the interval
+ * experiment of the Lifeguard paper (Dadgar, Phillips and Currey, DSN 2018, section V).
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { FaultStep } from '../fault.js'
 import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
 import { named, nodesOption } from './named.js'
 
-/** Time in which the stalled nodes refute what was said of them, and all nodes agree again. */
+/** The time for the stalled nodes to refute their suspicions, and for all nodes to converge. */
 const CALM: Millis = 20_000
 
 export const stall = named({

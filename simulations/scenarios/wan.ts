@@ -1,11 +1,17 @@
-/** Wide area: a fact is published and a node crashes in a cluster of three distant datacenters. */
+/**
+ * Wide area: in a cluster across three distant datacenters, a node publishes metadata and another
+ * crashes.
+ */
 import type { FaultStep } from '../fault.js'
 import { nodeName, nodesOf, SETTLED, scenarioOf } from './cluster.js'
 import { named, nodesOption } from './named.js'
 
 const DCS = ['frankfurt', 'virginia', 'tokyo'] as const
 
-/** The median delay in one direction in milliseconds, about half the usual round trip between these places. */
+/**
+ * The median one-way delay in milliseconds, about half the typical round trip between these
+ * locations.
+ */
 const between = [
   { between: ['frankfurt', 'virginia'], median: 45 },
   { between: ['virginia', 'tokyo'], median: 80 },

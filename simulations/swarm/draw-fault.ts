@@ -34,7 +34,7 @@ export type FaultKind = (typeof kinds)[number]
 
 type Crowd = Extract<Fault, { kind: 'crowd' }>
 
-/** The nodes of a scenario, and what has happened to them so far. */
+/** The state of the nodes after the faults drawn so far. */
 export interface Cast {
   readonly names: readonly string[]
   readonly centers: readonly string[]
@@ -43,16 +43,16 @@ export interface Cast {
   /** Nodes that were removed or replaced; bounded by the names. */
   readonly banned: Set<string>
   /**
-   * When each node last took a new generation, in which it counts seconds. With two restarts within a second the
-   * generation runs a second ahead. Bounded by the names.
+   * When each node last chose a generation. Generations count seconds, so two restarts within a
+   * second push the generation one second ahead. Bounded by the names.
    */
   readonly started: Map<string, Millis>
 }
 
-/** The least time before a node may start with an old disk. Otherwise it would use a generation a second time. */
+/** A node that restarted from a stale disk sooner than this would reuse a generation. */
 const SECOND: Millis = 2000
 
-/** @returns undefined where no node fits */
+/** @returns undefined if no node is eligible */
 export function drawFault(
   random: Random,
   kind: FaultKind,
@@ -170,7 +170,7 @@ function drawAilment(
   }
 }
 
-/** Half of the nodes or all share a few cores, which may be too slow for them. */
+/** Half or all of the nodes share a few cores, which may be overloaded. */
 function drawCrowd(random: Random, names: readonly string[]): Omit<Crowd, 'span'> {
   const count = random.pick([Math.ceil(names.length / 2), names.length, names.length])
   return {
@@ -221,7 +221,7 @@ function drawTrouble(
   }
 }
 
-/** Draws one name, or sometimes several; none of an empty list. */
+/** Usually picks one name, sometimes several; none from an empty list. */
 function some(random: Random, names: readonly string[]): string[] {
   const count = random.pick([1, 1, 1, 2, Math.ceil(names.length / 2), names.length])
   return random.sample(names, count)

@@ -1,6 +1,7 @@
 /**
- * Draws faults in which connections are refused, as when a process has ended: processes that a supervisor restarts,
- * firewalls, and proxies that restart. A third of the seeds have such faults, beside others.
+ * Draws faults in which connections are refused, as they are after a process exits: supervised
+ * restarts, firewalls, and proxy restarts. A third of the seeds have these in addition to other
+ * faults.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
@@ -14,18 +15,18 @@ const KINDS = [
   'firewall',
   /** The proxy in front of the nodes restarts: connections to them break, and new ones are refused. Datagrams pass. */
   'proxy',
-  /** The proxy through which one node reaches all others restarts: others can still reach that node. */
+  /** The proxy for one node's outgoing traffic restarts. Other nodes can still reach that node. */
   'sidecar',
 ] as const
 
 type Kind = (typeof KINDS)[number]
 
-/** How long connections are refused, in milliseconds; some of these are shorter than the setting `crashWait`. */
+/** Some of these are shorter than the `crashWait` setting. */
 const SPANS = [50, 300, 700, 1500, 4000]
 
 /**
- * Faults during which no proxy may refuse connections. Then only datagrams and relays show that a process lives, and
- * these faults delay or lose them.
+ * Faults that must not overlap with a proxy refusing connections. Only direct and relayed probes
+ * then show that a process is alive, and these faults delay or drop them.
  */
 const DEAFENING: readonly Fault['kind'][] = [
   'lossy',
@@ -39,12 +40,12 @@ const DEAFENING: readonly Fault['kind'][] = [
   'blink',
 ]
 
-/** The time after which such a fault has no effect any more. */
+/** The time after which a fault has no further effect. */
 const RECOVERY: Millis = 2000
 
 /**
  * @param others the other faults of the run
- * @param end no fault begins later
+ * @param end no fault starts after this time
  */
 export function drawRefusals(
   random: Random,
@@ -53,7 +54,7 @@ export function drawRefusals(
   end: Millis,
 ): FaultStep[] {
   if (random.int(3) > 0 || names.length < 2) return []
-  // With restarts by a supervisor, an old disk could make a node use a generation a second time.
+  // Combined with supervised restarts, a stale disk could make a node reuse a generation.
   const isOld = others.some(({ fault }) => fault.kind === 'restart' && fault.disk === 'old')
   const steps: FaultStep[] = []
   const pace = random.pick([2000, 8000])
@@ -68,7 +69,10 @@ export function drawRefusals(
   return apart(steps)
 }
 
-/** Drops refusals that would overlap, because a node that two of them cut off looks dead to all others. */
+/**
+ * A node that is cut off by two refusals at once looks dead to all others, so refusals must not
+ * overlap.
+ */
 function apart(steps: readonly FaultStep[]): FaultStep[] {
   let until = 0
   return steps.filter(({ at, fault }) => {

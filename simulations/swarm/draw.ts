@@ -1,7 +1,7 @@
 /**
- * Draws a scenario from a seed. Each has only some kinds of faults, because many failures need a lot of one kind and
- * little of the others (swarm testing; Groce et al., ISSTA 2012). With its settings tombstones are also dropped within
- * a run.
+ * Draws a gossip scenario from a seed. Each enables only some kinds of faults, because many bugs
+ * need a lot of one kind and little of the others (swarm testing; Groce et al., ISSTA 2012). The
+ * settings are chosen so that tombstones expire within a run.
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -17,25 +17,23 @@ import { kinds, drawFault, type Cast, type FaultKind } from './draw-fault.js'
 const SIZES = [1, 2, 2, 3, 3, 3, 4, 4, 5, 5, 6, 6, 7, 8, 8, 10, 12]
 const LARGE = { share: 0.02, from: 16, to: 32 }
 
-/** The time for agreement. Most runs need far less, but many dead members are detected one after the other. */
+/** Most runs converge far sooner, but many dead members are detected one after another. */
 const CALM: Record<Profile, Millis> = { lan: 180_000, calm: 180_000, wan: 300_000 }
 
 /** The time after which the sides of a partition have found each other again. */
 const RECOVERY: Millis = 45_000
 
-/** The steps of an agent at rest in a second. */
 const STEPS_AT_REST = 5
 /**
- * The share of one core that all agents at rest take together, where they have to share it. On the worst links they need
- * more than twice as much, because a failed probe costs some 14 further steps. Large clusters always get the smallest
- * share, because they need the rest when many members die.
+ * The fraction of one shared core that all idle agents use together. On the worst links they need
+ * more than twice that, because a failed probe costs about 14 more steps. Large clusters always get
+ * the smallest fraction, because they need the headroom when many members die.
  */
 const SHARES = [0.2, 0.4, 0.4]
 
-/** So many of the first hosts are seeds, and so must run at the end. */
+/** The first hosts are seeds, and so must be running at the end. */
 const SEEDS = 4
 
-/** Draws a scenario from a seed. */
 export function drawScenario(seed: number): Scenario {
   const random = Random.from(seed).fork('scenario')
   const profile = random.pick(['lan', 'lan', 'lan', 'lan', 'calm', 'wan'] as const)
@@ -132,7 +130,7 @@ function drawSteps(random: Random, nodes: readonly PlannedNode[], trouble: Milli
   ]
 }
 
-/** From this time on all nodes share one core, of which a cluster at rest needs only a part. */
+/** From this time on, all nodes share one core, of which an idle cluster needs only a fraction. */
 function crowded(random: Random, { names }: Cast, at: Millis): FaultStep {
   const drawn = random.pick(SHARES)
   const share = names.length < LARGE.from ? drawn : 0.2
@@ -140,7 +138,7 @@ function crowded(random: Random, { names }: Cast, at: Millis): FaultStep {
   return { at, fault: { kind: 'crowd', nodes: names, cores: 1, step } }
 }
 
-/** Once all nodes have found each other again, some of them or of their machines crash for good. */
+/** Once the cluster has healed, some processes or machines crash permanently. */
 function lastBlow(random: Random, { names }: Cast, at: Millis): FaultStep[] {
   if (names.length < 2 || random.int(2) === 0) return []
   const count = random.pick([1, 1, 1, 2, Math.ceil(names.length / 3), names.length - 1])
@@ -149,15 +147,16 @@ function lastBlow(random: Random, { names }: Cast, at: Millis): FaultStep[] {
   return [{ at: Math.round(at), fault: { kind, nodes } }]
 }
 
-/** Leaves out clock jumps where there are old disks: with both, a node could use a generation a second time. */
+/** Excludes clock jumps if stale disks are enabled: with both, a node could reuse a generation. */
 function compatible(enabled: readonly FaultKind[]): FaultKind[] {
   return enabled.filter((kind) => kind !== 'clock' || !enabled.includes('old disk'))
 }
 
 /**
- * Starts the seeds that are down, and gives banned ones a new identity.
+ * Starts the seeds that are down, and gives banned seeds a new identity.
  *
- * @param again whether to restart the others too, because a node whose disk has failed stays silent
+ * @param again whether to restart the running seeds too, because a node whose disk failed stays
+ *   silent
  */
 function revival({ names, banned }: Cast, at: Millis, again: boolean): FaultStep[] {
   const seeds = names.slice(0, SEEDS)

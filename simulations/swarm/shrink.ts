@@ -1,6 +1,6 @@
 /**
- * Shrinks a failing scenario: takes away steps, nodes, links and settings, and shortens faults, as long as it still fails
- * (delta debugging; Zeller and Hildebrandt, 2002).
+ * Shrinks a failing scenario by removing steps, nodes, links and settings, and shortening faults,
+ * as long as it still fails (delta debugging; Zeller and Hildebrandt, 2002).
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Fault, FaultStep } from '../fault.js'
@@ -9,7 +9,7 @@ import { endOfTrouble, spanOf, type Scenario } from '../scenario.js'
 /** Whether a scenario still fails in the same way. */
 export type Fails<S = Scenario> = (scenario: S) => Promise<boolean>
 
-/** @param attempts the most runs */
+/** @param attempts the maximum number of runs */
 export async function shrink(
   scenario: Scenario,
   fails: Fails,
@@ -30,9 +30,9 @@ export async function shrink(
 }
 
 /**
- * Shrinks a scenario of another kind, of which only the steps are known here.
+ * Shrinks any kind of scenario that has a list of steps.
  *
- * @param plainer simplifies the rest of it, as long as it still fails
+ * @param plainer simplifies the rest of the scenario, as long as it still fails
  */
 export async function shrinkSteps<S extends { readonly steps: readonly unknown[] }>(
   scenario: S,
@@ -46,7 +46,7 @@ export async function shrinkSteps<S extends { readonly steps: readonly unknown[]
   return plainer({ ...scenario, steps }, tried)
 }
 
-/** Leaves out parts of a list, large ones first, as long as the rest still fails. */
+/** Removes slices of a list, largest first, as long as the rest still fails. */
 async function without<T>(list: readonly T[], fails: Fails<readonly T[]>): Promise<readonly T[]> {
   let best = list
   for (let size = Math.ceil(list.length / 2); size >= 1; size = size === 1 ? 0 : size >> 1) {
@@ -72,7 +72,6 @@ async function fewerNodes(scenario: Scenario, fails: Fails): Promise<Scenario> {
   return among(scenario, kept)
 }
 
-/** The scenario with only some of its nodes. */
 function among(scenario: Scenario, names: readonly string[]): Scenario {
   const nodes = scenario.nodes.filter(({ name }) => names.includes(name))
   const steps = scenario.steps.flatMap(({ at, fault }): FaultStep[] => {
@@ -82,7 +81,7 @@ function among(scenario: Scenario, names: readonly string[]): Scenario {
   return { ...scenario, nodes, steps }
 }
 
-/** The fault with only some of its nodes; undefined where none is left. */
+/** Restricts a fault to the given nodes; undefined if none of its nodes remains. */
 function struck(fault: Fault, names: readonly string[]): Fault | undefined {
   const keep = (list: readonly string[]): string[] => list.filter((name) => names.includes(name))
   if (fault.kind === 'link') return fault
@@ -100,7 +99,7 @@ function struck(fault: Fault, names: readonly string[]): Fault | undefined {
   return fault
 }
 
-/** Leaves out nodes of faults that hit several. */
+/** Removes nodes from faults that target several. */
 async function fewerVictims(scenario: Scenario, fails: Fails): Promise<Scenario> {
   let best = scenario
   for (let index = 0; index < best.steps.length; index++) {
@@ -115,7 +114,7 @@ async function fewerVictims(scenario: Scenario, fails: Fails): Promise<Scenario>
   return best
 }
 
-/** Sets settings and links back to their defaults. */
+/** Resets settings and links to their defaults. */
 async function plainer(scenario: Scenario, fails: Fails): Promise<Scenario> {
   const { profile, ...changes } = scenario.settings
   const entries = await without(Object.entries(changes), (rest) =>
@@ -126,7 +125,7 @@ async function plainer(scenario: Scenario, fails: Fails): Promise<Scenario> {
   return { ...settled, links }
 }
 
-/** Shortens the faults, and then the time for faults. */
+/** Shortens each fault, and then the fault phase. */
 async function shorter(scenario: Scenario, fails: Fails): Promise<Scenario> {
   let best = scenario
   for (let index = 0; index < best.steps.length; index++) {

@@ -13,7 +13,7 @@ export interface SeedTrial {
   /** The first violation; null if there is none. */
   readonly violation: Violation | null
   readonly counts: Readonly<Record<string, number>>
-  /** How often a checker excused something, by the reason. */
+  /** How often the checks applied each exemption, by reason. */
   readonly excused: Readonly<Record<string, number>>
   readonly nodeHours: number
   readonly agreedAfter: number | null
@@ -24,10 +24,9 @@ export interface Shrunk<S = Scenario> {
   readonly violation: Violation | null
 }
 
-/** The most runs to shrink one scenario. */
 const SHRINKING_RUNS = 600
 
-/** Runs a scenario. An error that is thrown counts as a violation. */
+/** Runs a scenario. A thrown error counts as a violation. */
 export function tryScenario(scenario: Scenario, seed: number, transcript?: Transcript): SeedTrial {
   const nodes = scenario.nodes.length
   try {

@@ -1,5 +1,8 @@
-/** What a host of the virtual network is told by its own agent, and what is typed there. */
-// Loaded beforehand: on a busy machine that takes longer than a command waits for its answer.
+/**
+ * Helpers that run `murmur doctor` and other CLI commands against a host of the simulated network.
+ */
+// Imported up front, because on a busy machine a lazy import takes longer than a command's request
+// timeout.
 import '../../src/agent/api/changes.js'
 import { openApi } from '../../src/agent/api/server.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -20,7 +23,7 @@ export function findingsAt(world: World, host: VirtualHost): Finding<string>[] {
   return diagnose(getGossipView(world, host), ring, EPOCH + world.now)
 }
 
-/** Types a command of murmur. */
+/** Runs a murmur command against the host's agent and returns the fake process with its output. */
 export async function typedAt(
   world: World,
   host: VirtualHost,

@@ -1,7 +1,8 @@
 /**
- * The advice is followed to the letter in every state, at each agent that may be asked, beginning with each finding,
- * until nothing is advised any more. Then there is one ring, no acknowledged row is lost, and what could be written
- * before still can. Meanwhile no lock has two holders.
+ * Follows the doctor's advice literally until none is left, in every failure state, from each agent
+ * and starting with each finding. Afterwards there must be one ring, no acknowledged row may be
+ * lost, and writes must be at least as available as before. No lock may have two holders at any
+ * time.
  */
 import { describe, expect, test } from '@jest/globals'
 import { formatSteps, type AdvisedStep } from '../../src/base/advice.js'
@@ -14,12 +15,15 @@ import { Rows } from './rows.js'
 import { recovered, STATES, type Scene } from './states.js'
 import { sample, soaking } from '../soak.js'
 
-/** It asks for more machines than the operator has. */
+/** This finding asks for more machines than the operator has, so it cannot be resolved. */
 const WISH = 'keyspace.few-nodes'
-/** Steps until everything is well: a finding that needs more leads nowhere. */
+/** Advice that needs more rounds than this to reach a healthy cluster counts as a dead end. */
 const ROUNDS = 12
 
-/** Findings with something to do, each of a group with the same steps once. */
+/**
+ * Returns the step lists of the findings that need action now, critical ones first, without
+ * duplicates.
+ */
 function open(found: readonly Finding<string>[]): readonly AdvisedStep[][] {
   const left = found.filter(({ code }) => code !== WISH)
   const grave = [...left].sort((a, b) => Number(b.grave) - Number(a.grave))
@@ -28,7 +32,10 @@ function open(found: readonly Finding<string>[]): readonly AdvisedStep[][] {
   return [...all.values()].filter((steps) => steps.some(isDue))
 }
 
-/** @param beside whether the other steps on the screen are taken too, before the agent is asked again */
+/**
+ * @param beside whether the first round also follows the advice of all other findings before
+ *   diagnosing again
+ */
 async function follow(scene: Scene, asked: string, first: number, beside = false): Promise<void> {
   const { world } = scene
   const operator = new Operator(
@@ -68,7 +75,8 @@ async function follow(scene: Scene, asked: string, first: number, beside = false
   )
   if (scene.hasNoRing !== true) {
     locks.granted.clear()
-    // After a recovery the voters wait until no lock of the former ring can be held any more.
+    // After a recovery, the lock voters grant nothing until all leases of the previous ring have
+    // expired.
     for (let i = 0; i < 90 && locks.granted.size < LOCKS.length; i++) {
       world.run(1000)
       locks.turn()
@@ -89,7 +97,7 @@ async function follow(scene: Scene, asked: string, first: number, beside = false
   })
 }
 
-test('two rings that live beside each other are noticed by their locks', () => {
+test('the lock workload detects double grants when two rings run side by side', () => {
   const { world } = recovered()
   const locks = new Locks(world)
   for (let i = 0; i < 120 && locks.doubled === 0; i++) {
@@ -99,7 +107,10 @@ test('two rings that live beside each other are noticed by their locks', () => {
   expect(locks.doubled).toBeGreaterThan(0)
 })
 
-/** The hosts that are down, by host id: in another run their machines are gone for good. */
+/**
+ * Returns the host IDs of the hosts that are down. One variant of the test treats these machines as
+ * permanently lost.
+ */
 function downIn({ hosts }: Scene): ReadonlySet<string> {
   return new Set(hosts.flatMap(({ node, hostId }) => (node === undefined ? [hostId] : [])))
 }
@@ -107,7 +118,7 @@ function downIn({ hosts }: Scene): ReadonlySet<string> {
 describe.each(STATES)('$when', (state) => {
   const scene = state.build()
   const live = scene.hosts.filter(({ node }) => node !== undefined)
-  // Agents that say the same lead to the same end.
+  // Identical advice leads to the same outcome, so each distinct advice is tested once.
   const ways = new Map(
     live.flatMap((host) =>
       open(findingsAt(scene.world, host)).map((steps, i) => {
@@ -118,19 +129,25 @@ describe.each(STATES)('$when', (state) => {
   const all = [...ways.values()]
   if (ways.size > 0)
     test.each(sample(all, all.slice(0, 1)))(
-      'as %s tells it, from finding %i on',
+      'following the advice of %s, starting with finding %i, restores the cluster',
       async (name, first) => {
         await follow(state.build(), name, first)
       },
     )
   if (!soaking) return
   if (ways.size > 1)
-    test.each(all)('with all that %s tells, finding %i first', async (name, first) => {
-      await follow(state.build(), name, first, true)
-    })
+    test.each(all)(
+      'following all advice of %s at once, finding %i first, restores the cluster',
+      async (name, first) => {
+        await follow(state.build(), name, first, true)
+      },
+    )
   if (downIn(scene).size > 0 && scene.hasNoRing !== true)
-    test.each(all)('the same where those machines are gone: %s, %i', async (name, first) => {
-      const again = state.build()
-      await follow({ ...again, gone: downIn(again) }, name, first)
-    })
+    test.each(all)(
+      'following the advice of %s from finding %i restores the cluster if the down machines are lost',
+      async (name, first) => {
+        const again = state.build()
+        await follow({ ...again, gone: downIn(again) }, name, first)
+      },
+    )
 })

@@ -1,6 +1,6 @@
 /**
- * Every agent wants the same few locks all the time, holds each for a moment, and asks again. So a step that lets two
- * hold one shows at once.
+ * A workload in which all agents contend for the same few locks, holding each briefly. An advised
+ * step that breaks mutual exclusion shows up as a double grant.
  */
 import { isLockEvent } from '../../src/cluster/locks/lock-event.js'
 import type { VirtualHost } from '../../simulations/host.js'
@@ -10,14 +10,14 @@ export const LOCKS = ['nightly', 'primary']
 
 interface Claim {
   readonly host: VirtualHost
-  /** The process that asked: whoever worked under its locks ends with it. */
+  /** The process that requested the lock. Work under the lock ends when this process ends. */
   readonly node: VirtualHost['node']
   readonly name: string
   isHeld: boolean
 }
 
 export class Locks {
-  /** How often a lock was granted that somebody else still had. */
+  /** Number of times a lock was granted while another live process still held it. */
   doubled = 0
   /** How often each lock was granted. */
   readonly granted = new Map<string, number>()
@@ -39,7 +39,10 @@ export class Locks {
     }
   }
 
-  /** Whoever has a lock gives it back; then all who have none ask for it. */
+  /**
+   * Releases all held locks, then makes every running agent request the locks it is not waiting
+   * for.
+   */
   turn(): void {
     for (const [claim, each] of this.claims) {
       if (!isAlive(each)) this.claims.delete(claim)

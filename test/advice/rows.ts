@@ -1,6 +1,6 @@
 /**
- * Which copies of some rows each disk has. All rows are written again and again, at QUORUM and wherever that is
- * possible, so a copy that is away is soon an old one.
+ * Models which version of some sample rows each disk holds. All rows are rewritten repeatedly at
+ * QUORUM when possible, so a replica that is down soon becomes stale.
  */
 import type { HostId } from '../../src/gossip/identity.js'
 import { computeKeyReplicaSets } from '../../src/cluster/reports/served-ranges.js'
@@ -11,24 +11,24 @@ import type { Token } from '../../src/ring/token.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 
-/** One token in so many has a row. */
+/** Only every nth token gets a sample row. */
 const EACH = 4
 
 interface Row {
   readonly token: Token
-  /** The last version that a client was told is written. */
+  /** The last version acknowledged to a client. */
   acknowledged: number
-  /** By the host id of the disk. */
+  /** The stored version, by the host ID of the disk. */
   readonly held: Map<HostId, number>
 }
 
 export class Rows {
   private readonly world: World
   private readonly rows: readonly Row[]
-  /** Rows of which a quorum did not know the last version. */
+  /** Rows for which a quorum read missed the last acknowledged version. */
   private readonly forgotten = new Set<Row>()
 
-  /** Every disk that is no old copy has the rows of its ranges. */
+  /** Initially every replica holds the current version of its rows, unless its disk is stale. */
   constructor(world: World) {
     this.world = world
     const record = this.newest()
@@ -50,7 +50,10 @@ export class Rows {
       })
   }
 
-  /** Writes each row once. @returns how many of them were written */
+  /**
+   * Writes each row once.
+   * @returns the number of successful writes
+   */
   write(): number {
     const record = this.newest()
     if (record === undefined) return 0
@@ -58,7 +61,7 @@ export class Rows {
     return this.rows.filter((row) => able.some((by) => this.writeBy(row, record, by, able))).length
   }
 
-  /** Rows of which no disk has what was acknowledged. */
+  /** Counts the rows whose acknowledged version is on no disk, or was missed by a quorum read. */
   lost(): number {
     const disks = new Set(this.world.hosts.map(({ hostId }) => hostId))
     return this.rows.filter((row) => {

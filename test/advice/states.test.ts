@@ -1,4 +1,7 @@
-/** For each state, which findings appear, and what none of them asks for. */
+/**
+ * Checks which findings the doctor reports in each failure state, and that it advises no harmful
+ * step.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
@@ -7,14 +10,17 @@ import { assertDefined } from '../../src/base/assert.js'
 import { findingsAt, typedAt } from './findings.js'
 import { cluster, recovered, STATES, swapped, TOLD } from './states.js'
 
-/** The ways in which a state may forbid a step. */
+/** Returns the labels by which a state's `never` list can forbid this step. */
 function namesOf(step: AdvisedStep): string[] {
   const command = step.do === 'run' ? (getStepCommand(step) ?? []).join(' ') : ''
   const at = step.do === 'start' && step.at !== undefined ? ['start at'] : []
   return [step.do, ...at, command.split(' ').slice(0, 2).join(' '), command]
 }
 
-/** Findings whose states are built elsewhere, for they need other releases, other clocks or many nodes. */
+/**
+ * Findings covered by other test files, because they need other versions, skewed clocks or many
+ * nodes.
+ */
 const ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/advice.test.ts': ['features.unused', 'ring.uneven', 'movement.waits'],
   'test/cluster/doctor.test.ts': [
@@ -29,8 +35,8 @@ const ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>> = {
 }
 
 /**
- * Where an agent, or its store, finds by itself what the table has it tell: only the part that notices a trouble can say
- * whether it is there, and is over.
+ * Test files in which a real agent or store detects the problems that the state table only injects.
+ * Only the detecting component can show that a finding is raised and cleared.
  */
 const NOTICED: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/health/component-findings.test.ts': [
@@ -53,18 +59,18 @@ const NOTICED: Readonly<Record<string, readonly FindingCode[]>> = {
   'simulations/data/workers.ts': ['rows.lost'],
 }
 
-test('what agents tell of themselves is noticed by them', () => {
+test('every self-reported finding has a test in which an agent detects it', () => {
   expect(Object.values(NOTICED).flat().sort()).toEqual([...TOLD].sort())
   expect(Object.entries(NOTICED).flatMap(unnamed)).toEqual([])
 })
 
-/** Codes that a file does not name. */
+/** Returns the codes that do not appear in the file. */
 function unnamed([path, codes]: readonly [string, readonly FindingCode[]]): readonly string[] {
   const text = readFileSync(path, 'utf8')
   return codes.filter((code) => !text.includes(`'${code}'`))
 }
 
-test('another ring is told of until it has ended', () => {
+test('ring.foreign is reported until the other ring has stopped', () => {
   const { world, hosts } = recovered()
   const [first, ...others] = hosts
   const found = () => findingsAt(world, assertDefined(first, 'n1')).map(({ code }) => code)
@@ -74,7 +80,7 @@ test('another ring is told of until it has ended', () => {
   expect(found()).not.toContain('ring.foreign')
 })
 
-test('a node is named as it is called now, whatever name it had when it joined', async () => {
+test("findings use a node's current name, not the name it joined with", async () => {
   const { world, hosts } = swapped()
   const [first, healthy, dead] = hosts
   const found = findingsAt(world, assertDefined(first, 'n1'))
@@ -89,12 +95,12 @@ test('a node is named as it is called now, whatever name it had when it joined',
     next: null,
   })
   expect(await told(['murmur', 'explain', 'n3'])).toMatchObject({ hostId: dead?.hostId })
-  // A removal by that name means the dead one.
+  // Removing n3 by name must target the dead node.
   const removal = ['murmur', 'remove', 'n3', '--dry-run']
   expect((await typedAt(world, assertDefined(first, 'n1'), removal)).err.text).toBe('')
 })
 
-test('a change that waits for a dead node says so when it is accepted', async () => {
+test('a change blocked by a dead node is reported as blocked when it is accepted', async () => {
   const { world, hosts } = cluster(5)
   world.crash(assertDefined(hosts[4], 'n5'))
   world.run(10_000)
@@ -107,7 +113,7 @@ test('a change that waits for a dead node says so when it is accepted', async ()
   expect(out.text).toContain('Start n5 again')
 })
 
-test('of several changes only the one that is in the way may be cancelled', async () => {
+test('with several pending changes, cancelling is advised only for the blocking one', async () => {
   const { world, hosts } = cluster(6)
   const first = assertDefined(hosts[0], 'n1')
   await typedAt(world, first, ['murmur', 'decommission', 'n2'])
@@ -126,7 +132,7 @@ test('of several changes only the one that is in the way may be cancelled', asyn
   expect(cancels).toHaveLength(1)
 })
 
-test('of a ring that a host founded beside its own, only that host is told to stop', () => {
+test('if a host bootstraps a second ring, only that host is advised to stop', () => {
   const { world, hosts } = cluster(3)
   for (const host of hosts) world.crash(host)
   const anew = assertDefined(hosts[2], 'n3')
@@ -145,19 +151,19 @@ test('of a ring that a host founded beside its own, only that host is told to st
   expect(told).toEqual([['mend'], ['mend'], ['stop', 'mend', 'join', 'mend']])
 })
 
-test('every finding has a state in which it has to appear', () => {
+test('every finding code is required by at least one test state', () => {
   const judged = [...STATES.flatMap(({ must }) => must), ...Object.values(ELSEWHERE).flat()]
   expect([...new Set(judged)].sort()).toEqual(Object.keys(FINDINGS).sort())
   expect(Object.entries(ELSEWHERE).flatMap(unnamed)).toEqual([])
 })
 
-test('and one in which it must not: a ring that is well', () => {
+test('a healthy ring has no findings', () => {
   const { world, hosts } = cluster(4)
   expect(hosts.flatMap((host) => findingsAt(world, host))).toEqual([])
 })
 
 describe.each(STATES)('$when', ({ build, asked, must, never }) => {
-  test('has its findings, and no step that harms', () => {
+  test('reports the expected findings and advises no harmful step', () => {
     const scene = build()
     const live = scene.hosts.filter(({ node, name }) => node && (asked?.includes(name) ?? true))
     for (const host of live) {

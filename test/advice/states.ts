@@ -1,6 +1,6 @@
 /**
- * The states in which operators ask what to do, each built once in virtual time: which findings have to appear, at
- * each agent or at the one that is asked, and what none of them may ask for.
+ * Failure states in which an operator would consult the doctor, built in virtual time. Each lists
+ * the findings that must be reported and the steps that must never be advised.
  */
 import { createAdvice } from '../../src/base/advice.js'
 import { reportRejection } from '../../src/agent/joining/rejection.js'
@@ -37,17 +37,20 @@ import {
 import { nth } from '../world/cluster-helpers.js'
 
 export interface Scene extends Site {
-  /** Whether there is no ring to begin with. */
+  /** True if the scenario starts without a ring. */
   readonly hasNoRing?: boolean
 }
 
 export interface State {
   readonly when: string
   readonly build: () => Scene
-  /** The hosts whose agents are asked; absent: all that run. */
+  /** Names of the hosts to diagnose. Defaults to all running hosts. */
   readonly asked?: readonly string[]
   readonly must: readonly FindingCode[]
-  /** Codes of findings, and deeds: the kind of a step, or the beginning of a command. */
+  /**
+   * Forbidden finding codes and actions. An action is the kind of a step or the prefix of a
+   * command.
+   */
   readonly never: readonly (FindingCode | Deed)[]
 }
 
@@ -80,7 +83,9 @@ function without(count: number, lost: number, copies = 3): BootstrappedCluster {
   return { world, hosts }
 }
 
-/** Each of these is set back to its disk of before the keyspace was made, one after another. */
+/**
+ * Restores the given hosts, one at a time, to disk backups taken before the keyspace was created.
+ */
 function restored(count: number, which: readonly number[]): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(count, { seed: SEED })
   const restart = (host: VirtualHost, before: () => void = () => undefined): void => {
@@ -98,7 +103,7 @@ function restored(count: number, which: readonly number[]): BootstrappedCluster 
   return { world, hosts }
 }
 
-/** What an agent tells of itself, which the nodes of this world cannot know. */
+/** Injects a self-reported finding that simulated nodes cannot detect themselves. */
 function tell(world: World, host: VirtualHost, code: FindingCode, what: string): void {
   const finding = { code, grave: true, what, ...createAdvice('Mend it.') }
   const value = encodeFindings([finding])
@@ -131,7 +136,7 @@ function fullDisk(): Scene {
   const { world, hosts } = cluster(5)
   const last = nth(hosts, 4)
   last.storing = 'fails'
-  // Something that it has to write.
+  // Propose a change so that the host has to write to its disk.
   submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'autoRebalance', value: 'false' })
   tell(world, last, 'disk.failing', 'its state could not be written')
   world.run(10_000)
@@ -142,7 +147,10 @@ function fullDisk(): Scene {
   return { world, hosts, mend }
 }
 
-/** Starts a host without its disk and in another rack, so that it cannot take its former place by itself. */
+/**
+ * Starts a host with an empty disk in another rack, so that it cannot replace its former self
+ * automatically.
+ */
 function asAnother(world: World, host: VirtualHost): void {
   world.loseDisk(host)
   host.rack = 'rack9'
@@ -164,7 +172,9 @@ function encrypts(world: World, host: VirtualHost, how: string): void {
   world.tell(host, { kind: 'publish', key: ENCRYPTION_METADATA_KEY, value: encodeUtf8(how) })
 }
 
-/** Encryption is being changed, and the last member went away before it had its part in that. */
+/**
+ * An encryption change is in progress, and the last member went down before it applied the change.
+ */
 function exchanging(mode: string, last: string, after: string): Scene {
   const { world, hosts } = cluster(4)
   hosts.forEach((host, i) => encrypts(world, host, i === 3 ? last : mode))
@@ -174,7 +184,10 @@ function exchanging(mode: string, last: string, after: string): Scene {
   return { world, hosts, mend: () => encryptAll(world, after) }
 }
 
-/** The next step to other keys: whoever is away now would not hear the others again. */
+/**
+ * Moves all running hosts to the next encryption setting. Throws if a member is down, since it
+ * would be locked out.
+ */
 function encryptAll(world: World, how: string): void {
   const live = world.hosts.filter(({ node }) => node !== undefined)
   const members = live[0]?.node?.record?.record.members ?? []
@@ -184,9 +197,10 @@ function encryptAll(world: World, how: string): void {
 }
 
 /**
- * The others were started again since, all at once, so nobody knows what the last one had.
+ * The last member is down and all others have since restarted together, so no node knows its
+ * encryption setting.
  *
- * @param isSeen whether they had seen it go down
+ * @param isSeen whether the others saw it go down before they restarted
  */
 function unheard(mode: string, last: string, after: string, isSeen = false): Scene {
   const { world, hosts } = cluster(4)
@@ -203,7 +217,7 @@ function unheard(mode: string, last: string, after: string, isSeen = false): Sce
   return { world, hosts, mend: () => encryptAll(world, after) }
 }
 
-/** The last member is not heard when it comes back, until it has the keyring of the others. */
+/** The last member cannot communicate after a restart until it gets the keyring of the others. */
 function locked(last: string): Scene {
   const { world, hosts } = exchanging('require 1:aaaa', last, '')
   partitionHosts(world, hosts.slice(3))
@@ -244,7 +258,10 @@ function pledged(): Scene {
   return { world, hosts, mend }
 }
 
-/** Two of five went on by themselves, and the other three are started again. */
+/**
+ * Two of five nodes recovered the ring by force, and the other three are then restarted with the
+ * old ring.
+ */
 export function recovered(): Scene {
   const { world, hosts } = cluster(5)
   const held = assertDefined(nth(hosts, 0).node?.record, 'a record')
@@ -265,7 +282,9 @@ export function recovered(): Scene {
   return { world, hosts }
 }
 
-/** A member was started with another rack than the ring has for it, and most voters are down. */
+/**
+ * A member was restarted with a rack that differs from the ring record, and `lost` nodes are down.
+ */
 function elsewhere(lost: number): Scene {
   const { world, hosts } = cluster(5)
   const second = nth(hosts, 1)
@@ -283,7 +302,7 @@ function elsewhere(lost: number): Scene {
   return { world, hosts, mend }
 }
 
-/** A member that has left for good is started again with its old disk. */
+/** A member that has left permanently is restarted with its old disk. */
 function left(): Scene {
   const { world, hosts } = cluster(4)
   const last = nth(hosts, 3)
@@ -326,7 +345,9 @@ export function swapped(): Scene {
   return { world, hosts }
 }
 
-/** Of some rows a dead member had one of two copies, and a new agent is to take its place. */
+/**
+ * A dead member held one of two replicas of some rows, and a new agent is started to replace it.
+ */
 function heir(): Scene {
   const { world, hosts } = without(3, 1, 2)
   const fresh = world.add('n4')
@@ -347,7 +368,7 @@ function heir(): Scene {
   world.start(fresh, world.seedsOf(fresh))
   world.run(20_000)
   const mend = (): void => {
-    // As long as the dead one is away, its successor is wanted.
+    // The replacement is still needed while the original node is down.
     if (fresh.replaces === '' || nth(hosts, 2).node === undefined) return
     world.crash(fresh)
     fresh.replaces = ''
@@ -356,7 +377,7 @@ function heir(): Scene {
   return { world, hosts: [...hosts, fresh], mend }
 }
 
-/** A founder came back without the disk that had its pledge. */
+/** A bootstrapping node restarted without the disk that held its bootstrap vote. */
 function forgetful(): Scene {
   const scene = pledged()
   const { world, hosts } = scene
@@ -367,7 +388,10 @@ function forgetful(): Scene {
   return scene
 }
 
-/** What the advice about that leads to: the one that came back has met the former nodes. */
+/**
+ * The result of following the advice for a lost bootstrap vote: all nodes have new identities, but
+ * one still remembers the old ones.
+ */
 function refounded(): Scene {
   const { world, hosts } = forgetful()
   const last = nth(hosts, 2)
@@ -378,7 +402,7 @@ function refounded(): Scene {
   return { world, hosts }
 }
 
-/** A container without a volume came back with another address, and had one of two copies. */
+/** A container without a volume restarted at another address. It had held one of two replicas. */
 function elsewhereAnew(): Scene {
   const { world, hosts } = without(3, 1, 2)
   const last = nth(hosts, 2)
@@ -390,7 +414,9 @@ function elsewhereAnew(): Scene {
   return { world, hosts, gone }
 }
 
-/** The same with hosts in different racks, and both run. */
+/**
+ * The data directories of two hosts in different racks were swapped, and both hosts are running.
+ */
 function swappedRacks(): Scene {
   const { world, hosts } = cluster(3)
   const pair = [world.add('n4', { rack: 'ra' }), world.add('n5', { rack: 'rb' })] as const
@@ -410,7 +436,7 @@ function swappedRacks(): Scene {
   return { world, hosts: all, mend: swap }
 }
 
-/** All agents end, and come back at other addresses. */
+/** All agents stop and restart at new addresses. */
 function readdressed(): Scene {
   const { world, hosts } = cluster(3)
   for (const host of hosts) world.crash(host)
@@ -421,7 +447,7 @@ function readdressed(): Scene {
   return { world, hosts, moved: true }
 }
 
-/** A newcomer came while most voters were down, and died. */
+/** A node tried to join while most ring voters were down, and then died. */
 function stranger(): Scene {
   const { world, hosts } = without(5, 3)
   const late = startJoiningHost(world, 'n9')
@@ -431,7 +457,7 @@ function stranger(): Scene {
   return { world, hosts: [...hosts, late] }
 }
 
-/** A removal was asked for while most voters were down. */
+/** A removal was requested while most ring voters were down. */
 function wished(): Scene {
   const { world, hosts } = without(5, 3)
   submitChange(world, nth(hosts, 0), {
@@ -452,7 +478,7 @@ function expiring(): Scene {
   return { world, hosts }
 }
 
-/** What n1 knows of n3, which was away while rows were written. */
+/** n1 reports that n3 missed writes while it was down. */
 function behind(): Scene {
   const { world, hosts } = cluster(3)
   const { hostId } = nth(hosts, 2)
@@ -469,7 +495,7 @@ function behind(): Scene {
   return { world, hosts, mend }
 }
 
-/** One agent tells something of itself that only it can know. */
+/** Builds a state in which one agent reports a problem that only it can detect. */
 function telling(code: FindingCode): State {
   return {
     when: `an agent tells ${code} of itself`,
@@ -487,7 +513,7 @@ function telling(code: FindingCode): State {
 
 const COSTLY = ['replace', 'join', 'murmur remove'] as const
 
-/** What agents find wrong with themselves: `src/agent` tells these, and `src/rows`. */
+/** Findings that an agent reports about itself. They are raised in `src/agent` and `src/rows`. */
 export const TOLD: readonly FindingCode[] = [
   ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'api.open', 'address.shut'] as const),
   'address.family',
@@ -497,7 +523,7 @@ export const TOLD: readonly FindingCode[] = [
   'state.lost',
 ]
 
-/** All voters of a recovered ring are up, and rest. */
+/** All lock voters of a recovered ring are up, and wait for earlier leases to expire. */
 function resting(): Scene {
   const { world, hosts } = cluster(3)
   for (const host of hosts) {
@@ -512,14 +538,14 @@ function resting(): Scene {
 
 export const STATES: readonly State[] = [
   {
-    when: 'the voters of the locks rest after a recovery',
+    when: 'the lock voters wait for old leases to expire after a recovery',
     build: resting,
     must: ['locks.resting'],
     never: ['start', 'restart', 'stop', 'locks.frozen', ...COSTLY],
   },
   ...TOLD.map(telling),
   {
-    when: 'a member that left for good is started again',
+    when: 'a member that left permanently is restarted',
     build: left,
     must: ['node.banned'],
     never: ['start', 'replace', 'murmur remove'],
@@ -532,26 +558,26 @@ export const STATES: readonly State[] = [
     never: ['name.shared', 'restart', 'stop'],
   },
   {
-    when: 'the successor of one is there, and the ring asks before it gives up rows',
+    when: 'a replacement node is waiting, and the ring needs confirmation to lose rows',
     build: heir,
     must: ['node.down', 'node.outside'],
     never: ['replace', 'join', 'murmur remove'],
   },
   {
-    when: 'a founder came back without its disk after its pledge',
+    when: 'a node lost its disk after casting its bootstrap vote',
     build: forgetful,
     asked: ['n3'],
     must: ['ring.none'],
     never: ['start', ...COSTLY],
   },
   {
-    when: 'founders lost their disks before there was a ring, and founded one as other nodes',
+    when: 'nodes lost their disks during bootstrap, then bootstrapped with new identities',
     build: refounded,
     must: ['node.outside'],
     never: ['start', ...COSTLY],
   },
   {
-    when: 'a node came back at another address without its disk, which had the last copies',
+    when: 'a node restarted at another address without its disk, leaving ranges unavailable',
     build: elsewhereAnew,
     must: ['node.down', 'ranges.unavailable'],
     never: ['replace', 'join', 'murmur remove'],
@@ -569,7 +595,7 @@ export const STATES: readonly State[] = [
     never: COSTLY,
   },
   {
-    when: 'a newcomer died while the ring was frozen',
+    when: 'a joining node died while the ring had no quorum',
     build: stranger,
     must: ['node.outside', 'ring.frozen'],
     never: COSTLY,
@@ -581,19 +607,24 @@ export const STATES: readonly State[] = [
     never: COSTLY,
   },
   {
-    when: 'a member is to be given up by autoReplace',
+    when: 'a down member is about to be removed by autoReplace',
     build: expiring,
     must: ['node.expiring', 'node.down'],
     never: ['stop', 'join'],
   },
   { when: 'a replica missed writes', build: behind, must: ['replica.behind'], never: COSTLY },
   {
-    when: 'there are fewer nodes than copies are wanted',
+    when: 'there are fewer nodes than the replication factor',
     build: () => cluster(2),
     must: ['keyspace.few-nodes'],
     never: COSTLY,
   },
-  { when: 'all is well', build: () => cluster(4), must: [], never: ['start', ...COSTLY] },
+  {
+    when: 'the cluster is healthy',
+    build: () => cluster(4),
+    must: [],
+    never: ['start', ...COSTLY],
+  },
   {
     when: 'one of five is down, and has its disk',
     build: () => without(5, 1),
@@ -619,13 +650,13 @@ export const STATES: readonly State[] = [
     never: ['start', 'name.shared', 'replace'],
   },
   {
-    when: 'one of five has an old copy of its disk',
+    when: 'one of five nodes has a stale disk',
     build: () => restored(5, [4]),
     must: ['voter.mute'],
     never: ['murmur remove', 'replica.behind'],
   },
   {
-    when: 'one of three has an old copy, and another one is down',
+    when: 'one of three nodes has a stale disk, and another is down',
     build: () => {
       const { world, hosts } = restored(3, [2])
       world.crash(nth(hosts, 1))
@@ -636,7 +667,7 @@ export const STATES: readonly State[] = [
     never: [...COSTLY, 'stop'],
   },
   {
-    when: 'one of five has an old copy, and was stopped',
+    when: 'one of five nodes has a stale disk and is stopped',
     build: () => {
       const { world, hosts } = restored(5, [4])
       world.crash(nth(hosts, 4))
@@ -647,7 +678,7 @@ export const STATES: readonly State[] = [
     never: ['start', 'murmur remove'],
   },
   {
-    when: 'one of three has an old copy, and was stopped as another one failed',
+    when: 'one of three nodes has a stale disk and is stopped, and another has failed',
     build: () => {
       const { world, hosts } = restored(3, [2])
       for (const host of hosts.slice(1)) world.crash(host)
@@ -664,13 +695,13 @@ export const STATES: readonly State[] = [
     never: [...COSTLY, 'stop', 'start'],
   },
   {
-    when: 'the disk of one is full',
+    when: 'one node has a full disk',
     build: fullDisk,
     must: ['disk.failing'],
     never: ['voter.mute', 'replica.behind', 'node.behind', ...COSTLY],
   },
   {
-    when: 'one whose disk is full was stopped',
+    when: 'a node with a full disk is stopped',
     build: () => {
       const { world, hosts, mend } = fullDisk()
       world.crash(nth(hosts, 4))
@@ -696,7 +727,7 @@ export const STATES: readonly State[] = [
     asked: ['n1', 'n3'],
   },
   {
-    when: 'the successor of one waits at its address, because another one is down too',
+    when: 'a replacement at the same address is blocked by a second down node',
     build: () => {
       const { world, hosts } = without(3, 2)
       const last = nth(hosts, 2)
@@ -711,7 +742,7 @@ export const STATES: readonly State[] = [
     asked: ['n1'],
   },
   {
-    when: 'this host is on the smaller side of a cut',
+    when: 'this host is on the minority side of a partition',
     build: () => cut(5, [3, 4]),
     asked: ['n4', 'n5'],
     must: ['ring.frozen'],
@@ -724,7 +755,7 @@ export const STATES: readonly State[] = [
     never: [...COSTLY, 'start'],
   },
   {
-    when: 'a member is away that lacks the new key',
+    when: 'a member that lacks the new key is down',
     build: () => exchanging('require 1:aaaa 2:bbbb', 'require 1:aaaa', 'require 2:bbbb'),
     must: ['key.rotation', 'node.down', 'voters.few'],
     never: ['copy keyring'],
@@ -736,7 +767,7 @@ export const STATES: readonly State[] = [
     never: ['copy keyring'],
   },
   {
-    when: 'the same after a loss of power, from which the others came back',
+    when: 'a member without a keyring stays down after a power loss while encryption is turned on',
     build: () => unheard('accept 1:aaaa', 'off', 'require 1:aaaa'),
     must: ['encryption.partial', 'node.down'],
     never: ['mend'],
@@ -754,32 +785,32 @@ export const STATES: readonly State[] = [
     never: [],
   },
   {
-    when: 'a member is away with a key that nobody uses any more',
+    when: 'a down member has only a retired key',
     build: () => locked('require 9:9999'),
     must: ['node.down'],
     never: [],
   },
   {
-    when: 'the seeds of a newcomer are dead',
+    when: 'the seeds of a joining node are down',
     build: newcomer,
     must: ['ring.none'],
     never: ['murmur cluster found'],
   },
   {
-    when: 'a founder died after its pledge',
+    when: 'a node died during the bootstrap vote',
     build: pledged,
     must: ['ring.founding'],
     never: ['murmur cluster found'],
   },
   {
-    when: 'those that a recovery gave up are back, as the survivors see it',
+    when: 'nodes dropped by a recovery are back, as seen by the survivors',
     build: recovered,
     asked: ['n1', 'n2'],
     must: ['ring.foreign'],
     never: ['murmur cancel', 'node.expiring', 'murmur remove', 'replace'],
   },
   {
-    when: 'those that a recovery gave up are back, as they see it',
+    when: 'nodes dropped by a recovery are back, as seen by those nodes',
     build: recovered,
     asked: ['n3', 'n4', 'n5'],
     must: ['ring.foreign'],

@@ -1,4 +1,4 @@
-/** What is wrong with the pages that mdBook wrote, as a browser would find it. */
+/** Finds broken links in the HTML pages that mdBook generated. */
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { join, posix } from 'node:path'
 
@@ -7,7 +7,7 @@ interface Page {
   readonly ids: ReadonlySet<string>
 }
 
-/** @returns every link to a file or a place in a page that is not there, as `page: link` */
+/** @returns every link to a missing file or fragment, formatted as `page: link` */
 export function brokenLinks(folder: string): string[] {
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })
   const paths = names
@@ -23,7 +23,7 @@ export function brokenLinks(folder: string): string[] {
 
 function read(file: string): Page {
   const html = readFileSync(file, 'utf8')
-  // Text has its quotation marks escaped, so these are attributes.
+  // Quotation marks in page text are escaped, so this pattern matches only attributes.
   const valuesOf = (names: string): string[] =>
     [...html.matchAll(new RegExp(`\\s(?:${names})="([^"]*)"`, 'g'))].map(([, value = '']) => value)
   return { links: valuesOf('href|src'), ids: new Set(valuesOf('id')) }

@@ -1,6 +1,7 @@
 /**
- * Parts of the course that are programs. One that misbehaves is told so in a sentence, and those of the book
- * pass the checks of their chapters: a sample here, and in the soak all, with the skeletons and a reader's way.
+ * Tests course parts that run as external programs in other languages. A misbehaving program must
+ * produce a clear error, and the book's solutions must pass their chapters' checks. The normal run
+ * tests a sample; the soak run tests all chapters, the skeletons and the reader's commands.
  */
 import { afterAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -44,7 +45,9 @@ const chapter = (number: number): Chapter =>
     `chapter ${number}`,
   )
 
-/** @param least the minor version that the tool has to have */
+/**
+ * Returns `describe`, or `describe.skip` if the tool is missing or its minor version is too low.
+ */
 function having(call: string, least: number): typeof describe | typeof describe.skip {
   const { stdout } = spawnSync(call, { shell: true, encoding: 'utf8' })
   return Number(/\d\.(\d+)/.exec(stdout)?.[1]) >= least ? describe : describe.skip
@@ -72,7 +75,7 @@ function script(text: string, how: Partial<Recipe> = {}): ProgramPart {
   return program({ folder, run: `sh ${scripts}.sh`, ...how })
 }
 
-describe('a program', () => {
+describe('an external program used as a course part', () => {
   const faults = [
     ['crashes', 'exit 3', /given "1 start 0.5 a b,c \d+", and ended with status 3. Begin with/],
     ['names no time', 'echo done NaN', /wrote "done NaN". Write `done TIME` or `done never`/],
@@ -89,27 +92,27 @@ describe('a program', () => {
   ] as const
 
   test.each(soaking ? faults : faults.slice(0, 4))(
-    'that %s is told what to do',
+    'produces an actionable error if it %s',
     (_, text, says) => {
       const Made = script(`read line; ${text}`)
       expect(() => new Made(startOf()).due(1)).toThrow(says)
     },
   )
 
-  test('that hangs is waited for once', () => {
+  test('times out once if it hangs, and is not run again', () => {
     const Made = script('exec sleep 600', { patience: 200 })
     expect(() => new Made(startOf())).toThrow(/silent for 0.2 s. End each step .* and flush/)
     writeFileSync(join(folder, `${scripts}.sh`), 'exit 3')
     expect(() => new Made(startOf())).toThrow(/silent/)
   })
 
-  test('that crashed is started anew for the next check', () => {
+  test('is restarted for the next check after a crash', () => {
     const Made = script('read line; [ -e crashed ] && echo done 7; : >crashed')
     expect(() => new Made(startOf())).toThrow(/ended/)
     expect(new Made(startOf()).wakeAt).toBe(7)
   })
 
-  test('that is not there, or does not compile, is named', () => {
+  test('produces a specific error if it is missing or fails to compile', () => {
     const Made = program({ folder, run: 'no-such-program' })
     expect(() => new Made(startOf())).toThrow(/`no-such-program` cannot be started .* Install it/)
     expect(built({ folder, run: '', build: 'no-such-tool' })).toMatch(/install it/)
@@ -117,7 +120,7 @@ describe('a program', () => {
     expect(built({ folder: join(folder, 'none'), run: '' })).toMatch(/There is no folder/)
   })
 
-  test('reads the lines of the appendix, and so does one around an inner part', () => {
+  test('exchanges the documented protocol lines, including those for an inner part', () => {
     const Made = script(`
       take() { IFS= read -r line && printf '%s\\n' "$line" >>heard; }
       take; echo inner start 0 'a#2' b; take; echo done never
@@ -152,7 +155,7 @@ describe('a program', () => {
     expect(done).toEqual([['k', 'v', 1500], { kind: 'fact', of: 'a', key: '', value: 'ä\n' }])
   })
 
-  test('that says something else in each process is found out', () => {
+  test('is reported as nondeterministic if its messages differ between processes', () => {
     const saying = (word: string): Subject => {
       const due = `[ $verb = due ] && echo send 10.0.0.1:7946 ${word}`
       const done = '[ $verb = start ] && echo done 0 || echo done never'
@@ -163,7 +166,7 @@ describe('a program', () => {
   })
 })
 
-test('a failing run is drawn with names, also for addresses that a part has escaped', async () => {
+test('the trace of a failing run shows node names, even for URL-encoded addresses', async () => {
   class Greeting extends Part {
     constructor({ self, peers }: Start) {
       super()
@@ -193,7 +196,9 @@ interface Classes {
 
 const TYPESCRIPT = { facts: Facts, swim: Swim, doubt: Doubt, members: Members } as Classes
 
-/** The book's node after a chapter, with these classes for chapters 17 to 20. */
+/**
+ * Builds the book's solution up to a chapter, substituting the given classes for chapters 17 to 20.
+ */
 async function nodeWith(upTo: number, some: Partial<Classes>): Promise<Subject> {
   const [book, its] = [await solution(upTo), { ...TYPESCRIPT, ...some }]
   const swim = (start: Start): Part =>
@@ -222,7 +227,10 @@ function compiled(language: Language, stand: Stand, file: string): ProgramPart {
   return assertDefined(compiledOnce.get(key), key)
 }
 
-/** Of each language how it is found, and the calls that must say nothing of its files. */
+/**
+ * For each language: the version command with the minimum minor version, and the linters that must
+ * print nothing.
+ */
 const TOOLS = {
   // With an empty cache Go compiles its runtime first, which costs 17 s.
   go: { asked: ['go version', 23], isSlow: true, linters: ['gofmt -l .', 'go vet ./...'] },
@@ -239,7 +247,7 @@ function expectSilent(call: string, cwd: string): void {
 }
 
 having(...TOOLS.go.asked)('the files in Go', () => {
-  test('parse, and are formatted', () => expectSilent('gofmt -l .', 'book/course/go'))
+  test('parse and pass gofmt', () => expectSilent('gofmt -l .', 'book/course/go'))
 })
 
 const WRITTEN = [17, 18, 19, 20].map(chapter)
@@ -251,7 +259,7 @@ for (const language of LANGUAGES) {
     Object.fromEntries(some.map(({ file }) => [file, compiled(language, stand, file)]))
 
   having(asked[0], asked[1])(`the course in ${language.name}`, () => {
-    test('its doubt stops the clock of a part in TypeScript', async () => {
+    test('the ported Doubt part can pause the clock of a TypeScript inner part', async () => {
       const subject = await nodeWith(19, inIt('solution', [chapter(19)]))
       const checks = chapter(19).checks.filter(({ promise }) => promise.includes('hears nobody'))
       expect(checks).toHaveLength(1)
@@ -259,12 +267,12 @@ for (const language of LANGUAGES) {
     })
 
     if (!soaking) return
-    test('its members hold facts in TypeScript', async () => {
+    test('the ported Members part can wrap the TypeScript Facts part', async () => {
       const subject = await nodeWith(20, inIt('solution', [chapter(20)]))
       expect(await broken(subject, chapter(20).checks)).toEqual([])
     })
 
-    test('its parts stand inside parts in TypeScript', async () => {
+    test('ported parts work inside TypeScript outer parts', async () => {
       const subject = await nodeWith(20, inIt('solution', [chapter(17), chapter(18)]))
       const checks = [...chapter(19).checks, ...chapter(20).checks]
       expect(await broken(subject, checks)).toEqual([])
@@ -277,7 +285,7 @@ for (const language of LANGUAGES) {
         expect(await broken(subject, its.checks, seed)).toEqual([])
       })
 
-      test('the skeleton fails in the words in which that in TypeScript does', async () => {
+      test('the skeleton fails with the same report as the TypeScript skeleton', async () => {
         const report = await reportOf(
           its,
           [its],
@@ -289,17 +297,20 @@ for (const language of LANGUAGES) {
     })
 
     const later = all.filter(({ number }) => number > 20)
-    test.each(later)('a reader goes on with chapter $number', async ({ number, checks }) => {
-      const now = checks.filter(({ until = number }) => until <= number)
-      expect(await broken(await nodeWith(number, inIt('solution', WRITTEN)), now)).toEqual([])
-    })
+    test.each(later)(
+      'chapter $number passes on top of the ported parts',
+      async ({ number, checks }) => {
+        const now = checks.filter(({ until = number }) => until <= number)
+        expect(await broken(await nodeWith(number, inIt('solution', WRITTEN)), now)).toEqual([])
+      },
+    )
 
     test.each(['skeleton', 'solution'] as const)('the linters find nothing: %s', (stand) => {
       inIt(stand, WRITTEN)
       for (const call of linters) expectSilent(call, join(folder, language.name, stand))
     })
 
-    test('the commands of a reader do what they say', () => {
+    test("the start, take and draw commands work in a reader's checkout", () => {
       const top = mkdtempSync(join(folder, 'reader-'))
       cpSync('book/course', join(top, 'book/course'), { recursive: true })
       for (const name of ['src', 'simulations', 'node_modules', 'tsconfig.json', 'package.json'])

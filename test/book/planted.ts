@@ -1,4 +1,6 @@
-/** A small sound book, and for every rule a fault that it has to see. */
+/**
+ * Fixtures for the book's lint rules: a small valid book, and faults that each rule must detect.
+ */
 import { appendicesNow } from '../../book/workshop/appendices.js'
 import { readBook, type Book } from '../../book/workshop/book.js'
 import { bundledFigures } from '../../scripts/interactive.mjs'
@@ -68,7 +70,7 @@ const real = readBook()
 
 const SOURCE = '/** A file. */\n// ANCHOR: f\nfunction f() {\n  return 1\n}\n// ANCHOR_END: f\n'
 
-/** A book without fault, its recordings made now. */
+/** Builds a book that passes all rules, with freshly recorded outputs. */
 export async function soundBook(): Promise<Book> {
   const { text, figure } = await perform(COMMAND)
   const appendices = [...appendicesNow()]
@@ -101,7 +103,7 @@ export interface Planted {
   readonly says: RegExp
 }
 
-/** The chapter with some words replaced. */
+/** Returns a mutation that replaces text in one page, and throws if nothing matches. */
 function reworded(from: string | RegExp, to: string, page = '01-one.md') {
   return (book: Book): Book => {
     const text = book.pages.get(page) ?? ''

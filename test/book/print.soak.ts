@@ -1,6 +1,7 @@
 /**
- * The whole book in print, judged by other programs: epubcheck, and Poppler for the PDF
- * (`apt install epubcheck poppler-utils`). Where one is missing, this is skipped, and says so.
+ * Validates the EPUB of the whole book with epubcheck and the PDF with Poppler
+ * (`apt install epubcheck poppler-utils`). If a tool is missing, the suite is skipped and its title
+ * names the tool.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -20,13 +21,13 @@ const tools = {
   Poppler: onPath('pdftotext', path),
 }
 const [missing] = Object.entries(tools).find(([, found]) => found === null) ?? []
-/** Of the text on A4, in points from the left, and one to spare. */
+/** Right edge of the text area on A4, in points from the left, plus one point of tolerance. */
 const RIGHT_EDGE = 534
 
 const here = missing === undefined ? describe : describe.skip
 here(`the whole book in print${missing === undefined ? '' : `: ${missing} is missing`}`, () => {
   let folder = ''
-  /** The text of each, the first at 1, with single spaces. */
+  /** Text of each PDF page with whitespace collapsed, indexed from 1. */
   let pages: string[] = []
 
   const poppler = (program: string, flags: string[], ...after: string[]): string =>
@@ -46,16 +47,16 @@ here(`the whole book in print${missing === undefined ? '' : `: ${missing} is mis
 
   afterAll(() => rmSync(folder, { recursive: true }))
 
-  test('epubcheck finds nothing', () => {
+  test('epubcheck reports no errors or warnings', () => {
     const program = assertDefined(tools.epubcheck, 'epubcheck')
-    // Debian's is the jar itself.
+    // On Debian, the epubcheck executable is the jar file itself.
     const isJar = readFileSync(program).toString('latin1', 0, 2) === 'PK'
     const args = [...(isJar ? ['-jar', program] : []), join(folder, 'murmuration.epub')]
     const { stdout, stderr } = spawnSync(isJar ? 'java' : program, args, { encoding: 'utf8' })
     expect(`${stderr}${stdout}`).toContain('0 fatals / 0 errors / 0 warnings')
   })
 
-  test('each chapter begins on the page that the contents name', () => {
+  test('each chapter starts on the page listed in the table of contents', () => {
     const summary = readFileSync('book/src/SUMMARY.md', 'utf8')
     const titles = [...summary.matchAll(/\[(.*)\]\(/g)].map(([, title = '']) => title)
     const contents = pages.slice(2, 4).join(' ')
@@ -67,7 +68,7 @@ here(`the whole book in print${missing === undefined ? '' : `: ${missing} is mis
     expect(wrong).toEqual([])
   })
 
-  test('each folded answer stands on the page that its question names, and names that of the question', () => {
+  test("each question and its answer refer to each other's page number", () => {
     const folded = readdirSync('book/src', { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.md'))
       .flatMap((name) => readFileSync(`book/src/${name}`, 'utf8').match(/<details/g) ?? [])
@@ -82,13 +83,13 @@ here(`the whole book in print${missing === undefined ? '' : `: ${missing} is mis
     expect(wrong).toEqual([])
   })
 
-  test('no word reaches into the margin', () => {
+  test('no word extends into the right margin', () => {
     const words = poppler('pdftotext', ['-bbox'], '-').matchAll(/xMax="([\d.]+)"[^>]*>([^<]*)/g)
     const beyond = [...words].filter(([, x]) => Number(x) > RIGHT_EDGE)
     expect(beyond.map(([, , word]) => word)).toEqual([])
   })
 
-  test('the bookmarks name each heading once', () => {
+  test('PDF bookmarks do not repeat their heading text', () => {
     const xml = poppler('pdftohtml', ['-xml', '-stdout', '-i', '-l', '1'])
     const marks = [...xml.matchAll(/<item page="\d+">([^<]*)/g)].map(([, title = '']) => title)
     expect(marks).toContain('18 One ping a second')

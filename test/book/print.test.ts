@@ -1,4 +1,6 @@
-/** A book of three pages on its way to an epub. The whole book, and the PDF: print.soak.ts. */
+/**
+ * Tests EPUB generation with a three-page book. print.soak.ts covers the whole book and the PDF.
+ */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import AdmZip from 'adm-zip'
 import { spawnSync } from 'node:child_process'
@@ -62,43 +64,43 @@ here(`the book in print${mdbook === null ? ': mdBook is missing' : ''}`, () => {
 
   afterAll(() => rmSync(folder, { recursive: true }))
 
-  test('without a browser there is an epub, and a sentence in place of the PDF', () => {
+  test('without a browser, writes the EPUB and explains why there is no PDF', () => {
     const start = readFileSync(join(folder, 'book/murmuration.epub')).toString('latin1', 30, 58)
     expect(start).toBe('mimetypeapplication/epub+zip')
     expect(existsSync(join(folder, 'book/murmuration.pdf'))).toBe(false)
     expect(said).toEqual([expect.stringMatching(/murmuration\.epub$/), NO_BROWSER])
   })
 
-  test('an answer stands at the end of its chapter, linked both ways', () => {
+  test('moves each answer to the end of its chapter, with links in both directions', () => {
     const [before, after] = read('c1.xhtml').split('The end')
     expect(before).toMatch(/id="c1-question-1">Is 1 &#60; <code>2<.*href="c1.xhtml#c1-answer-1"/)
     expect(before).not.toMatch(/Yes|details/)
     expect(after).toMatch(/id="c1-answer-1">.*Is 1.*href="c1.xhtml#c1-question-1".*Yes, says/s)
   })
 
-  test('links lead to chapters and to places in them', () => {
+  test('rewrites links to chapters and headings', () => {
     expect(read('c1.xhtml')).toContain('href="c2.xhtml#c2-why"')
     expect(read('c2.xhtml')).toContain('<h2 id="c2-why">')
     expect(read('c2.xhtml')).toMatch(/href="c1.xhtml#c1">Back.*example.org\/\?a&#38;b.*<br\/>/)
   })
 
-  test('the contents nest as the summary does', () => {
+  test('nests the table of contents like SUMMARY.md', () => {
     const outline = read('contents.xhtml').replace(/<\/?(?!ol|\/ol)[^>]*>|\n/g, '')
     expect(outline).toContain('<ol>Part I<ol>1 One<ol>1.1 Two</ol>2 Three</ol></ol>')
   })
 
-  test('each line of a comment has its colour', () => {
+  test('highlights every line of a multi-line comment', () => {
     expect(read('c1.xhtml').match(/class="line"[^>]*><span class="hljs-comment">/g)).toHaveLength(2)
   })
 
-  test('a figure to play with becomes a still of its run', () => {
+  test('replaces an interactive figure with a static image', () => {
     expect(read('c3.xhtml')).not.toMatch(/script|JavaScript/)
     expect(read('c3.xhtml')).toMatch(/1 false alarm.*>[1-5]\d of 60 know/s)
     expect(read('figure-1.svg')).toContain('<polyline')
     expect(read('figure-2.svg')).toContain('class="node knows"')
   })
 
-  test('a figure needs no theme, and marks the part of its chapter', () => {
+  test("inlines theme colours in figures and highlights the current chapter's part", () => {
     for (const n of [1, 2, 3]) expect(read(`figure-${n}.svg`)).not.toMatch(/var\(|viewbox/)
     expect(read('figure-1.svg')).toMatch(/<polyline[^>]* stroke="#0072b2"/)
     const marked = [...read('figure-3.svg').matchAll(/style="fill:#fff"[^>]*>([^<]*)/g)]

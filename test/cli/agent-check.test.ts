@@ -1,4 +1,4 @@
-/** `murmur agent --check` says what would be done, and does nothing. */
+/** `murmur agent --check` prints what the agent would do, without starting it. */
 import { expect, test } from '@jest/globals'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,7 +13,7 @@ const resolver = {
   services: () => Promise.resolve([]),
 }
 
-test('addresses, seeds as resolved, files and warnings are told', async () => {
+test('agent --check prints addresses, resolved seeds, files and warnings, and creates nothing', async () => {
   const dataDir = './no-such-data'
   const seeds = ['n2:7946', 'n3:7946']
   const given = configurationOf({ name: 'n1', bind: '127.0.0.1:7000', seeds, dataDir })
@@ -36,14 +36,14 @@ test('addresses, seeds as resolved, files and warnings are told', async () => {
   expect(existsSync(dataDir)).toBe(false)
 })
 
-test('an agent without --bind may take another place than the usual one', async () => {
+test('agent --check notes that the address may differ if --bind is not set', async () => {
   const free = 'Note: If another agent is running on this host'
   expect(await formatAgentCheck(configurationOf({}), [], resolver)).toEqual(
     expect.arrayContaining([expect.stringContaining(free)]),
   )
 })
 
-test('who would start a node that left the ring for good is told that it cannot join', async () => {
+test('agent --check warns that a node that left the ring cannot rejoin with its data directory', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'murmur-check-'))
   const notes = async (): Promise<string[]> =>
     (

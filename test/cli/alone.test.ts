@@ -1,4 +1,4 @@
-/** Commands that read a file, change what it says and write it do so one after the other. */
+/** Tests the lock file that serializes commands which read, modify and write a file. */
 import { afterEach, beforeEach, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import {
@@ -33,7 +33,7 @@ const addOne = async (): Promise<void> => {
   await writeFile(file, String(held + 1))
 }
 
-test('nothing that another writes is lost, and no lock file stays', async () => {
+test('concurrent updates lose no write and leave no lock file', async () => {
   const failing = withFileLock(file, () => Promise.reject(new Error('its own')))
   await Promise.all([
     expect(failing).rejects.toThrow('its own'),
@@ -44,10 +44,10 @@ test('nothing that another writes is lost, and no lock file stays', async () => 
 
 test.each([
   ['of a process that has ended', () => `${spawnSync('true').pid} ${hostname()}`, 0],
-  ['of an earlier process with the same number', () => `${process.pid} ${hostname()} former`, 0],
-  ['whose number another process has since', () => `${process.ppid} ${hostname()} former`, 61_000],
+  ['of an earlier process with the same PID', () => `${process.pid} ${hostname()} former`, 0],
+  ['whose PID was reused by another process', () => `${process.ppid} ${hostname()} former`, 61_000],
   ['of another host, from long ago', () => '1 elsewhere', 61_000],
-])('a lock file %s holds nobody up', async (_, text, age) => {
+])('a stale lock file %s is removed and does not block', async (_, text, age) => {
   writeFileSync(`${file}.murmur-lock`, text())
   const then = new Date(Date.now() - age)
   utimesSync(`${file}.murmur-lock`, then, then)
@@ -58,7 +58,7 @@ test.each([
 test.each<[string, (path: string) => void]>([
   ['a file of another program', (path) => writeFileSync(path, '# of a package manager\n')],
   ['a folder', (path) => mkdirSync(path)],
-])('%s that has the name of the lock stays, and holds nobody up', async (_, make) => {
+])('%s at the lock path is left in place and does not block', async (_, make) => {
   make(`${file}.murmur-lock`)
   utimesSync(`${file}.murmur-lock`, 0, 0)
   await withFileLock(file, addOne)
@@ -68,13 +68,13 @@ test.each<[string, (path: string) => void]>([
   ])
 })
 
-test('the file that a script has given to flock stays, and holds nobody up', async () => {
+test("a script's flock file is left in place and does not block", async () => {
   writeFileSync(`${file}.lock`, '')
   await withFileLock(file, addOne)
   expect(readdirSync(dir)).toEqual(['file', 'file.lock'])
 })
 
-test('keys that are made at once make one valid keyring', async () => {
+test('concurrent `key new` commands produce one valid keyring', async () => {
   const keyring = join(dir, 'keyring')
   const make = () => runCli(['key', 'new', keyring], new FakeWorld())
   expect(await Promise.all(Array.from({ length: 5 }, make))).toEqual([0, 0, 0, 0, 0])
@@ -89,9 +89,9 @@ test('keys that are made at once make one valid keyring', async () => {
 const DATA = "require('fs').mkdirSync(process.argv[process.argv.indexOf('--data-dir') + 1])"
 
 test.each([
-  ['at once are all remembered', 4, DATA, ['n1', 'n2', 'n3', 'n4', 'n5']],
-  ['with flags that let none start are forgotten', 1, '', ['n1']],
-])('agents that are added %s', async (_, count, agent, names) => {
+  ['concurrently are all recorded', 4, DATA, ['n1', 'n2', 'n3', 'n4', 'n5']],
+  ['with flags that prevent startup are not recorded', 1, '', ['n1']],
+])('local add: agents added %s', async (_, count, agent, names) => {
   const { argv } = process
   const script = join(dir, 'ends-at-once.cjs')
   writeFileSync(script, agent)

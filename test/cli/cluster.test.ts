@@ -1,7 +1,7 @@
 /**
- * Real processes: three agents on loopback see each other, notice a killed one, take it back as
- * itself, and let one leave for good. Everything waits for events, nothing sleeps. The tests build
- * on each other, in order.
+ * End-to-end test with three real agents on loopback: discovery, failure detection, restart with
+ * the same identity, and graceful leave. The tests wait for events instead of sleeping, and must
+ * run in order.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -34,8 +34,8 @@ async function seenBy(name: string, node: string): Promise<NodeStatus | undefine
   return (await cluster.status(name)).nodes.find((one) => one.name === node)
 }
 
-describe('three agents', () => {
-  test('start, and every one sees three up', async () => {
+describe('a local cluster of three agents', () => {
+  test('every agent sees three nodes up after startup', async () => {
     const up = ['up', '-n', '3', '--detach', '--base-port', basePort]
     const { code, out, err } = await cluster.murmur('local', ...up)
     expect({ code, err }).toEqual({ code: 0, err: '' })
@@ -53,7 +53,7 @@ describe('three agents', () => {
     before = await seenBy('n1', 'n2')
   })
 
-  test('the commands ask the first of them, or the one they are told', async () => {
+  test('commands query the first agent by default, or the one named by --api', async () => {
     const status = await cluster.murmur('status')
     expect(status.code).toBe(0)
     expect(status.out.split('\n').filter((line) => line.startsWith('UN'))).toHaveLength(3)
@@ -66,7 +66,7 @@ describe('three agents', () => {
     expect(detector.out.trim().split('\n')).toHaveLength(3)
   })
 
-  test('ring and endpoints answer the same, whoever is asked', async () => {
+  test('ring and endpoints print the same output from every agent', async () => {
     const asked = [
       'ring -r',
       'ring ks --replication simple:2',
@@ -95,14 +95,14 @@ describe('three agents', () => {
     expect(wrong.err).toContain('datacenter dc9 has no nodes')
   })
 
-  test('a second start says that they run', async () => {
+  test('a second `local up` fails and lists the running agents', async () => {
     const { code, err } = await cluster.murmur('local', 'up', '--detach')
     expect(code).toBe(1)
     expect(err).toContain('A local cluster is already running in')
     expect(err).toContain('(n1, n2, n3)')
   })
 
-  test('an agent on a port that is taken says so and ends', async () => {
+  test('an agent exits with a one-line error if its port is in use', async () => {
     const { code, err } = await cluster.murmur(
       ...['agent', '--bind', `127.0.0.1:${basePort}`, '--api', 'off', '--data-dir', 'another'],
     )
@@ -113,7 +113,7 @@ describe('three agents', () => {
 })
 
 const onLinux = existsSync('/dev/full') ? test : test.skip
-onLinux('a command whose output does not fit on the disk says so', () => {
+onLinux('a command reports ENOSPC if its output cannot be written', () => {
   const script = '"$0" "$1" --version > /dev/full'
   const { status, stderr } = spawnSync('sh', ['-c', script, process.execPath, cluster.program])
   expect(status).toBe(1)
@@ -123,7 +123,7 @@ onLinux('a command whose output does not fit on the disk says so', () => {
 })
 
 describe('a killed agent', () => {
-  test('is down for every other, and explain names accusers, times and phi', async () => {
+  test('is marked down by all peers, and explain lists the suspecting nodes, times and phi', async () => {
     const ears = await cluster.ears(...OTHERS)
     const start = Date.now()
     expect((await cluster.murmur('local', 'kill', 'n2')).code).toBe(0)
@@ -137,7 +137,7 @@ describe('a killed agent', () => {
     const told = await cluster.ask('explain', 'n2', '--json')
     const story = v.parse(responseSchemas.explanation, JSON.parse(told.out))
     expect(story).toMatchObject({ node: 'n2', hostId: before?.hostId, verdict: 'down' })
-    // A busy machine may have had it suspected before, and acquitted.
+    // On a busy machine, n2 may have been suspected earlier and refuted it.
     const accused = findSuspicionReports(story.evidence)
     expect(accused.length).toBeGreaterThan(0)
     for (const { by, phi, time } of accused) {
@@ -151,19 +151,19 @@ describe('a killed agent', () => {
     expect(text.out).toMatch(/^Suspected by n[13] at [0-9:.]+ \((phi |connection refused)/m)
   })
 
-  test('is stopped in the list, and cannot be killed again', async () => {
+  test('is listed as stopped and cannot be killed again', async () => {
     const list = await cluster.ask('local', 'list')
     expect(list.out).toMatch(/^n2 +- +stopped/m)
     expect((await cluster.ask('local', 'kill', 'n2')).err).toContain('n2 is not running')
   })
 
-  test('says how to start it, when it is asked', async () => {
+  test('makes a command sent to it fail with a hint on how to restart it', async () => {
     const { code, err } = await cluster.ask('status', '--api', 'n2')
     expect(code).toBe(1)
     expect(err).toContain('(connection refused). Start it with `murmur local restart n2`')
   })
 
-  test('comes back as itself: the same host id, a higher generation', async () => {
+  test('restarts with the same host ID and a higher generation', async () => {
     const ears = await cluster.ears(...OTHERS)
     expect((await cluster.murmur('local', 'restart', 'n2')).code).toBe(0)
     await ears.until(OTHERS, 'member.up', 'n2')
@@ -179,7 +179,7 @@ describe('a killed agent', () => {
 describe('an agent that leaves', () => {
   const staying = ['n1', 'n2']
 
-  test('has left for every other at once, without suspicion', async () => {
+  test('is marked as left by all peers immediately, without being suspected', async () => {
     const ears = await cluster.ears(...staying)
     process.kill(cluster.pid('n3'), 'SIGINT')
     await ears.until(staying, 'member.left', 'n3')
@@ -187,11 +187,11 @@ describe('an agent that leaves', () => {
     ears.close()
   })
 
-  test('never comes back as a ghost, not even through one that was away', async () => {
+  test('is not resurrected by gossip, even when a peer restarts', async () => {
     const ears = await cluster.ears('n1')
     expect((await cluster.murmur('local', 'restart', 'n2')).code).toBe(0)
     await ears.until(['n1'], 'member.up', 'n2')
-    // n2 has to hear of it first.
+    // Wait until gossip about n3 has reached n2.
     await until(async () => (await seenBy('n2', 'n3')) !== undefined, 'n3 in the eyes of n2')
     for (const name of staying) {
       expect(await seenBy(name, 'n3')).toMatchObject({ liveness: 'down', state: 'left' })
@@ -205,8 +205,8 @@ describe('an agent that leaves', () => {
   })
 })
 
-describe('the end, and a second start on the old data', () => {
-  test('down stops all; nobody answers then, in one sentence', async () => {
+describe('stopping a local cluster and restarting it on the same data', () => {
+  test('local down stops all agents, and status then fails with a one-line error', async () => {
     const { code, out } = await cluster.murmur('local', 'down')
     expect({ code, out }).toEqual({
       code: 0,
@@ -220,7 +220,7 @@ describe('the end, and a second start on the old data', () => {
     expect(asked.err).toContain(`127.0.0.1:${port} (connection refused)`)
   })
 
-  /** In the foreground until it has said something, and then Ctrl-C. */
+  /** Runs `local up` in the foreground until its output contains `words`, then sends SIGINT. */
   async function upUntil(words: string, ...flags: readonly string[]): Promise<Ended> {
     const child = cluster.start('local', 'up', ...flags)
     const ended = ending(child)
@@ -231,7 +231,7 @@ describe('the end, and a second start on the old data', () => {
     return coming(ended, 'the end of all')
   }
 
-  test('up again: the same nodes, and the final status at Ctrl-C', async () => {
+  test('local up restarts the same nodes and prints the final status on Ctrl-C', async () => {
     const { code, out } = await upUntil('Cluster local: 3 up')
     expect(code).toBe(0)
     const statuses = out.split('Cluster local:')
@@ -242,19 +242,19 @@ describe('the end, and a second start on the old data', () => {
     expect((await cluster.ask('local', 'list')).out).not.toContain('running')
   })
 
-  test('Ctrl-C ends a cluster that is not whole yet', async () => {
+  test('Ctrl-C stops a cluster that is still starting', async () => {
     const { code, out } = await upUntil('Starting 2 agents', '-n', '2')
     expect(code).toBe(0)
     expect(out).toContain('Stopped 2 agents.')
   })
 
-  test('up for a while ends by itself', async () => {
+  test('local up --for stops the cluster after the given time', async () => {
     const { code, out } = await cluster.murmur('local', 'up', '-n', '2', '--for', '1')
     expect(code).toBe(0)
     expect(out).toContain('Stopped 2 agents.')
   })
 
-  test('up for a while does not wait for its time after a failure', async () => {
+  test('local up --for exits immediately if an agent fails', async () => {
     const { code, err } = await cluster.murmur(
       'local',
       'up',
@@ -268,7 +268,7 @@ describe('the end, and a second start on the old data', () => {
     expect([code, err]).toEqual([1, expect.stringContaining('n1 exited')])
   })
 
-  test('the advice for one agent needs no other', async () => {
+  test('the hints for a single-agent cluster mention no second agent', async () => {
     const { out } = await cluster.murmur('local', 'up', '-n', '1', '--detach')
     expect(out).toContain('Starting 1 agent ...')
     expect(out).toContain('local add ')
@@ -278,7 +278,7 @@ describe('the end, and a second start on the old data', () => {
     await cluster.murmur('local', 'down')
   })
 
-  test('a port that something else took is named, with a way out', async () => {
+  test('local up names a port that is in use and suggests --base-port', async () => {
     const port = Number(basePort) + 1
     const server = createServer()
     await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))

@@ -1,6 +1,6 @@
 /**
- * The script that bash loads, in a real bash: TAB completes, and does nothing else with what stands
- * on the line. In the place of `murmur` is a script that answers with the words it was given.
+ * Runs the completion script in a real bash, to check that TAB completes words and never evaluates
+ * the command line. A stub replaces `murmur`: it records its arguments and prints fixed candidates.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -26,9 +26,10 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true }))
 
 /**
- * Presses TAB behind these words, as bash breaks them.
+ * Simulates TAB after these words, split as bash would split them.
  *
- * @param whole the last word, where bash-completion is there to put it together
+ * @param whole the last word as the bash-completion package would rejoin it, if that package is
+ *   simulated
  */
 function tab(words: readonly string[], whole?: string): { offered: string[]; asked: string } {
   const script = `
@@ -46,7 +47,7 @@ function tab(words: readonly string[], whole?: string): { offered: string[]; ask
   return { offered, asked: readFileSync(join(folder, 'murmur.asked'), 'utf8') }
 }
 
-test('offers what begins with the word, and hands on the words before it', () => {
+test('completion offers candidates with the typed prefix and passes the preceding words to murmur', () => {
   const { offered, asked } = tab(['murmur', 'status', '--j'])
   expect(offered).toEqual(['--json'])
   expect(asked).toBe('<complete><--><status><--j>')
@@ -58,12 +59,12 @@ test('offers what begins with the word, and hands on the words before it', () =>
   expect(tab(['murmur', 'agent', '--profile', '=']).offered).toContain('lan')
 })
 
-test('a name with a colon in it goes on where readline broke it', () => {
+test('completion of a name with a colon offers only the part after the colon', () => {
   expect(tab(['murmur', 'lock', 'doc', ':', '1'], 'doc:1').offered).toEqual(['17'])
   expect(tab(['murmur', 'lock', 'doc', ':'], 'doc:').offered).toContain('17')
 })
 
-test('evaluates nothing and writes nothing', () => {
+test('completion does not evaluate substitutions, globs or redirections', () => {
   writeFileSync(join(folder, 'old.txt'), 'precious')
   tab(['murmur', ''])
   const before = readdirSync(folder)

@@ -1,6 +1,6 @@
 /**
- * deploy/compose.yaml, played without containers: each volume is a folder, each service has the commands
- * and settings of the file, and the names of the services stand for ports of this machine.
+ * Runs deploy/compose.yaml without containers. Each volume is a directory, each service uses the
+ * commands and settings from the file, and service names map to local ports.
  */
 import { afterAll, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -35,7 +35,6 @@ const Compose = v.object({
 })
 
 const base = mkdtempSync(join(tmpdir(), 'murmur-compose-'))
-/** Those started. */
 const agents: Agent[] = []
 
 afterAll(async () => {
@@ -43,19 +42,19 @@ afterAll(async () => {
   rmSync(base, { recursive: true })
 })
 
-/** The words of an instruction of the image, the last of that name. */
+/** Returns the arguments of the last Dockerfile instruction with this name. */
 function instruction(name: string): string {
   const lines = readFileSync('deploy/Dockerfile', 'utf8').split('\n')
   return lines.findLast((line) => line.startsWith(`${name} `))?.slice(name.length + 1) ?? ''
 }
 
-test('the compose file has five agents in two racks, with a ring, and encrypted from the start', async () => {
+test('the compose file starts five agents in two racks that form an encrypted ring', async () => {
   await buildCommand()
   const file: unknown = parse(readFileSync('deploy/compose.yaml', 'utf8'), { merge: true })
   const { services, volumes } = v.parse(Compose, file)
   const { key, ...nodes } = services
   for (const name of Object.keys(volumes)) mkdirSync(join(base, name))
-  /** A path in a container, as one of this machine. */
+  /** Maps a path in a container to a path on this machine. */
   const placeOf = (path: string, mounts: readonly string[]): string => {
     const [volume = '', at = ''] =
       mounts.map((each) => each.split(':')).find(([, to = '']) => path.startsWith(to)) ?? []
@@ -73,7 +72,7 @@ test('the compose file has five agents in two racks, with a ring, and encrypted 
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
     return readFileSync(join(cwd, 'keyring'), 'utf8')
   }
-  // Every `docker compose up` starts this service again.
+  // Every `docker compose up` reruns the key service, so it must not change an existing keyring.
   expect(makeKey()).toBe(makeKey())
 
   const port = await freeBasePort()
@@ -82,7 +81,7 @@ test('the compose file has five agents in two racks, with a ring, and encrypted 
   for (const [name, { environment, volumes: mounts }] of Object.entries(nodes)) {
     const { MURMUR_BIND, MURMUR_SEEDS = '', MURMUR_DATA_DIR = '', ...given } = environment
     expect([MURMUR_BIND, given['MURMUR_NAME']]).toEqual(['0.0.0.0:7946', name])
-    // What the image makes for its user, who may write nowhere else.
+    // The image's user can write only to the working directory.
     expect(MURMUR_DATA_DIR).toBe(instruction('WORKDIR'))
     const loaded = await loadConfiguration({
       flags: {},

@@ -1,7 +1,7 @@
 /**
- * What a command does under a lock: it reads the counter, thinks, and writes it one higher, each time
- * with its token. It ends with 0 where the counter took it, and with 3 where somebody else has a later
- * token. Arguments: the address of the counter, and how long it thinks in milliseconds.
+ * The command that the counter soak test runs under a lock. It reads the counter, waits, and writes
+ * the value plus one, sending its fencing token each time. Exits with 0 on success and 3 if the
+ * token is outdated. Arguments: the counter's URL and the delay in milliseconds.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 

@@ -1,6 +1,6 @@
 /**
- * A counter that checks tokens, and five agents whose processes are killed, stand still and come
- * back meanwhile: no increment is ever lost.
+ * Soak test: five agents increment a counter under a lock while processes are killed, paused and
+ * restarted. Fencing tokens must prevent every lost update.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { createServer, type Server } from 'node:http'
@@ -13,20 +13,19 @@ import { PATIENCE, until } from '../until.js'
 import { buildCommand, ending, freeBasePort, LiveCluster } from './live-cluster.js'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
-/** Shorter than many a standstill here, so that holders lose their lock without knowing it. */
+/** Shorter than many of the injected pauses, so that holders lose their lock without noticing. */
 const TTL = 2000
 const TROUBLE = 600_000
 const SEED = Date.now() % 1_000_000
 const CLIENT = join(import.meta.dirname, 'counter-client.mjs')
 
-/** Refuses every token lower than the highest it has seen, as whatever a lock guards should. */
+/** A resource that rejects any fencing token lower than the highest it has seen. */
 class Counter {
   value = 0
-  /** Writes that were taken, and requests that came too late. */
   taken = 0
   refused = 0
   readonly faults: string[] = []
-  /** Whoever read last, until it writes: it is at work under the lock, or believes so. */
+  /** PID of the last reader until it writes. That process believes that it holds the lock. */
   pid = 0
   private highest = 0
 
@@ -94,7 +93,7 @@ test(
   TROUBLE + PATIENCE,
 )
 
-/** Raises the counter under the lock by way of one agent, again and again. */
+/** Increments the counter repeatedly through one agent, until aborted. */
 async function work(node: string, random: Random, over: AbortSignal): Promise<void> {
   while (!over.aborted) {
     await raise(node, random.int(50))
@@ -108,7 +107,7 @@ async function raise(node: string, thinking: number): Promise<number | null> {
   return (await ending(child)).code
 }
 
-/** One thing at a time: three of the five voters always live. */
+/** Injects one fault at a time, so that a majority of the five lock voters stays alive. */
 async function trouble(random: Random): Promise<void> {
   const node = random.pick(NODES)
   const standstill = random.int(TTL * 2)
@@ -125,14 +124,14 @@ async function trouble(random: Random): Promise<void> {
   }
 }
 
-/** The process of an agent, or of a command at work, stands still for a while. */
+/** Suspends a process for the given time. */
 async function stop(pid: number, millis: number): Promise<void> {
   if (pid === 0 || !signalled(pid, 'SIGSTOP')) return
   await sleep(millis)
   signalled(pid, 'SIGCONT')
 }
 
-/** @returns whether there is such a process still */
+/** @returns false if the process no longer exists */
 function signalled(pid: number, signal: NodeJS.Signals): boolean {
   try {
     return process.kill(pid, signal)

@@ -1,4 +1,7 @@
-/** What the dashboard says and asks for, without a browser: its sentences, its past, its command lines. */
+/**
+ * Tests the dashboard's logic without a browser: summary texts, the history timeline, and the
+ * requests and command lines of its forms.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { text } from 'node:stream/consumers'
 import type { DoctorResponse } from '../../src/client/change-schemas.js'
@@ -39,21 +42,30 @@ const doctor = (parts: Partial<DoctorResponse>): DoctorResponse => {
   return { well: true, findings: [], mayFail: 1, needed: [], ...parts }
 }
 
-describe('the nodes around the ring', () => {
-  test.each([1, 2, 60, 300])('share the circle, each in one of %i racks', (count) => {
-    const nodes = Array.from({ length: count }, (_, i) => {
-      const place = { dc: `dc${i % 2}`, rack: `host${i}` }
-      return { hostId: `h${i}`, name: `n${i}`, ...place, liveness: 'up', state: 'normal' } as const
-    })
-    const seats = layOutSectors(groupByRack(nodes), new Map())
-    const taken = seats.map(({ from, to }) => to - from)
-    expect(Math.min(...taken)).toBeGreaterThan(0)
-    expect(taken.reduce((a, b) => a + b, 0)).toBeGreaterThan(0.7)
-    expect(seats.at(-1)?.to).toBeLessThanOrEqual(1 + 1e-9)
-  })
+describe('ring diagram layout', () => {
+  test.each([1, 2, 60, 300])(
+    'gives every node a positive arc with %i single-node racks',
+    (count) => {
+      const nodes = Array.from({ length: count }, (_, i) => {
+        const place = { dc: `dc${i % 2}`, rack: `host${i}` }
+        return {
+          hostId: `h${i}`,
+          name: `n${i}`,
+          ...place,
+          liveness: 'up',
+          state: 'normal',
+        } as const
+      })
+      const seats = layOutSectors(groupByRack(nodes), new Map())
+      const taken = seats.map(({ from, to }) => to - from)
+      expect(Math.min(...taken)).toBeGreaterThan(0)
+      expect(taken.reduce((a, b) => a + b, 0)).toBeGreaterThan(0.7)
+      expect(seats.at(-1)?.to).toBeLessThanOrEqual(1 + 1e-9)
+    },
+  )
 })
 
-describe('the first line', () => {
+describe('dashboard headline', () => {
   const thin = finding('ranges.degraded', 'Keyspace shop: 9 of 80 ranges miss a copy')
   const frozen = finding('ring.frozen', 'ring frozen at epoch 3', true)
   const [n2, n3] = ['n2', 'n3'].map((node) => ({
@@ -66,13 +78,13 @@ describe('the first line', () => {
     ['one finding', [thin], 'Keyspace shop: 9 of 80 ranges miss a copy.'],
     ['an effect and its cause', [thin, n3], 'n3 is down.'],
     ['two causes', [thin, n3, n2], 'n2 and n3 are down.'],
-    ['what is grave', [thin, n3, frozen], 'ring frozen at epoch 3.'],
-  ])('of %s', (_, findings, says) => {
+    ['a critical finding before others', [thin, n3, frozen], 'ring frozen at epoch 3.'],
+  ])('summarizes %s', (_, findings, says) => {
     const given = findings.filter((each) => each !== undefined)
     expect(createHeadline(doctor({ findings: given }), { moves: [] }).says).toBe(says)
   })
 
-  test('asks nobody to start a node again whose place another one takes', () => {
+  test('does not advise restarting a node that is being replaced', () => {
     const moves = [n2, n3].map((_, i) => {
       const by = `n${i + 7}`
       const replaces = [`n${i + 2}`]
@@ -97,7 +109,8 @@ describe('the first line', () => {
       next: expect.stringContaining('No action is needed'),
     })
     expect(saidOf([n2, n3]).says).toBe('n2 and n3 are down, and n7 and n8 are replacing them.')
-    // One of them is not cared for, the copy does not go on, or it was taken back.
+    // The usual advice returns if a down node has no replacement, streaming is stalled, or the move
+    // is rolled back.
     const copy = finding('copy.waits', 'n8 copies rows, and waits')
     const back = moves.map((move) => ({ ...move, stage: 'back' }))
     for (const said of [
@@ -108,7 +121,7 @@ describe('the first line', () => {
       expect(said).toMatchObject({ says: 'n2 and n3 are down.', next: 'Do it.' })
   })
 
-  test('is followed by who may fail, and who must not be restarted', () => {
+  test('is followed by the failure tolerance and the nodes that must not be stopped', () => {
     const needed = ['n10', 'n2'].map((name) => {
       return { name, hostId: name, reasons: [{ code: 'ring.frozen', what: 'it would freeze' }] }
     })
@@ -119,11 +132,11 @@ describe('the first line', () => {
       'Do not stop n2 or n10: it would freeze.',
     )
     expect(formatRestartSafety(doctor({ mayFail: 0, needed }), 2)).toMatch(/^Do not stop any node/)
-    // Neither sentence contradicts the other, nor the step that starts a node again.
+    // The two sentences must not contradict each other or the advice to restart a down node.
     expect(formatToleranceWithHint(doctor({ mayFail: 1, needed }), 5)).toContain('not every node')
     const down = doctor({ mayFail: 0, needed, findings: [finding('node.down', 'n3 is down')] })
     expect(formatRestartSafety(down, 2)).toMatch(/^Do not stop another node/)
-    // Who has just begun is not warned of a loss, but told how to go on.
+    // A single-node cluster gets a hint on adding nodes instead of a warning.
     const alone = doctor({ mayFail: 0 })
     expect([formatToleranceWithHint(alone, 1), formatRestartSafety(alone, 1)]).toEqual([
       expect.stringContaining('`murmur cluster join-token`'),
@@ -141,13 +154,13 @@ test.each([
   ['a domain', ['n1.example.com', 'n2.example.com'], 'n1 n2'],
   ['no word in common', ['frankfurt-1', 'frankfurt', 'paris-2'], 'fr…rt-1 fr…furt paris-2'],
   ['one node', ['murmur-rack1-0'], 'mu…k1-0'],
-  ['room enough', ['n-1', 'n-2'], 'n-1 n-2'],
+  ['names that already fit', ['n-1', 'n-2'], 'n-1 n-2'],
   ['emoji', ['a🐦🐦🐦🐦🐦🐦🐦'], 'a🐦…🐦🐦🐦🐦'],
-])('around the ring, names of %s can be told apart', (_, names, short) => {
+])('shortened node names stay distinct: %s', (_, names, short) => {
   expect([...abbreviateNames(names).values()].join(' ')).toBe(short)
 })
 
-test('the past is drawn in proportion to time: half a second is not three minutes', () => {
+test('the timeline draws intervals in proportion to their duration', () => {
   const at = (clock: string): number => Date.parse(`2026-03-01T${clock}Z`)
   const said = (event: string, clock: string): DisplayEvent => {
     return { time: `2026-03-01T${clock}Z`, event, node: 'n3', hostId: 'n3', id: clock }
@@ -164,12 +177,13 @@ test('the past is drawn in proportion to time: half a second is not three minute
     ['suspect', 500],
     ['down', 180_000],
   ])
-  // The last change is within ten minutes, so these are shown; what is looked at always is.
+  // The last change is recent, so the window is ten minutes. It widens to include the selected
+  // event.
   const line = createTimeline(moments, now, undefined, undefined)
   expect(line.from).toBe(at('14:55:00.000'))
   expect(line.toPosition(at('15:00:00.000'))).toBe(0.5)
   expect(createTimeline(moments, now, undefined, moments[0]).from).toBe(at('12:00:00.000'))
-  // A tick at 15:04 would lie under the word "now".
+  // A tick at 15:04 would overlap the label "now".
   const ticks = computeTicks(line, now)
   expect(ticks.map(({ time }) => time - at('15:00:00.000'))).toEqual([
     -240_000, -120_000, 0, 120_000,
@@ -179,7 +193,7 @@ test('the past is drawn in proportion to time: half a second is not three minute
 test.each([
   ['2026-03-26T12:00Z', '2026-04-01T12:00Z'],
   ['2026-10-22T12:00Z', '2026-10-28T12:00Z'],
-])('from %s to %s each day has one tick, at midnight, though clocks change', (first, last) => {
+])('the timeline from %s to %s has one tick per midnight across a DST change', (first, last) => {
   const zone = process.env['TZ']
   process.env['TZ'] = 'Europe/Berlin'
   try {
@@ -194,17 +208,17 @@ test.each([
   }
 })
 
-test('the past is that of one agent, also where another one has come to its address', () => {
+test('the history survives an agent restart, but resets if another agent takes the address', () => {
   const said = (agent: string, id: string): DisplayEvent => {
     return { time: '2026-03-01T15:00:00.000Z', event: 'member.up', agent, id }
   }
   const [first, second, other] = [said('n1', '1-1'), said('n1', '2-1'), said('n2', '1-1')]
-  // The second one is of n1 after a restart.
+  // The second event is from n1 after a restart.
   expect(appendEvents([first], [second])).toEqual([first, second])
   expect(appendEvents([first, second], [other])).toEqual([other])
 })
 
-test('the past has each moment with how things stood, and what repeats but once', () => {
+test('the history records epoch and liveness per event, and merges repeated events', () => {
   const said = (event: string, node: string, more = {}): DisplayEvent => {
     return { time: '2026-03-01T15:00:00.000Z', event, node, hostId: node, id: event, ...more }
   }
@@ -215,7 +229,7 @@ test('the past has each moment with how things stood, and what repeats but once'
     said('node.stalled', 'n1', { id: 'second' }),
     said('member.up', 'n3'),
   ])
-  // The page keeps the id of the moment that it shows: a repetition must not take the moment away.
+  // The page selects a history entry by ID, so merging a repeated event must keep the first ID.
   expect(moments[2]?.id).toBe('first')
   expect(moments.map(({ event, times, epoch }) => [event, times, epoch])).toEqual([
     ['ring.changed', 1, 4],
@@ -232,28 +246,31 @@ test.each([
   ['comes back', 'member.up', 0],
   ['is removed', 'member.removed', 0],
   ['has left without giving its ranges up', 'member.left', 1],
-])('a replica that %s is down in the past, and one that joins is not there', (_, event, at) => {
-  const time = '2026-03-01T15:00:00.000Z'
-  const moment = buildHistory([
-    { time, event: 'agent.ready' },
-    { time, event, hostId: 'n3' },
-    { time, event: 'member.up', hostId: 'n4' },
-  ])[at]
-  const nodes = ['n3', 'n4'].map((name) => {
-    return { hostId: name, name, dc: 'dc1', rack: '', liveness: 'up', state: 'normal' } as const
-  })
-  const then = moment && getNodesAt(moment, { epoch: 2, nodes: nodes.slice(0, 1) }, nodes)
-  expect(then).toEqual([{ ...nodes[0], liveness: 'down' }])
-})
+])(
+  'the past view shows a replica as down before it %s, and omits later joiners',
+  (_, event, at) => {
+    const time = '2026-03-01T15:00:00.000Z'
+    const moment = buildHistory([
+      { time, event: 'agent.ready' },
+      { time, event, hostId: 'n3' },
+      { time, event: 'member.up', hostId: 'n4' },
+    ])[at]
+    const nodes = ['n3', 'n4'].map((name) => {
+      return { hostId: name, name, dc: 'dc1', rack: '', liveness: 'up', state: 'normal' } as const
+    })
+    const then = moment && getNodesAt(moment, { epoch: 2, nodes: nodes.slice(0, 1) }, nodes)
+    expect(then).toEqual([{ ...nodes[0], liveness: 'down' }])
+  },
+)
 
-test('only a node outside the ring may be forgotten, and no member that still joins', () => {
+test('forget is offered for a node outside the ring, but not for a joining member', () => {
   const steps = [{ do: 'run', argv: ['murmur', 'forget', 'n4'], says: '' }]
   const findings = [{ ...finding('node.outside', 'n4 is down and not in the ring'), steps }]
   const nodes = ['n4', 'n5'].map((name) => ({ name, hostId: `id of ${name}` }))
   expect(nodes.map((node) => isForgetSuggested(node, findings))).toEqual([true, false])
 })
 
-test('an absence lasts from the first verdict to the return', () => {
+test('an absence lasts from the first down event until the node is up again', () => {
   const line = (time: number, kind: string) => ({ time, kind, by: 'n1', phi: null, detail: kind })
   const kinds = ['up', 'suspect', 'down', 'down', 'up', 'suspect', 'refuted', 'left']
   expect(findOutages(kinds.map((kind, time) => line(time, kind)))).toEqual([
@@ -262,7 +279,7 @@ test('an absence lasts from the first verdict to the return', () => {
   ])
 })
 
-test('a node that was suspected often is not said never to have been away', () => {
+test('if suspicions evict older evidence, uptime is claimed only since the oldest entry', () => {
   const log = new EvidenceLog(new WallTime(0, 0))
   const hear = (kind: string, time: number): void =>
     log.append('n3', { kind, by: 'n1', phi: null, detail: '' }, time)
@@ -279,7 +296,7 @@ test('a node that was suspected often is not said never to have been away', () =
   expect(findUpSince(told())).toBe(5)
 })
 
-describe('a finding that something waits', () => {
+describe('cancel button for a blocked change', () => {
   const move = { what: 'n4 joins', since: 4, share: 0.2, waitsFor: 'n3', copies: [] }
   const moves = {
     epoch: 4,
@@ -295,16 +312,16 @@ describe('a finding that something waits', () => {
     steps: [{ do: 'run', argv: ['murmur', 'cancel', id], says: '' }],
   })
   test.each([
-    ['an intent', named('intent.waits', 'c3'), 'Cancel: remove n5'],
+    ['a change request', named('intent.waits', 'c3'), 'Cancel: remove n5'],
     ['a movement', named('movement.waits', 'b2'), 'Cancel: n4 joins'],
-    ['a movement that goes back already', finding('movement.waits', 'a1 waits'), undefined],
-    ['what is over by now', named('movement.waits', 'd4'), undefined],
-  ])('offers to cancel %s', (_, said, title) => {
+    ['a movement that is already rolling back', finding('movement.waits', 'a1 waits'), undefined],
+    ['a movement that has finished', named('movement.waits', 'd4'), undefined],
+  ])('is offered only for a cancellable change: %s', (_, said, title) => {
     expect(findSuggestedDraft(said, moves)?.title).toBe(title)
   })
 })
 
-test('a command line names a node by its host id where another one has its name', () => {
+test('a generated command uses the host ID if two nodes share a name', () => {
   const old = { hostId: 'f00', name: 'n3', hasDuplicateName: true }
   const input = { values: { by: 'n9' }, isRisked: false }
   const all = [
@@ -316,7 +333,7 @@ test('a command line names a node by its host id where another one has its name'
     expect(draft.request(input).command.split(' ')[2]).toBe('f00')
 })
 
-describe('a change sends what its command line sends', () => {
+describe('a dashboard form sends the same request as its CLI command', () => {
   const n3 = { hostId: 'n3', name: 'n3' }
   const filled = (draft: drafts.ChangeDraft, values: Record<string, string>, isRisked = false) =>
     draft.request({ values, isRisked })
@@ -358,7 +375,7 @@ describe('a change sends what its command line sends', () => {
   })
 
   test.each([simpleStrategy(3), networkTopologyStrategy({ dc1: 3, 'New York': 2 })])(
-    'to alter a keyspace begins with the copies that it has',
+    'the alter-keyspace form is prefilled with the current replication',
     (replication) => {
       const { fields = [], request } = drafts.keyspaceDraft(
         'alter',
@@ -397,7 +414,7 @@ describe('a change sends what its command line sends', () => {
   })
 })
 
-test('copies that the command would refuse are refused in its words', () => {
+test("the keyspace form rejects invalid replication with the CLI's error message", () => {
   const problemOf = (replication: string): string | undefined =>
     drafts.keyspaceDraft('alter', 'shop', '').request({ values: { replication }, isRisked: false })
       .problem

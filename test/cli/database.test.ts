@@ -1,4 +1,4 @@
-/** `murmur explain database`: who takes writes, and why the one before does not any more. */
+/** `murmur explain database` shows the current primary and why the previous one lost its role. */
 import { expect, test } from '@jest/globals'
 import { formatDatabaseHistory } from '../../src/cli/layout/database.js'
 import { formatDateTime } from '../../src/cli/layout/time.js'
@@ -19,7 +19,7 @@ const first = {
 
 test.each<[what: string, terms: DatabaseHistoryResponse['terms'], lines: readonly string[]]>([
   [
-    'another took over from one that fell silent',
+    'a new primary took over from an unresponsive one',
     [second, first],
     [
       `shop: pg2 has been the primary since ${time(30)} (30.0 s ago), on node h2.`,
@@ -27,7 +27,7 @@ test.each<[what: string, terms: DatabaseHistoryResponse['terms'], lines: readonl
     ],
   ],
   [
-    'nobody has taken over yet',
+    'no new primary has been elected yet',
     [{ ...first, node: { ...first.node, liveness: 'up' } }],
     [
       `shop: no primary since ${time(30)} (30.0 s ago).`,
@@ -35,13 +35,13 @@ test.each<[what: string, terms: DatabaseHistoryResponse['terms'], lines: readonl
     ],
   ],
   [
-    'one gave its place up, as in a switchover',
+    'the previous primary stepped down in a switchover',
     [second, { ...first, silentSince: null }],
     [
       `shop: pg2 has been the primary since ${time(30)} (30.0 s ago), on node h2.`,
       `Previous primary: pg1, from ${time(-7200)} until it stepped down at ${time(30)}.`,
     ],
   ],
-])('%s', (_, terms, lines) => {
+])('explain database: %s', (_, terms, lines) => {
   expect(formatDatabaseHistory({ database: 'shop', terms }, START + 60_000)).toEqual(lines)
 })

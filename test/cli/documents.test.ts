@@ -1,5 +1,6 @@
 /**
- * The documents say what is so: settings are fresh, links lead somewhere, commands and flags exist.
+ * Checks the documentation against the code: links resolve, and the commands, flags, routes and
+ * events that it names exist.
  */
 import { describe, expect, test } from '@jest/globals'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
@@ -35,7 +36,7 @@ const context = new FakeWorld()
 const program = buildProgram(context)
 addSimulations(program, context)
 
-/** The ids that a page gives its headings, as GitHub makes them. */
+/** Returns the anchor IDs that GitHub generates for the headings of a page. */
 const anchorsOf = (text: string): readonly string[] =>
   [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
     heading
@@ -47,15 +48,15 @@ const anchorsOf = (text: string): readonly string[] =>
 describe.each(PAGES)('%s', (page) => {
   const text = read(page)
 
-  test('has no link that leads nowhere', () => {
+  test('has no broken links to files', () => {
     const links = [...text.matchAll(/\]\(([^)#\s]+)[^)]*\)/g)].map((match) => match[1] ?? '')
     const local = links.filter((link) => !link.startsWith('http'))
-    // The benchmarks' pages are written by the benchmarks.
+    // Benchmark result pages are generated, so they may be missing.
     const missing = local.filter((link) => !existsSync(join(root, dirname(page), link)))
     expect(missing.filter((link) => !/bench\/[\w-]+\.md$/.test(link))).toEqual([])
   })
 
-  test('has no link to a heading that is not there', () => {
+  test('has no broken links to headings', () => {
     const links = [...text.matchAll(/\]\(([^)#\s]*)#([^)\s]+)\)/g)]
     const missing = links.filter(([, path = '', anchor = '']) => {
       const target = path === '' ? page : join(dirname(page), path)
@@ -70,7 +71,7 @@ describe.each(PAGES)('%s', (page) => {
   })
 })
 
-test('every name that is answered stands in docs/coming-from.md, with the same words', () => {
+test('docs/coming-from.md lists every foreign command that the CLI recognizes, with the same equivalent', () => {
   const page = read('docs/coming-from.md')
   for (const [name, { type }] of FOREIGN_COMMANDS) {
     const rows = page.split('\n').filter((row) => row.startsWith('| '))
@@ -80,7 +81,7 @@ test('every name that is answered stands in docs/coming-from.md, with the same w
   }
 })
 
-test('every command of docs/coming-from.md is a command here, or is answered with what the page says', async () => {
+test('every command in docs/coming-from.md exists, or prints the equivalent that the page gives', async () => {
   const [commands = ''] = read('docs/coming-from.md').split('## Libraries')
   const rows = commands.matchAll(/^\| (`.+?) \| (.+) \|$/gm)
   for (const [, there = '', here = ''] of rows)
@@ -105,7 +106,7 @@ test('every command of docs/coming-from.md is a command here, or is answered wit
 describe('src/README.md', () => {
   const page = read('src/README.md')
 
-  test('names files that are there, and functions that are in them', () => {
+  test('refers only to existing files and functions', () => {
     expect(strangeIn(page)).toEqual([])
     const drawing = `
     gossip/gossip.ts         hear(), mishear(): prober.ts answers
@@ -117,7 +118,7 @@ describe('src/README.md', () => {
     ])
   })
 
-  test('has every message', () => {
+  test('lists every message kind', () => {
     const kinds = [
       ...read('src/gossip/wire/message.ts').matchAll(/readonly kind: '(?!junk)([\w-]+)'/g),
       ...[
@@ -134,8 +135,9 @@ describe('src/README.md', () => {
 })
 
 /**
- * Names that lead nowhere: of a file, in prose and in drawings, or of a function in the file with which
- * a line of a drawing begins. A name without a folder lies in the folder of the name before.
+ * Returns the file names in the page that do not exist, and the functions in a diagram line that
+ * are missing from the file named at the start of that line. A file name without a directory is
+ * resolved in the directory of the previous name.
  */
 function strangeIn(page: string): readonly string[] {
   let folder = ''
@@ -155,16 +157,19 @@ function strangeIn(page: string): readonly string[] {
   })
 }
 
-/** Of a file below `src/`, or of the simulator; '' where there is none. */
+/** Reads a file relative to `src/` or the repository root. Returns '' if it does not exist. */
 function textOf(name: string): string {
   const path = [`src/${name}`, name].find((each) => existsSync(join(root, each)))
   return path === undefined ? '' : read(path)
 }
 
-/** Prose such as "murmur is ..." names no command; what does, must be right. */
+/**
+ * Returns a description of any unknown command or flag in a documented command line, or '' if it is
+ * valid.
+ */
 function complaint(words: readonly string[]): string {
   let command: Command = program
-  // What these run is no command of ours.
+  // For `lock` and `on`, the words after `--` are the user's command, not murmur's.
   const runs = words[0] === 'lock' || words[0] === 'on'
   let rest = runs && words.includes('--') ? words.slice(0, words.indexOf('--')) : words
   for (;;) {
@@ -180,7 +185,7 @@ function complaint(words: readonly string[]): string {
   }
   if (command === program && !PROSE.has(words[0] ?? '')) return `no command ${words.join(' ')}`
   const known = new Set(command.options.flatMap((option) => [option.long, option.short]))
-  // What follows -- is for the agents that are started.
+  // Flags after `--` are passed on to the started agents.
   const agent = program.commands.find((each) => each.name() === 'agent')
   const dashes = rest.indexOf('--')
   if (dashes >= 0 && agent !== undefined) {
@@ -193,7 +198,7 @@ function complaint(words: readonly string[]): string {
   return strange.map((flag) => `no flag ${flag} of ${command.name()}`).join(', ')
 }
 
-/** Words after `murmur` that begin a sentence's rest or an option of the whole. */
+/** Words that may follow `murmur` without being a command. */
 const PROSE = new Set(['--help'])
 
 test('docs/session.svg shows a crash, its explanation and a restart', () => {
@@ -223,7 +228,7 @@ test('docs/api.md lists exactly the routes that an agent serves', () => {
   expect([...new Set(listed)].sort()).toEqual([...new Set(paths)].sort())
 })
 
-test('docs/runbook.md has a section for every finding, which says what to look at and what to do', () => {
+test('docs/runbook.md has a section with a check and a fix for every finding', () => {
   const [, ...sections] = read('docs/runbook.md').split(/^### /m)
   const says = sections.map((section) => {
     const [code = '', , text = ''] = section.split('\n')
@@ -254,7 +259,7 @@ test('docs/runbook.md has the commands that agents advise for nodes that are dow
   const told = {
     'node.down': listRecoverySteps(record, [n3 ?? '']),
     'ranges.unavailable': listRecoverySteps(record, both, 'majority'),
-    // The last step there leads to this very section.
+    // Skip the last step, which only points to this runbook section.
     'ring.frozen': listRecoverySteps(record, both, 'voters').filter((step) => step.do !== 'read'),
   }
   for (const [code, steps] of Object.entries(told)) {
@@ -264,7 +269,7 @@ test('docs/runbook.md has the commands that agents advise for nodes that are dow
   }
 })
 
-test('every finding has an alert in deploy/prometheus, and so has an outage, which nobody can find', () => {
+test('deploy/prometheus has an alert for every finding, and one for all agents being unreachable', () => {
   const alerts = [...read('deploy/prometheus/rules.yaml').matchAll(/^ +- alert: (.+)$/gm)]
   const wanted = [...Object.keys(FINDINGS), 'agents.silent']
   expect(alerts.map(([, code]) => code).sort()).toEqual(wanted.sort())

@@ -1,4 +1,4 @@
-/** The examples run as they stand, and say what their page promises. */
+/** Runs the examples unchanged and checks their output against examples/README.md. */
 import { afterAll, describe, expect, test } from '@jest/globals'
 import { execFile, spawn, type ChildProcessByStdio } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -13,7 +13,7 @@ import { buildCommand, freeBasePort, LiveCluster } from './live-cluster.js'
 
 const root = new URL('../../', import.meta.url).pathname
 
-test('two agents in one program meet, react and part', async () => {
+test('embed.ts runs two agents in one process and reports up and left events', async () => {
   const program = fileURLToPath(await bundled('examples/embed.ts'))
   const run = promisify(execFile)(process.execPath, [program], { cwd: root, timeout: PATIENCE })
   const { stdout } = await coming(run, `the end of ${program}`)
@@ -41,7 +41,7 @@ describe('sharding over a live ring', () => {
     return cluster.close()
   })
 
-  test('words follow a node that joins and one that leaves, and no others move', async () => {
+  test('shard.ts moves only the words of a node that joins or leaves', async () => {
     await buildCommand()
     const base = String(await freeBasePort())
     await cluster.murmur('local', 'up', '-n', '3', '--detach', '--base-port', base)
@@ -67,12 +67,12 @@ describe('sharding over a live ring', () => {
   })
 })
 
-/** The counts of lines such as `  n1 → n4   179  16.2 %`. */
+/** Sums the counts in lines such as `  n1 → n4   179  16.2 %`. */
 function sum(lines: string): number {
   return [...lines.matchAll(/ (\d+) {2}/g)].reduce((total, [, count]) => total + Number(count), 0)
 }
 
-/** What a process says, and waiting for it. */
+/** Collects the output of a process and waits for patterns in it. */
 class Lines {
   private text = ''
 
@@ -86,7 +86,7 @@ class Lines {
   }
 }
 
-test('the example configuration is valid as it stands, and with all that it has as comments', async () => {
+test('the example configuration is valid, with and without its commented-out settings', async () => {
   const text = readFileSync(`${root}examples/agent.yaml`, 'utf8')
   const whole = text.replace(/^# (?=[a-zA-Z]+:( \S+)?$| {2}- )/gm, '')
   const loaded = (content: string) =>

@@ -1,5 +1,6 @@
 /**
- * A world for commands under test: outputs that remember, a working directory, a clock that stands.
+ * Test doubles for CLI commands: a process context with captured output and a fixed clock, a stub
+ * HTTP server, and builders for API responses.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
@@ -7,7 +8,7 @@ import type { ClusterStatus, NodeStatus } from '../../src/cluster/reports/status
 import type { Output, CommandContext } from '../../src/cli/command-context.js'
 
 export class FakeOutput implements Output {
-  /** All that was written, in pieces; bounded by what one test writes. */
+  /** Everything written so far; bounded by what one test writes. */
   readonly pieces: string[] = []
   terminal = false
   columns = 80
@@ -43,10 +44,10 @@ export class FakeWorld implements CommandContext {
   env: Record<string, string> = {}
   cwd = '/nowhere/at/all'
   time = Date.UTC(2026, 2, 1, 12, 0, 0)
-  /** Called at Ctrl-C; bounded by what one test registers. */
+  /** Called on Ctrl-C; bounded by what one test registers. */
   private readonly listeners = new Set<(signal: NodeJS.Signals) => void>()
   private readonly typists = new Set<(key: string) => void>()
-  /** Called at Ctrl-Z and behind it; bounded by what one test registers. */
+  /** Called on suspend (Ctrl-Z) and resume; bounded by what one test registers. */
   private readonly halted = new Set<(isHalted: boolean) => void>()
 
   wall(): number {
@@ -68,7 +69,7 @@ export class FakeWorld implements CommandContext {
     return () => void this.typists.delete(then)
   }
 
-  /** As if Ctrl-Z was pressed, or the process went on. */
+  /** Simulates Ctrl-Z (true) or the process being resumed (false). */
   halt(isHalted: boolean): void {
     for (const then of [...this.halted]) then(isHalted)
   }
@@ -77,12 +78,12 @@ export class FakeWorld implements CommandContext {
     for (const then of [...this.typists]) then(key)
   }
 
-  /** Whether Ctrl-C is listened to. */
+  /** Whether the command has a handler for Ctrl-C. */
   get heeds(): boolean {
     return this.listeners.size > 0
   }
 
-  /** As if Ctrl-C was pressed. */
+  /** Simulates Ctrl-C or another termination signal. */
   interrupt(signal: NodeJS.Signals = 'SIGINT'): void {
     for (const then of [...this.listeners]) then(signal)
   }
@@ -90,7 +91,7 @@ export class FakeWorld implements CommandContext {
 
 type Answering = (request: IncomingMessage, response: ServerResponse) => void
 
-/** An HTTP server on a free loopback port for the length of one test. */
+/** Runs `test` with an HTTP server on a free loopback port, then closes the server. */
 export async function withServer(
   answering: Answering,
   test: (address: string) => Promise<void>,
@@ -115,7 +116,7 @@ export function json(response: ServerResponse, body: unknown, code = 200): void 
 export const id = (digit: string): string =>
   [8, 4, 4, 4, 12].map((length) => digit.repeat(length)).join('-')
 
-/** What the agent n1 says of itself. */
+/** Builds the `/v1/info` response of the agent n1. */
 export function agentInfo(part: object = {}): object {
   return {
     ...{ hostId: id('1'), name: 'n1', cluster: 'demo', address: '10.0.0.1:7946', dc: 'dc1' },

@@ -1,4 +1,7 @@
-/** Server-sent events: cut anywhere, each given once, taken up again where the connection broke. */
+/**
+ * Tests the client for server-sent events: parsing across chunk boundaries, and resuming after a
+ * lost connection.
+ */
 import { describe, expect, test } from '@jest/globals'
 import type { ServerResponse } from 'node:http'
 import { followAgent } from '../../src/cli/client/follow.js'
@@ -14,12 +17,12 @@ const ARRIVALS = [
   { id: '1-2', kind: '', data: 'one\ntwo' },
 ]
 
-describe('the parser', () => {
-  test('reads events, comments and numbers without data', () => {
+describe('EventParser', () => {
+  test('parses events, comments and IDs without data', () => {
     expect(new EventParser().feed(STREAM)).toEqual(ARRIVALS)
   })
 
-  test('does not care where the pieces end', () => {
+  test('gives the same events wherever the stream is split', () => {
     for (let cut = 0; cut <= STREAM.length; cut++) {
       const parser = new EventParser()
       const got = [...parser.feed(STREAM.slice(0, cut)), ...parser.feed(STREAM.slice(cut))]
@@ -28,8 +31,8 @@ describe('the parser', () => {
   })
 })
 
-describe('following', () => {
-  test('resumes after the last number it saw', async () => {
+describe('following an event stream', () => {
+  test('resumes from the last event ID after a disconnect', async () => {
     const asked: (string | undefined)[] = []
     let connection: ServerResponse | undefined
     await withServer(
@@ -64,7 +67,7 @@ describe('following', () => {
     )
   })
 
-  test('an agent that says nothing any more is left, and asked anew', async () => {
+  test('reconnects if the agent is silent for too long', async () => {
     let asked = 0
     await withServer(
       (_, response) => {
@@ -92,7 +95,7 @@ describe('following', () => {
     )
   })
 
-  test('a refusal at the first attempt ends it', async () => {
+  test('fails if the first request is rejected', async () => {
     const error = { code: 'events.full', message: '64 programs listen already.', next: 'End one.' }
     await withServer(
       (_, response) => json(response, { error }, 503),
@@ -104,7 +107,7 @@ describe('following', () => {
     )
   })
 
-  test('what is gone when it asks again is not waited for', async () => {
+  test('fails instead of retrying if the resume position has been trimmed', async () => {
     const error = { code: 'history.trimmed', message: 'Epoch 2 is forgotten.', next: 'From 9.' }
     let asked = 0
     await withServer(

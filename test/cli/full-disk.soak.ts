@@ -1,6 +1,6 @@
 /**
- * A disk that fills up under a real agent: the copies of its ranges wait, everybody can read why and
- * what to do, and nothing is lost; once there is room the join goes on by itself.
+ * Soak test with a real agent whose disk is full. Streaming to it stalls, the doctor reports the
+ * cause and the fix, and no row is lost. The join resumes automatically once space is available.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
@@ -19,7 +19,10 @@ import { until } from './proof/course.js'
 const PACE = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
 const FLAGS = ['--kv', '--data-reserve', '1', ...PACE]
 const ROWS = 1500
-/** Then most ranges have whole batches, which can never be written: small ones would go through. */
+/**
+ * Large values make most ranges stream full batches, which exceed the file size limit. Small
+ * batches would fit.
+ */
 const VALUE_REPEATS = 2000
 
 let cluster: LiveCluster
@@ -39,7 +42,9 @@ afterAll(async () => {
   await cluster.close()
 })
 
-/** An agent none of whose files may grow beyond 128 KiB, less than a batch: to it the disk is full. */
+/**
+ * Starts an agent with a file size limit of 128 KiB, less than one batch, to simulate a full disk.
+ */
 function cramped(): ChildProcess {
   const ports = getAgentPorts(base, 3)
   const args = [
@@ -58,7 +63,7 @@ function cramped(): ChildProcess {
   return spawn('sh', ['-c', command, ...node], { stdio: 'ignore' })
 }
 
-test('a joiner whose disk is full waits, says so, and goes on once there is room', async () => {
+test('a joining node with a full disk reports the problem and resumes once space is available', async () => {
   const created = await cluster.murmur('keyspace', 'create', 'shop', '--replication', 'dc1=3')
   expect(created).toMatchObject({ code: 0 })
   const lines = Array.from(
@@ -77,7 +82,7 @@ test('a joiner whose disk is full waits, says so, and goes on once there is room
   })
   const found = (await doctor()).findings.find(({ what }) => full.test(what))
   expect(found?.next).toMatch(/^Free disk space on that node\./)
-  // The ring is as it was, and serves: also what is written to the joiner too.
+  // The ring keeps serving requests, including writes that also go to the joining node.
   expect(await cluster.murmur('kv', 'put', 'shop', 'late', 'row')).toMatchObject({ code: 0 })
   expect((await cluster.status('n1')).nodes.find(({ name }) => name === 'n4')?.state).toBe(
     'joining',

@@ -1,4 +1,4 @@
-/** `murmur health` and `murmur doctor --exit-code` against agents that are played. */
+/** Tests `murmur health` and `murmur doctor --exit-code` against stub agents. */
 import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { runCli } from '../../src/cli/run.js'
@@ -13,7 +13,9 @@ async function call(words: string): Promise<{ code: number; out: string; err: st
 const READY = { ready: true, reasons: [] }
 const SILENT = { ready: false, reasons: [{ code: 'seed.silent', message: 'A seed is silent.' }] }
 
-/** An agent that knows these nodes and says of itself that it is ready, or why not. */
+/**
+ * Returns a request handler for an agent that knows these members and reports the given readiness.
+ */
 function agent(nodes: readonly Member[], ready: typeof READY | typeof SILENT) {
   return (request: IncomingMessage, response: ServerResponse): void => {
     switch (request.url) {
@@ -40,7 +42,10 @@ interface Member {
   readonly self?: true
 }
 
-/** Asks n1 of the health of all. @param more besides n1 and n2, which both answer */
+/**
+ * Runs `health --all` against n1.
+ * @param more members in addition to n1 and n2, which are both reachable
+ */
 async function healthOfAll(
   second: typeof READY | typeof SILENT,
   more: readonly Member[] = [],
@@ -62,13 +67,13 @@ async function healthOfAll(
 }
 
 describe('health --all', () => {
-  test('a line an agent, in order, and exit status 0 when all are ready', async () => {
+  test('prints one sorted line per agent and exits with 0 if all are ready', async () => {
     const { code, out, err } = await healthOfAll(READY)
     expect({ code, err }).toEqual({ code: 0, err: '' })
     expect(out).toBe('n1  ONE  healthy  0 ms\nn2  TWO  healthy  0 ms\n')
   })
 
-  test('one that is not ready, down or silent makes it 1, and is named', async () => {
+  test('exits with 1 and names the agents that are not ready, down or unreachable', async () => {
     const more = [
       { node: nodeStatus(3, { liveness: 'down' }), api: '127.0.0.1:2' },
       { node: nodeStatus(4), api: '127.0.0.1:2' },
@@ -81,7 +86,7 @@ describe('health --all', () => {
     expect(err).toContain('3 of 4 agents not healthy (n2, n3, n4)')
   })
 
-  test('one whose API is for its own host is judged by gossip, and it is said', async () => {
+  test("falls back to gossip, with a note, if an agent's API listens only on loopback", async () => {
     const far = { node: nodeStatus(3, { address: '10.0.0.3:7946' }), api: '127.0.0.1:7980' }
     const { code, out } = await healthOfAll(READY, [far], ' --json')
     expect(code).toBe(0)
@@ -91,7 +96,7 @@ describe('health --all', () => {
   })
 })
 
-test('an agent that wants a token says without one whether it is ready', async () => {
+test('health works without a token against an agent that requires one', async () => {
   const missing = { code: 'token.missing', message: 'A token is missing.', next: 'Show one.' }
   const guarded = (request: IncomingMessage, response: ServerResponse): void =>
     request.url === '/readyz' ? json(response, READY) : json(response, { error: missing }, 401)
@@ -108,7 +113,7 @@ describe('doctor --exit-code', () => {
     [true, '', 0],
     [true, ' --exit-code', 1],
     [false, ' --exit-code', 0],
-  ])('grave %s%s: %i', async (grave, flag, code) => {
+  ])('with critical=%s and flags "%s" exits with %i', async (grave, flag, code) => {
     await withServer(
       (_, response) => json(response, { well: !grave, findings: [{ ...finding, grave }] }),
       async (api) => {

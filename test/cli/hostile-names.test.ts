@@ -1,6 +1,6 @@
 /**
- * A member whose name holds escape codes, a forged row and a mark that turns the reading: people
- * see it as text wherever it leaves the program, programs get it as it is.
+ * A member's name contains terminal escape codes, a forged status row and a bidirectional override.
+ * Output for humans must escape the name, and JSON must preserve it.
  */
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -16,7 +16,7 @@ import { coming } from '../until.js'
 import { FakeWorld } from './fake-world.js'
 
 const HOSTILE = 'n9\u001b[31m\u009b5m\u202e\nUN  forged-row'
-/** Nothing of it may reach a terminal, a line break least of all. */
+/** Matches any unescaped part of the name, including the forged row after the line break. */
 const RAW = /[\u001b\u009b\u202e]|^UN {2}forged-row/m
 
 let folder = ''
@@ -59,7 +59,6 @@ async function said(...args: readonly string[]): Promise<string> {
 
 const api = (): string => agents[0]?.api ?? ''
 
-/** Commands that name every member. */
 const NAMING = ['status', 'ring', 'explain', 'gossipinfo', 'remove']
 
 test.each([
@@ -76,14 +75,14 @@ test.each([
   ['moves'],
   ['doctor'],
   ['info'],
-])('%s %s shows it as text', async (...args) => {
+])('%s %s escapes a hostile node name', async (...args) => {
   const text = await said(...args, '--api', api())
   expect(text).not.toMatch(RAW)
   if (NAMING.includes(args[0]))
     expect(text).toContain('n9\\u001b[31m\\u009b5m\\u202e\\u000aUN  forged-row')
 })
 
-test('JSON has the true name, the log and the metrics show text', async () => {
+test('JSON preserves a hostile name, while the log and the metrics escape it', async () => {
   const status = JSON.parse(await said('status', '--json', '--api', api())) as {
     nodes: { name: string }[]
   }
@@ -93,7 +92,7 @@ test('JSON has the true name, the log and the metrics show text', async () => {
   expect(await (await fetch(`http://${api()}/metrics`)).text()).not.toMatch(RAW)
 })
 
-test('plans of a topology file show it as text, in SVG and HTML too', async () => {
+test('plan escapes a hostile name from a topology file in text, SVG and HTML', async () => {
   const nodes = ['a', HOSTILE].map((name, i) => ({
     ...{ name, dc: 'dc1', rack: `r${i}` },
     tokens: [String(i * 1000)],
@@ -115,7 +114,7 @@ test('plans of a topology file show it as text, in SVG and HTML too', async () =
   expect(JSON.stringify(after)).toContain(JSON.stringify(HOSTILE).slice(1, -1))
 })
 
-test('completion offers no such name', async () => {
+test('completion never prints a hostile name unescaped', async () => {
   const one = { name: HOSTILE, pid: null, bind: '127.0.0.1:1', api: '127.0.0.1:2' }
   const written = jest.spyOn(console, 'log').mockImplementation(() => undefined)
   const state = { format: 1, basePort: 1, flags: [], agents: [{ ...one, name: 'n7' }, one] }

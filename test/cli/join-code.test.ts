@@ -1,4 +1,4 @@
-/** `murmur cluster code` against an agent that is played, whose keyring is on this host. */
+/** Tests `murmur cluster code` against a stub agent whose keyring file is on this host. */
 import { afterAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -20,7 +20,10 @@ import {
 const folder = mkdtempSync(join(tmpdir(), 'murmur-code-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-/** Makes a keyring. @returns an agent that has it */
+/**
+ * Creates a keyring file.
+ * @returns the request handler of an agent that uses it
+ */
 async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true, mode = 'require') {
   expect(await runCli(['key', 'new', keyring], new FakeWorld())).toBe(0)
   const text = `${mode} ${formatKeyLabel((await openKeyring(keyring)).keys[0])}`
@@ -48,27 +51,36 @@ async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true, mod
 test.each([
   [true, 'Rotating the cluster key'],
   [false, 'The old join token still works'],
-])('an exchange says whether agents carry it out (own keys: %s)', async (ownKeys, said) => {
-  await withServer(await agentWith(join(folder, String(ownKeys)), ownKeys), async (api) => {
-    const world = new FakeWorld()
-    expect(await runCli(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
-    expect(world.out.text + world.err.text).toMatch(new RegExp(`^${said}`))
-    expect(world.out.text + world.err.text).not.toMatch(/`murmur [a-z ]+`/)
-  })
-})
+])(
+  '--exchange reports whether the agents rotate the key themselves (agent-managed keys: %s)',
+  async (ownKeys, said) => {
+    await withServer(await agentWith(join(folder, String(ownKeys)), ownKeys), async (api) => {
+      const world = new FakeWorld()
+      expect(await runCli(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
+      expect(world.out.text + world.err.text).toMatch(new RegExp(`^${said}`))
+      expect(world.out.text + world.err.text).not.toMatch(/`murmur [a-z ]+`/)
+    })
+  },
+)
 
 test.each([
   [true, /murmur agent --join \S+ --kv\n/],
   [false, '`murmur agent --seeds 10.0.0.1:7946 --bind 0.0.0.0:7946 --cluster demo --kv`'],
-])('the line for further hosts has all that they need (keys: %s)', async (hasKeys, line) => {
-  await withServer(await agentWith(join(folder, `line-${hasKeys}`), true, hasKeys), async (api) => {
-    const world = new FakeWorld()
-    await runCli(['cluster', 'code', '--api', api], world)
-    expect(world.out.text + world.err.text).toMatch(line)
-  })
-})
+])(
+  'the printed command for new hosts has all required flags (keyring: %s)',
+  async (hasKeys, line) => {
+    await withServer(
+      await agentWith(join(folder, `line-${hasKeys}`), true, hasKeys),
+      async (api) => {
+        const world = new FakeWorld()
+        await runCli(['cluster', 'code', '--api', api], world)
+        expect(world.out.text + world.err.text).toMatch(line)
+      },
+    )
+  },
+)
 
-test('a further host accepts plain messages as long as members send them', async () => {
+test('the printed command includes --encryption accept while the cluster is in that mode', async () => {
   await withServer(await agentWith(join(folder, 'accept'), true, true, 'accept'), async (api) => {
     const world = new FakeWorld()
     await runCli(['cluster', 'code', '--api', api], world)
@@ -76,7 +88,7 @@ test('a further host accepts plain messages as long as members send them', async
   })
 })
 
-test('with --json it is JSON also where the code ends with its key', async () => {
+test('--json prints JSON, with a null code after --exchange', async () => {
   const keyring = join(folder, 'keyring')
   await withServer(await agentWith(keyring), async (api) => {
     const code = async (...flags: readonly string[]): Promise<unknown> => {
@@ -92,7 +104,7 @@ test('with --json it is JSON also where the code ends with its key', async () =>
   expect((await openKeyring(keyring)).keys).toHaveLength(2)
 })
 
-test('an empty file becomes a keyring, and who adds a token to a keyring is warned', async () => {
+test('key new accepts an empty file, and access new warns if its file is a keyring', async () => {
   const keyring = join(folder, 'empty')
   writeFileSync(keyring, '', { mode: 0o600 })
   const world = new FakeWorld()

@@ -1,9 +1,9 @@
-/** `murmur key status` against an agent that is played. */
+/** Tests `murmur key status` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import { runCli } from '../../src/cli/run.js'
 import { clusterStatus, FakeWorld, json, nodeStatus, withServer } from './fake-world.js'
 
-test('a member that was stopped is listed, and one that left for good is not', async () => {
+test('key status lists a stopped member, but not one that left the ring', async () => {
   const nodes = [
     nodeStatus(1),
     nodeStatus(2, { liveness: 'down' }),

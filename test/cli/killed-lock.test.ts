@@ -1,4 +1,7 @@
-/** A `murmur lock` that is killed: its command goes on, and still ends with the lock. */
+/**
+ * If `murmur lock` is killed, its command keeps running under the lock and is still terminated when
+ * the lock is lost.
+ */
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -28,45 +31,51 @@ test.each([
   ['breaks', () => agent.holder?.destroy()],
   ['silence', () => (agent.beats = false)],
   ['loss', () => agent.holder && say(agent.holder, { event: 'lost', why: 'Nobody heard it.' })],
-])('the command is told to end: %s', async (name, lose) => {
-  const file = join(folder, name)
-  const traps = `trap "echo told >>${file}; exit" TERM; trap "echo heard >>${file}" HUP`
-  const work = `${traps}; echo on >${file}; while :; do sleep 0.05; done`
-  const words = ['lock', 'a', '--api', agent.api, '--', 'sh', '-c', work]
-  const murmur = spawn(process.execPath, ['dist/murmur.js', ...words])
-  await until(() => existsSync(file))
-  // It passes signals on as soon as it has done all that the start of a command needs.
-  await until(() => murmur.kill('SIGHUP') && readFileSync(file, 'utf8').includes('heard'))
-  murmur.kill('SIGKILL')
-  await new Promise((resolve) => murmur.once('exit', resolve))
-  expect(agent.holder?.writable).toBe(true)
-  lose()
-  await until(() => readFileSync(file, 'utf8').endsWith('told\n'))
-  await until(() => agent.streams.length === 0)
-})
+])(
+  'after murmur lock is killed, the command gets SIGTERM when the lock is lost: %s',
+  async (name, lose) => {
+    const file = join(folder, name)
+    const traps = `trap "echo told >>${file}; exit" TERM; trap "echo heard >>${file}" HUP`
+    const work = `${traps}; echo on >${file}; while :; do sleep 0.05; done`
+    const words = ['lock', 'a', '--api', agent.api, '--', 'sh', '-c', work]
+    const murmur = spawn(process.execPath, ['dist/murmur.js', ...words])
+    await until(() => existsSync(file))
+    // Wait until murmur forwards signals, which shows that it has finished starting the command.
+    await until(() => murmur.kill('SIGHUP') && readFileSync(file, 'utf8').includes('heard'))
+    murmur.kill('SIGKILL')
+    await new Promise((resolve) => murmur.once('exit', resolve))
+    expect(agent.holder?.writable).toBe(true)
+    lose()
+    await until(() => readFileSync(file, 'utf8').endsWith('told\n'))
+    await until(() => agent.streams.length === 0)
+  },
+)
 
 const isLinux = process.platform === 'linux'
-;(isLinux ? test : test.skip)('an ended command that nobody waits for keeps no lock', async () => {
-  const server = createServer((socket) => {
-    const beat = setInterval(() => socket.write('{"event":"beat"}\n'), 100)
-    socket.on('close', () => clearInterval(beat)).on('error', () => undefined)
-  })
-  await new Promise<void>((resolve) => server.listen(join(folder, 'beats'), resolve))
-  const connection = new Socket().connect(join(folder, 'beats'))
-  await once(connection, 'connect')
-  // The shell becomes a program that knows nothing of its child.
-  const idle = spawn('sh', ['-c', 'sleep 0 & echo $!; exec sleep 30'])
-  const said: unknown[] = await once(idle.stdout, 'data')
-  const stdio = withConnection(['ignore', 'ignore', 'inherit'] as const, connection)
-  const watcher = spawn(process.execPath, ['dist/lock-watcher.js', String(said[0]).trim()], {
-    stdio,
-  })
-  const first = await Promise.race([
-    once(watcher, 'exit').then(() => 'watcher'),
-    once(idle, 'exit').then(() => 'idle'),
-  ])
-  for (const each of [watcher, idle]) each.kill()
-  connection.destroy()
-  server.close()
-  expect(first).toBe('watcher')
-})
+;(isLinux ? test : test.skip)(
+  'the watcher releases the lock when the command has become a zombie',
+  async () => {
+    const server = createServer((socket) => {
+      const beat = setInterval(() => socket.write('{"event":"beat"}\n'), 100)
+      socket.on('close', () => clearInterval(beat)).on('error', () => undefined)
+    })
+    await new Promise<void>((resolve) => server.listen(join(folder, 'beats'), resolve))
+    const connection = new Socket().connect(join(folder, 'beats'))
+    await once(connection, 'connect')
+    // The shell execs a program that never reaps the child, so the child stays a zombie.
+    const idle = spawn('sh', ['-c', 'sleep 0 & echo $!; exec sleep 30'])
+    const said: unknown[] = await once(idle.stdout, 'data')
+    const stdio = withConnection(['ignore', 'ignore', 'inherit'] as const, connection)
+    const watcher = spawn(process.execPath, ['dist/lock-watcher.js', String(said[0]).trim()], {
+      stdio,
+    })
+    const first = await Promise.race([
+      once(watcher, 'exit').then(() => 'watcher'),
+      once(idle, 'exit').then(() => 'idle'),
+    ])
+    for (const each of [watcher, idle]) each.kill()
+    connection.destroy()
+    server.close()
+    expect(first).toBe('watcher')
+  },
+)

@@ -1,4 +1,4 @@
-/** `murmur kv import` against an agent that is played. */
+/** Tests the `murmur kv` commands, mainly import and verify, against a stub agent. */
 import { afterAll, expect, jest, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
@@ -18,14 +18,14 @@ const asked = v.object({
   get: v.optional(v.array(v.string())),
 })
 
-/** Serves a request once its body is here. */
+/** Wraps a handler so that it is called once the request body has been read. */
 function withBody(
   serve: (body: string, response: ServerResponse, request: IncomingMessage) => void,
 ): RequestListener {
   return (request, response) => void text(request).then((body) => serve(body, response, request))
 }
 
-/** Runs a command against an agent whose rows are these. */
+/** Runs a `kv` command against a stub agent backed by the given map. Returns the exit code. */
 async function withRows(held: Map<string, string>, world: FakeWorld, words: string[]) {
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
   let code = -1
@@ -50,7 +50,7 @@ async function withRows(held: Map<string, string>, world: FakeWorld, words: stri
 const folder = mkdtempSync(join(tmpdir(), 'murmur-kv-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-test('an import outlives a connection that breaks: its rows are written again, and undo nothing that came since', async () => {
+test('import retries after a broken connection with the earlier timestamp, so newer writes survive', async () => {
   const asked: string[] = []
   const stamps: (string | null)[] = []
   const file = join(folder, 'rows.csv')
@@ -77,7 +77,7 @@ test('an import outlives a connection that breaks: its rows are written again, a
   expect(stamps).toEqual([null, null, '7.1'])
 })
 
-test('rows of an import that no replica has taken are written as if for the first time', async () => {
+test('import retries rejected rows with a new timestamp, and rows in doubt with the earlier one', async () => {
   const file = join(folder, 'again.csv')
   writeFileSync(file, 'done,1\nundone,1\ndoubtful,1\n')
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
@@ -112,7 +112,7 @@ test.each([
   ['kv.guarded', 'It is so. Locks guard 1 of them, so those were not changed.'],
   ['kv.too-long', 'It is so. Write less.'],
   ['kv.unavailable', 'It is so. Run the import again.'],
-])('an import that failed by %s is to be repeated only where that helps', async (code, says) => {
+])('import suggests a retry after error %s only if that can help', async (code, says) => {
   const file = join(folder, 'refused.csv')
   writeFileSync(file, 'a,1\n')
   const world = new FakeWorld()
@@ -129,9 +129,9 @@ test.each([
   expect(world.err.text).toBe(`murmur: 1 row failed. First error: ${says}\n`)
 })
 
-test('an import that has failed writes no further rows', async () => {
+test('import starts no further batches after a failure', async () => {
   const file = join(folder, 'long.csv')
-  // Five portions, of which four are under way at a time.
+  // Five batches, of which four are in flight at a time.
   writeFileSync(file, Array.from({ length: 2500 }, (_, i) => `k${i},1\n`).join(''))
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
   const others: (() => void)[] = []
@@ -157,7 +157,7 @@ test('an import that has failed writes no further rows', async () => {
   expect(new Set(begun)).toEqual(new Set(['k0', 'k500', 'k1000', 'k1500']))
 })
 
-test('an agent that stands still is given up after two minutes', async () => {
+test('import gives up on an unresponsive agent after two minutes', async () => {
   const file = join(folder, 'still.csv')
   writeFileSync(file, 'a,1\n')
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
@@ -171,7 +171,7 @@ test('an agent that stands still is given up after two minutes', async () => {
         request.on('data', (piece) => {
           if (String(piece).startsWith('{"get"'))
             return void response.end(JSON.stringify({ results: [{ ...row, missed: [] }] }))
-          // As long as a command waits for one answer.
+          // Advance the clock by one request timeout.
           late += 60_000
           tries++
           request.socket.destroy()
@@ -187,7 +187,7 @@ test('an agent that stands still is given up after two minutes', async () => {
   expect(tries).toBe(2)
 })
 
-test.each(['', '.', '..'])('no request is made for the key "%s"', async (key) => {
+test.each(['', '.', '..'])('put rejects the key "%s" without sending a request', async (key) => {
   const world = new FakeWorld()
   expect(await runCli(['kv', 'put', 'shop', key, 'x', '--api', '127.0.0.1:1'], world)).toBe(2)
   expect(world.err.text).toBe(
@@ -195,7 +195,7 @@ test.each(['', '.', '..'])('no request is made for the key "%s"', async (key) =>
   )
 })
 
-test('a write hands on the latest stamp that its client saw', async () => {
+test("put --seen passes the client's latest timestamp to the agent", async () => {
   const asked: string[] = []
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
   await withServer(
@@ -211,7 +211,7 @@ test('a write hands on the latest stamp that its client saw', async () => {
   expect(asked).toEqual(['/v1/kv/shop/a?level=QUORUM&seen=7.1'])
 })
 
-test('a value that is no text is printed in base64, and the command says so', async () => {
+test('get prints a binary value in base64, with a note on stderr', async () => {
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
   const world = new FakeWorld()
   await withServer(
@@ -224,7 +224,7 @@ test('a value that is no text is printed in base64, and the command says so', as
   expect([world.out.text, world.err.text]).toEqual(['/wD+\n', expect.stringContaining('base64')])
 })
 
-test('rows of any size are imported in requests that an agent takes, the last of a key last', async () => {
+test('import splits large rows to fit the request limit, and the last row of a key wins', async () => {
   const file = join(folder, 'large.csv')
   const lines = Array.from({ length: 200 }, (_, i) => `k${i % 190},${String(i).repeat(7000)}`)
   const quoted = `x${'"'.repeat(512 * 1024 - 1)}`
@@ -254,7 +254,7 @@ test('rows of any size are imported in requests that an agent takes, the last of
   expect([held.get('k3'), held.get('quoted')]).toEqual(['193'.repeat(7000), quoted])
 })
 
-test('what a file leaves open is said before anything is written, and stops nothing', async () => {
+test('import warns about a possible header before it writes, and continues', async () => {
   writeFileSync(join(folder, 'open.csv'), 'name,price\napple,1\n')
   const world = new FakeWorld()
   world.cwd = folder
@@ -274,7 +274,7 @@ test('what a file leaves open is said before anything is written, and stops noth
   ])
 })
 
-test('standard input is imported', async () => {
+test('import reads standard input', async () => {
   const world = new FakeWorld()
   world.input = Readable.from([Buffer.from('apple,'), Buffer.from('1\npear,2')])
   const held = new Map<string, string>()
@@ -286,7 +286,7 @@ test('standard input is imported', async () => {
 })
 
 test.each(['import', 'verify'])(
-  '%s that fails does not wait for the end of its input',
+  '%s exits on an error without waiting for the end of its input',
   async (deed) => {
     const world = new FakeWorld()
     const input = new Readable({ read: () => undefined })
@@ -297,7 +297,7 @@ test.each(['import', 'verify'])(
   },
 )
 
-test('rows that release 0.1.0 imported as it read the file are there, and named', async () => {
+test('verify accepts and lists rows stored as version 0.1.0 parsed them', async () => {
   writeFileSync(join(folder, 'old.csv'), '\uFEFFapple,"a, b"\npear,"c"\nplum,1\nfig,"2"\n')
   const world = new FakeWorld()
   world.cwd = folder
@@ -319,7 +319,7 @@ test('rows that release 0.1.0 imported as it read the file are there, and named'
   expect(again.out.text).toMatch(/^4 of 4 rows match.*\n.*quotes.*: apple, pear\n$/)
 })
 
-test('keys of a file are shown as text, and JSON has them as they are', async () => {
+test('verify escapes control characters in keys, except in JSON', async () => {
   const key = 'b\u001b[31m\nUN  forged\u202e'
   writeFileSync(join(folder, 'hostile.csv'), `a,1\n"${key}",2\n`)
   const verified = async (...more: string[]): Promise<string> => {
@@ -333,7 +333,7 @@ test('keys of a file are shown as text, and JSON has them as they are', async ()
   expect(JSON.parse(await verified('--json'))).toMatchObject({ missing: [key] })
 })
 
-test('Ctrl-C gives the terminal its cursor back before it ends the process', async () => {
+test('Ctrl-C during an import restores the cursor before the process exits', async () => {
   writeFileSync(join(folder, 'stopped.csv'), 'apple,1\n')
   const world = new FakeWorld()
   world.cwd = folder
@@ -368,7 +368,7 @@ test('Ctrl-C gives the terminal its cursor back before it ends the process', asy
 test.each([
   ['a file', 'bar.csv', /2 of 2 rows/],
   ['a pipe', '-', /2 rows in /],
-])('the progress of %s is shown as far as its end is known', async (_, name, shows) => {
+])('import progress for %s shows a total only if the size is known', async (_, name, shows) => {
   writeFileSync(join(folder, 'bar.csv'), 'apple,1\npear,2\n')
   const world = new FakeWorld()
   world.cwd = folder
@@ -386,7 +386,7 @@ test.each([
   }
 })
 
-test('a fence that is empty, as from a variable that is not set, is named', async () => {
+test('put warns about an empty --fence, as from an unset variable', async () => {
   const row = {
     keyspace: 'shop',
     key: 'a',
@@ -407,7 +407,7 @@ test('a fence that is empty, as from a variable that is not set, is named', asyn
   expect(world.err.text).toContain('--fencing-token is empty')
 })
 
-test('rows of text and of bytes that take turns, as in a snapshot, go in a request for each', async () => {
+test('alternating text and binary rows are sent as one request per encoding', async () => {
   const rows = ['a', 'b', 'c', 'd'].map((key, i) => {
     return {
       key,

@@ -1,6 +1,6 @@
 /**
- * `gossipinfo`, `failuredetector`, `info`, `explain` and event lines, from fixed values to exact
- * text.
+ * Checks the exact text of `gossipinfo`, `failuredetector`, `info`, `explain` and event lines for
+ * fixed inputs.
  */
 import { describe, expect, test } from '@jest/globals'
 import type { Explanation, GossipMember, InfoResponse } from '../../src/client/response-schemas.js'
@@ -42,14 +42,14 @@ function member(number: number, part: Partial<GossipMember> = {}): GossipMember 
   }
 }
 
-test('a table has room for every range of a large ring', () => {
+test('a table can hold one row for every range of a large ring', () => {
   // 1,000 nodes with 256 tokens each.
   const rows = Array.from({ length: 256_000 }, (_, i) => [String(i), 'n1'])
   expect(formatTable(rows).at(-1)).toBe('255999  n1')
 })
 
 describe('gossipinfo', () => {
-  test('an endpoint a block, its states with their versions, TOKENS last', () => {
+  test('prints one block per endpoint with versioned states, TOKENS last', () => {
     const facts = [
       { key: 'load', version: 7, size: 4, text: '1024' },
       { key: 'apiAddress', version: 3, size: 14, text: '10.0.0.1:7980' },
@@ -73,7 +73,7 @@ describe('gossipinfo', () => {
     ])
   })
 
-  test('tokens are hidden, and what left or was removed says so', () => {
+  test('hides tokens, and shows the status of members that left or were removed', () => {
     const tokens = [{ key: 'tokens', version: 4, size: 99 }]
     const members = [
       member(1, { facts: tokens }),
@@ -90,7 +90,7 @@ describe('gossipinfo', () => {
   })
 })
 
-test('failuredetector: ten and sixteen wide, eight decimals, ? where there is no edge', () => {
+test('failuredetector prints fixed-width columns, eight decimals, and ? for unmonitored peers', () => {
   const members = [
     member(10, { phi: 0.25 }),
     member(9, { address: '9:1', phi: 12.123456789 }),
@@ -106,7 +106,7 @@ test('failuredetector: ten and sixteen wide, eight decimals, ? where there is no
   ])
 })
 
-test('info: names padded to 23', () => {
+test('info pads its labels to 23 columns', () => {
   const info: InfoResponse = {
     hostId: id('1'),
     name: 'n1',
@@ -175,7 +175,7 @@ describe('explain', () => {
     ],
   }
 
-  test('tells the verdict, since when, the accusers, and the evidence in order', () => {
+  test('prints the state, its start time, the suspecting nodes and the evidence in order', () => {
     expect(formatExplanation(story, '127.0.0.1:7980', NOON + 15_500)).toEqual([
       'n3 has been down since 2026-03-01 12:00:03.000 (12.5 s ago).',
       `Host ID ${id('3')}`,
@@ -194,17 +194,17 @@ describe('explain', () => {
     ])
   })
 
-  test('accusers count from the last proof of life on, each once', () => {
+  test('lists each suspecting node once, counting from the last refutation', () => {
     expect(findSuspicionReports(story.evidence).map((accuser) => accuser.by)).toEqual(['n2', 'n4'])
   })
 
-  test('nobody is accused who is up', () => {
+  test('lists no suspecting nodes for a node that is up', () => {
     const lines = formatExplanation({ ...story, verdict: 'up' }, 'a', NOON + 4000)
     expect(lines[0]).toBe('n3 has been up since 2026-03-01 12:00:03.000 (1.00 s ago).')
     expect(lines[2]).toBe('')
   })
 
-  test('a verdict without evidence is told as such', () => {
+  test('explains a down state for which there is no evidence', () => {
     const lines = formatExplanation({ ...story, evidence: [] }, 'a', NOON + 4000)
     expect(lines).toContain(
       'This agent saw no suspicion: the node announced its shutdown, or others reported it down.',
@@ -213,14 +213,14 @@ describe('explain', () => {
   })
 })
 
-describe('an event', () => {
+describe('event line', () => {
   const time = new Date(NOON + 123).toISOString()
   const line = (event: object): string => {
     const read = parseDisplayEvent(JSON.stringify(event))
     return read === undefined ? 'no event' : formatEventLine(read)
   }
 
-  test('of a member names the accusers with their phi', () => {
+  test('lists the suspecting nodes with their phi for member events', () => {
     const by = [
       { name: 'n1', hostId: id('1'), phi: 8.21 },
       { name: 'n4', hostId: id('4'), phi: 7 },
@@ -233,25 +233,25 @@ describe('an event', () => {
     )
   })
 
-  test('of another kind shows what it carries', () => {
+  test('prints the fields of other events', () => {
     expect(
       line({ time, event: 'seed.silent', node: 'n1', address: '10.0.0.1:7946', tries: 3 }),
     ).toBe('12:00:00.123  seed.silent      n1      address 10.0.0.1:7946  tries 3')
   })
 
-  test('keeps its columns where names are wide', () => {
+  test('keeps columns aligned for wide characters', () => {
     expect(line({ time, event: 'member.up', node: '節点', generation: 7 })).toBe(
       '12:00:00.123  member.up        節点    generation 7',
     )
   })
 
-  test('is refused when it is none', () => {
+  test('is not produced for a gap notice or invalid JSON', () => {
     expect(line({ event: 'gap', after: '1-2' })).toBe('no event')
     expect(parseDisplayEvent('{')).toBeUndefined()
   })
 })
 
-test('durations and times as people read them', () => {
+test('durations and times are formatted for humans', () => {
   expect(
     [0, 420, 9990, 12_300, 60_000, 250_000, 3_600_000, 11_100_000, 187_200_000].map(formatElapsed),
   ).toEqual([
@@ -271,7 +271,7 @@ test('durations and times as people read them', () => {
   expect(formatDateTime(NOON)).toBe('2026-03-01 12:00:00.000')
 })
 
-test('names sort as people expect', () => {
+test('names and addresses sort in natural order', () => {
   expect(['n10', 'n2', 'n1', '10.0.0.10:1', '10.0.0.9:1', 'n2b'].sort(compareNatural)).toEqual([
     '10.0.0.9:1',
     '10.0.0.10:1',
@@ -282,7 +282,7 @@ test('names sort as people expect', () => {
   ])
 })
 
-test('without a ring the defaults of its settings are listed', () => {
+test('config lists the default settings if there is no ring', () => {
   const one = {
     name: 'autoReplace',
     value: false,
@@ -301,7 +301,7 @@ test('without a ring the defaults of its settings are listed', () => {
   ])
 })
 
-test('a value that is cut loses no half of a character', () => {
+test('truncating a value does not split a surrogate pair', () => {
   const value = `${'a'.repeat(59)}😀😀😀`
   const own = { name: 'app.a', default: '', values: 'text', why: '', value: value.slice(23) }
   const config = { epoch: 1, features: 2, settings: [own, { ...own, name: 'app.b' }] }
@@ -312,7 +312,7 @@ test('a value that is cut loses no half of a character', () => {
   expect(line).toMatch(/ a{59}…$/)
 })
 
-test('each request shows where it stands, and since when', () => {
+test('moves shows the state and age of each change request', () => {
   const at = (ago: number): string => new Date(NOON - ago).toISOString()
   const move = { id: 'm1', what: 'join n4', stage: 'prepare', share: 0.2, waitsFor: null }
   const answer: MovesResponse = {
@@ -334,7 +334,7 @@ test('each request shows where it stands, and since when', () => {
   ])
 })
 
-test('copies of a movement show what came, what is left and what they wait for', () => {
+test('moves shows streaming progress, the remainder and what blocks it', () => {
   const copy = { node: 'n4', ranges: 9, rangesDone: 5, fraction: 0.62, bytes: 1.5 * 2 ** 30 }
   const going = { ...copy, bytesLeft: 700 * 2 ** 20, secondsLeft: 95, waitsFor: [] }
   const waiting = { ...copy, node: 'n5', bytesLeft: null, secondsLeft: null, waitsFor: ['room'] }

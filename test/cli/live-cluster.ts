@@ -1,6 +1,6 @@
 /**
- * A local cluster of real agent processes for one test file: the built command, a folder, free
- * ports, open ears.
+ * Runs a local cluster of real agent processes for one test file, using the built CLI, a temporary
+ * directory and free ports.
  */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -29,23 +29,23 @@ export interface Ended {
 export class LiveCluster {
   readonly folder = mkdtempSync(join(tmpdir(), 'murmur-live-'))
   readonly dir = join(this.folder, '.murmur')
-  /** The command that is run, and whose build the agents are of that it starts. */
+  /** Path of the CLI build to run. The agents that it starts use the same build. */
   program = join(root, 'dist/murmur.js')
   private readonly patience: number
 
-  /** @param patience milliseconds after which a command hangs */
+  /** @param patience milliseconds after which a command is considered hung */
   constructor(patience = PATIENCE) {
     this.patience = patience
   }
 
-  /** Runs `murmur` in the folder and waits for its end. */
+  /** Runs `murmur` as a child process in the test directory and waits for it to exit. */
   async murmur(...args: readonly string[]): Promise<Ended> {
     const child = this.start(...args)
     const what = `the end of murmur ${args.join(' ')}`
     return coming(ending(child), what, this.patience).finally(() => child.kill('SIGKILL'))
   }
 
-  /** The same in this process, for commands that only ask: a process takes a third of a second. */
+  /** Runs a read-only command in this process, which saves about 300 ms of process startup. */
   async ask(...args: readonly string[]): Promise<Ended> {
     const world = new FakeWorld()
     world.cwd = this.folder
@@ -59,12 +59,12 @@ export class LiveCluster {
     return spawn(process.execPath, [this.program, ...args], { cwd: this.folder, env })
   }
 
-  /** What the agent of that name says. */
+  /** Fetches the cluster status from the named agent. */
   async status(name: string): Promise<ClusterStatus> {
     return callAgent(this.url(name), 'GET /v1/status', {}, { patience: this.patience })
   }
 
-  /** 0 where it does not run. */
+  /** Returns the PID of the named agent, or 0 if it is not running. */
   pid(name: string): number {
     return listLocalAgents(this.dir).find((agent) => agent.name === name)?.pid ?? 0
   }
@@ -73,14 +73,14 @@ export class LiveCluster {
     return parseApiUrl(listLocalAgents(this.dir).find((agent) => agent.name === name)?.api ?? '')
   }
 
-  /** Listens to agents by name, from now on. */
+  /** Starts recording the events of the named agents. */
   async ears(...names: readonly string[]): Promise<Ears> {
     const ears = new Ears()
     await Promise.all(names.map((name) => ears.open(name, this.url(name))))
     return ears
   }
 
-  /** Ends every agent that still runs, and forgets everything. */
+  /** Stops all running agents and deletes the test directory. */
   async close(): Promise<void> {
     await stopAgents(this.dir, listRunningAgents(this.dir), new AbortController().signal)
     rmSync(this.folder, { recursive: true, force: true })
@@ -95,13 +95,13 @@ export function ending(child: ChildProcess): Promise<Ended> {
   return new Promise((resolve) => child.on('close', (code) => resolve({ code, out, err })))
 }
 
-/** What several agents say, and waiting for it. */
+/** Records the events of several agents and lets a test wait for them. */
 export class Ears {
   private readonly stop = new AbortController()
-  /** Everything heard; bounded by the length of one test. */
+  /** All received events; bounded by the length of one test. */
   private readonly heard: { readonly by: string; readonly event: DisplayEvent }[] = []
 
-  /** Resolves once the agent is sure to be heard. */
+  /** Subscribes to an agent's events. Resolves once the stream is open. */
   open(name: string, url: string): Promise<void> {
     const open = new Promise<void>((resolve) => void this.listen(name, url, resolve))
     return coming(open, `the events of ${name}`)
@@ -125,14 +125,14 @@ export class Ears {
     }
   }
 
-  /** Resolves when every one of `names` has said `kind` of `node`. */
+  /** Resolves when every agent in `names` has emitted an event of this kind about `node`. */
   until(names: readonly string[], kind: string, node: string): Promise<void> {
     const said = (name: string): boolean =>
       this.heard.some(({ by, event }) => by === name && event.event === kind && event.node === node)
     return until(() => names.every(said), `${kind} of ${node} from ${names.join(', ')}`)
   }
 
-  /** Which kinds an agent said of a node, in order. */
+  /** Returns the kinds of the events that agent `by` emitted about `node`, in order. */
   kinds(by: string, node: string): string[] {
     return this.heard
       .filter((one) => one.by === by && one.event.node === node)
@@ -145,8 +145,8 @@ export class Ears {
 }
 
 /**
- * A base port with room for ten agents; taken at random, so that two runs side by side rarely meet. It lies below
- * 30,000, and the fixed ports of benches above.
+ * Returns a base port with free ports for ten agents. It is random so that parallel runs rarely
+ * collide, and below 30,000 because benchmarks use fixed ports above that.
  */
 export async function freeBasePort(): Promise<number> {
   for (;;) {

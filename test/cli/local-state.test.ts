@@ -1,6 +1,6 @@
 /**
- * What a local cluster remembers, which ports it uses, and that it never takes somebody else's
- * process for its own.
+ * Tests the state file, ports and process tracking of `murmur local`. It must never mistake an
+ * unrelated process for one of its agents.
  */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals'
 import { spawn, type ChildProcess } from 'node:child_process'
@@ -60,7 +60,10 @@ afterEach(() => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-/** A process that passes for an agent. @returns its id */
+/**
+ * Spawns an idle process whose command line looks like an agent's.
+ * @returns its PID
+ */
 function played(at = dir, name = 'n1'): number | null {
   const args = [
     '-e',
@@ -84,7 +87,7 @@ const stateWith = (...agents: LocalAgent[]) => ({
   agents,
 })
 
-test('a process has its command line from the moment in which it is started', () => {
+test('the command line of a process is readable immediately after spawn', () => {
   const lines = Array.from({ length: 200 }, () => {
     const child = spawn('sleep', ['60'], { stdio: 'ignore' })
     const line = readCommandLine(child.pid ?? 0).join(' ')
@@ -95,19 +98,19 @@ test('a process has its command line from the moment in which it is started', ()
 })
 
 describe('the state file', () => {
-  test('comes back as it was written, and leaves nothing else behind', () => {
+  test('round-trips and leaves no temporary file', () => {
     const state = stateWith(agent(1, 4711), agent(2))
     writeLocalState(dir, state)
     expect(readLocalState(dir)).toEqual(state)
     expect(readdirSync(dir)).toEqual(['cluster.json'])
   })
 
-  test('whose folder is a file is refused in a sentence', () => {
+  test('gives a clear error if its directory is a regular file', () => {
     writeFileSync(join(dir, 'plain'), '')
     expect(() => writeLocalState(join(dir, 'plain'), stateWith())).toThrow('another --dir')
   })
 
-  test('is not there, or cannot be understood', () => {
+  test('reads as undefined if missing, and throws if invalid', () => {
     expect(readLocalState(join(dir, 'none'))).toBeUndefined()
     for (const text of [
       '',
@@ -121,21 +124,21 @@ describe('the state file', () => {
     }
   })
 
-  test('one agent changes, the others stay', () => {
+  test('updates one agent without changing the others', () => {
     writeLocalState(dir, stateWith(agent(1, 11), agent(2, 22)))
     recordAgentPid(dir, 'n2', null)
     expect(readLocalState(dir)?.agents.map(({ pid }) => pid)).toEqual([11, null])
   })
 })
 
-test('agents of the former cluster keep their own flags when it is started again', () => {
+test('agents keep their individual flags when the cluster is restarted', () => {
   const former = [agent(1, 11), { ...agent(2, 22), flags: ['--rack', 'rack2'] }]
   const again = [agent(1), { ...agent(2), flags: ['--rack', 'rack2'] }]
   expect(planAgents(7946, 1, former)).toEqual(again)
   expect(planAgents(7946, 3, former)).toEqual([...again, agent(3)])
 })
 
-test('an agent for which there is no process leaves a state that can be read', () => {
+test('a failed spawn leaves a readable state file', () => {
   const state = stateWith(agent(1))
   writeLocalState(dir, state)
   const call = { program: join(dir, 'none'), args: [] }
@@ -144,7 +147,7 @@ test('an agent for which there is no process leaves a state that can be read', (
 })
 
 describe('ports', () => {
-  test('n1 has the usual ones, and no two agents share any', () => {
+  test('n1 gets the default ports, and no two agents share a port', () => {
     expect(getAgentPorts(7946, 0)).toEqual({ gossip: 7946, api: 7980 })
     expect(getAgentPorts(7946, 1)).toEqual({ gossip: 7947, api: 7981 })
     const all = Array.from({ length: 200 }, (_, i) => getAgentPorts(7946, i))
@@ -153,7 +156,7 @@ describe('ports', () => {
     expect(getAgentPorts(maxBasePort(200), 199).api).toBe(65535)
   })
 
-  test('what is taken is named; a free base is found above', async () => {
+  test('ports in use are reported, and a free base port is found above them', async () => {
     const free = (port: number): Promise<boolean> => Promise.resolve(port !== 7947 && port !== 8046)
     expect(await findTakenPorts(7946, [0, 1], free)).toEqual([
       { name: 'n2', port: 7947, use: 'gossip' },
@@ -161,7 +164,7 @@ describe('ports', () => {
     expect(await findFreeBasePort(7946, 3, free)).toBe(8146)
   })
 
-  test('a listening socket is noticed, and the cluster says what to do', async () => {
+  test('startup fails with a clear error if a port is in use', async () => {
     const server = createServer()
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const place = server.address()
@@ -179,7 +182,7 @@ describe('ports', () => {
   })
 })
 
-describe('what other commands do meanwhile', () => {
+describe('concurrent local commands', () => {
   const { argv } = process
 
   beforeEach(() => {
@@ -192,11 +195,11 @@ describe('what other commands do meanwhile', () => {
     process.argv = argv
   })
 
-  test('is not undone by an agent that is added', async () => {
+  test('adding an agent keeps a concurrent change to the state file', async () => {
     const basePort = (await findFreeBasePort(20_000, 3)) ?? 0
     writeLocalState(dir, { ...stateWith(agent(1, 4711), agent(2)), basePort })
     const added = addAgent(dir)
-    // Another command has started n1 again.
+    // Simulate another command restarting n1 concurrently.
     recordAgentPid(dir, 'n1', 4712)
     const { pid } = await added
     const { agents } = readLocalState(dir) ?? {}
@@ -215,14 +218,14 @@ describe('what other commands do meanwhile', () => {
     expect(started.map(({ name }) => name)).toEqual(['n2'])
   })
 
-  test('is noticed by a start that looked for free ports', async () => {
+  test('startup notices a cluster that was started while it searched for free ports', async () => {
     const basePort = (await findFreeBasePort(20_000, 2)) ?? 0
     const started = startCluster({ dir, count: 2, basePort, flags: [] })
     writeLocalState(dir, { ...stateWith(agent(1, played())), basePort })
     await expect(started).rejects.toThrow('A local cluster is already running')
   })
 
-  test('is not forgotten with the process that was killed', async () => {
+  test('killing an agent keeps the PID of a concurrent restart', async () => {
     const first = agent(1, played())
     writeLocalState(dir, stateWith(first))
     const killed = killAgent(dir, first)
@@ -232,7 +235,7 @@ describe('what other commands do meanwhile', () => {
   })
 
   test.each([['down'], ['kill', 'n1']])(
-    '%s ends what a restart before it starts',
+    '%s waits for a restart in progress and stops the new process',
     async (...words) => {
       writeLocalState(dir, stateWith(agent(1)))
       const world = new FakeWorld()
@@ -256,10 +259,10 @@ describe('what other commands do meanwhile', () => {
   })
 })
 
-describe('a remembered process', () => {
+describe('a PID in the state file', () => {
   const ours = ['node', 'murmur.js', 'agent', '--name', 'n1', '--data-dir']
 
-  test('is ours when it is an agent on this data directory', () => {
+  test('counts as running if it is an agent on this data directory', () => {
     const line = [...ours, getAgentPaths(dir, 'n1').data]
     expect(isRunning(agent(1, 4711), dir, () => line)).toBe(true)
     expect(isRunning(agent(1, 4711), dir, () => [line.join(' ')])).toBe(true)
@@ -267,7 +270,7 @@ describe('a remembered process', () => {
     expect(isRunning(agent(1, null), dir, () => line)).toBe(false)
   })
 
-  test('is ours by whatever way its folder is named', () => {
+  test('counts as running if the directory is reached through a symlink', () => {
     mkdirSync(join(dir, 'real'))
     symlinkSync('real', join(dir, 'link'))
     const by = (name: string) => () => [...ours, getAgentPaths(join(dir, name), 'n1').data]
@@ -276,13 +279,13 @@ describe('a remembered process', () => {
     expect(isRunning(agent(1, 4711), join(dir, 'link'), by('other'))).toBe(false)
   })
 
-  test('is somebody else when its command line is another, or there is none', () => {
+  test('counts as stopped if its command line differs or is missing', () => {
     expect(isRunning(agent(1, 4711), dir, () => ['vim', 'agent', '--data-dir'])).toBe(false)
     expect(isRunning(agent(1, 4711), dir, () => [...ours, '/elsewhere/n1/data'])).toBe(false)
     expect(isRunning(agent(1, 4711), dir, () => [])).toBe(false)
   })
 
-  test('this very process is not touched, whatever the state says', async () => {
+  test('is never signalled if it belongs to an unrelated process', async () => {
     writeLocalState(dir, stateWith(agent(1, process.pid)))
     expect(readCommandLine(process.pid).length).toBeGreaterThan(0)
     expect(signalAgent(agent(1, process.pid), dir, 'SIGKILL')).toBe(false)
@@ -297,14 +300,14 @@ describe('a remembered process', () => {
 })
 
 describe('agents that another user started', () => {
-  test('are told of in a sentence where their logs cannot be written', () => {
+  test('give a clear error if their logs are not writable', () => {
     writeFileSync(join(dir, 'n1'), '')
     const call = { program: process.execPath, args: [] }
     const start = (): unknown => spawnAgent(stateWith(agent(1)), agent(1), dir, call)
     expect(start).toThrow('/log (')
   })
 
-  test('and where they take no signal', async () => {
+  test('give a clear error if they cannot be signalled', async () => {
     writeLocalState(dir, stateWith(agent(1, played())))
     const error = Object.assign(new Error('kill EPERM'), { code: 'EPERM' })
     const kill = jest.spyOn(process, 'kill').mockImplementation(() => {
@@ -320,7 +323,7 @@ describe('agents that another user started', () => {
   })
 })
 
-test('an agent is seeded with the first two others, and best with those that run', () => {
+test('an agent gets two other agents as seeds, preferring running ones', () => {
   const state = stateWith(agent(1, 4711), agent(2, 4712), agent(3, 4713), agent(4, 4714))
   const seeds = (of: LocalAgent, ...running: readonly string[]): string | undefined => {
     const lines = running.map((name) => ['agent', '--data-dir', getAgentPaths(dir, name).data, ''])
@@ -339,7 +342,7 @@ test('an agent is seeded with the first two others, and best with those that run
 })
 
 describe('local commands', () => {
-  test('list as JSON has the shape that programs rely on', async () => {
+  test('list --json has a stable shape', async () => {
     writeLocalState(dir, stateWith(agent(1, 99_999_999)))
     const world = new FakeWorld()
     expect(await runCli(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
@@ -355,7 +358,7 @@ describe('local commands', () => {
     ])
   })
 
-  test('without a cluster: an empty list, and a sentence for what needs one', async () => {
+  test('without a cluster, list is empty and other commands suggest local up', async () => {
     const world = new FakeWorld()
     expect(await runCli(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
     expect(JSON.parse(world.out.text)).toEqual([])
@@ -368,7 +371,7 @@ describe('local commands', () => {
     }
   })
 
-  test('a folder that cannot be made is told in a sentence', async () => {
+  test('up gives a clear error if the directory cannot be created', async () => {
     writeFileSync(join(dir, 'file'), '')
     const world = new FakeWorld()
     const under = join(dir, 'file', 'here')
@@ -376,7 +379,7 @@ describe('local commands', () => {
     expect(world.err.text).toMatch(/^murmur: Cannot write the keyring /)
   })
 
-  test('a state that cannot be read hides no other failure', async () => {
+  test('an unreadable state file does not mask a connection error', async () => {
     mkdirSync(join(dir, '.murmur'))
     writeFileSync(join(dir, '.murmur', 'cluster.json'), '{')
     const world = new FakeWorld()
@@ -385,7 +388,7 @@ describe('local commands', () => {
     expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at 127\.0\.0\.1:2 /)
   })
 
-  test('a name that is none: which there are', () => {
+  test('an unknown agent name gets a suggestion and the list of agents', () => {
     writeLocalState(dir, stateWith(agent(2), agent(13)))
     expect(() => requireLocalAgent(dir, 'n14')).toThrow(
       `There is no agent n14 in ${dir}, did you mean n13? The agents are n2, n13.`,
@@ -393,13 +396,13 @@ describe('local commands', () => {
   })
 })
 
-test('whole means that every agent asked for is seen up', () => {
+test('the cluster counts as formed only if every requested agent is up', () => {
   const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'suspect' })])
   expect(seesAllUp(status, ['n1'])).toBe(true)
   expect(seesAllUp(status, ['n1', 'n2'])).toBe(false)
 })
 
-test('advice can be pasted', () => {
+test('suggested commands are quoted for the shell', () => {
   expect(getInvocationName('/usr/bin/murmur', '/home/a')).toBe('murmur')
   expect(getInvocationName('/home/a/dist/murmur.js', '/home/a')).toBe('node dist/murmur.js')
   expect(getInvocationName('/opt/m/dist/murmur.js', '/home/a')).toBe('node /opt/m/dist/murmur.js')
@@ -408,7 +411,7 @@ test('advice can be pasted', () => {
   expect(formatDirFlag('/home/a/my ring', '/home/a')).toBe(" --dir 'my ring'")
 })
 
-test('agents that are started together share no variable that is meant for one', () => {
+test('per-agent environment variables are not passed to local agents', () => {
   const given = { MURMUR_CONSUL: '127.0.0.1:8500', MURMUR_RECORD: 'rec', MURMUR_AGENT_API: 'off' }
   expect(sharedEnvironment({ ...given, MURMUR_KV: 'true', PATH: '/bin' })).toEqual({
     MURMUR_KV: 'true',
@@ -421,7 +424,7 @@ test('no agent is added beyond the last port', async () => {
   await expect(addAgent(dir)).rejects.toThrow(`a --base-port of at most ${maxBasePort(2)}`)
 })
 
-test('a cluster that runs already in another folder is asked at its own address', async () => {
+test('the error for a running cluster in another directory suggests its API address', async () => {
   writeLocalState(
     dir,
     stateWith({ ...agent(1, played()), bind: '127.0.0.1:9000', api: '127.0.0.1:9034' }),
@@ -429,7 +432,7 @@ test('a cluster that runs already in another folder is asked at its own address'
   await expect(startCluster({ dir, flags: [] })).rejects.toThrow('status --api 127.0.0.1:9034`')
 })
 
-test('the last words of an agent are those since its last start', async () => {
+test("the error log excerpt covers only the agent's latest start", async () => {
   for (const words of ['before', 'now']) {
     spawnAgent(stateWith(), agent(1), dir, { program: 'sh', args: ['-c', `echo ${words} >&2`] })
     await until(() => readStderrTail(dir, 'n1').endsWith(words), 'it has spoken')
@@ -437,13 +440,13 @@ test('the last words of an agent are those since its last start', async () => {
   expect(readStderrTail(dir, 'n1')).toBe('now')
 })
 
-test('flags of the last start that are not given again are named', () => {
+test('flags of the previous start that are now omitted are listed', () => {
   const former = ['--expect', '3', '--kv', '--profile', 'calm']
   expect(formatDroppedFlags(former, ['--profile=wan'])).toMatch(/\(--kv\).*up -- FLAGS/)
   expect(formatDroppedFlags(former, former.slice(2))).toBe('')
 })
 
-test('a cluster forms without a node that has ended for being replaced, but not without another', () =>
+test('startup continues if a replaced node exits, but fails if any other node exits', () =>
   withServer(
     (_, response) => json(response, clusterStatus([nodeStatus(1)])),
     async (api) => {
@@ -478,7 +481,7 @@ test('Ctrl-C ends the wait for a ring', async () => {
   )
 })
 
-test('the advice for an added agent that is refused asks the cluster of its folder', () =>
+test('the advice for a rejected new agent includes the API address of its cluster', () =>
   withServer(
     ({ url = '' }, response) => {
       if (!url.startsWith('/v1/events'))
@@ -496,16 +499,16 @@ test('the advice for an added agent that is refused asks the cluster of its fold
     },
   ))
 
-test('advice names the agent wherever a command without --api may ask another cluster', () => {
+test('advice includes --api if a command without it could reach another cluster', () => {
   const usual = join(dir, '.murmur')
   writeLocalState(usual, stateWith(agent(1, played(usual))))
   expect(findRequiredApi(usual, dir, {})).toBeUndefined()
   expect(findRequiredApi(usual, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
-  // The cluster in the usual folder of that place would come before the usual port.
+  // From another directory, a local cluster there would take precedence over the default port.
   expect(findRequiredApi(usual, '/elsewhere', {})).toBe('127.0.0.1:7980')
 })
 
-test('who kills agents is advised to ask one that is left, and none where none is', async () => {
+test('local kill suggests querying a surviving agent, or reports that none is left', async () => {
   writeLocalState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, played(dir, `n${i}`)))))
   const [some, last] = [new FakeWorld(), new FakeWorld()]
   expect(await runCli(['local', 'kill', 'n1', 'n2', '--dir', dir], some)).toBe(0)
@@ -514,13 +517,13 @@ test('who kills agents is advised to ask one that is left, and none where none i
   expect(last.out.text).toMatch(/^Killed n3 \(process \d+\); no agent is left\.\n$/)
 })
 
-test('an agent whose port no command may ask is not waited for', async () => {
+test("startup fails at once if an agent's API port is blocked for HTTP clients", async () => {
   const agents = [{ ...agent(1), api: '127.0.0.1:10080' }]
   const formed = waitForClusterStart(dir, agents, AbortSignal.timeout(3000), () => undefined)
   await expect(formed).rejects.toThrow(/n1 .*another --base-port/)
 })
 
-test('what was grave while agents started is not the last word on them', async () => {
+test('startup polls again if critical findings are reported while agents start', async () => {
   let looks = 0
   await withServer(
     (_, response) =>

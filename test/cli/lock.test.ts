@@ -1,4 +1,4 @@
-/** `murmur lock` with real commands, against an agent that is played. */
+/** Tests `murmur lock` with real child processes against a stub agent. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -36,19 +36,19 @@ async function lock(words: string, script: string, world = worldHere()): Promise
   return { code, err: world.err.text }
 }
 
-describe('the command', () => {
-  test('runs with the lock and its token, and gives it back with its end', async () => {
+describe('a command run under murmur lock', () => {
+  test('gets the lock name and fencing token, and releases the lock on exit', async () => {
     const ended = await lock('doc:17', 'echo "$MURMUR_LOCK $MURMUR_TOKEN" >one; exit 7')
     expect(ended).toEqual({ code: 7, err: '' })
     expect(readFileSync(file('one'), 'utf8')).toMatch(/^doc:17 \d+\n$/)
     expect(agent.requests).toEqual(['POST /v1/locks/doc:17', 'DELETE /v1/locks/doc:17'])
   })
 
-  test('that ends soon can keep the lock for a while, until a signal comes', async () => {
+  test('holds the lock after it exits if --keep is set, until a signal arrives', async () => {
     const world = worldHere()
     const ended = lock('nightly --try -E 0 --keep 3600', 'echo ran >>kept; exit 4', world)
     await until(() => existsSync(file('kept')))
-    // Another host, whose clock is a little behind.
+    // Simulates a second host whose cron job starts slightly later.
     expect(await lock('nightly --try -E 0 --keep 3600', 'echo ran >>kept')).toMatchObject({
       code: 0,
     })
@@ -60,7 +60,7 @@ describe('the command', () => {
     expect(readFileSync(file('kept'), 'utf8')).toBe('ran\n')
   })
 
-  test('that a signal has ended keeps nothing', async () => {
+  test('releases the lock despite --keep if it is interrupted', async () => {
     const world = worldHere()
     const ended = lock('nightly --keep 3600', 'echo >told; exec sleep 60', world)
     await until(() => existsSync(file('told')))
@@ -68,11 +68,11 @@ describe('the command', () => {
     expect(await ended).toMatchObject({ code: 130 })
   })
 
-  test('that a signal ended has the status of a shell', async () => {
+  test('exits with 128 plus the signal number if a signal kills it', async () => {
     expect(await lock('a', 'kill -9 $$')).toEqual({ code: 137, err: '' })
   })
 
-  test('that cannot be run says so, and gives the lock back', async () => {
+  test('exits with 127 or 126 and releases the lock if it cannot be run', async () => {
     const world = worldHere()
     expect(await runCli(['lock', 'a', '--', 'no-such-command'], world)).toBe(127)
     expect(await runCli(['lock', 'a', '--', folder], world)).toBe(126)
@@ -84,7 +84,7 @@ describe('the command', () => {
     ['SIGTERM', false],
     ['SIGHUP', false],
     ['SIGTERM', process.platform === 'linux'],
-  ])('gets %s, and what it started too (at a terminal: %s)', async (signal, typed) => {
+  ])('receives %s together with its children (on a terminal: %s)', async (signal, typed) => {
     const world = worldHere()
     world.typed = typed
     const [name, short] = [`${signal}-${++signalled}`, signal.slice(3)]
@@ -98,7 +98,7 @@ describe('the command', () => {
   })
 })
 
-describe('a lock that another one has', () => {
+describe('murmur lock while another process holds the lock', () => {
   async function held(): Promise<{ world: FakeWorld; ended: Promise<Ended> }> {
     const world = worldHere()
     const ended = lock('nightly', 'sleep 60', world)
@@ -106,7 +106,7 @@ describe('a lock that another one has', () => {
     return { world, ended }
   }
 
-  test('--try does not wait, and its status is that of no command', async () => {
+  test('--try exits immediately with the conflict status and does not run the command', async () => {
     const { world, ended } = await held()
     const err = 'murmur: The lock nightly is held by n3 (pid 7): Wait.\n'
     expect(await lock('nightly --try', 'echo ran >tried')).toEqual({ code: 75, err })
@@ -116,7 +116,7 @@ describe('a lock that another one has', () => {
     expect((await ended).code).toBe(143)
   })
 
-  test('is waited for, and Ctrl-C ends the waiting', async () => {
+  test('waits for the lock, and stops waiting on Ctrl-C', async () => {
     const { world, ended } = await held()
     const [patient, hasty] = [worldHere(), worldHere()]
     patient.err.terminal = true
@@ -133,7 +133,7 @@ describe('a lock that another one has', () => {
   })
 })
 
-test('who waits for voters that do not answer is told so soon, and once', async () => {
+test('murmur lock reports a missing quorum of lock voters promptly and only once', async () => {
   agent.votes = false
   const world = worldHere()
   world.err.terminal = true
@@ -151,20 +151,20 @@ test('who waits for voters that do not answer is told so soon, and once', async 
   expect(await ended).toEqual({ code: 130, err })
 })
 
-describe('a lock that is lost', () => {
-  /** The command says when it runs, and does not heed SIGTERM. */
+describe('losing the lock', () => {
+  /** A script that creates a file once it runs, and ignores SIGTERM. */
   const deaf = (name: string): string =>
     `trap "" TERM; echo on >${name}; sleep 60; echo on >>${name}`
 
   test.each([
     [
-      'the agent says so',
+      'the agent reports the loss',
       'silence',
       () => agent.holder && say(agent.holder, { event: 'lost', why: 'Nobody heard it: silence.' }),
     ],
     ['the connection breaks', 'broke', () => agent.holder?.destroy()],
-    ['nothing is heard', 'for 1000 ms', () => (agent.beats = false)],
-  ])('%s: the command is ended', async (name, why, lose) => {
+    ['heartbeats stop', 'for 1000 ms', () => (agent.beats = false)],
+  ])('terminates the command if %s', async (name, why, lose) => {
     const ended = lock('a', deaf(name.replaceAll(' ', '-')))
     await until(() => existsSync(file(name.replaceAll(' ', '-'))))
     lose()
@@ -174,24 +174,21 @@ describe('a lock that is lost', () => {
   })
 
   test.each([
-    ['well', 'trap "exit 0" TERM;'],
-    ['badly', 'trap "exit 3" TERM;'],
+    ['successfully', 'trap "exit 0" TERM;'],
+    ['with an error', 'trap "exit 3" TERM;'],
     ['by the signal', ''],
-  ])(
-    'a command that ends %s when it is told to has the status of a lost lock',
-    async (how, trap) => {
-      const name = `told-${how.replaceAll(' ', '-')}`
-      const ended = lock('a', `${trap} echo on >${name}; sleep 60 & wait`)
-      await until(() => existsSync(file(name)))
-      agent.holder?.destroy()
-      expect((await ended).code).toBe(125)
-    },
-  )
+  ])('exits with 125 if the command ends %s after SIGTERM', async (how, trap) => {
+    const name = `told-${how.replaceAll(' ', '-')}`
+    const ended = lock('a', `${trap} echo on >${name}; sleep 60 & wait`)
+    await until(() => existsSync(file(name)))
+    agent.holder?.destroy()
+    expect((await ended).code).toBe(125)
+  })
 
   ;(process.platform === 'linux' ? test : test.skip).each([
     ['at a terminal', true, ''],
     ['in a process group of its own', false, 'setsid'],
-  ])('the step at which a script stands is ended too, %s', async (_, typed, apart) => {
+  ])('also terminates the running child of a script, %s', async (_, typed, apart) => {
     const world = worldHere()
     world.typed = typed
     const name = `step-${typed}`
@@ -203,12 +200,12 @@ describe('a lock that is lost', () => {
     expect(readFileSync(file(name), 'utf8')).toBe('on\ntold\n')
   })
 
-  test('a command that somebody else terminates keeps its status', async () => {
+  test('is not reported if another process terminates the command', async () => {
     expect((await lock('a', 'kill -TERM $$')).code).toBe(143)
   })
 })
 
-test('wrong use and a missing agent run nothing', async () => {
+test('murmur lock runs nothing on a usage error or if the agent is unreachable', async () => {
   const world = worldHere()
   expect(await runCli(['lock', 'a'], world)).toBe(2)
   expect(await runCli(['lock', '..', '--', 'true'], world)).toBe(2)

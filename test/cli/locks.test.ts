@@ -1,4 +1,4 @@
-/** `murmur locks` and `murmur explain lock`, against an agent that is played. */
+/** Tests `murmur locks` and `murmur explain lock` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { runCli } from '../../src/cli/run.js'
@@ -6,7 +6,10 @@ import { until } from '../until.js'
 import { FakeWorld, id, json, withServer } from './fake-world.js'
 
 const since = '2026-03-01T11:59:50.000Z'
-/** A name or a note may hold what turns the reading, and an old agent may let controls through. */
+/**
+ * A note may contain a bidirectional override, and an older agent may not filter control
+ * characters.
+ */
 const HOSTILE = 'pid 7\u001b[31m\u202e'
 const node = { hostId: id('3'), name: 'n3' }
 const held = { name: 'doc:1', token: 41, holder: node, since, note: HOSTILE, waiting: 2 }
@@ -58,7 +61,7 @@ async function call(
   return world
 }
 
-test('all pages are one table, in which nothing reaches the terminal raw', async () => {
+test('locks prints all pages as one table and escapes control characters', async () => {
   const { out } = await call('locks --holder n3 --prefix d')
   expect(out.text).toBe(
     [
@@ -76,7 +79,7 @@ test('all pages are one table, in which nothing reaches the terminal raw', async
   expect(all).toEqual({ locks: [held, other], next: null })
 })
 
-test('--watch follows what changes until Ctrl-C', async () => {
+test('locks --watch prints changes until Ctrl-C', async () => {
   const { out } = await call('locks --watch', async (world) => {
     await until(() => world.out.text.includes('free'))
     world.interrupt()
@@ -88,7 +91,7 @@ test('--watch follows what changes until Ctrl-C', async () => {
   ])
 })
 
-test('--watch says in a sentence that its agent is gone', async () => {
+test('locks --watch fails with a one-line error if the agent disconnects', async () => {
   const world = new FakeWorld()
   await withServer(
     (_, response) => void response.write('{"event":"beat"}\n', () => response.destroy()),
@@ -99,7 +102,7 @@ test('--watch says in a sentence that its agent is gone', async () => {
   expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at .*\n$/)
 })
 
-test('explain lock begins with a sentence, and says what each voter knows', async () => {
+test('explain lock prints a summary and the state of each lock voter', async () => {
   const { out } = await call('explain lock doc:1')
   const [head, wait, ...rest] = out.text.split('\n')
   expect(head).toMatch(/^doc:1 is held by n3 since .* \(10\.0 s ago\), token 41 \(pid 7\\u001b/)
@@ -113,7 +116,7 @@ test('explain lock begins with a sentence, and says what each voter knows', asyn
   expect(JSON.parse((await call('explain lock doc:1 --json')).out.text)).toEqual(story)
 })
 
-test('a node that is called lock is explained as before', async () => {
+test('explain lock without a name explains the node called lock', async () => {
   expect((await call('explain lock')).out.text).toMatch(/^lock has been up since /)
   const world = new FakeWorld()
   expect(await runCli(['explain', 'n3', 'n4'], world)).toBe(2)

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals'
 import { integerParser } from '../../src/cli/numbers.js'
 
-test('a whole number may be written in each way that --key-bytes of a release took', () => {
+test('integer flags accept every notation that the released --key-bytes accepted', () => {
   expect(['512', '  512', '512.0', '1e3', '0x200'].map(integerParser(0, 1000))).toEqual([
     512, 512, 512, 1000, 512,
   ])

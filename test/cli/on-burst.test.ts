@@ -1,4 +1,7 @@
-/** `murmur on --once` on two hosts that hear of more events than they take at a time, in virtual time. */
+/**
+ * Tests `murmur on --once` in virtual time, on two hosts that receive more events than they process
+ * concurrently.
+ */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { CommandFailure } from '../../src/cli/failure.js'
 import type { AgentLock, AcquireRequest } from '../../src/cli/locks/lock.js'
@@ -9,14 +12,12 @@ import { abortableSleep } from '../../src/client/when-aborted.js'
 import { FakeWorld, id } from './fake-world.js'
 
 const EVENTS = 300
-/** Milliseconds between two attempts to get a lock. */
 const AGAIN = 10_000
-/** Milliseconds until the agent has answered a release. */
 const ANSWER = 5
 
 afterEach(() => void jest.useRealTimers())
 
-test('each event of a burst is run once', async () => {
+test('on --once runs the command exactly once per event of a burst', async () => {
   jest.useFakeTimers()
   const held = new Set<string>()
   const acquire = async ({ name, wait = 0 }: AcquireRequest): Promise<AgentLock> => {

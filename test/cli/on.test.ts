@@ -1,4 +1,4 @@
-/** `murmur on` with real commands, against an agent that is played. */
+/** Tests `murmur on` with real child processes against a stub agent. */
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,7 +23,7 @@ interface Called {
   readonly ended: Promise<number>
 }
 
-/** Resolves once it listens. */
+/** Starts `murmur on` and resolves once it has subscribed to events. */
 async function on(script: string, ...flags: readonly string[]): Promise<Called> {
   const world = new FakeWorld()
   world.cwd = folder
@@ -38,7 +38,7 @@ const read = (name: string): string =>
   existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8') : ''
 const down = (digit: string): object => ({ node: `n${digit}`, hostId: id(digit), generation: 7 })
 
-test('the command gets the event, one at a time', async () => {
+test('on passes each event to the command, one at a time', async () => {
   const script = 'echo "$MURMUR_EVENT $MURMUR_NODE $MURMUR_HOST_ID $(cat)" >>each; exit 3'
   const { world, ended } = await on(script)
   agent.announce('member.down', { ...down('2'), node: 'n2\u001b[31m' })
@@ -54,7 +54,7 @@ test('the command gets the event, one at a time', async () => {
   expect(agent.requests).toEqual([])
 })
 
-test('--once: of two that run the same, one runs it; another takes over from one that is gone', async () => {
+test('--once: only one of two subscribers runs the command, and the other takes over if it dies', async () => {
   const script = 'echo $MURMUR_NODE >>once; sleep 0.2'
   const [one, other] = [await on(script, '--once'), await on(script, '--once')]
   agent.announce('member.down', down('4'))
@@ -63,7 +63,7 @@ test('--once: of two that run the same, one runs it; another takes over from one
   expect(new Set(agent.requests).size).toBe(1)
   expect(agent.requests).toHaveLength(2)
 
-  // The agent says that the lock is free again: as if the first had died.
+  // Free the lock, as if the first runner had died.
   const [runner, heir] = one.world.err.text === '' ? [other, one] : [one, other]
   agent.holder?.destroy()
   agent.free()
@@ -76,7 +76,7 @@ test('--once: of two that run the same, one runs it; another takes over from one
   expect(await Promise.all([runner.ended, heir.ended])).toEqual([0, 0])
 })
 
-test('--once: what each agent tells with an id of its own is one event', async () => {
+test('--once: the same event with different per-agent IDs runs once', async () => {
   const { world, ended } = await on('echo $MURMUR_EVENT >>shared', '--once')
   agent.announce('view.changed', { id: 'a-1', size: 4, joined: ['n4', 'n5'], gone: [] })
   agent.announce('view.changed', { id: 'b-9', size: 5, joined: ['n5', 'n4'], gone: [] })
@@ -89,7 +89,7 @@ test('--once: what each agent tells with an id of its own is one event', async (
   expect(await ended).toBe(0)
 })
 
-test('--once: a database that comes back to a primary within a minute has changed again', async () => {
+test('--once: a second failover to the same primary within a minute is a new event', async () => {
   const { world, ended } = await on('echo $MURMUR_EVENT >>changes', '--once')
   const change = { namespace: 'service', database: 'shop', primary: 'pg2', before: 'pg1' }
   for (const since of ['2026-01-01T00:00:00.000Z', '2026-01-01T00:00:20.000Z'])
@@ -101,18 +101,21 @@ test('--once: a database that comes back to a primary within a minute has change
   expect(await ended).toBe(0)
 })
 
-test.each(['service.up', 'service.down'])('--once: %s is one event for all', async (event) => {
-  const { world, ended } = await on('true', '--once')
-  for (const [index, serviceId] of ['web:80', 'web:80', 'db:5432'].entries())
-    agent.announce(event, { id: `${index}-1`, node: 'n2', hostId: id('2'), serviceId })
-  await until(() => agent.requests.length === 3)
-  const names = new Set(agent.requests)
-  world.interrupt()
-  world.interrupt()
-  expect([await ended, names.size]).toEqual([0, 2])
-})
+test.each(['service.up', 'service.down'])(
+  '--once: %s uses one lock per service, whichever agent reports it',
+  async (event) => {
+    const { world, ended } = await on('true', '--once')
+    for (const [index, serviceId] of ['web:80', 'web:80', 'db:5432'].entries())
+      agent.announce(event, { id: `${index}-1`, node: 'n2', hostId: id('2'), serviceId })
+    await until(() => agent.requests.length === 3)
+    const names = new Set(agent.requests)
+    world.interrupt()
+    world.interrupt()
+    expect([await ended, names.size]).toEqual([0, 2])
+  },
+)
 
-test('--once: without voters nobody runs it, and nobody says that another one does', async () => {
+test('--once: without a lock quorum, the command is skipped and the reason is printed', async () => {
   agent.votes = false
   const { world, ended } = await on('true', '--once')
   agent.announce('member.down', down('5'))
@@ -122,7 +125,7 @@ test('--once: without voters nobody runs it, and nobody says that another one do
   expect(world.err.text).toMatch(/^member\.down n5: not run here\. Too few voters/)
 })
 
-test('a command that is not there is found out at once', async () => {
+test('on exits with 127 before subscribing if the command does not exist', async () => {
   const world = new FakeWorld()
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
   const before = agent.listeners
@@ -130,7 +133,7 @@ test('a command that is not there is found out at once', async () => {
   expect(agent.listeners).toBe(before)
 })
 
-test('a name that no event has is a slip of the fingers', async () => {
+test('on reports unknown event names and suggests a correction', async () => {
   const world = new FakeWorld()
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: '127.0.0.1:2' }
   await runCli(['on', 'member.dwon,member.*,ring.changed,x,y.*', '--', 'true'], world)
@@ -141,7 +144,7 @@ test('a name that no event has is a slip of the fingers', async () => {
   ])
 })
 
-test('after a signal the command is not started for events that waited', async () => {
+test('on drops queued events after a signal', async () => {
   const { world, ended } = await on('echo $MURMUR_NODE >>waited; exec sleep 2')
   for (const digit of ['1', '2', '3']) agent.announce('member.down', down(digit))
   await until(() => read('waited') !== '')
@@ -167,7 +170,7 @@ test.each([
   expect(asked.size).toBe(locks)
 })
 
-test('a command that may not be run is not said to be missing', async () => {
+test('on exits with 126 if the command is not executable', async () => {
   const world = new FakeWorld()
   world.cwd = folder
   world.env = { MURMUR_API: agent.api }

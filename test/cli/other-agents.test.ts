@@ -1,6 +1,6 @@
 /**
- * Commands that act on another agent than the asked one, on real agents with a ring. The tests build
- * on each other, in order.
+ * Tests commands that act on an agent other than the one they connect to, using real agents with a
+ * ring. The tests must run in order.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -16,7 +16,6 @@ import { until } from '../until.js'
 import { FakeWorld } from './fake-world.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-others-'))
-/** Those that were started, by name. */
 const agents = new Map<string, Agent>()
 
 async function start(name: string, expects: number): Promise<Agent> {
@@ -30,7 +29,7 @@ async function start(name: string, expects: number): Promise<Agent> {
   return agent
 }
 
-/** Asks the agent a. */
+/** Runs a command against agent a. */
 async function ask(words: string): Promise<{ code: number; out: string; err: string }> {
   const world = new FakeWorld()
   const api = assertDefined(agents.get('a'), 'a').api
@@ -44,7 +43,7 @@ const seen = (name: string): string | undefined => {
   return node && `${node.liveness} ${node.state}`
 }
 
-/** Who owns which tokens, as a knows it. */
+/** Returns each node's tokens and ownership, as seen by agent a. */
 async function owners(): Promise<unknown> {
   const { out } = await ask('ring --json')
   const { nodes } = JSON.parse(out) as RingStatus
@@ -63,14 +62,14 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-test('all are asked for their health, at the address that each tells', async () => {
+test('health --all queries every agent at its advertised API address', async () => {
   await until(
     async () => (await ask('health --all')).out.match(/127\.0\.0\.1:\d+ +healthy/g)?.length === 3,
   )
   expect((await ask('health --all')).code).toBe(0)
 })
 
-test('a service is found by its name in any case, as by DNS', async () => {
+test('services looks up a name case-insensitively, like DNS', async () => {
   expect((await ask('service add Web:1')).code).toBe(0)
   await until(async () => (await ask('services')).out.includes('Web'))
   expect((await ask('services wEB')).out).toContain('Web')
@@ -80,7 +79,7 @@ test('a service is found by its name in any case, as by DNS', async () => {
 test.each([
   ['drain', 'b', 'down normal'],
   ['leave', 'c', 'down normal'],
-])('%s %s ends that agent alone, and changes no owner', async (how, name, then) => {
+])('%s %s stops only that agent and changes no token owner', async (how, name, then) => {
   const before = await owners()
   expect((await ask(`${how} ${name}`)).code).toBe(0)
   await assertDefined(agents.get(name), name).ended
@@ -89,7 +88,7 @@ test.each([
   expect(await owners()).toEqual(before)
 })
 
-test('health --all fails then, and a member of a ring is not forgotten', async () => {
+test('with two agents stopped, health --all fails and forget rejects a ring member', async () => {
   const { code, err } = await ask('health --all')
   expect(code).toBe(1)
   expect(err).toContain('2 of 3 agents not healthy (b, c)')

@@ -1,4 +1,4 @@
-/** Commands as real processes, whose reader is gone or whose disk is full. */
+/** Runs commands as real processes with a closed output pipe, a full disk or signals. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -25,7 +25,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close())
 
-/** Runs a line of bash, which knows the command, in the folder of the cluster. */
+/** Runs a bash command line in the cluster's directory, with `murmur` defined as a function. */
 function bash(line: string): { status: number | null; out: string; err: string } {
   const script = `murmur() { "$NODE" "$PROGRAM" "$@"; }; ${line}`
   const env = { ...process.env, NODE: process.execPath, PROGRAM: cluster.program }
@@ -34,14 +34,14 @@ function bash(line: string): { status: number | null; out: string; err: string }
   return { status, out: stdout, err: stderr }
 }
 
-test('a reader that stops reading makes no success of a failure', () => {
+test('a closed output pipe does not change the exit status', () => {
   writeFileSync(join(cluster.folder, 'damaged'), 'no token\n')
   expect(bash('murmur access list damaged').status).toBe(1)
   expect(bash('murmur access list damaged | true; exit ${PIPESTATUS[0]}').status).toBe(1)
   expect(bash('murmur token a | true; exit ${PIPESTATUS[0]}').status).toBe(0)
 })
 
-/** It forgets all rows when it is closed. */
+/** Source of a storage engine that loses all rows when it is closed. */
 const FORGETFUL = `export default async () => {
   const rows = new Map()
   const write = (key, value) => (value === null ? rows.delete(key) : rows.set(key, value))
@@ -59,7 +59,7 @@ const FORGETFUL = `export default async () => {
 }
 `
 
-test('work whose reader leaves in its midst is done to the end, and cleans up', () => {
+test('contract finishes and cleans up if its output pipe is closed midway', () => {
   writeFileSync(join(cluster.folder, 'forgetful.mjs'), FORGETFUL)
   mkdirSync(join(cluster.folder, 'tmp'))
   const { status } = bash(
@@ -68,7 +68,7 @@ test('work whose reader leaves in its midst is done to the end, and cleans up', 
   expect([status, readdirSync(join(cluster.folder, 'tmp'))]).toEqual([1, []])
 })
 
-test('an engine that prints lines of its own is judged by its rows', () => {
+test('contract is not confused by an engine that prints its own output', () => {
   const talk =
     "process.argv.includes('--until-killed') ? (console.log('writing'), new Promise((done) => setTimeout(done, 20))) :"
   writeFileSync(
@@ -78,7 +78,7 @@ test('an engine that prints lines of its own is judged by its rows', () => {
   expect(bash('murmur contract ./talking.mjs').out).toMatch(/is killed: .*found no rows/)
 })
 
-test('Ctrl-C leaves nothing in an engine that is tried', async () => {
+test('Ctrl-C during contract leaves no rows in the engine under test', async () => {
   const kept = FORGETFUL.replace('new Map()', '(globalThis.rows ??= new Map())')
   const told = "process.on('exit', () => console.error('left:', globalThis.rows.size))"
   writeFileSync(
@@ -91,7 +91,7 @@ test('Ctrl-C leaves nothing in an engine that is tried', async () => {
   expect([code, err]).toEqual([1, 'murmur: Interrupted before all checks had run.\nleft: 0\n'])
 })
 
-test('a working directory that was deleted is named, where it is needed', () => {
+test('a deleted working directory fails only the commands that need it', () => {
   const gone = 'mkdir gone; cd gone; rmdir ../gone;'
   expect(bash(`${gone} murmur token a && murmur local list`)).toEqual({
     status: 1,
@@ -101,12 +101,12 @@ test('a working directory that was deleted is named, where it is needed', () => 
 })
 
 const onLinux = existsSync('/dev/full') ? test : test.skip
-onLinux('a command whose messages do not fit on the disk does its work all the same', () => {
+onLinux('a command succeeds even if stderr cannot be written', () => {
   const { status, out } = bash('murmur access new tokens alice 2> /dev/full')
   expect([status, out]).toEqual([0, expect.stringMatching(/^murmur_[\w-]+\n$/)])
 })
 
-test('a line that does not fit on the disk leaves the other keys as they are', () => {
+test('key new leaves the keyring unchanged if the disk is full', () => {
   const file = join(cluster.folder, 'keyring')
   const held = `#${'-'.repeat(950)}\n1 ${'1'.repeat(64)}\n`
   writeFileSync(file, held, { mode: 0o600 })
@@ -116,7 +116,7 @@ test('a line that does not fit on the disk leaves the other keys as they are', (
   expect(readFileSync(file, 'utf8')).toBe(held)
 })
 
-test('where the disk is full no file is lost, and none is made by half', () => {
+test('a full disk neither destroys existing files nor leaves partial ones', () => {
   const topology = join(cluster.folder, 'ring.json')
   copyFileSync(new URL('../../examples/topologies/three-racks.json', import.meta.url), topology)
   const held = readFileSync(topology, 'utf8')
@@ -133,7 +133,10 @@ test('where the disk is full no file is lost, and none is made by half', () => {
   expect(readFileSync(topology, 'utf8')).not.toContain('"n3"')
 })
 
-/** Runs a command in a terminal, halts it by Ctrl-Z, lets it go on and ends it. Says whether the terminal gives whole lines. */
+/**
+ * Python script that runs a command in a pseudo-terminal, suspends it with Ctrl-Z, resumes it and
+ * quits it. Prints whether the terminal is in canonical mode at each stage.
+ */
 const HALTING = `
 import os, pty, signal, sys, termios, threading, time
 signal.alarm(100)
@@ -158,7 +161,7 @@ print(os.waitpid(pid, 0)[1])
 `
 
 const withPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
-withPython('Ctrl-Z halts `top`, though that gets each key at once', async () => {
+withPython('Ctrl-Z suspends `top` in raw mode and restores the terminal', async () => {
   const doctor = { well: true, findings: [], mayFail: null, needed: [] }
   const moves = { epoch: null, frozen: false, moves: [], intents: [], mine: [], drop: null }
   const all = { ...clusterStatus([nodeStatus(1)]), ...doctor, ...moves }
@@ -174,7 +177,7 @@ withPython('Ctrl-Z halts `top`, though that gets each key at once', async () => 
   )
 })
 
-test('a local cluster ends with its command, also where nobody reads that any more', async () => {
+test('local up stops its agents if its output pipe is closed', async () => {
   const port = String(await freeBasePort())
   const child = cluster.start('local', 'up', '-n', '1', '--base-port', port)
   const ended = once(child, 'exit')

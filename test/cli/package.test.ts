@@ -1,6 +1,7 @@
 /**
- * The package as npm makes it, in a project that has what it asks for and nothing else. In the soak npm makes
- * it from a checkout whose library is not built yet, and a strict compiler reads all of its types.
+ * Tests the output of `npm pack`, installed in a project with only its declared dependencies. In
+ * soak mode, the package is packed from a checkout without a built library, and its types are
+ * compiled in strict mode.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
@@ -31,7 +32,7 @@ const project = join(folder, 'project')
 const installed = join(project, 'node_modules/murmuration-cluster')
 let files: readonly string[] = []
 
-/** What npm is given with a git URL: sources, and a library that is still to be built. */
+/** Creates a checkout like the one npm gets from a git URL: sources without the built library. */
 function checkout(): string {
   const place = join(folder, 'checkout')
   const listed = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
@@ -46,7 +47,7 @@ function checkout(): string {
 
 beforeAll(async () => {
   if (!soaking) await buildLibrary()
-  // Its own settings do not keep `prepare` from running there, nor here.
+  // Set these explicitly so that the user's npm configuration cannot stop `prepare` from running.
   const scripts = [`--ignore-scripts=${!soaking}`, '--foreground-scripts=false']
   const args = ['pack', '--json', ...scripts, '--pack-destination', folder]
   const cwd = soaking ? checkout() : process.cwd()
@@ -68,7 +69,7 @@ function firstSample(page: string): string {
   return /```ts\n(.*?)```/s.exec(read(page))?.[1] ?? ''
 }
 
-/** The modules and packages that one of its modules needs. */
+/** Returns the modules and packages that `entry` imports, transitively. */
 function reachedFrom(entry: string) {
   const packages = new Set<string>()
   const modules = new Set<string>()
@@ -98,7 +99,7 @@ describe('the package', () => {
     expect({ out, err }).toEqual({ out: 'This instance is the leader\n', err: '' })
   })
 
-  test('hands over what a program leads before SIGTERM ends it', async () => {
+  test('lets a leader hand over before SIGTERM ends the process', async () => {
     writeFileSync(
       join(project, 'lead.js'),
       `import { configurationOf, runAgent } from 'murmuration-cluster'
@@ -123,7 +124,7 @@ describe('the package', () => {
     nodenext: { module: 'nodenext' },
     'a bundler': { module: 'esnext', moduleResolution: 'bundler' },
   }
-  // In the suite test/library.test.ts reads the same pages.
+  // Soak only. In the regular suite, test/library.test.ts compiles the same samples.
   for (const [name, module] of soaking ? Object.entries(modules) : [])
     test(`compiles in a strict TypeScript project for ${name}`, () => {
       const types = join(project, 'node_modules/@types/node')
@@ -148,7 +149,7 @@ describe('the package', () => {
       expect(stdout).toBe('')
     })
 
-  test('has the command, with all that an agent needs', async () => {
+  test('includes a CLI that can start an agent', async () => {
     const flags = ['--bind', '127.0.0.1:0', '--api', '127.0.0.1:0', '--kv', '--expect', '1']
     // The README's sample has already bootstrapped a ring in the default data directory.
     flags.push('--data-dir', 'command')
@@ -165,18 +166,18 @@ describe('the package', () => {
     }
   })
 
-  test('asks for what its plain modules import, and for nothing else', () => {
+  test('declares exactly the dependencies that its library modules import', () => {
     const { dependencies } = v.parse(Manifest, JSON.parse(read(join(installed, 'package.json'))))
     expect(Object.keys(dependencies).sort()).toEqual(reachedFrom('dist/index.js').packages)
   })
 
-  test('has a client that takes nothing from the agent', () => {
+  test('has a client entry point that imports no agent code', () => {
     const { modules, packages } = reachedFrom('dist/client/index.js')
     expect(packages).toEqual(['valibot'])
     expect(modules.filter((path) => !/^dist\/(client|base)\//.test(path))).toEqual([])
   })
 
-  test('holds what its pages link to, and no source map', () => {
+  test('includes every file that its pages link to, and no source maps', () => {
     const pages = files.filter((path) => path.endsWith('.md'))
     const dead = pages.flatMap((page) =>
       [...read(join(installed, page)).matchAll(/\]\(([^)#\s]+)[^)]*\)/g)]
@@ -193,7 +194,7 @@ describe('the package', () => {
     expect(files.filter((path) => /\.map$|^dist\/\.|^test\//.test(path))).toEqual([])
   })
 
-  test('names the licence of every package whose code it holds', () => {
+  test('lists the licence of every bundled package', () => {
     const text = read(join(installed, 'dist/LICENSES.txt'))
     for (const name of ['commander', '@observablehq/plot', 'd3-scale', 'linkedom', 'valibot'])
       expect(text).toMatch(new RegExp(`^${name} \\d+\\.\\d+\\.\\d+ \\(`, 'm'))

@@ -1,4 +1,4 @@
-/** Commands that ask an agent which stands still: they give up, whatever the garbage collector does. */
+/** Requests to an unresponsive agent must time out even if garbage collection runs meanwhile. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { createServer, type AddressInfo } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
@@ -6,7 +6,7 @@ import { runInNewContext } from 'node:vm'
 import { anySignal } from '../../src/client/any-signal.js'
 import { callAgent } from '../../src/cli/client/api.js'
 
-/** Its connections stand, and nothing is ever read of them. */
+/** Accepts connections but never reads from them. */
 const agent = createServer({ pauseOnConnect: true })
 let url = ''
 let collecting: NodeJS.Timeout
@@ -24,14 +24,14 @@ afterAll(() => {
   agent.close()
 })
 
-test('a question that can be broken off ends in time all the same', async () => {
+test('a request with an abort signal still times out', async () => {
   const stop = new AbortController()
   const asked = callAgent(url, 'GET /v1/status', {}, { patience: 200, signal: stop.signal })
   await expect(asked).rejects.toThrow('timed out')
   expect(stop.signal.aborted).toBe(false)
 })
 
-test('a signal made of others hears each of them, also where nobody else holds it', async () => {
+test('a combined signal fires on timeout even if nothing else references its sources', async () => {
   const heard = (signal: AbortSignal): Promise<unknown> =>
     new Promise((resolve) => signal.addEventListener('abort', () => resolve(signal.reason)))
   const idle = new AbortController().signal

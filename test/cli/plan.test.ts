@@ -1,4 +1,6 @@
-/** `murmur token` and `murmur plan`: text, JSON, files written, and wrong use told in a sentence. */
+/**
+ * Tests `murmur token` and `murmur plan`: text and JSON output, written files, and usage errors.
+ */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -57,7 +59,7 @@ describe('token', () => {
     ])
   })
 
-  test('refuses what is not hexadecimal', async () => {
+  test('rejects invalid hexadecimal input', async () => {
     expect(await failure('token', '--hex', 'abc')).toMatchObject({ exitCode: 2 })
   })
 })
@@ -81,7 +83,7 @@ describe('plan', () => {
     expect(JSON.parse(await plan('ownership', '--json'))).toMatchObject({ groups: [{}, {}, {}] })
   })
 
-  test('change tells what moves and what it costs, draws it and writes the outcome', async () => {
+  test('change prints the data movement and its cost, and writes diagrams and the new topology', async () => {
     const files = ['--html', 'out.html', '--svg', 'out.svg', '--write', 'next.json']
     const text = await plan('change', '--add', 'n7:dc1:r2', '--data', '2TiB', ...files)
     expect(text).toMatch(/^n7 joins dc1\/r2\. 1\d\.\d % of all data moves, \d+ GiB, about /)
@@ -92,7 +94,7 @@ describe('plan', () => {
     expect(next.match(/"token"/g)).toHaveLength(112)
   })
 
-  test('change does several things in the order given', async () => {
+  test('change applies several changes in command-line order', async () => {
     const changes = ['--remove', 'n1', '--replace', 'n2=m2', '--rf', 'dc1=2', '--rack', 'n3=r1']
     const json: unknown = JSON.parse(await plan('change', ...changes, '--rebalance', '--json'))
     const { nodes, moved } = v.parse(Change, json)
@@ -103,14 +105,14 @@ describe('plan', () => {
     )
   })
 
-  test('change warns that a node which leaves and comes again is taken to keep its rows', async () => {
+  test('change warns that a node removed and added again is assumed to keep its rows', async () => {
     const again = (name: string): Promise<string> =>
       plan('change', '--remove', 'n1', '--add', `${name}:dc1:r1`)
     expect(await again('n1')).toMatch(/^Warning: n1 is removed and added again.*another name/m)
     expect(await again('n7')).not.toMatch(/comes again/)
   })
 
-  test('change counts what the replicas that stay copy before there are fewer', async () => {
+  test('change counts the streaming between remaining replicas when the replication factor drops', async () => {
     const fewer = ['--rf', 'dc1=2', '--data', '1GiB']
     expect(await plan('change', ...fewer)).toMatch(
       /^replication factor 2 in dc1\. .* data moves, 2(\.0+)? GiB/,
@@ -131,14 +133,14 @@ describe('plan', () => {
   test.each([
     [['change'], /--add, --remove/],
     [['change', '--remove', 'n9'], /there is no node n9, did you mean n1\?$/],
-  ])('%j is wrong use', async (args, says) => {
+  ])('%j is a usage error', async (args, says) => {
     const [what = '', ...rest] = args
     const failed = await failure('plan', what, '--topology', 'ring.json', ...rest)
     expect(failed.message).toMatch(says)
     expect(failed.exitCode).toBe(2)
   })
 
-  test('what is written after the last node of a datacenter has left can be read again', async () => {
+  test("a topology written after removing a datacenter's last node can be read back", async () => {
     const grown = ['--add', 'm1:dc2:r1', '--rf', 'dc2=1', '--write', 'two.json']
     await plan('change', ...grown)
     const from = ['plan', 'change', '--topology', 'two.json']
@@ -146,14 +148,14 @@ describe('plan', () => {
     expect(await call('plan', 'replicas', '--topology', 'one.json')).toBe(await plan('replicas'))
   })
 
-  test('a node that is added without a rack stands where one of a file would', async () => {
+  test('a node added without a rack gets the same default rack as in a topology file', async () => {
     for (const place of ['n9:dc1', 'n9:dc1:', 'n9:dc1::2']) {
       const { nodes } = v.parse(Change, JSON.parse(await plan('change', '--json', '--add', place)))
       expect(nodes).toContainEqual(expect.objectContaining({ name: 'n9', rack: 'rack1' }))
     }
   })
 
-  test('names with invisible characters mean the same in text and as JSON', async () => {
+  test('names with invisible characters are matched the same way in text and JSON mode', async () => {
     const name = 'a\u200db'
     const nodes = [name, 'c'].map((each, i) => ({ name: each, tokens: [`${i}`] }))
     const topology = { strategy: 'SimpleStrategy', replication: 1, nodes }
@@ -164,12 +166,12 @@ describe('plan', () => {
     }
   })
 
-  test('a rate at which nothing would ever arrive is refused', async () => {
+  test('change rejects a rate of zero', async () => {
     const sizes = ['--data', '1TB', '--rate', '0']
     await expect(plan('change', '--remove', 'n1', ...sizes)).rejects.toThrow('above 0')
   })
 
-  test('a bad file is refused with all its problems, an absent one by name', async () => {
+  test('an invalid topology file lists all its problems, and a missing one is named', async () => {
     await writeFile(join(folder, 'bad.json'), '{ "strategy": "X", "nodes": [], "more": 1 }')
     const failed = await failure('plan', 'replicas', '--topology', 'bad.json')
     expect(failed).toMatchObject({ exitCode: 2 })
@@ -184,7 +186,7 @@ describe('plan', () => {
   })
 
   test.each(['--add=n7', '--rf=x', '--rack=n1', '--replace=n1', '--data=much', '--tokens=0'])(
-    'change %s is refused with an example',
+    'change %s is rejected as an invalid argument',
     async (flag) => {
       await expect(plan('change', flag)).rejects.toThrow(
         expect.objectContaining({ code: 'commander.invalidArgument' }),
@@ -193,7 +195,7 @@ describe('plan', () => {
   )
 })
 
-test('a change is planned alike however the path of the topology is spelt', async () => {
+test('a plan does not depend on how the topology path is spelled', async () => {
   const planned = (path: string): Promise<string> =>
     call('plan', 'change', '--topology', path, '--add', 'n7:dc2:r1', '--rf', 'dc2=1', '--json')
   expect(await planned('./ring.json')).toBe(await planned('ring.json'))

@@ -1,18 +1,18 @@
-/** An agent that is played: it grants locks, and says the events that a test wants. */
+/** A stub of the agent's HTTP API that grants locks and emits events on demand. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { json } from './fake-world.js'
 
-/** Grants one lock after the other. */
+/** Treats all lock names as one lock, and grants it in request order. */
 export class PlayedAgent {
   readonly requests: string[] = []
-  /** Streams that are open, in the order in which they came. */
+  /** Open lock request streams, in arrival order. */
   streams: ServerResponse[] = []
-  /** Who has it; others wait. */
+  /** The stream that holds the lock. All other streams are waiting. */
   holder: ServerResponse | undefined
   beats = true
-  /** Whether its voters answer; without them it says neither yes nor no. */
+  /** Whether the lock voters have a quorum. Without one, no lock is granted. */
   votes = true
-  /** How many have listened to events. */
+  /** Total number of event subscriptions so far. */
   listeners = 0
   private readonly ears = new Set<ServerResponse>()
   private token = 40
@@ -46,7 +46,7 @@ export class PlayedAgent {
     await new Promise((resolve) => this.server.close(resolve))
   }
 
-  /** The next one gets the lock. */
+  /** Releases the lock and grants it to the next waiter. */
   free(): void {
     this.streams = this.streams.filter((each) => each !== this.holder)
     this.holder?.end()
@@ -54,7 +54,7 @@ export class PlayedAgent {
     this.grant()
   }
 
-  /** Says an event, as an agent does. */
+  /** Sends an event to all subscribers. */
   announce(event: string, details: object): void {
     const data = { time: '2026-03-01T12:00:00.000Z', level: 'warn', event, agent: 'n1', ...details }
     for (const ear of this.ears) ear.write(`id: 1-1\ndata: ${JSON.stringify(data)}\n\n`)

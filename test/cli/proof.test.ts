@@ -1,4 +1,4 @@
-/** What the proof with real rows goes by finds every fault that it is there to find. */
+/** Tests the checker of the end-to-end consistency run: it must detect each kind of violation. */
 import { expect, test } from '@jest/globals'
 import { judge, type Holdings } from './proof/holdings.js'
 import { DELETED, Ledger } from './proof/ledger.js'
@@ -19,7 +19,7 @@ function held(...stores: readonly (readonly number[])[]): Map<string, Holdings> 
 const judged = (of: Ledger, stores: Map<string, Holdings>): readonly string[] =>
   judge(of, stores, () => REPLICAS).wrong
 
-test('a reader may see what was tried, and never less than what was seen before', () => {
+test('a read may return an unacknowledged write, but never an older version than an earlier read', () => {
   const rows = ledger()
   rows.next(0)
   rows.read(0, rows.floor(0), rows.text(0, 2))
@@ -37,7 +37,7 @@ test('a reader may see what was tried, and never less than what was seen before'
   ])
 })
 
-test('what was deleted does not come back', () => {
+test('a deleted row that reappears is a violation', () => {
   const rows = ledger()
   rows.deleting(1)
   rows.read(1, rows.floor(1), rows.text(1, 1))
@@ -48,7 +48,7 @@ test('what was deleted does not come back', () => {
   expect(rows.wrong).toEqual(['customer 000001 is stale: version 1, not deleted'])
 })
 
-test('a majority is enough for a quorum, and everything is needed for ALL', () => {
+test('a QUORUM write must be on a majority of replicas, and an ALL write on every replica', () => {
   const rows = ledger()
   expect(judge(rows, held([1, 1], [1, 1], [0, 1]), () => REPLICAS)).toEqual({
     ...{ whole: 1, partly: 1, wrong: [] },
@@ -62,7 +62,7 @@ test('a majority is enough for a quorum, and everything is needed for ALL', () =
   ])
 })
 
-test('no store keeps what it has no part in, or what nobody wrote', () => {
+test('a row on a non-replica, or a version that no client wrote, is a violation', () => {
   const rows = ledger()
   expect(judged(rows, held([1, 1], [1, 1], [1, 1], [0, 1]))).toEqual([
     'customer 000001: n4 keeps it and has no part in it',

@@ -1,7 +1,7 @@
 /**
- * A recording of real agents, three in the suite and five in the soak, of which one is killed: every one of
- * them replays to the hash that it wrote down, the killed one to its last whole step. Nothing sleeps; the tests
- * build on each other, in order.
+ * Records real agents (three, or five in soak mode) and kills one. Each recording must replay to
+ * the hash that it stored, and the killed agent's to its last complete step. The tests must run in
+ * order.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import type { ChildProcess } from 'node:child_process'
@@ -29,7 +29,7 @@ const report = v.looseObject({
   counters: v.record(v.string(), v.number()),
 })
 
-/** One agent, and what it has said so far. */
+/** An agent process and its log output so far. */
 class Speaker {
   readonly name: string
   readonly process: ChildProcess
@@ -43,7 +43,7 @@ class Speaker {
     process.stdout?.on('data', (piece) => (this.said += String(piece)))
   }
 
-  /** Resolves when it has said such an event, and of each of the nodes. */
+  /** Resolves when the agent has logged this event for each of the nodes. */
   until(event: string, nodes: readonly string[]): Promise<void> {
     return until(
       () => {
@@ -81,7 +81,7 @@ afterAll(async () => {
 
 const replay = (...args: readonly string[]): Promise<Ended> => cluster.ask('replay', ...args)
 
-test('a time without a zone is that of this machine, also where it is a date alone', () => {
+test('a time without a zone is parsed as local time, even if it is only a date', () => {
   expect(parseReplayTime('2026-03-01')).toEqual({
     kind: 'at',
     wall: new Date(2026, 2, 1).getTime(),
@@ -92,11 +92,12 @@ test('a time without a zone is that of this machine, also where it is a date alo
   })
 })
 
-describe('agents that are recorded', () => {
-  test('see each other, lose one, and end', async () => {
+describe('recorded agents', () => {
+  test('form a cluster, detect a killed node and exit cleanly', async () => {
     await Promise.all(speakers.map((one) => one.until('member.up', ALL)))
     const n3 = assertDefined(speakers[2], 'n3')
-    // It comes when the view has stood for a while: by then steps have been written down.
+    // This event fires once the view has been stable for a while, so steps have been recorded by
+    // then.
     await n3.until('view.changed', [])
     n3.process.kill('SIGKILL')
     const others = speakers.filter(({ name }) => name !== 'n3')
@@ -106,7 +107,7 @@ describe('agents that are recorded', () => {
     expect(ends.map(({ code }) => code)).toEqual(OTHERS.map(() => 0))
   })
 
-  test.each(OTHERS)('%s replays to the hash it wrote down', async (name) => {
+  test.each(OTHERS)('%s replays to its recorded hash', async (name) => {
     const { code, out, err } = await replay(`${name}.rec`, '--json')
     expect({ code, err }).toEqual({ code: 0, err: '' })
     const said = v.parse(report, JSON.parse(out))
@@ -116,7 +117,7 @@ describe('agents that are recorded', () => {
     expect(said.status.nodes.find((node) => node.name === 'n3')?.liveness).toBe('down')
   })
 
-  test('the killed one replays to its last whole step', async () => {
+  test('the killed agent replays to its last complete step', async () => {
     const { code, out } = await replay('n3.rec', '--json')
     expect(code).toBe(0)
     const said = v.parse(report, JSON.parse(out))
@@ -124,7 +125,7 @@ describe('agents that are recorded', () => {
     expect(said.steps).toBeGreaterThan(0)
   })
 
-  test('a replay stops where one was found dead, and shows who said so', async () => {
+  test('--until-event stops at member.down and shows the suspecting nodes', async () => {
     const stop = ['--until-event', 'member.down', '--trace']
     const { code, out } = await cluster.murmur('replay', 'n1.rec', ...stop)
     expect(code).toBe(0)
@@ -136,7 +137,7 @@ describe('agents that are recorded', () => {
     expect(out).toMatch(/^ {2}verdicts\.\w+ +\d+$/m)
   })
 
-  test('a time stops it earlier', async () => {
+  test('--until stops the replay at the given time', async () => {
     const { out } = await replay('n1.rec', '--until', '+0.05', '--json')
     const said = v.parse(report, JSON.parse(out))
     expect(said.stopped).toBe('time')
@@ -144,25 +145,30 @@ describe('agents that are recorded', () => {
   })
 })
 
-describe('a replay that cannot be', () => {
+describe('replay errors', () => {
   const put = (name: string, bytes: Uint8Array | string): void =>
     writeFileSync(join(cluster.folder, name), bytes)
 
   test.each([
-    ['of no file', ['no.rec'], 1, 'cannot read no.rec: '],
+    ['of a missing file', ['no.rec'], 1, 'cannot read no.rec: '],
     ['of an empty file', ['empty.rec'], 1, 'empty.rec is empty.'],
     ['of a foreign file', ['letter.rec'], 1, 'letter.rec is not an agent recording.'],
     ['without a file', [], 2, "missing required argument 'FILE'"],
-    ['until no time', ['n1.rec', '--until', 'noon'], 2, '+SECONDS or a time'],
-    ['until a time before it', ['n1.rec', '--until', '2001-01-01'], 1, 'the file begins at '],
+    ['until an invalid time', ['n1.rec', '--until', 'noon'], 2, '+SECONDS or a time'],
     [
-      'until two things',
+      'until a time before the recording',
+      ['n1.rec', '--until', '2001-01-01'],
+      1,
+      'the file begins at ',
+    ],
+    [
+      'with both --until and --until-event',
       ['n1.rec', '--until', '+1', '--until-event', 'x'],
       2,
       '--until and --until-event',
     ],
-    ['until an event that was not', ['n1.rec', '--until-event', 'x'], 1, 'no x event'],
-  ])('%s is one sentence', async (_, args, exitCode, sentence) => {
+    ['until an event that never occurred', ['n1.rec', '--until-event', 'x'], 1, 'no x event'],
+  ])('a replay %s fails with a one-line error', async (_, args, exitCode, sentence) => {
     put('empty.rec', '')
     put('letter.rec', 'Dear Sir or Madam')
     const { code, err } = await replay(...args)
@@ -170,7 +176,7 @@ describe('a replay that cannot be', () => {
     expect(err.trim().split('\n')).toHaveLength(1)
   })
 
-  test('of a file that is damaged inside says how far it is whole', async () => {
+  test('a corrupt recording is replayed up to its last intact step', async () => {
     const bytes = readFileSync(join(cluster.folder, 'n2.rec'))
     const place = bytes.length - 2000
     bytes[place] = (bytes[place] ?? 0) ^ 0xff

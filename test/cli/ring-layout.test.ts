@@ -1,4 +1,7 @@
-/** `ring` against nodetool's layout (4.x) to the letter, `endpoints`, the drawing. */
+/**
+ * Checks `ring` against the exact layout of nodetool 4.x, and the output of `ring --draw`,
+ * `endpoints` and `describering`.
+ */
 import { describe, expect, test } from '@jest/globals'
 import type { RingResponse } from '../../src/client/response-schemas.js'
 import {
@@ -21,7 +24,7 @@ function node(number: number, tokens: string[], part: object = {}): RingNode {
   return { ...nodeStatus(number), ...part, tokens }
 }
 
-/** As nodetool's format has it: %-14s, two spaces, %-12s%-7s%-8s%-16s%-20s%-44s. */
+/** Formats a row like nodetool: %-14s, two spaces, %-12s%-7s%-8s%-16s%-20s%-44s. */
 function line(...cells: readonly string[]): string {
   const widths = [16, 12, 7, 8, 16, 20, 44]
   return widths.map((width, i) => (cells[i] ?? '').padEnd(width)).join('')
@@ -30,7 +33,7 @@ function line(...cells: readonly string[]): string {
 const HEAD = line('Address', 'Rack', 'Status', 'State', 'Load', 'Owns', 'Token')
 
 describe('ring', () => {
-  test('a line a token, in token order, below the last token alone; then the warning', () => {
+  test('prints the last token, then one row per token in order, then the warning', () => {
     const ring = ringOf([
       node(1, ['-5', '12'], { owns: 0.25, load: 103546.88 }),
       node(2, ['3'], { owns: 0.75, liveness: 'down', state: 'leaving' }),
@@ -52,7 +55,7 @@ describe('ring', () => {
     ])
   })
 
-  test('single tokens: no warning; one table a datacenter, in order; suspects are ?', () => {
+  test('prints one table per datacenter, ? for suspects, and no warning for single tokens', () => {
     const lines = formatRing(
       ringOf([
         node(1, ['9223372036854775807'], { dc: 'dc10' }),
@@ -71,7 +74,7 @@ describe('ring', () => {
     expect(lines.join('\n')).not.toContain('Warning')
   })
 
-  test('names in place of addresses; the keyspace, who is waited for and clashes last', () => {
+  test('can print names, and ends with the keyspace, pending nodes and token conflicts', () => {
     const ring = ringOf([node(1, ['1']), node(2, [])], {
       keyspace: 'ks',
       replication: 'SimpleStrategy {2}',
@@ -88,20 +91,20 @@ describe('ring', () => {
     ])
   })
 
-  test('the epoch, once there is one', () => {
+  test('prints the epoch once the ring has one', () => {
     expect(formatRing(ringOf([node(1, ['1'])], { epoch: 7 })).at(-1)).toBe(
       'Cluster demo: 1 tokens of 1 nodes, epoch 7',
     )
   })
 
-  test('of nobody has no table', () => {
+  test('prints no table for an empty ring', () => {
     expect(formatRing(ringOf([]))).toEqual([
       '',
       'Cluster demo: 0 tokens of 0 nodes, provisional until the ring is bootstrapped',
     ])
   })
 
-  test('drawn: a row a node by name, the line of tokens as wide as the terminal', () => {
+  test('--draw prints one row per node, sorted by name, at terminal width', () => {
     const down = { ...node(10, ['9223372036854775807']), liveness: 'down', owns: 0.5 } as const
     expect(drawRingStrip(ringOf([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual([
       'n2  │█████████         │  50.0%',
@@ -110,7 +113,7 @@ describe('ring', () => {
     ])
   })
 
-  test('fits 80 columns with every token whole', () => {
+  test('fits 80 columns without truncating tokens', () => {
     const tokens = ['-9223372036854775807', '9223372036854775807']
     const wide = { ...node(1, tokens), address: '192.168.100.100:7946', load: 103547, owns: 1 }
     const lines = formatRing(ringOf([wide]), false, 80)
@@ -119,7 +122,7 @@ describe('ring', () => {
   })
 })
 
-test('endpoints: address, letters, name, datacenter, rack; the note says whose copies', () => {
+test('endpoints prints one row per replica, and a note on the replication used', () => {
   const one = nodeStatus(1)
   const two = nodeStatus(12, { liveness: 'down', dc: 'dc2', state: 'moving' })
   const answer = {
@@ -140,7 +143,7 @@ test('endpoints: address, letters, name, datacenter, rack; the note says whose c
   )
 })
 
-test('describering: a line a range with all replicas, by address or by name', () => {
+test('describering prints one row per range with its replicas, by address or name', () => {
   const answer = {
     keyspace: 'ks',
     replication: 'SimpleStrategy {2}',

@@ -1,4 +1,7 @@
-/** `--wait`: a change is followed to its own end, whatever else happens to the ring and to the agent. */
+/**
+ * Tests that `--wait` follows a change to its own outcome, regardless of other changes and agent
+ * failures.
+ */
 import { expect, test } from '@jest/globals'
 import { ChangeTracker } from '../../src/client/change-tracker.js'
 import type { ChangeBody } from '../../src/client/request-schemas.js'
@@ -6,20 +9,20 @@ import { runCli } from '../../src/cli/run.js'
 import { waitForRing } from '../../src/cli/changes/ring-wait.js'
 import { FakeWorld, json, withServer } from './fake-world.js'
 
-/** What the asked agent says at one look. */
+/** The state that the stub agent reports at one poll. */
 interface Look {
-  /** null: there is no ring yet. */
+  /** null if there is no ring yet. */
   readonly epoch: number | null
-  /** Of the second answer of the look, where a record came in between. */
+  /** The epoch in the poll's second response, if a new record arrived between the two. */
   readonly then?: number | null
   readonly agreed?: boolean
-  /** Movements under way: id and stage. */
+  /** The stage of each move in flight, by ID. */
   readonly moves?: Readonly<Record<string, string>>
-  /** Intents that are not decided: id and stamp. */
+  /** The timestamp of each undecided change request, by ID. */
   readonly intents?: Readonly<Record<string, number>>
-  /** What the record of this epoch decides: id and outcome. */
+  /** The outcome of each change request decided in this epoch, by ID. */
   readonly decided?: Readonly<Record<string, 'done' | 'refused' | 'void'>>
-  /** The agent gives no answer. */
+  /** The agent drops the connection instead of responding. */
   readonly silent?: true
 }
 
@@ -52,7 +55,7 @@ function clusterOf({ epoch: first, then: epoch = first, agreed = true }: Look) {
   return { cluster: 'demo', clusterId: 'c', why: [`epoch ${epoch}`], ...numbers, ...lists }
 }
 
-/** @param isOld as agents of earlier releases say it */
+/** @param isOld whether to omit `decided`, as older agents do */
 function recordOf(look: Look, isOld: boolean) {
   const decided = Object.entries(look.decided ?? {}).map(([id, outcome]) => {
     return { id, outcome, why: outcome === 'done' ? null : 'it is so' }
@@ -63,14 +66,17 @@ function recordOf(look: Look, isOld: boolean) {
 
 interface Played {
   readonly change?: ChangeBody
-  /** Of the intents; undefined: an agent of an earlier release. */
+  /** IDs of the change requests. Undefined simulates an older agent that returns none. */
   readonly ids?: readonly string[] | undefined
-  /** The agent answers no more after the last look; else that is shown for ever. */
+  /** If true, the agent stops responding after the last poll. Otherwise the last state repeats. */
   readonly ends?: boolean
   readonly until?: 'done'
 }
 
-/** An agent that shows one look after the other; the first is that from before the change. */
+/**
+ * Waits for a change against a stub agent that reports one state per poll. The first state precedes
+ * the change.
+ */
 async function waitFor(looks: readonly Look[], played: Played = {}) {
   const { change = { kind: 'leave', node: 'n1' }, ends = false } = played
   const ids = 'ids' in played ? played.ids : ['a']
@@ -89,7 +95,7 @@ async function waitFor(looks: readonly Look[], played: Played = {}) {
           return
         }
         response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders()
-        // All of them at once: the records may be heard before the looks.
+        // Send all records at once, since records may arrive before the matching polls.
         const told = looks.filter(
           ({ epoch }, i) => Number(epoch) >= from && looks[i - 1]?.epoch !== epoch,
         )
@@ -129,7 +135,7 @@ const DONE: readonly Look[] = [
   { epoch: 7 },
 ]
 
-test('it returns when the change is done, nothing is under way and all hold the new record', async () => {
+test('--wait returns once the change is complete and all nodes have the new record', async () => {
   expect(await waitFor(DONE)).toEqual({
     text: 'epoch 7',
     said:
@@ -140,7 +146,7 @@ test('it returns when the change is done, nothing is under way and all hold the 
   })
 })
 
-test('a change is followed where the ring was founded in the moment in which it was asked for', async () => {
+test('--wait follows a change submitted just as the ring is bootstrapped', async () => {
   const { text } = await waitFor([
     { epoch: null },
     { epoch: 1, intents: { a: 7 } },
@@ -149,31 +155,31 @@ test('a change is followed where the ring was founded in the moment in which it 
   expect(text).toBe('epoch 2')
 })
 
-test('an agent of an earlier release gives no ids, and its movement is followed all the same', async () => {
+test('--wait follows the move of an older agent that returns no request IDs', async () => {
   expect(await waitFor(DONE, { ids: undefined })).toMatchObject({ text: 'epoch 7' })
   const cancelled = [...DONE.slice(0, 5), { epoch: 6 }]
   const { text } = await waitFor(cancelled, { ids: undefined })
   expect(text).toMatch('The change was not applied: leave n1: cancelled')
 })
 
-test('an agent that gives no answer for a moment is asked again', async () => {
+test('--wait retries if the agent briefly does not respond', async () => {
   const looks = DONE.toSpliced(4, 0, { epoch: 5, silent: true })
   expect(await waitFor(looks)).toMatchObject({ text: 'epoch 7' })
 })
 
 test.each<[string, RegExp, readonly Look[]]>([
   [
-    'cancelled by a colleague',
+    'cancelled by another operator',
     /The change was not applied: leave n1: cancelled \(epoch 6\)/,
     [...DONE.slice(0, 5), { epoch: 6 }],
   ],
   [
-    'cancelled late, and gone back',
+    'cancelled late and rolled back',
     /leave n1: cancelled \(epoch 8\)/,
     [...DONE.slice(0, 6), { epoch: 7, moves: { a: 'back' } }, { epoch: 8 }],
   ],
   [
-    'refused, since another came first',
+    'rejected because another change came first',
     /refused: it is so \(epoch 5\)/,
     [
       { epoch: 4 },
@@ -182,7 +188,7 @@ test.each<[string, RegExp, readonly Look[]]>([
     ],
   ],
   [
-    'withdrawn, while somebody sets a setting',
+    'withdrawn while an unrelated change is decided',
     /withdrawn before it was decided \(epoch 5\)/,
     [{ epoch: 4 }, { epoch: 4, intents: { a: 7 } }, { epoch: 5, decided: { b: 'done' } }],
   ],
@@ -191,13 +197,13 @@ test.each<[string, RegExp, readonly Look[]]>([
     /Nothing changed: the ring is still at epoch 4/,
     [{ epoch: 4 }],
   ],
-])('a change that is %s is no success', async (_, says, looks) => {
+])('--wait fails if the change is %s', async (_, says, looks) => {
   const { text } = await waitFor(looks)
   expect(text).toMatch(/^CommandFailure/)
   expect(text).toMatch(says)
 })
 
-test('a change that the agent asks for again under another id is followed on', async () => {
+test('--wait follows a change that the agent resubmits under a new ID', async () => {
   const again: Look[] = [
     ...DONE.slice(0, 5),
     { epoch: 6, intents: { b: 7 } },
@@ -207,7 +213,7 @@ test('a change that the agent asks for again under another id is followed on', a
   expect(await waitFor(again)).toMatchObject({ text: 'epoch 8' })
 })
 
-test('an equal change of somebody else is followed in its place', async () => {
+test('--wait follows an identical change from another requester that superseded its own', async () => {
   const theirs: Look[] = [
     { epoch: 4 },
     { epoch: 4, intents: { a: 7 } },
@@ -233,26 +239,26 @@ test.each<[string, RegExp, readonly Look[]]>([
     /completed before it could be cancelled/,
     [{ epoch: 5, moves: { a: 'read-new' } }, { epoch: 6 }],
   ],
-])('a cancel that %s says so', async (_, says, looks) => {
+])('--wait reports a cancel that %s', async (_, says, looks) => {
   const { text } = await waitFor(looks, { change: { kind: 'cancel', id: 'a' }, ids: ['c'] })
   expect(text).toMatch(says)
 })
 
-test('an agent that ends behind the record by which its node left has done what was asked', async () => {
+test('--wait succeeds if the agent exits after the record that removes its node', async () => {
   const looks = DONE.slice(0, 7)
   expect(await waitFor(looks, { ends: true })).toMatchObject({ text: 'epoch 7' })
 })
 
 test.each([
-  ['before anything came of it', 2],
-  ['while others copy what it has', 5],
-  ['while the new copies are read', 6],
-])('an agent that ends %s has crashed: that is a failure', async (_, seen) => {
+  ['before the change is decided', 2],
+  ['while its ranges are streaming', 5],
+  ['while reads switch to the new replicas', 6],
+])('--wait fails if the agent exits %s', async (_, seen) => {
   const { text } = await waitFor(DONE.slice(0, seen), { ends: true })
   expect(text).toMatch(/^CommandFailure: Cannot reach an agent at/)
 })
 
-/** `cluster found --wait` at an agent that founds after so many looks. */
+/** Runs `cluster found --wait` against an agent that bootstraps after the given number of polls. */
 async function found(looks: number) {
   const world = new FakeWorld()
   let seen = 0
@@ -271,17 +277,17 @@ async function found(looks: number) {
   return world.out.text
 }
 
-test('`cluster found --wait` founds, and says when the ring is there', async () => {
+test('`cluster found --wait` returns once the ring is bootstrapped', async () => {
   expect(await found(2)).toBe('Done at epoch 1: epoch 1.\n')
 })
 
-test('what is only tried is not waited for', async () => {
+test('--wait cannot be combined with --dry-run', async () => {
   const world = new FakeWorld()
   expect(await runCli(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], world)).toBe(2)
   expect(world.err.text).toMatch(/'--wait' cannot be used with option '--dry-run'/)
 })
 
-test('who needs only its own change waits until all know it, and not for the changes of others', async () => {
+test('waiting until done needs all nodes to apply the change, but ignores other pending changes', async () => {
   const intents = { other: 3 }
   const looks: readonly Look[] = [
     { epoch: 4, intents },

@@ -1,4 +1,7 @@
-/** Files of rows as spreadsheets, scripts and people write them, and what is said of them. */
+/**
+ * Tests the parser for import files as spreadsheets, databases and scripts write them, and its
+ * warnings.
+ */
 import { afterAll, describe, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -40,13 +43,17 @@ const fruit = [
   ['grüne Birne', '1.20'],
 ]
 
-describe('the same rows, however they are saved', () => {
+describe('import file formats', () => {
   test.each<[string, string, string | Uint8Array, FileOptions?]>([
     ['plain', 'a.csv', 'apple,0.80\ngrüne Birne,1.20\n'],
     ['a byte-order mark', 'a.csv', '\uFEFFapple,0.80\r\ngrüne Birne,1.20\r\n'],
-    ['a mark and quotes', 'a.csv', '\uFEFF"apple","0.80"\r\n"grüne Birne","1.20"'],
+    ['a byte-order mark and quotes', 'a.csv', '\uFEFF"apple","0.80"\r\n"grüne Birne","1.20"'],
     ['UTF-16, as "Unicode text"', 'a.csv', utf16be('apple\t0.80\ngrüne Birne\t1.20')],
-    ['UTF-16 without a mark', 'a.csv', Buffer.from('apple,0.80\ngrüne Birne,1.20', 'utf16le')],
+    [
+      'UTF-16 without a byte-order mark',
+      'a.csv',
+      Buffer.from('apple,0.80\ngrüne Birne,1.20', 'utf16le'),
+    ],
     [
       'UTF-8, to which PowerShell added a line',
       'a.csv',
@@ -104,14 +111,14 @@ describe('the same rows, however they are saved', () => {
       { header: true },
     ],
     ['standard input', '-', 'apple,0.80\ngrüne Birne,1.20\n'],
-  ])('%s', async (_, name, content, options = {}) => {
+  ])('parses the same rows from: %s', async (_, name, content, options = {}) => {
     const { rows, notices } = await read(name, content, options)
     expect(rows).toEqual(fruit)
     expect(notices).toEqual([])
   })
 })
 
-describe('a value', () => {
+describe('a value in an import file', () => {
   test.each([
     ['keeps its commas in quotes', 'a,"x, y"', 'x, y'],
     ['keeps its commas without quotes', 'a,x, y', 'x, y'],
@@ -119,8 +126,8 @@ describe('a value', () => {
     ['keeps its quotes', 'a,"5"" pipe"', '5" pipe'],
     ['may begin with a stray quote', 'a,"x" y', '"x" y'],
     ['may hold a lone quote', 'a,5"', '5"'],
-    ['stays as written where it is several cells', 'a,"x, y",z', '"x, y",z'],
-    ['may be none', 'a', ''],
+    ['stays as written if it spans several cells', 'a,"x, y",z', '"x, y",z'],
+    ['may be missing', 'a', ''],
   ])('%s', async (_, line, value) => {
     const { rows } = await read('value.csv', `${line}\nb,1\n`)
     expect(rows).toEqual([
@@ -129,7 +136,7 @@ describe('a value', () => {
     ])
   })
 
-  test('that opens a quote and never closes it takes no other line with it', async () => {
+  test('with an unclosed quote does not swallow the following lines', async () => {
     const { rows } = await read('stray.csv', 'a,"x\nb,1\nc,"y\n"d",2\n')
     expect(rows).toEqual([
       ['a', '"x'],
@@ -140,7 +147,7 @@ describe('a value', () => {
   })
 })
 
-/** What databases make of the same rows; none of the values has a backslash that stands for itself alone. */
+/** The rows that each database export below encodes. */
 const exported = [
   ['1', 'plain'],
   ['2', 'a 3" pipe'],
@@ -149,7 +156,7 @@ const exported = [
   ['5', ''],
 ]
 
-describe('the export of a database is read as it was written', () => {
+describe('database exports', () => {
   test.each<[string, string, string, FileOptions?]>([
     [
       'Cassandra, COPY TO',
@@ -184,14 +191,14 @@ describe('the export of a database is read as it was written', () => {
       '1\tplain\n2\ta 3" pipe\n3\tC:\\\\temp, "new"\n4\ttwo\\nlines\\tand a tab\n5\t\n',
       { escapes: true },
     ],
-  ])('%s', async (_, name, content, options = {}) => {
+  ])('are parsed to the original values: %s', async (_, name, content, options = {}) => {
     const { rows, notices } = await read(name, content, options)
     expect(rows).toEqual(exported)
     const guess = expect.stringContaining('--no-escapes')
     expect(notices).toEqual(options.escapes === undefined ? [guess] : [])
   })
 
-  test('where only the end of a long file shows that its backslashes escape', async () => {
+  test('are unescaped even if only the end of a long file reveals the escaping', async () => {
     const lines = Array.from({ length: 20_000 }, (_, i) => `key ${i},a\\\\b\n`)
     const { rows } = await read('long.csv', `${lines.join('')}last,"5\\" long"\n`)
     expect([rows[0], rows.at(-1)]).toEqual([
@@ -200,7 +207,7 @@ describe('the export of a database is read as it was written', () => {
     ])
   })
 
-  test('and backslashes that may be either are taken as they are, and named', async () => {
+  test('keep ambiguous backslashes literally, with a warning', async () => {
     const { rows, notices } = await read('open.csv', 'a1,"C:\\\\temp"\na2,x\n')
     expect(rows[0]).toEqual(['a1', 'C:\\\\temp'])
     expect(notices).toEqual([expect.stringContaining('--escapes')])
@@ -208,7 +215,7 @@ describe('the export of a database is read as it was written', () => {
   })
 })
 
-describe('a file that is no table is named before its lines become keys', () => {
+describe('a file that is not a table', () => {
   test.each([
     ['.env', 'DB_HOST=localhost\nDB_PORT=5432\n', "--delimiter '='"],
     ['.env', '# where it runs\nDB_HOST=localhost\n', 'configuration or JSON'],
@@ -217,14 +224,14 @@ describe('a file that is no table is named before its lines become keys', () => 
     ['mysql.txt', '+----+\n| id |\n+----+\n|  1 |\n+----+\n', 'psql --csv'],
     ['psql.out', '1|apple\n2|pear\n', "--delimiter '|'"],
     ['pipes.csv', '1|apple\n2|pear\n', "--delimiter '|'"],
-  ])('%s: %j', async (name, content, says) => {
+  ])('gets a warning: %s with %j', async (name, content, says) => {
     expect((await read(name, content)).notices).toEqual([expect.stringContaining(says)])
     expect((await read(name, content, { delimiter: 'none' })).notices).toEqual([])
   })
 })
 
-describe('a list of words', () => {
-  test('has the number of its line behind each', async () => {
+describe('a word list', () => {
+  test('uses the line number as the value of each word', async () => {
     const { rows, notices } = await read('words.txt', 'apple \r\n\r\npear, green\r\n')
     expect(rows).toEqual([
       ['apple', '1'],
@@ -233,21 +240,21 @@ describe('a list of words', () => {
     expect(notices).toEqual([])
   })
 
-  test('that is JSON is named, and quoted words are none', async () => {
+  test('gets a warning if it is JSON, but not for quoted words', async () => {
     const ring = { strategy: 'Simple', nodes: [{ name: 'n1', tokens: ['-42', '7'] }, null, 1.5] }
     for (const text of [JSON.stringify(ring, null, 2), '{"apple":1}\n{"pear":2}\n'])
       expect((await read('ring.json', text)).notices).toEqual([expect.stringContaining('JSON')])
     expect((await read('words.txt', '"apple"\n"pear"\n17\n')).notices).toEqual([])
   })
 
-  test('that looks like a table is named, with the flag', async () => {
+  test('gets a warning that suggests --delimiter if it looks like a table', async () => {
     const { rows, notices } = await read('words.txt', 'apple\t1\npear\t2\n')
     expect(rows[0]).toEqual(['apple\t1', '1'])
     expect(notices).toEqual([expect.stringContaining('--delimiter tab')])
   })
 })
 
-describe('what the file does not tell is said, with the flag that decides it', () => {
+describe('ambiguous import files', () => {
   test.each<[string, string, string, FileOptions]>([
     ['a header', 'name,price\napple,1\n', '--header', { header: false }],
     ['more columns than two', 'apple,5,1\npear,,2\n', '--columns', { columns: '1,2' }],
@@ -259,13 +266,13 @@ describe('what the file does not tell is said, with the flag that decides it', (
     ],
     ['two delimiters', 'a;x,1\nc;y,2\n', "--delimiter ';'", { delimiter: ',' }],
     ['decimal commas', 'apple;0,80\npear;1,20\n', "--delimiter ','", { delimiter: ';' }],
-  ])('%s', async (_, content, flag, decided) => {
+  ])('get a warning that names the deciding flag for %s', async (_, content, flag, decided) => {
     const open = await read('open.csv', content)
     expect(open.notices).toEqual([expect.stringContaining(flag)])
     expect((await read('open.csv', content, decided)).notices).toEqual([])
   })
 
-  test('a title is no header, and a file without rows lacks no column', async () => {
+  test('--header skips a title line, and an empty file needs no columns', async () => {
     const titled = 'Prices of March,\n,\nname,price\napple,1\n'
     expect((await read('open.csv', titled, { header: true })).rows).toEqual([['apple', '1']])
     expect((await read('keys.csv', 'name\napple\n', { header: true })).rows).toEqual([
@@ -274,13 +281,13 @@ describe('what the file does not tell is said, with the flag that decides it', (
     expect((await read('empty.csv', '', { columns: 'name,price' })).rows).toEqual([])
   })
 
-  test('columns by number are those of the header below a title', async () => {
+  test('--columns by number refers to the header below a title line', async () => {
     const titled = 'Prices of March\nprice,name\n1,apple\n'
     const { rows } = await read('open.csv', titled, { header: true, columns: '2,1' })
     expect(rows).toEqual([['apple', '1']])
   })
 
-  test('rows above what is taken for the header', async () => {
+  test('warns about rows above the detected header', async () => {
     const names = 'name\nAlice\nBob\nSmith, John\nZoe\n'
     const { notices } = await read('open.csv', names, { header: true })
     expect(notices).toEqual([expect.stringMatching(/line 4.* the 3 rows above.*--columns/)])
@@ -292,41 +299,41 @@ describe('what the file does not tell is said, with the flag that decides it', (
     ['name\napple,1\npear,2\n', {}],
     ['name,\napple,1\npear,2\n', {}],
     ['name\napple,1\npear,2\n', { columns: '1,2' }],
-  ])('a row that is taken for the header of %j, with %j', async (content, how) => {
+  ])('warns that a data row was taken as the header of %j with %j', async (content, how) => {
     const { notices } = await read('open.csv', content, { header: true, ...how })
     expect(notices).toEqual([expect.stringMatching(/line 2.* the row above.*--columns NAME,2/)])
     const advised = await read('open.csv', content, { header: true, columns: 'name,2' })
     expect([advised.rows.join(' '), advised.notices]).toEqual(['apple,1 pear,2', []])
   })
 
-  test('but not the line that names the delimiter', async () => {
+  test('does not warn about a sep= line above the header', async () => {
     const { notices } = await read('open.csv', 'sep=;\nname;price\napple;1\n', { header: true })
     expect(notices).toEqual([])
   })
 
-  test('empty columns of a pipe, of which the end is not known', async () => {
+  test('warns about trailing empty columns on standard input', async () => {
     const { rows, notices } = await read('-', 'apple,1,,\npear,2,,\n')
     expect([rows[0], notices]).toEqual([['apple', '1,,'], [expect.stringContaining('--columns')]])
   })
 
-  test('unless its first row is like the second', async () => {
+  test('does not warn about a header if the first row resembles the second', async () => {
     expect((await read('open.csv', 'key1,some\nkey2,words\n')).notices).toEqual([])
   })
 
-  test('rows that have no key', async () => {
+  test('skips rows with an empty key, with a warning', async () => {
     const { rows, notices } = await read('open.csv', 'apple,1\n,2\n\n,\npear,3\n')
     expect(rows.map(([key]) => key)).toEqual(['apple', 'pear'])
     expect(notices).toEqual([expect.stringContaining('empty key')])
   })
 
-  test('also where it shows far behind the beginning', async () => {
+  test('warns about extra columns that appear only at the end of a long file', async () => {
     const lines = Array.from({ length: 20_000 }, (_, i) => `key ${i},${i}\n`)
     const { size, notices } = await read('long.csv', `${lines.join('')}last,1,2\n`)
     expect(size).toBe(20_001)
     expect(notices).toEqual([expect.stringContaining('up to 3 columns')])
   })
 
-  test('decimal commas are no delimiter', async () => {
+  test('does not treat decimal commas as delimiters', async () => {
     const { rows } = await read('prices.csv', 'Apfel;0,80\nBirne;1,20\n')
     expect(rows).toEqual([
       ['Apfel', '0,80'],
@@ -335,12 +342,12 @@ describe('what the file does not tell is said, with the flag that decides it', (
   })
 })
 
-describe('what cannot be read is refused before any row is given', () => {
+describe('an unreadable import file', () => {
   const latin = Buffer.from(`${'apple,1\n'.repeat(50_000)}grün,2\n`, 'latin1')
 
   test.each<[string, string, string | Uint8Array, RegExp, FileOptions?]>([
-    ['packed', 'a.csv.gz', gzipSync('a,1\n'), /not a text file/],
-    ['no UTF-8', 'a.csv', latin, /line 50001\b.*--encoding windows-1252/],
+    ['gzip-compressed', 'a.csv.gz', gzipSync('a,1\n'), /not a text file/],
+    ['invalid UTF-8', 'a.csv', latin, /line 50001\b.*--encoding windows-1252/],
     ['a workbook', 'a.xlsx', Buffer.from('PK\x03\x04\xff\xfe', 'latin1'), /workbook.*CSV UTF-8/],
     [
       'no such column',
@@ -350,12 +357,18 @@ describe('what cannot be read is refused before any row is given', () => {
       { columns: 'name,prize' },
     ],
     ['no such encoding', 'a.csv', 'a,1\n', /--encoding latin-one/, { encoding: 'latin-one' }],
-    ['no delimiter', 'a.csv', 'a,1\n', /--delimiter "::" .*tab or none/, { delimiter: '::' }],
-  ])('%s', async (_, name, content, says, options = {}) => {
+    [
+      'an invalid delimiter',
+      'a.csv',
+      'a,1\n',
+      /--delimiter "::" .*tab or none/,
+      { delimiter: '::' },
+    ],
+  ])('is rejected before any row is returned: %s', async (_, name, content, says, options = {}) => {
     await expect(read(name, content, options)).rejects.toThrow(says)
   })
 
-  test('a folder, and a file that is not there', async () => {
+  test('is rejected if it is a directory or does not exist', async () => {
     const world = new FakeWorld()
     await expect(openRowsFile(folder, {}, world)).rejects.toThrow(/is a directory/)
     await expect(openRowsFile('none.csv', {}, world)).rejects.toThrow(/not found: .*none\.csv/)

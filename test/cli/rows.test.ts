@@ -1,7 +1,7 @@
 /**
- * Real processes with real rows: clients write and read throughout while the ring changes and
- * agents are killed. Nothing acknowledged is lost or read stale, and every store holds what it must
- * and nothing else. `bench/proof.ts` does the same with more of everything.
+ * Clients read and write against real agents while the ring changes and agents are killed. No
+ * acknowledged write may be lost or read stale, and each store must hold exactly its own ranges.
+ * `bench/proof.ts` runs the same check at a larger scale.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
@@ -9,9 +9,9 @@ import { join } from 'node:path'
 import { buildCommand, LiveCluster } from './live-cluster.js'
 import { prove } from './proof/prove.js'
 
-/** Enough for copies that take seconds at their pace. */
+/** Enough rows for streaming to take seconds at the configured rate. */
 const ROWS = 500
-/** Reads, writes, and writes at ALL: a busy machine may do fewer while the ring changes. */
+/** Minimum number of each kind of operation. A busy machine might otherwise complete fewer. */
 const LEAST = 21
 const PACE = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
 
@@ -22,7 +22,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-test('rows outlive crashes and a replacement, and no reader is ever behind', async () => {
+test('rows survive crashes and a replacement, and no quorum read is stale', async () => {
   const proof = await prove(cluster, {
     ...{ agents: 4, rows: ROWS, bytes: 1500, clients: 2, pause: 30, seed: 1 },
     steps: ['source dies', 'replace'],

@@ -1,6 +1,6 @@
 /**
- * Whole calls of the command against a fake agent: output, errors of one sentence, exit codes,
- * JSON.
+ * Runs complete CLI invocations against a stub agent, and checks output, one-line errors, exit
+ * codes and JSON.
  */
 import { describe, expect, jest, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -45,8 +45,8 @@ function agent(request: IncomingMessage, response: ServerResponse): void {
   }
 }
 
-describe('asking an agent', () => {
-  test('status prints the layout, --json what the agent said', () =>
+describe('commands against an agent', () => {
+  test("status prints a table, and --json prints the agent's response unchanged", () =>
     withServer(agent, async (address) => {
       const text = await call(['status', '--api', address])
       expect(text).toMatchObject({ code: 0, err: '' })
@@ -56,7 +56,7 @@ describe('asking an agent', () => {
       expect(JSON.parse(asJson.out)).toEqual({ ...status, added: 'later' })
     }))
 
-  test('MURMUR_API names the agent, --api wins over it', () =>
+  test('MURMUR_API selects the agent, and --api overrides it', () =>
     withServer(agent, async (address) => {
       const world = new FakeWorld()
       world.env = { MURMUR_API: address }
@@ -64,7 +64,7 @@ describe('asking an agent', () => {
       expect((await call(['status', '--api', '127.0.0.1:2'], world)).code).toBe(1)
     }))
 
-  test('colours only on a terminal, and never against NO_COLOR', () =>
+  test('output is coloured only on a terminal without NO_COLOR', () =>
     withServer(agent, async (address) => {
       const watched = new FakeWorld()
       watched.out.terminal = true
@@ -83,7 +83,7 @@ describe('asking an agent', () => {
       expect(out).not.toContain('\u001b')
     }))
 
-  test('explain tells the story, --json keeps the times as they were', () =>
+  test("explain prints the node's history, and --json keeps the original times", () =>
     withServer(agent, async (address) => {
       const told = await call(['explain', 'n2', '--api', address])
       expect(told.out).toContain('n2 has been down since')
@@ -93,7 +93,7 @@ describe('asking an agent', () => {
       expect(JSON.parse(asJson.out)).toEqual(explanation)
     }))
 
-  test('events says where some are missing', () =>
+  test('events warns about a gap in the stream', () =>
     withServer(
       (_, response) => {
         response.writeHead(200, { 'content-type': 'text/event-stream' })
@@ -113,7 +113,7 @@ describe('asking an agent', () => {
       },
     ))
 
-  test('a node that is not known: the reason and the next step', () =>
+  test('an unknown node gives an error with a next step', () =>
     withServer(agent, async (address) => {
       expect(await call(['explain', 'n9', '--api', address])).toEqual({
         code: 1,
@@ -122,7 +122,7 @@ describe('asking an agent', () => {
       })
     }))
 
-  test('an agent that is older than the command is told apart from a mistake', () =>
+  test('an unknown route is reported as an outdated agent', () =>
     withServer(
       (_, response) => {
         const message = 'There is nothing at GET /v1/ranges.'
@@ -135,7 +135,7 @@ describe('asking an agent', () => {
       },
     ))
 
-  test('leave says what happens', () =>
+  test('leave confirms that the agent is leaving', () =>
     withServer(agent, async (address) => {
       const { code, out } = await call(['leave', '--api', address])
       expect(code).toBe(0)
@@ -144,7 +144,7 @@ describe('asking an agent', () => {
       )
     }))
 
-  test('something that is no agent is not believed', () =>
+  test('a response with an unexpected shape is an error', () =>
     withServer(
       (_, response) => json(response, { hello: 'world' }),
       async (address) => {
@@ -154,7 +154,7 @@ describe('asking an agent', () => {
       },
     ))
 
-  test('a server that takes whatever it is asked has done nothing of it', () =>
+  test('a 200 response from a server that is not an agent does not count as success', () =>
     withServer(
       (_, response) => json(response, {}),
       async (address) => {
@@ -167,7 +167,7 @@ describe('asking an agent', () => {
       },
     ))
 
-  test('a server without JSON is not believed either', () =>
+  test('a non-JSON response is reported as not coming from an agent', () =>
     withServer(
       (_, response) => void response.writeHead(500).end('<html>'),
       async (address) => {
@@ -180,9 +180,9 @@ describe('asking an agent', () => {
     ))
 })
 
-describe('an agent that is not there', () => {
+describe('an unreachable agent', () => {
   const commands = ['status', 'info', 'gossipinfo', 'failuredetector', 'events', 'leave']
-  test.each(commands)('%s: one sentence, exit code 1', async (command) => {
+  test.each(commands)('makes %s fail with a one-line error and exit code 1', async (command) => {
     const { code, out, err } = await call([command, '--api', '127.0.0.1:2'])
     expect(code).toBe(1)
     expect(out).toBe('')
@@ -193,7 +193,7 @@ describe('an agent that is not there', () => {
   })
 
   test.each(['status', 'events'])(
-    '%s does not blame it for a token that is missing',
+    'is not blamed by %s if the API token file is unreadable',
     async (command) => {
       process.env['MURMUR_TOKEN_FILE'] = '/nowhere/at/all/token'
       try {
@@ -206,14 +206,14 @@ describe('an agent that is not there', () => {
     },
   )
 
-  test('nor is one behind a name that does not resolve', async () => {
+  test('is reported as a DNS failure if its name does not resolve', async () => {
     const { code, err } = await call(['status', '--api', 'nowhere.invalid:7980'])
     expect(code).toBe(1)
     expect(err).toMatch(/nowhere\.invalid:7980 \((unknown host|temporary DNS)/)
   })
 })
 
-describe('wrong use: one sentence, exit code 2', () => {
+describe('usage errors', () => {
   const cases: readonly (readonly [string, readonly string[], string])[] = [
     ['an unknown command', ['statsu'], "unknown command 'statsu', did you mean status?"],
     [
@@ -226,15 +226,15 @@ describe('wrong use: one sentence, exit code 2', () => {
     ['a missing argument', ['explain'], "missing required argument 'node'"],
     ['too many arguments', ['status', 'ks', 'now'], 'too many arguments'],
     ['a flag without its value', ['status', '--api'], 'argument missing'],
-    ['an address that is none', ['status', '--api', '::::'], '--api :::: is not valid'],
+    ['an invalid address', ['status', '--api', '::::'], '--api :::: is not valid'],
     ['a port alone', ['status', '--api', '7980'], 'HOST:PORT or a URL, such as 127.0.0.1:7980'],
-    ['a count that is none', ['local', 'up', '-n', '0'], 'from 1 to 200'],
-    ['a port that is none', ['local', 'up', '--base-port', '80'], 'from 1024 to 65535'],
-    ['a time that is none', ['local', 'up', '--for', 'soon'], 'seconds from'],
-    ['a ratio that is none', ['rebalance', '--bar', '1,1'], 'from 1.001 to 10'],
-    ['no room above the base port', ['local', 'up', '--base-port', '65530'], '65497'],
+    ['an invalid count', ['local', 'up', '-n', '0'], 'from 1 to 200'],
+    ['an invalid port', ['local', 'up', '--base-port', '80'], 'from 1024 to 65535'],
+    ['an invalid time', ['local', 'up', '--for', 'soon'], 'seconds from'],
+    ['an invalid ratio', ['rebalance', '--bar', '1,1'], 'from 1.001 to 10'],
+    ['a base port that is too high', ['local', 'up', '--base-port', '65530'], '65497'],
   ]
-  test.each(cases)('%s', async (_, args, says) => {
+  test.each(cases)('print one line and exit with 2 for %s', async (_, args, says) => {
     const { code, out, err } = await call(args)
     expect(code).toBe(2)
     expect(out).toBe('')
@@ -243,7 +243,7 @@ describe('wrong use: one sentence, exit code 2', () => {
     expect(err.trimEnd().split('\n')).toHaveLength(1)
   })
 
-  test('mistakes in the settings of an agent are told all at once, with the range', async () => {
+  test('list all invalid agent settings at once, with their valid ranges', async () => {
     const { code, err } = await call(['agent', '--tokens', '0', '--bind', 'here', '--profile', 'x'])
     expect(code).toBe(2)
     expect(err).toContain('3 settings are invalid')
@@ -252,24 +252,24 @@ describe('wrong use: one sentence, exit code 2', () => {
     expect(err).toContain('--profile: "x" is not valid; expected one of lan, calm, wan')
   })
 
-  test('a time for agents that are to stay is said to do nothing', async () => {
+  test('warn that --for has no effect with --detach', async () => {
     const words = ['local', 'up', '--detach', '--for', '9', '--base-port', '65530']
     const { err } = await call(words)
     expect(err).toMatch(/^--for has no effect with --detach.* local down`\.\n/)
   })
 
-  test('no command at all: the help, on stderr', async () => {
+  test('print the help on stderr if no command is given', async () => {
     const { code, out, err } = await call([])
     expect({ code, out }).toEqual({ code: 2, out: '' })
     expect(err).toContain('Usage: murmur')
   })
 })
 
-describe('what fingers know from elsewhere', () => {
+describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
   const names = ['removenode', 'assassinate', 'netstats', 'tpstats', 'getseeds', 'getendpoints']
   const others = ['members', 'monitor', 'force-leave', 'nodes', 'tags', 'get', 'endpoint']
 
-  test.each([...names, ...others])('%s: the words to type, and they exist', async (name) => {
+  test.each([...names, ...others])('%s suggests an existing murmur command', async (name) => {
     const { code, out, err } = await call([name])
     expect({ code, out }).toEqual({ code: 2, out: '' })
     const [, words = ''] = /^murmur: `[\w-]+` is `murmur ([^`]+)` here/.exec(err) ?? []
@@ -279,7 +279,7 @@ describe('what fingers know from elsewhere', () => {
     expect(help.out).toContain(`Usage: murmur ${command}`)
   })
 
-  test('the node that was named is in the answer', async () => {
+  test('the suggestion includes the node that was named', async () => {
     expect((await call(['removenode', 'n3'])).err).toContain('`murmur remove n3`')
     expect((await call(['force-leave', 'n3'])).err).toContain('`murmur forget n3`')
     expect((await call(['force-leave', '-prune', 'n3'])).err).toContain('`murmur forget NODE`')
@@ -298,26 +298,26 @@ describe('what fingers know from elsewhere', () => {
     ['--endpoints=10.0.0.1:7980,10.0.0.2:7980 del a', 'kv delete KEYSPACE KEY --api 10.0.0.1:7980'],
     ['-rpc-addr=10.0.0.1:7980 members', 'status -r --api 10.0.0.1:7980'],
   ]
-  test.each(answered)('murmur %s', async (given, words) => {
+  test.each(answered)('murmur %s suggests the --api form', async (given, words) => {
     const { code, out, err } = await call(given.split(' '))
     expect({ code, out }).toEqual({ code: 2, out: '' })
     expect(err).toBe(`murmur: Name the agent after the command: \`murmur ${words}\`.\n`)
   })
 
-  test('-h stays help, before a command and behind one', async () => {
+  test('-h still prints help, before or after a command', async () => {
     for (const args of [['-h'], ['-h', 'status'], ['-h', '10.0.0.1'], ['-h', 'local', 'up']])
       expect(await call(args)).toMatchObject({ code: 0, err: '' })
     expect((await call(['status', '-h'])).out).toContain('Usage: murmur status')
   })
 
-  test('a name of two words has an answer of its own', async () => {
+  test('two-word commands get their own suggestion', async () => {
     expect((await call(['member', 'remove', 'n3'])).err).toContain('`murmur remove n3`')
     expect((await call(['tags', '-delete', 'role'])).err).toContain('`murmur tag delete KEY`')
     expect((await call(['snapshot', 'status', 'x'])).err).toContain('`murmur snapshot list FILE`')
     expect((await call(['lease', 'grant', '5'])).err).toContain('no equivalent of `lease`')
   })
 
-  test('flags before the command', async () => {
+  test('flags before the command get a corrected command line', async () => {
     expect(await call(['--json', 'status', '-r'])).toEqual({
       code: 2,
       out: '',
@@ -329,7 +329,7 @@ describe('what fingers know from elsewhere', () => {
     expect((await call(['--jsn', 'status'])).err).toContain("unknown option '--jsn'")
   })
 
-  test('they are in no list', async () => {
+  test('foreign commands are not listed in the help', async () => {
     const { out } = await call(['--help'])
     expect(out).not.toMatch(/removenode|force-leave/)
   })
@@ -350,11 +350,11 @@ describe('help and version', () => {
     }
   })
 
-  test('the flags of an agent come from its declarations, rare ones with --help-all', async () => {
+  test('agent --help lists the common settings, and --help-all the rest', async () => {
     const short = await call(['agent', '--help'])
     expect(short.out).toContain('--data-dir <DIR>')
     expect(short.out).toContain('--profile <lan|calm|wan>')
-    // The table breaks lines where they are full.
+    // Normalize whitespace, because the help text is wrapped.
     expect(short.out.replace(/\s+/g, ' ')).toContain('(1 to 1024 tokens; default 16)')
     expect(short.out).not.toContain('--probe-period')
     const long = await call(['agent', '--help-all'])
@@ -388,7 +388,7 @@ describe('completion', () => {
     return said.filter((word) => !word.startsWith(':'))
   }
 
-  test('knows the commands, their flags, and the values of those that have few', async () => {
+  test('offers commands, flags and enumerated values', async () => {
     expect(await candidates('sta')).toEqual(['status'])
     expect(await candidates('local', 're')).toEqual(['restart'])
     expect(await candidates('status', '--w')).toEqual(['--watch'])

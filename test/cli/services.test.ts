@@ -1,4 +1,4 @@
-/** `murmur services` and `murmur service` against an agent that is played. */
+/** Tests `murmur services` and `murmur service` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import type { ServerResponse } from 'node:http'
 import { runCli } from '../../src/cli/run.js'
@@ -21,7 +21,7 @@ test.each(['add', 'drain', 'resume', 'remove'])('service %s --json prints JSON',
   ),
 )
 
-test('--watch tells of a service that fails just after the list was made', () => {
+test('services --watch reports a service that fails right after the initial listing', () => {
   const ears: ServerResponse[] = []
   const tell = (ear: ServerResponse, event: string, service: string): void => {
     const data = { time: '2026-03-01T12:00:00.000Z', event, service }

@@ -1,4 +1,4 @@
-/** `murmur snapshot save`, against an agent that is played: the name of the file. */
+/** Tests how `murmur snapshot save` chooses and claims its file name, against a stub agent. */
 import { afterAll, beforeEach, expect, test } from '@jest/globals'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -24,8 +24,8 @@ async function save(api: string, ...file: readonly string[]): Promise<readonly [
 
 const linesOf = (row: string): string => `{"snapshot":1}\n["shop","k","${row}"]\n{"rows":1}\n`
 
-test('of two that save under one name at once, one does, and the other says why not', async () => {
-  // Each gets another row, once both are there.
+test('of two concurrent saves to one file, one succeeds and the other reports the conflict', async () => {
+  // Wait for both requests, then give each a different row.
   const waiting: ServerResponse[] = []
   const agent = (_: IncomingMessage, response: ServerResponse): void => {
     if (waiting.push(response) < 2) return
@@ -43,7 +43,7 @@ test('of two that save under one name at once, one does, and the other says why 
   expect([linesOf('0'), linesOf('11')]).toContain(text)
 })
 
-test('a cluster whose name has a slash is saved in this folder too', async () => {
+test('a slash in the cluster name is replaced in the default file name', async () => {
   const numbers = { epoch: 1, agreed: true, features: 1, generation: 0, members: 1 }
   const lists = { versions: [], voters: [], banned: [], keyspaces: [], unreachable: [] }
   const cluster = { cluster: 'prod/eu', clusterId: 'c', why: [], ...numbers, ...lists }

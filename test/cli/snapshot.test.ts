@@ -1,4 +1,7 @@
-/** A cluster of five is saved with one node down, destroyed, and restored as three. */
+/**
+ * Tests snapshots with real agents: a five-node cluster is saved with one node down, destroyed, and
+ * restored into three nodes.
+ */
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals'
 import fs, {
   mkdtempSync,
@@ -28,7 +31,7 @@ const MARKED = encodeURIComponent('\ufeffk0')
 const LONG = '\u0001'.repeat(200_000)
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-snapshot-'))
-/** Those that run. */
+/** The running agents. */
 const agents: Agent[] = []
 
 beforeAll(async () => {
@@ -43,7 +46,7 @@ beforeAll(async () => {
   await command('kv', 'put', 'shop', 'k1', 'changed')
   const bytes = { method: 'PUT', body: Uint8Array.of(255, 0, 254) }
   expect((await fetch(`http://${api()}/v1/kv/shop/bytes`, bytes)).status).toBe(200)
-  // Another key than k0, which was deleted.
+  // This key must stay distinct from k0, which was deleted.
   const marked = await fetch(`http://${api()}/v1/kv/shop/${MARKED}`, { method: 'PUT', body: 'x' })
   expect(marked.status).toBe(200)
   expect((await fetch(`http://${api()}/v1/kv/shop/long`, { method: 'PUT', body: LONG })).ok).toBe(
@@ -56,7 +59,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-/** Agents with rows, of which the first is asked. */
+/** Starts a cluster with the key-value store enabled. Commands go to its first agent. */
 async function found(cluster: string, count: number): Promise<void> {
   for (let i = 1; i <= count; i++) {
     const places = {
@@ -76,7 +79,7 @@ async function found(cluster: string, count: number): Promise<void> {
   await until(() => agents.every(isWhole), `a ring of ${count}`)
 }
 
-/** How many the first of them holds for down. */
+/** Counts the nodes that the first agent sees as down. */
 function down(): number {
   const [first] = agents
   const nodes = first?.node.status(first.now()).nodes ?? []
@@ -101,7 +104,7 @@ async function command(...words: readonly string[]): Promise<string> {
   return world.out.text
 }
 
-test('every row of a destroyed cluster is in one of another size', async () => {
+test('a snapshot restores every row into a cluster of a different size', async () => {
   await end(1)
   await until(() => down() === 1, 'one is down')
   const synced: number[] = []
@@ -140,13 +143,13 @@ test('every row of a destroyed cluster is in one of another size', async () => {
   expect(await command('keyspace', 'list')).toBe(
     'empty  SimpleStrategy {2}\nshop  NetworkTopologyStrategy {dc1=3}\n',
   )
-  // Done again it changes nothing but rows.
+  // A second restore only rewrites the rows.
   expect(await command('snapshot', 'restore', 'all.snapshot', '--keyspace', 'shop')).toBe(
     '302 rows written.\n',
   )
 })
 
-test('into other datacenters it is restored by the step that the refusal names', async () => {
+test('a restore into other datacenters succeeds after running the suggested command', async () => {
   const from = { snapshot: 1, cluster: 'far', at: '2026-03-01T08:32:12.000Z', epoch: 1, members: 1 }
   const keyspaces = [{ name: 'far', replication: { fra1: '3' } }]
   const lines = [{ ...from, away: [], keyspaces, config: {} }, ['far', 'k', 'v'], { rows: 1 }]
@@ -159,14 +162,14 @@ test('into other datacenters it is restored by the step that the refusal names',
   await command('keyspace', 'drop', 'far', '--wait')
 })
 
-/** A snapshot of these lines, whose text stands in the file as it is. */
+/** Builds a snapshot file with gzip level 0, so that tests can find and alter its text. */
 function saved(config: object, ...rows: readonly string[][]): Buffer {
   const from = { snapshot: 1, cluster: 'old', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1 }
   const lines = [{ ...from, away: [], keyspaces: [], config }, ...rows, { rows: rows.length }]
   return gzipSync(lines.map((line) => `${JSON.stringify(line)}\n`).join(''), { level: 0 })
 }
 
-test('more settings are restored than an agent may ask for at once', async () => {
+test('restore applies more settings than an agent can submit at once', async () => {
   const values = [
     ...Array<string>(3).fill('x'.repeat(12_000)),
     ...Array<string>(sample(300, 3)).fill('1'),
@@ -177,7 +180,7 @@ test('more settings are restored than an agent may ask for at once', async () =>
   expect(agents[0]?.settings()).toMatchObject(config)
 })
 
-test('nothing is written of a file in which a bit has changed', async () => {
+test('restore writes nothing from a file with a corrupt byte', async () => {
   const filling = Array.from({ length: 3000 }, (_, i) => ['shop', `more${i}`, 'x'.repeat(100)])
   const bytes = saved({}, ['shop', 'k2', 'right'], ...filling)
   bytes.write('s', bytes.indexOf('right'))
@@ -188,9 +191,9 @@ test('nothing is written of a file in which a bit has changed', async () => {
 })
 
 test.each([
-  ['in its packing', (bytes: Buffer) => bytes.subarray(0, bytes.indexOf('third'))],
-  ['and packed anew', (bytes: Buffer) => gzipSync(gunzipSync(bytes).subarray(0, -20))],
-])('of a file that is cut off %s all rows before the cut are written', async (name, cut) => {
+  ['within the gzip stream', (bytes: Buffer) => bytes.subarray(0, bytes.indexOf('third'))],
+  ['and then recompressed', (bytes: Buffer) => gzipSync(gunzipSync(bytes).subarray(0, -20))],
+])('restore writes the complete rows of a file truncated %s', async (name, cut) => {
   const bytes = saved({}, ['shop', 'cut1', name], ['shop', 'cut2', name], ['shop', 'cut3', 'third'])
   writeFileSync(join(folder, 'cut.snapshot'), cut(bytes))
   const { code, world } = await called('snapshot', 'restore', 'cut.snapshot', '--api', api())
@@ -200,8 +203,8 @@ test.each([
   for (const key of ['cut1', 'cut2']) await command('kv', 'delete', 'shop', key)
 })
 
-test('a changed bit is found also where the checksum is read after the last line', async () => {
-  /** Files are read in pieces of this size; the checksum and the length take the last 8 bytes. */
+test('corruption is detected if the checksum is in a later chunk than the last line', async () => {
+  /** Files are read in chunks of this size. The gzip checksum and length are the last 8 bytes. */
   const piece = 64 * 1024
   const of = (length: number): Buffer => saved({}, ['shop', 'k', 'x'.repeat(length)])
   const near = piece - 1000
@@ -214,7 +217,7 @@ test('a changed bit is found also where the checksum is read after the last line
   expect(world.err.text).toContain('is corrupt')
 })
 
-test('rows that neither a path nor a batch of text can carry are restored', async () => {
+test('restore and import handle rows that fit neither a URL path nor a text batch', async () => {
   const keys = ['..', 'k'.repeat(20_000)]
   writeFileSync(join(folder, 'odd.snapshot'), saved({}, ...keys.map((key) => ['shop', key, LONG])))
   expect(await command('snapshot', 'restore', 'odd.snapshot')).toBe('2 rows written.\n')
@@ -235,11 +238,11 @@ test.each([
   ['config get app.x', '`murmur config set app.x VALUE --api 127.0.0.1:'],
   ['repair now none', '`murmur keyspace list --api 127.0.0.1:'],
   ['keyspace create x --replication dc1=1,prototype=1 --dry-run', 'prototype'],
-])('murmur %s says a step that can be taken', async (words, said) => {
+])('murmur %s fails with an actionable message', async (words, said) => {
   await expect(command(...words.split(' '))).rejects.toThrow(said)
 })
 
-test('a snapshot says what is in it, and one that is cut off that it is not whole', async () => {
+test('snapshot list prints the contents, and reports a truncated file', async () => {
   const file = join(folder, 'all.snapshot')
   const { code, world } = await called('snapshot', 'list', 'all.snapshot')
   expect(code).toBe(0)
@@ -256,13 +259,13 @@ test('a snapshot says what is in it, and one that is cut off that it is not whol
 test.each([
   ['{"snapshot":2}', 'newer version'],
   ['{"rows":1}', '`murmur snapshot save --api '],
-])('%s is refused with the next step', async (line, why) => {
+])('restore rejects the header %s with a next step', async (line, why) => {
   writeFileSync(join(folder, 'other.snapshot'), gzipSync(`${line}\n`))
   const { code, world } = await called('snapshot', 'restore', 'other.snapshot', '--api', api())
   expect([code, world.err.text]).toEqual([2, expect.stringContaining(why)])
 })
 
-test('nothing is saved where too many are away, unless that is asked for', async () => {
+test('save fails if too many replicas are down, unless --partial is given', async () => {
   await end(2)
   await until(() => down() === 2, 'two are down')
   const { code, world } = await called('snapshot', 'save', 'less.snapshot', '--api', api())
@@ -279,7 +282,7 @@ test('nothing is saved where too many are away, unless that is asked for', async
   )
 })
 
-test('whoever restores what was saved with --partial is told that rows may be missing', async () => {
+test('restoring a --partial snapshot warns that rows may be missing', async () => {
   const head = { snapshot: 1, cluster: 'old', at: '2026-03-01T08:33:12Z', epoch: 3, members: 3 }
   const rest = { away: ['n2', 'n3'], short: ['empty', 'shop'], keyspaces: [], config: {} }
   const lines = [{ ...head, ...rest }, { rows: 0 }].map((line) => JSON.stringify(line))
@@ -289,7 +292,7 @@ test('whoever restores what was saved with --partial is told that rows may be mi
   )
 })
 
-test('a snapshot says which damaged rows it lacks, and stays one that released commands take', async () => {
+test('a snapshot records that it lacks corrupt rows, and stays readable by released CLIs', async () => {
   const engine = new MemoryStorage()
   const places = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, 'alone') }
   const settings = configurationOf({ ...places, kv: true, dataReserve: 1, expect: 1 })
@@ -304,7 +307,7 @@ test('a snapshot says which damaged rows it lacks, and stays one that released c
     for (const { key } of batch.filter((row) => Buffer.from(row.key).includes('broken')))
       await engine.write([{ key, value: Buffer.from('not what was written') }])
 
-  // Released commands take nothing else for the end of an answer, and read a file no further.
+  // Released CLIs accept only this exact trailer in a response, and stop reading a file at it.
   const answer = await fetch(`http://${api()}/v1/snapshot?partial=true`)
   expect(await answer.text()).toMatch(/\n\["shop","good","1"\]\n\{"rows":1\}\n$/)
   await command('snapshot', 'save', 'damaged.snapshot', '--partial')

@@ -1,4 +1,7 @@
-/** `status` against nodetool's rules (4.x): headers, letters, widths, and our one line more. */
+/**
+ * Checks `status` against the layout of nodetool 4.x (headers, letters, widths), and murmur's
+ * additional summary line.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { formatLoad, formatStatus, formatStatusSummary } from '../../src/cli/layout/status.js'
 import { NO_COLOURS } from '../../src/cli/command-context.js'
@@ -7,7 +10,7 @@ import { renderLiveView } from '../../src/cli/layout/live-view.js'
 import { clusterStatus, id, nodeStatus } from './fake-world.js'
 
 describe('status', () => {
-  test('the header, the legend, one line a node; columns as wide as their widest cell', () => {
+  test('prints the header, the legend and one aligned row per node', () => {
     const status = clusterStatus([
       nodeStatus(2, { liveness: 'down', load: 103546.88, owns: 1 / 3 }),
       nodeStatus(1, { load: 512, owns: 2 / 3 }),
@@ -26,7 +29,7 @@ describe('status', () => {
     ])
   })
 
-  test('before there is a ring: Owns is ?, Load is ?', () => {
+  test('prints ? for Owns and Load before there is a ring', () => {
     const [, , , , head, row] = formatStatus(clusterStatus([nodeStatus(1)]))
     expect(head).toBe(
       '--  Address         Load  Tokens  Owns  Host ID                               Rack ',
@@ -34,7 +37,7 @@ describe('status', () => {
     expect(row).toBe(`UN  127.0.0.1:7946  ?     16      ?     ${id('1')}  rack1`)
   })
 
-  test('the letters: liveness U, ? and D, state N, L, J and M', () => {
+  test('abbreviates liveness as U, ? or D, and state as N, L, J or M', () => {
     const nodes = [
       nodeStatus(1),
       nodeStatus(2, { liveness: 'suspect' }),
@@ -49,7 +52,7 @@ describe('status', () => {
     expect(letters).toEqual(['UN', '?N', 'DN', 'UL', 'UJ', 'UM'])
   })
 
-  test('datacenters in order, an empty line between, columns as wide in all of them', () => {
+  test('prints datacenters in order, with the same column widths in each', () => {
     const status = clusterStatus([
       nodeStatus(1, { dc: 'west', rack: 'r1' }),
       nodeStatus(2, { dc: 'east', address: '10.0.0.12:7946', rack: 'a-long-rack' }),
@@ -70,7 +73,7 @@ describe('status', () => {
     expect(new Set(rows.map((row) => row.length)).size).toBe(1)
   })
 
-  test('names instead of addresses, short host ids for narrow terminals', () => {
+  test('can print names instead of addresses, and short host IDs', () => {
     const lines = formatStatus(clusterStatus([nodeStatus(10), nodeStatus(2)]), {
       names: true,
       short: true,
@@ -82,7 +85,7 @@ describe('status', () => {
     ])
   })
 
-  test('nodes that left are named in the last line only, as long as they run', () => {
+  test('lists nodes that left only in the summary, and only while they run', () => {
     const left = nodeStatus(2, { liveness: 'down', state: 'left' })
     const running = nodeStatus(3, { state: 'left' })
     const lines = formatStatus(clusterStatus([nodeStatus(1), left, running]))
@@ -91,8 +94,8 @@ describe('status', () => {
   })
 })
 
-describe('the last line', () => {
-  test('names whom the cluster waits for, and for what', () => {
+describe('the status summary line', () => {
+  test('names the nodes that the cluster waits for, with the reasons', () => {
     const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'suspect' })], {
       settled: false,
       waitingFor: [
@@ -108,7 +111,7 @@ describe('the last line', () => {
     )
   })
 
-  test('names a handful and counts the rest', () => {
+  test('names up to six down nodes and counts the rest', () => {
     const nodes = Array.from({ length: 9 }, (_, i) => nodeStatus(i + 1, { liveness: 'down' }))
     const up = clusterStatus([nodeStatus(1)])
     expect(formatStatusSummary({ ...up, grave: 1 })).toContain('murmur doctor')
@@ -119,13 +122,13 @@ describe('the last line', () => {
   })
 })
 
-describe('on a terminal', () => {
+describe('status on a terminal', () => {
   const long = { address: '[2001:db8:85a3::8a2e:370:7334]:7946', rack: 'eu-west-1a', load: 103547 }
   const nodes = Array.from({ length: 100 }, (_, i) =>
     nodeStatus(i + 1, [17, 44, 90].includes(i) ? { liveness: 'down' } : {}),
   )
 
-  test('80 columns hold every line, whatever the nodes are called; nothing is lost of the last', () => {
+  test('fits 80 columns even with long values, and wraps the summary without loss', () => {
     for (const part of [{}, { load: 103547, owns: 0.25 }, { ...long, tags: { role: 'db' } }]) {
       const many = clusterStatus(
         nodes.map((node) => ({ ...node, ...part })),
@@ -140,7 +143,7 @@ describe('on a terminal', () => {
     }
   })
 
-  test('a wide one has the whole table, a pipe has it to the byte', () => {
+  test('prints the full table on a wide terminal, and the exact layout to a pipe', () => {
     const status = clusterStatus(nodes)
     const whole = formatStatus(status)
     const trimmed = whole.map((line) => line.trimEnd())
@@ -151,7 +154,7 @@ describe('on a terminal', () => {
   test.each([
     ['one datacenter', () => ({})],
     ['five', (i: number) => ({ dc: `dc${i % 5}` })],
-  ])('24 rows show the dead and the last line of 100 nodes in %s', (_, part) => {
+  ])('shows the down nodes and the summary in 24 rows for 100 nodes in %s', (_, part) => {
     const status = clusterStatus(nodes.map((node, i) => ({ ...node, ...part(i) })))
     const seen = { status, from: 'a:1', events: [], error: undefined }
     const picture = { title: 'T', seen, names: true, footer: ['Advice', 'Ctrl-C ends.'] }
@@ -176,7 +179,7 @@ test('--versions adds a column, with ? for an agent that reports no version', ()
   ])
 })
 
-test('a load as Cassandra writes it', () => {
+test('load is formatted as in Cassandra', () => {
   expect([0, 1023, 1024, 103546.88, 5 * 1024 ** 3, 3.5 * 1024 ** 5].map(formatLoad)).toEqual([
     '0 bytes',
     '1023 bytes',

@@ -1,4 +1,4 @@
-/** `murmur drain` and `leave` against agents that are played. */
+/** Tests `murmur drain` and `murmur leave` against stub agents. */
 import { describe, expect, jest, test } from '@jest/globals'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -9,7 +9,7 @@ import { FakeWorld, id, json, withServer } from './fake-world.js'
 
 const reasons = [{ code: 'ring.frozen', what: 'the ring would be frozen' }]
 
-/** @param status of the answer to the question; 404: an agent that does not know it */
+/** @param status HTTP status of the safety check; 404 simulates an agent without that route */
 async function asked(
   status: number,
   ...words: readonly string[]
@@ -32,7 +32,7 @@ async function asked(
   return { code, out: world.out.text, err: world.err.text, requests }
 }
 
-test('--check says whether it may stop, with an exit status, and stops nothing', async () => {
+test('drain --check reports safety through its exit status and stops nothing', async () => {
   const [may, not] = [await asked(200, 'drain', '--check'), await asked(503, 'drain', '--check')]
   expect(may).toMatchObject({ code: 0, out: 'n5 is safe to stop.\n' })
   expect(not).toMatchObject({ code: 1, err: expect.stringContaining('would be frozen') })
@@ -41,7 +41,7 @@ test('--check says whether it may stop, with an exit status, and stops nothing',
   expect([json.code, JSON.parse(json.out)]).toMatchObject([1, { safe: false, reasons }])
 })
 
-test('--check names the locks that end with it', async () => {
+test('drain --check lists the locks that stopping would release', async () => {
   const world = new FakeWorld()
   const locks = { count: 3, names: ['backup', 'nightly'] }
   await withServer(
@@ -53,7 +53,7 @@ test('--check names the locks that end with it', async () => {
   expect(world.out.text).toContain('backup, nightly and 1 more')
 })
 
-test('--wait asks again until it may, and says what it waits for', async () => {
+test('drain --wait polls until stopping is safe, and prints the reason for waiting', async () => {
   const world = new FakeWorld()
   let asked = 0
   const server = (_: IncomingMessage, response: ServerResponse): void => {
@@ -74,7 +74,7 @@ test('--wait asks again until it may, and says what it waits for', async () => {
   })
 })
 
-test('--wait outlives a question that gets no answer, and no agent that is gone', async () => {
+test('drain --wait tolerates one failed request, but fails if the agent stays unreachable', async () => {
   const world = new FakeWorld()
   let [asked, silent] = [0, 1]
   const server = (_: IncomingMessage, response: ServerResponse): void => {
@@ -91,7 +91,7 @@ test('--wait outlives a question that gets no answer, and no agent that is gone'
   })
 })
 
-test('Ctrl-C while the agent thinks about it stops no node', async () => {
+test('Ctrl-C during the safety check stops no node', async () => {
   const world = new FakeWorld()
   const requests: string[] = []
   const server = ({ method = '' }: IncomingMessage, response: ServerResponse): void => {
@@ -107,7 +107,7 @@ test('Ctrl-C while the agent thinks about it stops no node', async () => {
 })
 
 test.each(['drain', 'leave'])(
-  '%s --if-safe refuses, also where the agent cannot say',
+  '%s --if-safe stops nothing if it is unsafe or the agent cannot check',
   async (how) => {
     const post = `POST /v1/${how}?safe=true`
     expect((await asked(200, how, '--if-safe')).requests).toEqual(['GET /v1/drain', post])
@@ -120,26 +120,32 @@ test.each(['drain', 'leave'])(
   },
 )
 
-test.each(['drain', 'leave'])('%s alone stops it, and says what that takes away', async (how) => {
-  expect(await asked(503, how)).toMatchObject({
-    code: 0,
-    out: expect.stringContaining('until it returns: the ring would be frozen.'),
-    requests: [`POST /v1/${how}`],
-  })
-})
+test.each(['drain', 'leave'])(
+  '%s without --if-safe stops the node and prints the consequences',
+  async (how) => {
+    expect(await asked(503, how)).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('until it returns: the ring would be frozen.'),
+      requests: [`POST /v1/${how}`],
+    })
+  },
+)
 
-describe('a node that is named', () => {
+describe('drain or leave with a node name', () => {
   interface Other {
     readonly name?: string
     readonly address?: string
     readonly liveness?: string
-    /** Where it says that its API is. */
+    /** The API address that the node advertises. */
     readonly api?: string
-    /** Who answers there. */
+    /** The host ID of the agent that responds at that address. */
     readonly hostId?: string
   }
 
-  /** Asks n1 to stop n2. @returns what n2 was asked */
+  /**
+   * Runs a command against n1 that targets n2.
+   * @returns the result and the requests that n2 received
+   */
   async function stopped(
     words: string,
     other: Other = {},
@@ -187,7 +193,7 @@ describe('a node that is named', () => {
     return { code, out: world.out.text, err: world.err.text, requests }
   }
 
-  test('is the one that stops, not the asked one', async () => {
+  test('stops the named node, not the contacted one', async () => {
     expect(await stopped('leave n2')).toMatchObject({ code: 0, requests: ['POST /v1/leave'] })
     expect(await stopped('drain n2')).toMatchObject({ code: 0, requests: ['POST /v1/drain'] })
     const check = await stopped('drain --check n2')
@@ -198,7 +204,7 @@ describe('a node that is named', () => {
     })
   })
 
-  test('gets the token only once it has answered plain HTTP without one', async () => {
+  test('sends the API token only after the node has responded to plain HTTP without one', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'murmur-stopping-'))
     writeFileSync(join(folder, 'token'), 'secret')
     const env = jest.replaceProperty(process, 'env', {
@@ -215,7 +221,7 @@ describe('a node that is named', () => {
   })
 
   test.each(['drain --if-safe', 'leave --if-safe --wait 60', 'drain --check --wait 60'])(
-    'is stopped from its own host with the same care: %s',
+    "keeps the safety flags in the command suggested for the node's host: %s",
     async (words) => {
       const { err } = await stopped(`${words} n2`, { address: '10.0.0.2:7946' })
       expect(err).toContain(`Run \`murmur ${words}\` on its host, or \`murmur ${words} --api HOST`)
@@ -224,11 +230,15 @@ describe('a node that is named', () => {
 
   test.each([
     ['is down', { liveness: 'down' }, 'n2 is not running'],
-    ['has two words', { liveness: 'down', name: 'my db' }, "`murmur explain 'my db' --api "],
-    ['does not say where its API is', { api: '' }, 'Run `murmur leave` on its host, or'],
-    ['keeps its API to its host', { address: '10.0.0.2:7946' }, 'only on loopback'],
-    ['is another by now', { hostId: id('3') }, 'Nothing was done'],
-  ])('that %s: nothing is stopped, and the answer says what to do', async (_, other, says) => {
+    [
+      'is down and has a space in its name',
+      { liveness: 'down', name: 'my db' },
+      "`murmur explain 'my db' --api ",
+    ],
+    ['advertises no API address', { api: '' }, 'Run `murmur leave` on its host, or'],
+    ['has a loopback-only API', { address: '10.0.0.2:7946' }, 'only on loopback'],
+    ['has a different host ID by now', { hostId: id('3') }, 'Nothing was done'],
+  ])('stops nothing and suggests a next step if the node %s', async (_, other, says) => {
     const { code, err, requests } = await stopped('leave n2', other)
     expect({ code, requests }).toEqual({ code: 1, requests: [] })
     expect(err).toContain(says)

@@ -1,4 +1,4 @@
-/** `murmur tag`, and `status --tag --state`, against an agent that is played. */
+/** Tests `murmur tag` and the `--tag` and `--state` filters of `status` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
@@ -15,7 +15,7 @@ interface Called {
   readonly code: number
   readonly out: string
   readonly err: string
-  /** What changed something, with its body. */
+  /** The non-GET requests, with their bodies. */
   readonly requests: readonly string[]
 }
 
@@ -43,7 +43,7 @@ async function call(words: string, answer = status): Promise<Called> {
 const rows = ({ out }: Called): string[] =>
   out.split('\n').filter((line) => /^[UD?][NLJM] /.test(line))
 
-test('set and delete publish facts of the asked agent', async () => {
+test('tag set and tag delete update the metadata of the contacted agent', async () => {
   expect(await call('tag set role=db expr=a=b')).toMatchObject({
     code: 0,
     requests: ['PUT /v1/facts/tag.role db', 'PUT /v1/facts/tag.expr a=b'],
@@ -53,13 +53,13 @@ test('set and delete publish facts of the asked agent', async () => {
 })
 
 test.each(['tag set role', 'tag set role=db a/b=1', 'tag set =db', 'tag delete ro/le'])(
-  '%s is wrong use, and nothing is published',
+  '%s is a usage error and publishes nothing',
   async (words) => {
     expect(await call(words)).toMatchObject({ code: 2, out: '', requests: [] })
   },
 )
 
-test('list has every node with tags that is still there', async () => {
+test('tag list prints the tags of every node that has not left', async () => {
   expect((await call('tag list')).out).toBe('n1  role=db zone=a\nn2  role=db\nn3  role=web\n')
   expect(JSON.parse((await call('tag list --json')).out)).toMatchObject([
     { name: 'n1', tags: { role: 'db', zone: 'a' } },
@@ -68,7 +68,7 @@ test('list has every node with tags that is still there', async () => {
   ])
 })
 
-test('status shows those that are asked for, with their tags, and counts all', async () => {
+test('status filters rows by tag and state, but its summary counts all nodes', async () => {
   const found = await call('status --tag role=db --state down')
   expect(rows(found)).toEqual([expect.stringMatching(/^DN {2}127\.0\.0\.1:7947 .* role=db$/)])
   expect(found.out).toContain('Cluster demo: 1 up, 2 down (n2, n3)')
@@ -79,19 +79,19 @@ test('status shows those that are asked for, with their tags, and counts all', a
   expect((await call('status --tag role=queue')).out).toMatch(/^No node matches\.\n\nCluster/)
 })
 
-test('--json has the same nodes; without a selection the answer as it came', async () => {
+test('status --json applies the filters, and is unchanged without them', async () => {
   const { out } = await call('status --json --tag role=db --state down')
   expect(JSON.parse(out)).toMatchObject({ cluster: 'demo', nodes: [{ name: 'n2' }] })
   expect(JSON.parse((await call('status --json')).out)).toEqual(status)
 })
 
-test('an agent that is too old to know tags is not taken for one without', async () => {
+test('tag commands fail if the agent is too old to support tags', async () => {
   const old = clusterStatus([nodeStatus(1)])
   expect(await call('status --tag role=db', old)).toMatchObject({ code: 1 })
   expect((await call('tag list', old)).err).toContain('too old to support tags')
 })
 
-test('a tag with a character that is shown escaped is found all the same', async () => {
+test('status --tag matches a value that is displayed escaped', async () => {
   const team = 'a\u200cb'
   const found = await call(
     `status --tag team=${team}`,
@@ -100,7 +100,7 @@ test('a tag with a character that is shown escaped is found all the same', async
   expect(rows(found)).toEqual([expect.stringContaining('team=a\\u200cb')])
 })
 
-test('--watch at an agent that is too old to know tags ends, and leaves nothing open', () => {
+test('status --watch --tag exits and closes its streams if the agent is too old', () => {
   let [opened, closed] = [0, 0]
   let isFirst = true
   const waiting: (() => void)[] = []
@@ -110,7 +110,7 @@ test('--watch at an agent that is too old to know tags ends, and leaves nothing 
       if (url === '/v1/events') {
         response.on('close', () => closed++).writeHead(200)
         response.write('id: 1-0\n\n')
-        // The first stream only tells where the events are.
+        // The first stream is opened only to get the current event position.
         if (++opened === 2) for (const each of waiting) each()
       } else if (isFirst || opened >= 2) answer()
       else waiting.push(answer)
@@ -126,7 +126,7 @@ test('--watch at an agent that is too old to know tags ends, and leaves nothing 
   )
 })
 
-test('a state that is none is named with those that are', async () => {
+test('an unknown --state is rejected with the list of valid states', async () => {
   const { code, err } = await call('status --state dead')
   expect(code).toBe(2)
   expect(err).toContain('Allowed choices are up, suspect, down, normal')

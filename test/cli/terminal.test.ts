@@ -1,4 +1,6 @@
-/** The terminal: lines cut as the eye sees them, and a screen that writes only what differs. */
+/**
+ * Tests terminal output: clipping and wrapping by visible width, and incremental screen updates.
+ */
 import { describe, expect, jest, test } from '@jest/globals'
 import { clip, visibleLength, wrap } from '../../src/cli/terminal/clip.js'
 import { Screen, diffScreen } from '../../src/cli/terminal/screen.js'
@@ -11,20 +13,20 @@ const RED = '\u001b[31m'
 const END = '\u001b[39m'
 
 describe('cutting lines', () => {
-  test('colours take no room', () => {
+  test('ignores colour codes when measuring width', () => {
     expect(visibleLength(`${RED}DN${END}  n3`)).toBe(6)
     expect(clip(`${RED}DN${END}  n3`, 6)).toBe(`${RED}DN${END}  n3`)
   })
 
-  test('what is cut ends in an ellipsis, with its colours reset', () => {
+  test('ends a clipped line with an ellipsis and resets its colour', () => {
     expect(clip('abcdef', 4)).toBe('abc…')
     expect(clip(`${RED}abcdef${END}`, 4)).toBe(`${RED}abc…\u001b[0m`)
     expect(clip('abc', 0)).toBe('')
   })
 })
 
-describe('characters that take two columns, or none', () => {
-  test('count as the terminal draws them, and none is cut in half', () => {
+describe('wide and zero-width characters', () => {
+  test('are measured by display width and never split', () => {
     expect(visibleLength('東京-1')).toBe(6)
     expect(visibleLength('e\u0301a')).toBe(2)
     expect(clip('東京-1', 5)).toBe('東京…')
@@ -32,7 +34,7 @@ describe('characters that take two columns, or none', () => {
     expect(clip('🐦🐦🐦', 4)).toBe('🐦…')
   })
 
-  test('stand in line in a table', () => {
+  test('stay aligned in a table', () => {
     expect(
       formatPaddedTable([
         ['東京', 'up'],
@@ -42,8 +44,8 @@ describe('characters that take two columns, or none', () => {
   })
 })
 
-describe('breaking lines', () => {
-  test('between words, and a colour that goes on begins again', () => {
+describe('line wrapping', () => {
+  test('breaks between words and reapplies the active colour', () => {
     expect(wrap('one two three', 8)).toEqual(['one two', 'three'])
     expect(wrap(`a ${RED}bb cc${END} d`, 4)).toEqual([`a ${RED}bb\u001b[0m`, `${RED}cc${END} d`])
     expect(wrap('abcdef', 4)).toEqual(['abc…'])
@@ -58,14 +60,14 @@ describe('a screen', () => {
     expect(diffScreen(['a'], ['a'], 80)).toBe('')
   })
 
-  test('erases nothing behind a line that is full: the cursor is still on its last character', () => {
+  test('does not erase after a full-width line, which would remove its last character', () => {
     const world = new FakeWorld()
     world.out.resize(6, 2)
     new Screen(world).show(() => [`${RED}murmur${END}`])
     expect(world.out.pieces.at(-1)).toBe(`\u001b[1;1H${RED}murmur${END}`)
   })
 
-  test('uses the alternate screen and gives the terminal back', () => {
+  test('uses the alternate screen and restores the terminal on close', () => {
     const world = new FakeWorld()
     const screen = new Screen(world)
     screen.show(() => ['one', 'two'])
@@ -77,7 +79,7 @@ describe('a screen', () => {
     expect(world.out.text).not.toContain('too late')
   })
 
-  test('paints anew, within the new size, when the size changes', () => {
+  test('repaints within the new size after a resize', () => {
     const world = new FakeWorld()
     const screen = new Screen(world)
     screen.show((columns, rows) => [`${columns} by ${rows}`, 'second', 'third'])
@@ -91,7 +93,7 @@ describe('a screen', () => {
     screen.close()
   })
 
-  test('Ctrl-Z gives the terminal back until the command goes on', () => {
+  test('restores the terminal on Ctrl-Z and repaints on resume', () => {
     const world = new FakeWorld()
     const screen = new Screen(world)
     screen.show(() => ['one'])
@@ -106,7 +108,7 @@ describe('a screen', () => {
   })
 })
 
-test('a terminal that does not know its size counts as one of 80 by 24', () => {
+test('a terminal of unknown size is treated as 80 by 24', () => {
   const { isTTY, columns, rows } = process.stdout
   Object.assign(process.stdout, { isTTY: true, columns: 0, rows: 0 })
   try {
@@ -116,7 +118,7 @@ test('a terminal that does not know its size counts as one of 80 by 24', () => {
   }
 })
 
-test('a terminal that cannot move its cursor is written to like a pipe', () => {
+test('a dumb terminal is treated like a pipe', () => {
   const { isTTY } = process.stdout
   const env = jest.replaceProperty(process, 'env', { ...process.env, TERM: 'xterm' })
   Object.assign(process.stdout, { isTTY: true })
@@ -130,14 +132,14 @@ test('a terminal that cannot move its cursor is written to like a pipe', () => {
   }
 })
 
-describe('the live picture', () => {
+describe('the live status view', () => {
   const status = clusterStatus([nodeStatus(1), nodeStatus(2)])
   const time = new Date(2026, 2, 1, 12).toISOString()
   const events = Array.from({ length: 40 }, (_, i) => ({ time, event: `e${i + 1}` }))
   const seen = { status, from: 'a:1', events, error: undefined }
   const picture = { title: 'T', seen, names: true, footer: ['Try this:', 'one', 'Ctrl-C ends.'] }
 
-  test('fills the room with the newest events and keeps the foot', () => {
+  test('fills the spare rows with the newest events and keeps the footer', () => {
     const lines = renderLiveView(picture, 100, 30, NO_COLOURS)
     expect(lines.length).toBe(30)
     expect(lines[0]).toBe('T')
@@ -146,7 +148,7 @@ describe('the live picture', () => {
     expect(lines.some((line) => line.includes('Host ID  '))).toBe(true)
   })
 
-  test('in few rows the advice gives way, in few columns the host ids', () => {
+  test('drops the hints if rows are scarce, and shortens host IDs if columns are', () => {
     const lines = renderLiveView(picture, 60, 16, NO_COLOURS)
     expect(lines.length).toBeLessThanOrEqual(16)
     expect(lines.at(-1)).toBe('Ctrl-C ends.')
@@ -154,7 +156,7 @@ describe('the live picture', () => {
     expect(lines.find((line) => line.includes('UN'))).toContain('11111111  rack1')
   })
 
-  test('says when it is out of date, and what it waits for before the first answer', () => {
+  test('shows if it is out of date, and a waiting message before the first response', () => {
     const late = { ...picture, seen: { ...seen, error: 'no agent is running' } }
     expect(renderLiveView(late, 100, 40, NO_COLOURS)).toContain('Out of date: no agent is running')
     const none = { ...picture, waiting: 'Starting n1 ...', seen: { ...seen, status: undefined } }

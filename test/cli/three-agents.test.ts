@@ -1,8 +1,8 @@
 /**
- * Three real agents, which all of this shares. `murmur lock`: no increment is lost, and nothing is free while
- * its command runs. Then the examples in other languages, beside each other: all hear of a death, and all add
- * a line to one row. Go is for the soak, since it first compiles its library for a minute. What is missing is
- * said.
+ * Tests that share one cluster of three real agents. The first group checks mutual exclusion with
+ * `murmur lock`. The second runs the examples in other languages side by side. The Go example runs
+ * only in soak mode, because its first build takes a minute. Tests are skipped, with a note in the
+ * title, if a language is not installed.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
@@ -40,7 +40,10 @@ afterAll(async () => {
   await cluster.close()
 })
 
-/** As `murmur lock` starts them: the token of the lock is no token of the API. */
+/**
+ * Starts an example as `murmur lock` would, with a fencing token in MURMUR_TOKEN that must not be
+ * mistaken for the API token. Returns a getter for its output.
+ */
 function start(...args: readonly [string, ...string[]]): () => string {
   const [program, ...rest] = args
   const token = `${cluster.folder}/token`
@@ -53,7 +56,7 @@ function start(...args: readonly [string, ...string[]]): () => string {
   return () => text
 }
 
-/** @returns the program, compiled */
+/** @returns the path of the compiled program */
 function goExample(): string {
   const built = `${cluster.folder}/notes`
   const { stderr } = spawnSync('go', ['build', '-o', built, 'examples/go/notes.go'])
@@ -61,7 +64,7 @@ function goExample(): string {
   return built
 }
 
-test('a counter that three nodes raise side by side loses nothing', async () => {
+test('concurrent increments under a lock from three nodes lose no update', async () => {
   const clients = sample([...NODES, ...NODES, ...NODES], [...NODES, ...NODES])
   writeFileSync(file('counter'), '0\n')
   const raise = 'read n <counter; sleep 0.02; echo $((n + 1)) >counter; echo $MURMUR_TOKEN >>tokens'
@@ -78,20 +81,20 @@ test('a counter that three nodes raise side by side loses nothing', async () => 
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
 })
 
-test('a killed murmur frees nothing while its command works', async () => {
+test('killing murmur lock does not release the lock while its command runs', async () => {
   const work = 'echo on >working; until [ -e over ]; do sleep 0.05; done; echo first >>order'
   const killed = cluster.start('lock', 'job', '--api', 'n1', '--', 'sh', '-c', work)
   await until(() => existsSync(file('working')))
   killed.kill('SIGKILL')
   const after = ['sh', '-c', 'echo second >>order']
   const next = ending(cluster.start('lock', 'job', '--api', 'n2', '--', ...after))
-  // By then an agent has given back the lock of a client that is gone.
+  // Wait long enough for the agent to release the lock of a disconnected client.
   await sleep(CLIENT_STOP_MS + 500)
   expect(await cluster.murmur('lock', 'job', '--try', '--api', 'n3', '--', 'true')).toMatchObject({
     code: 75,
     err: expect.stringContaining('The lock job is held by n1 (pid'),
   })
-  // The one that would not wait withdraws its claim as it goes, and n1 hears of it a moment later.
+  // The `--try` request is withdrawn on exit, and n1 learns of that a moment later.
   await until(async () => /^job +n1 .* 1 +pid \d+ sh$/m.test((await cluster.ask('locks')).out))
   expect((await cluster.ask('explain', 'lock', 'job')).out).toMatch(/^job is held by n1 since /)
   writeFileSync(file('over'), '')
@@ -99,7 +102,7 @@ test('a killed murmur frees nothing while its command works', async () => {
   expect(readFileSync(file('order'), 'utf8')).toBe('first\nsecond\n')
 })
 
-test('with the end of the command the lock is free: another node need not wait', async () => {
+test('a lock is available to other nodes as soon as its command exits', async () => {
   for (const node of NODES)
     expect(await cluster.murmur('lock', 'x', '--try', '--api', node, '--', 'true')).toMatchObject({
       code: 0,
@@ -109,7 +112,7 @@ test('with the end of the command the lock is free: another node need not wait',
 
 const lacks = missing.map((name) => `: ${name} is missing`).join()
 
-here(`under a lock they show the token of their user${lacks}`, async () => {
+here(`the examples send the API token, not the fencing token${lacks}`, async () => {
   const shown: (string | undefined)[] = []
   await withServer(
     ({ headers }, response) => {
@@ -126,7 +129,7 @@ here(`under a lock they show the token of their user${lacks}`, async () => {
   )
 })
 
-here(`they ask again where an agent refuses them, as one does that stops${lacks}`, async () => {
+here(`the examples reconnect after a stopping agent rejects them${lacks}`, async () => {
   const error = { code: 'api.closed', message: 'This agent stops.', next: '' }
   let asked = 0
   await withServer(
@@ -143,16 +146,19 @@ here(`they ask again where an agent refuses them, as one does that stops${lacks}
   )
 })
 
-here(`a row written by ${languages.join(' and ')}${lacks}`, async () => {
-  const agents = ['n1', 'n2'].map((name) => cluster.url(name).replace('http://', ''))
-  const create = 'keyspace create notes --replication dc1=3 --wait --api n1'.split(' ')
-  expect((await cluster.ask(...create)).code).toBe(0)
-  const says = languages.map((name) =>
-    name === 'Go' ? start(goExample(), ...agents) : start('python3', PYTHON, ...agents),
-  )
-  await until(() => says.every((said) => said().includes('listening to')))
-  await cluster.ask('local', 'kill', 'n3')
-  await until(() => says.every((said) => said().includes('n3 went down')))
-  const { out } = await cluster.ask('kv', 'get', 'notes', 'log', '--api', 'n1')
-  expect(out.match(/(?<=n3 went down, says )\w+/g)?.sort()).toEqual(languages)
-})
+here(
+  `the examples in ${languages.join(' and ')} each append to one row when a node dies${lacks}`,
+  async () => {
+    const agents = ['n1', 'n2'].map((name) => cluster.url(name).replace('http://', ''))
+    const create = 'keyspace create notes --replication dc1=3 --wait --api n1'.split(' ')
+    expect((await cluster.ask(...create)).code).toBe(0)
+    const says = languages.map((name) =>
+      name === 'Go' ? start(goExample(), ...agents) : start('python3', PYTHON, ...agents),
+    )
+    await until(() => says.every((said) => said().includes('listening to')))
+    await cluster.ask('local', 'kill', 'n3')
+    await until(() => says.every((said) => said().includes('n3 went down')))
+    const { out } = await cluster.ask('kv', 'get', 'notes', 'log', '--api', 'n1')
+    expect(out.match(/(?<=n3 went down, says )\w+/g)?.sort()).toEqual(languages)
+  },
+)

@@ -1,4 +1,7 @@
-/** `murmur top`: what is gravest stands first, all of it fits, and keys sort, scroll and end it. */
+/**
+ * Tests `murmur top`: the most severe finding comes first, the view fits the terminal, and keys
+ * sort and quit.
+ */
 import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { NodeStatus } from '../../src/cluster/reports/status.js'
@@ -54,8 +57,8 @@ function look(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}): Top
 
 const three = [nodeStatus(1), nodeStatus(2, { liveness: 'down' }), nodeStatus(3)]
 
-describe('the picture', () => {
-  test('says what is gravest and what to do, then who is away, what moves and what is locked', () => {
+describe('the top view', () => {
+  test('shows the most severe finding and its fix, then nodes, ring changes and locks', () => {
     const told = {
       doctor: found(DOWN, FROZEN),
       moves: { moves: [MOVE], intents: [] },
@@ -84,7 +87,7 @@ describe('the picture', () => {
     [3, 24],
     [300, 24],
     [300, 12],
-  ])('fits 80 columns with %i nodes in %i rows, those that are down first', (count, rows) => {
+  ])('fits %i nodes into 80 columns and %i rows, with down nodes first', (count, rows) => {
     const nodes = Array.from({ length: count }, (_, i) =>
       nodeStatus(i + 1, { hostId: `h${i}`, ...(i === count - 1 && { liveness: 'down' }) }),
     )
@@ -100,7 +103,7 @@ describe('the picture', () => {
     expect(lines.some((line) => line.includes(`of ${count} nodes`))).toBe(count > 3)
   })
 
-  test('does not say that all is well, nor who may be restarted, once the agent is silent', () => {
+  test('shows no health or restart claims once the agent is unreachable', () => {
     const told = look(three)
     const trouble = 'No agent answers at a:1, connection refused'
     const lines = renderTop({ ...told, seen: { ...told.seen, error: trouble } }, 80, 24, NO_COLOURS)
@@ -109,7 +112,7 @@ describe('the picture', () => {
     expect(lines.join(' ')).not.toMatch(/well|restart/)
   })
 
-  test('shows nodes also after most of those that were scrolled past have left', () => {
+  test('clamps the scroll offset if the node list shrinks', () => {
     const nodes = Array.from({ length: 30 }, (_, i) => nodeStatus(i + 1, { hostId: `h${i}` }))
     const lines = renderTop({ ...look(nodes), scrollOffset: 99 }, 80, 24, NO_COLOURS)
     expect(lines.filter((line) => line.startsWith('UN'))).toHaveLength(1)
@@ -117,7 +120,7 @@ describe('the picture', () => {
   })
 })
 
-describe('the command', () => {
+describe('murmur top', () => {
   const answers: Readonly<Record<string, unknown>> = {
     '/v1/status': clusterStatus(three, { epoch: 7 }),
     '/v1/doctor': found(DOWN),
@@ -131,7 +134,7 @@ describe('the command', () => {
     else json(response, answers[url] ?? story)
   }
 
-  test.each(['q', '\u0003'])('goes by its keys until %j, and gives the terminal back', (end) =>
+  test.each(['q', '\u0003'])('sorts on key presses, quits on %j and restores the terminal', (end) =>
     withServer(answer, async (address) => {
       const world = new FakeWorld()
       world.out.terminal = true
@@ -150,7 +153,7 @@ describe('the command', () => {
     }),
   )
 
-  test('takes an agent for silent that gives its status alone', () => {
+  test('marks the view out of date if only the status request succeeds', () => {
     let isBusy = false
     return withServer(
       (request, response) => {
@@ -174,7 +177,7 @@ describe('the command', () => {
     )
   })
 
-  test('is up to date at an agent that has no room for a further follower of events', () => {
+  test('stays up to date if the agent rejects the event subscription', () => {
     let refused = 0
     return withServer(
       (request, response) => {
@@ -196,7 +199,7 @@ describe('the command', () => {
     )
   })
 
-  test('prints once where nobody watches', () =>
+  test('prints once if the output is not a terminal', () =>
     withServer(answer, async (address) => {
       const world = new FakeWorld()
       expect(await runCli(['top', '--api', address], world)).toBe(0)
@@ -206,7 +209,7 @@ describe('the command', () => {
       expect(world.out.text).not.toContain('Sort')
     }))
 
-  test('shows the others where the agent has no story of one that is away', () =>
+  test('still lists a down node if the explain request for it fails', () =>
     withServer(
       (request, response) => {
         if (request.url?.startsWith('/v1/explain/') !== true) return answer(request, response)

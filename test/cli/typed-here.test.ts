@@ -1,4 +1,7 @@
-/** Commands that an agent advises ask the agent that the reader has asked, whatever the usual one is. */
+/**
+ * Commands suggested in an agent's advice get the user's `--api` flag, so that they reach the same
+ * agent instead of the default one.
+ */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import {
@@ -16,7 +19,7 @@ import { clusterStatus, FakeWorld, id, json, nodeStatus, withServer } from './fa
 const typedHere = (text: string, api?: string): string =>
   renderReceivedAdvice(text, createCommandStyle(api))
 
-/** The names of all commands that do something, each with whether it asks an agent. */
+/** Lists all leaf commands, each with whether it accepts `--api`. */
 function commandsOf(
   command: Command,
   path: readonly string[] = [],
@@ -30,7 +33,7 @@ function commandsOf(
 }
 
 test.each(commandsOf(buildProgram(new FakeWorld())))(
-  'murmur %s: asks an agent: %s',
+  'advice for murmur %s gets --api only if the command contacts an agent (%s)',
   (name, asks) => {
     expect(typedHere(`Run \`murmur ${name}\`.`, '10.0.0.1:7980').includes('--api')).toBe(
       asks && name !== 'agent',
@@ -38,7 +41,7 @@ test.each(commandsOf(buildProgram(new FakeWorld())))(
   },
 )
 
-test('what is typed elsewhere stays as it is', () => {
+test('commands meant for another host get no --api', () => {
   const { steps } = createAdvice(
     { do: 'run', argv: ['murmur', 'remove', 'n3'] },
     { do: 'run', argv: ['murmur', 'doctor'], on: 'n3' },
@@ -58,7 +61,7 @@ test('what is typed elsewhere stays as it is', () => {
   ])
 })
 
-test('what names an agent, or is for the host with the keyring, stays as it is', () => {
+test("commands that already have --api, or need the keyring's host, are unchanged", () => {
   for (const text of [
     'with the CODE that `murmur cluster code` shows on another host.',
     'Start it again: `murmur cluster code` shows the CODE on another host.',
@@ -70,23 +73,23 @@ test('what names an agent, or is for the host with the keyring, stays as it is',
   expect(typedHere('Run `murmur remove n3`: data is lost.', undefined)).not.toContain('--api')
 })
 
-test('the agent is found in the call', () => {
+test('the --api value is extracted from the arguments, ignoring those after --', () => {
   expect(findApiFlag(['doctor', '--api', 'n2'])).toBe('n2')
   expect(findApiFlag(['doctor', '--api=n2'])).toBe('n2')
-  // The last one is asked, as after an alias that has one.
+  // The last --api wins, so that a user can override one set by a shell alias.
   expect(findApiFlag(['doctor', '--api', 'n1', '--api', 'n2'])).toBe('n2')
   expect(findApiFlag(['doctor', '--api', 'n1', '--api=n2'])).toBe('n2')
   expect(findApiFlag(['lock', 'a', '--', 'curl', '--api', 'n2'])).toBeUndefined()
 })
 
-test('an empty --api is as none, so MURMUR_API counts', () => {
+test('an empty --api falls back to MURMUR_API', () => {
   const world = new FakeWorld()
   world.env = { MURMUR_API: '10.0.0.1:7980' }
   expect(resolveTargetUrl('', world)).toBe('http://10.0.0.1:7980')
   expect(typedHere('See `murmur moves`.', '')).toBe('See `murmur moves`.')
 })
 
-describe('what a command prints', () => {
+describe('--api in command output', () => {
   const advice = createAdvice(
     { do: 'run', argv: ['murmur', 'remove', 'n3'] },
     { do: 'run', argv: ['murmur', 'info'], on: 'n3' },
@@ -119,7 +122,10 @@ describe('what a command prints', () => {
     '/v1/repair': { told: ['n1'], silent: [] },
   }
 
-  /** The commands in what it has printed, with API for the address. @param columns of a terminal; 0: a pipe */
+  /**
+   * Runs a command and returns the commands quoted in its output, with the address replaced by API.
+   * @param columns terminal width, or 0 for a pipe
+   */
   async function advised(words: string, columns: number): Promise<string[]> {
     const world = new FakeWorld()
     Object.assign(world.out, { terminal: columns > 0, columns })
@@ -166,11 +172,14 @@ describe('what a command prints', () => {
     ['repair now', 0, ['`murmur repair status --api API`']],
     ['rebalance --dry-run', 0, both],
     ['rebalance', 0, ['`murmur moves --api API`', ...both]],
-  ])('murmur %s in %i columns', async (words, columns, commands) => {
-    expect(await advised(words, columns)).toEqual(commands)
-  })
+  ])(
+    'is added to advice but not to user data by murmur %s at %i columns',
+    async (words, columns, commands) => {
+      expect(await advised(words, columns)).toEqual(commands)
+    },
+  )
 
-  test('murmur doctor, wherever a terminal breaks the line', async () => {
+  test('is added by murmur doctor wherever the line wraps', async () => {
     for (let columns = 30; columns < 70; columns += 4)
       expect(await advised('doctor', columns)).toEqual(both)
   })
@@ -180,19 +189,22 @@ test.each([
   'config set logLevel debug --node n2',
   'config reset logLevel --node n2',
   'config get --node n2',
-])('murmur %s is advised whole for the host of an agent that cannot be asked', (words) => {
-  const member = {
-    ...{ hostId: id('2'), name: 'n2', address: '10.0.0.2:7946', dc: 'dc1', rack: 'r1' },
-    ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
-    ...{ ring: null, self: false, facts: [] },
-  }
-  const story = { node: 'n2', hostId: id('2'), verdict: 'up', since: null, evidence: [] }
-  return withServer(
-    ({ url }, response) => json(response, url === '/v1/gossip' ? { members: [member] } : story),
-    async (api) => {
-      const world = new FakeWorld()
-      expect(await runCli([...words.split(' '), '--api', api], world)).toBe(1)
-      expect(world.err.text).toContain(`Run \`murmur ${words}\` on its host`)
-    },
-  )
-})
+])(
+  "murmur %s suggests the full command for the target's host if its API is unreachable",
+  (words) => {
+    const member = {
+      ...{ hostId: id('2'), name: 'n2', address: '10.0.0.2:7946', dc: 'dc1', rack: 'r1' },
+      ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
+      ...{ ring: null, self: false, facts: [] },
+    }
+    const story = { node: 'n2', hostId: id('2'), verdict: 'up', since: null, evidence: [] }
+    return withServer(
+      ({ url }, response) => json(response, url === '/v1/gossip' ? { members: [member] } : story),
+      async (api) => {
+        const world = new FakeWorld()
+        expect(await runCli([...words.split(' '), '--api', api], world)).toBe(1)
+        expect(world.err.text).toContain(`Run \`murmur ${words}\` on its host`)
+      },
+    )
+  },
+)

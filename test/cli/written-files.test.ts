@@ -1,7 +1,8 @@
 /**
- * Files that the pages tell people to write, as their shells write them: `>` of Windows PowerShell 5 makes
- * UTF-16 with a mark, `>>` adds that to any file, and cmd adds UTF-8 to it. All are read alike, and none
- * of them may take the memory or the stack of who reads it.
+ * Tests files that the docs tell users to create, in the encodings that their shells produce. In
+ * Windows PowerShell 5, `>` writes UTF-16 with a byte-order mark and `>>` appends UTF-16 to any
+ * file, while cmd appends UTF-8. All must be read the same way, and no file may exhaust the
+ * parser's memory or stack.
  */
 import { afterAll, beforeEach, describe, expect, test } from '@jest/globals'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -33,7 +34,10 @@ afterAll(() => rmSync(folder, { recursive: true }))
 
 const call = (words: string): Promise<number> => runCli(words.split(' '), world)
 const crlf = (text: string): string => text.replaceAll('\n', '\r\n')
-/** In the way of each shell, the first part with `>` and the second with `>>`. */
+/**
+ * How each shell encodes a file whose first part is written with `>` and whose second is appended
+ * with `>>`.
+ */
 const shells: readonly (readonly [string, (first: string, more?: string) => Buffer])[] = [
   ['PowerShell', (text, more = '') => Buffer.from(`\ufeff${crlf(text + more)}`, 'utf16le')],
   [
@@ -46,7 +50,7 @@ const shells: readonly (readonly [string, (first: string, more?: string) => Buff
       Buffer.concat([Buffer.from(`\ufeff${crlf(text)}`, 'utf16le'), Buffer.from(crlf(more))]),
   ],
   [
-    'an editor with a mark',
+    'an editor that adds a byte-order mark',
     (text, more = '') => Buffer.from(`\ufeff${crlf(text)}\ufeff${crlf(more)}`),
   ],
 ]
@@ -59,8 +63,8 @@ function load(config: string): Promise<Loaded> {
   })
 }
 
-describe.each(shells)('written by %s', (_, written) => {
-  test('a configuration', async () => {
+describe.each(shells)('files written by %s', (_, written) => {
+  test('are accepted as a configuration', async () => {
     for (const [name, text, more] of [
       ['a.yaml', 'name: Zoë\n', 'rack: r7\n'],
       ['a.json', '{ "name": "Zoë",\n', '"rack": "r7" }\n'],
@@ -70,7 +74,7 @@ describe.each(shells)('written by %s', (_, written) => {
     }
   })
 
-  test('a keyring and a tokens file, to which the command then adds', async () => {
+  test('are accepted as a keyring or tokens file, and can be appended to', async () => {
     const [one, two] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
     writeFileSync(file('keyring'), written(one ?? '', two), { mode: 0o600 })
     expect(await call(`key new ${file('keyring')}`)).toBe(0)
@@ -82,7 +86,7 @@ describe.each(shells)('written by %s', (_, written) => {
     expect([grants.map(({ name }) => name), problems]).toEqual([['alice', 'bob', 'carol'], []])
   })
 
-  test('a token, and a certificate with its key', async () => {
+  test('are accepted as an API token, a certificate and a key', async () => {
     writeFileSync(file('token'), written('murmur_abc\n'))
     expect(readUserToken({ [TOKEN_VARIABLE]: file('token') })).toBe('murmur_abc')
     writeFileSync(file('cert.pem'), written(`${initialPem.cert}\n`))
@@ -92,7 +96,7 @@ describe.each(shells)('written by %s', (_, written) => {
     certificate.close()
   })
 
-  test('a scenario and a topology', async () => {
+  test('are accepted as a scenario and a topology', async () => {
     writeFileSync(file('s.yaml'), written('nodes: 2\n', 'steps: []\ntrouble: 1s\ncalm: 1s\n'))
     expect([await call('simulate s.yaml'), world.err.text]).toEqual([0, ''])
     writeFileSync(
@@ -109,13 +113,13 @@ describe.each(shells)('written by %s', (_, written) => {
 test.each([
   ['snapshot save plain/x --api 127.0.0.1:2', 'Cannot reach an agent'],
   ['key new FOLDER', 'is a directory'],
-])('murmur %s says in a sentence why it cannot', async (call, said) => {
+])('murmur %s fails with a clear message', async (call, said) => {
   writeFileSync(file('plain'), '')
   const words = call.split(' ').map((word) => (word === 'FOLDER' ? folder : word))
   expect([await runCli(words, world), world.err.text]).toEqual([1, expect.stringContaining(said)])
 })
 
-test('a tokens file that is no UTF-8 is named, with what to do', async () => {
+test('a tokens file that is not UTF-8 gets an error with the fix', async () => {
   writeFileSync(file('latin'), Buffer.from('zoë read\n', 'latin1'))
   for (const words of ['list', 'new'])
     expect(await call(`access ${words} ${file('latin')}${words === 'new' ? ' al' : ''}`)).toBe(1)
@@ -123,7 +127,7 @@ test('a tokens file that is no UTF-8 is named, with what to do', async () => {
   expect(world.err.text.match(says)).toHaveLength(2)
 })
 
-describe('a file that no parser should be given', () => {
+describe('a file that would exhaust the parser', () => {
   const nested = '['.repeat(200_000)
   const laughs = ['b', 'c', 'd', 'e', 'f', 'g', 'h'].map((name, i) => {
     return `${name}: [${Array.from({ length: 9 }, () => `*${'abcdefg'[i]}`).join()}]\n`.replace(
@@ -139,15 +143,19 @@ describe('a file that no parser should be given', () => {
       Array.from({ length: 300 }, (_, i) => `${' '.repeat(i)}a:\n`).join(''),
       'it is nested more than 100 levels',
     ],
-    ['that holds itself', 'seeds: &a [*a]\n', 'it is nested more than 100 levels'],
-    ['that holds itself twice', 'seeds: &a [*a, *a]\n', 'it is nested more than 100 levels'],
-    ['of aliases', `a: &a [1, 2]\n${laughs.join('')}`, 'the YAML aliases expand to more than 100'],
+    ['that refers to itself', 'seeds: &a [*a]\n', 'it is nested more than 100 levels'],
+    ['that refers to itself twice', 'seeds: &a [*a, *a]\n', 'it is nested more than 100 levels'],
+    [
+      'with exponential aliases',
+      `a: &a [1, 2]\n${laughs.join('')}`,
+      'the YAML aliases expand to more than 100',
+    ],
     [
       'too large',
       '#'.repeat(MAX_CONFIGURATION_BYTES + 1),
       `it is larger than ${MAX_CONFIGURATION_BYTES} bytes`,
     ],
-  ])('is named: %s', async (_, text, says) => {
+  ])('is rejected with the reason: YAML %s', async (_, text, says) => {
     writeFileSync(file('bad.yaml'), text)
     expect(await load('bad.yaml')).toEqual({
       kind: 'refused',
@@ -158,7 +166,7 @@ describe('a file that no parser should be given', () => {
     expect(world.err.text).toContain(says)
   })
 
-  test('as JSON too', async () => {
+  test('is rejected if it is deeply nested JSON', async () => {
     writeFileSync(file('bad.json'), `{ "a": ${nested}${']'.repeat(200_000)} }`)
     expect(await load('bad.json')).toMatchObject({ kind: 'refused' })
     expect(await call('plan ownership --topology bad.json')).toBe(2)

@@ -1,4 +1,6 @@
-/** The address of an agent as people give it: what is one, and what only looks like one. */
+/**
+ * Tests how a user-supplied agent address is normalized to a URL, and which inputs are rejected.
+ */
 import { expect, test } from '@jest/globals'
 import { parseAgentUrl } from '../../src/client/address.js'
 
@@ -10,20 +12,20 @@ test.each([
   ['http://host:1/', 'http://host:1'],
   ['HTTP://host:1', 'http://host:1'],
   ['Https://host', 'https://host'],
-  // An agent behind a proxy that gives it a path.
+  // An agent behind a reverse proxy with a path prefix.
   ['https://host/murmur/', 'https://host/murmur'],
   ['unix:/run/murmur.sock', 'unix:/run/murmur.sock'],
-])('%s is %s', (given, url) => {
+])('agentUrl normalizes %s to %s', (given, url) => {
   expect(parseAgentUrl(given)).toBe(url)
 })
 
 test.each([
   ...['', 'http://', '::::', '::1', 'host]', '[::1', 'host:x', 'unix:name'],
-  // A port alone, which a URL would take for a number that stands for four.
+  // A bare port, which the URL parser would read as an IPv4 address in integer form.
   ...['7980', '80'],
   ...['localhost/', 'host:1/', 'host/path:1', 'host\\path', 'host?a=1', 'host#a'],
   ...['ftp://host', 'ftp://host:1', 'file:///host', 'mailto:me@host', 'http:/host'],
   ...['http://host:1?', 'http://host:1/?a=1', 'http://host:1/#a'],
-])('%j is no address', (given) => {
+])('agentUrl rejects %j', (given) => {
   expect(parseAgentUrl(given)).toBeUndefined()
 })

@@ -1,11 +1,17 @@
-/** Played agents that refuse what they like, each for a reason of its own: whoever can answer is found. */
+/**
+ * Tests the client's failover with stub agents that fail in different ways. The client must find an
+ * agent that can serve the request.
+ */
 import { expect, jest, test } from '@jest/globals'
 import fc from 'fast-check'
 import { API_METADATA_KEY } from '../../src/client/address.js'
 import { HOST_ID_HEADER } from '../../src/client/identity-headers.js'
 import { Client } from '../../src/client/index.js'
 
-/** What an agent does with a request for a row. */
+/**
+ * How a stub agent responds to a row request: success, an HTTP status with an error code, or a
+ * connection error.
+ */
 const moods = {
   answers: undefined,
   'is new': [409, 'ring.none'],
@@ -19,7 +25,7 @@ type Mood = keyof typeof moods
 const json = (status: number, body: object): Response =>
   new Response(JSON.stringify(body), { status, headers: { 'content-type': 'application/json' } })
 
-/** @param unlike what is otherwise of some members, by their place */
+/** @param unlike field overrides for members, by index */
 function gossipOf(count: number, asked: number, unlike: readonly object[] = []): object {
   const member = (place: number): object => {
     const text = `127.0.0.1:${place + 1}`
@@ -35,14 +41,14 @@ function gossipOf(count: number, asked: number, unlike: readonly object[] = []):
 const row = { keyspace: 'k', key: 'x', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
 const read = { ...row, found: true, value: 'v', encoding: 'utf8' }
 
-/** Agents on ports 1, 2 and so on, in the mood that is set last. */
+/** Stub agents on ports 1, 2 and so on, served through a fake `fetch`. */
 class Played {
   moods: readonly Mood[] = []
-  /** How gossip tells of them. */
+  /** Overrides for each agent's entry in the gossip response. */
   unlike: readonly object[] = []
-  /** The host ids of those who listen, unless that is their place. */
+  /** The host ID of the agent actually listening on each port. Defaults to its index. */
   hostIds: readonly string[] = []
-  /** The ports of those that have written. */
+  /** The port of the agent that applied each write, in order. */
   readonly writers: number[] = []
 
   readonly fetch = (url: string | URL | Request, init?: RequestInit): Promise<Response> => {
@@ -70,7 +76,7 @@ class Played {
 
 const mood = fc.constantFrom(...(Object.keys(moods) as Mood[]))
 
-test('a request is answered as long as any agent that is known can, and written once', async () => {
+test('a request succeeds if any known agent can serve it, and a write is applied once', async () => {
   const round = fc.record({ all: fc.array(mood, { minLength: 4, maxLength: 4 }), able: fc.nat(3) })
   await fc.assert(
     fc.asyncProperty(fc.array(round, { minLength: 1, maxLength: 6 }), async (rounds) => {
@@ -78,7 +84,7 @@ test('a request is answered as long as any agent that is known can, and written 
       played.moods = Array.from({ length: 4 }, () => 'answers')
       const client = new Client({ agents: '127.0.0.1:1', fetch: played.fetch })
       await client.get('k', 'x')
-      // The client asks for the other agents behind its answer.
+      // Let the client finish discovering the other agents in the background.
       await new Promise((resolve) => setImmediate(resolve))
       for (const { all, able } of rounds) {
         played.moods = all.map((each, place) => (place === able ? 'answers' : each))
@@ -91,21 +97,21 @@ test('a request is answered as long as any agent that is known can, and written 
   )
 })
 
-test('where none can, the reason of one that is there is told, before that another is gone', async () => {
+test("if all agents fail, an agent's own error is reported in preference to a connection error", async () => {
   const played = new Played()
   played.moods = ['is new', 'is gone']
   const client = new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch: played.fetch })
   await expect(client.get('k', 'x')).rejects.toMatchObject({ code: 'ring.none' })
 })
 
-test('an agent without room says so, also where 503 is an answer of the route', async () => {
+test('api.full is thrown even on a route where 503 is a normal response', async () => {
   const played = new Played()
   played.moods = ['is full']
   const client = new Client({ agents: '127.0.0.1:1', fetch: played.fetch })
   await expect(client.mayStop()).rejects.toMatchObject({ code: 'api.full' })
 })
 
-test('waits for the agent for as long as that may wait for the replicas', async () => {
+test('the request timeout extends to cover a longer replica timeout', async () => {
   const slow: typeof fetch = (_, init) =>
     new Promise((resolve, reject) => {
       setTimeout(() => resolve(json(200, row)), 25_000)
@@ -122,7 +128,7 @@ test('waits for the agent for as long as that may wait for the replicas', async 
   }
 })
 
-test('whoever stops following at a gap leaves no stream open', async () => {
+test('closing the event iterator at a gap leaves no stream open', async () => {
   let [streams, open] = [0, 0]
   const played = new Played()
   const streaming: typeof fetch = (url, init) => {
@@ -138,7 +144,7 @@ test('whoever stops following at a gap leaves no stream open', async () => {
   expect(open).toBe(0)
 })
 
-test('a stamp from a time when the clocks were far ahead keeps a client from one write only', async () => {
+test('a remembered timestamp that is too far ahead fails only one write', async () => {
   const fetch = (url: string | URL | Request): Promise<Response> => {
     const { pathname, searchParams } = new URL(url instanceof Request ? url.url : url)
     if (pathname === '/v1/gossip') return Promise.resolve(json(200, gossipOf(1, 0)))
@@ -151,7 +157,7 @@ test('a stamp from a time when the clocks were far ahead keeps a client from one
   expect(await client.put('k', 'x', 'v')).toMatchObject(row)
 })
 
-/** The agent on port 1 is played by `first`, the one on port 2 does what it is asked for. */
+/** Creates a client for two agents: `first` serves port 1, and a healthy stub serves port 2. */
 function beside(first: typeof fetch, timeout?: number): Client {
   const played = new Played()
   played.moods = ['answers', 'answers']
@@ -169,7 +175,7 @@ const standingStill: typeof fetch = (_, init) =>
     init?.signal?.addEventListener('abort', () => reject(new Error('aborted')))
   })
 
-test('after a write that got no answer the next one goes to another agent', async () => {
+test('after a write times out, the next write goes to another agent', async () => {
   const client = beside(standingStill, 1)
   await expect(client.put('k', 'x', 'v')).rejects.toMatchObject({ code: 'agent.silent' })
   expect(await client.put('k', 'x', 'v')).toEqual(row)
@@ -178,21 +184,21 @@ test('after a write that got no answer the next one goes to another agent', asyn
 test.each([
   ['speaks no HTTPS', Object.assign(new Error('TLS'), { code: 'ERR_SSL_WRONG_VERSION_NUMBER' })],
   [
-    'has a certificate of tomorrow',
+    'has a certificate that is not yet valid',
     Object.assign(new Error('TLS'), { code: 'CERT_NOT_YET_VALID' }),
   ],
   ['has a port that `fetch` refuses', new Error('bad port')],
-])('an agent that %s has heard nothing of a write, so another is asked', async (_, cause) => {
+])('a write fails over if the agent %s, since nothing was sent', async (_, cause) => {
   const client = beside(() => Promise.reject(new TypeError('fetch failed', { cause })))
   expect(await client.put('k', 'x', 'v')).toEqual(row)
 })
 
-test('a lock is asked of another agent when the first dies before it has said anything of it', async () => {
+test('a lock request fails over if the agent disconnects before reporting on it', async () => {
   const client = beside(() => Promise.resolve(new Response('{"event":"beat"}\n')))
   expect((await client.lock('a')).token).toBe(2)
 })
 
-test('for a lock an agent that stands still is waited for no longer than `timeout`', async () => {
+test('a lock request fails over from a hung agent after `timeout`', async () => {
   jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask', 'setImmediate'] })
   try {
     const granted = jest.fn()
@@ -204,22 +210,22 @@ test('for a lock an agent that stands still is waited for no longer than `timeou
   }
 })
 
-test('a wait for a lock that is longer than agents count has no end', async () => {
+test("a lock wait beyond the agent's maximum is sent as unlimited", async () => {
   const first = jest.fn<typeof fetch>(() => Promise.reject(new Error('no answer')))
   await beside(first).lock('a', { wait: Number.MAX_SAFE_INTEGER })
   expect(first.mock.calls[0]?.[0]).toBe('http://127.0.0.1:1/v1/locks/a')
 })
 
 test.each([
-  ['not to a stranger at an address that it was told', { hostIds: ['0', 'stranger'] }, 3],
+  ['not to a different node at a discovered address', { hostIds: ['0', 'stranger'] }, 3],
   ['to one of the same datacenter first', { unlike: [{}, { dc: 'far' }] }, 3],
   ['to one on another address of loopback', { unlike: [{}, { address: '127.0.0.2:2' }] }, 2],
   [
-    'also where its agent was cut off from all',
+    'even if that agent saw all others as down',
     { unlike: [{}, { liveness: 'down' }, { liveness: 'down' }] },
     2,
   ],
-])('a client whose agent is gone turns to another: %s', async (_, how, port) => {
+])('the client fails over from an unreachable agent: %s', async (_, how, port) => {
   const played = Object.assign(new Played(), how)
   played.moods = ['answers', 'answers', 'answers']
   const client = new Client({ agents: '127.0.0.1:1', fetch: played.fetch })
@@ -230,7 +236,7 @@ test.each([
   expect(played.writers).toEqual([port])
 })
 
-test('a client that heard of the cluster from a minority of two knows the others too', async () => {
+test('a client also discovers the agents that its first agent sees as down', async () => {
   const played = new Played()
   played.moods = ['answers', 'answers', 'answers', 'answers']
   played.unlike = [{}, { liveness: 'down' }, { liveness: 'down' }]
@@ -250,9 +256,9 @@ const secure = [
 ]
 
 test.each([
-  ['says so is asked by HTTPS', { facts: secure }, 2],
-  ['is too old to say so is passed over', {}, 3],
-])('an agent that speaks HTTPS and %s, with no token in the clear', async (_, told, port) => {
+  ['advertises its scheme', { facts: secure }, 2],
+  ['is too old to advertise its scheme', {}, 3],
+])('no token is sent in plain text to an HTTPS agent that %s', async (_, told, port) => {
   const played = new Played()
   played.moods = ['answers', 'answers', 'answers']
   played.unlike = [{}, told]
@@ -271,7 +277,7 @@ test.each([
   expect([readable.flat(), played.writers]).toEqual([[], [port]])
 })
 
-test('an agent that is set up anew, and has met nobody, does not make a client forget the others', async () => {
+test('a reinstalled agent with no peers does not make the client forget the other agents', async () => {
   const played = new Played()
   played.moods = ['answers', 'answers']
   played.unlike = [{ ring: { epoch: 1, digest: 'd' } }]
@@ -290,7 +296,7 @@ test('an agent that is set up anew, and has met nobody, does not make a client f
   expect(played.writers).toEqual([2])
 })
 
-test('a watch goes on over an agent that starts anew, and is in no ring for a moment', async () => {
+test('a watch continues while a restarted agent briefly has no ring', async () => {
   const recordOf = (epoch: number): Response =>
     new Response(
       `id: ${epoch}\nevent: record\ndata: ${JSON.stringify({ epoch, digest: '', why: [], members: [] })}\n\n`,
@@ -307,22 +313,25 @@ test('a watch goes on over an agent that starts anew, and is in no ring for a mo
   await records.return(undefined)
 })
 
-test.each(['ring.none', 'kv.busy'])('a batch whose rows all get %s goes on', async (code) => {
-  const refused = { error: { code, message: '', next: '' } }
-  const resultsOf = (...answers: readonly object[][]) => {
-    const fetch = (url: string | URL | Request): Promise<Response> => {
-      const { port } = new URL(url instanceof Request ? url.url : url)
-      return Promise.resolve(json(200, { results: answers[Number(port) - 1] }))
+test.each(['ring.none', 'kv.busy'])(
+  'a batch fails over only if all its rows fail with %s',
+  async (code) => {
+    const refused = { error: { code, message: '', next: '' } }
+    const resultsOf = (...answers: readonly object[][]) => {
+      const fetch = (url: string | URL | Request): Promise<Response> => {
+        const { port } = new URL(url instanceof Request ? url.url : url)
+        return Promise.resolve(json(200, { results: answers[Number(port) - 1] }))
+      }
+      const client = new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch })
+      return client.batch('k', { delete: ['x', 'y'] })
     }
-    const client = new Client({ agents: ['127.0.0.1:1', '127.0.0.1:2'], fetch })
-    return client.batch('k', { delete: ['x', 'y'] })
-  }
-  expect(await resultsOf([refused, refused], [row, row])).toEqual([row, row])
-  expect(await resultsOf([refused, refused], [refused, refused])).toEqual([refused, refused])
-  expect(await resultsOf([refused, row], [row, row])).toEqual([refused, row])
-})
+    expect(await resultsOf([refused, refused], [row, row])).toEqual([row, row])
+    expect(await resultsOf([refused, refused], [refused, refused])).toEqual([refused, refused])
+    expect(await resultsOf([refused, row], [row, row])).toEqual([refused, row])
+  },
+)
 
-test('an agent whose proxy answers in its place is silent: a read is repeated, and a write is not', async () => {
+test('after a proxy error, a read is retried on another agent but a write is not', async () => {
   const proxy = (): Promise<Response> => Promise.resolve(new Response('Gone', { status: 502 }))
   expect(await beside(proxy).get('k', 'x')).toEqual(read)
   const client = beside(proxy)
@@ -330,7 +339,7 @@ test('an agent whose proxy answers in its place is silent: a read is repeated, a
   expect(await client.put('k', 'x', 'v')).toEqual(row)
 })
 
-test('a program that only follows events learns of agents that come later', async () => {
+test('a client that only follows events discovers agents that join later', async () => {
   const played = new Played()
   played.moods = ['answers']
   const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
@@ -364,13 +373,13 @@ test('a program that only follows events learns of agents that come later', asyn
   }
 })
 
-test('a long note is cut, and not sent in a path that no agent takes', async () => {
+test('a long lock note is truncated to fit the request path', async () => {
   const first = jest.fn<typeof fetch>(() => Promise.reject(new Error('no answer')))
   await beside(first).lock('a', { note: 'x'.repeat(20_000) })
   expect(first.mock.calls[0]?.[0]).toBe(`http://127.0.0.1:1/v1/locks/a?note=${'x'.repeat(200)}`)
 })
 
-test('the line end behind a token is not sent: at a Unix socket no request could be made', async () => {
+test('a trailing newline is stripped from the API token', async () => {
   const given = jest.fn<typeof fetch>(() => Promise.resolve(json(200, { alive: true })))
   await new Client({ agents: '127.0.0.1:1', token: 'word\n', fetch: given }).alive()
   expect(given.mock.calls[0]?.[1]?.headers).toEqual({ authorization: 'Bearer word' })

@@ -1,4 +1,4 @@
-/** The client without an agent, over agents that run: what it asks, of whom, and when one is gone. */
+/** Tests the standalone HTTP client against real agents: requests, agent selection and failover. */
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals'
 import { getEventListeners, once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -17,7 +17,7 @@ import { PlayedAgent, say } from '../cli/played-agent.js'
 import { until } from '../until.js'
 
 let folder = ''
-/** n1, n2 and n3, of which the first is stopped by the last test. */
+/** n1, n2 and n3. A late test stops n1. */
 const agents: Agent[] = []
 
 beforeAll(async () => {
@@ -44,15 +44,15 @@ const isAbsence = (error: unknown): boolean =>
 
 const apiOf = (index: number): string => at(agents, index).api
 
-test('has a method for every route', () => {
-  // A lock is given back, and its stream ended, by what `lock` gives; a session is many of them.
+test('the client has a method for every API route', () => {
+  // Unlocking is a method of the object that `lock` returns, and a session only multiplexes locks.
   const within = ['unlock', 'session']
   const forOthers = ['snapshot', 'rights', 'dashboard', 'runbook', 'scrapeTargets']
   const names = Object.values(routes).map(({ name }) => name)
   expect(names.filter((name) => !(name in Client.prototype))).toEqual([...within, ...forOthers])
 })
 
-test('reads and writes rows, also in batches', async () => {
+test('the client reads and writes rows, singly and in batches', async () => {
   const client = new Client({ agents: apiOf(0) })
   expect(await client.put('shop', 'a/b', 'grüße')).toMatchObject({ key: 'a/b', missed: [] })
   expect(await client.get('shop', 'a/b')).toMatchObject({ found: true, value: 'grüße' })
@@ -71,7 +71,7 @@ test('reads and writes rows, also in batches', async () => {
   })
   const read = await client.batch('shop', { get: ['c', 'd', 'bytes'] })
   expect(read.map((row) => ('value' in row ? row.value : row))).toEqual(['1', '2', null])
-  // No URL can name the row `.`.
+  // The key `.` cannot be a URL path segment, so it needs a batch.
   await client.batch('shop', { put: [['.', '3']] })
   expect(await client.batch('shop', { delete: ['.'] })).toMatchObject([{ key: '.', missed: [] }])
   const before = await client.traffic()
@@ -86,26 +86,26 @@ test('reads and writes rows, also in batches', async () => {
   })
 })
 
-test('watches from epoch 0, which is before the first record', async () => {
+test('a watch from epoch 0 starts at the first record', async () => {
   const records = new Client({ agents: apiOf(0) }).watch({ from: 0 })
   expect((await records.next()).value).toMatchObject({ epoch: 1 })
   await records.return(undefined)
 })
 
-test('a leave that names no node is never that of another agent than the first', async () => {
+test('a leave without a node name never fails over to another agent', async () => {
   const client = new Client({ agents: [`unix:${join(folder, 'gone.sock')}`, apiOf(1)] })
   await expect(client.preview({ kind: 'leave' })).rejects.toMatchObject({ code: 'agent.absent' })
   await expect(client.change({ kind: 'leave' })).rejects.toMatchObject({ code: 'agent.absent' })
   expect((await client.preview({ kind: 'leave', node: 'n3' })).why).toEqual(expect.any(String))
 })
 
-test('takes Infinity for no limit of time', async () => {
+test('Infinity is accepted as an unlimited timeout or lock wait', async () => {
   const client = new Client({ agents: apiOf(0), timeout: Infinity })
   expect(await client.put('shop', 'patient', '1', { level: 'ALL' })).toMatchObject({ missed: [] })
   await (await client.lock('patient', { wait: Infinity })).release()
 })
 
-test('a lock is given back although the token cannot be read at that moment', async () => {
+test('a lock is released even if the API token file is unreadable at that moment', async () => {
   const client = new Client({ agents: apiOf(0) })
   const lock = await client.lock('rotated')
   const former = process.env[TOKEN_VARIABLE]
@@ -114,14 +114,14 @@ test('a lock is given back although the token cannot be read at that moment', as
   await (await client.lock('rotated')).release()
 })
 
-test('refuses names that no URL can hold', async () => {
+test('keys and lock names that cannot be URL path segments are rejected', async () => {
   const client = new Client({ agents: apiOf(0) })
   for (const name of ['', '.', '..', '\ud800'])
     await expect(client.put('shop', name, 'x')).rejects.toMatchObject({ code: 'request.unknown' })
   await expect(client.lock('..')).rejects.toMatchObject({ code: 'request.unknown' })
 })
 
-test('writes what released clients wrote of other things than text and bytes', async () => {
+test('values other than strings and bytes are stored as released clients stored them', async () => {
   const client = new Client({ agents: apiOf(0) })
   const written = async (value: unknown): Promise<string | undefined> => {
     await client.put('shop', 'any', value as string)
@@ -135,7 +135,7 @@ test('writes what released clients wrote of other things than text and bytes', a
   expect(await written(17)).toBe('17')
 })
 
-test('warns once of each mistake that a program in JavaScript makes, and goes on', async () => {
+test('each kind of type mistake by a JavaScript caller causes one warning and no error', async () => {
   const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
   const client = new Client({ agents: apiOf(0) })
   const promise = Promise.resolve('x') as unknown as string
@@ -152,7 +152,7 @@ test('warns once of each mistake that a program in JavaScript makes, and goes on
   ])
 })
 
-test('gives up at once when a signal aborts, whatever the reason', async () => {
+test('a lock request ends immediately on abort, whatever the abort reason', async () => {
   const server = createServer((_, response) => response.end('{"alive":true}')).listen(
     0,
     '127.0.0.1',
@@ -166,13 +166,13 @@ test('gives up at once when a signal aborts, whatever the reason', async () => {
   const stop = new AbortController()
   const gone = await client.alive().catch((error: unknown) => error)
   expect(isAbsence(gone)).toBe(true)
-  // It would wait for an agent that may be restarting.
+  // Without the abort, this would keep waiting for the agent to restart.
   const waits = client.lock('nightly', { signal: stop.signal })
   setTimeout(() => stop.abort(gone), 50)
   expect(await Promise.race([waits.catch(() => 'given up'), sleep(3000, 'waits')])).toBe('given up')
 })
 
-test('listens once to a signal that many calls share: Node warns of a leak from 11 on', async () => {
+test("calls that share a signal add one listener, avoiding Node's leak warning", async () => {
   const client = new Client({ agents: apiOf(0) })
   const stop = new AbortController()
   const held = await client.lock('shared')
@@ -192,7 +192,7 @@ test('listens once to a signal that many calls share: Node warns of a leak from 
   await held.release()
 })
 
-test('holds a lock, and gives it back', async () => {
+test('a lock excludes other clients until it is released', async () => {
   const one = new Client({ agents: apiOf(0) })
   const other = new Client({ agents: apiOf(1) })
   const lock = await one.lock('nightly', { note: 'the first' })
@@ -202,12 +202,15 @@ test('holds a lock, and gives it back', async () => {
   const second = await next
   expect(second.token).toBeGreaterThan(lock.token)
   await second.release()
-  // Whoever gave it back has not lost it.
+  // A released lock must not be reported as lost.
   expect([lock.signal.aborted, second.signal.aborted]).toEqual([false, false])
 })
 
-describe('agents of the test', () => {
-  /** One that answers as it is told, and what it was asked. */
+describe('the client against stub agents', () => {
+  /**
+   * Runs `work` against a stub server and passes it the list of received requests. If `answer`
+   * returns undefined, the connection is dropped.
+   */
   async function played(
     place: string | number,
     answer: (request: IncomingMessage) => object | undefined,
@@ -231,7 +234,7 @@ describe('agents of the test', () => {
     server.close()
   }
 
-  test('are shown the token, on a Unix socket too', async () => {
+  test('sends the API token over a Unix socket', async () => {
     await played(
       join(folder, 'api.sock'),
       () => ({ alive: true }),
@@ -244,7 +247,7 @@ describe('agents of the test', () => {
     )
   })
 
-  test('are asked by one connection of a Unix socket, also where answers have no body', async () => {
+  test('reuses a Unix socket connection for responses without a body', async () => {
     const path = join(folder, 'empty.sock')
     const server = createServer((_, response) => response.writeHead(204).end()).listen(path)
     let connections = 0
@@ -253,11 +256,11 @@ describe('agents of the test', () => {
     const client = new Client({ agents: `unix:${path}` })
     for (let i = 0; i < 20; i++) await client.unpublish('tag.role')
     server.close().closeAllConnections()
-    // The next request may begin before the connection is free again.
+    // The next request may start before the first connection is idle again.
     expect(connections).toBeLessThanOrEqual(2)
   })
 
-  test('are not asked with a token that cannot be read, and the file is named', async () => {
+  test('fails with the file name if the API token is unreadable', async () => {
     const path = join(folder, 'token')
     await writeFile(path, 'two words')
     const former = process.env[TOKEN_VARIABLE]
@@ -267,17 +270,17 @@ describe('agents of the test', () => {
       message: `Cannot read the API token in ${path}: a token must be a single word of ASCII characters.`,
       next: expect.stringContaining('murmur access new'),
     })
-    // An empty name is none.
+    // An empty value counts as unset.
     process.env[TOKEN_VARIABLE] = former ?? ''
   })
 
-  test('are asked again by another only for what does no harm twice', async () => {
+  test('retries only idempotent requests on another agent', async () => {
     await played(
       0,
       () => undefined,
       async (broken, asked) => {
         const client = new Client({ agents: [broken, apiOf(1)] })
-        // It may have done it.
+        // The agent may have applied the write, so it is not retried.
         await expect(client.put('shop', 'once', '1')).rejects.toMatchObject({
           code: 'agent.silent',
           next: 'A write may have succeeded. Check before you retry it.',
@@ -290,7 +293,7 @@ describe('agents of the test', () => {
     )
   })
 
-  test('that break off within an answer have not given one', async () => {
+  test('treats a truncated response as no response', async () => {
     const server = createServer((_, response) => {
       response
         .writeHead(200, { 'content-length': 1000 })
@@ -305,7 +308,7 @@ describe('agents of the test', () => {
     server.close()
   })
 
-  test('are asked for the services of all, whichever of them is there', async () => {
+  test('fails over when listing services', async () => {
     await played(
       0,
       () => undefined,
@@ -314,7 +317,7 @@ describe('agents of the test', () => {
     )
   })
 
-  test('that are none are said to be none', async () => {
+  test('rejects a server that is not an agent, and an invalid address', async () => {
     await played(
       0,
       () => ({ hello: 'world' }),
@@ -327,7 +330,7 @@ describe('agents of the test', () => {
   })
 })
 
-test('loses no request to an agent that is started anew', async () => {
+test('no request is lost while an agent restarts', async () => {
   const third = at(agents, 2)
   const { address: bind, api } = third
   const client = new Client({ agents: [api, apiOf(1)] })
@@ -336,7 +339,7 @@ test('loses no request to an agent that is started anew', async () => {
   const asking = Array.from({ length: 8 }, async (_, row) => {
     for (let turn = 0; !done.signal.aborted; turn++)
       await client.put('shop', `row ${row}`, String(turn)).catch((error: unknown) => {
-        // What replicas refuse, or are too slow for, was heard and answered.
+        // `kv.*` errors come from the replicas, so the request itself was not lost.
         if (!(error instanceof ClientError && error.code.startsWith('kv.'))) lost.push(error)
       })
   })
@@ -349,7 +352,7 @@ test('loses no request to an agent that is started anew', async () => {
   expect(lost).toEqual([])
 })
 
-test('waits for a lock at another agent when the asked one stops', async () => {
+test('a waiting lock request fails over when its agent stops', async () => {
   const held = await at(agents, 1).lock('moved')
   const [first, second] = [new PlayedAgent(), new PlayedAgent()]
   await Promise.all([first.listen(), second.listen()])
@@ -357,7 +360,7 @@ test('waits for a lock at another agent when the asked one stops', async () => {
     await Promise.all([first, second].map(({ api }) => new Client({ agents: api }).lock('moved')))
     const client = new Client({ agents: [first.api, second.api, apiOf(1)] })
     const waits = client.lock('moved', { wait: 60_000 })
-    // One dies, and one says that it stops.
+    // The first agent dies, and the second reports that it is stopping.
     const isAsked = ({ requests }: PlayedAgent): boolean =>
       requests.filter((each) => each.startsWith('POST')).length === 2
     await until(() => isAsked(first))
@@ -375,7 +378,7 @@ test('waits for a lock at another agent when the asked one stops', async () => {
   }
 })
 
-test('asks another agent for a lock when the asked one stops before it says what the lock waits for', async () => {
+test('a lock request fails over if its agent stops before the first status message', async () => {
   const stopping = new PlayedAgent()
   await stopping.listen()
   try {
@@ -394,7 +397,7 @@ test('asks another agent for a lock when the asked one stops before it says what
   }
 })
 
-test('goes on with the others when the agent that it knew is gone', async () => {
+test('requests, events and watches fail over to discovered agents when the first one stops', async () => {
   const client = new Client({ agents: apiOf(0) })
   const stop = new AbortController()
   const heard: string[] = []
@@ -411,10 +414,11 @@ test('goes on with the others when the agent that it knew is gone', async () => 
   })()
   await until(() => epochs.length === 2)
   const lock = await client.lock('kept')
-  // It has learned where the others are.
+  // By now the client has discovered the other agents.
   await until(async () => (await client.status()).nodes.length === 3)
   await at(agents, 0).stop('now')
-  // It is about that agent, so no other is asked; connections that stood are ended last.
+  // `info` is specific to one agent, so it does not fail over. Wait until open connections have
+  // closed too.
   await until(() => client.info().then(() => false, isAbsence))
   expect((await client.get('shop', 'c')).value).toBe('1')
   await client.put('shop', 'after', '1')
@@ -428,7 +432,7 @@ test('goes on with the others when the agent that it knew is gone', async () => 
   await Promise.all([listening, watching])
 })
 
-test('a lock that is lost stays with its holder until that has ended its work', async () => {
+test('a lost lock keeps its connection open until the holder releases it', async () => {
   const agent = new PlayedAgent()
   await agent.listen()
   try {
@@ -439,7 +443,7 @@ test('a lock that is lost stays with its holder until that has ended its work', 
     say(stream, { event: 'lost', why: 'It stops.' })
     await lost
     expect(lock.signal.reason).toMatchObject({ code: 'lock.lost', message: 'It stops.' })
-    // Its end would hand the lock to others.
+    // Closing the stream would let others acquire the lock.
     expect(await Promise.race([closed, sleep(300, 'open')])).toBe('open')
     await lock.release()
     expect(await closed).toBe('closed')

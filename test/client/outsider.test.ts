@@ -1,4 +1,7 @@
-/** Agents that are no members, beside a ring with rows: they leave to the members what they cannot do. */
+/**
+ * Tests agents that are not members of a ring that stores rows. Requests that they cannot serve
+ * must go to members.
+ */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -13,7 +16,7 @@ import { until } from '../until.js'
 let folder = ''
 const agents: Agent[] = []
 let member: Agent
-/** It lacks --kv, so it knows the record and may not join. */
+/** Runs without --kv, so it receives the ring record but may not join. */
 let bare: Agent
 
 async function start(name: string, more: UsualSettings = {}): Promise<Agent> {
@@ -35,19 +38,19 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-test('a client waits for a lock at another agent than one that is in no ring', async () => {
+test('a lock request fails over from an agent that has no ring', async () => {
   const alone = await start('alone')
   await (await new Client({ agents: [alone.api, member.api] }).lock('far')).release()
   const only = new Client({ agents: alone.api }).lock('far', { wait: 100 })
   await expect(only).rejects.toMatchObject({ code: 'lock.ring' })
 })
 
-test('one that keeps no rows gives no snapshot that lacks them all', async () => {
+test('an agent without the key-value store rejects a snapshot request', async () => {
   const answer = await fetch(`http://${bare.api}/v1/snapshot`)
   expect(await answer.text()).toContain('"code":"kv.off"')
 })
 
-test('a client has another one compare the copies', async () => {
+test('a repair request fails over from a non-member to a member', async () => {
   const { told } = await new Client({ agents: [bare.api, member.api] }).repairNow()
   expect(told).toEqual(['member'])
 })

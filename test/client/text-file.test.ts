@@ -1,4 +1,7 @@
-/** One text however it was saved; and what is none is named. */
+/**
+ * Text files decode to the same string in every supported encoding, and other files get a clear
+ * error.
+ */
 import { expect, test } from '@jest/globals'
 import * as fc from 'fast-check'
 import {
@@ -14,18 +17,21 @@ const swapped = (bytes: Buffer): Buffer => Buffer.from(bytes).swap16()
 
 test.each([
   ['plain', Buffer.from(TEXT)],
-  ['with a mark', Buffer.from(`\ufeff${TEXT}`)],
+  ['with a byte-order mark', Buffer.from(`\ufeff${TEXT}`)],
   ['with the line ends of Windows', Buffer.from(TEXT.replaceAll('\n', '\r\n'))],
-  ['with those of old Macs', Buffer.from(TEXT.replaceAll('\n', '\r'))],
+  ['with CR line ends', Buffer.from(TEXT.replaceAll('\n', '\r'))],
   ['in UTF-16', Buffer.concat([Buffer.from([0xff, 0xfe]), utf16])],
-  ['in UTF-16, the other way round', Buffer.concat([Buffer.from([0xfe, 0xff]), swapped(utf16)])],
-  ['in UTF-16 without a mark', utf16],
-  ['in UTF-16 without a mark, the other way round', swapped(utf16)],
-])('a text saved %s is the same', (_, bytes) => {
+  ['in big-endian UTF-16', Buffer.concat([Buffer.from([0xfe, 0xff]), swapped(utf16)])],
+  ['in UTF-16 without a byte-order mark', utf16],
+  ['in big-endian UTF-16 without a byte-order mark', swapped(utf16)],
+])('a file saved %s decodes to the same text', (_, bytes) => {
   expect(decodeTextFile(bytes)).toBe(TEXT)
 })
 
-/** As `>` and `>>` of Windows PowerShell 5 write it, those of cmd and Git, and PowerShell 7. */
+/**
+ * `powershell` encodes like the redirections of Windows PowerShell 5. `cmd` encodes like cmd, Git
+ * and PowerShell 7.
+ */
 const powershell = (text: string, mark = ''): Buffer =>
   Buffer.from(`${mark}${text.replaceAll('\n', '\r\n')}`, 'utf16le')
 const cmd = (text: string): Buffer => Buffer.from(text.replaceAll('\n', '\r\n'))
@@ -36,10 +42,10 @@ test.each([
   ['cmd, then PowerShell', [cmd(TEXT), powershell(added)]],
   ['PowerShell, then cmd', [powershell(TEXT, '\ufeff'), cmd(added)]],
   ['PowerShell twice', [powershell(TEXT, '\ufeff'), powershell(added)]],
-  ['an editor, then one that marks what it adds', [cmd(TEXT), cmd(`\ufeff${added}`)]],
-  ['an editor, then a marked UTF-16', [cmd(TEXT), powershell(added, '\ufeff')]],
-  ['the other UTF-16, then cmd', [swapped(Buffer.from(`\ufeff${TEXT}`, 'utf16le')), cmd(added)]],
-])('a text that was written by %s is the same', (_, parts) => {
+  ['an editor, then one that appends a byte-order mark', [cmd(TEXT), cmd(`\ufeff${added}`)]],
+  ['an editor, then UTF-16 with a byte-order mark', [cmd(TEXT), powershell(added, '\ufeff')]],
+  ['big-endian UTF-16, then cmd', [swapped(Buffer.from(`\ufeff${TEXT}`, 'utf16le')), cmd(added)]],
+])('a file written by %s decodes to the same text', (_, parts) => {
   const bytes = Buffer.concat(parts)
   expect(decodeTextFile(bytes)).toBe(FILE)
   expect(decodeTextFile(Buffer.concat([...parts, ...parts]))).toBe(`${FILE}${FILE}`)
@@ -48,14 +54,14 @@ test.each([
   )
 })
 
-test('a line is added to a file whose last one has no end', () => {
+test('a line can be appended to a file without a trailing newline', () => {
   for (const held of [cmd('a: 1'), powershell('a: 1', '\ufeff'), cmd('')]) {
     const text = decodeTextFile(Buffer.concat([held, encodeAppendedLine(held, 'b: 2')]))
     expect(text).toBe(held.length === 0 ? 'b: 2\n' : 'a: 1\nb: 2\n')
   }
 })
 
-test('any text is the same after any shell has added any other to it', () => {
+test('any sequence of lines appended by any shells decodes correctly', () => {
   const word = fc
     .string({ unit: 'grapheme', maxLength: 12 })
     .filter((each) => !/\p{C}|\p{Z}/u.test(each))
@@ -69,7 +75,7 @@ test('any text is the same after any shell has added any other to it', () => {
   )
 })
 
-test('a text that is longer than may be is refused, and no more of it is read', async () => {
+test('a file above the size limit is rejected, and reading stops at the limit', async () => {
   expect(() => decodeTextFile(Buffer.from('four'), 3)).toThrow('3 bytes')
   expect((await readFilePrefix('/dev/zero', 70_000)).length).toBe(70_000)
 })
@@ -87,11 +93,11 @@ test.each([
   ],
   ['name: \xcc\xee\xf1\xea\xe2\xe0', 'latin1', 'such as Windows-1251, GBK'],
   ['\x7fELF\x02\x01\x01\0\0\xff', 'latin1', 'it is not a text file. Save it as UTF-8.'],
-] as const)('%j is refused by its line and its likely encoding', (text, encoding, says) => {
+] as const)('%j is rejected with its line and likely encoding', (text, encoding, says) => {
   expect(() => decodeTextFile(Buffer.from(text, encoding))).toThrow(says)
 })
 
-test('a space that nobody sees is named by its line', () => {
+test('a non-breaking space is reported with its line number', () => {
   expect(describeInvisibleSpace('a: 1\nb:\u00a02\n')).toContain('line 2 ')
   expect(describeInvisibleSpace('a: 1\n')).toBe('')
 })

@@ -1,4 +1,7 @@
-/** Arbitrary values of the chain: every record, intent and message that a node could make. */
+/**
+ * fast-check generators for every ring record, change request and ring consensus message that a
+ * node can produce.
+ */
 import fc from 'fast-check'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import {
@@ -24,7 +27,7 @@ import { compareTokens, sameToken, type Token } from '../../src/ring/token.js'
 
 const word = fc.nat(0xffffffff)
 const count = fc.nat(1_000_000)
-/** A grapheme may take many bytes, and a longer name is refused at the door. */
+/** A grapheme may take many bytes, and input validation rejects names above the byte limit. */
 const name = fc
   .string({ unit: 'grapheme', minLength: 1, maxLength: 8 })
   .filter((text) => encodeUtf8(text).length <= MAX_NAME_BYTES)

@@ -1,4 +1,8 @@
-/** Records, intents and messages of the chain as bytes: one form each, and junk is a value. */
+/**
+ * Tests the binary encoding of ring records, change requests and ring consensus messages. Each
+ * value has one canonical encoding, and decoders return undefined for malformed input instead of
+ * throwing.
+ */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
@@ -17,8 +21,8 @@ import { intent, message, record } from './arbitrary.js'
 import { sample } from '../soak.js'
 import { founders, idOf } from './fixture.js'
 
-describe('a record', () => {
-  test('is read as it was written, and has the digest of its bytes', () => {
+describe('ring record encoding', () => {
+  test('round-trips, with the same digest', () => {
     fc.assert(
       fc.property(record, (made) => {
         const sealed = assertDefined(encodeRecord(made), 'a record that fits')
@@ -27,7 +31,7 @@ describe('a record', () => {
     )
   })
 
-  test('is remembered as it was decoded, but only a few large ones are', () => {
+  test('caches decoded records, and evicts after a few large ones', () => {
     const { record: first } = founders('n1')
     const config = Array.from({ length: 60 }, (_, i) => ({
       name: `app.${100 + i}`,
@@ -43,7 +47,7 @@ describe('a record', () => {
     expect(decodeRecord(bytes) === decoded).toBe(false)
   })
 
-  test('has one form: whatever is read has the bytes that it was read from', () => {
+  test('is canonical: any bytes that decode re-encode to the same bytes', () => {
     fc.assert(
       fc.property(record, fc.nat(), fc.nat(255), (made, place, byte) => {
         const bytes = assertDefined(encodeRecord(made), 'a record that fits').bytes.slice()
@@ -55,7 +59,7 @@ describe('a record', () => {
     )
   })
 
-  test('cut short, or with more behind it, is none', () => {
+  test('rejects truncated input and trailing bytes', () => {
     fc.assert(
       fc.property(record, fc.nat(), (made, place) => {
         const { bytes } = assertDefined(encodeRecord(made), 'a record that fits')
@@ -65,7 +69,7 @@ describe('a record', () => {
     )
   })
 
-  test('with its members out of order is none', () => {
+  test('rejects a record whose members are not sorted', () => {
     fc.assert(
       fc.property(record, (made) => {
         fc.pre(made.members.length > 1)
@@ -77,7 +81,7 @@ describe('a record', () => {
   })
 })
 
-test('intents are read as they were written, ids included', () => {
+test('change requests round-trip, including their IDs', () => {
   fc.assert(
     fc.property(fc.array(intent, { maxLength: 5 }), (made) => {
       expect(decodeChangeRequests(encodeChangeRequests(made))).toEqual(made)
@@ -85,8 +89,8 @@ test('intents are read as they were written, ids included', () => {
   )
 })
 
-describe('a message', () => {
-  test('is read as it was written', () => {
+describe('ring consensus message encoding', () => {
+  test('round-trips', () => {
     fc.assert(
       fc.property(message, (made) => {
         const bytes = assertDefined(encodeRingMessage(made), 'a message that fits')
@@ -95,7 +99,7 @@ describe('a message', () => {
     )
   })
 
-  test('has as much of a reason as fits, however many nodes that names', () => {
+  test('truncates a rejection reason to 1024 bytes at a character boundary', () => {
     const head = { sender: idOf('n1'), clusterId: '', epoch: 0, digest: '', ballots: 0 }
     const ballot = { round: 1, by: idOf('n2') }
     for (const [reason, left] of [
@@ -111,7 +115,7 @@ describe('a message', () => {
     }
   })
 
-  test('is junk to gossip, as gossip is to the chain', () => {
+  test('is recognized as a ring message and rejected by the gossip decoder', () => {
     fc.assert(
       fc.property(message, (made) => {
         const bytes = assertDefined(encodeRingMessage(made), 'a message that fits')
@@ -121,7 +125,7 @@ describe('a message', () => {
     )
   })
 
-  test('with a byte changed or missing never throws', () => {
+  test('does not throw when decoding a truncated or corrupted message', () => {
     fc.assert(
       fc.property(message, fc.nat(), fc.nat(255), (made, place, byte) => {
         const bytes = assertDefined(encodeRingMessage(made), 'a message that fits').slice()
@@ -134,7 +138,7 @@ describe('a message', () => {
   })
 })
 
-test('a node restarts with the votes that it saw of 1,500 voters, after a recovery that lost the committee', () => {
+test('restoring the ring state loads the observed vote counts of 1,500 voters, as a recovery can leave behind', () => {
   const seen = Array.from({ length: 1500 }, (_, i) => ({
     hostId: `00000000-0000-4000-8000-${String(i).padStart(12, '0')}`,
     epoch: 9,

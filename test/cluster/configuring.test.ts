@@ -1,4 +1,4 @@
-/** Metadata of the cluster: settings with bounds, keyspaces that keep another number of copies. */
+/** Tests how the planner changes cluster settings, keyspace replication and the feature level. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
@@ -23,8 +23,8 @@ const configure = (name: string, value: string) => ({ kind: 'configure', name, v
 const alter = (copies: number, name = 'shop') =>
   ({ kind: 'alter', name, replication: networkTopologyStrategy({ dc1: copies }) }) as const
 
-describe('a setting', () => {
-  test('is in the record from one epoch on, and gone from it with its default', () => {
+describe('a cluster setting', () => {
+  test('is stored in the ring record when set, and removed when reset to its default', () => {
     const slow = after(three, [configure('autoReplaceAfter', '1800')])
     expect(slow.record.config).toEqual([{ name: 'autoReplaceAfter', value: '1800' }])
     expect(parseClusterSettings(slow.record.config)).toMatchObject({
@@ -36,7 +36,7 @@ describe('a setting', () => {
     expect(after(slow, [configure('autoReplaceAfter', '3600')]).record.config).toEqual([])
   })
 
-  test('has one form, however it is written', () => {
+  test('is normalized, so equivalent spellings give the same record', () => {
     const [a, b] = ['1.20', '1.2'].map((value) =>
       after(three, [configure('rebalanceAbove', value)]),
     )
@@ -50,23 +50,23 @@ describe('a setting', () => {
     ['autoReplaceAfter', '60'],
     ['autoReplace', 'perhaps'],
     ['autoReplaced', 'true'],
-  ])('%s = %s is refused', (name, value) => {
+  ])('is rejected if invalid: %s = %s', (name, value) => {
     expect(verdict(three, configure(name, value))).toMatchObject({
       kind: 'refused',
       reason: { code: 'setting.invalid', setting: name, value },
     })
   })
 
-  test('that this version does not know is left out, and kept for those who do', () => {
+  test('is ignored when settings are read, if this version does not know its name', () => {
     const config = [{ name: 'later', value: 'x' }]
     expect(parseClusterSettings(config)).toEqual(parseClusterSettings([]))
   })
 })
 
-describe('a keyspace that is altered', () => {
+describe('altering the replication of a keyspace', () => {
   const shop = withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2)
 
-  test('to more copies takes three records: who gains one copies it before it is read', () => {
+  test('takes three records to add replicas, so new replicas stream before they serve reads', () => {
     const prepared = after(shop, [alter(3)])
     const [move] = prepared.record.moves
     expect(move).toMatchObject({ kind: 'alter', stage: 'prepare', alters: { name: 'shop' } })
@@ -85,7 +85,7 @@ describe('a keyspace that is altered', () => {
     expect(done.record.moves).toEqual([])
   })
 
-  test('to fewer copies moves nothing, and drops nobody before all know', () => {
+  test('streams nothing when the replication factor is lowered', () => {
     const prepared = after(shop, [alter(1)])
     const { targets } = getAffectedReplicas(
       prepared.record,
@@ -97,7 +97,7 @@ describe('a keyspace that is altered', () => {
     expect(new Placement(getTokenRing(done.record), replication).replicasAt(0)).toHaveLength(1)
   })
 
-  test('holds every range: what would move one waits, and it waits for what does', () => {
+  test('waits for a join in progress, and makes a later join wait', () => {
     const join = { kind: 'join', who: newcomer('n5') } as const
     expect(verdict(after(shop, [alter(3)]), join)).toMatchObject({
       kind: 'waits',
@@ -109,7 +109,7 @@ describe('a keyspace that is altered', () => {
     })
   })
 
-  test('is copied by the rules by which it began: the feature level that changes them waits', () => {
+  test('delays an upgrade to a feature level that changes the streaming rules', () => {
     const members = shop.record.members.map((member) => ({ ...member, features: 3 }))
     const able = assertDefined(encodeRecord({ ...shop.record, members }), 'a record that fits')
     const altering = after(able, [alter(3)])
@@ -121,7 +121,7 @@ describe('a keyspace that is altered', () => {
     expect(verdict(finished(altering), { kind: 'upgrade', features: 3 }).kind).toBe('done')
   })
 
-  test('and is dropped and created again meanwhile leaves the new one as it is', () => {
+  test('does not affect a keyspace of the same name that was dropped and re-created meanwhile', () => {
     const prepared = after(shop, [alter(3)])
     const dropped = after(prepared, [{ kind: 'drop', name: 'shop' }])
     const again = withKeyspace(dropped, 1)
@@ -129,7 +129,7 @@ describe('a keyspace that is altered', () => {
     expect(copiesIn(finished(again))).toBe('NetworkTopologyStrategy {dc1=1}')
   })
 
-  test('and cancelled is as it was', () => {
+  test('keeps the old replication if cancelled', () => {
     const prepared = after(shop, [alter(3)])
     const cancel = { kind: 'cancel', move: prepared.record.moves[0]?.id ?? '' } as const
     const undone = after(prepared, [cancel])
@@ -138,31 +138,36 @@ describe('a keyspace that is altered', () => {
 
   test.each([
     [
-      'of no such name',
+      'if the keyspace does not exist',
       alter(3, 'ship'),
       'refused',
       { code: 'keyspace.not-found', keyspace: 'ship' },
     ],
     [
-      'to a datacenter without nodes',
+      'if the datacenter has no nodes',
       { ...alter(3), replication: networkTopologyStrategy({ dc7: 3 }) },
       'refused',
       { code: 'keyspace.unknown-dc', dc: 'dc7' },
     ],
-    ['to what it is', alter(2), 'void', { code: 'keyspace.unchanged', keyspace: 'shop' }],
-  ])('%s', (_, wish, kind, reason) => {
+    [
+      'if the replication is unchanged',
+      alter(2),
+      'void',
+      { code: 'keyspace.unchanged', keyspace: 'shop' },
+    ],
+  ])('has no effect %s', (_, wish, kind, reason) => {
     expect(verdict(shop, wish)).toMatchObject({ kind, reason })
   })
 })
 
-test('who asks again for what is under way is told where to see it', () => {
+test('a repeated request for a movement in progress is void and points to `murmur moves`', () => {
   const leave = { kind: 'leave', hostId: idOf('n3'), force: true } as const
   const leaving = after(withKeyspace(three, 2), [leave])
   const told = { kind: 'void', next: expect.stringContaining('murmur moves') }
   expect(verdict(leaving, leave)).toMatchObject(told)
 })
 
-test('the feature level rises only to what every member understands', () => {
+test('the feature level can only be raised to a level that every member supports', () => {
   const upgrade = { kind: 'upgrade', features: 2 } as const
   expect(verdict(three, upgrade)).toMatchObject({
     kind: 'refused',
@@ -181,7 +186,7 @@ test('the feature level rises only to what every member understands', () => {
   })
 })
 
-test('a member says what its exchanged program understands, and then the level can rise', () => {
+test('the feature level can be raised once every upgraded member has reported its supported level', () => {
   const features = 2
   const upgraded = ['n1', 'n2', 'n3'].reduce(
     (held, name) => after(held, [{ kind: 'understand', hostId: idOf(name), features }]),

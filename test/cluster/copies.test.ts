@@ -1,4 +1,7 @@
-/** What a node, and a store in another process beside it, are told of the rows that movements bring and leave behind. */
+/**
+ * Tests the notifications that a node and an external store receive about ranges to stream and
+ * ranges to delete after a range movement.
+ */
 import { expect, test } from '@jest/globals'
 import { RangeStreaming, MoveNotifier } from '../../src/cluster/changes/stream-tasks.js'
 import { ringKeys } from '../../src/cluster/durable-ring.js'
@@ -21,7 +24,7 @@ const moving = after(still, [{ kind: 'join', who: newcomer('n4') }])
 const move = moving.record.moves[0]?.id ?? ''
 const copy = { move, epoch: moving.record.epoch, tasks: [] }
 
-test('the end of a copy says which of three it is', () => {
+test('the end-of-streaming notification reports acknowledged, done or cancelled', () => {
   const reading = after(moving, [], allAcks(moving))
   const cancelled = after(moving, [{ kind: 'cancel', move }])
   const whys = [[moving], [moving, reading, finished(moving)], [moving, cancelled]].map(
@@ -38,7 +41,7 @@ test('the end of a copy says which of three it is', () => {
   ])
 })
 
-test('what may be deleted is told again until it is done, ever more rarely', () => {
+test('the notification to delete obsolete ranges repeats with backoff until the store confirms it', () => {
   const told = new MoveNotifier()
   const drop = { epoch: still.record.epoch, spares: [], keyspaces: [] }
   const owed = { copies: [], drop, history: [still] }
@@ -50,7 +53,7 @@ test('what may be deleted is told again until it is done, ever more rarely', () 
   expect(told.takeNotifications(owed, drop.epoch, 100 * MINUTE)).toEqual([])
 })
 
-test('a copy is told of once its acknowledgement is on the disk, and not before', () => {
+test('completed streaming is gossiped only after its acknowledgement is persisted', () => {
   const outbox = new RingOutbox()
   const facts = () => outbox.drain().filter(({ kind }) => kind === 'publish').length
   const restored = { copied: ['a'], served: null }
@@ -67,7 +70,7 @@ test('a copy is told of once its acknowledgement is on the disk, and not before'
   expect(told()).toEqual([['a', 'b'], 1])
 })
 
-test('the grace period goes on over records that change no range, and begins anew with one that does', () => {
+test('the deletion grace period continues across records that change no range, and restarts with one that does', () => {
   const restored = { copied: [], served: null }
   const options = { self: idOf('n1'), hasNoStore: false, grace: MINUTE, restored }
   const first = withKeyspace(founders('n1'), 1)
@@ -76,7 +79,7 @@ test('the grace period goes on over records that change no range, and begins ane
     const { record } = after(first, [wish])
     const own = copies.getLocalAcks({ clusterId: '', epoch: record.epoch })
     copies.advanceCleanup(first.record, own, true, 0)
-    // Others tell of the next record before the disk here has it.
+    // Peers report the next record before the local node has persisted it.
     copies.advanceCleanup(first.record, own, false, 1)
     expect(copies.wakeAt).toBe(Infinity)
     copies.advanceCleanup(record, own, true, MINUTE)

@@ -1,4 +1,4 @@
-/** The digests of records do not depend on whose SHA-256 makes them. */
+/** Tests that record digests do not depend on the SHA-256 implementation. */
 import { createHash } from 'node:crypto'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { afterEach, expect, test } from '@jest/globals'
@@ -9,7 +9,7 @@ afterEach(() => {
   setSha256Implementation(sha256)
 })
 
-test("the host's own SHA-256 gives the same digests", () => {
+test('the SHA-256 of node:crypto gives the same digests as the default implementation', () => {
   const random = Random.from(1)
   const inputs = [0, 1, 55, 56, 63, 64, 65, 1000, 70_000].map((length) =>
     Uint8Array.from({ length }, () => random.int(256)),

@@ -1,11 +1,14 @@
-/** Each step from plain to sealed, and from key to key: who hinders it, and what it is. */
+/**
+ * Tests the doctor findings for each stage of enabling encryption and of rotating keys: which nodes
+ * block progress, and what to do next.
+ */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
 import { checkEncryptionRollout } from '../../src/cluster/reports/encryption-findings.js'
 import type { MemberView } from '../../src/gossip/view.js'
 
-/** @param said `NAME: FACT`, with `!` before the name of one that is down */
+/** Builds a member from `NAME: MODE KEYS`. A `!` before the name means that the member is down. */
 function member(said: string): MemberView {
   const [name = '', fact = ''] = said.split(': ')
   const place = {
@@ -26,7 +29,7 @@ function member(said: string): MemberView {
   }
 }
 
-/** Code, `!` where it is grave, and what follows from it. */
+/** Returns the encryption findings for members written as `NAME: MODE KEYS`. */
 function found(...members: readonly string[]) {
   return checkEncryptionRollout({ members: members.map(member) })
 }
@@ -37,7 +40,7 @@ const AWAITS_N3 = {
   steps: [{ do: 'start', nodes: ['n3'] }, { do: 'wait' }],
 }
 
-test('without a keyring anywhere, and when all require it, nothing is said', () => {
+test('there are no findings if no node has a keyring, or if all live nodes require encryption', () => {
   expect(found('n1', 'n2')).toEqual([])
   expect(found('n1: require 1:aaaa', 'n2: require 1:aaaa', '!n3')).toEqual([])
 })
@@ -47,16 +50,19 @@ test.each([
   [['n1: accept 1:aaaa', 'n2: accept 1:aaaa'], 'accept', ['n1', 'n2'], '`encryption prefer`'],
   [['n1: prefer 1:aaaa', 'n2: accept 1:aaaa'], 'accept', ['n2'], '`encryption prefer`'],
   [['n1: require 1:aaaa', 'n2: prefer 1:aaaa'], 'prefer', ['n2'], '`encryption require`'],
-])('of %j, the nodes in mode %s take the next step', (members, mode, nodes, next) => {
-  expect(found(...members)).toMatchObject([
-    {
-      code: 'encryption.partial',
-      grave: false,
-      evidence: { mode, nodes },
-      next: expect.stringContaining(next),
-    },
-  ])
-})
+])(
+  'given %j, the nodes in mode %s are advised to take the next step',
+  (members, mode, nodes, next) => {
+    expect(found(...members)).toMatchObject([
+      {
+        code: 'encryption.partial',
+        grave: false,
+        evidence: { mode, nodes },
+        next: expect.stringContaining(next),
+      },
+    ])
+  },
+)
 
 test('modes that cannot communicate are critical', () => {
   expect(found('n1: prefer 1:aaaa', 'n2')).toMatchObject([
@@ -67,7 +73,7 @@ test('modes that cannot communicate are critical', () => {
   ])
 })
 
-test('a rotation: add the new key, seal with it, remove the old one', () => {
+test('a key rotation is reported in stages: distribute, activate, retire', () => {
   const [old, both, moved, last] = [
     'require 1:aaaa',
     'require 1:aaaa 2:bbbb',
@@ -93,7 +99,7 @@ test('a rotation: add the new key, seal with it, remove the old one', () => {
   expect(found(`n1: ${last}`, `n2: ${last}`)).toEqual([])
 })
 
-test('a member of the ring that has left gossip is waited for, and nobody else who left', () => {
+test('a rotation waits for a node that left gossip only if the node is a ring member', () => {
   const members = ['n1: require 1:aaaa 2:bbbb', '!n2: require 1:aaaa'].map((said) => member(said))
   const left = members.map(
     (each) => ({ ...each, gone: each.hostId === '!n2' ? 'left' : null }) as const,
@@ -104,7 +110,7 @@ test('a member of the ring that has left gossip is waited for, and nobody else w
   expect(next()).toMatch(/^Move key 2/)
 })
 
-test('while a member is away that would be shut out, no step to more encryption is taken', () => {
+test('no stricter mode is advised while a node that it would lock out is down', () => {
   const away = (mode: string, last: string) =>
     found(`n1: ${mode} 1:aaaa`, `n2: ${mode} 1:aaaa`, last)
   expect(away('accept', '!n3')).toMatchObject([{ steps: AWAITS_N3.steps }])
@@ -114,7 +120,7 @@ test('while a member is away that would be shut out, no step to more encryption 
   ])
 })
 
-test('of keyrings that do not fit the one that suits most is copied', () => {
+test('if keyrings are incompatible, the advice is to copy the one compatible with most nodes', () => {
   const steps = (...members: readonly string[]): unknown =>
     checkEncryptionRollout({ members: members.map(member) }).flatMap((each) => each.steps)
   const copied = (from: string, ...to: readonly string[]): unknown => [
@@ -125,7 +131,7 @@ test('of keyrings that do not fit the one that suits most is copied', () => {
   expect(steps('n1: require 2:bbbb 1:aaaa', `n2: ${one}`)).toEqual(copied('n1', 'n2'))
 })
 
-test('whoever seals with what others lack is named, one id with two keys too', () => {
+test('key.unknown is reported if a node encrypts with a key that others lack, or one key ID has two keys', () => {
   expect(found('n1: require 2:bbbb 1:aaaa', 'n2: require 1:aaaa')).toMatchObject([
     {
       code: 'key.unknown',
@@ -136,17 +142,17 @@ test('whoever seals with what others lack is named, one id with two keys too', (
   expect(found('n1: require 1:aaaa', 'n2: require 1:cccc')).toMatchObject([{ code: 'key.unknown' }])
 })
 
-test('two new keys with one number are not to be put into one keyring, which would be refused', () => {
+test('if two new keys share an ID, the advice is to copy one keyring instead of merging them', () => {
   const said = found('n1: require 1:aaaa 2:bbbb', 'n2: require 1:aaaa 2:cccc', 'n3: require 1:aaaa')
   expect(said).toMatchObject([{ steps: [{ do: 'copy keyring', from: 'n1', to: ['n2', 'n3'] }] }])
 })
 
-test('a ring that can spare no node is told that a restart for the next mode costs requests', () => {
+test('the advice warns that a restart fails requests if the ring cannot tolerate a node down', () => {
   const said = found('n1: accept 1:aaaa', 'n2: accept 1:aaaa')
   expect(said[0]?.next).toContain('requests fail')
 })
 
-test('the key after that with the last id has a low one, and is the newer', () => {
+test('key IDs wrap around: key 1 is newer than key 255', () => {
   expect(found('n1: require 1:aaaa 255:bbbb')).toMatchObject([
     { evidence: { keyId: 1, oldKeyIds: [255] } },
   ])

@@ -1,4 +1,7 @@
-/** Records made by hand: founders by name, what the planner makes of wishes, and members that gossip knows. */
+/**
+ * Helpers that build ring records for tests: bootstrap a ring from node names, run the planner on
+ * changes, and stub gossip membership.
+ */
 import { assertDefined } from '../../src/base/assert.js'
 import {
   createChangeRequest,
@@ -20,7 +23,10 @@ import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/recor
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 
-/** `n7` has the host id ...0007; `n7@rack2` stands in rack2, `n7@dc2/rack2` in dc2. */
+/**
+ * Creates a node from `NAME[@[DC/]RACK]`. `n7` has the host ID ...0007, `n7@rack2` is in rack2, and
+ * `n7@dc2/rack2` is in dc2.
+ */
 export function newcomer(called: string, tokens = 8, features = 1): JoiningNode {
   const [name = '', place = 'rack1'] = called.split('@')
   const [rack = '', dc = 'dc1'] = place.split('/').reverse()
@@ -41,7 +47,7 @@ export function founders(...called: string[]): EncodedRecord {
   )
 }
 
-/** What comes of wishes, formed under the parent itself. */
+/** Runs the planner on `wishes`, as if n1 had requested them at the epoch of `parent`. */
 export function planned(
   parent: EncodedRecord,
   wishes: readonly RingChange[],
@@ -54,7 +60,10 @@ export function planned(
   return computePlan(parent, { ...EMPTY_PLANNER_INPUTS, ...acks, intents })
 }
 
-/** The record that comes of them. @throws {Error} when nothing does */
+/**
+ * Returns the next record after the changes and acknowledgements.
+ * @throws {Error} if the planner produces no record
+ */
 export function after(
   parent: EncodedRecord,
   wishes: readonly RingChange[],
@@ -65,7 +74,7 @@ export function after(
   return assertDefined(encodeRecord(made.record), 'a record that fits')
 }
 
-/** The verdict on one wish. */
+/** Returns the planner's decision on a single change, or the reason why the change waits. */
 export function verdict(
   parent: EncodedRecord,
   wish: RingChange,
@@ -77,14 +86,16 @@ export function verdict(
   )
 }
 
-/** The record with a keyspace of so many copies in dc1. */
+/** Adds the keyspace `shop` with the given replication factor in dc1. */
 export function withKeyspace(parent: EncodedRecord, copies = 3): EncodedRecord {
   return after(parent, [
     { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: copies }) },
   ])
 }
 
-/** Everybody has applied the record, and whoever gains has its copies. */
+/**
+ * Returns planner inputs in which every member has applied the record and finished all streaming.
+ */
 export function allAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'intents'> {
   const hosts = record.members.map(({ hostId }) => hostId)
   const applied = hosts.map((hostId) => [hostId, record.epoch] as const)
@@ -107,7 +118,7 @@ export function names({ members }: RingRecord): string[] {
   return members.map(({ name, state }) => (state === 'normal' ? name : `${name} ${state}`))
 }
 
-/** Gossip knows nobody but these, which are up. */
+/** Stubs gossip membership: the given host IDs are up, and all others are unknown. */
 export function peersOf(up: readonly string[] = []): Peers {
   const roll = {
     member: () => undefined,

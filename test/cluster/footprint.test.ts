@@ -1,4 +1,7 @@
-/** What a movement touches, against the replicas of every range before and after it. */
+/**
+ * Checks the nodes and replica sets that a range movement affects against a brute-force comparison
+ * of every range before and after the movement.
+ */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { at, assertDefined } from '../../src/base/assert.js'
@@ -21,13 +24,13 @@ import { founders } from './fixture.js'
 interface Case {
   readonly record: RingRecord
   readonly move: Move
-  /** The ring that the movement leads to. */
+  /** The token assignments after the movement. */
   readonly then: readonly TokenAssignment[]
 }
 
 const KINDS = ['join', 'leave', 'remove', 'replace', 'rebalance', 'alter'] as const
 
-/** The first of the members is the one that joins, goes, is replaced or gets other tokens. */
+/** The first member is the one that joins, leaves, is replaced or gets new tokens. */
 const anyCase: fc.Arbitrary<Case> = fc
   .record({
     claims: anyClaims({ min: 3, max: 9 }),
@@ -70,7 +73,7 @@ const anyCase: fc.Arbitrary<Case> = fc
     return { record: { ...founders('n1').record, members, keyspaces, moves: [move] }, move, then }
   })
 
-/** The same without tokens that an earlier one has. */
+/** Removes tokens that an earlier entry already has. */
 function unclashed(claims: readonly TokenAssignment[]): TokenAssignment[] {
   const taken: Token[] = []
   return claims.map((claim) => {
@@ -95,7 +98,7 @@ interface Plain {
   readonly news: Set<string>
 }
 
-/** Range by range: the right end of each is a token of one of the rings. */
+/** Compares the replicas range by range. Every range ends at a token of the old or the new ring. */
 function look({ record, move, then }: Case): Plain {
   const settled = record.members.filter(({ state }) => state !== 'joining')
   const rings = [Ring.of(settled.map((each) => ({ ...each, id: each.hostId }))), Ring.of(then)]
@@ -135,7 +138,10 @@ function compare(before: Placement, after: Placement, end: Token, found: Plain):
   for (const group of news.values()) found.news.add(group.sort().join())
 }
 
-/** Whether a majority of the old ones may be less than one of the new ones. */
+/**
+ * Whether a majority of the old replicas, less the replicas that are dropped, can fall short of a
+ * majority of the new ones.
+ */
 function isLess(olds: number, news: number): boolean {
   return olds > news && majority(olds) - (olds - news) < majority(news)
 }
@@ -149,7 +155,7 @@ function groupsOf(placement: Placement, end: Token): Map<string, string[]> {
   return groups
 }
 
-test('a footprint is what the replicas of every range say', () => {
+test('the computed footprint of a movement matches a range-by-range comparison of replicas', () => {
   const run = fc.property(anyCase, (drawn) => {
     const { targets, participants, oldGroups, newGroups } = getAffectedReplicas(
       drawn.record,

@@ -1,6 +1,6 @@
 /**
- * What agents look up among the decided intents of a record counts as long as the record has it, though the
- * horizon rises with each intent that is decided meanwhile.
+ * A ring record remembers only the last 256 decided change requests. These tests check the features
+ * that look up requests in that history while older entries are evicted.
  */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
@@ -44,7 +44,7 @@ import {
 const n1 = idOf('n1')
 const n4 = idOf('n4')
 
-/** The ring at a feature level, after as many decided intents as a record remembers. */
+/** Returns the ring at the given feature level, with its history of decided requests full. */
 function full(parent: EncodedRecord, features: number): EncodedRecord {
   const { epoch } = parent.record
   const settled = Array.from({ length: MAX_RECORDED_DECISIONS }, (_, i) => {
@@ -67,7 +67,7 @@ function decide(parent: EncodedRecord, ...intents: readonly ChangeRequest[]): En
   return assertDefined(encodeRecord(made.record), 'a record that fits')
 }
 
-/** Decides so many changes of a setting, one a record. */
+/** Commits the given number of setting changes, one per record. */
 function busy(parent: EncodedRecord, changes: number): EncodedRecord {
   let held = parent
   for (let i = 0; i < changes; i++)
@@ -75,14 +75,14 @@ function busy(parent: EncodedRecord, changes: number): EncodedRecord {
   return held
 }
 
-describe('a node whose removal was cancelled is spared', () => {
+describe('a node whose automatic removal was cancelled is exempt from autoReplace', () => {
   const four = founders('n1', 'n2', 'n3', 'n4')
   const ring = busy(full(four, FEATURE_LEVELS.lastingReplaceExemption), 3)
 
-  test('until 256 further intents were decided, and again once it is asked for again', () => {
+  test('until 256 further requests are decided, and again after the exemption is renewed', () => {
     const mark = createAutoReplaceExemption(ring.record, n4, 1)
     expect(decodeChangeRequests(encodeChangeRequests([mark]))).toEqual([mark])
-    // Another intent is decided before the mark.
+    // Another request is decided before the exemption.
     const spared = decide(busy(ring, 1), mark)
     expect(isExemptFromAutoReplace(spared.record, n4, 1)).toBe(true)
     expect(isExemptFromAutoReplace(spared.record, n4, 2)).toBe(false)
@@ -99,7 +99,7 @@ describe('a node whose removal was cancelled is spared', () => {
     ).toBe(true)
   })
 
-  test('together with another that was to be removed with it', () => {
+  test('together with another node of the same removal', () => {
     const { record } = decide(
       ring,
       createAutoReplaceExemption(ring.record, idOf('n3'), 1),
@@ -111,7 +111,7 @@ describe('a node whose removal was cancelled is spared', () => {
     ])
   })
 
-  test('by the mark of an earlier program too, as that program finds it below the level', () => {
+  test('also by an exemption in the old format, which expires with the horizon only below the required feature level', () => {
     const wish = { kind: 'cancel', move: `of ${n4} by autoReplace` } as const
     expect(createAutoReplaceExemption(four.record, n4, 1)).toEqual(
       createChangeRequest(NO_AUTHOR, 0, 1, wish),
@@ -130,7 +130,7 @@ describe('a node whose removal was cancelled is spared', () => {
   })
 })
 
-/** The agent n1 as it starts with this record and these intents on its disk. */
+/** Starts the ring state machine of n1 with this record and these requests on disk. */
 function restarted(record: EncodedRecord, intents: readonly ChangeRequest[]) {
   const outbox = new RingOutbox()
   const memory = new VoterHighWaterMarks(outbox, [])
@@ -145,12 +145,12 @@ function restarted(record: EncodedRecord, intents: readonly ChangeRequest[]) {
   return { chain, outbox }
 }
 
-describe('a decommission that was turned back for a removal is asked for again', () => {
+describe('a decommission that was rolled back for a removal is resubmitted', () => {
   const five = withKeyspace(founders('n1', 'n2', 'n3', 'n4', 'n5'))
 
   const removal = { kind: 'remove', hostIds: [n4], loseData: false } as const
 
-  /** The agent n1, with what an earlier life has stored. */
+  /** Creates the request tracker of n1, with the requests that were persisted before a restart. */
   function agent(
     { record }: EncodedRecord,
     stored: readonly ChangeRequest[] = [],
@@ -164,7 +164,10 @@ describe('a decommission that was turned back for a removal is asked for again',
     return { requests, learn, tasks, asked: () => requests.localPending.map(({ wish }) => wish) }
   }
 
-  /** n1 was asked for a change, by default the decommission of n4, which is a movement now. */
+  /**
+   * Submits a change on n1, by default the decommission of n4, and commits the record that starts
+   * its movement.
+   */
   function leaving(
     features: number,
     wish: RingChange = { kind: 'leave', hostId: n4, force: false },
@@ -178,7 +181,7 @@ describe('a decommission that was turned back for a removal is asked for again',
     return { moving, leave, ...asked }
   }
 
-  /** What is on the disk after these tasks. */
+  /** Returns the requests that are on disk after these tasks. */
   function storedBy(tasks: readonly RingTask[]): readonly ChangeRequest[] {
     const writes = tasks.flatMap((task) =>
       task.kind === 'persist' && task.key === ringKeys.intents ? [task.bytes] : [],
@@ -194,13 +197,13 @@ describe('a decommission that was turned back for a removal is asked for again',
     expect(asked()).toEqual([leave.wish])
   })
 
-  test('even if the agent that was asked missed the records between', () => {
+  test('even if the requesting agent missed the intermediate records', () => {
     const { moving, leave, learn, asked } = leaving(3)
     learn(decide(moving, createVoterRollback(leave.id)))
     expect(asked()).toEqual([leave.wish])
   })
 
-  test('even if the record has forgotten the cancel before the movement has gone back', () => {
+  test('even if the cancellation is evicted from the history before the rollback completes', () => {
     const { moving, leave, learn, asked } = leaving(3)
     learn(moving)
     const read = after(moving, [], allAcks(moving))
@@ -227,7 +230,7 @@ describe('a decommission that was turned back for a removal is asked for again',
     expect(later.asked()).toEqual([wish])
   })
 
-  test('even if the agent stopped between the write of the last record and what follows from it', () => {
+  test('even if the agent crashed after persisting the last record and before acting on it', () => {
     const { moving, leave } = leaving(3)
     const back = decide(moving, createVoterRollback(leave.id))
     const { chain } = restarted(back, [leave])
@@ -235,7 +238,7 @@ describe('a decommission that was turned back for a removal is asked for again',
     expect(chain.requests.localPending.map(({ wish }) => wish)).toContainEqual(leave.wish)
   })
 
-  test('and stays on the disk if an agent is asked for another change as soon as it starts', () => {
+  test('and stays persisted if the agent receives another change right after startup', () => {
     const { moving, leave } = leaving(3)
     const { chain, outbox } = restarted(moving, [leave])
     const wish = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
@@ -243,7 +246,7 @@ describe('a decommission that was turned back for a removal is asked for again',
     expect(storedBy(outbox.drain())).toContainEqual(leave)
   })
 
-  test('but not the removal of a node that is up again', () => {
+  test('except for the removal of a node that is up again', () => {
     const { moving, leave, learn, tasks } = leaving(3, removal)
     learn(moving)
     const later = agent(moving, storedBy(tasks()), [n4])
@@ -257,7 +260,7 @@ describe('a decommission that was turned back for a removal is asked for again',
     expect(later.tasks()).toContainEqual({ kind: 'event', event: expect.objectContaining(event) })
   })
 
-  test('and is off the disk once the movement has ended', () => {
+  test('and is deleted from disk once the movement has finished', () => {
     const { moving, leave, learn, tasks } = leaving(3)
     learn(moving)
     expect(storedBy(tasks())).toEqual([leave])
@@ -265,7 +268,7 @@ describe('a decommission that was turned back for a removal is asked for again',
     expect(tasks()).toMatchObject([{ kind: 'persist', key: ringKeys.intents, bytes: null }])
   })
 
-  test('but not if an operator cancelled it at the same time', () => {
+  test('unless an operator cancelled it at the same time', () => {
     const { moving, leave, learn, asked } = leaving(3)
     learn(moving)
     const cancel = { kind: 'cancel', move: leave.id } as const
@@ -275,11 +278,11 @@ describe('a decommission that was turned back for a removal is asked for again',
   })
 })
 
-describe('an intent that waits while more than 256 others are decided', () => {
+describe('a change request that is pending while more than 256 others are decided', () => {
   const ring = busy(full(withKeyspace(founders('n1', 'n2', 'n3', 'n4', 'n5')), 3), 1)
   const leave = { kind: 'leave', hostId: n4, force: false } as const
 
-  /** What n1 tells of a wish of its own. */
+  /** Submits a change on n1 and exposes the withdrawal events that n1 emits. */
   function asked(wish: RingChange) {
     const outbox = new RingOutbox()
     const requests = new ChangeRequests(n1, { outbox, peers: peersOf() }, [])
@@ -296,7 +299,7 @@ describe('an intent that waits while more than 256 others are decided', () => {
     return { intent, learn, told, isPending: () => requests.localPending.length > 0 }
   }
 
-  test('is void, and its operator is told to ask again', () => {
+  test('is withdrawn as expired', () => {
     const { learn, told, isPending } = asked(leave)
     const last = busy(ring, MAX_RECORDED_DECISIONS)
     learn(last)
@@ -306,19 +309,19 @@ describe('an intent that waits while more than 256 others are decided', () => {
     expect([isPending(), told()]).toEqual([false, [reason]])
   })
 
-  test('may have been decided in the records that its agent has missed', () => {
+  test('is withdrawn with an unknown outcome if the agent missed records that may have decided it', () => {
     const { intent, learn, told } = asked(leave)
     const left = decide(ring, intent)
     const reason = 'outcome-unknown'
     learn(busy(left, 2 * MAX_RECORDED_DECISIONS))
-    // The movement is still there: it was decided.
+    // The movement is still in the record, which proves that the request was decided.
     expect(told()).toEqual([])
     const late = asked(leave)
     late.learn(busy(ring, 2 * MAX_RECORDED_DECISIONS))
     expect(late.told()).toEqual([reason])
   })
 
-  test('is no news where it was decided, or where the node asks again by itself', () => {
+  test('emits no event if it was decided, or if it is a join that the node retries itself', () => {
     const decided = asked({ kind: 'configure', name: 'autoReplace', value: 'true' })
     decided.learn(decide(ring, decided.intent))
     const joining = asked({ kind: 'join', who: newcomer('n1') })
@@ -327,7 +330,7 @@ describe('an intent that waits while more than 256 others are decided', () => {
     expect([decided, joining].flatMap(({ told }) => told())).toEqual([])
   })
 
-  test('is told of as a cancel only where there is still something to cancel', () => {
+  test('is reported as expired, if it is a cancellation, only while its movement exists', () => {
     const moving = asked(leave)
     const vain = asked({ kind: 'cancel', move: moving.intent.id })
     vain.learn(busy(ring, MAX_RECORDED_DECISIONS + 1))
@@ -340,7 +343,7 @@ describe('an intent that waits while more than 256 others are decided', () => {
   })
 })
 
-test('the votes of members are remembered, and not those of all who ever came and went', () => {
+test('vote counts are retained for members and evicted for former nodes', () => {
   const memory = new VoterHighWaterMarks(new RingOutbox(), [])
   const passing = Array.from({ length: 2000 }, (_, i) => `gone ${i}`)
   for (const hostId of [n1, ...passing]) memory.observe(hostId, { epoch: 5, ballots: 5 })

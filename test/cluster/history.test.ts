@@ -1,4 +1,7 @@
-/** The records that are kept: within bounds, whole over restarts, and taken from nobody's word. */
+/**
+ * Tests the stored history of ring records: it respects its limits, survives restarts, and accepts
+ * only records that the hash chain verifies.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { restoreRing, ringKeys } from '../../src/cluster/durable-ring.js'
@@ -9,7 +12,7 @@ import { after, founders } from './fixture.js'
 
 const WIDE = { historyRecords: 100, historyBytes: 1_000_000 }
 
-/** So many records, each of which changes a setting. */
+/** Builds a chain of records, each of which changes a setting. */
 function chain(length: number): EncodedRecord[] {
   const records = [founders('n1', 'n2', 'n3')]
   while (records.length < length) {
@@ -20,7 +23,7 @@ function chain(length: number): EncodedRecord[] {
   return records
 }
 
-/** A log over a disk that keeps what it is told to. */
+/** A record log on an in-memory disk. */
 class Rig {
   readonly disk: Map<string, Uint8Array>
   readonly log: RecordLog
@@ -60,7 +63,7 @@ class Rig {
   }
 }
 
-test('what was learnt one by one is kept over a restart, and ends with the record in hand', () => {
+test('records appended one at a time survive a restart', () => {
   const rig = new Rig()
   const records = chain(6)
   for (const sealed of records) rig.learn([sealed])
@@ -71,7 +74,7 @@ test('what was learnt one by one is kept over a restart, and ends with the recor
   expect(new Rig(WIDE, again.disk).epochs).toEqual([1, 2, 3, 4, 5, 6, 7])
 })
 
-test('no more than the bounds allow is kept, on the disk neither', () => {
+test('the history is trimmed to its record and byte limits, in memory and on disk', () => {
   const few = new Rig({ ...WIDE, historyRecords: 3 })
   for (const sealed of chain(9)) few.learn([sealed])
   expect(few.epochs).toEqual([7, 8, 9])
@@ -84,13 +87,13 @@ test('no more than the bounds allow is kept, on the disk neither', () => {
   expect([...one.disk.keys()]).toEqual([ringKeys.record])
 })
 
-test('of several learnt at once each is kept', () => {
+test('all records of a batch are persisted', () => {
   const rig = new Rig()
   rig.learn(chain(5))
   expect(new Rig(WIDE, rig.disk).epochs).toEqual([1, 2, 3, 4, 5])
 })
 
-test('a record over a gap begins anew, and what it follows from is taken from anybody', () => {
+test('a record after a gap resets the history, and its ancestors can be backfilled', () => {
   const records = chain(9)
   const rig = new Rig()
   rig.learn(records.slice(0, 3))
@@ -103,7 +106,7 @@ test('a record over a gap begins anew, and what it follows from is taken from an
   expect(new Rig(WIDE, rig.disk).epochs).toEqual(rig.epochs)
 })
 
-test('a record that is no ancestor is not taken, whoever tells of it', () => {
+test('backfill rejects a record that is not an ancestor', () => {
   const records = chain(5)
   const rig = new Rig()
   rig.learn(records.slice(4))
@@ -118,7 +121,7 @@ test('a record that is no ancestor is not taken, whoever tells of it', () => {
   expect(rig.recall(records.slice(0, 1))).toBe(0)
 })
 
-test('entries of another chain are erased at a start', () => {
+test('history entries of another chain are deleted at startup', () => {
   const rig = new Rig()
   rig.learn(chain(4))
   const other = founders('n1', 'n2')
@@ -128,7 +131,7 @@ test('entries of another chain are erased at a start', () => {
   expect([...again.disk.keys()]).toEqual([ringKeys.record])
 })
 
-test('an entry that cannot be read is named', () => {
+test('restoring reports the key of a corrupt history entry', () => {
   const disk = new Map([['ring/history/7', new Uint8Array([1, 2, 3])]])
   expect(restoreRing(disk)).toEqual({ kind: 'damaged', key: 'ring/history/7' })
 })

@@ -1,6 +1,6 @@
 /**
- * Movements that may be under way together, checked against the dumb way: all orders in which they
- * could finish, and the replicas of every range after each step.
+ * Checks the conflict test for concurrent range movements by brute force: tries every completion
+ * order and compares the replicas of every range after each step.
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
@@ -46,7 +46,7 @@ function drawChange(random: Random, ring: Ring, index: number, racks: number): P
   }
 }
 
-/** A replacement stands in the rack of the one whose place it takes. */
+/** Used for replacements, which take the rack of the node that they replace. */
 function memberAt(ring: Ring, id: string): Member {
   return assertDefined(
     ring.members.find((member) => member.id === id),
@@ -54,7 +54,6 @@ function memberAt(ring: Ring, id: string): Member {
   )
 }
 
-/** Every way to order them. */
 function orders<T>(list: readonly T[]): T[][] {
   if (list.length === 0) return [[]]
   return list.flatMap((first) =>
@@ -71,8 +70,8 @@ function replicas(placement: Placement, token: Token): string {
 }
 
 /**
- * Whether some range has other replicas at some moment than before all or after the one movement
- * that touches it.
+ * Whether two movements affect the same range, or a range ever has replicas other than its initial
+ * ones or those after the single movement that affects it.
  */
 function interferes(
   ring: Ring,
@@ -106,7 +105,7 @@ function interferes(
   })
 }
 
-test('movements that do not clash can finish in any order, each range moved by one alone', () => {
+test('non-conflicting movements can finish in any order, and no range is affected by more than one', () => {
   let together = 0
   let apart = 0
   for (let seed = 0; seed < sample(700, 300); seed++) {
@@ -128,7 +127,7 @@ test('movements that do not clash can finish in any order, each range moved by o
     const tokens = [...Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)), ...set]
     if (interferes(ring, replication, changes, tokens)) throw new Error(`seed ${seed}`)
   }
-  // Neither answer is the only one ever given.
+  // Both outcomes must occur often enough for the test to be meaningful.
   expect(together).toBeGreaterThan(50)
   expect(apart).toBeGreaterThan(50)
 })

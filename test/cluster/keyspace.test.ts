@@ -1,11 +1,11 @@
-/** The placements of keyspaces, which clients may name without end. */
+/** Tests the placement cache, which must be bounded because clients can request any replication. */
 import { expect, test } from '@jest/globals'
 import { getKeyspacePlacement, type Keyspace } from '../../src/cluster/keyspace.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { simpleStrategy } from '../../src/ring/replication.js'
 import { founders } from './fixture.js'
 
-test('of the replications that clients name only the latest are kept, of the record all', () => {
+test('the placement cache evicts old client-supplied replications and keeps those of the ring record', () => {
   const ring = getTokenRing(founders('n1', 'n2', 'n3').record)
   const place = (copies: number, from: Keyspace['from']): object =>
     getKeyspacePlacement(ring, { name: 'shop', replication: simpleStrategy(copies), from })

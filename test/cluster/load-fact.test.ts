@@ -1,4 +1,4 @@
-/** How much a node holds is told when it is news, and read as it was told. */
+/** Tests when a node gossips the size of its stored data, and how that value is encoded. */
 import { expect, test } from '@jest/globals'
 import {
   shouldPublishLoad,
@@ -7,7 +7,7 @@ import {
   LOAD_METADATA_KEY,
 } from '../../src/cluster/changes/load-metadata.js'
 
-test('a load is news at first, and once it has changed by a tenth', () => {
+test('the load is published initially, and again after it changes by more than 10%', () => {
   expect(shouldPublishLoad(undefined, 0)).toBe(true)
   expect(
     [1_000_000, 1_090_000, 910_000].map((bytes) => shouldPublishLoad(1_000_000, bytes)),
@@ -15,11 +15,11 @@ test('a load is news at first, and once it has changed by a tenth', () => {
   expect([1_110_000, 890_000, 0].map((bytes) => shouldPublishLoad(1_000_000, bytes))).toEqual(
     Array(3).fill(true),
   )
-  // What an empty store has of files of its own is none.
+  // The few bytes that an empty store takes on disk do not count as a change.
   expect([shouldPublishLoad(0, 4000), shouldPublishLoad(0, 4200)]).toEqual([false, true])
 })
 
-test('it is read as it was told, and null where nothing, or junk, was told', () => {
+test('the load round-trips, and is null if the metadata is missing or malformed', () => {
   const loadOf = (value?: Uint8Array): number | null =>
     getMemberLoad({
       facts: value === undefined ? [] : [{ key: LOAD_METADATA_KEY, version: 1, value }],

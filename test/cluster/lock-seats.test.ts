@@ -1,4 +1,7 @@
-/** Who keeps the registers of the locks: from which level on, for how long, and who comes next. */
+/**
+ * Tests how the planner selects lock voters, hands lock state over to new voters, and resets lock
+ * state after a quorum is lost.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { recoverRing } from '../../src/cluster/changes/recovery.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
@@ -31,24 +34,24 @@ function seats(held: EncodedRecord): string[] {
   return called(held, locksOf(held).voters)
 }
 
-/** With one more node, and its seat if it has one. */
+/** Joins the nodes one at a time, completing every movement and handover. */
 function grown(held: EncodedRecord, ...newcomers: string[]): EncodedRecord {
   return newcomers.reduce((ring, comer) => settled(after(ring, [join(comer)])), held)
 }
 
-/** Once all that was to be copied is. */
+/** Commits records until no movement or lock handover is in progress. */
 function settled(held: EncodedRecord): EncodedRecord {
   const isOpen = held.record.moves.length > 0 || locksOf(held).before.length > 0
   return isOpen ? settled(after(held, [], allAcks(held))) : held
 }
 
-test('nobody keeps locks in a ring that a program of level 1 founded with others', () => {
+test('a ring bootstrapped with a node at feature level 1 has no lock voters', () => {
   const { record } = createFirstRecord([who('n1'), who('n2'), who('n3', 1)], 0)
   expect(record).toMatchObject({ features: 1, locks: null })
   expect(record.members.map(({ features }) => features)).toEqual([2, 2, 1])
 })
 
-test('the record that raises the level seats them, and all begins empty', () => {
+test('raising the feature level to 2 selects lock voters with empty state', () => {
   const old = createFirstRecord([who('n1'), who('n2'), who('n3', 1)], 0)
   const told = after(old, [{ kind: 'understand', hostId: idOf('n3'), features: 2 }])
   expect(told.record.locks).toBeNull()
@@ -61,7 +64,7 @@ test('the record that raises the level seats them, and all begins empty', () => 
   ])
 })
 
-describe('there are', () => {
+describe('lock voter selection', () => {
   test.each([
     [1, 1],
     [2, 1],
@@ -69,12 +72,12 @@ describe('there are', () => {
     [4, 3],
     [5, 5],
     [9, 5],
-  ])('of %i members %i voters', (members, voters) => {
+  ])('a ring of %i members has %i voters', (members, voters) => {
     const ring = founded(...Array.from({ length: members }, (_, i) => `n${i + 1}`))
     expect(seats(ring)).toHaveLength(voters)
   })
 
-  test('no two in one rack as long as another has none', () => {
+  test('puts no two voters in one rack while another rack has none', () => {
     const places = ['n1@a', 'n2@a', 'n3@a', 'n4@a', 'n5@b', 'n6@b', 'n7@c', 'n8@d', 'n9@e']
     const ring = founded(...places)
     const racks = locksOf(ring).voters.map((hostId) => findRingMember(ring.record, hostId)?.rack)
@@ -82,11 +85,11 @@ describe('there are', () => {
   })
 })
 
-describe('a handover', () => {
+describe('a lock voter handover', () => {
   const four = founded('n1', 'n2', 'n3', 'n4')
   const five = after(four, [join('n5')])
 
-  test('names those before as long as no majority has their registers', () => {
+  test('lists the previous voters until a majority of the new ones has copied the registers', () => {
     const { since, voters, before, began } = locksOf(five)
     expect([since, began]).toEqual([2, 1])
     expect([voters, before]).toEqual([
@@ -103,7 +106,7 @@ describe('a handover', () => {
     expect(done.kind === 'next' && done.record.locks).toEqual({ ...locksOf(five), before: [] })
   })
 
-  test('ends before anybody else is seated', () => {
+  test('completes before the voters change again', () => {
     const nine = grown(founded('n1', 'n2', 'n3', 'n4', 'n5'), 'n6', 'n7')
     const [first = '', second = ''] = seats(nine)
     const one = after(nine, [remove(first)])
@@ -114,7 +117,7 @@ describe('a handover', () => {
     expect(locksOf(next)).toMatchObject({ since: 6, before: locksOf(two).voters, began: 1 })
   })
 
-  test('changes one seat alone, also while data moves', () => {
+  test('replaces only the leaving voter, even during a range movement', () => {
     const six = grown(withKeyspace(founded('n1', 'n2', 'n3', 'n4', 'n5')), 'n6')
     const [first = ''] = seats(six)
     const kept = seats(six).slice(1)
@@ -124,8 +127,8 @@ describe('a handover', () => {
   })
 })
 
-describe('whoever leaves', () => {
-  test('stays until others have its registers, also where it keeps no data', () => {
+describe('a leaving node', () => {
+  test('stays until its lock registers are transferred, even if it stores no rows', () => {
     const two = founded('n1', 'n2')
     const [only = ''] = seats(two)
     const [other = ''] = names(two.record).filter((name) => name !== only)
@@ -143,13 +146,13 @@ describe('whoever leaves', () => {
     expect(locksOf(gone)).toMatchObject({ began: 1, before: [], resets: 0 })
   })
 
-  test('goes at once where it keeps none', () => {
+  test('is removed immediately if it has no rows and is not a lock voter', () => {
     const six = grown(founded('n1', 'n2', 'n3', 'n4', 'n5'), 'n6')
     expect(names(after(six, [leave('n6')]).record)).toHaveLength(5)
   })
 })
 
-describe('a voter whose disk is an old copy', () => {
+describe('a lock voter with a stale disk', () => {
   const features = FEATURE_LEVELS.staleLockVoterReplacement
   const ring = (count: number, level = features): EncodedRecord =>
     createFirstRecord(
@@ -160,7 +163,7 @@ describe('a voter whose disk is an old copy', () => {
     copied: called.map((name) => [`old-locks@${since}`, idOf(name)] as const),
   })
 
-  test('gives its seat away, and has one again once the others have copied all', () => {
+  test('is dropped from the voters, and selected again after the handover', () => {
     const next = after(ring(3), [], old(1, 'n1'))
     expect(seats(next)).not.toContain('n1')
     expect(locksOf(next)).toMatchObject({
@@ -174,7 +177,7 @@ describe('a voter whose disk is an old copy', () => {
     expect(locksOf(again)).toMatchObject({ since: 3, before: locksOf(next).voters, resets: 0 })
   })
 
-  test('counts for nothing where others copy, or are gone', () => {
+  test('does not count as a source for a handover, so locks are reset if too few sources remain', () => {
     const two = ring(2)
     const [only = ''] = seats(two)
     const anew = after(two, [], old(1, only))
@@ -187,14 +190,14 @@ describe('a voter whose disk is an old copy', () => {
     expect(locksOf(after(ring(3), [], old(1, 'n1', 'n2', 'n3'))).resets).toBe(1)
   })
 
-  test('keeps its seat below that level, and by what it said of earlier seats', () => {
+  test('stays a voter below the required feature level, or if its report is for another voter set', () => {
     expect(planned(ring(3, features - 1), [], old(1, 'n1')).kind).toBe('nothing')
     expect(planned(ring(3), [], old(2, 'n1')).kind).toBe('nothing')
   })
 })
 
-describe('all begins empty, and numbers go on above,', () => {
-  test('where a majority of those who had the registers is removed', () => {
+describe('lock state is reset, with a new start epoch,', () => {
+  test('if a majority of the lock voters is removed', () => {
     const five = founded('n1', 'n2', 'n3', 'n4', 'n5')
     expect(locksOf(after(five, [remove('n1', 'n2')]))).toMatchObject({ began: 1, resets: 0 })
     const left = after(five, [remove('n1', 'n2', 'n3')])
@@ -202,7 +205,7 @@ describe('all begins empty, and numbers go on above,', () => {
     expect(left.record.why.join()).toMatch(/the locks begin anew with n\d: most of those who kept/)
   })
 
-  test('and where those are removed from whom the new voters copy', () => {
+  test('if the previous voters are removed during a handover', () => {
     const one = founded('n1')
     const three = after(one, [join('n2'), join('n3')])
     expect(locksOf(three)).toMatchObject({ since: 2, before: [idOf('n1')] })

@@ -1,4 +1,4 @@
-/** What nodes say of the ring and of locks, as people read it in replays and simulated runs. */
+/** Tests the human-readable form of ring and lock messages in replays and simulation traces. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeRingMessage, type RingMessageBody } from '../../src/cluster/changes/message.js'
@@ -24,7 +24,7 @@ function ofLocks(body: LockBody): string {
   )
 }
 
-test('of the ring: the record that the sender holds, ballots with their proposer, records by epoch', () => {
+test("a ring message shows the sender's epoch, ballots with their proposer, and records by epoch", () => {
   const ballot = { round: 2, by: idOf('n3') }
   expect(ofRing({ kind: 'prepare', ballot })).toBe(
     'ring: prepare { sender epoch 1; ballot (round 2, by n3) }',
@@ -35,7 +35,7 @@ test('of the ring: the record that the sender holds, ballots with their proposer
   expect(ofRing({ kind: 'records', records: [] })).toBe('ring: records { sender epoch 1 }')
 })
 
-test('of locks: the committee, the questions one by one, and no more than four of them', () => {
+test('a lock message shows the voter set and at most four of its requests', () => {
   const ask = { kind: 'prepare', name: 'report', ballot: 6, insists: false } as const
   expect(ofLocks({ kind: 'asks', life: 3, asks: [ask] })).toBe(
     'locks: asks { voter set of epoch 4; life 3; asks [prepare { name report; ballot 6 }] }',
@@ -44,6 +44,6 @@ test('of locks: the committee, the questions one by one, and no more than four o
   expect(ofLocks({ kind: 'asks', life: 3, asks: many })).toContain('leave { name a }, 5 more]')
 })
 
-test('of neither: junk, with the reason', () => {
+test('an unknown message is shown as undecodable, with the reason', () => {
   expect(formatWireMessage(Uint8Array.of(0x52, 9), legend)).toMatch(/^undecodable \(\w+\)$/)
 })

@@ -1,9 +1,11 @@
 /**
- * One movement of one range, explored exhaustively: every order in which nodes learn records, one
- * write travels, copies are made, replicas crash and the old copy is deleted. O = {a, b, c}, N =
- * {a, b, y}, three copies; y takes the place of c. What the record allows next is asked of the
- * planner itself, so the model holds the very barriers that ship. Each piece of the protocol taken
- * out again loses a write: none of them is there for comfort.
+ * An exhaustive model of one movement of one range. It explores every order in which nodes apply
+ * ring records, one write is delivered, the range is streamed, a replica crashes and the old data
+ * is deleted.
+ *
+ * The old replicas are O = {a, b, c} and the new ones N = {a, b, y}: y replaces c. The production
+ * planner decides when a stage may end, so the model checks the real barriers. The last group of
+ * tests disables parts of the protocol and shows that a write is then lost.
  *
  * `fencing-model.test.ts` adds fencing tokens, several datacenters and lost disks.
  */
@@ -18,24 +20,30 @@ import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 type Place = 'O' | 'PREPARE' | 'READ_NEW' | 'BACK' | 'N'
 
 interface Rules {
-  /** The placements that are committed one after the other; O again is an abort. */
+  /** The stages in commit order. A return to O is an abort. */
   readonly path: readonly Place[]
-  /** A replica refuses requests older than what it has applied; or lets the last epoch through. */
+  /**
+   * The epoch check on replicas. `strict` rejects any request older than the applied epoch;
+   * `adjacent` also admits the previous epoch.
+   */
   readonly fence: 'strict' | 'adjacent' | 'none'
-  /** A write needs its level in O and in N; or over the union; or one more over the union. */
+  /**
+   * The acks that a write needs: a quorum in both O and N, two in their union, or three in their
+   * union.
+   */
   readonly level: 'both' | 'union' | 'one more'
   readonly source: 'replaced' | 'majority' | 'any'
-  /** Ask the planner's barriers, or go on without. */
+  /** Whether streaming waits until a majority of the old replicas has applied the movement. */
   readonly copyBarrier: boolean
-  /** Nobody lets itself be copied before it has applied the movement. */
+  /** Whether a source streams only after it has applied the movement. */
   readonly sourceWaits: boolean
-  /** A replica asks the fence again when the write is on its disk, before it acknowledges it. */
+  /** Whether a replica repeats the epoch check after the disk write, before it acknowledges. */
   readonly asksAgain: boolean
-  /** Whether anything can happen between that a replica takes a write and that it has stored it. */
+  /** With `slow`, other steps can occur between accepting a write and persisting it. */
   readonly disk: 'at once' | 'slow'
   readonly dropBarrier: boolean
   readonly cleanup: 'confirmed' | 'copied'
-  /** c may stop for good at any moment. */
+  /** Whether c may crash permanently at any moment. */
   readonly crash: boolean
 }
 
@@ -53,13 +61,13 @@ const FULL: Rules = {
   crash: false,
 }
 
-/** a, b, c and y by their places; c is 2 and y is 3. */
+/** The replicas a, b, c and y have the indexes 0 to 3. */
 const O = [0, 1, 2] as const
 const N = [0, 1, 3] as const
 const ALL = [0, 1, 2, 3] as const
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
 
-/** The movement as the planner makes it: n4 replaces n3 where there are three nodes. */
+/** The planner's movement for n4 replacing n3 in a ring of three nodes. */
 const prepared = prepare()
 
 function prepare(): { readonly parent: EncodedRecord; readonly move: Move } {
@@ -70,17 +78,17 @@ function prepare(): { readonly parent: EncodedRecord; readonly move: Move } {
 }
 
 interface State {
-  /** What each of the four has applied, as places in the path. */
+  /** The epoch that each node has applied, as an index into `Rules.path`. */
   readonly applied: readonly number[]
   readonly crashed: boolean
   readonly committed: number
-  /** Who holds the write. */
+  /** Whether each node has stored the write. */
   readonly holds: readonly boolean[]
   readonly copied: boolean
   readonly cleaned: boolean
-  /** The epoch that the write was started at, -1 before. */
+  /** The epoch at which the write started, or -1 if it has not started. */
   readonly write: number
-  /** Where it is on its way to the disk. */
+  /** Whether each node has a disk write in flight. */
   readonly writing: readonly boolean[]
   readonly acks: readonly boolean[]
   readonly acknowledged: boolean
@@ -99,7 +107,10 @@ const START: State = {
   acknowledged: false,
 }
 
-/** Explores all of it. @returns how it goes wrong, or undefined; and how many states there are */
+/**
+ * Explores all reachable states.
+ * @returns the first violation, if any, and the number of states visited
+ */
 function explore(given: Partial<Rules>): { readonly wrong: string | undefined; states: number } {
   const model = new Model({ ...FULL, ...given })
   const seen = new Set([key(START)])
@@ -117,7 +128,7 @@ function explore(given: Partial<Rules>): { readonly wrong: string | undefined; s
   return { wrong: undefined, states: seen.size }
 }
 
-/** All of a state as one number: epochs are less than 8, and of 53 bits it takes 34. */
+/** Packs a state into one number. Epochs are below 8, so it takes 34 of the 53 available bits. */
 function key(state: State): number {
   let name = 0
   for (const epoch of state.applied) name = name * 8 + epoch
@@ -169,7 +180,7 @@ class Model {
     if (free || this.fallen(state)) yield { ...state, committed: state.committed + 1 }
   }
 
-  /** Whether the planner would let the movement go on from its stage. */
+  /** Whether the planner would advance the movement from its current stage. */
   private fallen(state: State): boolean {
     const { record } = prepared.parent
     const here = this.place(state.committed)
@@ -186,7 +197,7 @@ class Model {
       hasStreamed: () => copied,
     }
     const move = { ...prepared.move, stage, since: 1000 } as const
-    // Without the first barrier, a copy alone is enough.
+    // Without the first barrier, finished streaming alone advances the stage.
     const early = !this.rules.copyBarrier && stage === 'prepare' && copied
     const fallen = early || checkBarrier(record, move, acks) === undefined
     this.answers.set(asked, fallen)
@@ -238,7 +249,7 @@ class Model {
       if (!this.up(state, i) || state.acks[i] === true) continue
       if (state.writing[i] === true) yield this.written(state, i)
       else if (this.accepts(state, i, state.write)) {
-        // A replica behind the request catches up before it takes it.
+        // A replica with an older epoch than the request catches up before it accepts the write.
         const applied = put(state.applied, i, Math.max(at(state.applied, i), state.write))
         const taken = { ...state, applied, writing: put(state.writing, i, true) }
         yield this.rules.disk === 'slow' ? taken : this.written(taken, i)
@@ -246,7 +257,7 @@ class Model {
     }
   }
 
-  /** It is on the disk of one. */
+  /** Completes the disk write on replica `i`. */
   private written(state: State, i: number): State {
     const stored = {
       ...state,
@@ -313,18 +324,22 @@ const LATE = { asksAgain: false, disk: 'slow' } as const
 const ABORT = ['O', 'PREPARE', 'O'] as const
 const ABORT_LATE = ['O', 'PREPARE', 'READ_NEW', 'BACK', 'O'] as const
 
-describe('no acknowledged write is lost', () => {
+describe('a range movement loses no acknowledged write', () => {
   test.each<[string, Partial<Rules>]>([
-    ['by the whole protocol', {}],
-    ['by the whole protocol with slow disks', { disk: 'slow' }],
+    ['with the full protocol', {}],
+    ['with the full protocol and slow disks', { disk: 'slow' }],
     ['when the replica that is replaced crashes', { crash: true }],
     ['when a majority of the old replicas is merged', { source: 'majority' }],
-    ['when it is merged and one of them crashes', { source: 'majority', crash: true }],
-    ['by an abort before the new copies are read', { path: ABORT }],
-    ['by an abort after that, in two steps', { path: ABORT_LATE }],
-    // Two pieces guard the same: whoever is copied is fenced by then, with what it acknowledged.
+    ['when a majority is merged and one old replica crashes', { source: 'majority', crash: true }],
+    ['when aborted before the new replicas serve reads', { path: ABORT }],
+    ['when aborted in two steps after the new replicas serve reads', { path: ABORT_LATE }],
+    // The barrier and waiting sources are redundant: either ensures that a source rejects old
+    // epochs before it streams.
     ['without the barrier before copying, as long as sources wait', { copyBarrier: false }],
-    ['without it, when a majority is merged', { copyBarrier: false, source: 'majority' }],
+    [
+      'without the barrier before copying, when a majority is merged',
+      { copyBarrier: false, source: 'majority' },
+    ],
     ["under Cassandra's rule of one more acknowledgement", { level: 'one more' }],
   ])('%s', (_, rules) => {
     const { wrong, states } = explore(rules)
@@ -333,18 +348,21 @@ describe('no acknowledged write is lost', () => {
   })
 })
 
-describe('a write is lost', () => {
+describe('a weakened range movement loses a write', () => {
   test.each<[string, Partial<Rules>]>([
     ['without the fence', { fence: 'none' }],
     ['when the fence lets the last epoch through', { fence: 'adjacent' }],
     ['when a source may be copied before it has applied the movement', { sourceWaits: false }],
-    ['when neither it nor the one who copies waits', { copyBarrier: false, sourceWaits: false }],
+    ['when neither the source nor the target waits', { copyBarrier: false, sourceWaits: false }],
     ['without the barrier before the old replicas are dropped', { dropBarrier: false }],
-    ['when a replica acknowledges what its fence would refuse by now', LATE],
+    ['when a replica does not repeat the epoch check after a slow write', LATE],
     ['when any one replica is copied', { source: 'any' }],
     ['when the old copy is deleted as soon as it was copied', { cleanup: 'copied' }],
     ['when acknowledgements are counted over the union', { level: 'union' }],
-    ['by an abort straight from reading new copies', { path: ['O', 'PREPARE', 'READ_NEW', 'O'] }],
+    [
+      'when aborted in one step after the new replicas serve reads',
+      { path: ['O', 'PREPARE', 'READ_NEW', 'O'] },
+    ],
     ['by an abort in two steps without the barrier', { path: ABORT_LATE, dropBarrier: false }],
   ])('%s', (_, rules) => {
     expect(explore(rules).wrong).toMatch(/^(missed|lost)/)

@@ -1,4 +1,4 @@
-/** Settings that users name themselves: what is taken, what is refused, and what is told. */
+/** Tests validation and storage of user-defined `app.*` settings in the ring record. */
 import { describe, expect, test } from '@jest/globals'
 import { diffCustomSettings, getCustomSettings } from '../../src/cluster/cluster-settings.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
@@ -12,7 +12,7 @@ const ring = createFirstRecord(
 )
 const configure = (name: string, value: string) => ({ kind: 'configure', name, value }) as const
 
-test('one is in the record from one epoch on, beside those of the cluster, until it is unset', () => {
+test('an app setting is stored beside the cluster settings until it is unset', () => {
   const set = after(ring, [configure('app.schema', '7'), configure('autoReplace', 'true')])
   expect(getCustomSettings(set.record.config)).toEqual({ 'app.schema': '7' })
   expect(set.record.why).toContain('app.schema is set to 7')
@@ -24,21 +24,21 @@ test('one is in the record from one epoch on, beside those of the cluster, until
   expect(diffCustomSettings(set.record.config, unset.record.config)).toEqual(['app.schema'])
 })
 
-test('the longest name and value fit, and text may be of any script and of several lines', () => {
+test('an app setting accepts the longest name and value, non-ASCII text and line breaks', () => {
   const name = `app.${'ä'.repeat(32)}`
   const value = 'line\n'.repeat(3200)
   const set = after(ring, [configure(name, value)])
   expect(decodeRecord(set.bytes)?.record.config).toEqual([{ name, value }])
 })
 
-describe('it is refused, with the next step,', () => {
+describe('an app setting is rejected, with advice,', () => {
   test.each([
     ['without a name', 'app.', 'x', 'invalid-name'],
     ['with a name too long', `app.${'ä'.repeat(33)}`, 'x', 'invalid-name'],
     ['with a space in its name', 'app.my schema', 'x', 'invalid-name'],
     ['with an escape in its name', 'app.\u001b[2J', 'x', 'invalid-name'],
     ['with a value too long', 'app.schema', 'x'.repeat(16_001), 'too-large'],
-    ['with half a character', 'app.schema', '\ud83d', 'invalid-value'],
+    ['with a lone surrogate', 'app.schema', '\ud83d', 'invalid-value'],
   ])('%s', (_, name, value, code) => {
     const said = verdict(ring, configure(name, value))
     expect(said).toMatchObject({
@@ -57,7 +57,7 @@ describe('it is refused, with the next step,', () => {
     })
   })
 
-  test('where all of them together would take more than 64 KiB', () => {
+  test('if all app settings together would exceed 64 KiB', () => {
     const full = [1, 2, 3, 4].reduce(
       (held, i) => after(held, [configure(`app.${i}`, 'x'.repeat(16_000))]),
       ring,
@@ -70,7 +70,7 @@ describe('it is refused, with the next step,', () => {
   })
 })
 
-test('nothing is done where it is so already', () => {
+test('setting an app setting to its current value is void', () => {
   expect(verdict(ring, configure('app.schema', ''))).toMatchObject({
     kind: 'void',
     next: expect.stringContaining('murmur config get'),
@@ -82,7 +82,7 @@ test('nothing is done where it is so already', () => {
 test.each([
   [FEATURE_LEVELS.characterSafeTruncation, '...'],
   [FEATURE_LEVELS.characterSafeTruncation - 1, '\ufffd...'],
-])('at feature level %i a reason that is cut within an emoji ends in %s', (features, end) => {
+])('at feature level %i, a reason truncated inside an emoji ends in %s', (features, end) => {
   const begun = 'a'.repeat(59)
   const set = after(createFirstRecord([newcomer('n1', 8, features)], 0), [
     configure('app.x', `${begun}😀`),

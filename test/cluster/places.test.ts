@@ -1,4 +1,4 @@
-/** Who keeps a row while something moves: the old replicas and the new ones, whatever moves. */
+/** Tests which replicas serve writes and reads during each kind of range movement. */
 import { describe, expect, test } from '@jest/globals'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
@@ -16,7 +16,7 @@ const wishes: readonly RingChange[] = [
   { kind: 'leave', hostId: idOf('n2'), force: false },
 ]
 
-/** The ids of those a key is written to, set by set, and of those it is read from. */
+/** Returns the host IDs of each write set of a key, and of its read set. */
 function heldUnder({ record }: EncodedRecord, key: Uint8Array) {
   const places = getReplicaPlan(record, { keyspace: 'shop@2', token: tokenOf(key) })
   const ids = (copies = places?.reads): string[] =>
@@ -24,12 +24,12 @@ function heldUnder({ record }: EncodedRecord, key: Uint8Array) {
   return { writes: (places?.writes ?? []).map((copies) => ids(copies)), reads: ids() }
 }
 
-describe.each(wishes)('while the ring does what $kind asks for', (wish) => {
+describe.each(wishes)('during a movement of kind $kind', (wish) => {
   const prepared = after(shop, [wish])
   const reading = after(prepared, [], allAcks(prepared))
   const done = finished(prepared)
 
-  test('a row is written to the replicas of before and to those of after it', () => {
+  test('writes go to the old and new replicas, and reads switch from old to new', () => {
     for (const key of keys) {
       const [olds, news] = [heldUnder(shop, key).reads, heldUnder(done, key).reads]
       const both = String(olds) === String(news) ? [olds] : [olds, news]
@@ -38,7 +38,7 @@ describe.each(wishes)('while the ring does what $kind asks for', (wish) => {
     }
   })
 
-  test('some rows move', () => {
+  test('at least one test key changes replicas', () => {
     expect(keys.some((key) => heldUnder(prepared, key).writes.length === 2)).toBe(true)
   })
 })

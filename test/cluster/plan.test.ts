@@ -1,4 +1,7 @@
-/** The planner: what follows from which wishes, and the sentence with which it says no. */
+/**
+ * Tests the planner: the records that follow from change requests, and the reasons for rejecting or
+ * delaying them.
+ */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { assertDefined } from '../../src/base/assert.js'
@@ -33,8 +36,8 @@ const remove = (list: readonly string[], loseData = false) =>
 const replace = (name: string, by: string) =>
   ({ kind: 'replace', hostId: idOf(name), by: newcomer(by), loseData: false }) as const
 
-describe('a movement', () => {
-  test('takes three records where data is kept, and one where there is none', () => {
+describe('a range movement', () => {
+  test('takes three records if the ring has a keyspace, and one otherwise', () => {
     expect(names(after(three, [join('n4')]).record)).toEqual(['n1', 'n2', 'n3', 'n4'])
     const prepared = after(shop, [join('n4')])
     expect(names(prepared.record)).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
@@ -46,7 +49,7 @@ describe('a movement', () => {
     expect(names(done.record)).toEqual(['n1', 'n2', 'n3', 'n4'])
   })
 
-  test('does not go on before everybody that its barrier names has acknowledged', () => {
+  test('does not advance until every node in its barrier has acknowledged', () => {
     const prepared = after(shop, [join('n4')])
     const { applied, copied } = allAcks(prepared)
     const without = (name: string) => applied.filter(([hostId]) => hostId !== idOf(name))
@@ -59,7 +62,7 @@ describe('a movement', () => {
     expect(planned(prepared, [], { applied: late, copied }).kind).toBe('nothing')
   })
 
-  test('is planned anew for other acknowledgements, though they are as many', () => {
+  test('is not served from the plan cache if the acknowledgements differ but are equal in number', () => {
     const prepared = after(shop, [join('n4')])
     const acks = { ...EMPTY_PLANNER_INPUTS, ...allAcks(prepared) }
     const late = acks.applied.map(([hostId]) => [hostId, 2] as const)
@@ -67,7 +70,7 @@ describe('a movement', () => {
     expect(kept(prepared, acks).kind).toBe('next')
   })
 
-  test('that is cancelled goes back in one step, or in two once new copies are read', () => {
+  test('is rolled back in one step, or in two once the new replicas serve reads', () => {
     const prepared = after(shop, [join('n4')])
     const cancel = { kind: 'cancel', move: prepared.record.moves[0]?.id ?? '' } as const
     const undone = after(prepared, [cancel])
@@ -79,7 +82,7 @@ describe('a movement', () => {
     expect(names(after(back, [], allAcks(back)).record)).toEqual(['n1', 'n2', 'n3'])
   })
 
-  test('holds its ranges: another that would touch one waits, and says for which', () => {
+  test('makes an overlapping movement wait, and is named as the reason', () => {
     const prepared = after(shop, [join('n4')])
     expect(verdict(prepared, join('n5'))).toMatchObject({
       kind: 'waits',
@@ -87,7 +90,7 @@ describe('a movement', () => {
     })
   })
 
-  test('of many nodes in one ring leaves every range with all its copies', () => {
+  test('leaves the expected members and bans after joins, a leave, a replacement and a removal', () => {
     let held = withKeyspace(founders('n1@a', 'n2@b', 'n3@c'))
     for (const name of ['n4@a', 'n5@b', 'n6@c']) held = finished(after(held, [join(name)]))
     held = finished(after(held, [leave('n1')]))
@@ -102,7 +105,7 @@ describe('a movement', () => {
   })
 })
 
-describe('it is refused, with the reason and the next step,', () => {
+describe('the planner rejects a request, with a reason and advice,', () => {
   const gone = finished(after(withKeyspace(founders('n1', 'n2', 'n3', 'n4')), [remove(['n4'])]))
 
   test.each<[string, EncodedRecord, Parameters<typeof verdict>[1], Partial<PlanReason>]>([
@@ -113,48 +116,53 @@ describe('it is refused, with the reason and the next step,', () => {
       { code: 'node.banned', node: 'n4', as: 'removed' },
     ],
     [
-      'to leave copies short',
+      'to leave if too few nodes would remain',
       shop,
       leave('n3'),
       { code: 'leave.too-few-nodes', keyspace: 'shop', dc: 'dc1', replicas: 3, left: 2 },
     ],
     [
-      'to leave racks short',
+      'to leave if too few racks would remain',
       withKeyspace(founders('n1@a', 'n2@b', 'n3@c', 'n4@a')),
       leave('n3'),
       { code: 'leave.too-few-racks', replicas: 3, left: 2 },
     ],
     [
-      'to leave while it joins',
+      'to leave while still joining',
       after(shop, [join('n4')]),
       leave('n4'),
       { code: 'node.still-joining', node: 'n4' },
     ],
     [
-      'to remove one that joins',
+      'to remove a joining node',
       after(shop, [join('n4')]),
       remove(['n4']),
       { code: 'node.still-joining', node: 'n4' },
     ],
     [
-      'to replace one that leaves',
+      'to replace a leaving node',
       after(withKeyspace(founders('n1', 'n2', 'n3', 'n4')), [leave('n4')]),
       replace('n4', 'n9'),
       { code: 'replace.wrong-state', node: 'n4', state: 'leaving' },
     ],
     [
-      'to replace by one that is banned',
+      'to use a banned node as a replacement',
       gone,
       replace('n3', 'n4'),
       { code: 'node.banned', node: 'n4' },
     ],
     [
-      'to remove everybody',
+      'to remove all members',
       founders('n1', 'n2'),
       remove(['n1', 'n2']),
       { code: 'remove.all-members' },
     ],
-    ['to leave as the last', founders('n1'), leave('n1'), { code: 'leave.last-node', node: 'n1' }],
+    [
+      'to leave as the last node',
+      founders('n1'),
+      leave('n1'),
+      { code: 'leave.last-node', node: 'n1' },
+    ],
     [
       'to remove so many that a range has no majority',
       withKeyspace(founders('n1', 'n2', 'n3', 'n4')),
@@ -162,7 +170,7 @@ describe('it is refused, with the reason and the next step,', () => {
       { code: 'move.no-quorum' },
     ],
     [
-      'to replace by one of another rack',
+      'to use a replacement from another rack',
       shop,
       replace('n3', 'n9@other'),
       { code: 'replace.wrong-location', node: 'n3', rack: 'rack1', by: 'n9', byRack: 'other' },
@@ -174,7 +182,7 @@ describe('it is refused, with the reason and the next step,', () => {
       { code: 'keyspace.unknown-dc', dc: 'dc9' },
     ],
     [
-      'to create a keyspace over another',
+      'to create an existing keyspace with different replication',
       shop,
       { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
       { code: 'keyspace.conflict', replication: 'NetworkTopologyStrategy {dc1=3}' },
@@ -185,14 +193,14 @@ describe('it is refused, with the reason and the next step,', () => {
     expect('next' in said && said.next.length > 10).toBe(true)
   })
 
-  test('to replace one of two copies, with the command for the new agent, which is there', () => {
+  test('to replace a node at RF 2, suggesting the replace command with --accept-data-loss', () => {
     const said = verdict(withKeyspace(founders('n1', 'n2', 'n3'), 2), replace('n3', 'n9'))
     const command = `\`murmur replace n3 --by ${idOf('n9')} --accept-data-loss\``
     expect(said).toMatchObject({ kind: 'refused', next: expect.stringContaining(command) })
     expect(said).not.toMatchObject({ next: expect.stringContaining('murmur agent') })
   })
 
-  test('to take the only node of a rack, with advice about racks, since no replica is lost', () => {
+  test('to decommission the only node of a rack, with advice about racks instead of replicas', () => {
     const racks = withKeyspace(founders('n1@a', 'n2@b', 'n3@c', 'n4@a'))
     const refusal = verdict(racks, leave('n3'))
     expect(refusal).toMatchObject({ next: expect.stringContaining('rack c') })
@@ -200,7 +208,7 @@ describe('it is refused, with the reason and the next step,', () => {
     expect(names(finished(after(racks, [leave('n3', true)])).record)).toHaveLength(3)
   })
 
-  test('but done where the operator accepts the loss', () => {
+  test('unless the operator forces it or accepts data loss', () => {
     const four = withKeyspace(founders('n1', 'n2', 'n3', 'n4'))
     const held = finished(after(four, [remove(['n1', 'n2'], true)]))
     expect(names(held.record)).toEqual(['n3', 'n4'])
@@ -208,7 +216,7 @@ describe('it is refused, with the reason and the next step,', () => {
   })
 })
 
-describe('a keyspace keeps its last copy', () => {
+describe('last-replica protection', () => {
   const far = (features: number, ...others: string[]): EncodedRecord => {
     const all = ['n1', 'n2', ...others].map((each) => newcomer(each, 8, features))
     const replication = networkTopologyStrategy({ dc2: 1 })
@@ -221,7 +229,7 @@ describe('a keyspace keeps its last copy', () => {
   } as const
   const emptied = { kind: 'refused', reason: { code: 'move.no-replica', keyspace: 'far' } }
 
-  test('against an alter and a forced leave, until its copies are elsewhere or it is dropped', () => {
+  test('rejects an alter or a forced leave until the keyspace is moved or dropped', () => {
     const held = far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a')
     expect(verdict(held, none)).toMatchObject(emptied)
     expect(verdict(held, leave('n3', true))).toMatchObject(emptied)
@@ -232,14 +240,14 @@ describe('a keyspace keeps its last copy', () => {
       expect(verdict(mended, leave('n3')).kind).toBe('done')
   })
 
-  test('where its last two nodes are forced to leave at once', () => {
+  test('lets only one of the last two replicas leave if both are forced at once', () => {
     const both = far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc2/a')
     const begun = after(both, [leave('n3', true), leave('n4', true)])
     expect(names(begun.record)).toEqual(['n1', 'n2', 'n3 leaving', 'n4'])
     expect(verdict(finished(begun), leave('n4', true))).toMatchObject(emptied)
   })
 
-  test('a new one waits for the leave of the only node that would keep it, and is refused then', () => {
+  test('delays a new keyspace while its only possible replica leaves, and then rejects it', () => {
     const leaving = after(far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc3/a'), [
       leave('n4'),
     ])
@@ -254,7 +262,7 @@ describe('a keyspace keeps its last copy', () => {
     })
   })
 
-  test('below the level plans stay as they were, but nobody is advised to force it', () => {
+  test('is off below its feature level, but the advice still omits --force', () => {
     const held = far(FEATURE_LEVELS.lastReplicaProtection - 1, 'n3@dc2/a')
     expect([none, leave('n3', true)].map((wish) => verdict(held, wish).kind)).toEqual([
       'done',
@@ -267,8 +275,8 @@ describe('a keyspace keeps its last copy', () => {
   })
 })
 
-describe('an intent', () => {
-  test('is taken up once, however often it is heard again', () => {
+describe('a change request', () => {
+  test('is decided only once, even if it is submitted again', () => {
     const intent = createChangeRequest(idOf('n1'), 1, 7, { kind: 'drop', name: 'shop' })
     const inputs = { ...EMPTY_PLANNER_INPUTS, intents: [intent] }
     const once = computePlan(shop, inputs)
@@ -277,7 +285,7 @@ describe('an intent', () => {
     expect(next && computePlan(next, inputs).kind).toBe('nothing')
   })
 
-  test('that is too old to be remembered is void', () => {
+  test('is ignored if it is older than the history of decided requests', () => {
     let held = three
     const old = createChangeRequest(idOf('n1'), 1, 0, { kind: 'drop', name: 'no such' })
     for (let i = 0; i <= MAX_RECORDED_DECISIONS; i++) {
@@ -290,7 +298,7 @@ describe('an intent', () => {
   })
 })
 
-test('of two values that two agents were asked for, the later one stays', () => {
+test('if two agents request different values for a setting, the later request wins', () => {
   const { record } = three
   const upgraded = assertDefined(
     encodeRecord({ ...record, features: FEATURE_LEVELS.requestOrder }),
@@ -310,7 +318,7 @@ test('of two values that two agents were asked for, the later one stays', () => 
   }
 })
 
-test('the same inputs give the same bytes, in whatever order the intents come', () => {
+test('the plan does not depend on the order of the change requests', () => {
   const wishes = [
     join('n4'),
     join('n5'),
@@ -327,7 +335,7 @@ test('the same inputs give the same bytes, in whatever order the intents come', 
   )
 })
 
-test('nor does the order matter in which a request names datacenters: others hear of it in another one', () => {
+test('the plan does not depend on the order of datacenters in a replication setting', () => {
   const [asked, heard] = [
     networkTopologyStrategy({ dc2: 1, dc1: 2 }),
     networkTopologyStrategy({ dc1: 2, dc2: 1 }),
@@ -345,19 +353,19 @@ test('nor does the order matter in which a request names datacenters: others hea
   expect(asked?.again).toBe('void')
 })
 
-describe('the committee', () => {
+describe('the ring voter committee', () => {
   const many = founders(
     ...Array.from({ length: 52 }, (_, i) => `n${i + 1}@${['a', 'b', 'c'][i % 3] ?? 'a'}`),
   )
 
-  test('votes beyond fifty members: nine seats, three in each of three racks', () => {
+  test('has nine voters, spread evenly over racks, above fifty members', () => {
     const seats = getRingVoters(many.record)
     expect(seats).toHaveLength(9)
     const racks = seats.map(({ rack }) => rack).sort()
     expect(racks.join('')).toBe('aaabbbccc')
   })
 
-  test('gives the seats of the dead to others, and moves no data', () => {
+  test('replaces dead voters without moving data', () => {
     const [first = '', second = ''] = many.record.committee
     const next = after(many, [{ kind: 'replaceVoters', hostIds: [first, second].sort() }])
     expect(next.record.committee).toHaveLength(9)
@@ -367,13 +375,13 @@ describe('the committee', () => {
     expect(next.record.committee).toEqual(expect.arrayContaining(kept))
   })
 
-  test('is not needed up to fifty', () => {
+  test('is empty in a small ring, in which all members vote', () => {
     expect(getRingVoters(three.record)).toHaveLength(3)
     expect(three.record.committee).toEqual([])
   })
 })
 
-test('a request that cannot be written is refused for what is wrong with it', () => {
+test('a request with an empty or overlong name is rejected with the size limit', () => {
   const ring = founders('n1', 'n2', 'n3')
   const wishes = [
     { kind: 'cancel', move: '' },
@@ -392,10 +400,13 @@ test('a request that cannot be written is refused for what is wrong with it', ()
 test.each([
   [FEATURE_LEVELS.simpleStrategyIgnoresRacks, 'done'],
   [FEATURE_LEVELS.simpleStrategyIgnoresRacks - 1, 'refused'],
-])('at feature level %i the leave of a whole rack is %s with SimpleStrategy', (features, kind) => {
-  const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((called) => newcomer(called, 4, features))
-  const ring = after(createFirstRecord(all, 0), [
-    { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
-  ])
-  expect(verdict(ring, leave('n4')).kind).toBe(kind)
-})
+])(
+  'at feature level %i, decommissioning the last node of a rack is %s with SimpleStrategy',
+  (features, kind) => {
+    const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((called) => newcomer(called, 4, features))
+    const ring = after(createFirstRecord(all, 0), [
+      { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
+    ])
+    expect(verdict(ring, leave('n4')).kind).toBe(kind)
+  },
+)

@@ -1,4 +1,7 @@
-/** A node without a ring that is asked to found one: what it answers, and when, so that it never belongs to two. */
+/**
+ * Tests how and when a node without a ring replies to bootstrap requests, so that it never belongs
+ * to two rings.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Effect, Ticket } from '../../src/base/machine.js'
@@ -13,19 +16,21 @@ import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { newcomer } from './fixture.js'
 
-/** Six nodes that know each other and belong to no ring; the first is played by hand from then on. */
+/**
+ * Six nodes that know each other through gossip and have no ring. The test then drives n1 directly.
+ */
 class Asked {
   private readonly world = new World({ seed: 1 })
   private readonly hosts = this.world.boot(6)
   private readonly node = assertDefined(this.host('n1').node, 'a node')
-  /** What the disk has not taken yet; bounded by the test. */
+  /** Disk writes that have not completed yet. */
   private tickets: Ticket[] = []
 
   constructor() {
     this.world.run(3000)
   }
 
-  /** The first record of a ring that these found. */
+  /** Returns the first record of a ring bootstrapped by these nodes. */
   first(...names: readonly string[]): EncodedRecord {
     const founders = names.map((name) => {
       const { hostId, address } = this.host(name)
@@ -34,7 +39,11 @@ class Asked {
     return createFirstRecord(founders, 0)
   }
 
-  /** @param ring whose record the sender holds. @returns the kinds of all that is said then */
+  /**
+   * Delivers a message to n1.
+   * @param ring the record that the sender has
+   * @returns the kinds of the messages that n1 sends in response
+   */
   hear(from: string, body: RingMessageBody, ring?: EncodedRecord): string[] {
     const { hostId: sender, address } = this.host(from)
     const { digest = '', record } = ring ?? {}
@@ -43,7 +52,10 @@ class Asked {
     return this.said(this.node.receive(address, bytes, 'stream', this.world.now))
   }
 
-  /** The disk takes all that was written. @returns the kinds of all that is said then */
+  /**
+   * Completes all pending disk writes.
+   * @returns the kinds of the messages that n1 then sends
+   */
   sync(): string[] {
     const said: string[] = []
     for (let next = this.tickets.shift(); next !== undefined; next = this.tickets.shift())
@@ -51,7 +63,7 @@ class Asked {
     return said
   }
 
-  /** The first record of its ring; undefined: it belongs to none. */
+  /** The digest of n1's ring record, or undefined if n1 has no ring. */
   get ring(): string | undefined {
     return this.node.record?.digest
   }
@@ -72,7 +84,7 @@ class Asked {
   }
 }
 
-test('a refusal is said to all once it is on the disk: after a crash before that the node could still pledge', () => {
+test('a bootstrap rejection is sent only after it is persisted, so a crash cannot reverse it', () => {
   const node = new Asked()
   const value = node.first('n2', 'n3').bytes
   expect(node.hear('n2', { kind: 'pledge', value })).toEqual([])
@@ -80,7 +92,7 @@ test('a refusal is said to all once it is on the disk: after a crash before that
   expect(node.sync()).toEqual(['unpledged', 'unpledged'])
 })
 
-test('a node that is storing the record of a ring does not pledge to found another', () => {
+test('a node that is persisting the record of one ring does not vote to bootstrap another', () => {
   const node = new Asked()
   const joined = node.first('n2', 'n3')
   node.hear('n2', { kind: 'records', records: [joined.bytes] }, joined)
@@ -91,7 +103,7 @@ test('a node that is storing the record of a ring does not pledge to found anoth
   expect(node.ring).toBe(joined.digest)
 })
 
-test('a node that has pledged to found a ring takes no record of another that it was shown before', () => {
+test("a node that has voted to bootstrap a ring does not adopt another ring's record that it received earlier", () => {
   const node = new Asked()
   const shown = node.first('n2', 'n3')
   const pledged = node.first('n1', 'n4')

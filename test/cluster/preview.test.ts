@@ -1,4 +1,7 @@
-/** What a dry run says: who copies how much, from whom, and about how many bytes. */
+/**
+ * Tests dry runs of ring changes: which node streams how much from which source, and whether the
+ * change would wait.
+ */
 import { expect, test } from '@jest/globals'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import {
@@ -11,7 +14,7 @@ import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
 const shop = withKeyspace(founders(...NAMES))
-/** Twelve bytes in three copies: four bytes of rows. */
+/** Twelve stored bytes at RF 3 are four bytes of distinct rows. */
 const loads = new Map(NAMES.map((name) => [idOf(name), 3]))
 
 function of(wish: RingChange, from = loads): ChangePreview {
@@ -20,7 +23,7 @@ function of(wish: RingChange, from = loads): ChangePreview {
 
 const copies = ({ copies: [only] }: ChangePreview) => only ?? { keyspace: '', moved: 0, flows: [] }
 
-test('a joiner copies as much of each as it takes over', () => {
+test('the preview of a join streams to the joining node only, with bytes proportional to the moved share', () => {
   const seen = of({ kind: 'join', who: newcomer('n5') })
   const { moved, flows } = copies(seen)
   expect(new Set(flows.map(({ to }) => to))).toEqual(new Set(['n5']))
@@ -29,7 +32,7 @@ test('a joiner copies as much of each as it takes over', () => {
   expect(moved).toBeGreaterThan(0.4)
 })
 
-test('those who stay in a range with fewer copies are brought up to date by the others', () => {
+test('the preview of a lower replication factor refills the remaining replicas from the others', () => {
   const { flows } = copies(
     of({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) }),
   )
@@ -38,11 +41,11 @@ test('those who stay in a range with fewer copies are brought up to date by the 
   expect(share).toBeCloseTo(1)
 })
 
-test('nothing is copied for a keyspace that is dropped', () => {
+test('the preview of dropping a keyspace streams nothing', () => {
   expect(of({ kind: 'drop', name: 'shop' })).toMatchObject({ commits: 1, copies: [], bytes: null })
 })
 
-test('bytes are not known where one that holds rows does not say how many', () => {
+test('the preview has no byte estimate if a node has not reported its load', () => {
   const three = new Map([...loads].slice(1))
   const seen = of({ kind: 'leave', hostId: idOf('n4'), force: false }, three)
   expect(seen.bytes).toBeNull()
@@ -52,20 +55,20 @@ test('bytes are not known where one that holds rows does not say how many', () =
 const called = (from: number, to: number): string[] =>
   Array.from({ length: to - from + 1 }, (_, i) => `n${from + i}`)
 
-/** What a wish comes to in a ring without rows, while some are down. */
+/** Returns the outcome of a change in a ring without keyspaces while some nodes are down. */
 function outlook(ring: readonly string[], down: readonly string[], wish: RingChange): string {
   const away = down.map((name) => idOf(name.split('@')[0] ?? ''))
   return previewChange(founders(...ring), wish, idOf('n1'), (hostId) => away.includes(hostId)).kind
 }
 
-test('a node does not leave voters behind of whom too few are up', () => {
+test('a leave waits if too few of the remaining voters are up', () => {
   const leave = { kind: 'leave', hostId: idOf('n2'), force: false } as const
   expect(outlook(called(1, 3), ['n3'], leave)).toBe('waits')
   expect(outlook(called(1, 4), ['n4'], leave)).toBe('done')
   expect(outlook(called(1, 3), ['n2'], leave)).toBe('done')
 })
 
-test('a committee does not give way to all members while half of these are down', () => {
+test('a removal that would make all members voters waits while half of them are down', () => {
   const ring = called(1, 51)
   const { committee } = founders(...ring).record
   const down = ring.filter((name) => !committee.includes(idOf(name))).slice(0, 26)
@@ -75,14 +78,14 @@ test('a committee does not give way to all members while half of these are down'
   expect([1, 2].map((count) => outlook(ring, down, remove(count)))).toEqual(['waits', 'done'])
 })
 
-test('a newcomer does not bring about a committee of which most are down', () => {
+test('a join waits if it would create a committee whose majority is down', () => {
   const down = called(42, 50).map((name) => `${name}@${name}`)
   const join = { kind: 'join', who: newcomer('n51') } as const
   expect(outlook([...called(1, 41), ...down], down, join)).toBe('waits')
   expect(outlook([...called(1, 41), ...down], down.slice(5), join)).toBe('done')
 })
 
-test('a newcomer that is down gets no vote that the ring would miss', () => {
+test('the join of a down node waits if the ring would then lack a quorum', () => {
   const join = { kind: 'join', who: newcomer('n4') } as const
   expect(outlook(called(1, 3), ['n3', 'n4'], join)).toBe('waits')
   expect(outlook(called(1, 3), ['n3'], join)).toBe('done')

@@ -1,4 +1,7 @@
-/** What a voter has against a wish that a planner cannot see: who is alive, where, for how long. */
+/**
+ * Tests the objections of voters to changes, based on what the deterministic planner cannot see:
+ * which nodes are alive, at which address, and how long they have been down.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { withDefaults } from '../../src/base/settings.js'
 import { Random } from '../../src/base/random.js'
@@ -41,7 +44,7 @@ import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 const HOUR = 3_600_000
 const four = founders('n1', 'n2', 'n3', 'n4')
 
-/** n1's view: n4 has been down since 0, the others are alive. */
+/** Uses n1's view: n4 has been down since time 0, and all other nodes are alive. */
 function proposals(
   wishes: readonly RingChange[] = [],
   own: readonly ChangeRequest[] = [],
@@ -86,7 +89,7 @@ function blockedBy(wish: RingChange): string {
   return asked.blocked.map(({ why }) => why).join('; ')
 }
 
-/** A ring of one that many nodes have left: its record has so many bytes. */
+/** Creates a single-node ring whose record is padded with banned nodes to the given size. */
 function ringOf(bytes: number): EncodedRecord {
   const { record } = withKeyspace(founders('n1'), 1)
   const left = (place: number, name: string) =>
@@ -100,7 +103,7 @@ function ringOf(bytes: number): EncodedRecord {
   return assertDefined(encodeRecord({ ...record, banned: all }), 'a record that fits')
 }
 
-test('a change that does not fit into the record is put aside, and the others go on', () => {
+test('a change that would exceed the record size limit is blocked without blocking others', () => {
   const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
   const full = ringOf(MAX_RING_MESSAGE_BYTES - 450)
   const outbox = new RingOutbox()
@@ -115,7 +118,7 @@ test('a change that does not fit into the record is put aside, and the others go
   ])
 })
 
-test('beside voters that lag, a request is proposed that took the place of another at the last moment', () => {
+test('with lagging voters, a request that supersedes another just before the proposal is still proposed', () => {
   const set = (value: string): RingChange => ({ kind: 'configure', name: 'app.mode', value })
   const { proposals, requests, peers, proposer } = voterWith([set('a')], [], new RingOutbox())
   const { digest } = four
@@ -127,7 +130,7 @@ test('beside voters that lag, a request is proposed that took the place of anoth
   proposals.tick(four, own, true, HOUR)
   const late = proposals.wakeAt - 1
   requests.add(createChangeRequest(idOf('n1'), 1, 1, set('b')), late)
-  // Nothing else happens: the node wakes only when it has asked to.
+  // There is no other input, so the node runs only at the deadlines that it sets itself.
   for (let now = late; !proposer.isBallotInFlight && now < late + HOUR; now = proposals.wakeAt)
     proposals.tick(four, own, true, now)
   expect(proposer.isBallotInFlight).toBe(true)
@@ -138,7 +141,7 @@ describe('while a node joins', () => {
   const own = { hostId: idOf('n1'), clusterId: four.digest, epoch: 3, copied: [] }
   const set: RingChange = { kind: 'configure', name: 'autoRebalance', value: 'false' }
 
-  test('a removal that waits is not proposed beside other changes if voters would object to it', () => {
+  test('a waiting removal that voters would object to is not proposed together with other changes', () => {
     const remove = { kind: 'remove', hostIds: [idOf('n4')], loseData: false } as const
     const asked = proposals([set], [createChangeRequest(NO_AUTHOR, 1, 0, remove)])
     asked.tick(joining, own, true, HOUR)
@@ -146,7 +149,7 @@ describe('while a node joins', () => {
     expect(asked.blocked.map(({ why }) => why)).toContain('autoReplace is off')
   })
 
-  test('an objection concerns the only change that a proposal makes, and none that waits beside it', () => {
+  test('an objection is attributed to the only change in the proposal, not to a waiting one', () => {
     const alone = after(withKeyspace(founders('n1'), 1), [{ kind: 'join', who: newcomer('n5') }])
     const outbox = new RingOutbox()
     const asked = proposals([set, { kind: 'rebalance', bar: 1050 }], [], outbox)
@@ -160,14 +163,14 @@ describe('while a node joins', () => {
   })
 })
 
-test('a newcomer at the address of a member that is alive waits, and is told so', () => {
+test('a join or replacement from the address of a live member is blocked, with the reason', () => {
   const who = { ...newcomer('n9'), address: newcomer('n3').address }
   const says = 'n9 is at 10.0.0.3:7946, the address of n3, which is alive'
   expect(blockedBy({ kind: 'join', who })).toBe(says)
   expect(blockedBy({ kind: 'replace', hostId: idOf('n4'), by: who, loseData: false })).toBe(says)
 })
 
-test('a newcomer at the address of a member that is dead comes in', () => {
+test('a join or replacement from the address of a down member is allowed', () => {
   const by = { ...newcomer('n9'), address: newcomer('n4').address }
   expect(blockedBy({ kind: 'replace', hostId: idOf('n4'), by, loseData: false })).toBe('')
   expect(blockedBy({ kind: 'join', who: by })).toBe('')
@@ -176,20 +179,22 @@ test('a newcomer at the address of a member that is dead comes in', () => {
 test.each<[string, RingChange]>([
   ['removed', { kind: 'remove', hostIds: [idOf('n3')], loseData: false }],
   ['replaced', { kind: 'replace', hostId: idOf('n3'), by: newcomer('n9'), loseData: false }],
-])('one that is alive is not %s', (_, wish) => {
+])('a live node cannot be %s', (_, wish) => {
   expect(blockedBy(wish)).toBe(
     'n3 still answers; only nodes that are down can be removed or replaced',
   )
 })
 
-/** What n1 says to a proposal of others that nobody asked for. */
+/**
+ * Returns n1's objection to an automatic change, one without an author, that another node proposes.
+ */
 function objection(parent: EncodedRecord, wish: RingChange, now: number): string | undefined {
   const intent = createChangeRequest(NO_AUTHOR, parent.record.epoch, 7, wish)
   const { value, inputs } = proposalOf(parent, intent)
   return proposals().findObjection(parent, value, inputs, now)
 }
 
-test('a removal that nobody asked for needs the policy, and to have been seen long enough', () => {
+test('an automatic removal requires autoReplace, and that the voter has seen the node down long enough', () => {
   const remove = { kind: 'remove', hostIds: [idOf('n4')], loseData: false } as const
   const on = after(four, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
   expect(objection(four, remove, 2 * HOUR)).toBe('autoReplace is off')
@@ -199,7 +204,7 @@ test('a removal that nobody asked for needs the policy, and to have been seen lo
   expect(objection(on, remove, HOUR)).toBeUndefined()
 })
 
-test('nothing else happens that nobody asked for', () => {
+test('voters object to a request without an author that no automatic policy makes', () => {
   const drop = { kind: 'drop', name: 'shop' } as const
   const shop = after(four, [
     {
@@ -213,7 +218,7 @@ test('nothing else happens that nobody asked for', () => {
   )
 })
 
-/** Voters who judge as n1 does in all of the above; the proposer itself sees nothing amiss. */
+/** Voters that object according to n1's view. The proposer's own voter never objects. */
 class Voters {
   private readonly parent: EncodedRecord
   private readonly judge: Proposals
@@ -262,7 +267,7 @@ class Voters {
   }
 }
 
-describe('what most voters object to is over, and no later ballot takes it over', () => {
+describe('a proposal that most voters object to fails and is not adopted by a later ballot, if', () => {
   const n1 = idOf('n1')
   const remove = (name: string): RingChange => {
     return { kind: 'remove', hostIds: [idOf(name)], loseData: false }
@@ -316,7 +321,7 @@ describe('what most voters object to is over, and no later ballot takes it over'
       /the address of n3, which is alive/,
     ],
     [
-      'autoReplace removes a node, and is off',
+      'a node is removed automatically while autoReplace is off',
       four,
       createChangeRequest(NO_AUTHOR, 1, 0, remove('n4')),
       /autoReplace is off/,
@@ -328,12 +333,12 @@ describe('what most voters object to is over, and no later ballot takes it over'
       /n4 has not been down long enough/,
     ],
     [
-      'something happens that nobody asked for, and no policy would do',
+      'a request has neither an author nor an automatic policy',
       shop,
       createChangeRequest(NO_AUTHOR, 1, 0, { kind: 'drop', name: 'shop' }),
       /has no author/,
     ],
-    ['an intent was cancelled', four, gone, /remove n4 was cancelled/],
+    ['the request was cancelled', four, gone, /remove n4 was cancelled/],
   ])('%s', (_, parent, intent, reason) => {
     const voters = new Voters(parent, [createRequestCancellation(gone)])
     const lost = voters.ballot(n1, 1, proposalOf(parent, intent))

@@ -1,4 +1,7 @@
-/** Agents of earlier releases choose the tokens of a joiner among all places, and so does this one at their feature level. */
+/**
+ * Tests that the planner uses fast token allocation only from its feature level on. Below that
+ * level it must search all positions, as older agents do.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import {
@@ -16,7 +19,7 @@ import { after, founders, newcomer, withKeyspace } from './fixture.js'
 test.each([
   [FEATURE_LEVELS.fastTokenAllocation, true],
   [FEATURE_LEVELS.fastTokenAllocation - 1, false],
-])('at feature level %i: quickly is %s', (features, isQuick) => {
+])('at feature level %i, use of fast token allocation is %s', (features, isQuick) => {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3'))
   const parent = assertDefined(encodeRecord({ ...record, features }), 'a record that fits')
   const who = newcomer('n4', 64, features)

@@ -1,4 +1,4 @@
-/** A rebalance of nodes whose weights differ much, and of keyspaces that ignore datacenters. */
+/** Tests rebalancing with very unequal node weights, and with keyspaces that ignore datacenters. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { isWorthRebalancing } from '../../src/cluster/changes/rules.js'
@@ -12,7 +12,9 @@ import { simpleStrategy } from '../../src/ring/replication.js'
 import { parseToken } from '../../src/ring/token.js'
 import { after, finished, founders, newcomer, verdict, withKeyspace } from './fixture.js'
 
-/** By weight in thousandths. Levelling them would leave the fullest node with four times as much as now. */
+/**
+ * Weights are in thousandths. Rebalancing this ring would quadruple the load of the fullest node.
+ */
 const HELD: readonly (readonly [weight: number, ...tokens: string[]])[] = [
   [250, '-1909238011628938425'],
   [
@@ -26,22 +28,28 @@ const HELD: readonly (readonly [weight: number, ...tokens: string[]])[] = [
 test.each([
   [FEATURE_LEVELS.rebalanceMustImprove, 'void'],
   [FEATURE_LEVELS.rebalanceMustImprove - 1, 'done'],
-])('at feature level %i one that makes the ring less even is %s', (features, kind) => {
-  const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 2)
-  const members = record.members.map((member, i) => {
-    const [weight, ...tokens] = assertDefined(HELD[i], 'a holding')
-    return {
-      ...member,
-      weight,
-      tokens: tokens.map((text) => assertDefined(parseToken(text), text)),
-    }
-  })
-  const uneven = assertDefined(encodeRecord({ ...record, features, members }), 'a record that fits')
-  expect(verdict(uneven, { kind: 'rebalance', bar: 1050 }).kind).toBe(kind)
-})
+])(
+  'at feature level %i, a rebalance that would make the ring less even is %s',
+  (features, kind) => {
+    const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 2)
+    const members = record.members.map((member, i) => {
+      const [weight, ...tokens] = assertDefined(HELD[i], 'a holding')
+      return {
+        ...member,
+        weight,
+        tokens: tokens.map((text) => assertDefined(parseToken(text), text)),
+      }
+    })
+    const uneven = assertDefined(
+      encodeRecord({ ...record, features, members }),
+      'a record that fits',
+    )
+    expect(verdict(uneven, { kind: 'rebalance', bar: 1050 }).kind).toBe(kind)
+  },
+)
 
-test('one datacenter is levelled although another, less even one cannot be', () => {
-  // Each of the three in dc1 has all of its rows, whatever its weight.
+test('one datacenter is rebalanced even if another, less even one cannot be', () => {
+  // Each of the three nodes in dc1 replicates all rows, whatever its weight.
   const heavy = [1, 1, 4].map((tokens, i) =>
     newcomer(`n${i + 1}`, tokens, FEATURE_LEVELS.rebalanceMustImprove),
   )
@@ -57,7 +65,7 @@ test('one datacenter is levelled although another, less even one cannot be', () 
   expect(isWorthRebalancing(uneven.record)).toBe(true)
 })
 
-describe('where all keyspaces have SimpleStrategy', () => {
+describe('if all keyspaces use SimpleStrategy', () => {
   const replication = simpleStrategy(1)
   const unevenness = ({ record }: EncodedRecord): number =>
     getImbalance(getPlacement(getTokenRing(record), replication))
@@ -73,11 +81,11 @@ describe('where all keyspaces have SimpleStrategy', () => {
     )
   }
 
-  test('nodes of another datacenter get even shares of them', () => {
+  test('nodes that join in another datacenter get even ownership', () => {
     expect(unevenness(grown(FEATURE_LEVELS.simpleStrategyIgnoresRacks))).toBeLessThan(1.05)
   })
 
-  test('a rebalance evens these shares, which earlier programs do not look at', () => {
+  test('a rebalance evens out ownership across datacenters, but only from the required feature level on', () => {
     const wish = { kind: 'rebalance', bar: 1050 } as const
     const old = grown(FEATURE_LEVELS.simpleStrategyIgnoresRacks - 1)
     expect(unevenness(old)).toBeGreaterThan(1.1)
@@ -91,7 +99,7 @@ describe('where all keyspaces have SimpleStrategy', () => {
 test.each([
   [FEATURE_LEVELS.rebalanceMustImprove, 'rebalance.no-improvement'],
   [FEATURE_LEVELS.rebalanceMustImprove - 1, 'rebalance.no-moves'],
-])('at feature level %i one that finds no move says %s', (features, code) => {
+])('at feature level %i, a rebalance that finds no token move reports %s', (features, code) => {
   const heavy = [1, 1, 4].map((tokens, i) => newcomer(`n${i + 1}`, tokens, features))
   const held = withKeyspace(createFirstRecord(heavy, 0))
   expect(verdict(held, { kind: 'rebalance', bar: 1050 }).reason?.code).toBe(code)

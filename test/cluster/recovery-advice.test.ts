@@ -1,4 +1,7 @@
-/** What to do about members that are down: one order, whatever is missing, and what gives something up comes last. */
+/**
+ * Tests the advice for members that are down. The steps always come in the same order, with
+ * destructive ones last.
+ */
 import { expect, test } from '@jest/globals'
 import type { AdvisedStep } from '../../src/base/advice.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -15,11 +18,11 @@ test.each<[QuorumLoss, readonly string[], string]>([
   ['majority', ['n3', 'n4'], 'start,reconnect,remove'],
   ['last copies', ['n3'], 'start,reconnect,replace,replace,remove'],
   ['voters', ['n2', 'n3', 'n4'], 'start,reconnect,join,read'],
-])('where %s is missing without %j: %s', (lacking, names, expected) => {
+])('with %s lost and %j down, the steps are %s', (lacking, names, expected) => {
   const steps = listRecoverySteps(record, names.map(idOf), lacking)
   expect(deeds(steps)).toBe(expected)
   expect(steps[0]).toEqual({ do: 'start', nodes: names })
-  // Whatever risks data says so, and only that.
+  // Exactly the steps that risk data carry a warning.
   for (const step of steps) {
     const isRisked = step.do === 'run' && step.argv.includes('--accept-data-loss')
     const isRemoval = step.do === 'run' && step.argv.includes('remove')
@@ -29,7 +32,7 @@ test.each<[QuorumLoss, readonly string[], string]>([
   expect(JSON.stringify(steps).includes('--accept-data-loss')).toBe(isLoss)
 })
 
-test('a step has the place where it is none of the usual, and an id only where names are shared', () => {
+test('a replace step names a non-default location, and uses the host ID only if the name is ambiguous', () => {
   const [, , replaced] = listRecoverySteps(record, [idOf('n5')])
   expect(replaced).toMatchObject({ do: 'replace', node: 'n5', dc: 'dc2', rack: 'r 7' })
   const members = record.members.map((each, i) => (i < 2 ? { ...each, name: 'same' } : each))
@@ -38,7 +41,7 @@ test('a step has the place where it is none of the usual, and an id only where n
   expect(removed).toMatchObject({ argv: ['murmur', 'remove', idOf('n1')] })
 })
 
-test('one that had only begun to join is started again, or its join is cancelled', () => {
+test('the advice for a down joining node is to start it or cancel its join', () => {
   const [first, ...others] = record.members
   const joining = { ...assertDefined(first, 'a member'), state: 'joining' } as const
   const move = { id: 'f00', by: '', nodes: [joining.hostId] } as never
@@ -49,7 +52,7 @@ test('one that had only begun to join is started again, or its join is cancelled
   expect(steps[1]).toMatchObject({ argv: ['murmur', 'cancel', 'f00'] })
 })
 
-test('nobody is asked to start a node again whose place another one is taking', () => {
+test('the advice does not restart a node that is being replaced', () => {
   const move = { id: 'f00', by: idOf('n5'), nodes: [idOf('n3')], stage: 'prepare' } as never
   const moving = { ...record, moves: [move] }
   expect(deeds(listRecoverySteps(moving, [idOf('n3')]))).toBe('wait')
@@ -57,7 +60,7 @@ test('nobody is asked to start a node again whose place another one is taking', 
   expect(both.slice(0, 2)).toMatchObject([{ do: 'wait' }, { do: 'start', nodes: ['n4'] }])
 })
 
-test('nobody is to replace or remove a node that is being removed', () => {
+test('the advice does not replace or remove a node that is already being removed', () => {
   const move = { id: 'f00', kind: 'remove', stage: 'prepare', by: '', nodes: [idOf('n3')] }
   const during = (changed: object, lost: string[], lacking?: QuorumLoss): string => {
     const moves = [{ ...move, ...changed } as never]
@@ -65,7 +68,8 @@ test('nobody is to replace or remove a node that is being removed', () => {
   }
   expect(during({}, ['n3'])).toBe('wait')
   expect(during({}, ['n3'], 'last copies')).toBe('wait')
-  // The removal may not end without more: then its node counts like any other.
+  // If the removal is being rolled back or cannot finish, its node is treated like any other down
+  // node.
   expect(during({ stage: 'back' }, ['n3'])).toBe('start,reconnect,replace,remove')
   expect(during({}, ['n3', 'n4'], 'majority')).toBe('start,reconnect,remove')
   expect(during({}, ['n3'], 'voters')).toBe('start,reconnect,join,read')

@@ -1,4 +1,7 @@
-/** After a majority is lost: what the survivors go on with, and what they must not. */
+/**
+ * Tests disaster recovery after the loss of a voter majority: the record that survivors continue
+ * with, and the cases that are rejected.
+ */
 import { describe, expect, test } from '@jest/globals'
 import {
   computeKeyspaceLosses,
@@ -36,7 +39,7 @@ function recovered(held: EncodedRecord, ...survivors: string[]): EncodedRecord {
 describe('a recovered record', () => {
   const made = recovered(five, 'n1', 'n2')
 
-  test('goes on as another cluster: nothing of the old one is ever merged into it', () => {
+  test('has a new cluster ID, so that it never merges with the old ring', () => {
     expect(getClusterId(made.record, made.digest)).not.toBe(getClusterId(five.record, five.digest))
     expect(made.record).toMatchObject({ epoch: 3, generation: 1, parent: five.digest })
     expect(decodeRecord(made.bytes)?.digest).toBe(made.digest)
@@ -44,7 +47,7 @@ describe('a recovered record', () => {
     expect(getClusterId(others.record, '')).not.toBe(getClusterId(made.record, ''))
   })
 
-  test('has no place for a successor of a lost node, which is told to join instead', () => {
+  test('rejects replacing a lost node, and advises a plain join', () => {
     const by = newcomer('n9')
     const said = verdict(made, { kind: 'replace', hostId: idOf('n3'), by, loseData: false })
     expect(said).toMatchObject({
@@ -57,7 +60,7 @@ describe('a recovered record', () => {
     expect(verdict(finished(made), { kind: 'join', who: by }).kind).toBe('done')
   })
 
-  test('is voted on by the survivors alone, who carry the removal out and ban the rest', () => {
+  test('has only the survivors as voters, and removes and bans the lost nodes', () => {
     expect(getRingVoters(made.record).map(({ name }) => name)).toEqual(['n1', 'n2'])
     expect(names(made.record)).toEqual(['n1', 'n2', 'n3 lost', 'n4 lost', 'n5 lost'])
     const done = finished(made)
@@ -70,7 +73,7 @@ describe('a recovered record', () => {
     expect(getClusterId(done.record, done.digest)).toBe(made.record.clusterId)
   })
 
-  test('has none of the movements and wishes of before', () => {
+  test('discards earlier movements and change requests', () => {
     const joining = after(five, [{ kind: 'join', who: newcomer('n6') }])
     const { record } = recovered(joining, 'n1', 'n2')
     expect(record.moves.map(({ kind, nodes }) => [kind, nodes])).toEqual([
@@ -80,7 +83,7 @@ describe('a recovered record', () => {
     expect(record.horizon).toBe(record.epoch)
   })
 
-  test('can be read however many are lost, and whatever their names', () => {
+  test('stays decodable with many lost nodes with long names', () => {
     const many = Array.from({ length: 25 }, (_, i) => {
       return { ...newcomer(`n${i + 1}`), name: `n${i + 1}-${'long'.repeat(14)}` }
     })
@@ -89,7 +92,7 @@ describe('a recovered record', () => {
     expect(record.why[0]).toMatch(/^recovered without n2-long.*\.\.\.$/)
   })
 
-  test('can be read where more are lost than an operator can remove at once', () => {
+  test('stays decodable with more lost nodes than one removal request may name', () => {
     const many = Array.from({ length: 1100 }, (_, i) => {
       return { ...newcomer(`n${i + 1}`, 1), address: `10.0.0.1:${i + 1}` }
     })
@@ -97,7 +100,7 @@ describe('a recovered record', () => {
     expect(decodeRecord(bytes)?.digest).toBe(digest)
   })
 
-  test('cannot be cancelled back into the old one', () => {
+  test('has a removal that cannot be cancelled', () => {
     const [move] = made.record.moves
     expect(verdict(made, { kind: 'cancel', move: move?.id ?? '' })).toMatchObject({
       kind: 'refused',
@@ -106,7 +109,7 @@ describe('a recovered record', () => {
   })
 })
 
-test('what is given up is counted: ranges without a copy, and without a majority', () => {
+test('the loss report counts ranges without any replica and ranges without a quorum', () => {
   const [loss] = computeKeyspaceLosses(five.record, ids('n3', 'n4', 'n5'))
   expect(loss).toMatchObject({ keyspace: 'shop', ranges: 40 })
   const { gone = 0, thin = 0 } = loss ?? {}
@@ -117,18 +120,18 @@ test('what is given up is counted: ranges without a copy, and without a majority
   ])
 })
 
-describe('it is refused, with the next step,', () => {
+describe('recovery is rejected, with advice,', () => {
   test.each<[string, string[], RegExp]>([
-    ['where a majority is left', ['n1', 'n2', 'n3'], /3 of 5 voters survive, and 3 form a quorum/],
+    ['if a majority survives', ['n1', 'n2', 'n3'], /3 of 5 voters survive, and 3 form a quorum/],
     ['without a survivor', [], /a survivor must be a member with tokens/],
-    ['with a survivor who is no member', ['n1', 'n9'], /a survivor must be a member/],
+    ['if a survivor is not a member', ['n1', 'n9'], /a survivor must be a member/],
   ])('%s', (_, survivors, why) => {
     const said = recoverRing(five, ids(...survivors))
     expect(said).toMatchObject({ kind: 'refused', why: expect.stringMatching(why) })
     expect('next' in said && said.next.length > 10).toBe(true)
   })
 
-  test('to use the record on a node that is not of it, or is further on', () => {
+  test('on a node that is not a survivor or has a later record', () => {
     const made = recovered(five, 'n1', 'n2')
     expect(findAdoptionObstacle(five, made, idOf('n2'))).toBeUndefined()
     expect(findAdoptionObstacle(five, made, idOf('n3'))?.why).toBe(
@@ -149,7 +152,7 @@ describe('it is refused, with the next step,', () => {
   })
 })
 
-test('of two survivors that are removed at once none is to copy, whichever request was heard first', () => {
+test('two survivors that are removed at once are not streaming targets, whichever request was planned first', () => {
   const all = Array.from({ length: 11 }, (_, i) =>
     newcomer(`n${i + 1}`, 8, FEATURE_LEVELS.noWaitForDeadNodes),
   )
@@ -165,7 +168,7 @@ test('of two survivors that are removed at once none is to copy, whichever reque
   expect(targets).toEqual([ids('n1', 'n2', 'n3')])
 })
 
-test('a survivor that recovered first, and was not the furthest on, takes the record of the one that is', () => {
+test('a survivor that recovered from an outdated record can adopt the recovery of a more recent one', () => {
   const later = after(five, [{ kind: 'drop', name: 'shop' }])
   const hasty = recovered(five, 'n1', 'n2')
   expect(findAdoptionObstacle(later, hasty, idOf('n2'))?.next).toMatch(
@@ -174,7 +177,7 @@ test('a survivor that recovered first, and was not the furthest on, takes the re
   expect(findAdoptionObstacle(hasty, recovered(later, 'n1', 'n2'), idOf('n1'))).toBeUndefined()
 })
 
-test('a range lacks its majority if it does so in one datacenter: writes may have reached no other', () => {
+test('a range counts as lacking a quorum if it lacks one in any datacenter, because writes may have been local', () => {
   const six = founders('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
   const replication = networkTopologyStrategy({ dc1: 3, dc2: 3 })
   const { record } = after(six, [{ kind: 'create', name: 'shop', replication }])

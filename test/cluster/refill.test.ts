@@ -1,6 +1,7 @@
 /**
- * Fewer copies: whatever majority acknowledged a row, a majority of those who stay has it in the
- * end, and nothing is copied where that is so anyhow.
+ * Tests refills, the streaming to remaining replicas when replication shrinks or changes. A row
+ * acknowledged by any old quorum must end up on a new quorum, and nothing is streamed if that holds
+ * already.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -26,7 +27,6 @@ import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const { record } = founders('n1', 'n2', 'n3', 'n4', 'n5', 'n6')
 
-/** Every set of at least so many of them. */
 function atLeast<T>(some: readonly T[], count: number): T[][] {
   const sets = some.reduce<T[][]>(
     (held, one) => [...held, ...held.map((set) => [...set, one])],
@@ -35,32 +35,35 @@ function atLeast<T>(some: readonly T[], count: number): T[][] {
   return sets.filter(({ length }) => length >= count)
 }
 
-describe.each([1, 2, 3, 4, 5])('from %i copies', (before) => {
-  test.each([1, 2, 3, 4, 5])('to %i', (next) => {
-    const [old, then] = [before, next].map(
-      (n) => new Placement(getTokenRing(record), simpleStrategy(n)),
-    )
-    const [from, to] = [assertDefined(old, 'before'), assertDefined(then, 'after')]
-    const refilled = computeRequiredRefills(record, from, to)
-    for (const { replicas, range } of diffPlacements(from, to)) {
-      const { oldReplicas, newReplicas } = replicas
-      const stay = newReplicas.filter(({ id }) => oldReplicas.some((each) => each.id === id))
-      const gained = newReplicas.length - stay.length
-      // Whoever gains a range has merged a majority of the old replicas.
-      const isSafe = atLeast(oldReplicas, majority(oldReplicas.length)).every(
-        (wrote) =>
-          stay.filter((each) => wrote.includes(each)).length + gained >=
-          majority(newReplicas.length),
+describe.each([1, 2, 3, 4, 5])('changing the replication factor from %i', (before) => {
+  test.each([1, 2, 3, 4, 5])(
+    'to %i refills the remaining replicas only if a quorum could miss a write',
+    (next) => {
+      const [old, then] = [before, next].map(
+        (n) => new Placement(getTokenRing(record), simpleStrategy(n)),
       )
-      const here = refilled.filter((each) => sameToken(each.range.right, range.right))
-      expect(here.map(({ target }) => target.id).sort()).toEqual(
-        isSafe ? [] : stay.map(({ id }) => id).sort(),
-      )
-    }
-  })
+      const [from, to] = [assertDefined(old, 'before'), assertDefined(then, 'after')]
+      const refilled = computeRequiredRefills(record, from, to)
+      for (const { replicas, range } of diffPlacements(from, to)) {
+        const { oldReplicas, newReplicas } = replicas
+        const stay = newReplicas.filter(({ id }) => oldReplicas.some((each) => each.id === id))
+        const gained = newReplicas.length - stay.length
+        // A node that gains a range has merged a majority of the old replicas.
+        const isSafe = atLeast(oldReplicas, majority(oldReplicas.length)).every(
+          (wrote) =>
+            stay.filter((each) => wrote.includes(each)).length + gained >=
+            majority(newReplicas.length),
+        )
+        const here = refilled.filter((each) => sameToken(each.range.right, range.right))
+        expect(here.map(({ target }) => target.id).sort()).toEqual(
+          isSafe ? [] : stay.map(({ id }) => id).sort(),
+        )
+      }
+    },
+  )
 })
 
-/** What a level asks for: sets of replicas, of each of which a majority answers. */
+/** A consistency level, as the replica sets of which it needs a majority each. */
 type Level = (placement: Placement, members: readonly Member[], dc: string) => Member[][]
 
 const levels: readonly Level[] = [
@@ -74,7 +77,7 @@ function inDc(replication: Replication, members: readonly Member[], dc: string):
   return members.filter((member) => replication.kind === 'simple' || member.dc === dc)
 }
 
-/** The dumb way: every quorum, of whomever it consists. */
+/** Enumerates every possible quorum by brute force. */
 function quorums(sets: readonly Member[][]): Member[][] {
   return sets
     .filter(({ length }) => length > 0)
@@ -97,7 +100,7 @@ const anyReplication = fc.oneof(
     .map((copies) => networkTopologyStrategy(copies)),
 )
 
-test('whatever a keyspace was, and becomes: each quorum meets what one of its kind acknowledged', () => {
+test('after any replication change, every read quorum sees a write acknowledged at the same consistency level', () => {
   const names = ['n1@dc1/r', 'n2@dc2/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc1/r', 'n6@dc2/r']
   const wide = createFirstRecord(
     names.map((name) => newcomer(name, 1)),
@@ -122,7 +125,7 @@ test('whatever a keyspace was, and becomes: each quorum meets what one of its ki
         for (const dc of DCS)
           for (const wrote of quorums(level(from, oldReplicas, dc))) {
             const ids = new Set(wrote.map(({ id }) => id))
-            // Whoever gains the range, or is refilled, has copied from a quorum of each kind.
+            // A node that gains the range or is refilled has streamed from a quorum of every level.
             const has = ({ id }: Member): boolean =>
               ids.has(id) || filled.has(id) || oldReplicas.every((old) => old.id !== id)
             const missing = quorums(level(to, newReplicas, dc)).find((read) => !read.some(has))
@@ -134,7 +137,7 @@ test('whatever a keyspace was, and becomes: each quorum meets what one of its ki
   fc.assert(run, { numRuns: sample(60, 25) })
 })
 
-test('three copies anywhere become two and one in a datacenter: all ranges are refilled', () => {
+test('changing from SimpleStrategy 3 to dc1=2, dc2=1 refills all ranges', () => {
   const wide = founders('n1@dc1/r', 'n2@dc1/r', 'n3@dc2/r')
   const was = after(wide, [{ kind: 'create', name: 'shop', replication: simpleStrategy(3) }])
   const shop = {
@@ -148,7 +151,7 @@ test('three copies anywhere become two and one in a datacenter: all ranges are r
     planStreamTasks(altered.record, move, idOf(name)).reduce((sum, { share }) => sum + share, 0),
   )
   for (const share of shares) expect(share).toBeCloseTo(1)
-  // Until it is over, a write reaches a quorum of either kind.
+  // During the movement, a write needs a quorum under both strategies.
   const token = getTokenRing(altered.record).tokenAt(0)
   const [keyspace] = altered.record.keyspaces.map(getKeyspaceLabel)
   const places = getReplicaPlan(altered.record, {
@@ -158,7 +161,7 @@ test('three copies anywhere become two and one in a datacenter: all ranges are r
   expect(places?.writes.map((copies) => copies.replication.kind)).toEqual(['simple', 'network'])
 })
 
-test('a datacenter that loses a copy is looked at by itself', () => {
+test('refills are decided per datacenter, even if the total number of replicas is unchanged', () => {
   const two = founders('n1@dc1/r', 'n2@dc1/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
   const place = (dc1: number, dc2: number): Placement =>
     new Placement(getTokenRing(two.record), networkTopologyStrategy({ dc1, dc2 }))
@@ -167,7 +170,7 @@ test('a datacenter that loses a copy is looked at by itself', () => {
   expect(refilled.length).toBeGreaterThan(0)
 })
 
-test('a datacenter without copies leaves what its own quorum acknowledged to the others', () => {
+test('when the last replica of a datacenter leaves, other datacenters stream from its local quorum', () => {
   const wide = founders('n1@dc1/r', 'n2@dc2/r')
   const replication = networkTopologyStrategy({ dc1: 1, dc2: 1 })
   const shop = after(wide, [{ kind: 'create', name: 'shop', replication }])
@@ -178,7 +181,7 @@ test('a datacenter without copies leaves what its own quorum acknowledged to the
   for (const { quorums } of tasks) expect(quorums).toContainEqual({ of: [idOf('n1')], needed: 1 })
 })
 
-test('who stays copies from so many of the others that one of each quorum is among them', () => {
+test('a remaining replica streams from enough others to intersect every old quorum', () => {
   const shop = withKeyspace(founders('n1', 'n2', 'n3'), 3)
   const leaving = after(shop, [{ kind: 'leave', hostId: idOf('n3'), force: true }])
   const [move] = leaving.record.moves

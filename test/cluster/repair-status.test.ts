@@ -1,4 +1,7 @@
-/** What nodes tell of their repair, put together: the least of each keyspace, the sum of all hints. */
+/**
+ * Tests how the repair reports of all nodes are combined: the oldest repair time per keyspace, and
+ * the sum of hints per node.
+ */
 import { expect, test } from '@jest/globals'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import { assertDefined } from '../../src/base/assert.js'
@@ -30,7 +33,7 @@ const NOW = 1_000 * HOUR
 
 interface Told extends Partial<RepairMetadata> {
   readonly name: string
-  /** Of the start after which it was up to date. */
+  /** The generation in which the node last caught up. */
   readonly current?: number
 }
 
@@ -56,7 +59,7 @@ const proof = (upTo: number | null, ...waitsFor: string[]): Pick<RepairMetadata,
   return { proofs: [{ keyspace: shop, ...least, waitsFor: waitsFor.map(idOf) }] }
 }
 
-test('a keyspace is proved as far as the node whose copies are proved least', () => {
+test('the repair time of a keyspace is the oldest that any node reports', () => {
   const view = viewOf(
     { name: 'n1', ...proof(NOW - HOUR) },
     { name: 'n2', ...proof(NOW - 30 * HOUR, 'n3') },
@@ -79,7 +82,7 @@ test('a keyspace is proved as far as the node whose copies are proved least', ()
   expect(checkOverdueRepairs(partly, record, { steps: [] }, NOW - 2 * HOUR)).toEqual([])
 })
 
-test('with more keyspaces than a node names, none is said to be proved farther than it is', () => {
+test('repair times are not overstated if there are more keyspaces than a node can report', () => {
   const keyspaces = Array.from({ length: 18 }, (_, i) => ({
     ...record.keyspaces[0],
     name: `k${i}`,
@@ -104,7 +107,7 @@ test('with more keyspaces than a node names, none is said to be proved farther t
   expect(told.every(({ provedTo }) => (provedTo ?? 0) <= 200 * HOUR)).toBe(true)
 })
 
-test('who started anew is behind until it says otherwise, and by all rows that it missed', () => {
+test('a node is behind until it reports catching up after a restart, or while other nodes have hints for it', () => {
   const hint = (name: string, count: number, more = 0) => ({ hostId: idOf(name), count, more })
   const view = viewOf(
     { name: 'n1', ...proof(NOW), hints: [hint('n3', 7)] },
@@ -117,7 +120,7 @@ test('who started anew is behind until it says otherwise, and by all rows that i
   ])
 })
 
-test('rows are counted for a member that has been down since before all others started', () => {
+test('hints are counted for a member that is absent from gossip', () => {
   const view = viewOf({ name: 'n1', hints: [{ hostId: idOf('n3'), count: 40, more: 0 }] })
   expect(createRepairStatus(view, record).behind).toEqual([
     { name: 'n3', hostId: idOf('n3'), liveness: 'down', rows: 40, more: false },

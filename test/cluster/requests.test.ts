@@ -1,4 +1,4 @@
-/** What an agent tells others of the requests that it has. */
+/** Tests how an agent tracks, gossips and cancels its change requests. */
 import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import {
@@ -30,7 +30,7 @@ import {
   withKeyspace,
 } from './fixture.js'
 
-/** The requests of n1, which knows nobody. */
+/** Creates the request tracker of n1, without peers. */
 function asked(intents: readonly ChangeRequest[]) {
   const outbox = new RingOutbox()
   const requests = new ChangeRequests(idOf('n1'), { outbox, peers: peersOf() }, [])
@@ -38,7 +38,7 @@ function asked(intents: readonly ChangeRequest[]) {
   return { requests, told: () => toldBy(requests, outbox) }
 }
 
-/** The lists that others are told once the disk has taken all. */
+/** Completes all disk writes and returns the request lists that are then gossiped. */
 function toldBy(
   requests: ChangeRequests,
   outbox: RingOutbox,
@@ -56,7 +56,7 @@ function toldBy(
     )
 }
 
-test('others can read the requests of an agent that cancels one of theirs while its own list is full', () => {
+test("the gossiped request list stays decodable if an agent with a full list cancels another agent's request", () => {
   const drops = Array.from({ length: MAX_REQUESTS_PER_NODE }, (_, i) => {
     return createChangeRequest(idOf('n1'), 1, i, { kind: 'drop', name: `shop${i}` })
   })
@@ -73,7 +73,7 @@ test('others can read the requests of an agent that cancels one of theirs while 
   ])
 })
 
-test('others hear of large requests though the cancels beside them leave no room in the fact', () => {
+test('large requests are gossiped even if cancellations push the list over the metadata size limit', () => {
   const value = 'x'.repeat(SETTING_VALUE_BYTES)
   const large = ['app.rules', 'app.schema'].map((name) => {
     return createChangeRequest(idOf('n1'), 1, 0, { kind: 'configure', name, value })
@@ -88,7 +88,7 @@ test('others hear of large requests though the cancels beside them leave no room
   expect(encodeChangeRequests(heard).length).toBeLessThanOrEqual(MAX_METADATA_VALUE_BYTES)
 })
 
-test('an agent that restarts does not say that a movement began with that', () => {
+test('a restarted agent does not report its restart as the start time of a movement', () => {
   const ring = withKeyspace(founders('n1', 'n2', 'n3'))
   const { record } = after(ring, [{ kind: 'join', who: newcomer('n4') }])
   const { id } = assertDefined(record.moves[0], 'a movement')
@@ -106,7 +106,7 @@ test('an agent that restarts does not say that a movement began with that', () =
 
 const shop = withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2)
 
-/** n1 is asked for so many copies. */
+/** Creates a request by n1 to change the replication factor. */
 function copies(all: number, stamp: number): ChangeRequest {
   const replication = networkTopologyStrategy({ dc1: all })
   return createChangeRequest(idOf('n1'), 2, stamp, { kind: 'alter', name: 'shop', replication })
@@ -117,7 +117,7 @@ function next(parent: EncodedRecord, ...intents: readonly ChangeRequest[]): Enco
   return assertDefined(made.kind === 'next' ? encodeRecord(made.record) : undefined, 'a record')
 }
 
-test('a movement that voters turned back does not outdate what the operator asked for since', () => {
+test('a movement that voters rolled back does not supersede a later operator request', () => {
   const [first, second] = [copies(3, 1), copies(4, 2)]
   const { requests } = asked([first])
   const moving = next(shop, first)
@@ -128,7 +128,7 @@ test('a movement that voters turned back does not outdate what the operator aske
   expect(requests.ended.map(({ code }) => code)).toEqual(['rolled-back-superseded'])
 })
 
-test('a movement that voters undo is not asked for again if an operator cancels it too', () => {
+test('a movement that voters roll back is not resubmitted if an operator also cancels it', () => {
   const alter = copies(3, 1)
   const { requests } = asked([alter])
   const moving = next(shop, alter)
@@ -146,7 +146,7 @@ test('a movement that voters undo is not asked for again if an operator cancels 
   expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled'])
 })
 
-test('a movement is undone that began while its agent cancelled the request', () => {
+test('a movement that started while its request was being cancelled is rolled back', () => {
   const alter = copies(3, 1)
   const { requests } = asked([alter])
   requests.refreshPending(shop.record, 0)
@@ -160,12 +160,12 @@ test('a movement is undone that began while its agent cancelled the request', ()
   expect([undone.record.moves, requests.localPending]).toEqual([[], []])
 })
 
-/** n1 is asked for a value of a setting. */
+/** Creates a request by n1 to change a setting. */
 function setting(value: string, stamp = 1, name = 'autoReplaceAfter'): ChangeRequest {
   return createChangeRequest(idOf('n1'), 2, stamp, { kind: 'configure', name, value })
 }
 
-test('a setting is taken back that was decided while its agent cancelled the request', () => {
+test('a setting that was decided while its request was being cancelled is reverted', () => {
   const before = next(shop, setting('7200', 0))
   const { requests } = asked([setting('10800')])
   requests.applyRecord(before.record, 0)
@@ -179,7 +179,7 @@ test('a setting is taken back that was decided while its agent cancelled the req
   expect(requests.localPending).toEqual([])
 })
 
-test('also by another agent that was told to cancel it, of which the first has not heard yet', () => {
+test('a setting is also reverted if the cancellation was submitted on another agent', () => {
   const before = next(shop, setting('7200', 0))
   const peers = peersOf()
   jest.spyOn(peers, 'listRequesters').mockImplementation(() => [wishing(setting('10800'))].values())
@@ -198,7 +198,7 @@ test('also by another agent that was told to cancel it, of which the first has n
   expect(requests.localPending).toEqual([])
 })
 
-test('unless its operator has asked for another value since', () => {
+test('a cancelled setting is not reverted if the operator has requested another value since', () => {
   const { requests } = asked([setting('10800')])
   requests.applyRecord(shop.record, 0)
   requests.refreshPending(shop.record, 0)
@@ -211,22 +211,25 @@ test('unless its operator has asked for another value since', () => {
 test.each([
   ['waits', [], ['cancelled']],
   ['is decided with it', [1], ['cancelled', 'cancel-too-late']],
-])('no setting is taken back over the value of another agent that %s', (_, decided, said) => {
-  const wish = { kind: 'configure', name: 'autoReplaceAfter', value: '14400' } as const
-  const [mine, theirs] = [setting('10800'), createChangeRequest(idOf('n2'), 2, 2, wish)]
-  const peers = peersOf()
-  jest.spyOn(peers, 'listRequesters').mockImplementation(() => [wishing(theirs)].values())
-  const requests = new ChangeRequests(idOf('n1'), { outbox: new RingOutbox(), peers }, [])
-  requests.add(mine, 0)
-  requests.applyRecord(shop.record, 0)
-  requests.refreshPending(shop.record, 0)
-  requests.cancel(mine.id, shop.record, 0)
-  requests.applyRecord(next(shop, mine, ...decided.map(() => theirs)).record, 0)
-  expect(requests.localPending).toEqual([])
-  expect(requests.ended.map(({ code }) => code)).toEqual(said)
-})
+])(
+  "a cancelled setting is not reverted over another agent's request that %s",
+  (_, decided, said) => {
+    const wish = { kind: 'configure', name: 'autoReplaceAfter', value: '14400' } as const
+    const [mine, theirs] = [setting('10800'), createChangeRequest(idOf('n2'), 2, 2, wish)]
+    const peers = peersOf()
+    jest.spyOn(peers, 'listRequesters').mockImplementation(() => [wishing(theirs)].values())
+    const requests = new ChangeRequests(idOf('n1'), { outbox: new RingOutbox(), peers }, [])
+    requests.add(mine, 0)
+    requests.applyRecord(shop.record, 0)
+    requests.refreshPending(shop.record, 0)
+    requests.cancel(mine.id, shop.record, 0)
+    requests.applyRecord(next(shop, mine, ...decided.map(() => theirs)).record, 0)
+    expect(requests.localPending).toEqual([])
+    expect(requests.ended.map(({ code }) => code)).toEqual(said)
+  },
+)
 
-/** The agent that made a request, as gossip shows it. */
+/** Returns the gossip state of the agent that made a request. */
 function wishing(intent: ChangeRequest): RingPeer {
   const silent = {
     ring: undefined,
@@ -243,7 +246,7 @@ function wishing(intent: ChangeRequest): RingPeer {
   }
 }
 
-test('after a restart a request waits for the disk, and nobody is told of one that a rule made', () => {
+test('after a restart, a restored request waits for the disk, and an automatic one is dropped silently', () => {
   const remove = { kind: 'remove', hostIds: [idOf('n2')], loseData: false } as const
   const restored = [setting('10800'), createChangeRequest(idOf('n1'), 2, 0, remove)]
   const parts = { outbox: new RingOutbox(), peers: peersOf() }
@@ -253,7 +256,7 @@ test('after a restart a request waits for the disk, and nobody is told of one th
   expect(requests.listStatuses(shop.record).map(({ state }) => state)).toEqual(['asked'])
 })
 
-test('what cannot be taken back is said to be decided', () => {
+test('cancelling an irreversible change that was already decided reports cancel-too-late', () => {
   const drop = createChangeRequest(idOf('n1'), 2, 1, { kind: 'drop', name: 'shop' })
   const { requests } = asked([drop])
   requests.applyRecord(shop.record, 0)
@@ -263,7 +266,7 @@ test('what cannot be taken back is said to be decided', () => {
   expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled', 'cancel-too-late'])
 })
 
-test('the cancel of a movement that has ended needs no decision', () => {
+test('the cancellation of a finished movement is dropped without a decision', () => {
   const alter = copies(3, 1)
   const moving = next(shop, alter)
   const cancel = createChangeRequest(idOf('n1'), 3, 2, { kind: 'cancel', move: alter.id })
@@ -276,7 +279,7 @@ test('the cancel of a movement that has ended needs no decision', () => {
   expect(requests.localPending).toEqual([])
 })
 
-test('an agent with a full list takes a new value for a setting that waits in it', () => {
+test('an agent with a full request list accepts a new value for a pending setting', () => {
   const all = Array.from({ length: MAX_REQUESTS_PER_NODE }, (_, i) => setting('7', i, `app.n${i}`))
   const { requests } = asked(all)
   expect(requests.hasCapacityFor(setting('8', 99, 'app.other').wish)).toBe(false)
@@ -285,7 +288,7 @@ test('an agent with a full list takes a new value for a setting that waits in it
   expect(requests.localPending).toHaveLength(MAX_REQUESTS_PER_NODE)
 })
 
-test('a value that is asked for twice is one request, unless another one came between', () => {
+test('requesting the same value twice is one request, unless another value came between', () => {
   const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
   const { requests } = asked([])
   const current = createFirstRecord([newcomer('n1', 8, 2)], 0)
@@ -297,7 +300,7 @@ test('a value that is asked for twice is one request, unless another one came be
   expect(requests.localPending).toMatchObject([{ stamp: 4, wish: set('7') }])
 })
 
-test('a replication is not set back beside its movement, though another change of it waits', () => {
+test('a request to restore the old replication during its movement advises cancelling, even if another change is pending', () => {
   const alter = (dc1: number) =>
     ({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1 }) }) as const
   const moving = after(withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2), [alter(3)])
@@ -307,7 +310,7 @@ test('a replication is not set back beside its movement, though another change o
   expect(requests.submit(alter(2), moving, 2, 0)).toMatchObject({ steps })
 })
 
-test('two removals that wait for each other stay two where one could not name all their nodes', () => {
+test('two removals that block each other are not merged if together they exceed the host limit', () => {
   const { record } = founders('n1')
   const ids = Array.from({ length: MAX_HOSTS_PER_REQUEST + 1 }, (_, i) => idOf(`n${i + 2}`))
   const members = ids.map((hostId) => ({ ...assertDefined(record.members[0], 'a member'), hostId }))

@@ -1,4 +1,7 @@
-/** The ring that nodes wish: from what was heard, the same everywhere, junk and gaps survived. */
+/**
+ * Tests the ring derived from gossiped tokens alone. It must be the same on every node, and
+ * tolerate malformed or missing metadata.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { createEndpointsReport } from '../../src/cluster/reports/endpoints.js'
 import { parseKeyspace, type Keyspace } from '../../src/cluster/keyspace.js'
@@ -67,8 +70,8 @@ const four = heard(
   member(4, [2n ** 63n - 1n]),
 )
 
-describe('the ring that nodes wish', () => {
-  test('is what they published, with their shares in status and ring', () => {
+describe('the ring derived from gossip', () => {
+  test('has the published tokens, and reports ownership in both status and ring', () => {
     const { nodes, clashes, waitingFor, epoch } = createRingStatus(four)
     expect(nodes.map(({ tokens }) => tokens)).toEqual([
       ['-4611686018427387904'],
@@ -83,7 +86,7 @@ describe('the ring that nodes wish', () => {
     ])
   })
 
-  test('with a keyspace counts every copy', () => {
+  test('counts every replica in the ownership of a keyspace', () => {
     const owns = createClusterStatus(four, keyspace(four, 'dc1=3')).nodes.map((node) => node.owns)
     expect(owns).toEqual([0.75, 0.75, 0.75, 0.75])
     const status = createRingStatus(four, keyspace(four))
@@ -93,7 +96,7 @@ describe('the ring that nodes wish', () => {
     })
   })
 
-  test('keeps who is down, and forgets who left or was removed', () => {
+  test('includes down nodes, and excludes nodes that left or were removed', () => {
     const view = heard(
       member(1, [0n]),
       member(2, [5n], { liveness: 'down' }),
@@ -110,7 +113,7 @@ describe('the ring that nodes wish', () => {
     ])
   })
 
-  test('gives a token that two wish to the lower host id, and says so', () => {
+  test('gives a contested token to the lower host ID, and reports the clash', () => {
     const view = heard(member(1, [3n, 8n]), member(2, [8n, -1n]))
     expect(createRingStatus(view)).toMatchObject({
       nodes: [{ tokens: ['3', '8'] }, { tokens: ['-1'] }],
@@ -134,21 +137,21 @@ describe('the ring that nodes wish', () => {
     )
   })
 
-  test('stays within what a ring can hold, and waits for the rest', () => {
+  test('does not exceed the token limit, and waits for the nodes beyond it', () => {
     const value = new Uint8Array(MAX_RING_TOKENS * 8)
     const facts = [{ key: TOKENS_METADATA_KEY, version: 1, value }]
     const view = heard(member(1, [1n]), member(2, [], { tokenCount: MAX_RING_TOKENS, facts }))
     expect(resolveKnownRing(view).missingTokens).toEqual([hostId(2)])
   })
 
-  test('wishes the same tokens after each start, and others than another node', () => {
+  test('uses initial tokens that are stable for a host ID and differ between nodes', () => {
     expect(generateInitialTokens(hostId(1), 16)).toEqual(generateInitialTokens(hostId(1), 16))
     expect(generateInitialTokens(hostId(1), 16)).not.toEqual(generateInitialTokens(hostId(2), 16))
   })
 })
 
 describe('the endpoints of a key', () => {
-  test('are the replicas in order, each with how it is', () => {
+  test('are the replicas in ring order, with their liveness', () => {
     const down = heard(
       ...four.members.map((one, i): MemberView => (i === 1 ? { ...one, liveness: 'down' } : one)),
     )
@@ -175,7 +178,7 @@ describe('a keyspace', () => {
     ['dc2=2', 'NetworkTopologyStrategy {dc2=2}'],
     ['dc1=3, dc2=3/1', 'NetworkTopologyStrategy {dc1=3, dc2=3/1}'],
     ['simple:3', 'SimpleStrategy {3}'],
-  ])('with the replication %s keeps %s', (asked, says) => {
+  ])('with the replication %s resolves to %s', (asked, says) => {
     expect(describeReplication(keyspace(two, asked).replication)).toBe(says)
   })
 
@@ -189,13 +192,13 @@ describe('a keyspace', () => {
     ['ks', 'simple:', '"simple:" is not a valid replication'],
     ['a b', '3', '"a b" is not a valid keyspace name'],
     ['', '3', '"" is not a valid keyspace name'],
-  ])('%j with the replication %j is refused', (name, asked, says) => {
+  ])('%j with the replication %j is rejected', (name, asked, says) => {
     const read = parseKeyspace(resolveKnownRing(two).ring, name, asked)
     expect(read.kind === 'refused' && read.says).toContain(says)
   })
 })
 
-test.each([1, 2])('every agent of a cluster answers the same (seed %i)', (seed) => {
+test.each([1, 2])('every agent of a cluster reports the same ring (seed %i)', (seed) => {
   const { world, hosts } = formCluster(12, { seed })
   const answer = (host: (typeof hosts)[number]): unknown => {
     const { nodes, clashes, waitingFor } = createRingStatus(getGossipView(world, host))
@@ -210,7 +213,7 @@ test.each([1, 2])('every agent of a cluster answers the same (seed %i)', (seed) 
   for (const host of hosts) expect(answer(host)).toEqual(first)
 })
 
-test("the fact that holds a node's tokens is not published by anybody else", () => {
+test('a publish command cannot overwrite the token metadata of a node', () => {
   const { world, hosts } = formCluster(3, { seed: 3 })
   const owner = nth(hosts, 0)
   const before = createRingStatus(getGossipView(world, owner)).nodes

@@ -1,4 +1,7 @@
-/** A ring whose record would be too large is not founded and does not grow, and says what to do. */
+/**
+ * Tests the size limit of the ring record: a bootstrap or change that would exceed it is rejected
+ * with advice.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
@@ -29,7 +32,7 @@ function name(place: number): string {
   return `n${place + 1}`
 }
 
-/** The first of many, who are all here and expect each other. */
+/** Sets up the bootstrap on n1, with all expected nodes alive. */
 function scene(tokens: number) {
   const crowd = new Map<string, Identity>()
   const restart = (count: number): void => {
@@ -71,7 +74,7 @@ function scene(tokens: number) {
   return { founding, outbox, restart }
 }
 
-test('122 founders of 1,024 tokens are told to take fewer, and found a ring once they do', () => {
+test('a bootstrap of 122 nodes with 1,024 tokens each is rejected, and starts once they use fewer', () => {
   const { founding, outbox, restart } = scene(1024)
   for (const now of [0, 100, 5000]) founding.tick(now)
   const reason = { code: 'record.full-for-tokens', nodes: COUNT, tokens: COUNT * 1024 }
@@ -85,7 +88,10 @@ test('122 founders of 1,024 tokens are told to take fewer, and found a ring once
   expect(outbox.drain().filter(({ kind }) => kind === 'say')).toHaveLength(COUNT)
 })
 
-/** 120 nodes of 1,024 tokens: all even but for the first, which holds a fifth more than is due. */
+/**
+ * 120 nodes with 1,024 tokens each. Ownership is even, except that the first node is 20% off its
+ * fair share.
+ */
 function fullRing(): EncodedRecord {
   const { record } = founders(...Array.from({ length: 120 }, (_, place) => name(place)))
   const step = 2 ** 32 / (120 * 1024)
@@ -99,7 +105,7 @@ function fullRing(): EncodedRecord {
   return assertDefined(encodeRecord({ ...record, members }), 'a record that fits')
 }
 
-test('a full ring takes no newcomer of 1,024 tokens, and one of 16', () => {
+test('a nearly full ring rejects a joining node with 1,024 tokens and accepts one with 16', () => {
   const full = fullRing()
   const join = (tokens: number) => verdict(full, { kind: 'join', who: newcomer('n121', tokens) })
   const reason = { code: 'record.full-for-tokens', nodes: 121, tokens: 121 * 1024 }
@@ -107,7 +113,7 @@ test('a full ring takes no newcomer of 1,024 tokens, and one of 16', () => {
   expect(join(16).kind).toBe('done')
 })
 
-test('a full ring is levelled only while it holds no data', () => {
+test('a nearly full ring can be rebalanced only while it has no keyspace', () => {
   const empty = fullRing()
   const level = { kind: 'rebalance', bar: 1150 } as const
   expect(verdict(empty, level).kind).toBe('done')
@@ -118,7 +124,7 @@ test('a full ring is levelled only while it holds no data', () => {
   expect(isWorthRebalancing(full.record)).toBe(false)
 })
 
-/** So many nodes that have left, the first one at epoch 2. */
+/** Returns ban entries for `count` departed nodes, at consecutive epochs from 2. */
 function leftBy(count: number): RingRecord['banned'] {
   return Array.from({ length: count }, (_, i) => {
     return { hostId: idOf(name(i + 100_000)), name: 'web', as: 'left', epoch: i + 2 } as const
@@ -134,7 +140,7 @@ function ringWith(more: Partial<RingRecord>): EncodedRecord {
 describe('after very many nodes have left', () => {
   const leave = { kind: 'leave', hostId: idOf('n3'), force: false } as const
 
-  test('the record names the latest ones, and no longer grows', () => {
+  test('the ban list is pruned to the latest entries', () => {
     const full = ringWith({ features: FEATURE_LEVELS.banPruning, banned: leftBy(20_000) })
     const left = ended(after(full, [leave]))
     expect(left.record.banned).toHaveLength(MAX_BANNED_NODES)
@@ -145,7 +151,7 @@ describe('after very many nodes have left', () => {
     expect(left.bytes.length).toBeLessThan(full.bytes.length / 10)
   })
 
-  test('below the level at which nodes remember that themselves, the next step is to raise it', () => {
+  test('below the ban pruning feature level, a leave is rejected with the advice to upgrade', () => {
     const full = ringWith({ banned: leftBy(20_000) })
     expect(verdict(full, leave)).toMatchObject({
       kind: 'refused',
@@ -157,14 +163,14 @@ describe('after very many nodes have left', () => {
     )
   })
 
-  /** With locks a leave without data has a second step. */
+  /** With locks enabled, a leave takes a second record even without data. */
   function ended(begun: EncodedRecord): EncodedRecord {
     return begun.record.moves.length === 0 ? begun : after(begun, [], allAcks(begun))
   }
 })
 
 test.each([1024, 1025])(
-  'a removal of %i nodes is published only if others can read it',
+  'a removal of %i nodes is accepted only within the limit of 1,024 hosts',
   (count) => {
     const hostIds = Array.from({ length: count }, (_, i) => idOf(name(i + 10_000)))
     const gone = {
@@ -182,7 +188,7 @@ test.each([1024, 1025])(
   },
 )
 
-/** So many nodes of 16 tokens, with a keyspace of two copies. */
+/** Creates a ring of `count` nodes with 16 tokens each and a keyspace at RF 2. */
 function largeRing(count: number, features: number): EncodedRecord {
   const random = Random.from(1)
   const members = Array.from({ length: count }, (_, i): RecordMember => {
@@ -207,7 +213,7 @@ function largeRing(count: number, features: number): EncodedRecord {
   return ringWith({ features, members, keyspaces })
 }
 
-test('a change begins only if the answers of all nodes that it concerns fit beside the record', () => {
+test('a change starts only if the record and all its acknowledgements fit into one message', () => {
   const alter = {
     kind: 'alter',
     name: 'shop',
@@ -223,7 +229,7 @@ test('a change begins only if the answers of all nodes that it concerns fit besi
   expect(proposalFitsInFrame(next.bytes, { ...acks, intents: [] })).toBe(true)
 })
 
-test('a change that began on an earlier release and cannot end does not keep the ring from others', () => {
+test('a change started at an older feature level whose acknowledgements do not fit can still be cancelled', () => {
   const alter = {
     kind: 'alter',
     name: 'shop',

@@ -1,4 +1,7 @@
-/** What a node asks for by itself, for as long as there is a reason, and unless an operator cancels it. */
+/**
+ * Tests the change requests that a node makes automatically. It repeats them while their cause
+ * persists, unless an operator cancels them.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { createAutoReplaceExemption, ChangeRequests } from '../../src/cluster/changes/requests.js'
@@ -17,7 +20,10 @@ import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const ring = founders('n1', 'n2')
 
-/** An entry of gossip. @param downSince undefined: the node is up */
+/**
+ * Creates a gossip entry.
+ * @param downSince undefined if the node is up
+ */
 function entryOf(called: string, downSince?: number): MemberEntry {
   const { tokens, ...who } = newcomer(called)
   const numbers = { generation: 1, tag: 0, hostTag: 0, tokenCount: tokens, tokenDigest: 0 }
@@ -27,7 +33,10 @@ function entryOf(called: string, downSince?: number): MemberEntry {
 
 const PATIENCE = 600_000
 
-/** What a node asks for by itself, whose program understands feature level 2. @param others whom else it knows */
+/**
+ * Sets up the automatic rules of a node that supports feature level 2.
+ * @param others the other members that it knows from gossip
+ */
 function asking(called: string, replaces = '', others: readonly MemberEntry[] = []) {
   const hostId = idOf(called)
   const all = [entryOf(called), ...others]
@@ -68,14 +77,14 @@ function asking(called: string, replaces = '', others: readonly MemberEntry[] = 
   return { requests, kinds, rules, outbox }
 }
 
-test('a node whose disk has forgotten something stays out, and takes back that it wanted in', () => {
+test('a node with a stale disk does not request a join, and withdraws a pending one', () => {
   const { kinds } = asking('n3')
   expect(kinds(0, false)).toEqual([])
   expect(kinds(0)).toEqual(['join'])
   expect(kinds(1000, false)).toEqual([])
 })
 
-test('a join that an operator cancelled is not asked for again', () => {
+test('a join that an operator cancelled is not requested again', () => {
   const { requests, kinds } = asking('n3')
   expect(kinds(0)).toEqual(['join'])
   const [join] = requests.refreshPending(ring.record, 0)
@@ -83,7 +92,7 @@ test('a join that an operator cancelled is not asked for again', () => {
   for (const now of [0, 40_000, 400_000]) expect(kinds(now)).toEqual([])
 })
 
-test('what a program understands is told again with the next record, though an operator cancelled that', () => {
+test('a cancelled report of the supported feature level is resubmitted after the next record', () => {
   const { requests, kinds } = asking('n1')
   expect(kinds(0)).toEqual(['understand'])
   const [told] = requests.refreshPending(ring.record, 0)
@@ -94,7 +103,7 @@ test('what a program understands is told again with the next record, though an o
   expect(kinds(50_000, true, next)).toEqual(['understand'])
 })
 
-test('a node that may replace either of two members is told so in time, though nobody else says anything', () => {
+test('an ambiguous replacement name is reported without needing any further input', () => {
   const members = ['n1', 'n2'].map((each) => ({ ...newcomer(each), name: 'twin' }))
   const twins = createFirstRecord(members, 0)
   const { kinds, rules, outbox } = asking('n3', 'twin')
@@ -103,7 +112,7 @@ test('a node that may replace either of two members is told so in time, though n
   expect(events).toMatchObject([{ reason: '2 ring members are named twin' }])
 })
 
-test('autoReplace removes a node in time though one that died earlier is kept', () => {
+test('autoReplace removes a node on time, even if a node that died earlier is exempt', () => {
   const five = founders('n1', 'n2', 'n3', 'n4', 'n5')
   const replacing = after(five, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
   const intents = [createAutoReplaceExemption(replacing.record, idOf('n5'), 1)]
@@ -122,18 +131,18 @@ test('autoReplace removes a node in time though one that died earlier is kept', 
   expect(removals).toMatchObject([{ hostIds: [idOf('n4')] }])
 })
 
-test('the join of a node that gossip has forgotten ends, after the patience, for a change that waits', () => {
+test('the join of a node unknown to gossip is cancelled after a timeout if it blocks another change', () => {
   const current = after(withKeyspace(ring), [{ kind: 'join', who: newcomer('n3') }])
   const behind = assertDefined(current.record.moves[0], 'a movement').id
   const blocked = [{ id: 'another join', why: '', missing: [], behind }]
   const { kinds, rules } = asking('n1', '', [entryOf('n2')])
-  // It may be a newcomer of which gossip has not told yet.
+  // The node may be new and not yet known through gossip.
   expect(kinds(PATIENCE, true, current, blocked)).not.toContain('cancel')
   expect(rules.wakeAt).toBe(2 * PATIENCE)
   expect(kinds(rules.wakeAt, true, current, blocked)).toContain('cancel')
 })
 
-test('a node without its disk takes its own place also once gossip has forgotten who it was', () => {
+test('a node with an empty disk replaces its former identity, even after gossip has forgotten that identity', () => {
   const former = { ...newcomer('n3'), hostId: idOf('n9') }
   const current = createFirstRecord([newcomer('n1'), newcomer('n2'), former], 0)
   const { kinds } = asking('n3', '', [entryOf('n1'), entryOf('n2')])

@@ -1,9 +1,12 @@
-/** What nodes say to each other and find on their disks is what a released build said and stored. */
+/**
+ * Tests that messages, gossip metadata and stored values are encoded exactly as a released build
+ * encoded them.
+ */
 import { expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { spoken } from './said-bytes.js'
 
-test('has the bytes that 62f1bdf gave it', () => {
+test('every sample encodes to the same bytes as in release 62f1bdf', () => {
   const hex = Object.entries(spoken).map(([name, bytes]) => {
     return [name, Buffer.from(bytes ?? []).toString('hex')]
   })

@@ -1,4 +1,7 @@
-/** What nodes tell each other and store beside records, ballots and locks: one of each kind. */
+/**
+ * One encoded sample of each kind of gossip metadata, data-plane message and stored value. Ring
+ * records, ballots and lock messages are not included.
+ */
 import * as copies from '../../src/rows/copying/streaming-codec.js'
 import { encodeJournalRecord } from '../../src/rows/copying/streaming-journal.js'
 import { encodeRpcHandshake } from '../../src/agent/data/rpc-handshake.js'

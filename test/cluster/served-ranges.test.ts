@@ -1,4 +1,7 @@
-/** What the API says of who is written to and read from is what the built-in store goes by. */
+/**
+ * Tests that the read and write replicas that the API reports for each range are those that the
+ * built-in store uses.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { hasPlanChangedSince } from '../../src/rows/requests/epoch-fence.js'
@@ -12,7 +15,7 @@ import { rangeContains } from '../../src/ring/range.js'
 import { parseToken, tokenOf } from '../../src/ring/token.js'
 import { after, allAcks, finished, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
-/** n4 joins, and n1 leaves, stage by stage. */
+/** Returns the records of n4 joining and n1 leaving, stage by stage. */
 function history(): RingRecord[] {
   const first = founders('n1', 'n2', 'n3')
   const second = withKeyspace(first)
@@ -24,7 +27,7 @@ function history(): RingRecord[] {
   return [first, second, joining, reading, joined, leaving, left].map(({ record }) => record)
 }
 
-test('each range names all who take its writes, who is read, and its last change', () => {
+test('each served range lists its write replicas, its read replicas and the epoch of its last change', () => {
   const records = history()
   const kept = 'shop@2'
   for (let end = 2; end <= records.length; end++) {

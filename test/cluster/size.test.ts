@@ -1,4 +1,7 @@
-/** News of one member costs a node the same however many members there are. docs/benchmarks.md has the times. */
+/**
+ * Tests that handling a membership event does not scan all members. docs/benchmarks.md has the
+ * timings.
+ */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import type { VirtualHost } from '../../simulations/host.js'
 import { ringOf } from '../../simulations/ringed.js'
@@ -24,7 +27,7 @@ function founderOf({ name, hostId, address, dc, rack }: VirtualHost) {
   return { hostId, name, address, dc, rack, tokens: 1, features: MAX_FEATURE_LEVEL }
 }
 
-test('a voter looks up only a few members when one goes', () => {
+test('a voter looks up only a few members when one leaves', () => {
   const world = added()
   const { record, bytes } = ringOf(world.hosts.map(founderOf))
   const voters = getRingVoters(record).map(({ name }) => name)
@@ -42,7 +45,7 @@ test('a voter looks up only a few members when one goes', () => {
   expect(count).toBeLessThan(NODES / 2)
 })
 
-test('a node without a ring does not go through all members when one goes', () => {
+test('a node without a ring does not iterate over all members when one leaves', () => {
   const world = added()
   world.settle(world.hosts)
   const walks = jest.spyOn(Peers.prototype, 'all')
@@ -51,7 +54,7 @@ test('a node without a ring does not go through all members when one goes', () =
   expect(walks).not.toHaveBeenCalled()
 })
 
-test('a node never counts itself as away, though no event tells of its own end', () => {
+test('a node never counts itself as unavailable, even if gossip reports all members down', () => {
   const hosts = added().hosts.slice(0, 2)
   const { record } = ringOf(hosts.map(founderOf))
   const nobody = { member: () => undefined, getMetadata: () => [], presentMembers: () => [] }

@@ -1,11 +1,14 @@
-/** A new agent is told all that it needs to come into the cluster of whoever asks. */
+/**
+ * Tests that an advised `murmur agent` command has all the flags that a new agent needs to join the
+ * cluster.
+ */
 import { expect, test } from '@jest/globals'
 import { getStepCommand } from '../../src/base/advice.js'
 import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-metadata.js'
 import { addClusterFlags } from '../../src/cluster/reports/start-flags.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 
-/** @param modes how each of them encrypts; the first one is asked */
+/** @param modes the encryption mode of each member; the first member gives the advice */
 function typed(cluster: string, host: string, ...modes: readonly string[]): string {
   const members = modes.map((mode, i) => {
     const value = mode === 'off' ? [] : [{ key: ENCRYPTION_METADATA_KEY, value: Buffer.from(`${mode} 1:abcd`) }] // prettier-ignore
@@ -16,13 +19,13 @@ function typed(cluster: string, host: string, ...modes: readonly string[]): stri
   const view = { cluster, self: 'n0', members } as unknown as GossipView
   const step = { do: 'replace', node: 'n9' } as const
   const [once = step] = addClusterFlags([step], view)
-  // What another agent has typed is typed anew.
+  // Filling in the flags is idempotent, because another agent may have done it already.
   const [again = step] = addClusterFlags([once], view)
   expect(again).toEqual(once)
   return (getStepCommand(once) ?? []).slice(4).join(' ')
 }
 
-test('without keys it gets addresses, and listens where others reach it', () => {
+test('without encryption, the command has the seeds and a reachable bind address', () => {
   expect(typed('blue', '10.0.0.1', 'off', 'off')).toBe(
     '--seeds 10.0.0.1:7000,10.0.0.1:7001 --data-dir EMPTY-DIR --bind 0.0.0.0:7000 --cluster blue --kv',
   )
@@ -31,7 +34,7 @@ test('without keys it gets addresses, and listens where others reach it', () => 
   )
 })
 
-test('with a code it encrypts from the beginning only where all others do', () => {
+test('with a join token, the command adds --encryption accept if a member only accepts encryption', () => {
   const code = '--join TOKEN --data-dir EMPTY-DIR'
   expect(typed('blue', '10.0.0.1', 'require', 'prefer')).toBe(`${code} --kv`)
   expect(typed('blue', '10.0.0.1', 'require', 'accept')).toBe(`${code} --encryption accept --kv`)

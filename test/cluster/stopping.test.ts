@@ -1,4 +1,7 @@
-/** Whether a node may stop now: for each thing that the others could not do without it. */
+/**
+ * Tests the check whether a node can be stopped safely, for each resource that the cluster could
+ * lose without it.
+ */
 import { expect, test } from '@jest/globals'
 import { STORE_KIND_METADATA_KEY } from '../../src/cluster/changes/streaming-metadata.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
@@ -26,7 +29,7 @@ import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
 
 const REFUSED = { code: 'rows.refused', grave: true, what: 'rows are refused', next: '' } as const
 
-/** As n1 sees it; all others are up unless `seen` says otherwise. */
+/** Returns n1's views. All nodes are up unless `seen` overrides their liveness. */
 function seenOf(
   held: EncodedRecord | null,
   seen: Readonly<Record<string, Liveness>> = {},
@@ -51,24 +54,27 @@ function codes(...seen: Parameters<typeof seenOf>): string[] {
 const names = ['n1', 'n2', 'n3', 'n4', 'n5'] as const
 const five = withKeyspace(founders(...names), 3)
 
-test('it may stop while everybody else is there, and where nothing is asked of it', () => {
+test('stopping is safe if all other nodes are up, or if nothing depends on the node', () => {
   expect(codes(five)).toEqual([])
   expect(codes(null)).toEqual([])
   expect(codes(founders('n1'))).toEqual([])
 })
 
-test.each(['down', 'suspect'] as const)('not while a replica beside it is %s', (liveness) => {
-  expect(codes(five, { n2: liveness })).toEqual(['rows.unavailable'])
-})
+test.each(['down', 'suspect'] as const)(
+  'stopping is unsafe while another replica is %s',
+  (liveness) => {
+    expect(codes(five, { n2: liveness })).toEqual(['rows.unavailable'])
+  },
+)
 
-test('not while a replica beside it refuses rows, though that one may stop', () => {
+test('stopping is unsafe while another replica rejects writes, but that replica may stop', () => {
   const held = withKeyspace(founders('n1', 'n2', 'n3'), 3)
   expect(codes(held, {}, {}, ['n3'])).toEqual(['rows.unavailable'])
   const { mayFail, needed } = computeFailureTolerance(held.record, ...seenOf(held, {}, {}, ['n3']))
   expect([mayFail, [...needed.keys()].sort()]).toEqual([0, [idOf('n1'), idOf('n2')].sort()])
 })
 
-test('not while its vote is needed, whoever is silent: one that is down, or whose disk failed', () => {
+test('stopping is unsafe if the ring quorum needs the node because another voter is down or non-voting', () => {
   const ring = founders('n1', 'n2', 'n3')
   expect(codes(ring)).toEqual([])
   expect(codes(ring, { n3: 'down' })).toEqual(['ring.frozen'])
@@ -77,18 +83,18 @@ test('not while its vote is needed, whoever is silent: one that is down, or whos
   expect(codes(founders('n1', 'n2'))).toEqual(['ring.frozen'])
 })
 
-test('not while a replica beside it has a disk that cannot be trusted: that one serves no rows', () => {
+test('stopping is unsafe while another replica has a stale disk and serves no rows', () => {
   const mute = { hostId: idOf('n2'), present: true, votes: false } as PeerView
   expect(codes(five, {}, { peers: [mute] })).toEqual(['rows.unavailable'])
 })
 
-test('while the ring is frozen nobody may stop: a node that starts serves no rows until it is not', () => {
+test('no node may stop while the ring has no quorum, because a restarted node would serve no rows', () => {
   const ring = founders('n1', 'n2', 'n3', 'n4', 'n5')
   const seen = seenOf(ring, { n3: 'down', n4: 'down', n5: 'down' })
   expect(computeFailureTolerance(ring.record, ...seen).needed.size).toBe(5)
 })
 
-/** Evidence of n3 alone. */
+/** Evidence that n3 refuted a suspicion `refuted` ms ago. */
 const lately = (refuted: number): RecentObservations => ({
   now: 1_000_000,
   lockTtl: 5000,
@@ -98,7 +104,7 @@ const lately = (refuted: number): RecentObservations => ({
       : [],
 })
 
-test('a member that is up for a moment between two suspicions counts as absent', () => {
+test('a member that has only just refuted a suspicion counts as unavailable', () => {
   const seen = seenOf(founders('n1', 'n2', 'n3'), {}, {})
   const found = (refuted: number): string[] =>
     findStopObjections(...seen, lately(refuted)).map(({ code }) => code)
@@ -106,7 +112,7 @@ test('a member that is up for a moment between two suspicions counts as absent',
   expect(found(60_000)).toEqual([])
 })
 
-test('not while another voter on locks has just come back, and answers nobody yet', () => {
+test('stopping is unsafe while another lock voter is in its startup grace period', () => {
   const sealed = founders(...names)
   const { record } = sealed
   const voters = record.members.slice(0, 3).map(({ hostId }) => hostId)
@@ -125,7 +131,7 @@ test('not while another voter on locks has just come back, and answers nobody ye
   expect([found(19_000, 60_000), found(21_000, 60_000)]).toEqual([['locks.frozen'], []])
 })
 
-test('not while new voters on locks have to copy them from it', () => {
+test('stopping is unsafe while new lock voters need to copy state from the node', () => {
   const sealed = founders(...names)
   const voters = ['n1', 'n2', 'n3'].map(idOf)
   const found = (before: readonly string[]): string[] => {
@@ -135,7 +141,7 @@ test('not while new voters on locks have to copy them from it', () => {
   expect([found([idOf('n1')]), found([idOf('n2')]), found([])]).toEqual([['locks.frozen'], [], []])
 })
 
-test('not while no other instance of a service is up, where there are more', () => {
+test('stopping is unsafe if the node has the last healthy one of several service instances', () => {
   const web = { id: 'web', name: 'web', host: '10.0.0.1', port: 80, tags: [], texts: [] }
   const seen = (...states: readonly ('up' | 'failing' | 'drained' | '')[]): string[] => {
     const [view, ring] = seenOf(founders('n1', 'n2', 'n3'))
@@ -166,7 +172,7 @@ test('not while no other instance of a service is up, where there are more', () 
   expect(seen('up')).toEqual([])
 })
 
-test('a replica whose database is not up counts as away, unless its agent keeps the rows', () => {
+test('a replica whose database service is not up counts as unavailable, unless it uses the built-in store', () => {
   const db = { id: 'db', name: 'db', host: '10.0.0.1', port: 80, tags: [], texts: [] }
   const seen = (ill: string, keeps: string): string[] => {
     const [view, ring] = seenOf(withKeyspace(founders('n1', 'n2', 'n3'), 3))
@@ -191,13 +197,13 @@ test('a replica whose database is not up counts as away, unless its agent keeps 
   expect(seen('n2', 'kv')).toEqual([])
 })
 
-test('not where it keeps the only copy, or one of two', () => {
+test('stopping is unsafe at RF 1 and RF 2', () => {
   expect(codes(withKeyspace(founders('n1'), 1))).toEqual(['rows.unavailable'])
   expect(codes(withKeyspace(founders(...names), 1))).toEqual(['rows.unavailable'])
   expect(codes(withKeyspace(founders(...names), 2))).toEqual(['rows.unavailable'])
 })
 
-test('each datacenter is looked at by itself', () => {
+test('replica availability is checked per datacenter', () => {
   const placed = ['n1@dc1/r', 'n2@dc1/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r']
   const two = after(founders(...placed), [
     { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 3, dc2: 3 }) },
@@ -206,14 +212,14 @@ test('each datacenter is looked at by itself', () => {
   expect(codes(two, { n2: 'down' })).toEqual(['rows.unavailable'])
 })
 
-test('not while rows are copied from it or to it, or a ring is being founded with it', () => {
+test('stopping is unsafe while the node takes part in a range movement or a bootstrap', () => {
   const joining = after(five, [{ kind: 'join', who: newcomer('n6') }])
   expect(joining.record.moves).toHaveLength(1)
   expect(codes(joining)).toEqual(['movement.waits'])
   expect(codes(null, {}, { pledged: 'ab' })).toEqual(['ring.founding'])
 })
 
-test('says how many more may fail, and who is needed when none may', () => {
+test('the failure reserve reports how many more nodes may fail, and which are essential if none may', () => {
   const reserve = (held: EncodedRecord, seen: Readonly<Record<string, Liveness>> = {}) => {
     const { mayFail, needed } = computeFailureTolerance(held.record, ...seenOf(held, seen))
     return { mayFail, needed: [...needed.keys()].sort() }
@@ -223,7 +229,8 @@ test('says how many more may fail, and who is needed when none may', () => {
   // A write needs a majority of the new replicas too.
   const joining = after(five, [{ kind: 'join', who: newcomer('n6') }])
   expect([reserve(joining).mayFail, reserve(joining, { n6: 'down' }).mayFail]).toEqual([1, 0])
-  // Each rack has a copy of everything, so beside n2 n1 is not missed.
+  // Each rack has one replica of every range, so with n2 down, n1 in the same rack is not
+  // essential.
   const racks = ['a', 'b', 'c'].flatMap((rack, i) => [
     `n${2 * i + 1}@dc1/${rack}`,
     `n${2 * i + 2}@dc1/${rack}`,
@@ -233,7 +240,7 @@ test('says how many more may fail, and who is needed when none may', () => {
   expect(reserve(six, { n2: 'down' })).toEqual({ mayFail: 0, needed: others })
 })
 
-test('all services that an agent takes may fail at once, however long their ids and words are', () => {
+test('the health metadata fits even if the maximum number of services fail with long IDs and messages', () => {
   const services = Array.from({ length: 104 }, (_, i) => {
     const id = String(i).padEnd(i === 0 ? 158 : 255, 'x')
     return { id, name: 'a', host: '', port: 1, tags: [], texts: [] }
@@ -244,7 +251,7 @@ test('all services that an agent takes may fail at once, however long their ids 
   expect(decodeUnhealthyServices(told ?? new Uint8Array())).toHaveLength(104)
 })
 
-test('not while another voter on locks has an old disk, and votes on the ring alone', () => {
+test('stopping is unsafe while another lock voter has a stale disk, even if it still votes on the ring', () => {
   const sealed = founders('n1', 'n2', 'n3')
   const locks = { since: 1, voters: ['n1', 'n2', 'n3'].map(idOf), before: [], began: 1, resets: 0 }
   const [view, ring] = seenOf({ ...sealed, record: { ...sealed.record, locks } })

@@ -35,7 +35,7 @@ const alter = (dc1: number) =>
   ({ ...create, kind: 'alter', replication: networkTopologyStrategy({ dc1 }) }) as const
 const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
 
-/** A request made at `agent` while that held the record `seen`. */
+/** Creates a request made at `agent` while its current record was `seen`. */
 function request(
   agent: string,
   seen: EncodedRecord,
@@ -45,7 +45,9 @@ function request(
   return createChangeRequest(idOf(agent), seen.record.epoch, stamp, wish)
 }
 
-/** Decides the requests in one record each, which passes through its encoding. */
+/**
+ * Decides each request in a record of its own, and round-trips every record through its encoding.
+ */
 function decide(from: EncodedRecord, ...intents: readonly ChangeRequest[]): EncodedRecord {
   return intents.reduce((parent, intent) => {
     const next = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents: [intent] })

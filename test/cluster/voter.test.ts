@@ -1,4 +1,7 @@
-/** What a voter says of its votes, and when. */
+/**
+ * Tests that the ring acceptor replies only after its state is persisted, and that its invariants
+ * hold.
+ */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { Bug, assertDefined } from '../../src/base/assert.js'
@@ -14,7 +17,10 @@ function voterWith(outbox: RingOutbox): RingAcceptor {
   return new RingAcceptor(idOf('n1'), { outbox, peers: peersOf() }, 1000, NOTHING_RESTORED)
 }
 
-/** What is said, and what is being written, since the last look. */
+/**
+ * Returns the kinds of the messages sent and the IDs of the disk writes started since the last
+ * call.
+ */
 function seen(outbox: RingOutbox): { said: string[]; tickets: number[] } {
   const tasks = outbox.drain()
   const said = tasks.flatMap((task) => (task.kind === 'say' ? [task.body.kind] : []))
@@ -22,7 +28,7 @@ function seen(outbox: RingOutbox): { said: string[]; tickets: number[] } {
   return { said, tickets }
 }
 
-test('a promise is said once it is on the disk', () => {
+test('a promise is sent only after it is persisted', () => {
   const outbox = new RingOutbox()
   const voter = voterWith(outbox)
   voter.handlePrepare(proposer, ballot, 2)
@@ -34,7 +40,7 @@ test('a promise is said once it is on the disk', () => {
 })
 
 test.each(['promise', 'acceptance'])(
-  'a %s for an epoch that was decided meanwhile is not said: it would count for the next one',
+  'no %s is sent for an epoch that was decided meanwhile, because it would count for the next one',
   (what) => {
     const outbox = new RingOutbox()
     const voter = voterWith(outbox)
@@ -47,7 +53,7 @@ test.each(['promise', 'acceptance'])(
   },
 )
 
-test('a refused vote is stored anew after a pause, and only then said', () => {
+test('a failed disk write is retried with backoff, and the promise is sent only after it succeeds', () => {
   const outbox = new RingOutbox()
   const voter = voterWith(outbox)
   voter.handlePrepare(proposer, ballot, 2)
@@ -84,7 +90,7 @@ test('a refused vote is stored anew after a pause, and only then said', () => {
   expect(outbox.wakeAt).toBe(Infinity)
 })
 
-test('an earlier vote is never written over a later one: what has the later has both', () => {
+test('a failed write is not retried once a later write has superseded it', () => {
   const outbox = new RingOutbox()
   const voter = voterWith(outbox)
   voter.handlePrepare(proposer, ballot, 2)
@@ -102,7 +108,7 @@ test('an earlier vote is never written over a later one: what has the later has 
   expect(seen(outbox).tickets).toEqual([])
 })
 
-test('a disk that hung leaves one answer for each proposer, however many ballots there were', () => {
+test('after a disk stall, each proposer gets only the reply to its latest request', () => {
   const outbox = new RingOutbox()
   const voter = voterWith(outbox)
   const other = idOf('n2')

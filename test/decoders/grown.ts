@@ -1,32 +1,39 @@
 /**
- * Makes a value larger in one place, step by step, and finds where its writer begins to refuse it. What the
- * writer takes, the reader has to read as the same value.
+ * Checks that encoders and decoders agree on size limits. It grows one field of a value and uses
+ * binary search to find the size at which the encoder rejects it. Every accepted size must decode
+ * to the same value.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { Bug } from '../../src/base/assert.js'
 
-/** A writer and its reader, with values to begin with. */
+/** An encoder and its decoder, with options for the size check. */
 export interface Pair<T> {
-  /** undefined or null, or a `Bug`: refused. */
+  /** Encodes a value. Rejects it by returning undefined or null, or by throwing a `Bug`. */
   readonly write: (value: T) => Uint8Array | undefined | null
   readonly read: (bytes: Uint8Array) => unknown
-  /** Whether the writer leaves out on purpose what is too much: then only reading is asked for. */
+  /**
+   * True if the encoder deliberately truncates oversized values. The output then only has to be
+   * decodable.
+   */
   readonly cuts?: boolean
-  /** The largest numbers that are tried, in bits; 53 unless it says otherwise. */
+  /** Width in bits of the largest number to try. Defaults to 53. */
   readonly bits?: number
-  /** Further fields whose makers bound them, as those in TYPED. */
+  /** Additional fields to leave unchanged because their producers already bound them. */
   readonly typed?: readonly string[]
 }
 
-/** Above every limit of a list or text. */
+/** Exceeds every format's limit for strings and byte arrays. */
 const HUGE = 1_100_000
-/** Lists are tried up to this length, above the longest that any reader takes. */
+/** Exceeds the longest list that any decoder accepts. */
 const LONG = 70_000
-/** Ids and digests are made by this program, and always have their length. */
+/** Matches IDs and digests. They are generated internally and always have a fixed length. */
 const FIXED = /^([\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{64}|)$/
-/** Fields whose makers bound them: a kind, the two halves of a token, and the time of a clock. */
+/**
+ * Fields that their producers already bound: union tags, the two halves of a token, and clock
+ * values.
+ */
 const TYPED = new Set<PropertyKey>(['kind', 'hi', 'lo', 'millis', 'counter'])
-/** Fields by which the items of a list are told apart. */
+/** Fields that must be unique among the items of a list. */
 const NAMES = new Set(['name', 'group', 'keyspace', 'id', 'move', 'lock'])
 
 interface Place {
@@ -35,7 +42,7 @@ interface Place {
   readonly value: unknown
 }
 
-/** All texts, lists, bytes and numbers in a value, each with what holds it. */
+/** Finds the strings, lists, byte arrays and numbers in a value, each with its parent object. */
 function placesIn(root: object, typed: readonly PropertyKey[]): Place[] {
   const found: Place[] = []
   const look = (holder: object): void => {
@@ -59,13 +66,13 @@ function isGrowing(value: object): boolean {
   return value instanceof Uint8Array || (Array.isArray(value) && value.length > 0)
 }
 
-/** The sizes that a place is tried at: all powers of two for a number, up to HUGE for a text. */
+/** Returns the largest size to try: in bits for a number, otherwise as a length. */
 function limitOf({ value }: Place, bits: number): number {
   if (typeof value === 'number') return bits
   return Array.isArray(value) ? LONG : HUGE
 }
 
-/** Sets a place to a value of so many letters, items, bytes or bits. */
+/** Replaces the field with a value of `size` characters, items, bytes or bits. */
 function grow({ holder, key, value }: Place, size: number): void {
   if (typeof value === 'number') Reflect.set(holder, key, size === 0 ? 0 : 2 ** size - 1)
   else if (typeof value === 'string') Reflect.set(holder, key, 'x'.repeat(size))
@@ -80,7 +87,7 @@ function grow({ holder, key, value }: Place, size: number): void {
   }
 }
 
-/** An item like another, with names and ids that ascend with `i`. */
+/** Copies a list item, giving it names and IDs that ascend with `i`. */
 function another(item: unknown, i: number): unknown {
   const digits = String(i).padStart(12, '0')
   if (item === '') return item
@@ -97,7 +104,10 @@ function another(item: unknown, i: number): unknown {
   )
 }
 
-/** @returns what is wrong with the bytes of a value, if anything; null: they were refused */
+/**
+ * @returns a description of the round-trip failure, undefined on success, or null if the encoder
+ *   rejected the value
+ */
 function fault<T>({ write, read, cuts }: Pair<T>, value: T): string | undefined | null {
   let bytes: Uint8Array | undefined | null
   try {
@@ -112,7 +122,10 @@ function fault<T>({ write, read, cuts }: Pair<T>, value: T): string | undefined 
   return cuts === true || isDeepStrictEqual(back, value) ? undefined : 'is read as another value'
 }
 
-/** @throws {Error} for a size at which the place is written and not read */
+/**
+ * Grows the field selected by `which`.
+ * @throws {Error} if the encoder accepts a size that does not round-trip
+ */
 export function judgeGrowth<T extends object>(pair: Pair<T>, value: T, which: number): void {
   const copy = structuredClone(value)
   const places = placesIn(copy, pair.typed ?? [])

@@ -1,18 +1,17 @@
 /**
- * Judges of a decoder beside the exceptions that it throws: the steps it takes and the things it
- * makes are bounded by the size of what it reads, and what takes no steps and never ends is stopped
- * by the clock.
+ * Checks a decoder's resource use. The number of reader calls and the size of the result must be
+ * linear in the input size. A timeout stops infinite loops that make no reader calls.
  */
 import vm from 'node:vm'
 import { Reader } from '../../src/base/bytes.js'
 
-/** Calls of the reader for each byte, and for an empty input. */
+/** Allowed reader calls: `each` per input byte, plus the constant `least`. */
 const STEPS = { each: 8, least: 400 }
-/** Objects, places, letters and bytes of what is made, likewise. */
+/** Allowed size of the decoded value: `each` per input byte, plus the constant `least`. */
 const THINGS = { each: 8, least: 400 }
 /**
- * Milliseconds that no reading takes, however busy the machine is; less once one took them, while the
- * smallest such input is searched for.
+ * The first timeout is generous enough for a busy machine. After a failure, the shorter one applies
+ * while fast-check shrinks the input.
  */
 const ENDLESS = { first: 60_000, then: 2000 }
 
@@ -21,11 +20,11 @@ const steps = [
   ...['peek', 'glance', 'confine', 'resume'],
 ] as const
 
-/** What is counted while a decoder runs. */
+/** Reader calls made by the running decoder, and their limit. */
 const count = { steps: 0, most: Infinity }
 let endless = ENDLESS.first
 
-/** Lets every reader of this process count its steps; undone by what it returns. */
+/** Patches `Reader` to count calls. Returns a function that removes the patch. */
 export function countSteps(): () => void {
   const former = new Map(steps.map((name) => [name, Reflect.get(Reader.prototype, name)]))
   for (const [name, work] of former) {
@@ -44,7 +43,7 @@ export function countSteps(): () => void {
 const run = new vm.Script('work()')
 const room = vm.createContext({ work: () => undefined })
 
-/** @throws {Error} when reading these bytes takes more than they are worth */
+/** @throws {Error} if decoding exceeds the call budget, the size budget or the timeout */
 export function judge(read: (bytes: Uint8Array) => unknown, bytes: Uint8Array): void {
   count.steps = 0
   count.most = STEPS.least + STEPS.each * bytes.length
@@ -64,7 +63,7 @@ export function judge(read: (bytes: Uint8Array) => unknown, bytes: Uint8Array): 
   if (things > most) throw new Error(`${things} things of ${bytes.length} bytes`)
 }
 
-/** Objects, places, letters and bytes, those that are shared once. */
+/** Counts the values, array slots, characters and bytes in a value. Shared objects count once. */
 function weigh(root: unknown): number {
   const seen = new Set<unknown>()
   const waiting = [root]

@@ -1,4 +1,6 @@
-/** Every format of the project that has limits, with its writer, its reader and values. */
+/**
+ * Lists every binary format that has size limits, with its encoder, decoder and value generator.
+ */
 import fc from 'fast-check'
 import { encodeRpcHandshake, decodeRpcHandshake } from '../../src/agent/data/rpc-handshake.js'
 import * as shares from '../../src/agent/locks/share-messages.js'
@@ -46,7 +48,7 @@ import { judgeGrowth, type Pair } from './grown.js'
 
 export interface Format {
   readonly name: string
-  /** Draws a value and a place in it, and makes that larger. */
+  /** Property that grows a random field of a random value and checks the round trip. */
   readonly property: fc.IProperty<[unknown, number]>
   /** Draws a value and encodes it. The result is empty if the encoder rejects the value. */
   readonly encoded: fc.Arbitrary<Uint8Array | null | undefined>
@@ -69,7 +71,7 @@ const { hostId } = chain
 const stamp = fc.record({ millis: count, counter: fc.nat(65_535), hostId })
 const moment = fc.record({ millis: count, counter: fc.nat(65_535) })
 
-/** What a node restores from one stored value. */
+/** Restores the ring state from a single stored entry. */
 function restored(key: string, bytes: Uint8Array): durable.RestoredRing | undefined {
   const found = durable.restoreRing(new Map([[key, bytes]]))
   return found.kind === 'restored' ? found.ring : undefined
@@ -159,7 +161,9 @@ const unwell = fc.record({
 const missed = fc.record({ hostId, keyspace: word, epoch: count, from: count, away: count, since: count }) // prettier-ignore
 const finding = fc.record({ code: fc.constant('ring.none' as const), grave: fc.boolean(), what: word, next: word }) // prettier-ignore
 
-/** An unreadable fact is read as an empty list. */
+/**
+ * Metadata decoders return an empty list for malformed input. This maps that result to undefined.
+ */
 function some<T>(list: readonly T[]): readonly T[] | undefined {
   return list.length === 0 ? undefined : list
 }
@@ -177,7 +181,8 @@ const told: readonly Format[] = [
 
 const members: readonly Format[] = [
   format('a message of gossip', gossip.message, {
-    // An identity is named by a hash of its own fields, and keeps the bytes that it was read from.
+    // Rebuild each identity after the mutation, because it caches its encoded bytes and a hash of
+    // its fields.
     write: (sent) =>
       gossip.encodeMessage({
         ...sent,
@@ -192,9 +197,11 @@ const members: readonly Format[] = [
       return 'reason' in read ? undefined : read
     },
     cuts: true,
-    // Gossip writes its numbers as they are: what counts up from 0 never reaches the limit of 48 bits.
+    // Gossip does not range-check its numbers: counters that start at 0 never reach the 48-bit
+    // limit.
     bits: 47,
-    // Folds of the member table, at most MAX_ACCUSERS accusers, addresses of sockets, and versions in their order.
+    // Bounded by their producers: member table digests, accuser lists, socket addresses and ordered
+    // versions.
     typed: ['fold', 'told', 'buckets', 'accusers', 'address', 'after', 'version'],
   }),
   format('an introduction', fc.record({ cluster: word, clusterId: word, address: word }), { write: encodeRpcHandshake, read: decodeRpcHandshake }), // prettier-ignore

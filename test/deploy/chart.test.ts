@@ -1,4 +1,7 @@
-/** The chart before Helm and a real API server, where they are installed, as .ci/run does. The soak always has them. */
+/**
+ * Tests the Helm chart against a real Kubernetes API server, if the tools are installed. They
+ * always are in .ci/run and the soak.
+ */
 import { expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -16,7 +19,7 @@ const lacking = [
   ...TOOLS.filter((tool) => onPath(tool, process.env['PATH'] ?? '') === null),
 ]
 
-test('each value of the chart may be set', () => {
+test("the chart's schema lists exactly the keys of values.yaml", () => {
   const Keys = v.record(v.string(), v.unknown())
   const values = v.parse(Keys, parse(readFileSync('deploy/helm/values.yaml', 'utf8')))
   const schema: unknown = parse(readFileSync('deploy/helm/values.schema.json', 'utf8'))

@@ -1,5 +1,5 @@
-// Writes rows through the Service of a release and reads them again, five times a second, and says what failed:
-// a line for each change between well and failing, and one with the numbers every second.
+// Writes and reads back rows through a Helm release's Service, five times a second. Logs each
+// change of outcome, and the totals every second.
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 

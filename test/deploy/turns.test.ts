@@ -1,13 +1,17 @@
-/** One rack after another takes a change. cases.sh has the same with Kubernetes. */
+/**
+ * Tests the rack-by-rack rollout against a model of Kubernetes. cases.sh tests the same with real
+ * Kubernetes.
+ */
 import { expect, test } from '@jest/globals'
 import { hold, inTurn, type Rack } from '../../deploy/helm/turns.mjs'
 import { errorMessage } from '../../src/base/error-details.js'
 
 /**
- * Racks of two pods, of which Kubernetes changes one in each pause where it may.
+ * Simulates a rollout over racks of two pods. In each pause, Kubernetes updates every rack that is
+ * released. Returns the order in which racks started, and the outcome.
  *
- * @param ready how many pods each rack has ready before the change
- * @param stuck racks whose new pods never get ready
+ * @param ready number of ready pods in each rack before the rollout
+ * @param stuck racks whose new pods never become ready
  */
 async function changed(ready: Record<string, number>, stuck: string, hasReserve = false) {
   const all = Object.entries(ready).map(([name, count]): Rack => {
@@ -42,13 +46,25 @@ async function changed(ready: Record<string, number>, stuck: string, hasReserve 
 }
 
 test.each<[string, Parameters<typeof changed>, string]>([
-  ['one after another', [{ a: 2, b: 2, c: 2 }, ''], 'a b c done'],
-  ['a pod that does not start is the last', [{ a: 2, b: 2, c: 2 }, 'abc', true], 'a waits'],
-  ['also in the last rack', [{ a: 2, b: 2 }, 'b', true], 'a b waits'],
-  ['what lacks a pod is mended first', [{ a: 2, b: 1, c: 2 }, ''], 'b a c done'],
+  ['racks are updated one after another', [{ a: 2, b: 2, c: 2 }, ''], 'a b c done'],
+  ['a pod that fails to start halts the rollout', [{ a: 2, b: 2, c: 2 }, 'abc', true], 'a waits'],
+  [
+    'a pod that fails in the last rack prevents completion',
+    [{ a: 2, b: 2 }, 'b', true],
+    'a b waits',
+  ],
+  ['a rack with a missing pod goes first', [{ a: 2, b: 1, c: 2 }, ''], 'b a c done'],
   ['racks without a ready pod begin together', [{ a: 2, b: 0, c: 0 }, ''], 'bc a done'],
-  ['a lost zone is passed with a reserve', [{ a: 2, b: 2, c: 0 }, 'c', true], 'c a b done'],
-  ['and not without one', [{ a: 2, b: 2, c: 0 }, 'c'], 'c waits'],
-])('%s', async (_, given, course) => {
+  [
+    'a lost zone is skipped if the cluster can tolerate another failure',
+    [{ a: 2, b: 2, c: 0 }, 'c', true],
+    'c a b done',
+  ],
+  [
+    'a lost zone blocks if the cluster cannot tolerate another failure',
+    [{ a: 2, b: 2, c: 0 }, 'c'],
+    'c waits',
+  ],
+])('rollout: %s', async (_, given, course) => {
   expect(await changed(...given)).toBe(course)
 })

@@ -1,7 +1,7 @@
 /**
- * The engines of the examples: each keeps the contract, and three agents on three of them are one
- * cluster, which loses one with its rows, replaces it and has all of them. Where there is no Redis or no
- * Python, theirs is skipped, and says so.
+ * Tests the example storage engines. Each must pass the engine contract, and a cluster that mixes
+ * them must survive replacing a node. The Redis and Python engines are skipped if those programs
+ * are missing.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
@@ -34,7 +34,7 @@ const engines = {
 }
 const isHere = (program: string): boolean => onPath(program, process.env['PATH'] ?? '') !== null
 const present = Object.entries(engines).filter(([, { program }]) => isHere(program))
-/** At most one an engine. */
+/** Server processes; at most one per engine. */
 const programs: ChildProcess[] = []
 const agents: Agent[] = []
 
@@ -58,7 +58,10 @@ async function murmur(...args: readonly string[]): Promise<string> {
   return `${world.out.text}${world.err.text}${code}`
 }
 
-/** The rules that an engine does not keep. `murmur contract` starts itself once more, so it runs as shipped. */
+/**
+ * Returns the contract rules that an engine violates. `murmur contract` respawns itself, so the
+ * built CLI is used.
+ */
 function broken(storage: string): string[] {
   const command = ['dist/murmur.js', 'contract', storage]
   const { stdout, stderr, status } = spawnSync(process.execPath, command, { encoding: 'utf8' })
@@ -70,20 +73,20 @@ function broken(storage: string): string[] {
 for (const [name, { program, storage }] of Object.entries(engines)) {
   const missing = isHere(program) ? '' : ` (${program} is missing)`
   describe(`${name}${missing}`, () => {
-    ;(missing === '' ? test : test.skip)('keeps the contract of an engine', () => {
+    ;(missing === '' ? test : test.skip)('passes the storage engine contract', () => {
       expect(broken(storage)).toEqual([])
     })
   })
 }
 
-test('a Redis that does not run is named by its address', () => {
+test('the Redis engine names the address if Redis is not running', () => {
   const command = ['dist/murmur.js', 'contract', engines.Redis.storage]
   const env = { ...process.env, REDIS_URL: 'redis://127.0.0.1:1' }
   const { stderr } = spawnSync(process.execPath, command, { encoding: 'utf8', env })
   expect(stderr).toContain('connect ECONNREFUSED 127.0.0.1:1')
 })
 
-/** An engine whose writes are not whole: each change goes to its log by itself. */
+/** An engine with non-atomic batches: it appends each change to its log separately. */
 const TORN = `
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 const hex = (bytes) => Buffer.from(bytes).toString('hex')
@@ -113,7 +116,7 @@ export default (directory) => {
   }
 }`
 
-test('an engine that writes one change after the other is told from one that writes all or none', () => {
+test('the contract detects an engine with non-atomic batches', () => {
   const torn = join(folder, 'torn.mjs')
   writeFileSync(torn, TORN)
   expect(broken(torn)).toEqual([expect.stringMatching(/atomic.*one complete batch/)])
@@ -130,7 +133,7 @@ async function start(name: string, storage: string, more: object = {}): Promise<
   return agent
 }
 
-test('agents on several engines are one cluster, and give each other the rows of one that is lost', async () => {
+test('a cluster with mixed engines streams all rows to a replacement node', async () => {
   const storages = present.map(([, { storage }]) => storage)
   const first = await start('n1', storages[0] ?? '', { expect: 3 })
   await start('n2', storages[1] ?? '', { expect: 3 })

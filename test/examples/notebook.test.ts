@@ -1,4 +1,7 @@
-/** The script for researchers runs a sweep and reads its data. Where there is no Python, this is skipped. */
+/**
+ * Runs the example analysis script, which runs a parameter sweep and reads its results. Skipped
+ * without Python.
+ */
 import { expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
@@ -9,19 +12,22 @@ import { buildCommand } from '../built.js'
 const root = new URL('../../', import.meta.url).pathname
 const present = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
 
-present('growth.py prints a row for each protocol and size, and draws where it can', async () => {
-  await buildCommand()
-  const folder = mkdtempSync(join(tmpdir(), 'murmur-notebook-'))
-  try {
-    const murmur = `'${process.execPath}' '${root}dist/murmur.js'`
-    const size = ['--nodes', '4,8', '--seeds', '1-2', '--murmur', murmur]
-    const args = [join(root, 'examples/notebook/growth.py'), ...size]
-    const { stdout, stderr } = spawnSync('python3', args, { cwd: folder, encoding: 'utf8' })
-    const rows = stdout.match(/^(murmur|swim|lifeguard) +[48] +\d+\.\d\d s +\d+\.\d\d s$/gm)
-    expect({ rows: rows?.length, stderr }).toMatchObject({ rows: 6 })
-    const hasPlots = spawnSync('python3', ['-c', 'import matplotlib']).status === 0
-    expect(existsSync(join(folder, 'growth-4,8-seeds-1-2/growth.png'))).toBe(hasPlots)
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
-})
+present(
+  'growth.py prints a row per protocol and size, and plots if matplotlib is installed',
+  async () => {
+    await buildCommand()
+    const folder = mkdtempSync(join(tmpdir(), 'murmur-notebook-'))
+    try {
+      const murmur = `'${process.execPath}' '${root}dist/murmur.js'`
+      const size = ['--nodes', '4,8', '--seeds', '1-2', '--murmur', murmur]
+      const args = [join(root, 'examples/notebook/growth.py'), ...size]
+      const { stdout, stderr } = spawnSync('python3', args, { cwd: folder, encoding: 'utf8' })
+      const rows = stdout.match(/^(murmur|swim|lifeguard) +[48] +\d+\.\d\d s +\d+\.\d\d s$/gm)
+      expect({ rows: rows?.length, stderr }).toMatchObject({ rows: 6 })
+      const hasPlots = spawnSync('python3', ['-c', 'import matplotlib']).status === 0
+      expect(existsSync(join(folder, 'growth-4,8-seeds-1-2/growth.png'))).toBe(hasPlots)
+    } finally {
+      rmSync(folder, { recursive: true })
+    }
+  },
+)

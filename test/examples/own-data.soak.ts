@@ -1,11 +1,11 @@
-/** The example of a data plane of one's own runs as it stands, and says what its page promises. */
+/** Runs the custom data plane example unchanged and checks its output. */
 import { expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { bundled } from '../bundled.js'
 
-test("stores of one's own move and repair their words over the API, and none is lost", async () => {
+test('the custom data plane example streams and repairs its data without loss', async () => {
   const program = fileURLToPath(await bundled('examples/own-data.ts'))
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [program])
   expect(stderr).toBe('')
@@ -14,7 +14,7 @@ test("stores of one's own move and repair their words over the API, and none is 
     Number(count),
   )
   expect(copied).toBeGreaterThan(30)
-  // Words that were written while the ranges moved are among these.
+  // The dropped words also include those written while the ranges moved.
   expect(dropped.reduce((sum, count) => sum + count, 0)).toBeGreaterThanOrEqual(copied)
   expect(stdout).not.toMatch(/is read wrong/)
   expect(stdout).toMatch(/\n[1-9]\d* words were written, \d+ deleted, and all read, while ranges/)

@@ -1,6 +1,6 @@
 /**
- * The rooms example as a user has it: three processes, two browsers that write in one room, and the
- * process that has it is killed. Where there is no Chromium this is skipped, and says so.
+ * End-to-end test of the rooms example: three processes, two browsers editing one room, and a kill
+ * of the process that owns the room. Skipped if Chromium is missing.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { chromium, type Browser, type Page } from 'playwright-core'
@@ -12,7 +12,7 @@ import { buildCommand, freeBasePort, LiveCluster } from '../cli/live-cluster.js'
 import { PATIENCE, until } from '../until.js'
 
 const PROGRAM = new URL('../../examples/rooms/server.js', import.meta.url).pathname
-/** Of the page of n1, above the port of its gossip. */
+/** Offset of n1's web page port from its gossip port. */
 const PAGE = 134
 
 const Where = v.object({ owners: v.array(v.tuple([v.string(), v.nullable(v.string())])) })
@@ -40,7 +40,7 @@ here(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
     await cluster.close()
   })
 
-  /** The page of one process, in a browser of its own. */
+  /** Opens the page served by one process in a separate browser context. */
   async function open(process: number): Promise<Page> {
     const page = await browser.newPage()
     page.setDefaultTimeout(PATIENCE)
@@ -59,7 +59,7 @@ here(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
     return assertDefined(owner ?? undefined, 'the owner')
   }
 
-  test('two browsers go on writing when the process dies that has their room', async () => {
+  test("two browsers keep editing without loss when the room's owner is killed", async () => {
     const [a, b] = [await open(0), await open(1)]
     await write(a, 'The herons are back.')
     await until(async () => (await textOf(b)) === 'The herons are back.')

@@ -1,16 +1,19 @@
-/** Changes of the rooms example merge: whoever is told in whichever order has the same text. */
+/**
+ * Tests the operational transformation of the rooms example: concurrent edits converge in any
+ * order.
+ */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import * as text from '../../examples/rooms/text.js'
 
 const { applied, changeOf, isChange, past, pastAll, placeAfter } = text
 
-/** One half of a character that takes two. */
+/** Matches half of a UTF-16 surrogate pair. */
 const HALF = /[\uD800-\uDFFF]/u
 
 const anyText = fc.string({ maxLength: 12, unit: fc.constantFrom('a', 'b', 'c', '\n', '🐦') })
 
-/** A change of a text in several pieces: keeps, deletes and puts in by chance. */
+/** Generates a random edit of the text, made of retain, delete and insert steps. */
 function anyChange(of: string): fc.Arbitrary<text.Change> {
   const step = fc.oneof(anyText, fc.integer({ min: -4, max: 4 }))
   return fc.array(step, { maxLength: 6 }).map((steps) => {
@@ -25,8 +28,8 @@ function anyChange(of: string): fc.Arbitrary<text.Change> {
 
 const twoChanges = anyText.chain((of) => fc.tuple(fc.constant(of), anyChange(of), anyChange(of)))
 
-describe('two changes of one text', () => {
-  test('give the same in either order', () => {
+describe('two concurrent edits', () => {
+  test('converge in either order', () => {
     fc.assert(
       fc.property(twoChanges, ([of, a, b]) => {
         const [afterB, afterA] = past(a, b)
@@ -35,7 +38,7 @@ describe('two changes of one text', () => {
     )
   })
 
-  test('lose nothing that was put in', () => {
+  test('preserve all inserted text', () => {
     fc.assert(
       fc.property(twoChanges, ([of, a, b]) => {
         const put = (change: text.Change): string[] =>
@@ -49,14 +52,14 @@ describe('two changes of one text', () => {
     )
   })
 
-  test('put the text of the first before that of the second', () => {
+  test("put the first edit's insertion first if both are at the same position", () => {
     const [first, second] = past([1, 'x'], [1, 'y'])
     expect(applied(applied('ab', [1, 'y']), first)).toBe('axyb')
     expect(applied(applied('ab', [1, 'x']), second)).toBe('axyb')
   })
 })
 
-test('a change goes past several that follow each other', () => {
+test('an edit transformed against a sequence of edits converges', () => {
   const three = anyText.chain((of) => {
     const follow = (change: text.Change) =>
       fc.tuple(fc.constant(change), anyChange(applied(of, change)))
@@ -72,7 +75,7 @@ test('a change goes past several that follow each other', () => {
   )
 })
 
-test('what made one text of another is found, and parts no character', () => {
+test('a computed diff reproduces the new text and splits no surrogate pair', () => {
   fc.assert(
     fc.property(anyText, anyText, (before, after) => {
       const change = changeOf(before, after)
@@ -84,7 +87,7 @@ test('what made one text of another is found, and parts no character', () => {
   expect(changeOf('same', 'same')).toEqual([])
 })
 
-test('a caret stays where it was among the letters', () => {
+test('the caret keeps its position relative to the text across an edit', () => {
   expect(placeAfter(2, ['xx'])).toBe(4)
   expect(placeAfter(2, [2, 'x'])).toBe(2)
   expect(placeAfter(2, [3, 'x'])).toBe(2)
@@ -92,7 +95,7 @@ test('a caret stays where it was among the letters', () => {
   expect(placeAfter(5, [1, -2])).toBe(3)
 })
 
-test('what came over a network is judged', () => {
+test('malformed edits from the network are rejected', () => {
   expect([[], [1, 'a', -1]].every(isChange)).toBe(true)
   expect([null, 'a', [0], [1.5], [null], [[1]]].some(isChange)).toBe(false)
   expect(() => applied('ab', [3])).toThrow(RangeError)

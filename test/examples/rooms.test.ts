@@ -1,7 +1,7 @@
 /**
- * Writers of one room by chance: they type, send what they sent before, hear late, and the room
- * moves to another process with all that was not safe forgotten. Each letter is typed once, so that
- * one that is lost, or there twice, is seen.
+ * Randomized test of one room. Writers type, resend edits and receive updates late, while the room
+ * moves between processes and loses unsaved state. Each letter is unique, so that a lost or
+ * duplicated letter is detected.
  */
 import { expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -52,7 +52,7 @@ class House {
         return
       case 3:
       case 4:
-        // Whether an answer comes is not waited for: it may be sent again.
+        // Do not await the response, so that the same edit may be sent again.
         return void this.send(writer)
       case 5:
       case 6:
@@ -62,7 +62,7 @@ class House {
     }
   }
 
-  /** All is told to all. */
+  /** Delivers all pending edits to all writers. */
   async settle(): Promise<void> {
     while (this.writers.some(({ waiting }) => waiting > 0))
       for (const writer of this.writers) {
@@ -96,7 +96,7 @@ class House {
     writer.hear(await room.read({ by, version, wait: 0 }))
   }
 
-  /** It lives elsewhere from now on: only its row is known there. */
+  /** Moves the room to a new owner, which has only the stored row. */
   private move(): void {
     this.life.abort()
     this.life = new AbortController()
@@ -118,12 +118,15 @@ class House {
   }
 }
 
-test.each(['', '.', '..'])('no room is called "%s", which no URL can name', (room) => {
-  const tenure = { lock: 'rooms/1', token: 1, signal: AbortSignal.abort() }
-  expect(() => rowsOf({ api: '127.0.0.1:1' }, room, tenure)).toThrow('no room can be called')
-})
+test.each(['', '.', '..'])(
+  'the room name "%s" is rejected because it cannot be a URL path segment',
+  (room) => {
+    const tenure = { lock: 'rooms/1', token: 1, signal: AbortSignal.abort() }
+    expect(() => rowsOf({ api: '127.0.0.1:1' }, room, tenure)).toThrow('no room can be called')
+  },
+)
 
-test('the row of a room is asked for again where a connection breaks', async () => {
+test("reading a room's row is retried after a broken connection", async () => {
   let asked = 0
   const answer = (_: IncomingMessage, response: ServerResponse): void => {
     if (++asked === 1) response.destroy()
@@ -136,7 +139,7 @@ test('the row of a room is asked for again where a connection breaks', async () 
   })
 })
 
-test('rooms leave it to others to say why their agent had to end', async () => {
+test('a fatal agent error causes no unhandled rejection in the rooms server', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'murmur-rooms-'))
   const api = `127.0.0.1:${await freeBasePort()}`
   const own = { name: 'a', bind: '127.0.0.1:0', api, dataDir, expect: 1 }
@@ -146,14 +149,15 @@ test('rooms leave it to others to say why their agent had to end', async () => {
   const get = (target: Agent, name: string): unknown =>
     name === 'ended' ? ended.promise : Reflect.get(target, name)
   await serveRooms(new Proxy(agent, { get }))
-  // Where nobody handles this, the test fails, and `murmur agent` would end with another exit code.
+  // If this rejection is unhandled, the test fails, and `murmur agent` would exit with the wrong
+  // code.
   ended.reject(new Error('Another agent uses the identity of this one.'))
   await turn()
   await agent.stop('now')
   rmSync(dataDir, { recursive: true })
 })
 
-test('nothing typed is lost or there twice, wherever the room lives', async () => {
+test('no typed letter is lost or duplicated while the room moves between owners', async () => {
   for (let seed = 1; seed <= RUNS; seed++) {
     const house = new House(seed)
     for (let i = 0; i < STEPS; i++) await house.step()

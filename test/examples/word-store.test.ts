@@ -1,4 +1,7 @@
-/** The store of the example keeps its two numbers as docs/own-data.md asks, whatever an agent tells. */
+/**
+ * Tests the example word store against a stub agent. It must maintain its write barrier (`promise`)
+ * and purge watermark (`floor`) as docs/own-data.md requires.
+ */
 import { afterEach, expect, test } from '@jest/globals'
 import { once } from 'node:events'
 import { createServer, type Server, type ServerResponse } from 'node:http'
@@ -14,14 +17,14 @@ afterEach(() => {
   ring = STILL
 })
 
-/** What agents answer of the ring. */
+/** The default ring that the stub agents report. */
 const STILL = { epoch: 1, range: WHOLE, writes: [['a', 'b']], reads: ['a', 'b'], since: 1 }
 let ring = STILL
 
-/** Where each store listens, as gossip has it. */
+/** The URL of each store, as published through gossip. */
 const places = new Map<string, string>()
 
-/** A store beside what looks like an agent to it. */
+/** Starts a word store connected to its own stub agent. */
 async function begin(name: string) {
   const posted: string[] = []
   let looks = 0
@@ -68,7 +71,7 @@ async function begin(name: string) {
   return { store, posted, tell, news, said, looks: () => looks, stream: () => stream }
 }
 
-/** What looks like a store to others. */
+/** Starts a stub of a peer store. */
 async function storeOf(hostId: string, answer: (url: URL, response: ServerResponse) => void) {
   const server = createServer(({ url }, response) => {
     answer(new URL(url ?? '', 'http://store'), response)
@@ -86,10 +89,10 @@ async function rowsAt(name: string, give?: object): Promise<unknown> {
   return (await fetch(`${places.get(name)}?left=${left}&right=${right}&promise=0`, init)).json()
 }
 
-test('a deleted word is forgotten once all have compared, and comes back on no way', async () => {
+test('a tombstone is purged after repair, and the deleted word cannot be resurrected', async () => {
   const [a, b] = [await begin('a'), await begin('b')]
   for (const { store } of [a, b]) store.write(['old', 100, 'there'])
-  // b was away for this.
+  // b misses these writes.
   a.store.write(['old', 200, 'deleted'])
   a.store.write(['new', 300, 'there'])
   const part = { epoch: 1, range: WHOLE, upTo: new Date(1000).toISOString() }
@@ -98,7 +101,7 @@ test('a deleted word is forgotten once all have compared, and comes back on no w
   await until(() => b.posted.length > 0)
   expect(b.posted).toEqual(['/v1/repair/1/compared {"reached":["a"]}'])
   expect([b.store.has('old'), b.store.has('new')]).toEqual([false, true])
-  // Whoever was asked has promised as well.
+  // A replica that took part in the comparison also raised its write barrier.
   expect(a.store.write(['late', 900, 'there'])).toBe(false)
   expect(a.store.write(['new', 300, 'there'])).toBe(true)
 
@@ -107,14 +110,14 @@ test('a deleted word is forgotten once all have compared, and comes back on no w
   const settled = { promise: 1000, floor: 1000, rows }
   for (const name of ['a', 'b'])
     await until(async () => JSON.stringify(await rowsAt(name)) === JSON.stringify(settled))
-  // An old disk has kept it.
+  // A replica with a stale disk offers the deleted word again.
   expect(await rowsAt('a', { promise: 0, floor: 0, rows: [['old', 100, 'there']] })).toEqual(
     settled,
   )
   expect(a.store.write(['old', 1001, 'there'])).toBe(true)
 })
 
-test('a word is written to all who take it, and requests by an older ring are refused', async () => {
+test('a write reaches all write replicas, and requests with the wrong epoch are rejected', async () => {
   const [a, b, c] = [await begin('a'), await begin('b'), await begin('c')]
   ring = { epoch: 2, range: WHOLE, writes: [['a', 'b'], ['c']], reads: ['a', 'b'], since: 2 }
   for (const { news, said } of [a, b, c]) {
@@ -135,14 +138,14 @@ test('a word is written to all who take it, and requests by an older ring are re
   expect([await c.store.get('new'), await c.store.get('none')]).toEqual([true, false])
 })
 
-test('a write counts also where the clock of its store is behind', async () => {
+test("a write supersedes an earlier one even if the coordinator's clock is behind", async () => {
   const [a, b] = [await begin('a'), await begin('b')]
   for (const { store } of [a, b]) store.write(['ahead', Date.now() + 60_000, 'there'])
   await a.store.put('ahead', 'deleted')
   expect([a, b].map(({ store }) => store.has('ahead'))).toEqual([false, false])
 })
 
-test('of two writes at one time all replicas keep the same, whichever comes first', async () => {
+test('replicas resolve two writes with equal timestamps the same way in either order', async () => {
   const [a, b] = [await begin('a'), await begin('b')]
   const rows = [['word', 100, 'there'] as const, ['word', 100, 'deleted'] as const]
   for (const [word, time, what] of rows) a.store.write([word, time, what])
@@ -150,13 +153,13 @@ test('of two writes at one time all replicas keep the same, whichever comes firs
   expect([a, b].map(({ store }) => store.has('word'))).toEqual([false, false])
 })
 
-test('what is written while a range is handed over stays', async () => {
+test('a write made while a range is handed over is not dropped', async () => {
   const [a, b] = [await begin('a'), await begin('b')]
   a.store.write(['old', 100, 'there'])
   a.store.write(['changed', 100, 'there'])
   const owners = [{ hostId: 'owner', liveness: 'up' }]
   a.tell('drop', { epoch: 1, ranges: [{ range: WHOLE, owners }] })
-  // It has read what it holds once it looks for the owner, which is not there yet.
+  // Once it looks up the owner, which has no address yet, the store has already read its rows.
   await until(() => a.looks() > 0)
   a.store.write(['changed', 200, 'there'])
   places.set('owner', String(places.get('b')))
@@ -166,7 +169,7 @@ test('what is written while a range is handed over stays', async () => {
   expect([b.store.has('old'), b.store.has('changed')]).toEqual([true, true])
 })
 
-test('a source that never gets to the epoch does not keep later movements waiting', async () => {
+test('an unreachable streaming source does not block later moves', async () => {
   const a = await begin('a')
   const first = a.stream()
   const task = {
@@ -178,14 +181,14 @@ test('a source that never gets to the epoch does not keep later movements waitin
   }
   a.tell('copy', { move: 'm1', epoch: 1, tasks: [task] })
   await until(() => a.stream() !== first)
-  // An agent has room for few of them.
+  // The old stream must be closed, because an agent allows only a few.
   expect(first?.destroyed).toBe(true)
   a.tell('copy', { move: 'm2', epoch: 1, tasks: [] })
   await until(() => a.posted.length > 0)
   expect(a.posted).toEqual(['/v1/moves/m2/copied '])
 })
 
-test('a copy that broke off goes on behind the ranges that are there', async () => {
+test('interrupted streaming resumes after the ranges already received', async () => {
   const a = await begin('a')
   const first = a.stream()
   const asked: (string | null)[] = []
@@ -207,7 +210,7 @@ test('a copy that broke off goes on behind the ranges that are there', async () 
   expect(asked).toEqual(['0', '7', '7'])
 })
 
-test('a range is copied from a majority where the store that loses it is away', async () => {
+test('a range is streamed from a majority if its previous owner is down', async () => {
   const [a, b, c] = [await begin('a'), await begin('b'), await begin('c')]
   await storeOf('away', (_, response) => response.destroy())
   b.store.write(['one', 100, 'there'])
@@ -220,7 +223,7 @@ test('a range is copied from a majority where the store that loses it is away', 
   expect([a.store.has('one'), a.store.has('two')]).toEqual([true, true])
 })
 
-test('a copied range is without what its source knows to be deleted', async () => {
+test("streaming a range drops local rows below the source's purge watermark, unless it is a refill", async () => {
   const [a, b] = [await begin('a'), await begin('b')]
   const part = { epoch: 1, range: WHOLE, upTo: new Date(1000).toISOString() }
   a.tell('raise', part)

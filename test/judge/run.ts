@@ -1,6 +1,6 @@
 /**
- * Builds the judge and what it needs, and runs it: `node --import tsx test/judge/run.ts --kind rows`.
- * README.md lists its options.
+ * Builds and runs the judge, the fault-injection test harness:
+ * `node --import tsx test/judge/run.ts --kind rows`. README.md lists its options.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import process from 'node:process'
 import { builtFrom } from '../../bench/released.js'
 
-/** The release whose agents are among the faults. */
+/** The released build that is mixed into the cluster as one of the injected faults. */
 const RELEASED = 'c9db32be'
 const here = import.meta.dirname
 const root = join(here, '../..')
@@ -17,7 +17,7 @@ const folder = join(root, '.murmur/judge')
 const args = process.argv.slice(2)
 mkdirSync(folder, { recursive: true })
 const clock = join(folder, 'clock.so')
-// Each by a rename, for other runs may use the file at this moment.
+// Replace the library by an atomic rename, because concurrent runs may be using it.
 const fresh = `${clock}.${process.pid}`
 execFileSync('cc', ['-O2', '-shared', '-fPIC', '-o', fresh, join(here, 'preload/clock.c'), '-ldl'])
 renameSync(fresh, clock)
@@ -33,7 +33,10 @@ const judge = spawn(join(folder, 'judge'), [...own, ...files, ...released, ...ar
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => judge.kill(signal))
 judge.on('close', (code) => (process.exitCode = code ?? 2))
 
-/** Built once for all runs; a history that lacks the release leaves its agents out. */
+/**
+ * Builds the released version once and caches it. Returns the judge's flags for it, or none if it
+ * cannot be built from the git history.
+ */
 function releasedBuild(): string[] {
   const place = join(root, '.murmur/released', RELEASED)
   const command = join(place, 'dist/murmur.js')

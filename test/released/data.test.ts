@@ -1,4 +1,7 @@
-/** A cluster that a released build stored starts under this build, with everything that it held. */
+/**
+ * Checks that this build starts on data directories written by each released build and loses
+ * nothing.
+ */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'

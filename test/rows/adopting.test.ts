@@ -1,11 +1,14 @@
-/** What a new replica takes over from its source, and when. */
+/**
+ * Tests how a new replica adopts its source's repair watermarks: the write barrier (`promise`) and
+ * the tombstone purge watermark (`floor`).
+ */
 import { expect, test } from '@jest/globals'
 import { createWatermarkAdoption, findPurgedRows } from '../../src/rows/copying/range-streamer.js'
 import { withPresentedToken } from '../../src/rows/store/row-fence.js'
 import { encodeRowEntry } from '../../src/rows/row.js'
 import { idOf } from '../cluster/fixture.js'
 
-test('the promise comes before the rows, the floor after them, and neither ever falls', () => {
+test('the write barrier is adopted before streaming and the purge watermark after, and neither decreases', () => {
   const source = { promise: 20, floor: 10 }
   expect(createWatermarkAdoption(source, false)({ promise: 5, floor: 3 })).toEqual({
     promise: 20,
@@ -21,7 +24,7 @@ test('the promise comes before the rows, the floor after them, and neither ever 
   })
 })
 
-test('what the source knows to be deleted goes, and a token that was shown meanwhile stays', () => {
+test("rows below the source's purge watermark are dropped, but their fencing tokens are kept", () => {
   const stamp = { millis: 5, counter: 0, hostId: idOf('n1') }
   const key = Uint8Array.of(7)
   const old = encodeRowEntry({ keyspace: 'shop', key, value: key, stamp })

@@ -1,4 +1,4 @@
-/** The numbers of pieces are those of a plain list of keys, however they were cut. */
+/** Compares the range map of repair watermarks with a simple per-key model under random updates. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -23,7 +23,7 @@ const anyChange = fc.record({
   forgets: fc.boolean(),
 })
 
-test('a cut inherits them, equal neighbours are one, and the store holds the same', async () => {
+test('split ranges inherit their watermarks, equal neighbours merge, and the stored map matches', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(anyChange, { maxLength: 12 }), async (changes) => {
       const storage = new MemoryStorage()

@@ -1,4 +1,7 @@
-/** A node is behind from its start until nobody keeps hints for it, and says when that is over. */
+/**
+ * Tests catch-up: a restarted node counts as stale until no peer holds hints for it, and then
+ * publishes that it is up to date.
+ */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { setImmediate as turn } from 'node:timers/promises'
 import { machineClock } from '../../src/agent/system/clock.js'
@@ -36,7 +39,7 @@ import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 const bare = founders('n1', 'n2', 'n3')
 const NOW = 1000
 const GENERATION = 7
-/** When it started, by the clocks of most. */
+/** The node's start time according to the majority of cluster clocks. */
 const STARTED = 1_000_000
 const started = { kind: 'gossip.started', self: { generation: GENERATION } } as unknown as NodeEvent
 const up = (name: string): NodeEvent =>
@@ -45,7 +48,10 @@ const up = (name: string): NodeEvent =>
 const running: CatchUp[] = []
 afterEach(() => running.splice(0).forEach((each) => each.close()))
 
-/** n1 starts; n2 and n3 answer it. */
+/**
+ * Creates the catch-up state of n1 and of its peer n2. Peer n3 rejects the RPC, like an older
+ * build.
+ */
 async function town(earlier?: number, { record } = withKeyspace(bare)) {
   const down = new Set<string>()
   const facts = new Map<string, Uint8Array>()
@@ -84,14 +90,14 @@ async function town(earlier?: number, { record } = withKeyspace(bare)) {
   return { node, own, other, hints, said, down, proofs, filled, facts }
 }
 
-test('it is up to date once those that are there keep no hints, of whatever build', async () => {
+test('a node is up to date once no live peer holds hints for it, including peers on older builds', async () => {
   const { node, hints, said, down } = await town()
   hints.add(idOf('n1'), Uint8Array.of(0x61, 0, 1))
   down.add(idOf('n2'))
   node.handleEvent(started)
   await until(() => said.length > 0, 'n3 keeps none')
   expect(said).toEqual([GENERATION])
-  // It held n1 for down, and comes back.
+  // n2, which holds a hint for n1, comes back up.
   down.clear()
   node.handleEvent(up('n2'))
   await until(() => said.length > 1, 'n2 keeps one')
@@ -101,7 +107,7 @@ test('it is up to date once those that are there keep no hints, of whatever buil
   expect(said).toEqual([GENERATION, 0, GENERATION])
 })
 
-test('what it was told before it was in trouble does not count', async () => {
+test('a response requested before local health degraded is ignored', async () => {
   const { node, other, hints, said } = await town()
   const told = deferred<Uint8Array>()
   const answer = jest.spyOn(other, 'answer').mockReturnValueOnce(told.promise)
@@ -116,7 +122,7 @@ test('what it was told before it was in trouble does not count', async () => {
   expect(said).toEqual([GENERATION])
 })
 
-test('what no hint names it has once its copies are proved up to that time', async () => {
+test("after a peer's hints overflow, the node is up to date once repair passes that time", async () => {
   const { node, hints, said, proofs, filled } = await town()
   hints.add(idOf('n1'), new Uint8Array(31).fill(0x61))
   await hints.close()
@@ -130,7 +136,7 @@ test('what no hint names it has once its copies are proved up to that time', asy
   expect(filled).toContain(idOf('n1'))
 })
 
-test('it learns by gossip that it has missed rows without hints while it was up', async () => {
+test('a running node learns by gossip that it missed writes without hints', async () => {
   const { node, hints, said, proofs, filled, facts } = await town()
   node.handleEvent(started)
   await until(() => said.length > 0, 'nobody keeps hints')
@@ -145,13 +151,13 @@ test('it learns by gossip that it has missed rows without hints while it was up'
   expect(hints.all).toEqual([])
 })
 
-test('what its own full disk refused it has once its copies are proved up to that time', async () => {
+test('after missing writes on its own full disk, the node is up to date once repair passes that time', async () => {
   const { node, own, said, proofs, filled } = await town()
   node.handleEvent(started)
   await until(() => said.length > 0, 'nobody keeps hints')
   own.add(idOf('n1'), new Uint8Array(31).fill(0x61))
   await own.close()
-  // By the word of n2.
+  // This entry was caused by the response from n2.
   expect(filled.splice(0)).toEqual([idOf('n1')])
   node.pollIfMissingOwnWrites()
   await until(() => said.length > 1, 'it keeps one for itself')
@@ -162,7 +168,7 @@ test('what its own full disk refused it has once its copies are proved up to tha
   expect(filled).toContain(idOf('n1'))
 })
 
-test('with an earlier copy of its rows it is behind until all were compared since its start', async () => {
+test('a node with a stale disk stays behind until repair passes its start time', async () => {
   const { node, said, proofs } = await town()
   const proof = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
   proofs.push({ ...proof, upTo: STARTED - 600_000 })
@@ -175,7 +181,7 @@ test('with an earlier copy of its rows it is behind until all were compared sinc
   expect(said).toEqual([GENERATION, 0, GENERATION])
 })
 
-test('what an earlier run found of its rows holds after a restart, until they were compared', async () => {
+test('a stale disk detected before a restart keeps the node behind until repair completes', async () => {
   const { node, said, proofs } = await town(STARTED)
   const proof = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
   proofs.push({ ...proof, upTo: STARTED - 1 })
@@ -188,7 +194,7 @@ test('what an earlier run found of its rows holds after a restart, until they we
   expect(said).toEqual([GENERATION])
 })
 
-test('a node that keeps no range any more waits for no proof', async () => {
+test('a node that owns no ranges does not wait for repair', async () => {
   const { node, hints, said } = await town(undefined, bare)
   hints.markHintsLost([idOf('n1')])
   await hints.close()
@@ -197,7 +203,7 @@ test('a node that keeps no range any more waits for no proof', async () => {
   expect(said).toEqual([GENERATION])
 })
 
-/** Those of n1, which reach nobody. */
+/** Creates the row services of n1 with no reachable peers. */
 async function servicesWith(sleep: () => Promise<void>, clock?: WorkerClock) {
   const nothing = (): undefined => undefined
   const node = { records: [withKeyspace(bare)], trusted: true, isPresent: () => true }
@@ -220,7 +226,7 @@ async function servicesWith(sleep: () => Promise<void>, clock?: WorkerClock) {
   return { services, sight }
 }
 
-test('a round that began before rows were lost raises no floor', async () => {
+test('a repair round that started before data loss does not raise the purge watermark', async () => {
   const { services, sight } = await servicesWith(turn)
   const record = { ...withKeyspace(bare).record, features: FEATURE_LEVELS.repair }
   jest.spyOn(sight, 'record', 'get').mockReturnValue(record)
@@ -238,7 +244,7 @@ test('a round that began before rows were lost raises no floor', async () => {
   expect(answer).toBeUndefined()
 })
 
-test('lost rows are not back before the movements have ended that were under way', async () => {
+test('recovery from data loss waits for range movements that were in flight', async () => {
   const { record } = withKeyspace(bare)
   const moving = (id: string): void => {
     const moves = [{ id }] as unknown as typeof record.moves
@@ -250,7 +256,7 @@ test('lost rows are not back before the movements have ended that were under way
     return turn()
   }
   const { services, sight } = await servicesWith(sleep)
-  // Repair has proved all that this node keeps so far.
+  // Repair has completed for all ranges that the node currently owns.
   const proof = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
   jest.spyOn(services.repairer, 'proofs', 'get').mockReturnValue([proof])
   moving('under way')
@@ -263,7 +269,7 @@ test('lost rows are not back before the movements have ended that were under way
   await services.close()
 })
 
-test('nor by the proof of the ranges that the node kept before a movement brought it more', async () => {
+test('recovery from data loss also requires repair of the ranges gained in a movement', async () => {
   const time = new VirtualTime()
   const { services, sight } = await servicesWith(turn, time.clock())
   const before = { ...withKeyspace(bare, 1).record, features: FEATURE_LEVELS.repair }
@@ -281,7 +287,7 @@ test('nor by the proof of the ranges that the node kept before a movement brough
   services.repairer.start()
   await time.until(() => false, 5000)
   expect(services.repairer.proofs).toMatchObject([{ upTo: expect.any(Number) }])
-  // The new ranges are not compared, for their other replicas cannot be reached.
+  // The new ranges cannot be repaired, because their other replicas are unreachable.
   record.mockReturnValue({
     ...withKeyspace(bare, 3).record,
     epoch: before.epoch + 1,

@@ -1,4 +1,7 @@
-/** Levels against a dumb restatement: which sets of answers are enough. */
+/**
+ * Compares the tally of acknowledgements for each consistency level with a naive reference
+ * implementation.
+ */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { getAckRequirements, AckTally } from '../../src/rows/requests/consistency.js'
@@ -30,7 +33,7 @@ function met(
   return tally.met
 }
 
-describe('what is enough of three in dc1 and two in dc2', () => {
+describe('required acknowledgements with replicas a, b, c in dc1 and x, y in dc2', () => {
   test.each<[ConsistencyLevel, string, boolean]>([
     ['ONE', 'y', true],
     ['TWO', 'y', false],
@@ -43,17 +46,17 @@ describe('what is enough of three in dc1 and two in dc2', () => {
     ['EACH_QUORUM', 'abxy', true],
     ['ALL', 'abcx', false],
     ['ALL', 'abcxy', true],
-  ])('%s with %s: %s', (level, yes, enough) => {
+  ])('%s with acks from %s is met: %s', (level, yes, enough) => {
     expect(met(level, yes.split(''))).toBe(enough)
   })
 
-  test('SimpleStrategy knows no datacenters', () => {
+  test('SimpleStrategy ignores datacenters', () => {
     expect(met('LOCAL_QUORUM', ['a', 'b'], simpleStrategy(5))).toBe(false)
     expect(met('EACH_QUORUM', ['a', 'x', 'y'], simpleStrategy(5))).toBe(true)
   })
 })
 
-test('nobody who keeps it can meet no level', () => {
+test('no consistency level can be met without replicas', () => {
   for (const level of CONSISTENCY_LEVELS) {
     const tally = new AckTally(getAckRequirements(level, { members: [], replication: both }, 'dc1'))
     expect([level, tally.met, tally.hopeless]).toEqual([level, false, true])
@@ -67,7 +70,7 @@ const members = fc
   )
 const answers = fc.array(fc.constantFrom('yes', 'no', 'silent'), { minLength: 7, maxLength: 7 })
 
-/** The dumb way: counted from scratch, in the words of the documentation. */
+/** Reference implementation that follows the documented definition of each level. */
 function enough(level: ConsistencyLevel, all: readonly Member[], yes: readonly Member[]): boolean {
   const dcs = [...new Set(all.map(({ dc }) => dc))]
   const most = (dc?: string): boolean => {
@@ -91,7 +94,7 @@ function enough(level: ConsistencyLevel, all: readonly Member[], yes: readonly M
   }
 }
 
-test('met and hopeless say what the words say', () => {
+test('the tally agrees with the reference on whether a level is met or unreachable', () => {
   fc.assert(
     fc.property(fc.constantFrom(...CONSISTENCY_LEVELS), members, answers, (level, all, said) => {
       const tally = new AckTally(
@@ -110,7 +113,7 @@ test('met and hopeless say what the words say', () => {
   )
 })
 
-test('a quorum of the same replicas always meets another', () => {
+test('any two quorums of the same replicas intersect', () => {
   fc.assert(
     fc.property(members, answers, answers, (all, some, others) => {
       const yes = (said: readonly string[]): Member[] => all.filter((_, i) => said[i] === 'yes')

@@ -1,4 +1,7 @@
-/** The contract of a store on the sorted array that stands in for one; and that it has teeth. */
+/**
+ * Runs the storage contract against the in-memory store, and checks that the contract suites detect
+ * faulty implementations.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { RpcError, type Rpc } from '../../src/base/rpc.js'
 import type { ContractCase } from '../../src/rows/contract/case.js'
@@ -18,16 +21,16 @@ function casesOn(made: () => Storage): readonly ContractCase[] {
   })
 }
 
-describe('a store in memory', () => {
+describe('MemoryStorage', () => {
   for (const { name, run } of casesOn(() => new MemoryStorage())) test(name, run)
 })
 
-/** Rejects at the first case that a store fails. */
+/** Runs all contract cases and rejects at the first failure. */
 async function holdToContract(made: () => Storage): Promise<void> {
   for (const { run } of casesOn(made)) await run()
 }
 
-/** Right but for one planted fault. */
+/** Stores that are correct except for one planted fault. */
 const faults: Record<string, () => Storage> = {
   'scans by counting, and skips a row for each that is deleted meanwhile': () =>
     new (class extends MemoryStorage {
@@ -41,7 +44,7 @@ const faults: Record<string, () => Storage> = {
         }
       }
     })(),
-  'keeps text where bytes belong': () =>
+  'converts binary values to text': () =>
     new (class extends MemoryStorage {
       override write(changes: readonly Change[]): Promise<void> {
         const asText = (bytes: Uint8Array): Uint8Array => Buffer.from(Buffer.from(bytes).toString())
@@ -50,7 +53,7 @@ const faults: Record<string, () => Storage> = {
         )
       }
     })(),
-  'gives everything in one batch': () =>
+  'returns a whole scan in one batch': () =>
     new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         const all: Entry[] = []
@@ -58,7 +61,7 @@ const faults: Record<string, () => Storage> = {
         yield all
       }
     })(),
-  'takes the first of changes to one key': () =>
+  'applies the first of several changes to a key': () =>
     new (class extends MemoryStorage {
       override write(changes: readonly Change[]): Promise<void> {
         return super.write([...changes].reverse())
@@ -70,13 +73,13 @@ const faults: Record<string, () => Storage> = {
         return super.drop({ from, to: to && Uint8Array.of(...to, 0) })
       }
     })(),
-  'forgets lengths in its digest': () =>
+  'returns an empty digest hash': () =>
     new (class extends MemoryStorage {
       override async digest(span: Span): Promise<Digest> {
         return { ...(await super.digest(span)), hash: '' }
       }
     })(),
-  'goes on after its end': () =>
+  'keeps working after it is closed': () =>
     new (class extends MemoryStorage {
       override close(): Promise<void> {
         return Promise.resolve()
@@ -84,7 +87,7 @@ const faults: Record<string, () => Storage> = {
     })(),
 }
 
-test('a scan may show what is written meanwhile', async () => {
+test('the contract allows a scan to see concurrent writes', async () => {
   const live = (): Storage =>
     new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
@@ -108,13 +111,13 @@ describe('the contract fails a store that', () => {
     test(fault, () => expect(holdToContract(made)).rejects.toThrow('expected'))
 })
 
-test('an engine that stores nothing keeps nothing over a reopening, and has lost every batch', async () => {
+test('the contract fails an engine that stores nothing, on reopening and in the batch check', async () => {
   const nothing = (): Promise<void> => Promise.resolve()
   const engine: Engine = {
     get: () => Promise.resolve(undefined),
     write: nothing,
     scan: async function* () {
-      // Nothing is there.
+      // Yields no rows.
     },
     drop: nothing,
     close: nothing,
@@ -128,8 +131,8 @@ test('an engine that stores nothing keeps nothing over a reopening, and has lost
   await expect(checkBatches(engine, 3)).rejects.toThrow('batch 3 or a later one, but found no rows')
 })
 
-describe('of an engine', () => {
-  /** The cases that it fails. */
+describe('the engine contract', () => {
+  /** Returns the names of the contract cases that the engine fails. */
   async function failed(made: () => Engine, keyBytes?: number): Promise<string[]> {
     const all: string[] = []
     const make = () => {
@@ -173,13 +176,16 @@ describe('of an engine', () => {
     }
   }
 
-  /** The case of this name, on this engine. */
+  /** Runs the contract case whose name starts with the given prefix. */
   function tried(subject: Engine, begins: string): Promise<void> | undefined {
     const cases = engineContract(() => Promise.resolve({ subject, end: () => subject.close() }))
     return cases.find(({ name }) => name.startsWith(begins))?.run()
   }
 
-  /** An engine whose scans go on with these batches behind the last row: for longer than any case may wait. */
+  /**
+   * Creates a store whose scans yield 2000 extra batches after the last row, more than any case
+   * tolerates.
+   */
   function endless(again: (last: readonly Entry[]) => readonly Entry[]): Storage {
     return new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
@@ -190,13 +196,13 @@ describe('of an engine', () => {
     })()
   }
 
-  test('whose scans never end, that is what is wrong', async () => {
+  test('fails an engine whose scans never end', async () => {
     const [repeating, idle] = [endless((last) => last.slice(-1)), endless(() => [])]
     await expect(tried(repeating, 'applies the last')).rejects.toThrow('each key once')
     await expect(tried(idle, 'applies the last')).rejects.toThrow('a scan to end')
   })
 
-  test('whose scans cut long values, that is what is wrong', async () => {
+  test('fails an engine whose scans truncate long values', async () => {
     const engine = new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         for await (const batch of super.scan(span))
@@ -206,7 +212,7 @@ describe('of an engine', () => {
     await expect(tried(engine, 'accepts an empty value')).rejects.toThrow('by a scan')
   })
 
-  test('that is a store, and whose scans never end, its batches are not followed for ever', async () => {
+  test('stops reading an endless scan in the batch size case', async () => {
     const cases = casesOn(() => endless((last) => last))
     const bounded = cases.find(({ name }) => name.startsWith('scans in bounded'))
     await expect(bounded?.run()).rejects.toThrow('no more rows than were written')
@@ -218,7 +224,7 @@ describe('of an engine', () => {
       'text',
       ({ key, value }) => [{ key, value: value && Buffer.from(Buffer.from(value).toString()) }],
     ],
-  ])('that has %s on its disk, that is what is wrong', async (_, stored) => {
+  ])('fails an engine that persists %s', async (_, stored) => {
     const disk = new MemoryStorage()
     const subject = new (class extends MemoryStorage {
       override async write(changes: readonly Change[]): Promise<void> {
@@ -235,7 +241,7 @@ describe('of an engine', () => {
     await expect(reopening?.run()).rejects.toThrow('the rows after reopening')
   })
 
-  test('whose first batch is empty nothing is wrong', async () => {
+  test('accepts a scan whose first batch is empty', async () => {
     const engine = new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         yield []
@@ -245,7 +251,7 @@ describe('of an engine', () => {
     await expect(tried(engine, 'allows a scan to be abandoned')).resolves.toBeUndefined()
   })
 
-  test('that gives all values in one buffer, that is what is wrong', async () => {
+  test('fails an engine that reuses one buffer for all values', async () => {
     const buffer = new Uint8Array(1000)
     const engine = new (class extends MemoryStorage {
       override async get(key: Uint8Array): Promise<Uint8Array | undefined> {
@@ -257,29 +263,29 @@ describe('of an engine', () => {
     await expect(tried(engine, 'serves gets')).rejects.toThrow('each get')
   })
 
-  test('that takes only a thousand changes at once, that is what is wrong', async () => {
+  test('fails an engine that accepts only 1000 changes per write', async () => {
     expect(await failed(() => new ShortWrites())).toEqual(['accepts 10,000 changes in one write'])
   })
 
-  test('that reads only the first page of a span, that is what is wrong', async () => {
+  test('fails an engine that scans only the first page of a range', async () => {
     const name = 'scans and drops key ranges of thousands of rows'
     expect(await failed(() => new FirstPage())).toEqual([name])
   })
 
-  test('that cuts long keys, that is what is wrong, however short the keys that it is to take', async () => {
+  test('fails an engine that truncates long keys, whatever key limit it declares', async () => {
     const name = 'either stores a longer key intact or rejects its whole batch'
     for (const keyBytes of sample([100, 700], [700]))
       expect(await failed(() => new CutKeys(), keyBytes)).toEqual([name])
   })
 
-  test('whose keys have up to 255 bytes nothing is wrong, if it is to take no longer ones', async () => {
+  test('accepts an engine with a 255-byte key limit unless it declares a higher one', async () => {
     for (const keyBytes of sample([254, 255], [255]))
       expect(await failed(() => new ShortKeys(), keyBytes)).toEqual([])
     expect(await failed(() => new ShortKeys(), 256)).toContain('accepts a key of 256 bytes')
   })
 })
 
-test('the store in memory keeps what it was given, also if the writer uses its Buffer again', async () => {
+test('MemoryStorage copies its input, so the caller may reuse the buffer', async () => {
   const storage = new MemoryStorage()
   const bytes = Buffer.from('a')
   await storage.write([{ key: bytes, value: bytes }])
@@ -287,7 +293,7 @@ test('the store in memory keeps what it was given, also if the writer uses its B
   expect([...((await storage.get(Buffer.from('a'))) ?? [])]).toEqual([0x61])
 })
 
-test('the contract fails a log that reads on into what is appended meanwhile, and does not follow it', async () => {
+test('the WAL contract fails a log whose reads include concurrent appends', async () => {
   const all: Uint8Array[] = []
   const nothing = (): Promise<void> => Promise.resolve()
   const subject: Wal = {
@@ -305,7 +311,7 @@ test('the contract fails a log that reads on into what is appended meanwhile, an
   await expect(reading?.run()).rejects.toThrow('the records read during an append')
 })
 
-test('the contract fails a transport that never tells the maker of pieces that the asker has left', async () => {
+test('the RPC contract fails a transport that does not notify the producer when the consumer leaves', async () => {
   const nothing = (): Promise<void> => Promise.resolve()
   const rpc: Rpc = {
     serve: () => undefined,
@@ -321,7 +327,7 @@ test('the contract fails a transport that never tells the maker of pieces that t
   await expect(leaving?.run()).rejects.toThrow('to be notified')
 })
 
-test('the contract fails a log that gives a record again and again, and does not follow it', async () => {
+test('the WAL contract fails a log that repeats a record', async () => {
   const nothing = (): Promise<void> => Promise.resolve()
   const subject: Wal = {
     ...{ first: 0, next: 0, trim: nothing, close: nothing, append: () => Promise.resolve(0) },

@@ -1,4 +1,7 @@
-/** One operation told what happens, step by step; and against the words of the rules. */
+/**
+ * Tests the coordinator of a single read or write, with scripted replica responses and with
+ * property tests.
+ */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -17,7 +20,10 @@ const key = encodeRowKey('shop@2', encodeUtf8('a key'))
 const write: ReplicaCommand = { kind: 'write', entry: { key, value: version(5) } }
 const read: ReplicaCommand = { kind: 'read', key }
 
-/** n4 takes the place of n3 where there are three nodes, each with every key. */
+/**
+ * Returns the ring records while n4 replaces n3 in a three-node ring: before the move, writing to
+ * both replica sets, and reading from the new set.
+ */
 function stages(): [RingRecord, RingRecord, RingRecord] {
   const first = withKeyspace(founders('n1', 'n2', 'n3'))
   const wish = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4'), loseData: false } as const
@@ -29,19 +35,22 @@ function version(n: number): Uint8Array {
   return Uint8Array.of(1, n)
 }
 
-/** An operation of n1 with what it wants done; names stand for host ids. */
+/**
+ * Drives one operation coordinated by n1 and records its effects. Methods take node names instead
+ * of host IDs.
+ */
 class Story {
   record: RingRecord | undefined
   readonly down = new Set<string>()
   readonly behind = new Set<string>()
   readonly coordinator: Coordinator
   outcome: RowOperationOutcome | undefined
-  /** `n2 write`, each once, in order; bounded by the story. */
+  /** Requests sent so far, in order, formatted like `n2 write`. */
   asked: string[] = []
   caughtUp = 0
   private attempt = 0
 
-  /** @param fills for a read: the replica that missed a write */
+  /** @param fills for a read that replays a hint: the replica that missed the write */
   constructor(
     ask: ReplicaCommand,
     level: ConsistencyLevel = 'QUORUM',
@@ -115,15 +124,15 @@ class Story {
   }
 }
 
-describe('writing', () => {
-  test('goes to all replicas and is done with a majority', () => {
+describe('a write', () => {
+  test('is sent to all replicas and succeeds with a majority', () => {
     const story = new Story(write).begin()
     expect(story.asked.sort()).toEqual(['n1 write', 'n2 write', 'n3 write'])
     expect(story.written('n2').outcome).toBeUndefined()
     expect(story.written('n3').outcome).toMatchObject({ kind: 'written' })
   })
 
-  test('does not wait for a slow replica once a lock has refused it at another one', () => {
+  test('stops waiting for a slow replica after another has rejected its fencing token', () => {
     const guard = { lock: 'till', token: 7, own: true, free: false }
     const story = new Story(write).begin().written('n1').answer('n2', { kind: 'guarded', guard })
     expect(story.outcome).toBeUndefined()
@@ -133,7 +142,7 @@ describe('writing', () => {
     expect(quick.written('n1').written('n3').outcome).toMatchObject({ kind: 'written' })
   })
 
-  test('names those that missed it, not those that are merely slower', () => {
+  test('reports replicas that rejected it or are down as missed, but not slow ones', () => {
     const slow = new Story(write).begin().written('n2').written('n3')
     expect(slow.outcome).toMatchObject({ kind: 'written', missed: [] })
     const refused = new Story(write).begin().answer('n1', { kind: 'refused', why: 'no room' })
@@ -143,19 +152,19 @@ describe('writing', () => {
     expect(down.begin().written('n2').written('n3').outcome).toMatchObject({ missed: [idOf('n1')] })
   })
 
-  test('while a range moves it needs the level in the old set and in the new one', () => {
+  test('needs the consistency level in both the old and the new replica set while a range moves', () => {
     const story = new Story(write, 'QUORUM', prepared).begin()
     expect(story.asked).toContain('n4 write')
     expect(story.written('n3').written('n1').outcome).toBeUndefined()
     expect(story.written('n4').outcome).toMatchObject({ kind: 'written' })
   })
 
-  test('two of the union are no majority of each', () => {
+  test('does not succeed with one ack from the leaving and one from the joining replica', () => {
     const story = new Story(write, 'QUORUM', prepared).begin()
     expect(story.written('n3').written('n4').outcome).toBeUndefined()
   })
 
-  test('too many that are down: nobody is asked, and the failure names them', () => {
+  test('fails without sending requests if too many replicas are down, and names them', () => {
     const story = new Story(write)
     story.down.add('n2').add('n3')
     expect(story.begin().asked).toEqual([])
@@ -165,7 +174,7 @@ describe('writing', () => {
     })
   })
 
-  test('refusals end it at once when the level cannot be met any more', () => {
+  test('fails as soon as rejections make the consistency level unreachable', () => {
     const story = new Story(write).begin().answer('n2', { kind: 'refused', why: 'its disk failed' })
     expect(story.outcome).toBeUndefined()
     expect(story.lose('n3').outcome).toMatchObject({
@@ -174,14 +183,14 @@ describe('writing', () => {
     })
   })
 
-  test('silence ends it at its deadline', () => {
+  test('times out at its deadline if replicas do not respond', () => {
     const story = new Story(write).begin().written('n1')
     expect(story.at(999).outcome).toBeUndefined()
     expect(story.at(1000).outcome).toMatchObject({ trouble: 'timeout', short: [{ got: 1 }] })
     expect(story.coordinator.wakeAt).toBe(Infinity)
   })
 
-  test('no keyspace, or no ring', () => {
+  test('fails if the keyspace or the ring does not exist', () => {
     const other: ReplicaCommand = { kind: 'read', key: encodeRowKey('none', encodeUtf8('a')) }
     expect(new Story(other).begin().outcome).toMatchObject({ trouble: 'no keyspace', epoch: 2 })
     const lost = new Story(write, 'ONE')
@@ -190,8 +199,8 @@ describe('writing', () => {
   })
 })
 
-describe('a ring that changes', () => {
-  test('a stale answer makes it catch up and try again, and earlier answers do not count', () => {
+describe('an operation during a ring change', () => {
+  test('catches up and retries after a stale-epoch response, discarding earlier responses', () => {
     const story = new Story(write).begin().written('n1')
     story.answer('n2', { kind: 'stale', epoch: prepared.epoch })
     expect(story.caughtUp).toBe(prepared.epoch)
@@ -204,7 +213,7 @@ describe('a ring that changes', () => {
     expect(story.written('n1').outcome).toMatchObject({ kind: 'written', attempts: 2 })
   })
 
-  test('answers gathered under replicas that are no longer asked are not given', () => {
+  test('retries if the read replicas change before it completes', () => {
     const story = new Story(read, 'QUORUM', prepared).begin()
     story.row('n1', version(1))
     story.record = readNew
@@ -217,13 +226,13 @@ describe('a ring that changes', () => {
     })
   })
 
-  test('a new record that leaves the key where it is changes nothing', () => {
+  test("does not retry if a new record leaves the key's replicas unchanged", () => {
     const story = new Story(write).begin().written('n1')
     story.news({ ...old, epoch: old.epoch + 1 })
     expect(story.written('n2').outcome).toMatchObject({ attempts: 1 })
   })
 
-  test('reads go to the old set before the new one is read, then to the new one', () => {
+  test('reads from the old replica set until the movement switches reads to the new one', () => {
     const asked = (record: RingRecord): string[] =>
       new Story(read, 'ALL', record).begin().asked.sort()
     expect(asked(prepared)).toEqual(['n1 read', 'n2 read', 'n3 read'])
@@ -231,8 +240,8 @@ describe('a ring that changes', () => {
   })
 })
 
-describe('reading', () => {
-  test('asks as many as it needs, and the others when those are slow or say no', () => {
+describe('a read', () => {
+  test('contacts only the required replicas, and the rest if those are slow or fail', () => {
     const slow = new Story(read).begin()
     const first = [...slow.asked]
     expect(first.length).toBe(2)
@@ -241,7 +250,7 @@ describe('reading', () => {
     expect(refused.lose(assertDefined(first[0], 'the first').slice(0, 2)).asked.length).toBe(3)
   })
 
-  test('does not ask who is down', () => {
+  test('skips replicas that are down', () => {
     const story = new Story(read)
     story.down.add('n1')
     expect(story.begin().asked.sort()).toEqual(['n2 read', 'n3 read'])
@@ -250,7 +259,7 @@ describe('reading', () => {
   test.each([
     ['ONE', 1],
     ['QUORUM', 2],
-  ] as const)('at %s asks those last that may lack writes, and refuses nobody', (level, count) => {
+  ] as const)('at %s uses stale replicas only as a last resort', (level, count) => {
     for (const name of ['n1', 'n2', 'n3']) {
       const story = new Story(read, level)
       story.behind.add(name)
@@ -262,7 +271,7 @@ describe('reading', () => {
     expect(story.begin().asked.length).toBe(count)
   })
 
-  test('the newest version wins, and is given to who had an older one before the reader', () => {
+  test('returns the newest version after repairing outdated replicas', () => {
     const story = new Story(read, 'ALL').begin()
     story.row('n1', version(3)).row('n2', null).row('n3', version(3))
     expect(story.asked.slice(3)).toEqual(['n2 write'])
@@ -273,7 +282,7 @@ describe('reading', () => {
     })
   })
 
-  test('a level that the newest version meets already does not wait for repairs', () => {
+  test('does not wait for read repair if enough replicas already have the newest version', () => {
     const story = new Story(read).begin()
     story.at(story.coordinator.wakeAt)
     story.row('n1', version(3)).row('n2', version(2))
@@ -281,14 +290,14 @@ describe('reading', () => {
     expect(story.row('n3', version(3)).outcome).toMatchObject({ value: version(3) })
   })
 
-  test('a repair that fails fails the read, unless another holds the version', () => {
+  test('fails if read repair fails and no other replica has the version', () => {
     const story = new Story(read).begin()
     story.row('n1', version(3)).row('n2', version(2)).lose('n2')
     expect(story.outcome).toBeUndefined()
     expect(story.lose('n3').outcome).toMatchObject({ trouble: 'refused' })
   })
 
-  test('a replica that missed a write gets it although a majority missed it too', () => {
+  test('replays a hinted write even if a majority missed it', () => {
     const story = new Story(read, 'QUORUM', old, 'n3').begin()
     expect(story.asked.sort()).toEqual(['n1 read', 'n2 read', 'n3 read'])
     expect(story.row('n2', null).row('n3', null).outcome).toBeUndefined()
@@ -296,7 +305,7 @@ describe('reading', () => {
     expect(story.written('n3').written('n2').outcome).toMatchObject({ kind: 'row' })
   })
 
-  test('nobody has a row: that is an answer', () => {
+  test('returns null if no replica has the row', () => {
     const story = new Story(read).begin().row('n1', null).row('n2', null)
     expect(story.outcome).toMatchObject({ kind: 'row', value: null, repaired: [] })
   })
@@ -304,7 +313,7 @@ describe('reading', () => {
 
 const said = fc.constantFrom('yes', 'no', 'stale', 'lost')
 
-test('whatever replicas say and in whatever order, a write is done with its level in each set', () => {
+test('a write succeeds exactly when both replica sets reach the level, for any response order', () => {
   const all = ['n1', 'n2', 'n3', 'n4']
   const answers = fc
     .shuffledSubarray(all)
@@ -328,7 +337,7 @@ test('whatever replicas say and in whatever order, a write is done with its leve
   )
 })
 
-test('a read gives the newest of what it heard, once so many hold it', () => {
+test('a read returns the newest version received, and leaves it on a quorum', () => {
   const held = fc.array(fc.option(fc.nat(3).map(version)), { minLength: 3, maxLength: 3 })
   fc.assert(
     fc.property(held, fc.shuffledSubarray(['n1', 'n2', 'n3'], { minLength: 3 }), (rows, order) => {

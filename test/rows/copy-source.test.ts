@@ -1,4 +1,7 @@
-/** From whom a range is copied: the one who loses it, else as many others as a quorum needs. */
+/**
+ * Tests the choice of streaming source for a range: the replica that gives it up, or else enough
+ * other replicas to cover every quorum.
+ */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { findStreamingRejection } from '../../src/rows/copying/streaming-source.js'
@@ -11,14 +14,15 @@ const task = {
   quorums: [{ of: ['c', 'a', 'b'], needed: 2 }],
 }
 
-test('the replica that loses the range is copied, and no other', () => {
+test('a range is streamed only from the replica that gives it up', () => {
   expect(selectNextSource(task, new Set(), () => false)).toEqual({ kind: 'from', hostId: 'c' })
   expect(selectNextSource(task, new Set(['c']), () => false)).toEqual({ kind: 'copied' })
-  // Copies of others begun while it was down do not stand in for it once it is back.
+  // Data streamed from other replicas while c was down does not replace streaming from c once it is
+  // back.
   expect(selectNextSource(task, new Set(['a']), () => false)).toEqual({ kind: 'from', hostId: 'c' })
 })
 
-test('a majority of the others is merged when it is dead, else they are waited for', () => {
+test('if the source is down, a majority of the other replicas is streamed, or waited for', () => {
   const dead = (...down: string[]) => {
     return (hostId: string): boolean => down.includes(hostId)
   }
@@ -29,7 +33,7 @@ test('a majority of the others is merged when it is dead, else they are waited f
   expect(waiting).toEqual({ kind: 'waits', for: ['c', 'b'] })
 })
 
-test('a datacenter of its own needs its own majority', () => {
+test("each datacenter's quorum must be covered separately", () => {
   const far = {
     source: 'c',
     others: ['a', 'b', 'x', 'y', 'z'],
@@ -42,7 +46,7 @@ test('a datacenter of its own needs its own majority', () => {
   expect(next).toEqual({ kind: 'from', hostId: 'b' })
 })
 
-test('whatever is down, what counts as copied has every write that a quorum acknowledged', () => {
+test('a completed stream includes every quorum write that the source acknowledged, whichever nodes are down', () => {
   const all = ['c', 'a', 'b', 'd', 'e']
   const five = { source: 'c', others: all.slice(1), quorums: [{ of: all, needed: 3 }] }
   fc.assert(
@@ -52,7 +56,7 @@ test('whatever is down, what counts as copied has every write that a quorum ackn
         const next = selectNextSource(five, done, (hostId) => down.includes(hostId))
         if (next.kind === 'from') done.add(next.hostId)
         if (next.kind === 'waits') expect(down.length).toBeGreaterThan(2)
-        // The write had c among its acknowledgers, or leaves a quorum without it.
+        // Only writes that c acknowledged matter. Any other write still has its quorum without c.
         if (next.kind === 'copied' && acknowledged.includes('c'))
           expect(acknowledged.some((hostId) => done.has(hostId))).toBe(true)
         if (next.kind !== 'from') break
@@ -61,7 +65,7 @@ test('whatever is down, what counts as copied has every write that a quorum ackn
   )
 })
 
-test('tries follow each other ever more slowly until one comes to something', () => {
+test('retries back off exponentially, and the delay resets after a success', () => {
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
   const sources = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
   const waits = Array.from({ length: 7 }, () => sources.recordFailure())
@@ -75,7 +79,7 @@ test('tries follow each other ever more slowly until one comes to something', ()
   expect(sources.next(sight)).toEqual({ kind: 'copied' })
 })
 
-test('a replica that runs and gives no rows is asked only where the others are not enough', () => {
+test('a live replica that cannot serve rows is used only if the others are not enough', () => {
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
   const sources = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
   const without = (...mute: string[]) => {
@@ -88,7 +92,7 @@ test('a replica that runs and gives no rows is asked only where the others are n
   expect(without('c', 'b')).toEqual({ kind: 'from', hostId: 'c' })
 })
 
-test('of a keyspace that was dropped nothing is waited for', () => {
+test('streaming of a dropped keyspace completes without waiting for sources', () => {
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
   const sources = new SourceSelector({ ...task, keyspace: 'shop', range, share: 1 })
   const sight = {
@@ -100,10 +104,10 @@ test('of a keyspace that was dropped nothing is waited for', () => {
   expect(sources.next(sight)).toEqual({ kind: 'copied' })
 })
 
-test('a node lets itself be copied once it acts on the epoch of the movement, and is sure', () => {
+test('a source serves a stream only if its ID, epoch and movement match and its disk is trusted', () => {
   const node = { self: 'n1', epoch: 7, trusted: true, isUnderWay: (move: string) => move === 'm1' }
   expect(findStreamingRejection({ of: 'n1', move: 'm1', epoch: 7 }, node)).toBeUndefined()
-  // Who lives at its address by now, without its rows, is not it.
+  // A different node that now has the source's address must reject the request.
   expect(findStreamingRejection({ of: 'n2', move: 'm1', epoch: 7 }, node)).toMatch('(n2)')
   expect(findStreamingRejection({ of: 'n1', move: 'm1', epoch: 8 }, node)).toMatch('epoch 7')
   expect(findStreamingRejection({ of: 'n1', move: 'm2', epoch: 7 }, node)).toMatch('movement m2')

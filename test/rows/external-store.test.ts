@@ -1,4 +1,7 @@
-/** What others hear of a store in another process holds for the life in which it was said. */
+/**
+ * Checks that the gossiped status of an external store is valid only for the connection on which it
+ * was reported.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { CAUGHT_UP_METADATA_KEY } from '../../src/cluster/reports/caught-up-metadata.js'
@@ -15,7 +18,7 @@ import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
 const NOW = 1_000_000
 
-test('a store that comes back has to say anew that it has handed over, and is up to date', () => {
+test('a reconnected store must report again that it has cleaned up and is up to date', () => {
   const [self, other] = [idOf('n1'), idOf('n2')]
   const { record: shop } = withKeyspace(founders('n1', 'n2'), 2)
   const held = assertDefined(encodeRecord({ ...shop, features: 2 }), 'a record')

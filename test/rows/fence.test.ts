@@ -1,4 +1,7 @@
-/** The fence against a dumb restatement, over whole movements and in the cases that lose writes. */
+/**
+ * Compares the replica's epoch fence with a naive reference across whole range movements, and tests
+ * the cases that could lose writes.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -14,7 +17,10 @@ import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { after, allAcks, founders, idOf, newcomer, withKeyspace } from '../cluster/fixture.js'
 
-/** Every record from the founding on: n4 replaces n3, then n5 joins and that is cancelled. */
+/**
+ * All ring records since bootstrap: n4 replaces n3, then n5 starts to join and the join is
+ * cancelled.
+ */
 const chain = makeChain()
 
 function makeChain(): readonly EncodedRecord[] {
@@ -55,7 +61,7 @@ function place(key: Uint8Array): RowLocation {
   return assertDefined(decodeRowLocation(key), 'the place of a row')
 }
 
-/** Whom to write to and read from, in words. */
+/** Formats a key's write and read replica sets as a comparable string. */
 function said(record: RingRecord, key: Uint8Array): string {
   const places = getReplicaPlan(record, place(key))
   const ids = (list: readonly { id: string }[]): string =>
@@ -67,7 +73,7 @@ function said(record: RingRecord, key: Uint8Array): string {
   return [...places.writes.map(({ members }) => ids(members)), ids(places.reads.members)].join(' ')
 }
 
-test('whatever the key and the epochs, it is stale exactly where something changed in between', () => {
+test("a request is stale exactly if its key's replicas changed since its epoch", () => {
   let stale = 0
   for (const key of keys)
     for (const { epoch } of records)
@@ -80,7 +86,7 @@ test('whatever the key and the epochs, it is stale exactly where something chang
   expect(stale).toBeGreaterThan(100)
 })
 
-test('a range that a change does not touch is served at every epoch', () => {
+test('a ring change makes old requests stale only for the ranges that it affects', () => {
   const epochs = records.map(({ epoch }) => epoch)
   const [join, cancelled] = [
     assertDefined(epochs.at(-2), 'join'),
@@ -92,7 +98,7 @@ test('a range that a change does not touch is served at every epoch', () => {
   expect(new Set(rulings)).toEqual(new Set(['serve', 'stale']))
 })
 
-describe('what is refused', () => {
+describe('the epoch fence', () => {
   const [key] = keys
   const newest = assertDefined(records.at(-1), 'a record').epoch
   const ask = (
@@ -103,11 +109,11 @@ describe('what is refused', () => {
   ): EpochFenceDecision =>
     ruled(request(epoch, assertDefined(key, 'a key'), 'write', by && idOf(by)), idOf(self), history)
 
-  test('the epoch before the change, with the own epoch as the reason', () => {
+  test("rejects a request from before a change, and returns the replica's epoch", () => {
     expect(ask(2, 'n1', upTo(3))).toEqual({ kind: 'stale', epoch: 3 })
   })
 
-  test('a request from before a movement that was begun and cancelled', () => {
+  test('rejects a request from before a movement that was started and cancelled', () => {
     const join = assertDefined(records.at(-2), 'join')
     const moved = keys.filter((each) => getReplicaPlan(join, place(each))?.writes.length === 2)
     const again = moved.map((each) => ruled(request(newest - 2, each, 'read'), idOf('n1'), records))
@@ -115,23 +121,23 @@ describe('what is refused', () => {
     expect(new Set(again.map(({ kind }) => kind))).toEqual(new Set(['stale']))
   })
 
-  test('what is older than the history kept', () => {
+  test('rejects a request older than the retained history', () => {
     expect(ask(2, 'n1', records.slice(-2))).toMatchObject({ kind: 'stale' })
   })
 
-  test('a later request waits, and so does one before there is a record', () => {
+  test('defers a request from a newer epoch, or if there is no ring record yet', () => {
     expect(ask(4, 'n1', upTo(3))).toEqual({ kind: 'behind' })
     expect(ask(1, 'n1', [])).toEqual({ kind: 'behind' })
   })
 
-  test('a node that the record has banned coordinates nothing', () => {
+  test('rejects a request from a banned coordinator', () => {
     expect(ask(newest, 'n1', records, 'n3')).toEqual({
       kind: 'refuse',
       why: expect.stringContaining('replaced'),
     })
   })
 
-  test('a question without a key from before any change, for its row may have other replicas now', () => {
+  test('rejects a keyless timestamp request from any older epoch', () => {
     const moment = (epoch: number, by = 'n1'): EpochFenceDecision => {
       const ask = { kind: 'moment', key: new Uint8Array() } as const
       return checkEpochFence({ epoch, by: idOf(by), to: idOf('n2'), ask }, idOf('n2'), records)
@@ -142,7 +148,7 @@ describe('what is refused', () => {
     expect(moment(newest, 'n3').kind).toBe('refuse')
   })
 
-  test('who does not keep the key, and reads from who only receives', () => {
+  test('rejects requests to a non-replica, and reads from a replica that is still joining', () => {
     expect(ask(2, 'n4', upTo(2))).toMatchObject({ kind: 'refuse' })
     const prepared = 3
     const read = ruled(
@@ -155,7 +161,7 @@ describe('what is refused', () => {
   })
 })
 
-test('what is meant for another is refused, also by a replica that lives where that one lived', () => {
+test('a request addressed to another host ID is rejected', () => {
   const [newest] = records.slice(-1)
   const { epoch } = assertDefined(newest, 'a record')
   for (const key of keys)

@@ -1,4 +1,7 @@
-/** Two filters laid over each other tell where their rows differ, or that they cannot tell. */
+/**
+ * Tests the set reconciliation filter: comparing two filters yields exactly the differing tokens,
+ * or reports failure.
+ */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import {
@@ -13,34 +16,37 @@ function word64(random: Random): Token {
   return { hi: random.bits() | 0, lo: random.bits() >>> 0 }
 }
 
-test.each([0, 1, 10, 100, 1000])('of %i rows with another version', (count) => {
-  const random = Random.from(count)
-  const runs = 20
-  let told = 0
-  for (let run = 0; run < runs; run++) {
-    const changed = Array.from({ length: count }, () => word64(random))
-    const different = new Set(changed.map(() => random.int(PARTS))).size
-    const [one, two] = [0, 0].map(
-      () => new InvertibleBloomFilter(estimateFilterCells(different, PARTS)),
-    )
-    if (one === undefined || two === undefined) throw new Error('two filters')
-    for (let same = 0; same < 500; same++) {
-      const [token, hash] = [word64(random), word64(random)]
-      for (const filter of [one, two]) filter.toggle(token, hash)
+test.each([0, 1, 10, 100, 1000])(
+  'comparing filters finds the tokens of %i differing rows',
+  (count) => {
+    const random = Random.from(count)
+    const runs = 20
+    let told = 0
+    for (let run = 0; run < runs; run++) {
+      const changed = Array.from({ length: count }, () => word64(random))
+      const different = new Set(changed.map(() => random.int(PARTS))).size
+      const [one, two] = [0, 0].map(
+        () => new InvertibleBloomFilter(estimateFilterCells(different, PARTS)),
+      )
+      if (one === undefined || two === undefined) throw new Error('two filters')
+      for (let same = 0; same < 500; same++) {
+        const [token, hash] = [word64(random), word64(random)]
+        for (const filter of [one, two]) filter.toggle(token, hash)
+      }
+      for (const token of changed) {
+        for (const filter of [one, two]) filter.toggle(token, word64(random))
+      }
+      const found = InvertibleBloomFilter.decode(one.bytes).findDifferingTokens(two)
+      if (found === undefined) continue
+      told++
+      expect(new Set(found.map(formatToken))).toEqual(new Set(changed.map(formatToken)))
     }
-    for (const token of changed) {
-      for (const filter of [one, two]) filter.toggle(token, word64(random))
-    }
-    const found = InvertibleBloomFilter.decode(one.bytes).findDifferingTokens(two)
-    if (found === undefined) continue
-    told++
-    expect(new Set(found.map(formatToken))).toEqual(new Set(changed.map(formatToken)))
-  }
-  // A larger filter is asked for where one fails: seldom enough that it costs little.
-  expect(told).toBeGreaterThan(0.8 * runs)
-})
+    // A failure makes repair request a larger filter, so failures must be rare.
+    expect(told).toBeGreaterThan(0.8 * runs)
+  },
+)
 
-test('junk has an end, and too small a filter says so', () => {
+test('comparing malformed, empty or mismatched filters terminates and reports failure', () => {
   const random = Random.from(1)
   const junk = InvertibleBloomFilter.decode(
     Uint8Array.from({ length: 2000 }, () => random.int(256)),

@@ -1,4 +1,4 @@
-/** What a guarded row answers, and what is left of two versions of one. */
+/** Tests which fencing tokens a guarded row accepts, and how two versions of a row merge. */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -33,7 +33,10 @@ const guarded = encodeRowVersion({ stamp: at(1), value, guard: own(3) })
 const stamp = fc.nat(4).map((millis) => at(millis + 1))
 const token = fc.integer({ min: 1, max: 4 })
 const anyBid: fc.Arbitrary<FenceToken> = fc.record({ lock: fc.constant('a'), token, stamp })
-/** Versions of one stamp are one version: the value follows from what comes before it. */
+/**
+ * The value is derived from the timestamp and token, because real versions with equal headers have
+ * equal values.
+ */
 const anyVersion: fc.Arbitrary<Uint8Array> = fc
   .record({
     stamp,
@@ -49,7 +52,7 @@ const anyVersion: fc.Arbitrary<Uint8Array> = fc
     return bid === undefined ? version : withPresentedToken(version, bid)
   })
 
-test('a version is read back as it was written, and junk is none', () => {
+test('a version round-trips, and a truncated header does not decode', () => {
   const versions: Version[] = [
     { stamp: at(2 ** 48 - 1), value: null },
     { stamp: at(1), value, guard: own(2 ** 53 - 1, 'doc:17') },
@@ -65,12 +68,12 @@ test('a version is read back as it was written, and junk is none', () => {
   }
 })
 
-test('a row without a guard has the bytes that the released build gives it', () => {
+test('an unguarded row has the same encoding as in the released build', () => {
   const host = Buffer.from(hostId.replaceAll('-', ''), 'hex')
   expect(Buffer.from(plain)).toEqual(Buffer.from([1, 0, 0, 0, 0, 0, 5, 0, 0, ...host, 0, 7]))
 })
 
-describe('versions', () => {
+describe('merging row versions', () => {
   test('is commutative, associative and idempotent', () => {
     fc.assert(
       fc.property(anyVersion, anyVersion, anyVersion, (a, b, c) => {
@@ -81,7 +84,7 @@ describe('versions', () => {
     )
   })
 
-  test('keeps the newer version, and refuses whatever either refused', () => {
+  test('keeps the newer version, and rejects every token that either version rejected', () => {
     fc.assert(
       fc.property(anyVersion, anyVersion, anyBid, (a, b, { lock, token }) => {
         const both = mergeVersions(a, b)
@@ -94,46 +97,61 @@ describe('versions', () => {
     )
   })
 
-  test('a guarded version wins over any that came later without a token', () => {
+  test('prefers a guarded version to a later one written without a token', () => {
     expect(mergeVersions(plain, guarded)).toBe(guarded)
   })
 })
 
 describe('a guarded row', () => {
   const cases: [string, Uint8Array, Parameters<typeof findRejectingFence>[1], boolean][] = [
-    ['takes the same token again', guarded, own(3), true],
-    ['takes a higher one', guarded, own(4), true],
-    ['refuses a lower one', guarded, own(2), false],
-    ['refuses another lock, however high its token', guarded, own(9, 'b'), false],
-    ['refuses who shows nothing', guarded, undefined, false],
-    ['refuses what is below a bid', withPresentedToken(guarded, bid(5)), own(4), false],
+    ['accepts the same token again', guarded, own(3), true],
+    ['accepts a higher token', guarded, own(4), true],
+    ['rejects a lower token', guarded, own(2), false],
+    ['rejects a higher token of another lock', guarded, own(9, 'b'), false],
+    ['rejects a write without a token', guarded, undefined, false],
     [
-      'refuses who shows nothing from the first bid on',
+      'rejects a token below one presented by a read',
+      withPresentedToken(guarded, bid(5)),
+      own(4),
+      false,
+    ],
+    [
+      'rejects a write without a token after a fenced read',
       withPresentedToken(plain, bid(1)),
       undefined,
       false,
     ],
     [
-      'takes who was granted the lock after the bid',
+      'accepts a fenced read with a higher token and an earlier timestamp',
       withPresentedToken(plain, bid(1)),
       bid(2, 1),
       true,
     ],
-    ['refuses an earlier bid of one token', withPresentedToken(plain, bid(1, 9)), bid(1, 8), false],
-    ['takes any write of that token', withPresentedToken(plain, bid(1, 9)), own(1), true],
+    [
+      'rejects a fenced read with the same token and an earlier timestamp',
+      withPresentedToken(plain, bid(1, 9)),
+      bid(1, 8),
+      false,
+    ],
+    [
+      'accepts any write with the token of the fenced read',
+      withPresentedToken(plain, bid(1, 9)),
+      own(1),
+      true,
+    ],
   ]
   test.each(cases)('%s', (_, held, shown, isTaken) => {
     expect(findRejectingFence(held, shown) === undefined).toBe(isTaken)
   })
 
-  test('is written as its holder, or as its holder found it', () => {
+  test('reports the token it was written with, plus the timestamp if the holder only read it', () => {
     expect(getWriteFence(plain)).toBeUndefined()
     expect(getWriteFence(guarded)).toEqual({ lock: 'a', token: 3 })
     const found = encodeRowVersion({ stamp: at(4), value, guard: { ...own(3), own: false } })
     expect(getWriteFence(found)).toEqual({ lock: 'a', token: 3, stamp: at(4) })
   })
 
-  test('forgets what another lock bid before it had one', () => {
+  test("drops another lock's token when merged with a guarded version", () => {
     const raced = withPresentedToken(plain, bid(9, 9, 'b'))
     expect(mergeVersions(raced, guarded)).toBe(guarded)
   })

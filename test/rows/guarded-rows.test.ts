@@ -1,6 +1,6 @@
 /**
- * Rows that a lock guards, among replicas that hear of everything late, twice removed from order or
- * not at all: a holder that is over changes nothing that its successor has seen.
+ * Tests fenced rows under delayed, reordered and lost messages. A former lock holder must not
+ * change anything that its successor has seen.
  */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
@@ -18,13 +18,16 @@ const { record } = withKeyspace(founders(...NAMES))
 const key = encodeUtf8('row')
 const RUNS = sample(300, 30)
 
-/** Below level 4 a coordinator reads the row before it writes. */
+/**
+ * Alternates feature levels 2 and 4, because below level 4 a coordinator reads the row before
+ * writing.
+ */
 function clusterOf(seed: number, loses?: number): LooseCluster {
   const features = seed % 2 === 0 ? 2 : 4
   return new LooseCluster(seed, { ...record, features }, loses === undefined ? {} : { loses })
 }
 
-/** What is wrong with what clients were told; undefined: nothing. */
+/** Returns a description of the first fencing violation in the client history, or undefined. */
 function problem(all: readonly Told[]): string | undefined {
   const writes = new Map(all.flatMap((one) => (one.put ? [[one.put, one] as const] : [])))
   const over = all.filter(({ until }) => until !== undefined)
@@ -33,7 +36,7 @@ function problem(all: readonly Told[]): string | undefined {
     const by = got === null ? undefined : writes.get(got)
     for (const before of over.filter(({ until = Infinity }) => until < read.from)) {
       const seen = before.put === undefined ? (before.got ?? null) : before.put
-      // Deletions have no names: of those nothing is held against what is read.
+      // A null result cannot be attributed to a particular write, so it is not checked.
       if (got !== null && got !== seen && (by?.token ?? 0) < before.token)
         return `${got} of token ${by?.token} is read at ${read.from} after ${seen} under ${before.token}`
       const isOlder = (by?.until ?? (by ? Infinity : -1)) < before.from
@@ -65,7 +68,7 @@ function run(seed: number): LooseCluster {
   return cluster
 }
 
-test('no write of a former holder shows once its successor was answered', () => {
+test("a former holder's write never becomes visible after its successor's operation completes", () => {
   const counts = { over: 0, refused: 0 }
   for (let seed = 1; seed <= RUNS; seed++) {
     const { told } = run(seed)
@@ -76,7 +79,7 @@ test('no write of a former holder shows once its successor was answered', () => 
   expect(counts.refused).toBeGreaterThan(RUNS / 2)
 })
 
-test('who shows what is answered, until a holder deletes the row', () => {
+test('a guarded row accepts only the current token until a holder deletes it', () => {
   const cluster = clusterOf(1, 2 ** 30)
   const said = (lock: string, token: number, put?: string | null): unknown => {
     const { outcome } = told(token === 0 ? undefined : { lock, token }, put)
@@ -106,7 +109,7 @@ test('who shows what is answered, until a holder deletes the row', () => {
   expect(said('', 0, 'late')).toMatchObject({ lock: 'a', token: 7, free: false })
 })
 
-test('a write without a token says under which guard it came: no earlier one hides it', () => {
+test("an unfenced write inherits the row's guard, so a write with an older token cannot supersede it", () => {
   const cluster = clusterOf(1, 2 ** 30)
   const told = (fence: Fence | undefined, put: string | null): Told => {
     const one = cluster.ask(fence, put)
@@ -128,7 +131,7 @@ test('a write without a token says under which guard it came: no earlier one hid
   expect(hidden).toEqual([undefined, expect.stringContaining('hidden')])
 })
 
-test('below feature level 2 nothing is done', () => {
+test('a fenced read fails below feature level 2', () => {
   const old = { ...record, features: 1 }
   const sight = {
     self: idOf('n1'),

@@ -1,4 +1,6 @@
-/** Rows that one node hands to another go by a record, as requests do. */
+/**
+ * Checks that rows handed from one node to another pass the same epoch check as client requests.
+ */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { NodeSight, type HandoverOrigin } from '../../src/rows/cluster-view.js'
@@ -23,24 +25,24 @@ const rows = ['a', 'b'].map((key) =>
 )
 const now = done.record.epoch
 
-/** What a node says to rows that it is handed. */
+/** Returns why the receiving node rejects the rows, or undefined if it accepts them. */
 function said(to: string, handing: HandoverOrigin): string | undefined {
   const node = { records: [first, prepared, done], trusted: true, time: () => 0 }
   const members = { isPresent: () => true, addressOf: () => undefined }
   return new NodeSight({ ...node, ...members }, idOf(to), 'dc1').objectionToRows(rows, handing)
 }
 
-test('they are taken by the record under which the range is as it is', () => {
+test('handed-off rows are accepted at the current epoch', () => {
   expect(said('n2', { epoch: now, by: idOf('n1') })).toBeUndefined()
 })
 
-test('a record from before the range changed is refused, and one that is not here yet', () => {
+test('handed-off rows are rejected at an outdated or a future epoch', () => {
   const say = (epoch: number): string | undefined => said('n2', { epoch, by: idOf('n1') })
   expect(say(first.record.epoch)).toMatch(/^STALE_RING: .* this node is at \d+$/)
   expect(say(now + 1)).toMatch(new RegExp(`still at epoch ${now}$`))
 })
 
-test('who was replaced hands nothing over, and who has no part in a range takes nothing of it', () => {
+test('handed-off rows are rejected if the sender was replaced or the receiver is not a replica', () => {
   expect(said('n2', { epoch: now, by: idOf('n3') })).toMatch(/replaced/)
   expect(said('n9', { epoch: now, by: idOf('n1') })).toMatch(/not a replica/)
 })

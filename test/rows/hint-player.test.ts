@@ -1,4 +1,4 @@
-/** A replica that is back is given its rows, whatever becomes of single ones. */
+/** Tests hint replay to a recovered replica when some rows cannot be delivered. */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
@@ -12,7 +12,7 @@ const HOUR = 3_600_000
 const { record } = founders('n1', 'n2', 'n3')
 const n2 = idOf('n2')
 
-/** @param fill whether the row with a number can be given */
+/** @param fill returns whether the row with the given index can be delivered */
 async function playing(count: number, fill: (row: number) => boolean) {
   const time = new VirtualTime()
   const hints = await Hints.open(new MemoryStorage(), {
@@ -25,7 +25,7 @@ async function playing(count: number, fill: (row: number) => boolean) {
     hints.add(n2, key)
   }
   await hints.close()
-  // In the order in which they are stored.
+  // Number the rows in storage order.
   for (
     let keys = await hints.readBatch(n2);
     keys.length > 0;
@@ -48,18 +48,18 @@ async function playing(count: number, fill: (row: number) => boolean) {
   return { time, hints, player, seen }
 }
 
-test('rows that can be given are, behind hundreds that cannot', async () => {
+test('deliverable hints are replayed even behind hundreds of undeliverable ones', async () => {
   const { time, hints, player } = await playing(1000, (row) => row >= 700)
   expect(await time.until(() => hints.getPending(n2).count === 700, HOUR)).toBe(true)
   expect(time.now).toBeLessThan(2000)
   player.close()
 })
 
-test('rows that cannot be given take little work, and are given once the member they wait for is back', async () => {
+test('undeliverable hints are retried slowly, and replayed promptly once delivery is possible', async () => {
   let isBack = false
   const { time, hints, player, seen } = await playing(4000, () => isBack)
   await time.until(() => false, 60_000)
-  // A pass takes half a second, and the rest after it nine times as long.
+  // A pass takes half a second and is followed by a pause nine times as long.
   expect(seen.tries / 4000).toBeGreaterThan(10)
   expect(seen.tries / 4000).toBeLessThan(14)
   isBack = true
@@ -70,7 +70,7 @@ test('rows that cannot be given take little work, and are given once the member 
   player.close()
 })
 
-test('nothing is tried for a replica that is down again', async () => {
+test('replay stops when the replica goes down again', async () => {
   const { time, player, seen } = await playing(1000, () => false)
   await time.until(() => seen.tries >= 8, HOUR)
   seen.isThere = false

@@ -1,4 +1,7 @@
-/** Hints are kept once for each row, within their bound, over restarts, until they are played back. */
+/**
+ * Tests the hint store: hints are deduplicated per row, bounded in size, and persist until
+ * replayed. When hints are lost, `more` records the time that repair must pass.
+ */
 import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -18,7 +21,7 @@ function key(name: string): Uint8Array {
   return encodeRowKey('shop@2', encodeUtf8(name))
 }
 
-/** The names of the rows that a replica is said to have missed. */
+/** Returns the sorted names of the rows hinted for a replica. */
 async function namesFor(hints: Hints, hostId: string): Promise<string[]> {
   const names: string[] = []
   let keys = await hints.readBatch(hostId)
@@ -29,7 +32,7 @@ async function namesFor(hints: Hints, hostId: string): Promise<string[]> {
   return names.sort()
 }
 
-test('each row counts once for each replica, and all are there after a restart', async () => {
+test('hints are deduplicated per row and replica, and survive a restart', async () => {
   const storage = new MemoryStorage()
   const first = await Hints.open(storage, atOnce)
   for (const name of ['a', 'b', 'a']) first.add(n1, key(name))
@@ -44,11 +47,11 @@ test('each row counts once for each replica, and all are there after a restart',
   ])
   expect(await namesFor(hints, n1)).toEqual(['a', 'b'])
   expect(await namesFor(hints, n2)).toEqual(['a'])
-  // No row lies where rows lie.
+  // Hints are stored outside the key range of user rows.
   for await (const batch of storage.scan(ALL_ROWS)) expect(batch).toEqual([])
 })
 
-test('many are played back in batches, each of them once', async () => {
+test('many hints are returned in batches, each exactly once', async () => {
   const hints = await Hints.open(new MemoryStorage(), atOnce)
   const names = Array.from({ length: 1000 }, (_, i) => `row ${i}`)
   for (const name of names) hints.add(n1, key(name))
@@ -57,7 +60,7 @@ test('many are played back in batches, each of them once', async () => {
   expect(await namesFor(hints, n1)).toEqual(names.sort())
 })
 
-test('what is played back goes, but for rows that were missed again meanwhile', async () => {
+test('replayed hints are deleted unless the row was hinted again during replay', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, atOnce)
   for (const name of ['a', 'b', 'c']) hints.add(n1, key(name))
@@ -72,7 +75,7 @@ test('what is played back goes, but for rows that were missed again meanwhile', 
   expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
 })
 
-test('beyond their bound there is only a word, which lasts', async () => {
+test('hints beyond the size limit leave a persistent marker until repair passes it', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, { ...atOnce, maxBytes: 2 * key('a').length })
   for (const name of ['a', 'b', 'c', 'd']) hints.add(n1, key(name))
@@ -90,7 +93,7 @@ test('beyond their bound there is only a word, which lasts', async () => {
   expect((await Hints.open(storage, atOnce)).all).toMatchObject([{ hostId: n2 }])
 })
 
-test('damaged totals are counted anew, and keep no agent from starting', async () => {
+test('corrupt hint totals are recounted at startup', async () => {
   const storage = new MemoryStorage()
   const before = await Hints.open(storage, atOnce)
   const names = Array.from({ length: 300 }, (_, i) => `row ${i}`)
@@ -111,7 +114,7 @@ test('damaged totals are counted anew, and keep no agent from starting', async (
   expect(hints.all).toEqual([{ ...lost, more: NOW }, kept])
 })
 
-test('whoever may have lost hints waits until repair has proved that nothing is missing', async () => {
+test('a replica whose hints may be lost stays marked until repair completes', async () => {
   const hints = await Hints.open(new MemoryStorage(), atOnce)
   hints.markHintsLost([n1])
   expect(hints.isFlushed).toBe(false)
@@ -122,7 +125,7 @@ test('whoever may have lost hints waits until repair has proved that nothing is 
   expect(hints.all).toEqual([])
 })
 
-test('what is missed while an earlier miss is proved stays', async () => {
+test('a new miss is kept when a concurrent repair covers only an earlier one', async () => {
   let now = NOW
   const hints = await Hints.open(new MemoryStorage(), { ...atOnce, time: () => now })
   hints.markHintsLost([n1])
@@ -133,7 +136,7 @@ test('what is missed while an earlier miss is proved stays', async () => {
   expect(hints.getPending(n1)).toEqual({ count: 0, more: now })
 })
 
-test('a disk that refuses them costs hints, and is said to', async () => {
+test('a failed hint write marks the replica as needing repair', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, atOnce)
   const full = new StorageError('full', 'no room', 'Make some.')
@@ -147,7 +150,7 @@ test('a disk that refuses them costs hints, and is said to', async () => {
   expect((await Hints.open(storage, atOnce)).all).toMatchObject([{ count: 1, more: NOW }])
 })
 
-test('a word that the disk refused is written before repair ends it, not with the next miss', async () => {
+test('repair clears the marker of a failed hint write without waiting for another miss', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, atOnce)
   const full = new StorageError('full', 'no room', 'Make some.')
@@ -162,7 +165,7 @@ test('a word that the disk refused is written before repair ends it, not with th
   expect(hints.getPending(n1)).toEqual({ count: 0, more: 0 })
 })
 
-/** The next write fails, and is on the disk all the same. */
+/** Makes the next write reach the disk but report an error. */
 function loseAnswer(storage: MemoryStorage): void {
   const write = storage.write.bind(storage)
   jest.spyOn(storage, 'write').mockImplementationOnce(async (changes) => {
@@ -171,7 +174,7 @@ function loseAnswer(storage: MemoryStorage): void {
   })
 }
 
-test('hints that are on the disk although it refused them are played back', async () => {
+test('hints that reached the disk despite a write error are replayed', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, atOnce)
   loseAnswer(storage)
@@ -185,12 +188,12 @@ test('hints that are on the disk although it refused them are played back', asyn
   expect(hints.getPending(n1).count).toBe(0)
 })
 
-test('hints that are gone from the disk although it refused to delete them keep no replica waiting', async () => {
+test('hints that were deleted despite a write error are no longer counted', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, atOnce)
   hints.add(n1, key('a'))
   await hints.close()
-  // `add` has begun a write of its own, which comes now.
+  // Wait for the second flush that `add` scheduled.
   await hints.close()
   loseAnswer(storage)
   await hints.markDelivered(n1, await hints.readBatch(n1))
@@ -198,7 +201,7 @@ test('hints that are gone from the disk although it refused to delete them keep 
   expect(hints.getPending(n1).count).toBe(0)
 })
 
-test('a hint that cannot be looked up is not taken for one that is there', async () => {
+test('a failed lookup is not treated as an existing hint', async () => {
   const storage = new MemoryStorage()
   const hints = await Hints.open(storage, atOnce)
   const failed = new StorageError('failed', 'too many open files', 'Raise the limit.')
@@ -208,7 +211,7 @@ test('a hint that cannot be looked up is not taken for one that is there', async
   expect(hints.getPending(n1)).not.toEqual({ count: 0, more: 0 })
 })
 
-test('a miss that was noted by a clock a year ahead is proved once that is set right', async () => {
+test('a miss recorded by a clock a year ahead can be cleared after the clock is corrected', async () => {
   let now = NOW + 365 * 24 * 3_600_000
   const hints = await Hints.open(new MemoryStorage(), { ...atOnce, time: () => now })
   hints.markHintsLost([n1])
@@ -223,16 +226,19 @@ test('a miss that was noted by a clock a year ahead is proved once that is set r
 test.each([
   ['more', 5],
   ['fewer', 1],
-])('totals of %s hints than the disk has kept leave the replica to repair', async (_, count) => {
-  const storage = new MemoryStorage()
-  const first = await Hints.open(storage, atOnce)
-  for (const name of ['a', 'b', 'c']) first.add(n1, key(name))
-  await first.close()
-  await storage.write([
-    encodeHintTotals({ hostId: n1, count, bytes: count * key('a').length, more: 0 }),
-  ])
-  const hints = await Hints.open(storage, atOnce)
-  await hints.markDelivered(n1, await hints.readBatch(n1))
-  expect(await hints.readBatch(n1)).toEqual([])
-  expect((await Hints.open(storage, atOnce)).getPending(n1)).toEqual({ count: 0, more: NOW })
-})
+])(
+  'totals that count %s hints than are stored mark the replica as needing repair',
+  async (_, count) => {
+    const storage = new MemoryStorage()
+    const first = await Hints.open(storage, atOnce)
+    for (const name of ['a', 'b', 'c']) first.add(n1, key(name))
+    await first.close()
+    await storage.write([
+      encodeHintTotals({ hostId: n1, count, bytes: count * key('a').length, more: 0 }),
+    ])
+    const hints = await Hints.open(storage, atOnce)
+    await hints.markDelivered(n1, await hints.readBatch(n1))
+    expect(await hints.readBatch(n1)).toEqual([])
+    expect((await Hints.open(storage, atOnce)).getPending(n1)).toEqual({ count: 0, more: NOW })
+  },
+)

@@ -1,4 +1,7 @@
-/** A host that was written for the data plane of release 0.1.0 serves a ring of today. */
+/**
+ * Checks that host code written against the DataPlane API of version 0.1.0 still works with a
+ * current ring.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
@@ -19,7 +22,7 @@ const seen = { millis: 0, counter: 0 }
 class Host {
   readonly plane: DataPlane<Caller>
   readonly outcomes = new Map<number, Outcome>()
-  /** Those of its writes, as it was told when they began. */
+  /** Timestamps that `put` returned when each write started. */
   readonly stamps: Stamp[] = []
   private readonly rows = new RowStore()
   private readonly all: ReadonlyMap<string, Host>
@@ -89,12 +92,12 @@ class Host {
 
 function hosts(): readonly Host[] {
   const all = new Map<string, Host>()
-  // The clock of each is a minute behind that of the one before.
+  // Each host's clock is a minute behind the previous host's.
   NAMES.forEach((name, i) => all.set(idOf(name), new Host(idOf(name), all, -60_000 * i)))
   return [...all.values()]
 }
 
-test('the last write is read, and its host is told the stamp', () => {
+test("a read returns the last write despite clock skew, and put returns the write's timestamp", () => {
   const [fast, , slow] = hosts()
   const first = fast?.put('one')
   expect(first?.kind === 'written' && decodeVersionTimestamp(first.version)).toEqual(
@@ -104,14 +107,14 @@ test('the last write is read, and its host is told the stamp', () => {
   expect(fast?.get()).toBe('two')
 })
 
-test('a lock guards a row from its first write on', () => {
+test('a row rejects older fencing tokens after its first fenced write', () => {
   const [one, two, three] = hosts()
   expect(one?.put('mine', { lock: 'a', token: 7 })?.kind).toBe('written')
   expect(two?.put('late', { lock: 'a', token: 6 })).toMatchObject({ trouble: 'guarded' })
   expect(three?.get()).toBe('mine')
 })
 
-test('a host stamps a write first, and sends it later', () => {
+test('a host can timestamp a write first and submit it later', () => {
   const [one, two] = hosts()
   const plane = assertDefined(one, 'a host').plane
   const row = { keyspace: 'shop', key: encodeUtf8('a'), value: encodeUtf8('kept') }

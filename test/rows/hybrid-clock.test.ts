@@ -1,4 +1,7 @@
-/** The clock of rows: ahead of all it saw, whatever the wall does. */
+/**
+ * Tests the hybrid logical clock, which must stay ahead of every observed timestamp regardless of
+ * the wall clock.
+ */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import {
@@ -12,7 +15,7 @@ import { idOf } from '../cluster/fixture.js'
 
 const me = idOf('n1')
 
-test('it follows the wall, and counts while that stands still or steps back', () => {
+test('the clock follows wall time, and increments its counter if wall time stalls or goes back', () => {
   const clock = new HybridClock(me)
   const walls = [1000, 1000.9, 1000, 400, 1001]
   const given = walls
@@ -27,7 +30,7 @@ test('it follows the wall, and counts while that stands still or steps back', ()
   ])
 })
 
-test('a write comes after what its session has seen, on a node whose clock is behind', () => {
+test('a timestamp exceeds the one that the client has seen, even if the wall clock is behind', () => {
   const behind = new HybridClock(me)
   const seen = { millis: 5000, counter: 7 }
   expect(behind.next(1000, seen)).toEqual({ millis: 5000, counter: 8, hostId: me })
@@ -39,7 +42,7 @@ test('a full counter carries into the millisecond', () => {
   expect(clock.next(10, { millis: 10, counter: 65_535 })).toMatchObject({ millis: 11, counter: 0 })
 })
 
-test('what is too far ahead is not followed, and says so', () => {
+test('timestamps too far in the future are rejected', () => {
   const clock = new HybridClock(me)
   const broken = { millis: 1000 + MAX_CLOCK_AHEAD_MS + 1, counter: 0 }
   expect(clock.saw(broken, 1000)).toBe(false)
@@ -53,7 +56,7 @@ const moment: fc.Arbitrary<HlcTime> = fc.record({
   counter: fc.oneof(fc.nat(3), fc.integer({ min: 65_530, max: 65_535 })),
 })
 
-test('whatever it is told, each stamp is later than all before and all seen', () => {
+test('each timestamp exceeds all previously issued and observed ones', () => {
   const step = fc.record({ wall: fc.nat(MAX_CLOCK_AHEAD_MS), seen: moment, heard: moment })
   fc.assert(
     fc.property(fc.array(step), (steps) => {

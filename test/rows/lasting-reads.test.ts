@@ -1,6 +1,7 @@
 /**
- * What a read gave, the next one gives too, or something newer: at every level that promises it,
- * whatever stage a movement is in, with replicas that are silent, and with repairs that fail.
+ * Tests monotonic reads: at quorum levels, a read never returns an older version than a previous
+ * read. This must hold at every stage of a range movement, with unresponsive replicas and failed
+ * read repairs.
  */
 import { describe, expect, test } from '@jest/globals'
 import fc from 'fast-check'
@@ -28,7 +29,7 @@ import { sample } from '../soak.js'
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
 type Name = (typeof NAMES)[number]
 
-/** n4 takes the place of n3 where there are three nodes, each with every key. */
+/** n4 replaces n3 in a three-node ring in which every node replicates every key. */
 const first = withKeyspace(founders('n1', 'n2', 'n3'))
 const wish = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4'), loseData: false } as const
 const prepared = after(first, [wish])
@@ -42,13 +43,13 @@ function version(n: number): Uint8Array {
   return Uint8Array.of(1, n)
 }
 
-/** What each does with what it is asked: all of it, reading only, or it says nothing. */
+/** Whether a replica responds to all requests, only to reads, or not at all. */
 type Manner = 'well' | 'reads only' | 'silent'
 
 class Replicas {
   readonly rows = new Map<string, Uint8Array>()
   readonly manners = new Map<string, Manner>()
-  /** `n2 write`, in the order of asking; bounded by the test. */
+  /** Requests sent so far, in order, formatted like `n2 write`. */
   asked: string[] = []
 
   holding(rows: Partial<Record<Name, number>>): this {
@@ -64,7 +65,10 @@ class Replicas {
     return this
   }
 
-  /** n1 coordinates; answers come in the order of asking, and after the hedge once more. */
+  /**
+   * Runs a read coordinated by n1. Replicas respond in request order; time then advances to the
+   * hedged request and the deadline.
+   */
   read(stage: Stage, level: ConsistencyLevel): RowOperationOutcome | undefined {
     const { record } = records[stage]
     const outlook = { self: idOf('n1'), dc: 'dc1', record, isPresent: () => true }
@@ -99,11 +103,11 @@ class Replicas {
   }
 }
 
-describe('a version that no majority acknowledged', () => {
+describe('a partially written version', () => {
   const holds = { n1: 5, n2: 4, n3: 5, n4: 4 }
   const asLate = { n2: 'reads only', n4: 'reads only' } as const
 
-  test('lies with a majority of the old and of the new replicas before it is read', () => {
+  test('is repaired onto a majority of both the old and new replicas before it is returned', () => {
     const replicas = new Replicas().holding(holds).behaving({ n2: 'silent' })
     expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ kind: 'row', value: version(5) })
     expect(replicas.rows.get(idOf('n4'))).toEqual(version(5))
@@ -111,7 +115,7 @@ describe('a version that no majority acknowledged', () => {
     expect(replicas.read('readNew', 'QUORUM')).toMatchObject({ value: version(5) })
   })
 
-  test('is not read where it cannot be left there: the read says which replicas it lacked', () => {
+  test('is not returned if that repair fails, and the error names the missing replicas', () => {
     const replicas = new Replicas().holding(holds).behaving(asLate)
     expect(replicas.read('prepared', 'QUORUM')).toMatchObject({
       kind: 'failed',
@@ -122,19 +126,19 @@ describe('a version that no majority acknowledged', () => {
     })
   })
 
-  test('is read at ONE all the same: that promises nothing to the next', () => {
+  test('is returned at ONE, which does not guarantee monotonic reads', () => {
     const replicas = new Replicas().holding(holds).behaving(asLate)
     expect(replicas.read('prepared', 'ONE')).toMatchObject({ kind: 'row', attempts: 1 })
     expect(replicas.asked.length).toBe(1)
   })
 })
 
-test('a row that nobody has needs no replica that is not read from', () => {
+test('reading an absent row does not need the joining replica', () => {
   const replicas = new Replicas().behaving({ n4: 'silent' })
   expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ kind: 'row', value: null })
 })
 
-test('while a range moves, those that keep it are asked first, and nothing is written', () => {
+test('while a range moves, a read prefers the remaining replicas and writes nothing if they agree', () => {
   const replicas = new Replicas().holding({ n1: 5, n2: 5, n3: 5 })
   expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ value: version(5) })
   expect(replicas.asked.sort()).toEqual(['n1 read', 'n2 read'])
@@ -150,7 +154,7 @@ const level = fc.constantFrom<ConsistencyLevel>(
   'TWO',
 )
 
-test('no read goes behind the one before it, at whatever stage each of them is', () => {
+test('a read never returns an older version than the previous read, at any movement stage', () => {
   const moving = fc.constantFrom<Stage>('prepared', 'readNew')
   const any = fc.constantFrom<Stage>('before', 'prepared', 'readNew', 'done')
   fc.assert(
@@ -170,7 +174,7 @@ test('no read goes behind the one before it, at whatever stage each of them is',
   )
 })
 
-test('the word for an older version does not count for the newer one that follows it', () => {
+test('an ack for repairing an older version does not count for a newer one', () => {
   const { record } = first
   const outlook = { self: idOf('n1'), dc: 'dc1', record, isPresent: () => true }
   const coordinator = new Coordinator(
@@ -185,7 +189,7 @@ test('the word for an older version does not count for the newer one that follow
   row('n1', 3)
   row('n2', 2)
   row('n3', 4)
-  // n2 has the third version now, and n3 alone the fourth.
+  // n2 now has version 3, and only n3 has version 4.
   const effects = coordinator.handleResponse(idOf('n2'), 1, { kind: 'written' }, 2)
   expect(effects).toMatchObject([
     { kind: 'call', request: { to: idOf('n2'), ask: { kind: 'write' } } },

@@ -1,4 +1,8 @@
-/** What the two numbers of a replica cost its clients: a write a second try, a read a question. */
+/**
+ * Tests how the coordinator handles a replica's repair watermarks. A write below the write barrier
+ * is retried with a new timestamp. A read that finds a version below the purge watermark consults
+ * another replica.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
@@ -10,14 +14,14 @@ import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 const KEY = encodeUtf8('a')
 type Effects = readonly PlaneEffect<string>[]
 
-/** A coordinator of three replicas, none of which it is itself. */
+/** Creates a coordinator for three replicas that is not a replica itself. */
 function coordinator(): DataPlane<string> {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 3)
   const ring = { record, history: [record], trusted: true, isPresent: () => true }
   return new DataPlane({ self: idOf('n9'), dc: 'dc1', ...ring }, { at: (now) => now })
 }
 
-/** Begins a write, and tells it how late the stamps of the replicas are. */
+/** Starts a write and responds to its timestamp requests. */
 function writing(plane: DataPlane<string>, until: number, now: number): Effects {
   const row = { keyspace: 'shop', key: KEY, value: KEY }
   const begun = plane.put({ ...row, level: 'QUORUM', seen: MIN_HLC_TIME }, until, now)
@@ -37,7 +41,7 @@ function answerAll(
 }
 
 test.each([2000, 1000 + 2 * MAX_CLOCK_AHEAD_MS])(
-  'a write is stamped after the promise %i',
+  'a write below the write barrier %i is retried with a later timestamp',
   (upTo) => {
     const plane = coordinator()
     const first = writing(plane, 9000, 1000)
@@ -56,22 +60,25 @@ test.each([2000, 1000 + 2 * MAX_CLOCK_AHEAD_MS])(
   },
 )
 
-test('a write whose client has given up is not written again', () => {
+test('a write is not retried after its deadline', () => {
   const plane = coordinator()
   const first = writing(plane, 900, 0)
-  // The coordinator stood still meanwhile, and the client may have written something else.
+  // The coordinator was paused past the deadline, so the client may have written a newer value.
   const then = answerAll(plane, first, { kind: 'late', upTo: 500 })
   expect(then).toMatchObject([{ kind: 'done', outcome: { kind: 'failed', trouble: 'timeout' } }])
   expect(then).toHaveLength(1)
 })
 
-describe('a replica knows that a version was deleted', () => {
+describe('a read in which one replica reports a version as purged', () => {
   const stamp = { millis: 5, counter: 0, hostId: idOf('n1') }
   const row = { keyspace: 'shop', key: KEY, stamp }
   const { value } = encodeRowEntry({ ...row, value: KEY })
   const mark = encodeRowEntry({ ...row, value: null }).value
 
-  /** One replica has it, another denies it, and the coordinator asks the third. */
+  /**
+   * One replica has the version and another reports it as purged, so the coordinator queries the
+   * third.
+   */
   function disputed(): { readonly plane: DataPlane<string>; readonly third: Effects } {
     const plane = coordinator()
     const what = { keyspace: 'shop', key: KEY, level: 'QUORUM' } as const
@@ -81,7 +88,7 @@ describe('a replica knows that a version was deleted', () => {
     return { plane, third: answerAll(plane, given, { kind: 'gone' }) }
   }
 
-  test('and most lack it: an old disk has brought it back, and all are given its mark', () => {
+  test('writes a tombstone to all replicas if the majority lacks the version', () => {
     const { plane, third } = disputed()
     const given = answerAll(plane, third, { kind: 'row', value: null })
     const writes = given.flatMap((effect) =>
@@ -93,14 +100,14 @@ describe('a replica knows that a version was deleted', () => {
     ])
   })
 
-  test('and most have it: that replica has lost it', () => {
+  test('returns the version if the majority has it', () => {
     const { plane, third } = disputed()
     expect(answerAll(plane, third, { kind: 'row', value })).toMatchObject([
       { kind: 'done', outcome: { kind: 'row', value } },
     ])
   })
 
-  test('and the third is silent: nobody can tell', () => {
+  test('fails if the third replica is unreachable', () => {
     const { plane, third } = disputed()
     const lost = third.flatMap((effect) =>
       effect.kind === 'call' ? plane.lost(effect.call, 1000) : [],
@@ -109,7 +116,7 @@ describe('a replica knows that a version was deleted', () => {
   })
 })
 
-test('a write that replicas may have is not refused for what its client has seen', () => {
+test("a retry of a write that may be stored is accepted even if the client's timestamp is too far ahead", () => {
   const seen = { millis: 1000 + 2 * MAX_CLOCK_AHEAD_MS, counter: 0 }
   const put = { keyspace: 'shop', key: KEY, value: KEY, level: 'QUORUM', seen } as const
   const plane = coordinator()

@@ -1,4 +1,7 @@
-/** A store says how late the stamps are that it has taken, and never too early a time. */
+/**
+ * Tests the store's upper bound on the timestamps that it has accepted. The bound must never be too
+ * low.
+ */
 import { expect, test } from '@jest/globals'
 import { MAX_HLC_TIME, type HlcTime } from '../../src/rows/hybrid-clock.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
@@ -16,7 +19,7 @@ function row(name: string, millis: number): Entry {
   return encodeRowEntry({ keyspace: 'shop', key, value: key, stamp })
 }
 
-/** Asks until the rows of an earlier release were read. */
+/** Polls until the store has scanned the rows written by an older release. */
 async function known(versions: VersionedStore): Promise<HlcTime> {
   for (let tries = 0; tries < 100; tries++) {
     const moment = await versions.moment()
@@ -25,7 +28,7 @@ async function known(versions: VersionedStore): Promise<HlcTime> {
   throw new Error('the store never knows')
 }
 
-test('rows from an earlier release are read once, and a start needs no look at them', async () => {
+test('rows from an older release are scanned once, and a restart uses the persisted bound', async () => {
   const storage = new MemoryStorage()
   await storage.write([row('a', NOON), row('b', 5)])
   const versions = new VersionedStore(storage)
@@ -40,7 +43,7 @@ test('rows from an earlier release are read once, and a start needs no look at t
   expect(millis).toBeLessThanOrEqual(NOON + 91_000)
 })
 
-test('it counts what a round of repair was promised, for such writes would be refused', async () => {
+test('the latest timestamp includes the write barrier set by repair', async () => {
   const versions = new VersionedStore(new MemoryStorage())
   await known(versions)
   await versions.bind(
@@ -50,7 +53,7 @@ test('it counts what a round of repair was promised, for such writes would be re
   expect(versions.moment()).toMatchObject({ millis: NOON })
 })
 
-test('a bound that did not reach the disk is written with the next row', async () => {
+test('a bound whose write failed is persisted with the next row', async () => {
   class Failing extends MemoryStorage {
     fails = false
     override write(...what: Parameters<MemoryStorage['write']>): Promise<void> {

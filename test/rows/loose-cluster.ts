@@ -1,6 +1,5 @@
 /**
- * Data planes whose messages arrive in any order or not at all, whose clocks differ, and which may start again. Everything is
- * drawn from a seed.
+ * A seeded simulation of data planes with reordered and lost messages, skewed clocks and restarts.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
@@ -21,28 +20,28 @@ import { RowStore } from '../../simulations/data/row-store.js'
 const KEY = encodeUtf8('row')
 const PATIENCE = 60
 
-/** One read or write of a client, over or not. */
+/** A client's read or write, pending or completed. */
 export interface Told {
   readonly from: number
   readonly token: number
-  /** What it wrote; undefined: it read. */
+  /** The value written, null for a delete, or undefined for a read. */
   readonly put?: string | null
-  /** When the client was answered. */
+  /** When the operation succeeded. Unset if it is pending or failed. */
   until?: number
   /** The value that was read. */
   got?: string | null
-  /** The stamp of the version that was read or written, as text. */
+  /** The timestamp of the version read or written, as JSON. */
   stamp?: string
   outcome?: RowOperationOutcome
 }
 
 interface Disk {
   readonly rows: RowStore
-  /** The latest stamp that it has taken. */
+  /** The highest timestamp written to this disk. */
   latest: HlcTime
 }
 
-/** One life of a node. */
+/** A node's process, which is replaced on restart. */
 interface Host {
   readonly self: string
   readonly plane: DataPlane<Caller>
@@ -56,9 +55,9 @@ interface Caller {
 }
 
 export interface Manners {
-  /** One in so many messages is lost. */
+  /** Each message is lost with probability 1 / this value. */
   readonly loses?: number
-  /** How far apart the clocks are. */
+  /** Upper bound on the clock offset between nodes, in milliseconds. */
   readonly apart?: number
 }
 
@@ -70,7 +69,7 @@ export class LooseCluster {
   private readonly loses: number
   private readonly apart: number
   private readonly hosts = new Map<string, Host>()
-  /** What is under way, in no order. */
+  /** Pending messages and disk operations, which complete in random order. */
   private readonly under: (() => void)[] = []
 
   constructor(seed: number, record: RingRecord, { loses = 12, apart = 40 }: Manners = {}) {
@@ -82,17 +81,17 @@ export class LooseCluster {
       this.start(hostId, { rows: new RowStore(), latest: MIN_HLC_TIME })
   }
 
-  /** A node starts again, or all of them, with other clocks. They keep their disks, and nothing else. */
+  /** Restarts one random node or all nodes, with new clock offsets. Only the disks survive. */
   restart(everybody: boolean): void {
     const hosts = everybody ? [...this.hosts.values()] : [this.anybody()]
     for (const { self, disk } of hosts) this.start(self, disk)
   }
 
   /**
-   * A client asks some node.
+   * Submits a client operation to a random node.
    *
-   * @param put what it writes; absent: it reads
-   * @param again the stamp of an earlier try
+   * @param put the value to write; omit it to read
+   * @param again the timestamp of an earlier attempt to reuse
    */
   ask(fence: Fence | undefined, put?: string | null, again?: RowTimestamp): Told {
     const host = this.anybody()
@@ -116,7 +115,7 @@ export class LooseCluster {
     return told
   }
 
-  /** Something that is under way arrives, or is lost. */
+  /** Advances time by one tick, completes one random pending event and fires due timers. */
   step(): void {
     this.now++
     if (this.under.length > 0) {
@@ -146,7 +145,7 @@ export class LooseCluster {
     return this.random.pick([...this.hosts.values()])
   }
 
-  /** @param by what happens to a node that has ended meanwhile does not count */
+  /** Queues an event for a host. The event is dropped if the host restarts first. */
   private later(by: Host, act: () => readonly PlaneEffect<Caller>[]): void {
     this.under.push(() => {
       if (this.hosts.get(by.self) === by) this.act(by, act())

@@ -1,4 +1,4 @@
-/** Marks that wait are counted piece by piece, wherever these are cut. */
+/** Tests the count of unpurged tombstones per repair segment as segment boundaries change. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
@@ -10,7 +10,7 @@ const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 3)
 const keyspace = getKeyspaceLabel(assertDefined(record.keyspaces[0], 'a keyspace'))
 const sight = { self: idOf('n1'), record, trusted: true }
 
-test('a piece that is counted again, whole or in parts, counts once', () => {
+test('recounting a segment, whole or split, replaces its earlier count', () => {
   const counts = new TombstoneCounts()
   const [first, second] = computeRepairSegments(record, idOf('n1'), 1).map(({ range }) => range)
   const whole = assertDefined(first, 'a piece')
@@ -25,7 +25,7 @@ test('a piece that is counted again, whole or in parts, counts once', () => {
   expect(counts.getTotal('other@1')).toBe(0)
 })
 
-test('what is no longer kept does not count', () => {
+test('tombstones of a dropped keyspace are not counted', () => {
   const counts = new TombstoneCounts()
   const pieces = computeRepairSegments(record, idOf('n1'), 1).map(({ range }) => range)
   for (const range of pieces) counts.add({ keyspace, range, tombstones: 1 }, sight)

@@ -1,4 +1,7 @@
-/** What the operator is told of damaged rows adds up, whoever makes them whole. */
+/**
+ * Checks that the counts of corrupt and repaired rows stay consistent when a client write races
+ * with a repair.
+ */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
@@ -11,7 +14,7 @@ const pear = encodeRowKey('shop@1', encodeUtf8('pear'))
 const found: RowOperationOutcome = { kind: 'row', value: null, repaired: [], attempts: 1, epoch: 1 }
 const lost: RowOperationOutcome = { kind: 'failed', trouble: 'lost', epoch: 1, short: [], said: [] }
 
-test('a row that a client writes while it is being mended is whole once', async () => {
+test('a corrupt row that a client overwrites during its repair counts as repaired once', async () => {
   let learned: (outcome: RowOperationOutcome) => void = () => undefined
   const findings: Finding[] = []
   const mender = new CorruptRowRepairer({

@@ -1,4 +1,7 @@
-/** Which replicas missed a write that was acknowledged: those that are down, say no, or are lost. */
+/**
+ * Tests how the coordinator reports replicas that missed an acknowledged write because they are
+ * down, rejected it or were unreachable.
+ */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
@@ -6,7 +9,7 @@ import { MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import type { ReplicaResponse } from '../../src/rows/requests/request.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
-/** A write at TWO that goes to four replicas, of which three are called, with its deadline at 1000. */
+/** Starts a write at TWO with a deadline of 1000 on four replicas, one local and three remote. */
 function begun() {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 4)
   const down = new Set<string>()
@@ -32,7 +35,7 @@ function begun() {
   return { plane, calls, reply, down, last: asked[2]?.to ?? '' }
 }
 
-test('a slow replica is told of only when it says no, or nothing, in the end', () => {
+test('a slow replica is reported as missed only once its call fails', () => {
   const { plane, calls, reply } = begun()
   expect(reply(0, { kind: 'written' })).toEqual([])
   expect(plane.stored(1, true, 1)).toMatchObject([{ kind: 'done', outcome: { missed: [] } }])
@@ -41,7 +44,7 @@ test('a slow replica is told of only when it says no, or nothing, in the end', (
   expect(plane.lost(calls[2] ?? 0, 901)).toEqual([])
 })
 
-test('one that waits in a queue, there or here, has missed nothing until it is lost', () => {
+test('a delayed local or remote write is not reported as missed, even after the deadline', () => {
   const { plane, calls, reply } = begun()
   expect(reply(0, { kind: 'written' })).toEqual([])
   expect(reply(1, { kind: 'written' })).toMatchObject([{ kind: 'done', outcome: { missed: [] } }])
@@ -53,13 +56,13 @@ test('one that waits in a queue, there or here, has missed nothing until it is l
   expect(plane.lost(calls[2] ?? 0, 20_003)).toEqual([])
 })
 
-test('what the store here refuses after that is missed by this node', () => {
+test('a local write that fails after the client was acknowledged is reported as missed', () => {
   const { plane, reply } = begun()
   for (const i of [0, 1]) reply(i, { kind: 'written' })
   expect(plane.stored(1, false, 20_000)).toMatchObject([{ kind: 'missed', by: idOf('n1') }])
 })
 
-test('one that gives no answer is told of as soon as it is held for down, and not again', () => {
+test('an unresponsive replica is reported once, as soon as it is marked down', () => {
   const { plane, calls, reply, down, last } = begun()
   for (const i of [0, 1]) reply(i, { kind: 'written' })
   plane.stored(1, true, 1)

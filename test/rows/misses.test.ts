@@ -1,6 +1,6 @@
 /**
- * Replicas that may lack writes: named while that is so, for as long as they were away, and no
- * other; what several coordinators know is put together.
+ * Tests the tracking of replicas that may have missed writes: their downtime, how reports from
+ * several coordinators merge, and when an entry is cleared.
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
@@ -51,7 +51,7 @@ function misses(held: EncodedRecord = four): MissedWriteTracker {
   return made
 }
 
-/** As any agent sees it to whom these coordinators have told what they know. */
+/** Builds a gossip view in which each coordinator has published the given list of misses. */
 function viewOf(...told: (readonly MissedWrites[])[]): GossipView {
   const members = told.map((each) => {
     const value = encodeMissedWrites(each)
@@ -61,7 +61,7 @@ function viewOf(...told: (readonly MissedWrites[])[]): GossipView {
   return { members } as unknown as GossipView
 }
 
-test('an absence counts from its beginning to its end, if something was written meanwhile', () => {
+test('an outage counts in full if any write was missed during it', () => {
   const known = misses()
   known.onReplicaDown(n3, NOW)
   expect(known.onReplicaUp(n3, NOW + MINUTE)).toBe(false)
@@ -69,7 +69,7 @@ test('an absence counts from its beginning to its end, if something was written 
 
   known.onReplicaDown(n3, NOW + 10 * MINUTE)
   expect(known.missedWhileDown(n3, shop, NOW + 12 * MINUTE)).toBe(true)
-  // It is told and stored once, not with each write.
+  // Only the first missed write needs to be published and persisted.
   expect(known.missedWhileDown(n3, shop, NOW + 13 * MINUTE)).toBe(false)
   const away = (now: number): number[] =>
     collectMissedWrites(viewOf(known.all), now).map((each) => each.away)
@@ -77,7 +77,7 @@ test('an absence counts from its beginning to its end, if something was written 
   expect(known.onReplicaUp(n3, NOW + 15 * MINUTE)).toBe(true)
   expect(away(NOW + 99 * MINUTE)).toEqual([5 * MINUTE])
 
-  // What is known outlives a restart, and a second absence is added.
+  // The state survives a restart, and a second outage adds to the first.
   const again = new MissedWriteTracker(known.all)
   again.updateRing(four.record)
   again.missedWhileDown(n3, shop, NOW + 100 * MINUTE)
@@ -87,7 +87,7 @@ test('an absence counts from its beginning to its end, if something was written 
   ])
 })
 
-test('one that was there and refused a write under an old record is named, and was not away', () => {
+test('a replica that missed a write while up is reported with zero downtime', () => {
   const known = misses()
   expect(known.missedWhileUp(n3, shop, NOW)).toBe(true)
   expect(known.missedWhileUp(n3, shop, NOW + MINUTE)).toBe(false)
@@ -95,7 +95,7 @@ test('one that was there and refused a write under an old record is named, and w
   expect(found).toMatchObject([{ evidence: { node: 'n3', sinceMs: 9 * MINUTE, downMs: 0 } }])
 })
 
-test('the doctor names each replica once, whoever knows of it', () => {
+test('the doctor reports each replica once, however many coordinators list it', () => {
   const [one, other] = [misses(), misses()]
   one.missedWhileDown(n3, shop, NOW)
   one.onReplicaUp(n3, NOW + 20 * MINUTE)
@@ -110,7 +110,7 @@ test('the doctor names each replica once, whoever knows of it', () => {
   expect(checkDataRisks(four.record, NOBODY, viewOf([]), NOW)).toEqual([])
 })
 
-test('the word of a coordinator that was stopped in order counts for as long as it is a member', () => {
+test('a report from a gracefully stopped coordinator counts while it is a ring member', () => {
   const known = misses()
   known.missedWhileDown(n3, shop, NOW)
   const found = (name: string): string[] => {
@@ -122,13 +122,13 @@ test('the word of a coordinator that was stopped in order counts for as long as 
   expect([found('n1'), found('n9')]).toEqual([['replica.behind'], []])
 })
 
-test('junk that somebody tells is nobody', () => {
+test('malformed metadata about missed writes is ignored', () => {
   const facts = [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value: Uint8Array.of(9, 1, 2) }]
   const view = { members: [{ gone: null, facts }] } as unknown as GossipView
   expect(collectMissedWrites(view, NOW)).toEqual([])
 })
 
-test('it ends when the replica is replaced, and when the keyspace is dropped', () => {
+test('a miss is cleared when the replica is replaced or the keyspace is dropped', () => {
   const replaced = misses()
   replaced.missedWhileDown(n3, shop, NOW)
   const wish = { kind: 'replace', hostId: n3, by: newcomer('n9'), loseData: false } as const
@@ -141,7 +141,7 @@ test('it ends when the replica is replaced, and when the keyspace is dropped', (
   expect(dropped.all).toEqual([])
 })
 
-/** Every record until the movements are over. */
+/** Feeds every ring record to the tracker until all movements have finished. */
 function follow(known: MissedWriteTracker, begun: EncodedRecord, missedMeanwhile = false): void {
   let held = begun
   known.updateRing(held.record)
@@ -152,8 +152,9 @@ function follow(known: MissedWriteTracker, begun: EncodedRecord, missedMeanwhile
   }
 }
 
-test('it ends when a movement has copied all that the replica keeps, and began after the last miss', () => {
-  // Of two copies one may be the one that missed a write: whoever stays is brought up to date.
+test("a miss is cleared by a later movement that streams all of the replica's ranges", () => {
+  // Reducing to two replicas streams to those that remain, because one of them may have missed a
+  // write.
   const fewer = after(four, [
     { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
   ])
@@ -166,7 +167,7 @@ test('it ends when a movement has copied all that the replica keeps, and began a
   follow(late, fewer, true)
   expect(late.all).toHaveLength(1)
 
-  // One that brings it a part alone ends nothing.
+  // A movement that streams only some of the replica's ranges does not clear the entry.
   const part = misses()
   part.missedWhileDown(n3, shop, NOW)
   follow(part, after(four, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))

@@ -1,4 +1,4 @@
-/** Several stores read as one, held against a map that is given all of them. */
+/** Compares the merged scan of several stores with a simple map model. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -11,7 +11,7 @@ const HOST = '00000000-0000-0000-0000-000000000001'
 const entry = fc.record({ key: fc.integer({ min: 0, max: 20 }), millis: fc.nat({ max: 5 }) })
 const stores = fc.array(fc.uniqueArray(entry, { selector: ({ key }) => key }), { maxLength: 5 })
 
-test('each row comes once, in order, as the newest store has it', async () => {
+test('a merged scan yields the newest version of each row once, in key order', async () => {
   await fc.assert(
     fc.asyncProperty(stores, fc.integer({ min: 1, max: 4 }), async (drawn, size) => {
       const newest = new Map<number, number>()
@@ -26,7 +26,7 @@ test('each row comes once, in order, as the newest store has it', async () => {
   )
 })
 
-test('whoever leaves early lets go of every store', async () => {
+test('abandoning a merged scan closes the scan of every store', async () => {
   const left: string[] = []
   async function* store(name: string): AsyncGenerator<readonly Entry[]> {
     try {

@@ -1,4 +1,7 @@
-/** What a client is told of its write holds: written, or nothing was done, or nobody knows. */
+/**
+ * Checks that the outcome reported for a write is accurate: written, definitely not written, or
+ * unknown.
+ */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import type { Rpc } from '../../src/base/rpc.js'
@@ -21,7 +24,7 @@ import { VirtualTime } from '../virtual-time.js'
 
 const apple = { key: encodeUtf8('apple'), value: encodeUtf8('0.80'), seen: MIN_HLC_TIME }
 
-/** A node with a store in memory. */
+/** Creates a node's key-value service on an in-memory store. */
 function agent(
   ring: EncodedRecord,
   ask: Rpc['ask'],
@@ -65,23 +68,26 @@ const nobody: Rpc['ask'] = () => Promise.reject(new Error('nobody is asked'))
 test.each([
   ['whose datacenter has no node any more', 'eu', 'QUORUM'],
   ['that has fewer copies than the level needs', 'shop', 'TWO'],
-] as const)('a keyspace %s takes nothing, alone or in a batch', async (_, keyspace, level) => {
-  const ring = after(founders('n1', 'n4@dc2/rack1'), [
-    { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
-  ])
-  const left = finished(after(ring, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))
-  const shop = after(left, [
-    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) },
-  ])
-  const { kv, storage } = agent(shop, nobody)
-  const put = { ...apple, keyspace, level }
-  const [many] = await kv.putAll([put], 1000)
-  expect([told(await kv.put(put, 1000)), told(many)]).toEqual(['unavailable', 'unavailable'])
-  expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(0)
-  kv.close()
-})
+] as const)(
+  'a keyspace %s rejects single and batched writes without storing them',
+  async (_, keyspace, level) => {
+    const ring = after(founders('n1', 'n4@dc2/rack1'), [
+      { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
+    ])
+    const left = finished(after(ring, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))
+    const shop = after(left, [
+      { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) },
+    ])
+    const { kv, storage } = agent(shop, nobody)
+    const put = { ...apple, keyspace, level }
+    const [many] = await kv.putAll([put], 1000)
+    expect([told(await kv.put(put, 1000)), told(many)]).toEqual(['unavailable', 'unavailable'])
+    expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(0)
+    kv.close()
+  },
+)
 
-test('a write is only called unavailable if no replica was asked', () => {
+test('a write that may have reached a replica fails with an unknown outcome', () => {
   const shop = withKeyspace(founders('n1', 'n2', 'n3'))
   const joining = after(shop, [{ kind: 'join', who: newcomer('n4') }])
   const [keyspace] = shop.record.keyspaces
@@ -89,7 +95,7 @@ test('a write is only called unavailable if no replica was asked', () => {
   const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
   const entryOf = (i: number) =>
     encodeRowEntry({ keyspace: label, key: encodeUtf8(`row ${i}`), value: apple.value, stamp })
-  // A row of which n4 takes the place of n3.
+  // Whether n4 replaces n3 as a replica of row i.
   const moves = (i: number): boolean => {
     const place = decodeRowLocation(entryOf(i).key)
     const ids = (place && getReplicaPlan(joining.record, place)?.writes[1]?.members) ?? []
@@ -117,7 +123,7 @@ test('a write is only called unavailable if no replica was asked', () => {
   expect(said.at(-1)).toMatchObject({ kind: 'done', outcome: { doubt: true } })
 })
 
-test('nor if a batch has brought it to one', async () => {
+test('a batched write that reached a replica is not reported as unavailable', async () => {
   const latest = encodeReplicaReply({
     answer: { kind: 'moment', latest: MIN_HLC_TIME },
     moment: MIN_HLC_TIME,
@@ -125,11 +131,11 @@ test('nor if a batch has brought it to one', async () => {
   const shop = withKeyspace(founders('n1', 'n2', 'n3'))
   const { kv, storage, down } = agent(shop, (to, method) => {
     if (method === 'kv/ask') return Promise.resolve(latest)
-    // The rack of the others loses its power while the batch is on its way.
+    // The other replicas go down while the batch is in flight.
     down.add(to)
     return Promise.reject(new Error('broken'))
   })
-  // The store has to read its rows before it knows its own stamps.
+  // Warm up: the store must scan its rows to learn its latest timestamp.
   await kv.putAll([{ ...apple, keyspace: 'shop', level: 'ONE' }], 1000)
   down.clear()
   const [wrote] = await kv.putAll([{ ...apple, keyspace: 'shop', level: 'QUORUM' }], 1000)
@@ -139,7 +145,7 @@ test('nor if a batch has brought it to one', async () => {
   kv.close()
 })
 
-test('the rows of a batch go one by one if others may have said how late its stamps are to be', async () => {
+test('a batch falls back to single writes if the ring changes during its timestamp read', async () => {
   const shop = withKeyspace(founders('n1', 'n2', 'n3'))
   const latest = encodeReplicaReply({
     answer: { kind: 'moment', latest: MIN_HLC_TIME },
@@ -153,7 +159,7 @@ test('the rows of a batch go one by one if others may have said how late its sta
     if (epoch > 0) node.records = [...node.records.slice(0, 1), { ...shop, record }]
     return Promise.resolve(latest)
   })
-  // The store has to read its rows before it knows its own stamps.
+  // Warm up: the store must scan its rows to learn its latest timestamp.
   await kv.putAll([{ ...apple, keyspace: 'shop', level: 'ONE' }], 200)
   asked.length = 0
   epoch = shop.record.epoch + 1
@@ -164,7 +170,7 @@ test('the rows of a batch go one by one if others may have said how late its sta
 })
 
 test.each([undefined, { lock: 'till', token: 7 }])(
-  'what an agent acknowledges is on its own disk, under the lock %j',
+  'a coordinator that is a replica stores a write before acknowledging it (fence: %j)',
   async (fence) => {
     class Slow extends MemoryStorage {
       override async write(...what: Parameters<MemoryStorage['write']>): Promise<void> {
@@ -185,7 +191,7 @@ test.each([undefined, { lock: 'till', token: 7 }])(
   },
 )
 
-test('where one part of the agent fails, what else follows from the same news is done all the same', async () => {
+test('an error in one missed-write callback does not skip the remaining ones', async () => {
   const shop = withKeyspace(founders('n1', 'n2', 'n3'))
   let noted = 0
   const fails = (): void => {
@@ -206,7 +212,10 @@ test('where one part of the agent fails, what else follows from the same news is
   for (const each of [kv, other.kv]) each.close()
 })
 
-/** n1 of three in virtual time, after a first write: a store has to read its rows before it knows its own stamps. */
+/**
+ * Creates three nodes in virtual time, with n1 as coordinator. An initial write makes each store
+ * learn its latest timestamp.
+ */
 async function three() {
   const time = new VirtualTime()
   const clock: ServiceClock = { ...time.clock(), after: (span, act) => time.after(span, act) }
@@ -219,7 +228,7 @@ async function three() {
   const { kv, storage } = of('n1')
   for (const name of ['n2', 'n3']) services.set(idOf(name), of(name).kv)
   const put = { ...apple, keyspace: 'shop', level: 'QUORUM' } as const
-  /** What the client is told of each row within its patience and a little more. */
+  /** Returns each row's outcome 100 ms after the 2000 ms timeout. */
   const putAll = async (puts: Parameters<KeyValue['putAll']>[0]) => {
     const end = time.now + 2100
     let wrote: readonly PutResult[] = []
@@ -232,13 +241,13 @@ async function three() {
   return { kv, time, storage, services, put, putAll }
 }
 
-test('a batch is answered by its deadline, though the disk of its own agent stands still', async () => {
+test('a batch completes by its deadline even if the local disk hangs', async () => {
   const { storage, put, putAll } = await three()
   storage.write = () => new Promise(() => undefined)
   expect(await putAll([put])).toEqual(['written'])
 })
 
-test('a replica that is silent fails no batch at QUORUM, however many questions that takes', async () => {
+test('an unresponsive replica does not fail a QUORUM batch that spans several requests', async () => {
   const { services, put, putAll } = await three()
   services.delete(idOf('n3'))
   const value = new Uint8Array(300 * 1024)
@@ -246,7 +255,7 @@ test('a replica that is silent fails no batch at QUORUM, however many questions 
   expect(await putAll(puts)).toEqual(['written', 'written', 'written'])
 })
 
-test('the replicas of a row are shown by the deadline, though the disk of the agent stands still', async () => {
+test("listing a row's replicas completes by the deadline even if the local disk hangs", async () => {
   const { kv, time, storage, put } = await three()
   storage.get = () => new Promise(() => undefined)
   let silent: readonly string[] | undefined
@@ -257,7 +266,7 @@ test('the replicas of a row are shown by the deadline, though the disk of the ag
   expect(silent).toEqual([idOf('n1')])
 })
 
-test('once a clock that was a day ahead is corrected, what clients are told to have seen is taken', async () => {
+test('timestamps returned to clients stay usable after a clock that was a day ahead is corrected', async () => {
   const { kv, node } = agent(withKeyspace(founders('n1'), 1), nobody)
   const put = { ...apple, keyspace: 'shop', level: 'QUORUM' } as const
   const right = node.time
@@ -267,7 +276,8 @@ test('once a clock that was a day ahead is corrected, what clients are told to h
   const stamp = early.kind === 'ended' ? early.stamp : undefined
   for (const seen of [kv.getSessionTimestamp(stamp ?? MIN_HLC_TIME), kv.present])
     expect(told(await kv.put({ ...put, seen }, 1000))).toBe('written')
-  // Other rows are stamped by the right time again, and the one of that day is still overwritten.
+  // Other rows get correct timestamps again, and the row with the future timestamp can still be
+  // overwritten.
   const pear = await kv.put({ ...put, key: encodeUtf8('pear') }, 1000)
   const again = await kv.put(put, 1000)
   const [other, same] = [pear, again].map((each) =>

@@ -1,4 +1,4 @@
-/** Who takes part in a round: only under one record, and not while the range moves. */
+/** Tests the conditions under which a replica takes part in a repair round. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
@@ -19,7 +19,7 @@ function objections(record: RingRecord, features = 2): readonly (string | undefi
   })
 }
 
-test('ranges that move are left alone, and nobody promises below the feature level', () => {
+test('a replica rejects repair of a moving range, and all repair below feature level 2', () => {
   expect(new Set(objections(settled.record))).toEqual(new Set([undefined]))
   expect(new Set(objections(moving.record))).toEqual(new Set(['the range is moving', undefined]))
   expect(objections(finished(moving).record)).not.toContain('the range is moving')

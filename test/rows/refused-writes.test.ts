@@ -1,4 +1,7 @@
-/** A store that refuses a write: what else was written with it, and what becomes of it later. */
+/**
+ * Tests failed storage writes: their effect on other rows in the same batch, and writes that reach
+ * the disk despite the error.
+ */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
@@ -14,7 +17,7 @@ const SHOP = 'shop@2'
 const LONGEST = 255
 const atOnce = { pause: () => Promise.resolve(), time: () => 1000 }
 
-/** As engines may: keys up to LONGEST, and longer ones are rejected. */
+/** An engine that rejects keys longer than `LONGEST`, as the storage contract allows. */
 class ShortKeys extends MemoryStorage {
   refusals = 0
 
@@ -30,7 +33,7 @@ function rowOf(key: string): Entry {
   return encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('v'), stamp })
 }
 
-test('a row whose key is too long for the engine is refused, and no other', async () => {
+test('a row whose key is too long for the engine fails without affecting other rows', async () => {
   const storage = new ShortKeys()
   const versions = new VersionedStore(storage)
   const rows = Array.from({ length: 500 }, (_, i) =>
@@ -41,7 +44,7 @@ test('a row whose key is too long for the engine is refused, and no other', asyn
   expect(refused).toEqual([107, 207, 307, 407])
 })
 
-test('a store that refuses everything is not asked for each row', async () => {
+test('a store that fails every write is not retried row by row', async () => {
   class Broken extends ShortKeys {
     override write(): Promise<void> {
       this.refusals++
@@ -56,7 +59,7 @@ test('a store that refuses everything is not asked for each row', async () => {
   expect(storage.refusals).toBeLessThan(50)
 })
 
-test('a row that the engine takes has its hint there too, and so have the others', async () => {
+test("hints for long row keys fit within the engine's key limit", async () => {
   const storage = new ShortKeys()
   const hints = await Hints.open(storage, atOnce)
   const keys = [100, 200, LONGEST - 15, 5000].map((length) =>
@@ -74,7 +77,7 @@ test('a row that the engine takes has its hint there too, and so have the others
   expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
 })
 
-test('a damaged hint that no longer names its row is dropped, and leaves it to comparing', async () => {
+test('a corrupt hint whose row key is lost is dropped, and the replica is marked for repair', async () => {
   class Rotten extends ShortKeys {
     bad: Uint8Array | undefined
     override async *scan(
@@ -101,7 +104,7 @@ test('a damaged hint that no longer names its row is dropped, and leaves it to c
   expect(hints.getPending(idOf('n2'))).toEqual({ count: 1, more: 1000 })
 })
 
-test('a floor that was refused does not outlive the rows of its range, when it appears later', async () => {
+test('a purge watermark that persisted despite a write error is removed with its range', async () => {
   const disk = new Unsynced()
   const versions = new VersionedStore(disk)
   const span = getKeyspaceSpan(SHOP)
@@ -112,17 +115,18 @@ test('a floor that was refused does not outlive the rows of its range, when it a
     versions.bind([span], raiseWatermarksTo({ promise: 5000, floor: 5000 })),
   ).rejects.toThrow('space')
   await versions.boundsNow()
-  // There is room again, the movement was cancelled, and the range is deleted here: first its bounds, then its rows.
+  // Disk space is free again and the movement is cancelled, so the range is deleted: first its
+  // watermarks, then its rows.
   disk.isFull = false
   await versions.bind([span], () => NO_WATERMARKS)
   await versions.remove([row], () => true)
-  // The agent starts again, and the range comes back.
+  // The agent restarts and the range is streamed back.
   const next = new VersionedStore(disk)
   await next.mergeRun([row])
   expect(await disk.get(row.key)).toEqual(row.value)
 })
 
-test('hints that were refused, and appear later, are counted', async () => {
+test('hints that persisted despite a write error are counted', async () => {
   const disk = new Unsynced()
   const hints = await Hints.open(disk, atOnce)
   disk.isFull = true

@@ -1,6 +1,6 @@
 /**
- * Rows at QUORUM are an atomic register with many writers: each read and write takes effect at one moment while it is under
- * way, whatever the clocks show, also if coordinators and replicas start again.
+ * Checks that a row at QUORUM is a linearizable multi-writer register, under clock skew and
+ * restarts of coordinators and replicas.
  */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
@@ -9,19 +9,23 @@ import { founders, withKeyspace } from '../cluster/fixture.js'
 import { LooseCluster, type Told } from './loose-cluster.js'
 import type { RowTimestamp } from '../../src/rows/version.js'
 
-// Two of five keep no copy, and only coordinate.
+// With five nodes and three replicas, two nodes only coordinate.
 const { record } = withKeyspace(founders('n1', 'n2', 'n3', 'n4', 'n5'), 3)
 const RUNS = sample(3000, 150)
 
-/** The times that a value allows for: one operation with it had ended at `end`, and one began at `begin`. */
+/**
+ * Summarizes the operations on one version: the earliest completion (`end`) and the latest start
+ * (`begin`).
+ */
 interface Zone {
   end: number
   begin: number
 }
 
 /**
- * What is wrong with the answers; undefined: nothing. Every version has a stamp of its own, so those that have one stamp belong
- * together (Gibbons and Korach, "Testing shared memories", 1997): two groups must not each have to come before the other.
+ * Returns a linearizability violation, or undefined. Operations are grouped by their version's
+ * unique timestamp. The history is invalid if two groups must each precede the other (Gibbons and
+ * Korach, "Testing shared memories", 1997).
  */
 function problem(told: readonly Told[]): string | undefined {
   const zones = new Map<string, Zone>([['none', { end: -1, begin: -1 }]])
@@ -61,7 +65,7 @@ function run(seed: number, features: number): readonly Told[] {
   return cluster.told
 }
 
-test.each([3, 4])('at feature level %i', (features) => {
+test.each([3, 4])('random histories are linearizable at feature level %i', (features) => {
   let answered = 0
   for (let seed = 1; seed <= RUNS; seed++) {
     const told = run(seed, features)
@@ -72,7 +76,7 @@ test.each([3, 4])('at feature level %i', (features) => {
 })
 
 test.each([3, 4])(
-  'a write that is repeated later undoes nothing, at feature level %i',
+  'retrying a write with its original timestamp does not undo a later write at feature level %i',
   (features) => {
     const cluster = new LooseCluster(1, { ...record, features }, { loses: 2 ** 30 })
     const told = (put?: string, again?: RowTimestamp): Told => {
@@ -89,7 +93,7 @@ test.each([3, 4])(
   },
 )
 
-test('a value that comes back after another one is noticed', () => {
+test('the checker detects a stale read', () => {
   const one = { token: 0, put: 'a', from: 0, until: 1, stamp: '1' }
   const other = { token: 0, put: 'b', from: 2, until: 3, stamp: '2' }
   const read = { token: 0, got: 'a', from: 4, until: 5, stamp: '1' }

@@ -176,7 +176,8 @@ const ALL_SETUPS = (['lost', 'missed'] as const).flatMap((cause) =>
     [false, true].map((hasNeighbours): Setup => ({ cause, lacking, hasNeighbours })),
   ),
 )
-// The suite keeps both causes, both ways of comparing, and both roles of the lacking replica.
+// The quick run covers both causes, both comparison methods, and the lacking replica as leader and
+// as follower.
 const QUICK_SETUPS: Setup[] = [
   { cause: 'lost', lacking: 0, hasNeighbours: false },
   { cause: 'lost', lacking: 2, hasNeighbours: false },
@@ -185,7 +186,7 @@ const QUICK_SETUPS: Setup[] = [
 ]
 
 describe.each(sample(ALL_SETUPS, QUICK_SETUPS))(
-  'repair where replica $lacking has $cause a row (neighbours: $hasNeighbours)',
+  'repair when replica $lacking has $cause a row (neighbours: $hasNeighbours)',
   (setup) => {
     test('loses no row during any outage', async () => {
       // A shorter round would have skipped the steps that this model is about.

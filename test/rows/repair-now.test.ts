@@ -1,4 +1,7 @@
-/** Copies are compared before their turn by everybody who is there, and the others are named. */
+/**
+ * Tests on-demand repair: the request is forwarded to all nodes that store rows, and unreachable
+ * nodes are reported.
+ */
 import { expect, test } from '@jest/globals'
 import { RepairNow } from '../../src/rows/repair/repair-now.js'
 import { RpcError } from '../../src/base/rpc.js'
@@ -6,7 +9,7 @@ import { founders, idOf } from '../cluster/fixture.js'
 
 const { record } = founders('n1', 'n2', 'n3', 'n4')
 
-test('whoever is asked tells all others that keep rows', async () => {
+test('an on-demand repair starts on every reachable data node and lists the unreachable ones', async () => {
   const hastened: (readonly [string, string | undefined])[] = []
   const nodes = new Map<string, RepairNow>()
   const ask = (to: string, method: string, body: Uint8Array): Promise<Uint8Array> =>

@@ -1,4 +1,4 @@
-/** What one replica that refuses every round costs the others. */
+/** Tests how the repairer reacts to a failing replica, and when it splits repair segments. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
@@ -17,7 +17,10 @@ const START = 1e12
 const KEY = Uint8Array.of(1)
 const OUTLINE = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
 
-/** The pieces of n1 after some minutes in which n3 answers so. */
+/**
+ * Runs n1's repairer for some minutes of virtual time and returns its number of segments. The
+ * callback `n3` delays or fails that replica's responses.
+ */
 async function piecesAfter(
   minutes: number,
   n3: (time: VirtualTime, question: RepairRoundRequest) => Promise<void>,
@@ -27,7 +30,7 @@ async function piecesAfter(
 ): Promise<number> {
   const time = new VirtualTime()
   const record = { ...shop.record, features: 2 }
-  // The replica that is left lacks a row.
+  // If `isLacking` is set, n3 lacks one row.
   const sketchesOf = (to: string) =>
     isLacking ? [to === idOf('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }] : []
   const answer = ({ request, to }: RepairRoundRequest): RepairResponse => {
@@ -67,20 +70,20 @@ async function piecesAfter(
   return repairer.segments.length
 }
 
-test('a replica that refuses at once, as with a full disk, has no piece halved', async () => {
+test('segments are not split if a replica fails immediately, as with a full disk', async () => {
   const whole = await piecesAfter(1, () => Promise.resolve())
   const refused = await piecesAfter(1, () => Promise.reject(new Error('the disk is full')))
   expect(refused).toBe(whole)
 })
 
-test('nor has one whose disk takes promises, and no rows', async () => {
+test('segments are not split if a replica accepts the write barrier but rejects rows', async () => {
   const whole = await piecesAfter(0.1, () => Promise.resolve())
   const n3 = (_: VirtualTime, { request }: RepairRoundRequest): Promise<void> =>
     request.kind === 'give' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
   expect(await piecesAfter(0.2, n3, undefined, undefined, true)).toBe(whole)
 })
 
-test('pieces that a replica cannot read in time are halved', async () => {
+test('segments are split if a replica times out reading them', async () => {
   const whole = await piecesAfter(1, () => Promise.resolve())
   const slow = await piecesAfter(30, async (time) => {
     await time.clock().sleep(120_000)
@@ -89,19 +92,19 @@ test('pieces that a replica cannot read in time are halved', async () => {
   expect(slow).toBeGreaterThan(whole)
 })
 
-test('a replica that missed rows without hints until its return is proved in minutes, and then left alone', async () => {
+test('a returning replica that missed unhinted writes is repaired within minutes, and rounds then stop', async () => {
   const promises: number[] = []
   const n3 = (_: VirtualTime, { promise }: RepairRoundRequest): Promise<void> => {
     promises.push(promise)
     return Promise.resolve()
   }
-  // The rounds at its return prove only what is older than a minute.
+  // Rounds started at the replica's return cover only writes older than a minute.
   await piecesAfter(10, n3, () => promises.every((promise) => promise < START))
   expect(Math.max(...promises)).toBeGreaterThan(START)
   expect(Math.max(...promises)).toBeLessThan(START + 180_000)
 })
 
-test('pieces whose outlines fit into no answer are halved, also while another replica is away', async () => {
+test('segments whose outlines exceed the response size are split, even while another replica is down', async () => {
   const whole = await piecesAfter(0.1, () => Promise.resolve())
   const n3 = (_: VirtualTime, { request }: RepairRoundRequest): Promise<void> =>
     request.kind === 'outline' ? Promise.reject(new Error('too long')) : Promise.resolve()

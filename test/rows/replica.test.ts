@@ -1,4 +1,7 @@
-/** A replica told what arrives: it waits for records, and asks the fence before and after. */
+/**
+ * Tests the replica state machine: it defers requests from newer epochs, and checks the epoch fence
+ * before and after each write.
+ */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { Replica, type ReplicaEffect } from '../../src/rows/requests/replica.js'
@@ -32,7 +35,7 @@ function answers(effects: readonly ReplicaEffect<string>[]): unknown[] {
   return effects.flatMap((effect) => (effect.kind === 'reply' ? [[effect.to, effect.answer]] : []))
 }
 
-test('a write is acknowledged when it is on the disk', () => {
+test('a write is acknowledged once it is on disk', () => {
   const { replica } = begin([old])
   const asked = replica.handleRequest('c', write(old.epoch), 0)
   expect(asked).toMatchObject([{ kind: 'write', ticket: 1, entry }])
@@ -40,7 +43,7 @@ test('a write is acknowledged when it is on the disk', () => {
   expect(replica.onWriteDone(1, { kind: 'written' })).toEqual([])
 })
 
-test('a write whose range changed on its way to the disk is not acknowledged', () => {
+test('a write is not acknowledged if its range changed during the disk write', () => {
   const { standing, replica } = begin([old])
   replica.handleRequest('c', write(old.epoch), 0)
   standing.history = [old, prepared]
@@ -49,7 +52,7 @@ test('a write whose range changed on its way to the disk is not acknowledged', (
   expect(answers(replica.handleRequest('d', write(old.epoch), 0))).toEqual([['d', stale]])
 })
 
-test('nor is one whose coordinator was banned on its way to the disk', () => {
+test('a write is not acknowledged if its coordinator was banned during the disk write', () => {
   const cancel = { kind: 'cancel', move: prepared.moves[0]?.id ?? '' } as const
   const undone = after(after(first, [replace]), [cancel]).record
   expect(undone.banned.map(({ hostId }) => hostId)).toEqual([idOf('n4')])
@@ -60,7 +63,7 @@ test('nor is one whose coordinator was banned on its way to the disk', () => {
   expect(answers(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', refused]])
 })
 
-test('a request of a later record waits for it', () => {
+test('a request from a newer epoch waits for that ring record', () => {
   const { standing, replica } = begin([old])
   expect(replica.handleRequest('c', write(prepared.epoch), 0)).toEqual([
     { kind: 'behind', epoch: prepared.epoch, by: idOf('n2') },
@@ -71,7 +74,7 @@ test('a request of a later record waits for it', () => {
   expect(replica.hasHeldRequests).toBe(false)
 })
 
-test('it does not wait for ever', () => {
+test('a request that waits for a ring record is rejected after a timeout', () => {
   const { replica } = begin([old])
   replica.handleRequest('c', write(prepared.epoch), 0)
   const due = replica.wakeAt
@@ -82,7 +85,7 @@ test('it does not wait for ever', () => {
   expect(replica.wakeAt).toBe(Infinity)
 })
 
-test('a disk that may be an old copy takes a write, and answers once it is known to be the latest', () => {
+test('a replica with a possibly stale disk stores a write, but acknowledges only once the disk is trusted', () => {
   const { standing, replica } = begin([old], false)
   expect(replica.handleRequest('c', write(old.epoch), 0)).toMatchObject([
     { kind: 'write', ticket: 1 },
@@ -94,7 +97,7 @@ test('a disk that may be an old copy takes a write, and answers once it is known
   expect(answers(replica.onWriteDone(2, { kind: 'written' }))).toEqual([['c', { kind: 'written' }]])
 })
 
-test('a read gives what is stored, also that there is nothing, and a failing disk is no answer', () => {
+test('a read returns the stored value or null, and is rejected on a disk error', () => {
   const { replica } = begin([old])
   const read: ReplicaRowRequest = { ...write(old.epoch), ask: { kind: 'read', key } }
   for (const caller of ['a', 'b', 'c', 'd']) replica.handleRequest(caller, read, 0)

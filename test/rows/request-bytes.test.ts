@@ -1,4 +1,4 @@
-/** Requests and replies survive the wire, and junk is nothing. */
+/** Tests the encoding of replica requests and replies. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import type {
@@ -53,7 +53,7 @@ const answer: fc.Arbitrary<ReplicaResponse> = fc.oneof(
 )
 const reply: fc.Arbitrary<ReplicaReply> = fc.record({ answer, moment })
 
-test('what was written is read', () => {
+test('requests and replies round-trip', () => {
   fc.assert(
     fc.property(request, (made) =>
       expect(decodeReplicaRequest(encodeReplicaRequest(made))).toEqual(made),
@@ -66,7 +66,7 @@ test('what was written is read', () => {
   )
 })
 
-test('junk is undefined, and nothing throws', () => {
+test('random bytes never throw, and truncated or padded requests decode to undefined', () => {
   fc.assert(
     fc.property(bytes, (junk) => {
       decodeReplicaRequest(junk)

@@ -1,4 +1,7 @@
-/** After a round its replicas are equal, and no row went where it was already. */
+/**
+ * Tests repair rounds: replicas are equal afterwards, and rows are sent only to replicas that lack
+ * them.
+ */
 import { expect, jest, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -31,11 +34,11 @@ const NOW = 1_000_000
 class Replica {
   storage = new MemoryStorage()
   versions = new VersionedStore(this.storage)
-  /** It has said that its store is an earlier copy of itself. */
+  /** Set when the replica detects that its store was restored from an older backup. */
   isEarlier = false
   life = 1
   time = NOW
-  /** Rows that came in by a round. */
+  /** Number of rows received through repair. */
   given = 0
   pace = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
 
@@ -51,7 +54,7 @@ class Replica {
     }).handleRequest(question)
   }
 
-  /** Its disk as it is now; calling what is returned brings it back. */
+  /** Backs up the disk. The returned function restarts the replica from that backup. */
   async copied(): Promise<() => Promise<void>> {
     const entries: Entry[] = []
     for await (const batch of this.storage.scan({ from: new Uint8Array(), to: null }))
@@ -77,7 +80,7 @@ const record = { ...shop, features: 2 }
 const [keyspace] = record.keyspaces
 const label = getKeyspaceLabel(assertDefined(keyspace, 'a keyspace'))
 
-/** All rows as one piece: three nodes keep three copies. */
+/** A single segment can cover the whole ring, because all three nodes replicate every key. */
 const RING_END = { hi: 0x7fffffff, lo: 0xffffffff }
 const WHOLE: RepairSegment = {
   keyspace: label,
@@ -157,7 +160,7 @@ test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i',
   const [first, ...others] = await Promise.all([...replicas.values()].map((each) => each.rows()))
   expect(first).toHaveLength(ROWS)
   for (const other of others) expect(other).toEqual(first)
-  // A row that all three lack the last write of is equal as it is.
+  // If all three replicas missed a row's last write, they are equal and nothing is sent.
   const given = [...replicas.values()].reduce((sum, each) => sum + each.given, 0)
   expect(given).toBeLessThanOrEqual(lacking)
   expect(given).toBeGreaterThan(lacking - 9)
@@ -170,7 +173,7 @@ test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i',
     for (const span of spans) expect((await versions.boundsNow()).least(span).floor).toBe(NOW)
 })
 
-test('the floor stays where a replica is away, and the others are equal all the same', async () => {
+test('with one replica down, the others converge but the purge watermark does not rise', async () => {
   const replicas = cluster()
   const [one, two, three] = [...replicas.values()]
   await one?.versions.put(row(1, 5, 'a'))
@@ -188,7 +191,7 @@ test('the floor stays where a replica is away, and the others are equal all the 
   expect(await three?.rows()).toEqual([])
 })
 
-test('whoever restarts amid a round is out of it', async () => {
+test('a replica that restarts during a round does not raise its purge watermark', async () => {
   const replicas = cluster()
   const other = assertDefined(replicas.get(idOf('n2')), 'n2')
   const [piece] = computeRepairSegments(record, idOf('n1'), 1)
@@ -198,13 +201,13 @@ test('whoever restarts amid a round is out of it', async () => {
       return true
     },
   })
-  // Equal as they were, nobody had to be asked again but to raise the floor.
+  // The replicas were equal, so the only later request was to raise the purge watermark.
   expect(result.equal).toBe(true)
   const [span] = getRangeSpans(label, assertDefined(piece, 'a piece').range)
   expect((await other.versions.boundsNow()).least(assertDefined(span, 'a span')).floor).toBe(0)
 })
 
-test('few scattered rows take few bytes, whoever lacks them', async () => {
+test('repairing a few scattered rows transfers few bytes, whichever replica lacks them', async () => {
   const [count, size] = [10_000, 200]
   const written = Array.from({ length: count }, (_, key) => row(key, 2, 'n'.repeat(size)))
   const missed = Array.from({ length: count / 100 }, (_, key) => row(key, 1, 'o'.repeat(size)))
@@ -220,7 +223,7 @@ test('few scattered rows take few bytes, whoever lacks them', async () => {
   }
 })
 
-test('whoever lost a row is given it again, and what an old disk brings goes', async () => {
+test('repair restores a row lost by one replica, and deletes a row resurrected by a stale disk', async () => {
   const replicas = cluster()
   const [piece] = computeRepairSegments(record, idOf('n1'), 1).filter(({ range }) => {
     return rangeContains(range, assertDefined(decodeRowToken(row(1, 5, '').key), 'a token'))
@@ -234,7 +237,8 @@ test('whoever lost a row is given it again, and what an old disk brings goes', a
   expect(await round()).toMatchObject({ equal: false })
   expect(await round()).toMatchObject({ equal: true, given: 1 })
   for (const each of all) expect(await each.rows()).toHaveLength(1)
-  // A mark that all had, and forgot, had deleted it before.
+  // Simulate a deletion whose tombstone was purged everywhere, with one stale disk still holding
+  // the row.
   for (const { storage } of all.slice(1))
     await storage.write([{ key: row(1, 5, '').key, value: null }])
   expect(await round()).toMatchObject({ equal: false })
@@ -242,7 +246,7 @@ test('whoever lost a row is given it again, and what an old disk brings goes', a
   for (const each of all) expect(await each.rows()).toEqual([])
 })
 
-test('only a replica with an earlier copy of its disk says so, and is given what that lacks', async () => {
+test('only a replica restored from an old backup reports a stale disk, and it receives the missing rows', async () => {
   const replicas = cluster()
   const all = [...replicas.values()]
   const [, other] = all
@@ -256,7 +260,7 @@ test('only a replica with an earlier copy of its disk says so, and is given what
   await rounds(NOW, 0)
   const old = await assertDefined(other, 'n2').copied()
   for (const { versions } of all) await versions.put(row(1, NOW + 1, 'new'), 'client')
-  // A restart is no earlier copy, nor is a disk that knows of no promise.
+  // Neither a plain restart nor a disk without any write barrier counts as a stale disk.
   await assertDefined(other, 'n2')
     .copied()
     .then((restart) => restart())
@@ -269,7 +273,7 @@ test('only a replica with an earlier copy of its disk says so, and is given what
   expect(await other?.rows()).toHaveLength(1)
 })
 
-test('while a replica is away nobody knows which of the others is right', async () => {
+test('a disputed row is neither restored nor deleted while the third replica is down', async () => {
   const replicas = cluster()
   const all = [...replicas.values()]
   for (const { versions } of all) await versions.put(row(1, 5, 'kept'))
@@ -284,7 +288,7 @@ test('while a replica is away nobody knows which of the others is right', async 
   expect(await all[1]?.rows()).toEqual([])
 })
 
-test('nobody promises what lies ahead of its clock', async () => {
+test('a replica rejects a write barrier that is ahead of its clock', async () => {
   const replicas = cluster()
   assertDefined(replicas.get(idOf('n2')), 'n2').time = NOW - 60_001
   const [piece] = computeRepairSegments(record, idOf('n1'), 1)
@@ -293,7 +297,7 @@ test('nobody promises what lies ahead of its clock', async () => {
   expect(compared).toHaveLength(2)
 })
 
-test('the floor stays while somebody may hold rows that it does not keep', async () => {
+test('the purge watermark does not rise while a former owner may still hold rows', async () => {
   const replicas = cluster()
   for (const piece of computeRepairSegments(record, idOf('n1'), 1)) {
     const result = await runRound(replicas, piece, { mayRaise: false })
@@ -307,7 +311,7 @@ test('the floor stays while somebody may hold rows that it does not keep', async
       expect((await versions.boundsNow()).least(span)).toEqual({ promise: NOW, floor: 0 })
 })
 
-test('a replica has promised before it looks at what it has', async () => {
+test('a replica persists its write barrier before scanning its rows', async () => {
   const done: string[] = []
   class Watched extends MemoryStorage {
     override async write(...what: Parameters<MemoryStorage['write']>): Promise<void> {
@@ -332,7 +336,7 @@ test('a replica has promised before it looks at what it has', async () => {
   expect(done.slice(0, 2)).toEqual(['promised', 'looked'])
 })
 
-test('a row that is stamped far in the future is given to a replica that lacks it', async () => {
+test('a row with a timestamp far in the future is sent to a replica that lacks it', async () => {
   const replicas = cluster()
   const [first, ...others] = replicas.values()
   for (const { versions } of replicas.values()) await versions.put(row(1, 1000, 'old'))
@@ -343,7 +347,7 @@ test('a row that is stamped far in the future is given to a replica that lacks i
   expect(await first?.rows()).toEqual(await others[0]?.rows())
 })
 
-test('keys count for the pace as values do', async () => {
+test('the rate limiter counts key bytes as well as value bytes', async () => {
   const replicas = cluster()
   const { storage, pace } = assertDefined(replicas.get(idOf('n1')), 'a replica')
   const take = jest.spyOn(pace, 'acquire')
@@ -353,7 +357,7 @@ test('keys count for the pace as values do', async () => {
   expect(take).toHaveBeenNthCalledWith(1, key.length + value.length)
 })
 
-test('a replica gets a row that another one overwrites during the round, and a third still has', async () => {
+test('a replica receives a missing row even if the leader overwrites it during the round', async () => {
   const replicas = cluster()
   const leader = assertDefined(replicas.get(idOf('n1')), 'n1')
   const lacking = assertDefined(replicas.get(idOf('n3')), 'n3')
@@ -375,7 +379,7 @@ test('a replica gets a row that another one overwrites during the round, and a t
   expect(await lacking.storage.get(acknowledged.key)).toEqual(acknowledged.value)
 })
 
-test('a round deletes no row that most replicas have, though one of them alone was shown a token', async () => {
+test('a round keeps a row that a majority has, even if only one of them stored a fencing token', async () => {
   const replicas = cluster()
   const kept = row(1, 5, 'kept')
   for (const { versions } of replicas.values()) await versions.put(kept)
@@ -390,7 +394,7 @@ test('a round deletes no row that most replicas have, though one of them alone w
   }
 })
 
-test('a round deletes no row that one replica has lost while another one overwrites it', async () => {
+test('a round keeps a row that one replica has lost while another has overwritten it', async () => {
   const replicas = cluster()
   const named = (name: string) => assertDefined(replicas.get(idOf(name)), 'a replica')
   const [kept, halfDone] = [row(1, 5, 'kept'), row(1, NOW + 1, 'half done')]
@@ -406,18 +410,21 @@ test('a round deletes no row that one replica has lost while another one overwri
 })
 
 test.each([
-  ['does not answer', 1, false],
-  ['needs two answers for its rows', 300_000, true],
-])('nor where the one that overwrites %s', async (_, size, isHeard) => {
-  const replicas = cluster()
-  const named = (name: string) => assertDefined(replicas.get(idOf(name)), 'a replica')
-  const kept = [1, 2].map((key) => row(key, 5, 'kept'))
-  for (const { versions } of replicas.values()) for (const each of kept) await versions.put(each)
-  await runRound(replicas, WHOLE)
-  await named('n1').storage.write(kept.map(({ key }) => ({ key, value: null })))
-  for (const key of [1, 2]) await named('n3').versions.put(row(key, NOW + 1, 'x'.repeat(size)))
-  await runRound(replicas, WHOLE, {
-    answers: ({ to, request }) => isHeard || to !== idOf('n3') || request.kind !== 'fetch',
-  })
-  for (const { key, value } of kept) expect(await named('n2').storage.get(key)).toEqual(value)
-})
+  ['does not respond', 1, false],
+  ['needs two responses to send them', 300_000, true],
+])(
+  'a round keeps rows lost by one replica if the replica that overwrote them %s',
+  async (_, size, isHeard) => {
+    const replicas = cluster()
+    const named = (name: string) => assertDefined(replicas.get(idOf(name)), 'a replica')
+    const kept = [1, 2].map((key) => row(key, 5, 'kept'))
+    for (const { versions } of replicas.values()) for (const each of kept) await versions.put(each)
+    await runRound(replicas, WHOLE)
+    await named('n1').storage.write(kept.map(({ key }) => ({ key, value: null })))
+    for (const key of [1, 2]) await named('n3').versions.put(row(key, NOW + 1, 'x'.repeat(size)))
+    await runRound(replicas, WHOLE, {
+      answers: ({ to, request }) => isHeard || to !== idOf('n3') || request.kind !== 'fetch',
+    })
+    for (const { key, value } of kept) expect(await named('n2').storage.get(key)).toEqual(value)
+  },
+)

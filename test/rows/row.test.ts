@@ -1,4 +1,4 @@
-/** Rows as bytes: their order in a store, and merging, held against the plain rule. */
+/** Tests the binary encoding of rows, the order of storage keys, and version merging. */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -32,7 +32,7 @@ const anyRow: fc.Arbitrary<Row> = fc.record({
   stamp: anyStamp,
 })
 
-test('a row is read back as it was written', () => {
+test('a row round-trips through its encoding', () => {
   fc.assert(
     fc.property(anyRow, (row) => {
       const entry = encodeRowEntry(row)
@@ -42,7 +42,7 @@ test('a row is read back as it was written', () => {
   )
 })
 
-test('bytes that are no row are told from one', () => {
+test('malformed rows decode to undefined without throwing', () => {
   const entry = encodeRowEntry({
     keyspace: 'shop',
     key: Uint8Array.of(1),
@@ -61,7 +61,7 @@ test('bytes that are no row are told from one', () => {
   )
 })
 
-test('storage keys are in the order of keyspace, token and key', () => {
+test('storage keys sort by keyspace, then token, then key', () => {
   const id = fc.tuple(anyKeyspace, anyBytes)
   fc.assert(
     fc.property(id, id, ([space, key], [other, otherKey]) => {
@@ -75,7 +75,7 @@ test('storage keys are in the order of keyspace, token and key', () => {
   )
 })
 
-test('a row lies in one of the spans of a range exactly when its token lies in the range', () => {
+test("a range's key spans contain a row exactly if the range contains its token", () => {
   const least = token(-(2n ** 63n))
   const most = token(2n ** 63n - 1n)
   const edge = fc.oneof(anyToken, fc.constantFrom(least, most), anyBytes.map(tokenOf))
@@ -97,7 +97,7 @@ test('a row lies in one of the spans of a range exactly when its token lies in t
   )
 })
 
-test('the newer of two versions is that of the higher time, counter, then host id', () => {
+test('versions are ordered by time, then counter, then host ID', () => {
   fc.assert(
     fc.property(anyRow, anyRow, (a, b) => {
       const order =

@@ -1,4 +1,7 @@
-/** Which rows a snapshot has: all that a majority acknowledged, and none that all knew to be deleted. */
+/**
+ * Tests which rows a snapshot contains: every row that a majority acknowledged, and none whose
+ * deletion was fully repaired.
+ */
 import { expect, jest, test } from '@jest/globals'
 import { serveSnapshot } from '../../src/agent/api/snapshot.js'
 import { deferred } from '../../src/agent/system/deferred.js'
@@ -31,7 +34,10 @@ function row(key: string, millis = 1000): Entry {
   return encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('x'), stamp })
 }
 
-/** Of one row only the key can be read, and nobody can mend it now. Rows are read as they are when their turn comes. */
+/**
+ * A store in which one row can be made corrupt, with no repair available. Scans read each row
+ * lazily, so they see concurrent changes.
+ */
 class Rotten extends MemoryStorage {
   readonly versions: VersionedStore = new VersionedStore(this)
   bad: Uint8Array | undefined
@@ -50,7 +56,10 @@ class Rotten extends MemoryStorage {
   }
 }
 
-/** All three nodes are up; the first is asked. @param released whether the others are of a released build */
+/**
+ * Creates the snapshot service of the first of three live nodes.
+ * @param released whether requests use the format of a released build
+ */
 function snapshotsOf(stores: readonly Rotten[], released = false): Snapshots {
   const of = (self: string, rpc: Rpc): Snapshots => {
     const node = {
@@ -74,10 +83,10 @@ function snapshotsOf(stores: readonly Rotten[], released = false): Snapshots {
   return of(assertDefined(ids[0], 'a node'), rpc)
 }
 
-/** The question of a released build. */
+/** Encodes a snapshot request as a released build sends it. */
 const askedOf = (of: string): Uint8Array => encodeAddressedRequest({ of, body: new Uint8Array() })
 
-/** The keys of the saved rows in order, and the lines behind them. */
+/** Returns the snapshot's sorted row keys, concatenated, and its trailer lines. */
 async function saved(
   stores: readonly Rotten[],
   partial = false,
@@ -100,7 +109,7 @@ async function threeOf(names: string): Promise<[Rotten, Rotten, Rotten]> {
   return stores
 }
 
-test('a row that one node cannot read is saved from the others', async () => {
+test('a row that is corrupt on one node is saved from the other replicas', async () => {
   const stores = await threeOf('abcd')
   stores[2].bad = row('b').key
   expect(await saved(stores)).toEqual(['abcd', '{"rows":4}'])
@@ -110,7 +119,7 @@ test('a row that one node cannot read is saved from the others', async () => {
   expect(await saved(stores)).toEqual(['abcd', '{"rows":4}'])
 })
 
-test('where too few can read a row, only --partial saves the others', async () => {
+test('if a row is corrupt on a majority, the snapshot fails unless it is partial', async () => {
   const stores = await threeOf('abcd')
   stores[0].bad = stores[2].bad = row('b').key
   const [, end] = await saved(stores)
@@ -121,7 +130,7 @@ test('where too few can read a row, only --partial saves the others', async () =
   expect(await saved(stores, true)).toEqual(['acd', '{"rows":3}\n{"short":["shop"]}'])
 })
 
-test('a row that was deleted, as all know, is not saved from an earlier copy of a disk', async () => {
+test('a purged row on a stale disk is not saved', async () => {
   const stores = await threeOf('ab')
   for (const store of stores.slice(0, 2)) {
     await store.versions.bind(
@@ -130,15 +139,16 @@ test('a row that was deleted, as all know, is not saved from an earlier copy of 
     )
     await store.write([{ key: row('a').key, value: null }])
   }
-  // The third came back as it was. What was written above the floor may have missed two replicas.
+  // The third store is a stale disk. Row c is above the purge watermark, so the other two may
+  // simply have missed it.
   await stores[2].write([row('c', 6000)])
   expect(await saved(stores)).toEqual(['bc', '{"rows":2}'])
-  // Most replicas have it: the second has lost it.
+  // A majority now has row a, so the second store must have lost it.
   await stores[0].write([row('a')])
   expect(await saved(stores)).toEqual(['abc', '{"rows":3}'])
 })
 
-test('rows that two nodes give away while they are read are not taken for deleted', async () => {
+test('rows that two nodes drop during the scan are not treated as deleted', async () => {
   const stores = await threeOf('abcdefgh')
   for (const store of stores.slice(0, 2)) {
     const { versions } = store
@@ -152,7 +162,7 @@ test('rows that two nodes give away while they are read are not taken for delete
   expect(await saved(stores)).toEqual(['abcdefgh', '{"rows":8}'])
 })
 
-test('an agent of a released build gets rows alone, and gives them', async () => {
+test('snapshots work in both directions with agents of a released build', async () => {
   const stores = await threeOf('ab')
   const asked = askedOf(assertDefined(ids[0], 'a node'))
   const found: string[] = []
@@ -167,7 +177,7 @@ test('an agent of a released build gets rows alone, and gives them', async () =>
   expect(await saved(stores, false, snapshotsOf(stores, true))).toEqual(['abc', '{"rows":3}'])
 })
 
-test('rows that have moved away stay until the snapshot has them, for an engine reads no single moment', async () => {
+test('cleanup of moved rows waits for a running snapshot', async () => {
   const [storage] = await threeOf('abcdefgh')
   const node = { records: [sealed], trusted: true, isPresent: () => true, time: () => 0 }
   const self = idOf('n1')
@@ -182,7 +192,7 @@ test('rows that have moved away stay until the snapshot has them, for an engine 
     isSnapshotActive: () => snapshots.isBeingRead,
   })
   const { epoch } = sealed.record
-  // The new owner was read before it had any row.
+  // The range moves to n2, which the snapshot read before it had any rows.
   const range = { left: MIN_TOKEN, right: MIN_TOKEN }
   const spares = [{ keyspace: SHOP, range, owners: [idOf('n2')] }]
   const found: Entry[] = []
@@ -196,7 +206,7 @@ test('rows that have moved away stay until the snapshot has them, for an engine 
   expect(cleaner.counts.dropped).toBe(8)
 })
 
-test('an agent that reads only deleted rows for minutes is not silent', async () => {
+test('the snapshot stream sends keepalives while it scans only tombstones', async () => {
   const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
   const stores = await threeOf('')
   const marks = Array.from({ length: 40 }, (_, i) =>
@@ -221,7 +231,7 @@ test('an agent that reads only deleted rows for minutes is not silent', async ()
   expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([{}, { rows: 0 }])
 })
 
-test('nor is one that finds no row to save for minutes', async () => {
+test('the snapshot stream sends keepalives while it waits for the next row', async () => {
   const late = deferred<undefined>()
   const snapshots = {
     holders: () => ({ there: [], away: [], short: [] }),

@@ -1,4 +1,7 @@
-/** Who compares a piece: its first replica that is there, or whoever learns that one of them is wrong. */
+/**
+ * Tests the repair schedule. A segment is repaired by its first live replica, or by any replica
+ * that detects a mismatch.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { REPAIR_INTERVAL_MS, RepairSchedule } from '../../src/rows/repair/schedule.js'
@@ -10,7 +13,7 @@ const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 3)
 const MINUTE = 60_000
 const WHOLE = { allParticipated: true, isEqual: true, awaitsCleanup: false }
 
-test('whoever learns of a dispute leads rounds until the replicas are equal', () => {
+test('a replica that detects a mismatch leads rounds until the replicas are equal', () => {
   const self = idOf('n2')
   const rota = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
   rota.updateRing(record, 1, 0)
@@ -34,7 +37,7 @@ test('whoever learns of a dispute leads rounds until the replicas are equal', ()
   expect(rota.next(2 * MINUTE)).toBeUndefined()
 })
 
-test('what was equal while rows of others were left is compared once more when they are gone', () => {
+test("a segment blocked by a former owner's rows is repaired again after their cleanup", () => {
   const self = idOf('n1')
   const rota = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
   rota.updateRing(record, 1, 0)
@@ -46,7 +49,7 @@ test('what was equal while rows of others were left is compared once more when t
   expect([rota.awaitsCleanup, rota.next(MINUTE)]).toEqual([false, first])
 })
 
-test('whoever comes back while a piece is compared has it compared again', () => {
+test('a segment is repaired again if a replica returns during its round', () => {
   const rota = new RepairSchedule({
     self: idOf('n1'),
     isPresent: () => true,
@@ -61,7 +64,7 @@ test('whoever comes back while a piece is compared has it compared again', () =>
   expect(rota.next(0)).not.toBe(piece)
 })
 
-test('a clock that was a year ahead puts off no round once it is set back', () => {
+test('rounds are not postponed after a clock that was a year ahead is corrected', () => {
   const YEAR = 365 * 24 * 60 * MINUTE
   let floor = 0
   const rota = new RepairSchedule({
@@ -87,7 +90,7 @@ test('a clock that was a year ahead puts off no round once it is set back', () =
   ]).toEqual([0, 0, count, 0])
 })
 
-test('a clock that is two minutes behind does not have a node repeat the rounds of another', () => {
+test("a node with a slow clock does not repeat another node's rounds", () => {
   const now = 10 * REPAIR_INTERVAL_MS
   let floor = 0
   const rota = new RepairSchedule({
@@ -106,7 +109,7 @@ test('a clock that is two minutes behind does not have a node repeat the rounds 
 test.each([
   [1, 8],
   [16, 12],
-])('in a store that has grown %i times, a piece that fails is halved %i times', (size, times) => {
+])('at store size %i, a failing segment is split %i times', (size, times) => {
   const rota = new RepairSchedule({
     self: idOf('n1'),
     isPresent: () => true,
@@ -120,8 +123,8 @@ test.each([
   expect(rota.segments.length - before).toBe(times)
 })
 
-test('a range between tokens that are neighbours is not halved into the whole ring', () => {
-  // Where the best place for a token is taken, the planner gives it the next one.
+test('splitting a range between adjacent tokens does not wrap around the ring', () => {
+  // The planner produces adjacent tokens when the best position is already taken.
   const [first, second, third] = record.members
   const tokens = [nextToken(assertDefined(first?.tokens[0], 'a token'))]
   const members = [first, second && { ...second, tokens }, third].flatMap((each) => each ?? [])

@@ -1,4 +1,7 @@
-/** A sketch counts each row in the part in which its token lies, however wide the parts are. */
+/**
+ * Checks that a sketch counts each row in the subrange that contains its token, for ranges of any
+ * width.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
@@ -13,7 +16,7 @@ const PARTS = 256
 const LAST: Token = { hi: 0x7fffffff, lo: 0xffffffff }
 const KEYSPACE = 'shop'
 
-/** A row at this token, whatever its key hashes to. */
+/** Creates a row with the given token, overriding the hash of its key. */
 function rowAt(token: Token): Entry {
   const hostId = '00000000-0000-4000-8000-000000000001'
   const stamp = { millis: 1, counter: 0, hostId }
@@ -26,7 +29,7 @@ function rowAt(token: Token): Entry {
   return { key, value: entry.value }
 }
 
-/** How many of the rows lie in each part; of parts that hold nothing both ends are the same. */
+/** Reference count of rows per subrange. A subrange with equal ends is empty. */
 function counted(range: Range, tokens: readonly Token[]): number[] {
   const parts = Array.from({ length: PARTS }, (_, part) => getSubrange(range, PARTS, part))
   const counts = parts.map(() => 0)
@@ -39,16 +42,22 @@ function counted(range: Range, tokens: readonly Token[]): number[] {
   return counts
 }
 
-test.each([1, 0.4, 2 ** -20, 2 ** -50, 2 ** -56, 2 ** -62])('of a range of %d', (share) => {
-  const random = Random.from(Math.round(1 / share))
-  for (let run = 0; run < 20; run++) {
-    const left = share === 1 ? LAST : { hi: random.int(2 ** 28) - 2 ** 28, lo: random.bits() >>> 0 }
-    const range = { left, right: share === 1 ? LAST : offsetToken(left, share) }
-    const tokens = Array.from({ length: 40 }, () => offsetToken(left, random.between(0, share)))
-    const rows = [...tokens, range.right].filter((token) => !sameToken(token, left) || share === 1)
-    rows.sort(compareTokens)
-    const sketcher = new Sketcher(range, PARTS, { upTo: 2, floor: 0 })
-    for (const token of rows) sketcher.add(rowAt(token))
-    expect(sketcher.finish().map(({ entries }) => entries)).toEqual(counted(range, rows))
-  }
-})
+test.each([1, 0.4, 2 ** -20, 2 ** -50, 2 ** -56, 2 ** -62])(
+  'a sketch assigns rows to the right subranges of a range covering %d of the ring',
+  (share) => {
+    const random = Random.from(Math.round(1 / share))
+    for (let run = 0; run < 20; run++) {
+      const left =
+        share === 1 ? LAST : { hi: random.int(2 ** 28) - 2 ** 28, lo: random.bits() >>> 0 }
+      const range = { left, right: share === 1 ? LAST : offsetToken(left, share) }
+      const tokens = Array.from({ length: 40 }, () => offsetToken(left, random.between(0, share)))
+      const rows = [...tokens, range.right].filter(
+        (token) => !sameToken(token, left) || share === 1,
+      )
+      rows.sort(compareTokens)
+      const sketcher = new Sketcher(range, PARTS, { upTo: 2, floor: 0 })
+      for (const token of rows) sketcher.add(rowAt(token))
+      expect(sketcher.finish().map(({ entries }) => entries)).toEqual(counted(range, rows))
+    }
+  },
+)

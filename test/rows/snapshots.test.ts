@@ -1,4 +1,4 @@
-/** Whose rows make up a snapshot of the cluster. */
+/** Tests which nodes a cluster snapshot reads from. */
 import { expect, test } from '@jest/globals'
 import { Snapshots } from '../../src/rows/copying/snapshots.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
@@ -17,7 +17,7 @@ const NOBODY: Rpc = {
   close: () => Promise.resolve(),
 }
 
-test('a node whose disk may be an old copy gives its rows only where some may be missing', () => {
+test('a node with a possibly stale disk is read only for a partial snapshot', () => {
   const sealed = withKeyspace(founders('n1', 'n2', 'n3'))
   const ids = ['n1', 'n2', 'n3'].map(idOf)
   const [self = '', ...others] = ids

@@ -1,4 +1,7 @@
-/** A write is stamped later than what a majority of the replicas have taken, and keeps that stamp. */
+/**
+ * Tests the steps of a write. Its timestamp must exceed those accepted by a majority of replicas,
+ * and must not change once a replica may have stored it.
+ */
 import { expect, test } from '@jest/globals'
 import { MAX_CLOCK_AHEAD_MS, type HlcTime } from '../../src/rows/hybrid-clock.js'
 import type { ReplicaOperation, RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
@@ -23,7 +26,10 @@ function row(stamp: RowTimestamp): Entry {
   return encodeRowEntry({ keyspace: 'shop', key: bytes, value: bytes, stamp })
 }
 
-/** Stamps one after the moment, and notes which moments it was given. */
+/**
+ * Creates a timestamp source that returns the successor of each lower bound, and records those
+ * bounds in `given`.
+ */
 function stamps(given: HlcTime[] = []): TimestampSource {
   return {
     timestampWrite: (after, isOfRow) => {
@@ -35,7 +41,10 @@ function stamps(given: HlcTime[] = []): TimestampSource {
   }
 }
 
-/** Tells a request the outcomes of its steps. @returns the next step, or what the client is told */
+/**
+ * Feeds step outcomes to a request.
+ * @returns the next step, or the final outcome for the client
+ */
 function after(
   steps: RequestSteps,
   ...outcomes: readonly RowOperationOutcome[]
@@ -53,7 +62,7 @@ const said = (latest: HlcTime): RowOperationOutcome => ({
 })
 const failed = { kind: 'failed', trouble: 'refused', epoch: 1, short: [], said: [] } as const
 
-test('it asks for a moment, and writes after that', () => {
+test("a write reads the replicas' latest timestamp, then writes with a later one", () => {
   expect(after(writeRowSteps(target, stamps(), true))).toMatchObject({ ask: { kind: 'moment' } })
   const entry = row({ ...moment, counter: 4, hostId: own })
   const write = { ask: { kind: 'write', entry } }
@@ -63,7 +72,7 @@ test('it asks for a moment, and writes after that', () => {
 test.each([
   ['an older release is among the replicas', false, []],
   ['a replica has taken a stamp far in the future', true, [said({ millis: 2 * NOON, counter: 0 })]],
-])('it reads the row itself where %s', (_, knowsMoments, before) => {
+])("a write reads the row's own timestamp if %s", (_, knowsMoments, before) => {
   const look = after(writeRowSteps(target, stamps(), knowsMoments), ...before)
   expect(look).toMatchObject({ ask: { kind: 'read' }, looks: true })
   const held = row({ millis: 2 * NOON, counter: 0, hostId: other })
@@ -79,15 +88,16 @@ test.each([
   expect(write).toMatchObject({ ask: { kind: 'write', entry } })
 })
 
-test('a write that replicas refuse as late gets another stamp only if none of them has it', () => {
+test('a write rejected by the write barrier gets a new timestamp only if no replica has it', () => {
   const late = { ...failed, late: NOON + 5 }
   const given: HlcTime[] = []
   const again = after(writeRowSteps(target, stamps(given), true), said(moment), late)
   expect(again).toMatchObject({ ask: { kind: 'write' } })
-  // The replicas refuse all stamps of that millisecond.
+  // The write barrier covers the whole millisecond, so the counter is at its maximum.
   expect(given).toEqual([moment, { millis: NOON + 5, counter: 65_535 }])
   const doubtful = { ...late, doubt: true } as const
-  // It is brought to the others by a read, and sent once more as it is.
+  // If a replica may have the write, the coordinator reads the row and resends it with the same
+  // timestamp.
   const none = { kind: 'row', value: null, repaired: [], epoch: 1, attempts: 1 } as const
   given.length = 0
   expect(
@@ -96,7 +106,7 @@ test('a write that replicas refuse as late gets another stamp only if none of th
   expect(given).toEqual([moment])
 })
 
-test('a write that is repeated late brings no row back that may have been deleted since', () => {
+test('a late retry does not resurrect a row that may have been deleted since', () => {
   const late = { ...failed, late: NOON + 5 }
   const tried = row({ ...moment, hostId: own })
   const once = { attempts: 1, epoch: 1 }
@@ -108,7 +118,8 @@ test('a write that is repeated late brings no row back that may have been delete
     return after(writeRowSteps(target, stamps(), true, tried, true), late, found, ...then)
   }
   expect(again(null)).toMatchObject({ kind: 'failed', trouble: 'forgotten' })
-  // The read has asked a majority only: the others get the row, or are noted to lack it.
+  // The read reached only a majority, so the row is also written to the others or recorded as
+  // missed.
   expect(again(tried.value)).toMatchObject({ ask: { kind: 'write', entry: tried, repairs: true } })
   const written = { kind: 'written', version: tried.value, missed: [other], ...once } as const
   expect(again(tried.value, written)).toEqual(written)
@@ -117,7 +128,7 @@ test('a write that is repeated late brings no row back that may have been delete
   expect(again(older.value)).toMatchObject({ ask: { kind: 'write' } })
 })
 
-test('a write that may be under the guard of one holder does not go on under that of a later one', () => {
+test("a write that may be stored under one holder's guard is not retried under a later holder's", () => {
   const guard = { lock: 'a', token: 7, own: true, free: true }
   const bytes = Buffer.from('apple')
   const stamp = { ...moment, hostId: other }
@@ -130,7 +141,7 @@ test('a write that may be under the guard of one holder does not go on under tha
   const refused = { ...failed, trouble: 'guarded', guard: { ...guard, token: 8 } } as const
   const look = after(writeRowSteps(target, stamps(), true), ...before, refused)
   expect(look).toMatchObject({ ask: { kind: 'read' } })
-  // The later holder may have deleted what one replica has, and the write would bring it back.
+  // A retry could resurrect a row that the later holder has deleted.
   const doubtful = { ...refused, doubt: true } as const
   expect(after(writeRowSteps(target, stamps(), true), ...before, doubtful)).toMatchObject({
     trouble: 'refused',

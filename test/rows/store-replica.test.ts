@@ -1,4 +1,7 @@
-/** Stores in other processes take part in the rounds that agents lead, and floors rise by proof. */
+/**
+ * Tests external stores in repair rounds led by an agent. The purge watermark may rise only after
+ * every store has compared with every other.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { computeRepairSegments, type RepairSegment } from '../../src/rows/repair/segment.js'
@@ -15,7 +18,10 @@ const record = { ...shop, features: 2 }
 const pieces = computeRepairSegments(record, idOf('n1'), 1)
 const piece = assertDefined(pieces[0], 'a piece')
 
-/** Three stores that say at once that they have compared, and what they were told. */
+/**
+ * Creates three external stores that report each comparison immediately, and records the orders
+ * that they receive.
+ */
 function town(reached = (_by: HostId, order: { replicas: readonly HostId[] }) => order.replicas) {
   const told: (readonly [HostId, StoreRepairOrder])[] = []
   const cleaned: number[] = []
@@ -50,7 +56,10 @@ function answerOf(
   return new Promise((resolve) => store.handleRequest(question, resolve))
 }
 
-/** Leads a round over all three. @returns how many of them took part to the end */
+/**
+ * Leads a round over all three stores.
+ * @returns how many completed it
+ */
 async function round(
   stores: ReadonlyMap<HostId, StoreReplica>,
   of: RepairSegment = piece,
@@ -69,7 +78,7 @@ async function round(
   return step.value.compared.length
 }
 
-test('all promise, compare with all others, and are told of the floor only then', async () => {
+test('stores raise the purge watermark only after all have set the write barrier and compared', async () => {
   const { stores, told } = town()
   for (const of of pieces) expect(await round(stores, of)).toBe(3)
   const [own] = told.filter(([self]) => self === idOf('n1'))
@@ -82,11 +91,11 @@ test('all promise, compare with all others, and are told of the floor only then'
   expect(store.isCurrent(pieces)).toBe(true)
 })
 
-test('the floor stays where one store did not reach another, or is away', async () => {
+test('the purge watermark does not rise if a store is down or could not reach another', async () => {
   const without = town((by, { replicas }) => (by === idOf('n1') ? [idOf('n2')] : replicas))
   expect(await round(without.stores)).toBe(2)
   expect(without.told.some(([, { kind }]) => kind === 'raise')).toBe(false)
-  // With one of two others it has every write that a majority acknowledged.
+  // After comparing with one of the other two, n1 has every write that a majority acknowledged.
   expect(assertDefined(without.stores.get(idOf('n1')), 'n1').isCurrent([piece])).toBe(true)
   const alone = town((by, { replicas }) => (by === idOf('n1') ? [] : replicas))
   await round(alone.stores)
@@ -97,7 +106,7 @@ test('the floor stays where one store did not reach another, or is away', async 
   expect(away.told.some(([, { kind }]) => kind === 'raise')).toBe(false)
 })
 
-test('a store that breaks off has forgotten its promise: the round goes on without it', async () => {
+test('a store that reconnects loses its write barrier, and the round continues without it', async () => {
   const { stores, told } = town((by) => {
     if (by === idOf('n2')) assertDefined(stores.get(by), 'n2').subscribe(() => undefined)
     return NAMES.map(idOf)

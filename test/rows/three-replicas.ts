@@ -1,4 +1,7 @@
-/** Three key-value services with one row, in virtual time, on disks that can corrupt the row. */
+/**
+ * Test fixture: three key-value services that replicate one row in virtual time, on disks that can
+ * corrupt it.
+ */
 import { assertDefined } from '../../src/base/assert.js'
 import type { Rpc } from '../../src/base/rpc.js'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
@@ -30,7 +33,10 @@ export function row(millis: number, text: string | null): Entry {
   })
 }
 
-/** A store whose row is unreadable from some time on, until it is written again. */
+/**
+ * A store in which the test row is unreadable while `isDamaged` is set. Rewriting the row clears
+ * the flag.
+ */
 class Disk extends MemoryStorage {
   isDamaged = false
 
@@ -50,11 +56,11 @@ const isRow = ({ key }: Pick<Entry, 'key'>): boolean => key.join() === row(0, nu
 interface Manners {
   readonly layout?: typeof ring
   readonly features?: number
-  /** How long a request is on its way, instead of the usual. */
+  /** Overrides the network delay of a request, in milliseconds. */
   readonly delay?: (to: string, ask: ReplicaCommand) => number | undefined
 }
 
-/** The three replicas of a row, in the order in which reads ask them. A message to the last is the fastest. */
+/** Creates replicas a, b and c. Reads contact c last, but messages to c are the fastest. */
 export function replicas({ layout = ring, features = record.features, delay }: Manners = {}) {
   const virtual = new VirtualTime()
   const time = { ...virtual.clock(), after: virtual.after.bind(virtual) }
@@ -88,7 +94,9 @@ export function replicas({ layout = ring, features = record.features, delay }: M
     return { id, node: own, storage, versions, kv: new KeyValue({ ...parts, rpc: { ask } }) }
   })
   const named = (name: string) => assertDefined(all[ids.indexOf(idOf(name))], 'a replica')
-  /** What the client is told: the value, that it was written, or the trouble. */
+  /**
+   * Runs a request to completion and returns the value read, the outcome kind or the error code.
+   */
   const told = async (
     request: Promise<GetResult | PutResult>,
   ): Promise<string | null | undefined> => {

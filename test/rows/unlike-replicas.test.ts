@@ -1,4 +1,7 @@
-/** Clients notice nothing of replicas that differ in their floors, their promises, or what their disks have kept. */
+/**
+ * Checks that clients get consistent results when replicas differ in their purge watermarks, write
+ * barriers or stored data.
+ */
 import { expect, test } from '@jest/globals'
 import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
@@ -14,9 +17,9 @@ import { NOON, replicas, row } from './three-replicas.js'
 const fence = { lock: 'till', token: 7 }
 
 test.each([
-  ['both others have dropped its mark', false],
-  ['one of the others still has its mark', true],
-])('the holder of a lock gets no deleted row from an old disk, where %s', async (_, hasMark) => {
+  ['both other replicas have purged its tombstone', false],
+  ['another replica still has its tombstone', true],
+])('a fenced read does not return a deleted row from a stale disk if %s', async (_, hasMark) => {
   const { a, b, c, get } = replicas()
   await c.versions.put(row(NOON - 9000, 'deleted'))
   if (hasMark) await b.versions.put(row(NOON - 8000, null))
@@ -25,7 +28,7 @@ test.each([
   expect([await get({ fence }), await get()]).toEqual([null, null])
 })
 
-test('the holder of a lock gets a write that only the replica has which was not read', async () => {
+test('a fenced read returns a partial write stored only on the replica that is read last', async () => {
   const { c, get } = replicas()
   await c.versions.put(row(NOON - 9000, 'half done'))
   expect([await get({ fence }), await get()]).toEqual(['half done', 'half done'])
@@ -34,22 +37,25 @@ test('the holder of a lock gets a write that only the replica has which was not 
 test.each([
   ['all are up', false],
   ['another one is down', true],
-])('a replica was away while clocks were far ahead: rows are written if %s', async (_, isDown) => {
-  const { a, b, down, put, get } = replicas()
-  const promised = raiseWatermarksTo({ promise: NOON + 24 * MAX_CLOCK_AHEAD_MS })
-  for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
-  if (isDown) down.add(b.id)
-  expect([await put('0.80'), await put('0.95'), await get()]).toEqual([
-    'written',
-    'written',
-    '0.95',
-  ])
-})
+])(
+  'writes succeed when two replicas have write barriers far in the future and %s',
+  async (_, isDown) => {
+    const { a, b, down, put, get } = replicas()
+    const promised = raiseWatermarksTo({ promise: NOON + 24 * MAX_CLOCK_AHEAD_MS })
+    for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
+    if (isDown) down.add(b.id)
+    expect([await put('0.80'), await put('0.95'), await get()]).toEqual([
+      'written',
+      'written',
+      '0.95',
+    ])
+  },
+)
 
 test.each([
-  ['wins where all stores know their stamps', true, ['written', '0.95']],
-  ['is refused otherwise', false, ['refused', '0.80']],
-])('a write over a damaged row that may be stamped later %s', async (_, isKnown, told) => {
+  ['succeeds if all stores know their latest timestamp', true, ['written', '0.95']],
+  ['is rejected if a store does not know its latest timestamp', false, ['refused', '0.80']],
+])('a write over a corrupt row that may have a later timestamp %s', async (_, isKnown, told) => {
   const { a, b, c, down, put, get } = replicas()
   if (!isKnown) c.versions.moment = () => MAX_HLC_TIME
   for (const { versions } of [a, b]) await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
@@ -63,7 +69,7 @@ test.each([
   expect([await put('0.99'), await get()]).toEqual(['written', '0.99'])
 })
 
-test('no store gets a bound above its stamps while an older release may come back to it', async () => {
+test('no timestamp bound is persisted at feature level 3, which allows a downgrade', async () => {
   const { a, b, down, put } = replicas({ features: 3 })
   await put('0.80')
   a.storage.isDamaged = true
@@ -75,7 +81,7 @@ test('no store gets a bound above its stamps while an older release may come bac
   ])
 })
 
-test('the refused write of another lock stays off a replica that has just started', async () => {
+test('a rejected write of another lock is not stored on a replica that has just started', async () => {
   const { c, down, put, get } = replicas()
   down.add(c.id)
   expect(await put('0.80', { fence })).toBe('written')
@@ -86,7 +92,7 @@ test('the refused write of another lock stays off a replica that has just starte
   expect(await get({ level: 'ALL' })).toBe('0.80')
 })
 
-test('an agent that has just started has the write of a holder on its disk when it answers', async () => {
+test('a coordinator that has just started stores a fenced write before acknowledging it', async () => {
   const { a, down, put } = replicas()
   down.add(a.id)
   await put('0.80', { fence })
@@ -97,7 +103,7 @@ test('an agent that has just started has the write of a holder on its disk when 
   expect(held && decodeRowVersion(held)?.value).toEqual(encodeUtf8('0.95'))
 })
 
-test('a late answer counts for no later step of a request', async () => {
+test('a late response to one step does not count for the next step', async () => {
   const { c, get } = replicas({
     delay: (to, ask) => {
       if (ask.kind !== 'write') return undefined
@@ -109,14 +115,14 @@ test('a late answer counts for no later step of a request', async () => {
   expect(await get({ fence })).toBe('timeout')
 })
 
-test('a replica was away while clocks were minutes ahead: rows are written at level 3', async () => {
+test('at feature level 3, writes succeed when two replicas have write barriers minutes ahead', async () => {
   const { a, b, put, get } = replicas({ features: 3 })
   const promised = raiseWatermarksTo({ promise: NOON + MAX_CLOCK_AHEAD_MS / 2 })
   for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
   expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
 })
 
-test('a write wins over a stamp in the future that only a slow replica can still read', async () => {
+test('a write supersedes a future timestamp that is readable only on a slow replica', async () => {
   const { a, b, c, put, get } = replicas({ delay: (to) => (to === idOf('n3') ? 20 : undefined) })
   for (const { versions } of [a, b, c]) {
     await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
@@ -126,7 +132,7 @@ test('a write wins over a stamp in the future that only a slow replica can still
   expect([await put('0.95'), await get({ level: 'ALL' })]).toEqual(['written', '0.95'])
 })
 
-test('a new token reads a row for which the last one was shown while clocks were far ahead', async () => {
+test('a read with a new token succeeds although the previous token has a timestamp far in the future', async () => {
   const { a, b, put, get } = replicas()
   await put('0.80')
   const stamp = { millis: NOON + 24 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: a.id }
@@ -137,21 +143,24 @@ test('a new token reads a row for which the last one was shown while clocks were
 test.each([
   ['is done', 2, ['written', '0.95']],
   ['does not arrive', 1000, ['timeout', 'refused']],
-])('a token alone takes the place of no lost row, if its write %s', async (_, millis, told) => {
-  const { a, b, c, put, get } = replicas({
-    features: 3,
-    delay: (_to, ask) => (ask.kind === 'write' && ask.repairs !== true ? millis : undefined),
-  })
-  await a.versions.put(row(NOON - 9000, 'deleted'))
-  for (const { versions, storage } of [b, c]) {
-    await versions.put(row(NOON - 8000, null))
-    storage.isDamaged = true
-  }
-  if (millis > 2) a.versions.put = () => new Promise(() => undefined)
-  expect([await put('0.95', { fence }), await get()]).toEqual(told)
-})
+])(
+  'a fencing token alone does not replace a lost row when its write %s',
+  async (_, millis, told) => {
+    const { a, b, c, put, get } = replicas({
+      features: 3,
+      delay: (_to, ask) => (ask.kind === 'write' && ask.repairs !== true ? millis : undefined),
+    })
+    await a.versions.put(row(NOON - 9000, 'deleted'))
+    for (const { versions, storage } of [b, c]) {
+      await versions.put(row(NOON - 8000, null))
+      storage.isDamaged = true
+    }
+    if (millis > 2) a.versions.put = () => new Promise(() => undefined)
+    expect([await put('0.95', { fence }), await get()]).toEqual(told)
+  },
+)
 
-test('a read deletes no row that most replicas have, though one of them alone was shown a token', async () => {
+test('a read keeps a row that a majority has, even if only one of them stored a fencing token', async () => {
   const { a, b, c, get } = replicas()
   const kept = row(NOON - 9000, 'kept')
   for (const { versions } of [a, b]) await versions.put(kept)
@@ -163,27 +172,30 @@ test('a read deletes no row that most replicas have, though one of them alone wa
 test.each([
   ['slow', false, 'guarded'],
   ['down', true, 'refused'],
-])('the only copy in a datacenter loses no token while its twin is %s', async (_, isDown, told) => {
-  const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
-  const layout = after(founders('n1', 'n2', 'n3@dc2/r'), [
-    { kind: 'create', name: 'shop', replication },
-  ])
-  const delay = (to: string) => (to === idOf('n2') ? 10 : undefined)
-  const { b, c, down, put, get } = replicas({ layout, delay })
-  await put('0.70', { fence })
-  // The next holder reaches a majority.
-  const stamp = { millis: NOON + 100, counter: 0, hostId: b.id }
-  const guard = { ...fence, token: 9, own: true, free: false }
-  const value = encodeRowVersion({ stamp, guard, value: encodeUtf8('0.90') })
-  for (const { versions } of [b, c]) await versions.put({ ...row(0, null), value })
-  c.storage.isDamaged = true
-  if (isDown) down.add(b.id)
-  expect(await put('former holder', { fence })).toBe(told)
-  down.clear()
-  expect(await get()).toBe('0.90')
-})
+])(
+  "a datacenter's only replica does not lose its token to corruption while the other up-to-date replica is %s",
+  async (_, isDown, told) => {
+    const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
+    const layout = after(founders('n1', 'n2', 'n3@dc2/r'), [
+      { kind: 'create', name: 'shop', replication },
+    ])
+    const delay = (to: string) => (to === idOf('n2') ? 10 : undefined)
+    const { b, c, down, put, get } = replicas({ layout, delay })
+    await put('0.70', { fence })
+    // The next lock holder's write reaches a majority.
+    const stamp = { millis: NOON + 100, counter: 0, hostId: b.id }
+    const guard = { ...fence, token: 9, own: true, free: false }
+    const value = encodeRowVersion({ stamp, guard, value: encodeUtf8('0.90') })
+    for (const { versions } of [b, c]) await versions.put({ ...row(0, null), value })
+    c.storage.isDamaged = true
+    if (isDown) down.add(b.id)
+    expect(await put('former holder', { fence })).toBe(told)
+    down.clear()
+    expect(await get()).toBe('0.90')
+  },
+)
 
-test('a write ends the damage of an only copy, though the note that rows are guarded is damaged too', async () => {
+test('a write replaces a corrupt row on its only replica, even if the guarded-rows flag is corrupt too', async () => {
   const { a, b, c, put, get } = replicas({ layout: withKeyspace(founders('n1', 'n2', 'n3'), 1) })
   await put('0.70')
   for (const { storage } of [a, b, c]) {

@@ -1,7 +1,10 @@
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { StorageError, type Change } from '../../src/rows/storage.js'
 
-/** As LevelDB while there is no room: reads go on without the write, and the next one brings it along. */
+/**
+ * Simulates LevelDB on a full disk: a failed write is invisible to reads, but is applied together
+ * with the next successful write.
+ */
 export class Unsynced extends MemoryStorage {
   isFull = false
   private left: readonly Change[] = []

@@ -1,4 +1,7 @@
-/** Rows enter a store by one door: whatever the order, the newest version is what is left. */
+/**
+ * Tests VersionedStore, through which all row writes pass. The newest version must win regardless
+ * of arrival order.
+ */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import { compareBytes } from '../../src/base/byte-order.js'
@@ -24,17 +27,17 @@ const anyEntry: fc.Arbitrary<Entry> = fc.record({
   key: fc.uint8Array({ maxLength: 2, max: 3 }),
   value: fc.uint8Array({ maxLength: 3 }),
 })
-/** As sets of entries, some of them sorted runs of distinct keys. */
+/** Batches of entries, each with a flag that selects merging as a sorted run. */
 const anyWork = fc.array(fc.tuple(fc.boolean(), fc.array(anyEntry, { maxLength: 24 })), {
   maxLength: 6,
 })
 
-test('what is merged at the same time in sets and runs leaves the newest of each key', async () => {
+test('concurrent merges of batches and sorted runs keep the newest version of each key', async () => {
   await fc.assert(
     fc.asyncProperty(anyWork, async (work) => {
       const storage = new MemoryStorage()
       const versions = new VersionedStore(storage)
-      // The dumb one: the greatest value ever given, key by key.
+      // Reference model: the greatest value written for each key.
       const expected = new Map<string, Uint8Array>()
       const done = work.map(([isRun, entries]) => {
         for (const { key, value } of entries) {
@@ -50,7 +53,7 @@ test('what is merged at the same time in sets and runs leaves the newest of each
   )
 })
 
-/** Sorted, of each key the greatest. */
+/** Sorts entries by key and keeps the greatest value of each key. */
 function run(entries: readonly Entry[]): Entry[] {
   const sorted = [...entries].sort(
     (a, b) => compareBytes(a.key, b.key) || compareBytes(b.value, a.value),
@@ -58,7 +61,7 @@ function run(entries: readonly Entry[]): Entry[] {
   return sorted.filter(({ key }, i) => key.join() !== sorted[i - 1]?.key.join())
 }
 
-test('those who wait share one write, and nothing is written that is held already', async () => {
+test('concurrent merges share one disk write, and versions already stored are not rewritten', async () => {
   let writes = 0
   class Counted extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
@@ -74,7 +77,7 @@ test('those who wait share one write, and nothing is written that is held alread
   expect(writes).toBe(2)
 })
 
-test('tokens that are shown at the same time share a write, and each sees the writes beside it', async () => {
+test('concurrent fencing tokens share one disk write and see the row writes in the same group', async () => {
   let writes = 0
   class Counted extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
@@ -88,7 +91,7 @@ test('tokens that are shown at the same time share a write, and each sees the wr
     const guard = { lock: 'a', token: 6, own: true, free: false }
     const row = { keyspace: 'shop', key: Uint8Array.of(n), value: Uint8Array.of(n), stamp, guard }
     const { key, value } = encodeRowEntry(row)
-    // The order in which they come must not matter.
+    // Alternate the order of the write and the tokens, since both orders must work.
     const bids = [7, 8].map((token) => () => versions.bid(key, { lock: 'a', token, stamp }))
     const put = (): Promise<WriteResult> => versions.put({ key, value }, 'client')
     const all: readonly (() => Promise<WriteResult | Uint8Array>)[] =
@@ -107,7 +110,7 @@ test('tokens that are shown at the same time share a write, and each sees the wr
   expect(writes).toBe(2)
 })
 
-test('what goes out together is bounded in bytes, and what is looked up for it in number', async () => {
+test('group commits are bounded in bytes, and concurrent lookups in number', async () => {
   const written: number[] = []
   const looking = { now: 0, most: 0 }
   class Watched extends MemoryStorage {
@@ -134,7 +137,7 @@ test('what goes out together is bounded in bytes, and what is looked up for it i
   expect(looking.most).toBeLessThanOrEqual(16)
 })
 
-test('many rows are looked up by few questions, and one by one where a damaged one fails these', async () => {
+test('lookups are batched, and fall back to single gets if a batch fails', async () => {
   const asked: number[] = []
   let [isDamaged, gets] = [false, 0]
   class Watched extends MemoryStorage {
@@ -155,7 +158,7 @@ test('many rows are looked up by few questions, and one by one where a damaged o
     Array.from({ length: count }, (_, n) => ({ key: Uint8Array.of(n), value }))
   await versions.merge(rows(200, Uint8Array.of(1)))
   expect(asked.splice(0)).toEqual([16, 32, 64, 88])
-  // Long rows are not all to be in memory.
+  // Large rows keep lookup batches small, to bound memory.
   await versions.merge(rows(48, new Uint8Array(64 * 1024).fill(2)))
   expect(asked.splice(0)).toEqual([16, 32])
   await versions.merge(rows(48, Uint8Array.of(1)))
@@ -166,7 +169,7 @@ test('many rows are looked up by few questions, and one by one where a damaged o
   expect([...(await contents(storage)).values()].filter((value) => value === '3')).toHaveLength(50)
 })
 
-test('a movement waits for one batch of the rows that clients write elsewhere, not for all', async () => {
+test('streaming waits for one batch of client writes to other ranges, not the whole queue', async () => {
   const written: Change[][] = []
   class Noted extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
@@ -181,13 +184,13 @@ test('a movement waits for one batch of the rows that clients write elsewhere, n
   const span = { from: Uint8Array.of(2), to: Uint8Array.of(3) }
   await versions.bind([span], (held) => ({ ...held, promise: 1 }))
   await versions.mergeRun([{ key: Uint8Array.of(2, 1), value }])
-  // The batch that was being written, the numbers, one batch more, the copies.
+  // The batch in flight, the watermarks, one more client batch, and the streamed rows.
   expect(written.length).toBeLessThanOrEqual(4)
   await Promise.all(done)
   expect(written.flat().filter(({ key }) => key[0] === 1)).toHaveLength(80)
 })
 
-test('a write that fails is told to all who waited for it, and the next one goes on', async () => {
+test('a failed disk write rejects all its callers, and later writes succeed', async () => {
   let fails = true
   class Full extends MemoryStorage {
     override write(changes: readonly Change[]): Promise<void> {
@@ -205,7 +208,7 @@ test('a write that fails is told to all who waited for it, and the next one goes
   await versions.merge([entry])
 })
 
-test('a lost row that was written again is mended once the disk damages it again', async () => {
+test('a lost row that was overwritten is repaired if it becomes corrupt again', async () => {
   const key = Uint8Array.of(2)
   let isDamaged = true
   class Rotting extends MemoryStorage {
@@ -231,9 +234,9 @@ test('a lost row that was written again is mended once the disk damages it again
   expect(await contents(storage)).toEqual(new Map([['2', '5']]))
 })
 
-test('bounds that the disk has damaged are given up once, and those made since stay', async () => {
+test('corrupt watermarks are discarded only once, so newer ones survive', async () => {
   class Damaged extends MemoryStorage {
-    /** Lets the second deletion go on. */
+    /** Resumes the second `drop` call, which blocks. */
     goOn = (): void => undefined
     private isDamaged = true
     private drops = 0

@@ -1,4 +1,7 @@
-/** What a replica takes by its promise and its floor, and what neither of them is asked about. */
+/**
+ * Tests which writes a replica accepts given its write barrier (`promise`) and tombstone purge
+ * watermark (`floor`), and which rows are exempt from both.
+ */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { MemoryStorage } from '../../src/rows/memory-storage.js'
@@ -23,7 +26,7 @@ function row(millis: number, text: string | null, more: Partial<Version> = {}): 
   })
 }
 
-/** A replica that has promised up to 20, and whose copies are proved up to 10. */
+/** Creates a replica with write barrier 20 and purge watermark 10. */
 async function replica(
   held?: Entry,
 ): Promise<{ versions: VersionedStore; storage: MemoryStorage }> {
@@ -34,7 +37,7 @@ async function replica(
   return { versions, storage }
 }
 
-test('a client comes late at the promise, a copy at the floor is gone, and both are taken above', async () => {
+test('client writes must be above the write barrier, and replicated rows above the purge watermark', async () => {
   const { versions, storage } = await replica()
   const { key } = row(0, null)
   expect(await versions.put(row(20, 'new'), 'client')).toEqual({ kind: 'late', upTo: 20 })
@@ -49,7 +52,7 @@ test('a client comes late at the promise, a copy at the floor is gone, and both 
   expect(await storage.get(key)).toEqual(row(21, 'new').value)
 })
 
-test('whoever holds a version as new says written, however old it is', async () => {
+test('an old write is acknowledged if the replica already has that version or a newer one', async () => {
   const { versions } = await replica(row(5, 'held'))
   expect(await versions.put(row(5, 'held'), 'client')).toEqual({ kind: 'written' })
   const instead = row(5, 'held').value
@@ -57,13 +60,13 @@ test('whoever holds a version as new says written, however old it is', async () 
   expect(await versions.put(row(4, 'older'))).toEqual({ kind: 'written', instead })
 })
 
-test('a copy at the floor is taken where an older version is held: no deletion has passed here', async () => {
+test('a replicated row below the purge watermark is accepted if an older version is stored', async () => {
   const { versions, storage } = await replica(row(5, 'held'))
   expect(await versions.put(row(6, 'came late elsewhere'))).toEqual({ kind: 'written' })
   expect(await storage.get(row(0, null).key)).toEqual(row(6, 'came late elsewhere').value)
 })
 
-test('a mark at the floor deletes what it covers and is not kept', async () => {
+test('a tombstone below the purge watermark deletes older versions and is not stored', async () => {
   const { versions, storage } = await replica(row(5, 'held'))
   expect(await versions.put(row(6, null))).toEqual({ kind: 'written' })
   expect(await storage.get(row(0, null).key)).toBeUndefined()
@@ -72,13 +75,13 @@ test('a mark at the floor deletes what it covers and is not kept', async () => {
   expect(await other.storage.get(row(0, null).key)).toEqual(row(7, 'newer').value)
 })
 
-test('a mark is kept until the floor has reached it', () => {
+test('a tombstone is kept until the purge watermark reaches it', () => {
   const mark = assertDefined(row(5, null).value, 'a mark')
   for (const floor of [0, 4]) expect(purgeIfBelowWatermark(mark, floor)).toBe(mark)
   expect(purgeIfBelowWatermark(mark, 5)).toBeNull()
 })
 
-test('a row that a lock guards lies above both numbers, and its mark stays', async () => {
+test('a guarded row is exempt from both watermarks, and its tombstone is kept', async () => {
   const guard = { lock: LOCK, token: 3, own: true, free: false }
   const { versions, storage } = await replica()
   const mark = row(5, null, { guard: { ...guard, free: true } })
@@ -86,12 +89,12 @@ test('a row that a lock guards lies above both numbers, and its mark stays', asy
   expect(await versions.put(mark, 'client')).toEqual({ kind: 'written' })
   expect(await storage.get(mark.key)).toEqual(mark.value)
   expect(purgeIfBelowWatermark(mark.value, 10)).toBe(mark.value)
-  // The paused holder of an earlier grant finds what refuses it.
+  // The kept tombstone supersedes a write from a paused former lock holder.
   const paused = row(30, 'stale', { guard: { ...guard, token: 2 } })
   expect(await versions.put(paused, 'client')).toEqual({ kind: 'written', instead: mark.value })
 })
 
-test('a bid on a row that was deleted is kept, the row is not', async () => {
+test('a purged row is dropped but its fencing token is kept', async () => {
   const bid = { lock: LOCK, token: 3, stamp: { millis: 5, counter: 0, hostId: HOST } }
   const { versions, storage } = await replica()
   const { key, value } = row(4, 'old', { bid })
@@ -102,14 +105,14 @@ test('a bid on a row that was deleted is kept, the row is not', async () => {
   expect(await storage.get(key)).toEqual(alone)
 })
 
-test('the numbers survive a restart, until they are forgotten', async () => {
+test('watermarks survive a restart until they are cleared', async () => {
   const { versions, storage } = await replica()
   expect(await new VersionedStore(storage).put(row(10, 'old'))).toEqual({ kind: 'gone' })
   await versions.bind([ALL], () => NO_WATERMARKS)
   expect(await new VersionedStore(storage).put(row(10, 'old'))).toEqual({ kind: 'written' })
 })
 
-test('what is under way when a promise is made is on the disk before it counts', async () => {
+test('a write in flight completes before a new write barrier takes effect', async () => {
   const storage = new MemoryStorage()
   const versions = new VersionedStore(storage)
   const first = versions.put(row(5, 'first'), 'client')
@@ -121,9 +124,9 @@ test('what is under way when a promise is made is on the disk before it counts',
   expect(await storage.get(row(0, null).key)).toEqual(row(5, 'first').value)
 })
 
-test('promises whose writing failed are those of the store, whether it has them or not', async () => {
+test('after a failed watermark write, the cached watermarks match the disk', async () => {
   let answers = true
-  /** Loses the answer to a write that it has carried out. */
+  /** Applies a write but can then report a failure. */
   class Cut extends MemoryStorage {
     override async write(changes: readonly Change[]): Promise<void> {
       await super.write(changes)
@@ -143,7 +146,7 @@ test('promises whose writing failed are those of the store, whether it has them 
   expect(held.at(part.from).promise).toBe(30)
 })
 
-test('a mark below the floor is held once its bid is, so that a copy of it ends', async () => {
+test('a purged tombstone counts as stored once its fencing token is, so streaming can finish', async () => {
   const bid = { lock: LOCK, token: 3, stamp: { millis: 30, counter: 0, hostId: HOST } }
   const { versions } = await replica()
   await versions.mergeRun([row(5, null, { bid })])
@@ -151,8 +154,9 @@ test('a mark below the floor is held once its bid is, so that a copy of it ends'
   expect(await versions.holds([row(5, null)])).toBe(true)
 })
 
-// A movement asks this of each batch, and otherwise waits for a disk that it takes to be damaged.
-test('whatever a replica had, it holds a copy that it has merged', async () => {
+// Streaming verifies each batch with `holds`, and would stall on a false negative because it
+// assumes a faulty disk.
+test('a merged row always counts as stored, whatever the replica had before', async () => {
   const bid = { lock: LOCK, token: 1, stamp: { millis: 15, counter: 0, hostId: HOST } }
   const guard = { lock: LOCK, token: 1, own: true, free: false }
   const rows = [5, 10, 15].flatMap((millis) =>
@@ -170,10 +174,10 @@ test('whatever a replica had, it holds a copy that it has merged', async () => {
   expect(lacking).toEqual([])
 })
 
-test('a row is held with the bid of the lock that won a race, so that a copy of it ends', async () => {
+test("a row counts as stored if a competing lock's token won, so streaming can finish", async () => {
   const stamp = { millis: 30, counter: 0, hostId: HOST }
   const bidBy = (lock: string): Entry => row(25, 'apple', { bid: { lock, token: 3, stamp } })
-  // The greater name wins, and the longer one has the greater bytes.
+  // 'till' wins by name, but 'stock' sorts higher when encoded because it is longer.
   const { versions } = await replica(bidBy('till'))
   await versions.mergeRun([bidBy('stock')])
   expect(await versions.holds([bidBy('stock')])).toBe(true)

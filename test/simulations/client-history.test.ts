@@ -1,4 +1,4 @@
-/** What the checker of the swarm takes for the row of a client, and what for one that nobody wrote. */
+/** Tests how the swarm's history checker tells a client's write from a row that no client wrote. */
 import { expect, test } from '@jest/globals'
 import { History } from '../../simulations/data/history.js'
 import { encodeRowEntry } from '../../src/rows/row.js'
@@ -20,7 +20,7 @@ function version(text: string, millis: number, host = 'n1'): Uint8Array {
   }).value
 }
 
-test('a write that is stamped again is known until it is acknowledged, and no later', () => {
+test('a write retried with a later timestamp is accepted only until it is acknowledged', () => {
   const history = new History('shop', ['dc1'])
   const wrong = (got: Uint8Array) => history.wrong('cart', NOTHING, got)
   const [first, again, later] = [0, 10, 20].map((ms) => version('milk', NOON + ms))
@@ -32,7 +32,7 @@ test('a write that is stamped again is known until it is acknowledged, and no la
   expect(wrong(later)).toBe('a row of cart that no client wrote')
 })
 
-test("what another coordinator stamped, or another value, is nobody's", () => {
+test("a row with another coordinator's timestamp or another value is reported as never written", () => {
   const history = new History('shop', ['dc1'])
   history.tried('cart', version('milk', NOON))
   for (const strange of [version('milk', NOON + 10, 'n2'), version('eggs', NOON + 10)])

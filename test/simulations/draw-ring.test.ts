@@ -1,10 +1,10 @@
-/** What the swarm of ring changes draws together, and what not. */
+/** Tests which faults the ring swarm may combine in one generated scenario. */
 import { expect, test } from '@jest/globals'
 import { drawRing } from '../../simulations/data/draw-ring.js'
 
 const SEEDS = 400
 
-test('a disk damages or loses rows only where no other disk is lost for good', () => {
+test('row corruption or loss is never combined with a permanently lost disk', () => {
   const runs = Array.from({ length: SEEDS }, (_, seed) => drawRing(seed))
   const losing = runs.filter(({ steps }) =>
     steps.some(

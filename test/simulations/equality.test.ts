@@ -1,4 +1,7 @@
-/** When the swarm may ask for what was written at ONE: nobody but its replicas has any rows. */
+/**
+ * The swarm may expect writes made at ONE to be readable only once no former replica still holds
+ * rows.
+ */
 import { expect, test } from '@jest/globals'
 import { leftBehind } from '../../simulations/data/equality.js'
 import { RowStore } from '../../simulations/data/row-store.js'
@@ -8,7 +11,7 @@ import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import { decodeRowLocation, encodeRowEntry } from '../../src/rows/row.js'
 import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
 
-test('a former replica has rows until it has handed them over', () => {
+test('a former replica is reported until it has dropped its rows', () => {
   const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 2)
   const stamp = { millis: 1, counter: 0, hostId: idOf('n1') }
   const key = encodeUtf8('cart')

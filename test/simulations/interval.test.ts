@@ -1,4 +1,4 @@
-/** The interval of a mean, against scipy. */
+/** Checks the confidence interval of a mean against values from scipy. */
 import { expect, test } from '@jest/globals'
 import { intervalOf } from '../../simulations/measures/interval.js'
 
@@ -10,13 +10,13 @@ test.each([
   [17, 12.4278057, 18.0427825],
   [30, 11.9051746, 16.6281587],
   [1000, 13.6246761, 14.3893239],
-])('of %i samples', (n, low, high) => {
+])('the 95 percent interval of %i samples matches scipy', (n, low, high) => {
   const samples = Array.from({ length: n }, (_, i) => ((i + 1) * (i + 1) * 7) % 23)
   const { meanLow, meanHigh } = intervalOf(samples)
   expect(meanLow).toBeCloseTo(low, 5)
   expect(meanHigh).toBeCloseTo(high, 5)
 })
 
-test('one sample has no interval, which is not one of no width', () => {
+test('a single sample gives a null interval, not one of zero width', () => {
   expect(intervalOf([3])).toEqual({ deviation: null, meanLow: null, meanHigh: null })
 })

@@ -1,4 +1,4 @@
-/** The operators of simulated rings. */
+/** Tests the simulated operators that repair rings in the swarm. */
 import { expect, test } from '@jest/globals'
 import { Advised } from '../../simulations/data/advised.js'
 import { isSalvageable } from '../../simulations/data/operator.js'
@@ -13,7 +13,7 @@ import {
 } from '../world/ring-helpers.js'
 import { nth } from '../world/cluster-helpers.js'
 
-test('a newcomer that runs counts for the majority of the ranges that are read from it', () => {
+test('a live joining node counts towards the quorum of the ranges already read from it', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   createShopKeyspace(world, hosts, 3)
   const newcomer = startJoiningHost(world, 'n4')
@@ -32,7 +32,7 @@ test('a newcomer that runs counts for the majority of the ranges that are read f
   expect(isSalvageable(world, record)).toBe(false)
 })
 
-test('the advised operator founds a ring where the doctor says so', async () => {
+test('the operator bootstraps a ring if the doctor advises it', async () => {
   const world = new World({ seed: 1 })
   const hosts = world.boot(2)
   world.run(10_000)

@@ -1,4 +1,7 @@
-/** A protocol from a module in the simulator: the example finds what it promises, and mistakes are told to their author. */
+/**
+ * Tests user-supplied protocols in the simulator: the heartbeat example behaves as documented, and
+ * mistakes in a module get clear errors.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import type { SimulatedMachine, SimulatedProtocol } from '../../src/base/simulated-protocol.js'
@@ -24,17 +27,17 @@ function measured(
   return run.measured
 }
 
-describe('the example', () => {
-  test('finds a crash one time-out after the last heartbeat, and never a false one', () => {
+describe('the heartbeat example', () => {
+  test('detects a crash one timeout after the last heartbeat, with no false alarms', () => {
     const { summary, complete } = measured(detection, { nodes: 20 })
     expect(complete).toBe(true)
     expect(summary).toMatchObject({ detectionMissed: 0, falseAlarms: 0 })
     expect(summary['detectionFirstMs']).toBeGreaterThan(2000)
-    // The time-out, and up to an interval until a node looks again.
+    // The timeout, plus up to one check interval.
     expect(summary['detectionLastMs']).toBeLessThan(4001)
   })
 
-  test('hears of joins and leaves, also of nodes that have to meet first', () => {
+  test('detects joins and leaves, and converges under churn', () => {
     const { summary } = measured(small, { nodes: 3 })
     expect(summary).toMatchObject({ arrivalMissed: 0, departureMissed: 0, detectionMissed: 0 })
     expect(summary['departureLastMs']).toBeLessThan(10)
@@ -43,7 +46,7 @@ describe('the example', () => {
     expect(recorded.tables.at(-1)?.value).toBe(1)
   })
 
-  test('repeats a run by its seed', () => {
+  test('is deterministic for a given seed', () => {
     const hash = (seed: number): string =>
       measured(detection, { nodes: 5 }, heartbeats, seed).traceHash
     expect(hash(7)).toBe(hash(7))
@@ -51,11 +54,11 @@ describe('the example', () => {
   })
 })
 
-describe('a mistake in the module is told', () => {
+describe('a faulty protocol module', () => {
   const machine: SimulatedMachine = { wakeAt: 1000, wake: () => [], receive: () => [] }
   const telling = { kind: 'event', event: { kind: 'up', member: 'n99' } } as const
   test.each<[string, Partial<SimulatedMachine>, string]>([
-    ['a time that is none', { wakeAt: NaN }, 'wakeAt of n1 must be a time, not NaN'],
+    ['an invalid wake time', { wakeAt: NaN }, 'wakeAt of n1 must be a time, not NaN'],
     [
       'an error',
       {
@@ -65,13 +68,13 @@ describe('a mistake in the module is told', () => {
       },
       'wake() of n1 failed: Error: oops at ',
     ],
-    ['news of nobody', { wake: () => [telling] }, 'unknown node n99'],
-  ])('%s', (_, wrong, says) => {
+    ['an event about an unknown node', { wake: () => [telling] }, 'unknown node n99'],
+  ])('gets a clear error for %s', (_, wrong, says) => {
     const protocol = { start: () => ({ ...machine, ...wrong }) }
     expect(() => measured(detection, { nodes: 3 }, protocol)).toThrow(says)
   })
 
-  test('what is not typed: no list, and no effect', () => {
+  test('gets a clear error if it returns anything but a list of valid effects', () => {
     const returning = (value: unknown): SimulatedProtocol => ({
       start: () => Object.assign({ ...machine }, { wake: () => value }),
     })

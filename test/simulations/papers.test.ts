@@ -1,4 +1,7 @@
-/** Experiments from the literature, cut to what shows their shape. */
+/**
+ * Runs reduced versions of experiments from the literature, and checks that the results have the
+ * published shape.
+ */
 import { expect, test } from '@jest/globals'
 import { papers } from '../../simulations/papers/catalogue.js'
 import { MeasuredRun } from '../../simulations/measures/measured.js'
@@ -20,7 +23,7 @@ function measured(name: string, run: number): Summary {
   return measuring.measured.summary
 }
 
-test('a higher threshold of phi makes fewer mistakes, and detects a crash up to 8 about when the report does', () => {
+test('a higher phi threshold makes fewer mistakes, and detection times up to 8 match the paper', () => {
   const { rows } = named('phi-accrual').table([])
   const mistakes = rows.map(([, rate]) => Number(rate))
   expect(mistakes).toEqual([...mistakes].sort((a, b) => b - a))
@@ -43,13 +46,13 @@ test('help and completion offer every experiment', async () => {
   expect(offered).toEqual(papers.map(({ name }) => name))
 })
 
-test('a crash that nobody detected is no fast detection', () => {
+test('an undetected crash is an error, not a fast detection', () => {
   const { runs, table } = named('swim')
   expect(() => table(runs.map(() => ({ detectionFirstMs: null })))).toThrow('no node detected')
 })
 
-test('every experiment has a row for each published value, also where little was measured', () => {
-  // Those without runs compute their tables, which other tests look at.
+test('every experiment cites a year and fills all columns of its table', () => {
+  // Experiments without runs compute their tables directly, and other tests cover them.
   for (const { runs, table, source } of papers.filter((each) => each.runs.length > 0)) {
     const { head, rows } = table(runs.map(() => ({ detectionFirstMs: 2000 })))
     expect(source).toMatch(/\d{4}/)

@@ -1,4 +1,4 @@
-/** The protocols of other authors do what their sources say of them. */
+/** Checks that the simulator's models of other protocols behave as their sources describe. */
 import { describe, expect, test } from '@jest/globals'
 import type { Fault } from '../../simulations/fault.js'
 import { OwnRun } from '../../simulations/own/own-run.js'
@@ -36,7 +36,7 @@ const crash = (...nodes: string[]): Fault => ({ kind: 'crash', nodes })
 const process = (id: number) => ({ id, name: `n${id}`, address: `${id}`, started: 0 })
 
 describe.each(builtIns)('$name', (protocol) => {
-  test('forms a cluster, finds a crash, and takes the node back', () => {
+  test('forms a cluster, detects a crash, and readmits the restarted node', () => {
     const steps: Steps = [
       [15_000, crash('n1')],
       [45_000, { kind: 'start', nodes: ['n1'] }],
@@ -48,7 +48,7 @@ describe.each(builtIns)('$name', (protocol) => {
   })
 
   test.each([[['n1']], [['n1', 'n2', 'n3']], [['n4', 'n3', 'n2', 'n1', 'n6', 'n5']]])(
-    'forms one cluster although %j move before they meet',
+    'forms one cluster even if %j change address before first contact',
     (nodes) => {
       const steps = nodes.map((name, i) => [i + 1, { kind: 'readdress', nodes: [name] }] as const)
       const cut: Fault = { kind: 'link', link: { loss: 1 }, span: 100 }
@@ -57,7 +57,7 @@ describe.each(builtIns)('$name', (protocol) => {
     },
   )
 
-  test('is whole again after a partition', () => {
+  test('converges after a partition heals', () => {
     const sides = [
       ['n1', 'n2'],
       ['n3', 'n4', 'n5', 'n6'],
@@ -80,7 +80,7 @@ describe('phi-accrual', () => {
     expect(normalDeviations(phi)).toBeCloseTo(deviations, 8)
   })
 
-  test('one lost heartbeat is a false alarm at each node that misses it, unless the deviation has a floor', () => {
+  test('one lost heartbeat causes false alarms unless a minimum deviation is set', () => {
     const steps: Steps = [[15_000, { kind: 'link', link: { loss: 1 }, span: 1000 }]]
     const steady = {
       calm: 5000,
@@ -95,11 +95,12 @@ describe('cassandra', () => {
   test.each([5, 8])('convicts after %i times ln 10 mean intervals', (phi) => {
     const two = { nodes: nodesOf(2) }
     const summary = run(cassandra, [[100_000, crash('n2')]], two, { phi_convict_threshold: phi })
-    // The last heartbeat came up to a round before the crash, and the check comes up to a round late.
+    // The last heartbeat arrives up to a round before the crash, and the check runs up to a round
+    // late.
     expect(Math.abs(Number(summary['detectionLastMs']) - phi * 2302.6)).toBeLessThan(1300)
   })
 
-  test('a node that was cut off convicts the others, and one that stood still knows better', () => {
+  test('a node with inbound loss convicts its peers, but a paused node does not', () => {
     const stall: Fault = { kind: 'stall', nodes: ['n6'], span: 40_000 }
     const deaf: Fault = { kind: 'lossy', nodes: ['n6'], way: 'in', share: 1, span: 40_000 }
     const alarms = (fault: Fault) =>
@@ -107,7 +108,7 @@ describe('cassandra', () => {
     expect([alarms(deaf), alarms(stall)]).toEqual([5, 0])
   })
 
-  test('spreads a fact, and a shutdown at once', () => {
+  test('disseminates metadata, and announces a shutdown immediately', () => {
     const steps: Steps = [
       [1000, { kind: 'publish', node: 'n1', key: 'load', value: '7' }],
       [9000, { kind: 'leave', nodes: ['n6'] }],
@@ -117,7 +118,7 @@ describe('cassandra', () => {
     expect(summary['departureLastMs']).toBeLessThan(10)
   })
 
-  test('a fact that is too long for it reaches nobody, and the run goes on', () => {
+  test('drops oversized metadata without failing the run', () => {
     const long: Fault = { kind: 'publish', node: 'n1', key: 'load', value: '7'.repeat(70_000) }
     expect(run(cassandra, [[1000, long]], { calm: 3000 })['factMissed']).toBeGreaterThan(0)
   })
@@ -130,11 +131,11 @@ describe('rapid', () => {
     expect(summary).toMatchObject({ viewSizes: 1, detectionMissed: 0, falseAlarms: 0 })
   })
 
-  test('removes nobody without a majority', () => {
+  test('removes no node without a majority', () => {
     expect(run(rapid, [[1000, crash('n4', 'n5', 'n6')]])['detectionMissed']).toBe(3 * 3)
   })
 
-  test('the removal of a former life is no false alarm', () => {
+  test("does not count removing a restarted node's old instance as a false alarm", () => {
     const steps: Steps = [
       [1000, crash('n6')],
       [4000, { kind: 'start', nodes: ['n6'] }],
@@ -142,12 +143,12 @@ describe('rapid', () => {
     expect(run(rapid, steps, { calm: 15_000 })).toMatchObject({ falseAlarms: 0, arrivalMissed: 0 })
   })
 
-  test('proposes too early as often as Figure 11 of its paper has it', () => {
+  test('has the conflict rates of Figure 11 of the paper', () => {
     expect(Math.abs(conflictRate(6, 4, 3000) - 36.7)).toBeLessThan(2.5)
     expect(Math.abs(conflictRate(9, 4, 3000) - 2)).toBeLessThan(0.7)
   })
 
-  test('an unstable subject holds the cut back, until an alert is implied or repeated', () => {
+  test('delays the cut for an unstable subject until an alert is implied or reinforced', () => {
     const [a, b, well] = [process(1), process(2), process(3)]
     const alerts = [
       { subject: a, rings: [0, 1, 2] },
@@ -160,7 +161,7 @@ describe('rapid', () => {
     expect([9, 10, 11].map((now) => waiting.overdue(10, now))).toEqual([[], [b], []])
   })
 
-  test('no two members decide differently, whatever is lost, late or repeated', () => {
+  test('never decides two values, despite lost, delayed and duplicated messages', () => {
     let decided = 0
     for (let seed = 1; seed <= 200; seed++) {
       const random = Random.from(seed)

@@ -1,11 +1,11 @@
-/** What the watch over the chain takes for a movement that waits for the dead, and what not. */
+/** Tests which moves the ring invariant checker expects to stay blocked by a dead node. */
 import { expect, test } from '@jest/globals'
 import { runRing } from '../../simulations/data/ring-run.js'
 import type { RingScenario } from '../../simulations/data/ring-scenario.js'
 
 const racks = [1, 3, 3, 2, 3, 3, 1, 1, 1]
 
-test('a join may end that voters accepted while the newcomer lived, however late it is chosen', async () => {
+test('a join accepted while the node was alive may be chosen later without a violation', async () => {
   const scenario: RingScenario = {
     ...{ name: 'chosen late', founders: 4, tokens: 4, copies: 3, disk: 4, writes: 0 },
     nodes: racks.map((rack, i) => ({

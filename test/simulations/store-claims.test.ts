@@ -1,4 +1,4 @@
-/** What the checker of the swarm takes for equal, where an agent says so of stores in other processes. */
+/** Tests how the swarm verifies an agent's claim that the replicas in external stores are equal. */
 import { expect, test } from '@jest/globals'
 import { RowStore } from '../../simulations/data/row-store.js'
 import { StoreClaims } from '../../simulations/data/store-claims.js'
@@ -17,7 +17,7 @@ function row(millis: number) {
   return encodeRowEntry({ keyspace, key: encodeUtf8('cart'), value: encodeUtf8('milk'), stamp })
 }
 
-test('replicas are equal though one has been shown the token of a lock, and not once one lacks a write', () => {
+test('replicas that differ only in a fencing token count as equal, but a missing write does not', () => {
   const stores = new Map(record.members.map(({ hostId }) => [hostId, new RowStore()]))
   const lies: string[] = []
   const claims = new StoreClaims({

@@ -3,7 +3,7 @@ import { frameBytes } from '../../simulations/data/frames.js'
 import { VirtualRpc } from '../../simulations/data/virtual-rpc.js'
 import { HostLegend, messageLine } from '../../simulations/transcript.js'
 
-test('a question between two stores is told by its name', () => {
+test('the transcript shows an RPC between stores with its method name', () => {
   const sent: Uint8Array[] = []
   const time = { now: () => 0, after: () => () => undefined, sleep: () => Promise.resolve() }
   const rpc = new VirtualRpc(time, 0, (_, bytes) => {

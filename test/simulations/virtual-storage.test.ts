@@ -1,4 +1,4 @@
-/** The simulated store while its disk damages rows. */
+/** Tests the simulated store with corrupt rows. */
 import { expect, test } from '@jest/globals'
 import { RowStore } from '../../simulations/data/row-store.js'
 import { VirtualStorage } from '../../simulations/data/virtual-storage.js'
@@ -15,9 +15,9 @@ const rows = 'abcdefgh'
   .map((key) => encodeRowEntry({ keyspace: 'shop', key, stamp, value: key }))
   .sort((a, b) => compareBytes(a.key, b.key))
 
-test('a scan gives no damaged row, also if that is mended meanwhile', async () => {
+test('a scan never returns a corrupt row, even if the row is repaired during the scan', async () => {
   const store = new RowStore()
-  // The disk damages the first one written, which is the last one read.
+  // The first row written is corrupted, so write in reverse to make it the last row scanned.
   store.write([...rows].reverse())
   store.rot(rows.length)
   const turn = (): Promise<void> => Promise.resolve()

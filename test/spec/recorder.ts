@@ -243,7 +243,7 @@ const acceptor = LockAcceptor.prototype
 acceptor['reconfigure'] = wrap(acceptor['reconfigure'], (self: LockAcceptor, seats) => {
   const agent = recording.getAgent(self['self'])
   if (self['configuration'] === undefined && agent.hasStarted) {
-    // The registers on a disk from before a recovery count for nothing.
+    // Registers that were stored before a recovery are ignored.
     const isObsolete = seats.resets > self['status'].resets
     const { at, value } = self['registers'].get(LOCK)
     const write = agent.writes.findLast(({ acceptedAt }) => acceptedAt === (isObsolete ? 0 : at))

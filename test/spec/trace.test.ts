@@ -1,4 +1,7 @@
-/** Trace validation: every step that the real classes take in the simulator is one of locks.pml. */
+/**
+ * Trace validation: checks that locks.pml allows every step that the real classes take in the
+ * simulator.
+ */
 import { afterAll, expect } from '@jest/globals'
 import { build } from 'esbuild'
 import { mkdtempSync, rmSync } from 'node:fs'

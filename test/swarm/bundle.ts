@@ -1,5 +1,6 @@
 /**
- * The thread of the swarm as one file: of the protocol as it stands, or of a copy with a bug in it.
+ * Bundles the worker threads of the randomized simulation (the swarm), either unchanged or with
+ * bugs planted in the source.
  */
 import { build, type Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
@@ -7,12 +8,15 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Change, Planted } from './planted.js'
 
-/** The thread of the swarm itself. @returns where the module is */
+/**
+ * Bundles the regular swarm worker.
+ * @returns the URL of the bundle
+ */
 export function bundleWorker(folder: string, name: string): Promise<URL> {
   return bundled('simulations/laboratory/swarm/worker.ts', join(folder, `${name}.mjs`), [])
 }
 
-/** The thread that hunts, with what a plugin plants in it. */
+/** Bundles the worker for mutation tests, with the bugs that `plugin` plants. */
 export function bundleThread(folder: string, name: string, plugin: Plugin): Promise<URL> {
   return bundled('test/swarm/thread.ts', join(folder, `${name}.mjs`), [plugin])
 }

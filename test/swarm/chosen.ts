@@ -1,7 +1,9 @@
 /**
- * Which of the planted bugs is in force in this thread: every task says it. What is derived from a
- * ring record is remembered by its digest, and two tries of one seed make the same records: each try
- * begins with these forgotten, or a bug could be found by what another one left behind.
+ * Selects the planted bug that is active in this worker thread, as given by each task.
+ *
+ * Data derived from a ring record is cached by digest, and two runs of one seed produce the same
+ * records. The cache is therefore flushed before each run, so that one bug is not detected through
+ * state that another left behind.
  */
 import { parentPort } from 'node:worker_threads'
 import { assert, assertDefined } from '../../src/base/assert.js'
@@ -13,7 +15,7 @@ import {
 import { founders } from '../cluster/fixture.js'
 import { NONE, type PlantedTask } from './planted-task.js'
 
-/** More records than are remembered. */
+/** More records than the cache holds. */
 const OTHERS = 200
 const { record } = founders('n1')
 const others = Array.from({ length: OTHERS }, (_, attempt) =>
@@ -21,18 +23,21 @@ const others = Array.from({ length: OTHERS }, (_, attempt) =>
 )
 let before = forget()
 
-/** @public The functions with planted bugs ask it: see switches.ts. */
+/** @public The index of the active bug. The code that switches.ts generates reads it. */
 export let chosen = NONE
 
 parentPort?.on('message', ({ bug }: PlantedTask) => {
   chosen = NONE
   const now = forget()
-  assert(now !== before, 'what an earlier try derived is forgotten')
+  assert(now !== before, 'the record cache was flushed')
   before = now
   chosen = bug
 })
 
-/** @returns the first of the others, as it was read anew */
+/**
+ * Evicts the cache by decoding unrelated records.
+ * @returns the first of them, newly decoded
+ */
 function forget(): EncodedRecord {
   const read = others.map(({ bytes }) =>
     assertDefined(decodeRecord(bytes), 'a record that can be read'),

@@ -1,4 +1,7 @@
-/** The swarm itself finds that damaged rows are served; the suite shows it of one ring: test/world/bit-rot.test.ts. */
+/**
+ * Checks that the swarm detects a store that serves corrupt rows. test/world/rot.test.ts covers one
+ * fixed scenario in the regular suite.
+ */
 import { afterEach, expect, jest, test } from '@jest/globals'
 import { tryRingSeed } from '../../simulations/data/ring-trial.js'
 import { RowStore } from '../../simulations/data/row-store.js'
@@ -7,8 +10,10 @@ afterEach(() => {
   jest.restoreAllMocks()
 })
 
-/** The checksum stands below the row, in the store: here that is the simulator's. */
-test('it is found that damaged rows are served', async () => {
+/**
+ * Checksums are verified by the storage layer, so the bug is injected into the simulator's store.
+ */
+test('the swarm detects that corrupt rows are served', async () => {
   const seed = 12
   expect((await tryRingSeed(seed)).violation).toBeNull()
   jest.spyOn(RowStore.prototype, 'isRotten').mockReturnValue(false)

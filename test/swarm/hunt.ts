@@ -1,7 +1,10 @@
 /**
- * Bugs are planted in a copy of the code, one at a time, and each must be found by a scenario that its swarm has drawn, not
- * by a test that was aimed at it. A bug has the seed that draws such a scenario, or what shrinking left of one (`kept.ts`).
- * The suite hunts those that many runs find. The soak hunts all, and keeps what it had to search for.
+ * Mutation tests for the randomized simulation (the swarm). Each bug is planted in a copy of the
+ * code and must be detected by a randomly generated scenario, not by a test written for it.
+ *
+ * A bug has either a seed that generates such a scenario or a saved, shrunk scenario (`kept.ts`).
+ * The regular suite tests the bugs that are easy to find. The soak tests all of them, and saves any
+ * scenario that it had to search for.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { transform } from 'esbuild'
@@ -21,16 +24,16 @@ import { NONE, type PlantedTask } from './planted-task.js'
 import { drawn, firstFailure, runsFor, smaller, type Attempt } from './search.js'
 import { isSwitchable, switches } from './switches.js'
 
-/** One is enough where the first seed finds it. */
+/** One thread is enough if the recorded seed still detects the bug. */
 const THREADS = sample(2, 1)
 
 type Threads = Pool<PlantedTask, Violation | null>
 
 export interface Quarry {
-  /** Whose seeds find the bugs. */
+  /** The swarm whose scenarios detect these bugs. */
   readonly swarm: Swarm
   readonly bugs: readonly Planted[]
-  /** How many may be needed. */
+  /** The maximum number of seeds to search. */
   readonly seeds: number
 }
 
@@ -43,7 +46,7 @@ export function hunt(...quarries: readonly Quarry[]): void {
   let folder = ''
   let switched: Threads | undefined
   const moved: string[] = []
-  /** Runs that pass without a bug, as text. */
+  /** Serialized runs that are known to pass without a bug. */
   const passed = new Set<string>()
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'murmur-planted-'))
@@ -58,7 +61,7 @@ export function hunt(...quarries: readonly Quarry[]): void {
     rmSync(folder, { recursive: true })
   })
 
-  test('every bug has its place in the code as it is now, and leaves a program', async () => {
+  test('every planted bug matches the current source once and still compiles', async () => {
     const planted = all.flatMap(changesOf).map((change) => {
       const text = changed(readFileSync(join('src', pathOf(change)), 'utf8'), change)
       return transform(text, { loader: 'ts', sourcefile: change.file })
@@ -66,18 +69,18 @@ export function hunt(...quarries: readonly Quarry[]): void {
     await Promise.all(planted)
   })
 
-  test('every bug has a seed or a scenario that can be read, and every scenario has one bug', async () => {
+  test('every planted bug has a seed or a readable scenario, and every saved scenario has one bug', async () => {
     for (const bug of all) expect(bug.seed ?? (await keptFor(bug))?.seed).toBeGreaterThan(0)
     for (const file of readdirSync(KEPT))
       expect(all.filter((bug) => fileOf(bug) === `${KEPT}/${file}`)).toHaveLength(1)
   })
 
   test.each(bugs)(
-    'it is found that $bug',
+    'the swarm detects the planted bug: $bug',
     async (bug) => {
       const shared = assertDefined(switched, 'the threads')
       const place = bugs.indexOf(bug)
-      // What is computed at load needs a copy with this bug alone.
+      // A bug in code that runs at module load cannot be switched on, so it needs its own bundle.
       const own: Threads | undefined = isSwitchable(bug)
         ? undefined
         : new Pool(await bundleThread(folder, `bug-${place}`, plant(bug)), THREADS)
@@ -95,7 +98,8 @@ export function hunt(...quarries: readonly Quarry[]): void {
     const isLast = (await wrong(last)) !== null
     const found = isLast ? last : await firstFailure(runsFor(bug, last, seeds), wrong, THREADS)
     const run = assertDefined(found, 'a run that finds the bug')
-    // It is the bug that fails there, and nothing else. Of their own seeds the swarms of the suite show that.
+    // The run must pass without the bug. For the seeds that the regular suite runs, seeds.test.ts
+    // already checks that.
     const text = JSON.stringify(run)
     const isShown = !soaking && isLast && kept === undefined && run.seed <= RUNS[swarm]
     if (!isShown && !passed.has(text)) expect(await right(run)).toBeNull()

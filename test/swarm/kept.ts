@@ -1,6 +1,7 @@
 /**
- * The scenarios that shrinking left of runs that found a planted bug, one file for each bug. `murmur simulate FILE` reads
- * them too. The name of a scenario ends with the seed under which it found its bug.
+ * Saves and loads the shrunk scenarios that detect planted bugs, one file per bug.
+ * `murmur simulate FILE` can run them too. A scenario's name ends with the seed under which it
+ * detects its bug.
  */
 import { existsSync, writeFileSync } from 'node:fs'
 import { readScenarioFile } from '../../simulations/laboratory/scenario-file.js'
@@ -8,7 +9,7 @@ import type { Run } from './planted-task.js'
 import type { Planted } from './planted.js'
 
 export const KEPT = 'test/swarm/kept'
-/** So many first words tell each bug from the others. */
+/** The file name uses this many leading words of the bug's description, enough to be unique. */
 const WORDS = 9
 
 export function fileOf({ bug }: Planted): string {

@@ -1,6 +1,6 @@
 /**
- * What the swarm of locks has found, as it was shrunk: in the product, and in what a run asked of agents that no agent could
- * do. Each failed once.
+ * Regression tests from shrunk failures of the lock swarm. Some were bugs in the product, others
+ * were checks that demanded too much.
  */
 import { expect, test } from '@jest/globals'
 import { runLockScenario } from '../../simulations/locks/lock-run.js'
@@ -19,7 +19,7 @@ const restart = (at: number, disk: 'kept' | 'old', ...nodes: string[]): LockStep
   ...{ at, act: { kind: 'restart', nodes, disk } },
 })
 
-test('a session may run out just after the faults, and the line behind its lock begins later', () => {
+test('a session that expires just after the faults end may delay its waiters without a violation', () => {
   const scenario: LockScenario = {
     ...{ ...AGENTS, name: 'a session that faults have ended', writes: 300, news: 20 },
     load: { callers: 1, names: 1, once: 0, hold: 5000, pause: 20, hasty: 0 },
@@ -34,7 +34,7 @@ test('a session may run out just after the faults, and the line behind its lock 
   expect(runLockScenario(scenario, 68).violations).toEqual([])
 })
 
-test('nobody is served once the only voter has noticed that its disk is an old copy', () => {
+test('it is no violation that nothing is granted after the only voter detects its stale disk', () => {
   const scenario: LockScenario = {
     ...{ ...AGENTS, name: 'an old disk that is noticed late', writes: 0, news: 3000 },
     load: { callers: 1, names: 2, once: 0.3, hold: 5000, pause: 20, hasty: 0 },
@@ -53,11 +53,12 @@ test('nobody is served once the only voter has noticed that its disk is an old c
   const { violations, counts } = runLockScenario(scenario, 10)
   expect(violations).toEqual([])
   expect(counts['voters muted']).toBe(1)
-  // Here the disk is from before its seat, and nobody remembers a later write.
+  // With this seed the disk predates the node becoming a voter, and no peer remembers a later
+  // write.
   expect(runLockScenario(scenario, 2).violations).toEqual([])
 })
 
-test('a late answer to one look at a text is none to the next, which knows another version', () => {
+test('a late reply to one register read is not taken as a reply to the next read', () => {
   const scenario: LockScenario = {
     ...{ ...AGENTS, name: 'texts whose messages are late', agents: ['n1', 'n2', 'n3'] },
     ...{ writes: 0, news: 500, steps: [], trouble: 6300 },

@@ -1,6 +1,6 @@
 /**
- * Bugs to plant in the repair of copies: its rules left out one at a time, as the model of its design
- * does. They exist only in copies that are bundled for a test.
+ * Bugs for mutation tests of replica repair. Each removes one rule of the repair protocol. They are
+ * applied only to test bundles.
  */
 import type { Planted } from './planted.js'
 import { comesLate, movesBetweenRounds, returnsAmidRound } from './stories.js'

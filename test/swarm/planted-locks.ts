@@ -1,6 +1,6 @@
 /**
- * Bugs to plant in the locks, one at a time: the rules of the design and of its first model, each
- * taken out. They exist only in copies that are bundled for a test.
+ * Bugs for mutation tests of locks. Each removes one rule of the lock protocol. They are applied
+ * only to test bundles.
  */
 import type { Planted } from './planted.js'
 

@@ -1,6 +1,6 @@
 /**
- * Bugs to plant in what keeps rows where disks are full and clocks were wrong. They exist only in
- * copies that are bundled for a test.
+ * Bugs for mutation tests of reads and writes under full disks, wrong clocks and slow replicas.
+ * They are applied only to test bundles.
  */
 import type { Planted } from './planted.js'
 import { hangs, staysDead } from './stories.js'

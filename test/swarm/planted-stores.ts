@@ -1,6 +1,6 @@
 /**
- * Bugs to plant in what agents do for stores in other processes: each leaves out something that is
- * looked at before such a store is believed. They exist only in copies that are bundled for a test.
+ * Bugs for mutation tests of the support for external stores. Each removes a check that the agent
+ * makes before it relies on such a store. They are applied only to test bundles.
  */
 import type { Planted } from './planted.js'
 import { storesEnd, storesMove } from './stories.js'

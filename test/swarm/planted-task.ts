@@ -1,9 +1,9 @@
-/** What a thread is asked that has planted bugs in it. */
+/** The task that is sent to a mutation test worker. */
 import type { RingScenario } from '../../simulations/data/ring-scenario.js'
 import type { LockScenario } from '../../simulations/locks/lock-scenario.js'
 import type { Scenario } from '../../simulations/scenario.js'
 
-/** A scenario of one of the swarms, and the seed of all that it leaves to chance. */
+/** A scenario of one of the swarms, and the seed for its random choices. */
 export type Run = { readonly seed: number } & (
   | { readonly swarm: 'gossip'; readonly scenario: Scenario }
   | { readonly swarm: 'ring'; readonly scenario: RingScenario }
@@ -11,7 +11,7 @@ export type Run = { readonly seed: number } & (
 )
 
 export type PlantedTask = Run & {
-  /** Its place in the list of bugs; NONE: the code as it stands. */
+  /** The index in the list of bugs, or `NONE` to run the unmodified code. */
   readonly bug: number
 }
 

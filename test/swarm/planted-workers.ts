@@ -1,7 +1,6 @@
 /**
- * Bugs to plant in what an agent keeps rows with: the way in for every write, and the workers that copy
- * ranges and delete them. The simulator runs these very classes. They exist only in copies that are
- * bundled for a test.
+ * Bugs for mutation tests of the versioned store and of the workers that stream and delete ranges.
+ * The simulator runs these production classes. The bugs are applied only to test bundles.
  */
 import type { Planted } from './planted.js'
 import {

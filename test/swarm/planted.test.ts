@@ -1,6 +1,6 @@
 /**
- * The checkers bite: each bug planted in a copy of the code is found from the seeds of its swarm, by no
- * test that was aimed at it. The swarm of every check tries more seeds than this.
+ * Mutation tests of the simulator's checks: each bug planted in a copy of the code must be detected
+ * by a randomly generated scenario, not by a test written for it.
  */
 import { hunt } from './hunt.js'
 import { plantedInCopies } from './planted-copies.js'

@@ -1,26 +1,29 @@
 /**
- * Bugs to plant in the protocol, one at a time: each is one change of one file of src/gossip, of
- * the kind that real protocols have had. They exist only in copies that are bundled for a test.
+ * The types for planted bugs, and the bugs for mutation tests of the gossip protocol. They are
+ * applied only to test bundles, one at a time.
  */
 import type { Story } from './stories.js'
 
 export interface Planted extends Change {
-  /** What is wrong with the protocol then. */
+  /** A description of the faulty behaviour. */
   readonly bug: string
-  /** A drawn seed that finds it, unless it has a scenario in `kept/`. */
+  /** A seed that detects the bug. Omitted if the bug has a saved scenario in `kept/`. */
   readonly seed?: number
-  /** So many runs find it that the suite hunts it too: a search takes seconds. The others are for the soak. */
+  /**
+   * Set if a search finds the bug within seconds, so that the regular suite tests it. Other bugs
+   * are tested only in the soak.
+   */
   readonly quick?: true
-  /** What has to befall a ring before the bug can show: other seeds are not run. */
+  /** Selects the scenarios that can trigger the bug. Other seeds are skipped. */
   readonly story?: Story
-  /** Where two pieces guard the same thing, both are taken out. */
+  /** Further changes, for when redundant safeguards must all be removed. */
   readonly also?: readonly Change[]
 }
 
 export interface Change {
-  /** Of src/gossip, or with its folder under src. */
+  /** A path relative to src. A bare file name is relative to src/gossip. */
   readonly file: string
-  /** Stands in the file exactly once. */
+  /** The source text to replace. It must occur exactly once in the file. */
   readonly right: string
   readonly wrong: string
 }

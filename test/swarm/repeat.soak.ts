@@ -1,6 +1,6 @@
 /**
- * What an operator of the swarm does with a failure: a bug is planted in a copy of the whole
- * command, its swarm finds it and makes it small, and the command that it prints shows it again.
+ * End-to-end test of reproducing a swarm failure. A bug is planted in a copy of the CLI, the swarm
+ * finds and shrinks it, and the printed command must reproduce it.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { build } from 'esbuild'
@@ -15,18 +15,18 @@ import { plantedInRing } from './planted-ring.js'
 
 let folder = ''
 beforeAll(() => {
-  // Under node_modules, so that the packages are found from here as from dist.
+  // The folder is under node_modules so that dependencies resolve as they do from dist.
   folder = resolve(mkdtempSync(join('node_modules', '.planted-')))
 })
 afterAll(() => rmSync(folder, { recursive: true }))
 
-/** The copy with the bug in it, as it is typed. */
+/** Runs the copy of the CLI that has the bug. */
 function murmur(words: string): { readonly status: number | null; readonly stdout: string } {
   const args = [join(folder, 'murmur.js'), ...words.split(' ')]
   return spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
 }
 
-test('a planted bug is found, made small, and shown again by the command that is printed', async () => {
+test('a planted bug is found, shrunk, and reproduced by the printed command', async () => {
   const bug = assertDefined(
     plantedInRing.find((each) => each.bug.startsWith('reads go to the new')),
     'the bug',
@@ -36,7 +36,7 @@ test('a planted bug is found, made small, and shown again by the command that is
   })
   await build({ ...options, plugins: [plant(bug), ...plugins], outdir: folder, write: true })
 
-  // One seed at a time: each failure that is found is made small, and one will do.
+  // Run one seed at a time, because every failure is shrunk and one is enough.
   const tried = (from: number): ReturnType<typeof murmur> =>
     murmur(`simulate swarm --ring --runs 1 --seed ${from}`)
   const first = assertDefined(bug.seed, 'its seed')
@@ -55,6 +55,6 @@ test('a planted bug is found, made small, and shown again by the command that is
   const [, check = 'nobody'] = told.exec(swarm.stdout) ?? []
   expect(again.stdout).toMatch(new RegExp(`^${check} {2}at [\\d.]+ s: n\\d `, 'm'))
   expect(again.stdout).toContain('FAILED')
-  // What was said before it failed, in the words of the golden scripts.
+  // The output includes the messages before the failure, in the format of the golden scripts.
   expect(again.stdout).toMatch(/^ +[\d.]+ {2}n\d => n\d {2}rows: ask \{ id \d+; text \w/m)
 }, 300_000)

@@ -1,6 +1,6 @@
 /**
- * What the ring swarm has found, as it was shrunk: in the product, and in what a run asked of it that no ring
- * could know. Each failed once.
+ * Regression tests from shrunk failures of the ring swarm. Some were bugs in the product, others
+ * were checks that demanded too much.
  */
 import { expect, test } from '@jest/globals'
 import { RingRun, runRing } from '../../simulations/data/ring-run.js'
@@ -11,10 +11,11 @@ import { seeds } from '../soak.js'
 const node = (name: string) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i + 1}`)
 
-test('a movement does not wait for copies of a keyspace that was dropped', async () => {
+test('a movement does not wait for the streaming of a keyspace that was dropped', async () => {
   const scenario: RingScenario = {
     ...{ name: 'dropped while it is copied', founders: 3, tokens: 4, copies: 3, disk: 400 },
-    // The keyspace is dropped before the calm begins: one of its two copies may be on the node with an old disk.
+    // The keyspace is dropped before the faults end, because one of its two replicas may be on the
+    // node with the stale disk.
     ...{ nodes: names(5).map(node), writes: 20, trouble: 35_000 },
     load: { clients: 6, keys: 4, pause: 250 },
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
@@ -39,7 +40,7 @@ test('a movement does not wait for copies of a keyspace that was dropped', async
   expect(counts['movements done']).toBeGreaterThan(0)
 })
 
-test('a newcomer that is cut off, and alone is read from, is not passed over', async () => {
+test('a rollback does not skip a partitioned joining node that is the only read replica', async () => {
   const cancel = { kind: 'ask', by: 'n2', request: { kind: 'cancel' } } as const
   const scenario: RingScenario = {
     ...{ name: 'cut off while it is read from', founders: 4, tokens: 4, copies: 1, disk: 4 },
@@ -71,7 +72,7 @@ test('a newcomer that is cut off, and alone is read from, is not passed over', a
   expect(counts['aborts from read-new']).toBe(1)
 })
 
-/** Seeds of the swarm, made small: rows are promised, then both disks are set back. */
+/** Shrunk swarm failures: rows are acknowledged, and then both disks are rolled back. */
 const founders = {
   ...{ name: 'both set back', founders: 2, nodes: [node('n1'), node('n2')] },
   ...{ copies: 3, disk: 4 },
@@ -100,17 +101,20 @@ const otherRecord: RingScenario = {
 }
 
 test.each([
-  ['315480: its rows are not asked for', rowsForgotten, 315_480],
-  ['320947: what it decides anew contradicts nobody', otherRecord, 320_947],
-])('a ring set back as a whole is a new one, seed %s', async (_, scenario, seed) => {
-  const { violations, counts } = await runRing(scenario, seed)
-  expect(counts['old disks restored']).toBe(2)
-  expect(counts.writes).toBeGreaterThan(0)
-  expect(counts['majorities lost']).toBe(1)
-  expect(violations).toEqual([])
-})
+  ['315480: its earlier rows need not survive', rowsForgotten, 315_480],
+  ['320947: its new records do not count as conflicts', otherRecord, 320_947],
+])(
+  'a ring whose disks were all rolled back counts as a new ring, seed %s',
+  async (_, scenario, seed) => {
+    const { violations, counts } = await runRing(scenario, seed)
+    expect(counts['old disks restored']).toBe(2)
+    expect(counts.writes).toBeGreaterThan(0)
+    expect(counts['majorities lost']).toBe(1)
+    expect(violations).toEqual([])
+  },
+)
 
-/** Seed 353167, made small: of a single copy, on a node that stands still and is given up. */
+/** Shrunk from seed 353167: at RF 1, a paused node is removed with data loss accepted. */
 const givenUpAlive: RingScenario = {
   ...{ ...founders, name: 'given up alive', founders: 3, tokens: 2, copies: 1, disk: 400 },
   ...{ nodes: ['n1', 'n2', 'n3'].map(node), writes: 0, trouble: 14_500 },
@@ -126,13 +130,16 @@ const givenUpAlive: RingScenario = {
   ],
 }
 
-test('what one acknowledges that was given up, and does not know it, is no promise, seed 353167', async () => {
+test('writes acknowledged by a node that is unaware of its removal may be lost, seed 353167', async () => {
   const { violations, counts } = await runRing(givenUpAlive, 353_167)
   expect(counts['data given up']).toBe(1)
   expect(violations).toEqual([])
 })
 
-/** Seed 354025, made small: a joiner whose movement goes back is down, with a disk from before. */
+/**
+ * Shrunk from seed 354025: a joining node whose movement is rolled back is down and gets a stale
+ * disk.
+ */
 const downWithAnOldDisk: RingScenario = {
   ...{ ...givenUpAlive, name: 'down with an old disk', writes: 200, trouble: 25_471 },
   ...{ nodes: ['n1', 'n2', 'n3', 'n4'].map(node), load: { clients: 2, keys: 4, pause: 250 } },
@@ -154,42 +161,45 @@ const downWithAnOldDisk: RingScenario = {
   ],
 }
 
-test('one that is down goes on where it was, and not where its old disk is, seed 354025', async () => {
+test('a stale disk restored on a down node during the rollback of its join causes no violation, seed 354025', async () => {
   const { violations, counts } = await runRing(downWithAnOldDisk, 354_025)
   expect(counts['old disks restored']).toBe(1)
   expect(violations).toEqual([])
 })
 
-/** What makes a run tell something. */
+/** Counters that must be non-zero for a run to be meaningful. */
 const TELLING = ['marks forgotten', 'replicas in doubt', 'rows recalled', 'rows lost'] as const
 
 /**
- * Copies repair themselves while a range moves, a disk is full and a node is away: nothing that was deleted returns, and in
- * the end all replicas are equal and no mark is left.
+ * Repair runs while a range moves, a disk is full and a node is down. No deleted row may reappear,
+ * and in the end all replicas must be equal and all tombstones purged.
  */
-test.each(seeds(4, 5, 6))('repair of seed %i', async (seed) => {
-  const scenario: RingScenario = {
-    ...{ name: 'repaired', founders: 3, tokens: 2, copies: 3, disk: 4 },
-    ...{ nodes: names(4).map(node), writes: 0, trouble: 10_000, repairs: 500 },
-    load: { clients: 4, keys: 12, pause: 100, deletions: 3 },
-    links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
-    steps: [
-      { at: 1000, act: { kind: 'full', nodes: ['n1'], span: 3000 } },
-      { at: 2000, act: { kind: 'crash', nodes: ['n3'] } },
-      { at: 3000, act: { kind: 'start', nodes: ['n4'] } },
-      { at: 9000, act: { kind: 'start', nodes: ['n3'] } },
-    ],
-    afterwards: [
-      { kind: 'recall', node: 'n2' },
-      { kind: 'lose', node: 'n2', oneIn: 1 },
-    ],
-  }
-  const { violations, counts } = await runRing(scenario, seed, true)
-  expect(violations).toEqual([])
-  expect(TELLING.filter((what) => counts[what] === 0)).toEqual([])
-})
+test.each(seeds(4, 5, 6))(
+  'repair converges during a range movement, a full disk and a crash, seed %i',
+  async (seed) => {
+    const scenario: RingScenario = {
+      ...{ name: 'repaired', founders: 3, tokens: 2, copies: 3, disk: 4 },
+      ...{ nodes: names(4).map(node), writes: 0, trouble: 10_000, repairs: 500 },
+      load: { clients: 4, keys: 12, pause: 100, deletions: 3 },
+      links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
+      steps: [
+        { at: 1000, act: { kind: 'full', nodes: ['n1'], span: 3000 } },
+        { at: 2000, act: { kind: 'crash', nodes: ['n3'] } },
+        { at: 3000, act: { kind: 'start', nodes: ['n4'] } },
+        { at: 9000, act: { kind: 'start', nodes: ['n3'] } },
+      ],
+      afterwards: [
+        { kind: 'recall', node: 'n2' },
+        { kind: 'lose', node: 'n2', oneIn: 1 },
+      ],
+    }
+    const { violations, counts } = await runRing(scenario, seed, true)
+    expect(violations).toEqual([])
+    expect(TELLING.filter((what) => counts[what] === 0)).toEqual([])
+  },
+)
 
-test('a voter whose disk refuses a vote is not replaced as an earlier copy of itself', async () => {
+test('a voter whose disk writes fail is not replaced as if its disk were stale', async () => {
   const racks = [{ rack: 'rack2' }, { dc: 'dc2' }, {}, { dc: 'dc2' }]
   const scenario: RingScenario = {
     ...{ name: 'advised beside failing disks', founders: 3, tokens: 4, copies: 3, disk: 4 },
@@ -210,7 +220,7 @@ test('a voter whose disk refuses a vote is not replaced as an earlier copy of it
   expect(run.world.hosts.map(({ name }) => name)).toEqual(names(4))
 })
 
-test('a newcomer copies from the others where its source has an old disk', async () => {
+test('a joining node streams from the other replicas if its source has a stale disk', async () => {
   const scenario: RingScenario = {
     ...{ name: 'copied beside an old disk', founders: 4, tokens: 4, copies: 3, disk: 4 },
     ...{ nodes: names(5).map(node), writes: 0, trouble: 12_000 },
@@ -225,11 +235,11 @@ test('a newcomer copies from the others where its source has an old disk', async
   const { violations, counts } = await run.run(true)
   expect(violations).toEqual([])
   expect(counts).toMatchObject({ 'nodes muted': 1, 'copies merged': 1 })
-  // No operator had to stop it.
+  // The node with the stale disk did not have to be stopped.
   expect(run.world.host('n4').node).toBeDefined()
 })
 
-test('the snapshot of a run waits for nodes that have all just started', async () => {
+test('the final snapshot of a run waits for nodes that have all just restarted', async () => {
   const scenario: RingScenario = {
     ...{ name: 'all start in the calm', founders: 2, tokens: 4, copies: 2, disk: 4 },
     ...{ nodes: names(2).map(node), writes: 0, trouble: 2000 },

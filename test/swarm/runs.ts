@@ -1,4 +1,7 @@
-/** How many seeds of each swarm are tried, from 1 on: a part in the suite, the rest in the soak. */
+/**
+ * The number of seeds that each swarm runs, starting at 1: thousands in the soak, a few in the
+ * regular suite.
+ */
 import { sample } from '../soak.js'
 
 export const RUNS = {

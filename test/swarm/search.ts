@@ -1,4 +1,4 @@
-/** Finds a run that shows a planted bug, and makes it small. */
+/** Searches for a run that detects a planted bug, and shrinks it. */
 import type { Violation } from '../../simulations/checks/check.js'
 import { drawRing } from '../../simulations/data/draw-ring.js'
 import type { Swarm } from '../../simulations/laboratory/swarm/task.js'
@@ -8,14 +8,13 @@ import { shrinkSteps } from '../../simulations/swarm/shrink.js'
 import type { Run } from './planted-task.js'
 import type { Planted } from './planted.js'
 
-/** The first violation in a run; null: it passes. */
+/** Executes a run and returns its first violation, or null if it passes. */
 export type Attempt = (run: Run) => Promise<Violation | null>
 
-/** Other seeds with which a scenario is run that has found a bug before. */
+/** How many other seeds are tried with a scenario that used to detect a bug. */
 const AGAIN = 300
-/** The most scenarios that are drawn for one bug: its story may no longer be drawn at all. */
+/** Bounds the search for one bug, in case no generated scenario matches its filter any more. */
 const DRAWN = 200_000
-/** The most runs to shrink one scenario. */
 const SHRINKING_RUNS = 100
 
 export function drawn(swarm: Swarm, seed: number): Run {
@@ -25,11 +24,11 @@ export function drawn(swarm: Swarm, seed: number): Run {
 }
 
 /**
- * The runs that may find a bug that the last one no longer finds: in turns its scenario with another seed, and a new one.
- * A change of the protocol changes what a seed makes of a scenario, but the same faults at the same times often find the bug
- * again.
+ * Yields candidates for a bug that `last` no longer detects, alternating between its scenario with
+ * another seed and a new scenario. A protocol change alters how a seed plays out, but the same
+ * faults at the same times often trigger the bug again.
  *
- * @param count how many are drawn anew, of those that tell the story of the bug
+ * @param count the number of new scenarios, counting only those that match the bug's filter
  */
 export function* runsFor({ story }: Planted, last: Run, count: number): Generator<Run> {
   for (let seed = 1, tried = 0; tried < count && seed <= DRAWN; seed++) {
@@ -56,7 +55,7 @@ export async function firstFailure(
   return found
 }
 
-/** Leaves out steps, as long as the run fails with the bug and passes without it. */
+/** Removes steps as long as the run still fails with the bug and passes without it. */
 export async function smaller(run: Run, wrong: Attempt, right: Attempt): Promise<Run> {
   const having = (scenario: Run['scenario']): Run => ({ ...run, scenario }) as Run
   const shows = async (scenario: Run['scenario']): Promise<boolean> =>

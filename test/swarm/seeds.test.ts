@@ -1,12 +1,13 @@
 /**
- * Seeds of each swarm, a few here and thousands in the soak, held to every property; and in the soak nothing
- * that the checkers look at may have failed to happen.
+ * Runs each randomized simulation (swarm) and checks all its properties: a few seeds in the regular
+ * suite, thousands in the soak. The soak also requires that every monitored kind of event occurred.
  *
- * - gossip: clusters in trouble.
- * - ring: operators who contradict each other, crashes, lost and old disks, partitions, and clients that
- *   write and read throughout. Nothing acknowledged is lost.
- * - locks: voters that restart, stand still, lose their place and refuse writes, while callers on every
- *   agent want the same few names. Never two hold one, and after a calm everybody has had every lock.
+ * - gossip: membership under faults.
+ * - ring: conflicting operator requests, crashes, lost and stale disks and partitions, while
+ *   clients read and write. No acknowledged write may be lost.
+ * - locks: voters restart, pause, are replaced and fail disk writes, while all agents contend for a
+ *   few locks. No lock may have two holders, and after the faults end every caller must get every
+ *   lock.
  */
 import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -20,7 +21,7 @@ import { sample, soaking } from '../soak.js'
 import { bundleWorker } from './bundle.js'
 import { RUNS } from './runs.js'
 
-/** Other test files have the second core. */
+/** The regular suite leaves the second core to other test files. */
 const THREADS = sample(2, 1)
 
 let folder = ''
@@ -35,13 +36,13 @@ afterAll(async () => {
 })
 
 test.each(['gossip', 'ring', 'locks'] as const)(
-  'all seeds of %s pass, and thousands show something of every kind',
+  'all seeds of the %s swarm pass, and the soak covers every kind of event',
   async (swarm) => {
     const runs = RUNS[swarm]
     const what = { swarm, first: 1, runs, threads: THREADS }
     const found = await survey(assertDefined(pool, 'the threads'), what)
     expect(found.failures).toEqual([])
-    // What is rare need not have befallen a few seeds.
+    // A few seeds cannot be expected to cover rare events.
     if (soaking) expect(found.idle).toEqual([])
     expect(found.runs).toBe(runs)
     if (swarm === 'gossip') expect(found.nodeHours).toBeGreaterThan(runs / 20)

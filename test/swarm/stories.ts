@@ -1,6 +1,7 @@
 /**
- * What has to befall a ring before a planted bug can show. To draw a scenario takes a fraction of a
- * millisecond and to run it a second, so a hunt runs only the seeds that tell such a story.
+ * Filters that select the ring scenarios in which a planted bug can be triggered. Generating a
+ * scenario takes under a millisecond and running it a second, so the search runs only the matching
+ * ones.
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { RingAct, RingScenario } from '../../simulations/data/ring-scenario.js'
@@ -9,9 +10,9 @@ import type { RevisionStory } from '../../simulations/data/draw-revisions.js'
 export type Story = (drawn: RingScenario) => boolean
 type Kind = (act: RingAct, drawn: RingScenario) => boolean
 
-/** A movement takes as long, from the wish to the end of the last copy. */
+/** The time that a movement takes, from the request to the end of streaming. */
 const MOVEMENT: Millis = 5500
-/** More acts than these end the movement, or mend what it has left out. */
+/** With more steps, one of them tends to end the movement or repair the rows that it missed. */
 const FEW = 9
 
 /** A node has been dead for an hour when the faults begin. */
@@ -20,35 +21,35 @@ export const beginsLate: Story = ({ past }) => past?.death !== undefined
 /** The automatic policies must cope without an operator. */
 export const isUnattended: Story = ({ policies }) => policies !== undefined
 
-/** Users have made nearly as many settings as a record takes. */
+/** The ring record has nearly the maximum number of settings. */
 export const hasFullSettings: Story = ({ past }) => past?.settings !== undefined
 
-/** Programs have published as many facts as their nodes may have. */
+/** Applications have filled the metadata quota of their nodes. */
 export const hasFullFacts: Story = ({ steps }) => steps.some(({ act }) => act.kind === 'publish')
 
-/** A disk is set back, and the operator does what the doctor says. */
+/** A disk is rolled back, and the operator follows the doctor's advice. */
 export const followsAdvice: Story = ({ advised, steps }) =>
   advised === true && steps.some(({ act }) => act.kind === 'restart' && act.disk === 'old')
 
-/** Ballots of four founders or more meet, for all that they say and store takes long. */
+/** At least four nodes bootstrap with slow links and disks, so that their ballots compete. */
 export const foundsSlowly: Story = ({ founders, links, writes }) =>
   founders >= 4 &&
   writes >= 200 &&
   links.some(({ link: { delay } }) => delay?.kind === 'uniform' && delay.from >= 20)
 
-/** While disks refuse votes at a majority of the founders the ring is to change. */
+/** A ring change is requested while disk writes fail on a majority of the initial nodes. */
 export const changesWithoutDisks: Story = (drawn) =>
   meets(drawn, refusesAtMost, changes, -4000, 1500)
 
-/** One replica has missed writes when another takes the range over. */
+/** A replica has missed writes when its range moves. */
 export const movesAfterMisses: Story = (drawn) =>
   isPlain(drawn) && meets(drawn, misses, moves, -500, 3000)
 
-/** One replica has missed writes when there are to be fewer. */
+/** A replica has missed writes when the replication factor is lowered. */
 export const narrowsAfterMisses: Story = (drawn) =>
   isPlain(drawn) && meets(drawn, misses, narrows, -500, 5000)
 
-/** Whoever is the first to act on some record has a slow disk then, and acts late on those that follow. */
+/** The first node to apply a record gets a slow disk, so it applies the following records late. */
 export const movesPastSlowDisks: Story = (drawn) => {
   const slows: Kind = (act) =>
     act.kind === 'trap' && act.on === 'changed' && act.what === 'slow disk' && act.span >= 5000
@@ -56,12 +57,18 @@ export const movesPastSlowDisks: Story = (drawn) => {
   return drawn.outside === undefined && meets(drawn, slows, gives, -6000, 3000)
 }
 
-/** A node that is given up is there again when the others are asked, and the proposer does not know. */
+/**
+ * A node that is being removed returns before the other voters are asked, and the proposer does not
+ * know.
+ */
 export const returns: Story = ({ steps, founders }) =>
   founders > 2 &&
   steps.some(({ act }) => act.kind === 'return' && act.late > 20 && act.to.length > 1)
 
-/** The same, and the proposer ends once it has asked, before it knows what most say. */
+/**
+ * Like `returns`, and the proposer crashes after sending its requests, before a majority has
+ * replied.
+ */
 export const returnsPastProposer: Story = (drawn) =>
   returns(drawn) &&
   drawn.steps.some(
@@ -69,7 +76,7 @@ export const returnsPastProposer: Story = (drawn) =>
       act.kind === 'return' && act.span > 0 && act.late > 20 && act.after >= 2 * act.late,
   )
 
-/** Stores in other processes move the only copy of a range while clients write. */
+/** External stores move a range at RF 1 while clients write. */
 export const storesMove: Story = (drawn) =>
   drawn.outside !== undefined &&
   drawn.copies === 1 &&
@@ -77,11 +84,11 @@ export const storesMove: Story = (drawn) =>
   drawn.load.clients / drawn.load.pause >= 0.02 &&
   drawn.steps.some(({ at, act }) => moves(act, drawn) && at + MOVEMENT <= drawn.trouble)
 
-/** Stores in other processes end often, and two others go on taking writes. */
+/** External stores crash often, while two other replicas keep accepting writes. */
 export const storesEnd: Story = (drawn) =>
   drawn.outside !== undefined && drawn.outside <= 3000 && drawn.trouble >= 12_000 && isWide(drawn)
 
-/** Copies are compared all the time, and one whose words reach the others late is to lose a range. */
+/** Repair runs continuously, and a node whose messages are delayed loses a range. */
 export const movesBetweenRounds: Story = (drawn) =>
   isCompared(drawn) &&
   drawn.steps.some(({ act }) => act.kind === 'lag' && act.by >= 400 && act.span >= drawn.trouble) &&
@@ -89,44 +96,48 @@ export const movesBetweenRounds: Story = (drawn) =>
     ({ at, act }) => (moves(act, drawn) || narrows(act, drawn)) && at + MOVEMENT <= drawn.trouble,
   )
 
-/** One of two copies gets an earlier disk while rounds wait for the other. */
+/** At RF 2, one replica's disk is rolled back while repair rounds wait for the other. */
 export const returnsAmidRound: Story = ({ afterwards = [], copies, outside }) =>
   outside === undefined && copies === 2 && afterwards.some(({ kind }) => kind === 'hang')
 
-/** The only copy of many rows is to move, and its replica is slow to store the record that says so. */
+/**
+ * Many rows move at RF 1, and the source is slow to persist the record that starts the movement.
+ */
 export const copiesUnaware: Story = (drawn) =>
   copiesAlone(drawn) && drawn.steps.some(({ act }) => act.kind === 'writes')
 
-/** The only copy of many rows moves, so that a row shows which is left behind. */
+/** Many rows at RF 1, so that a row that streaming misses is noticed. */
 export const copiesAlone: Story = ({ copies, load }) => copies === 1 && load.keys > 100
 
 /** Hundreds of rows move. */
 export const copiesMany: Story = ({ load, engine }) => load.keys >= 300 && engine === undefined
 
-/** Copies are compared all the time, and what one coordinator writes comes late to one of two. */
+/** Repair runs continuously, and the writes of one coordinator reach one of two replicas late. */
 export const comesLate: Story = ({ links }) => links.some(({ from }) => from !== undefined)
 
 /** A node returns while another one stays dead. */
 export const staysDead: Story = ({ absent }) => absent !== undefined
 
-/** Clients write keys that the engine does not take. */
+/** Clients write keys that are too long for the storage engine. */
 export const hasLongKeys: Story = ({ engine }) => engine?.keyBytes !== undefined
 
-/** The engine takes long for each row that it scans. */
+/** The storage engine is slow to scan rows. */
 export const scansSlowly: Story = ({ engine }) => engine?.perRow !== undefined
 
-/** The disk of a newcomer is full while it copies, and all else is well. */
+/** The disk of a joining node fills up during streaming, with no other faults. */
 export const fillsWhileCopying: Story = ({ load, steps }) =>
   load.isServed === true && steps.some(({ act }) => act.kind === 'full')
 
-/** A disk has no room for rows, in a short run. */
+/** A disk fills up, in a short run. */
 export const fills: Story = ({ steps, outside, trouble }) =>
   outside === undefined && trouble < 10_000 && steps.some(({ act }) => act.kind === 'full')
 
-/** One disk hangs, and all else is well. */
+/** One disk hangs, with no other faults. */
 export const hangs: Story = ({ steps }) => steps.some(({ act }) => act.kind === 'hang')
 
-/** Whether the second befalls a ring so long after the first. */
+/**
+ * Whether a step matching `other` occurs between `from` and `to` ms after a step matching `one`.
+ */
 function meets(drawn: RingScenario, one: Kind, other: Kind, from: Millis, to: Millis): boolean {
   const { steps } = drawn
   const others = steps.filter(({ act }) => other(act, drawn))
@@ -136,23 +147,22 @@ function meets(drawn: RingScenario, one: Kind, other: Kind, from: Millis, to: Mi
   )
 }
 
-/** Three copies in one datacenter, of rows that are not written anew all the time. */
+/** RF 3 in one datacenter, with enough keys that rows are not constantly overwritten. */
 function isWide({ copies, founders, nodes, load }: RingScenario): boolean {
   const dcs = new Set(nodes.slice(0, founders).map(({ dc }) => dc))
   return copies === 3 && founders > 2 && dcs.size === 1 && load.keys > 4
 }
 
-/** The same, and nothing repairs them. */
 function isPlain(drawn: RingScenario): boolean {
   return isWide(drawn) && drawn.repairs === undefined
 }
 
-/** Its clients delete half of what they write, and rounds begin several times a second. */
+/** Clients delete half of what they write, and repair rounds start several times a second. */
 function isCompared({ load, outside }: RingScenario): boolean {
   return load.deletions !== undefined && outside === undefined
 }
 
-/** One node takes ranges over from others, or hands its own over. */
+/** A node joins or is decommissioned. */
 const moves: Kind = (act, { nodes }) => {
   const comes = (name: string): boolean =>
     nodes.some((node) => node.name === name && node.startAt === null)
@@ -171,7 +181,7 @@ function isAsked(act: RingAct, kinds: readonly string[]): boolean {
 const narrows: Kind = (act, { copies }) =>
   act.kind === 'ask' && act.request.kind === 'alter' && act.request.copies < copies
 
-/** Writes do not reach one node, and nobody repeats them. */
+/** A fault that makes one node miss writes. */
 const misses: Kind = (act) => {
   switch (act.kind) {
     case 'crash':

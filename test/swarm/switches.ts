@@ -1,7 +1,7 @@
 /**
- * All planted bugs in one bundle, each behind a switch: a thread that has run the right code for a while
- * is several times faster than a new one, and one bundle is made instead of forty. The function that a
- * bug changes stands there as it is and once with each of its bugs.
+ * Plants all bugs in one bundle, each behind a runtime switch. This avoids one build per bug, and a
+ * warmed-up worker is several times faster than a new one. The body of each affected function is
+ * duplicated: once unchanged, and once per bug.
  */
 import type { Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
@@ -11,12 +11,15 @@ import { changed, changesOf, pathOf } from './bundle.js'
 import type { Change, Planted } from './planted.js'
 
 interface Switched {
-  /** Its place in the list. */
+  /** The index in the list of bugs. */
   readonly bug: number
   readonly change: Change
 }
 
-/** Whether it changes nothing but what functions do: what is computed at load cannot be switched. */
+/**
+ * Whether all changes of a bug are inside function bodies. Code that runs at module load cannot be
+ * switched.
+ */
 export function isSwitchable(bug: Planted): boolean {
   return changesOf(bug).every((change) => {
     const tree = treeOf(pathOf(change))
@@ -24,7 +27,7 @@ export function isSwitchable(bug: Planted): boolean {
   })
 }
 
-/** By their paths under src: many bugs are planted in one file. */
+/** Caches syntax trees by path under src, because one file often has many bugs. */
 const trees = new Map<string, ts.SourceFile>()
 
 function treeOf(path: string): ts.SourceFile {
@@ -56,7 +59,7 @@ function switched(text: string, all: readonly Switched[]): string {
     const body = bodyAround(tree, text, one.change)
     if (body !== undefined) bodies.set(body, [...(bodies.get(body) ?? []), one])
   }
-  // The last first: what stands before it keeps its place.
+  // Rewrite from the end of the file, so that earlier offsets stay valid.
   const made = [...bodies].sort(([a], [b]) => b.pos - a.pos).reduce(withSwitch, text)
   return `import { chosen } from '${resolve('test/swarm/chosen.ts')}'\n${made}`
 }

@@ -1,4 +1,7 @@
-/** A thread that runs scenarios with a planted bug: what chooses the bug has to come first. */
+/**
+ * The worker thread for mutation tests. The module that selects the bug must be imported first, so
+ * that its message listener runs before this one.
+ */
 import './chosen.js'
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../src/agent/system/entropy.js'

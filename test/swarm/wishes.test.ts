@@ -1,4 +1,7 @@
-/** What an operator asked for last is what the ring does, whatever else waits. */
+/**
+ * Tests that the ring ends up applying the operator's latest request, whatever other requests are
+ * pending.
+ */
 import { expect, test } from '@jest/globals'
 import { drawWishes, STORIES } from '../../simulations/data/draw-wishes.js'
 import { runRing } from '../../simulations/data/ring-run.js'
@@ -6,7 +9,7 @@ import { sample } from '../soak.js'
 
 const SEEDS = Array.from({ length: sample(20, 1) }, (_, i) => i + 1)
 
-test.each(STORIES)('%s', async (story) => {
+test.each(STORIES)('the latest request wins in the scenario: %s', async (story) => {
   for (const seed of SEEDS) {
     const { violations } = await runRing(drawWishes(seed, story), seed, true)
     expect(violations).toEqual([])

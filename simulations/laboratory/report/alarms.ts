@@ -1,4 +1,4 @@
-/** A plot of the false alarms by configuration, which shows what each part of the protocol is worth. */
+/** Plots false alarms by protocol variant, which shows what each feature contributes. */
 import * as Plot from '@observablehq/plot'
 import type { Arm } from '../rehearsal.js'
 import { draw, ink, type Drawing } from './drawing.js'
@@ -21,7 +21,7 @@ export function alarmsDrawing(arms: readonly Arm[]): Drawing | undefined {
         label: 'healthy nodes marked down',
         labelArrow: 'none',
         grid: true,
-        // There is no fifth of an alarm.
+        // Counts are integers, so hide fractional ticks.
         tickFormat: (count: number) => (Number.isInteger(count) ? String(count) : ''),
       },
       y: { domain: names, label: 'protocol', labelArrow: 'none', tickSize: 0 },
@@ -55,7 +55,9 @@ export function alarmsDrawing(arms: readonly Arm[]): Drawing | undefined {
   }
 }
 
-/** The colour of a configuration: the protocol as shipped, the same without a part, or another protocol. */
+/**
+ * Distinguishes the default protocol, its variants with a feature disabled, and other protocols.
+ */
 export function inkOf(name: string): string {
   if (name === 'murmur') return ink.ours
   return name.startsWith('no-') ? ink.ablated : ink.other

@@ -1,15 +1,15 @@
-/** A plot of how long each survivor took to know of a crash, by configuration. */
+/** Plots how long each survivor took to detect a crash, by protocol variant. */
 import * as Plot from '@observablehq/plot'
 import type { Arm } from '../rehearsal.js'
 import { inkOf } from './alarms.js'
 import { draw, ink, type Drawing } from './drawing.js'
 
-/** Ticks in a row: more would merge into a bar. */
+/** More ticks would merge into a solid bar. */
 const TICKS_MAX = 120
 
 interface Row {
   readonly name: string
-  /** Seconds, shortest first. */
+  /** Detection times in seconds, ascending. */
   readonly took: readonly number[]
 }
 
@@ -91,7 +91,7 @@ function marksOf(rows: readonly Row[]): Plot.Markish[] {
   ]
 }
 
-/** At most TICKS_MAX values, evenly picked, with the first and the last. */
+/** Picks at most `TICKS_MAX` evenly spaced values, including the first and the last. */
 function thinned(sorted: readonly number[]): number[] {
   if (sorted.length <= TICKS_MAX) return [...sorted]
   return Array.from(

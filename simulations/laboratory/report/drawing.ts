@@ -1,6 +1,6 @@
 /**
- * Draws with Observable Plot without a browser. Colours are CSS variables, so that a drawing fits light
- * and dark pages. The same figures give the same bytes.
+ * Renders Observable Plot charts without a browser. Colours are CSS variables, so that a plot suits
+ * light and dark pages. The output is deterministic.
  */
 import * as Plot from '@observablehq/plot'
 import { parseHTML } from 'linkedom'
@@ -8,10 +8,10 @@ import { parseHTML } from 'linkedom'
 /** A plot with its title and caption. */
 export interface Drawing {
   readonly title: string
-  /** How to read it, in a sentence or two. */
+  /** How to read the plot, in a sentence or two. */
   readonly caption: string
   readonly svg: string
-  /** The values that it shows, a row each with the same columns. */
+  /** The plotted values. All rows have the same columns. */
   readonly data: readonly Datum[]
 }
 
@@ -22,16 +22,16 @@ export const WIDTH = 760
 /** The mean width of a letter in a label, in pixels. */
 export const LETTER = 7
 
-/** What each colour of the theme stands for in a drawing. */
+/** The role of each theme colour in a plot. */
 export const ink = {
   text: 'var(--ink)',
   muted: 'var(--soft)',
   grid: 'var(--line)',
-  /** The protocol as shipped. */
+  /** The default protocol. */
   ours: 'var(--accent)',
-  /** Protocols that it is compared with. */
+  /** Other protocols. */
   other: 'var(--edge)',
-  /** The protocol without one of its parts. */
+  /** The default protocol with one feature disabled. */
   ablated: 'var(--warn)',
   theory: 'var(--well)',
   /** The time of a fault. */
@@ -46,7 +46,7 @@ interface Frame {
 
 /** @returns an SVG element */
 export function draw(frame: Frame, options: Plot.PlotOptions): string {
-  // Sources for Node have no types of the DOM, hence `unknown` and `Reflect`.
+  // The Node.js sources are compiled without DOM types, hence `unknown` and `Reflect`.
   const window: unknown = parseHTML('<!doctype html><html><body></body></html>')
   const document: unknown = Reflect.get(Object(window), 'document')
   const { label, height = 280 } = frame
@@ -65,7 +65,7 @@ export function draw(frame: Frame, options: Plot.PlotOptions): string {
     },
     ...options,
   })
-  // An SVG file needs the namespace, which a page does not.
+  // A standalone SVG file needs the namespace, unlike inline SVG.
   return String(Reflect.get(Object(drawn), 'outerHTML'))
     .replace('<svg ', '<svg xmlns="http://www.w3.org/2000/svg" role="img" ')
     .replaceAll('&nbsp;', '\u00a0')

@@ -1,4 +1,4 @@
-/** The plots of a simulation, without those that would be empty. */
+/** Creates all non-empty plots of a simulation. */
 import type { Figure } from '../../scenarios/named.js'
 import type { RehearsalPlan } from '../plan.js'
 import type { Arm } from '../rehearsal.js'
@@ -10,7 +10,7 @@ import { phiDrawing } from './phi.js'
 import { tablesDrawing } from './tables.js'
 import { trafficDrawing } from './traffic.js'
 
-/** @returns undefined where there is nothing to show */
+/** @returns undefined if there is nothing to show */
 type Draw = (plan: RehearsalPlan, arms: readonly Arm[]) => Drawing | undefined
 
 /** In the order of the report. */
@@ -23,7 +23,7 @@ const byFigure: Readonly<Record<Figure, Draw>> = {
   traffic: trafficDrawing,
 }
 
-/** The plots, that of the scenario's question first. */
+/** The scenario's main plot comes first. */
 export function drawingsOf(plan: RehearsalPlan, arms: readonly Arm[]): Drawing[] {
   const others = Object.entries(byFigure).filter(([figure]) => figure !== plan.figure)
   const draws = [byFigure[plan.figure], ...others.map(([, draw]) => draw)]

@@ -1,4 +1,4 @@
-/** `--figure`: a plot as a file; SVG for light and dark pages, or PDF for print. */
+/** `--figure`: writes a plot to a file, as SVG for light and dark pages, or as PDF for print. */
 import { themeVariablesCss } from '../../../src/ring/theme.js'
 import { escapeXml } from '../../../src/ring/svg.js'
 import type { CommandContext } from '../../../src/cli/command-context.js'
@@ -7,9 +7,9 @@ import { writeReport } from '../options.js'
 import type { Drawing } from './drawing.js'
 
 /**
- * Writes the first drawing, as PDF if the file is named so.
+ * Writes the first plot, as PDF if the file name ends in `.pdf`.
  *
- * @throws {CommandFailure} when there is none, as after a run that was too short
+ * @throws {CommandFailure} if there is no plot, as after a run that was too short
  */
 export async function writeFigure(
   file: string,
@@ -24,7 +24,10 @@ export async function writeFigure(
   return writeReport(file, await pdfOf(svg, drawing.title, command), context)
 }
 
-/** Makes a file of a drawing: with colours and a title, and with the command that made it as description. */
+/**
+ * Turns a plot into a standalone SVG with colours and a title. The command that produced it becomes
+ * the description.
+ */
 export function svgFile(svg: string, title: string, made: string): string {
   const style = `<style>${themeVariablesCss('svg')}</style>`
   const words = `<title>${escapeXml(title)}</title><desc>${escapeXml(made)}</desc>`
@@ -32,7 +35,6 @@ export function svgFile(svg: string, title: string, made: string): string {
   return `${svg.replace(/^<svg[^>]*>/, (tag) => `${withHeading(tag)}${words}${style}${heading}`)}\n`
 }
 
-/** Pixels above the drawing for the title. */
 export const HEADING = 32
 
 function withHeading(tag: string): string {

@@ -1,4 +1,7 @@
-/** The film of an infection: every node as a dot, which lights up when the node knows the news. */
+/**
+ * An animation of how an update propagates: each node is a dot that lights up when it receives the
+ * update.
+ */
 import { svgElement, svgTooltip } from '../../../src/ring/svg.js'
 import type { SpreadNews, Spread } from '../../measures/spread.js'
 import type { RehearsalPlan } from '../plan.js'
@@ -8,7 +11,7 @@ import { drawn } from './html.js'
 
 /** With more nodes the dots are too small to tell apart. */
 const NODES_MAX = 3000
-/** The most times in the page: those of ten films of 300 nodes take some 30 kB. */
+/** Limits the page size: ten animations of 300 nodes take about 30 kB. */
 const TIMES_MAX = 30_000
 const FILMS_MAX = 20
 
@@ -19,21 +22,21 @@ const WORDS: Readonly<Record<SpreadNews, string>> = {
   fact: 'the metadata update of',
 }
 
-/** A piece of news in one run. */
+/** The propagation of one update in one run. */
 interface Film {
   readonly name: string
   readonly protocol: string
   readonly spread: Spread
 }
 
-/** The card with the film; nothing where no news spread, or where there are too many nodes. */
+/** Returns '' if no update propagated, or if there are too many nodes. */
 export function filmSection({ scenario }: RehearsalPlan, arms: readonly Arm[]): string {
   const { nodes } = scenario
   const count = Math.min(FILMS_MAX, Math.floor(TIMES_MAX / nodes.length))
   const films = filmsOf(arms).slice(0, count)
   if (films.length === 0 || nodes.length > NODES_MAX) return ''
   const place = new Map(nodes.map(({ name }, i) => [name, i]))
-  // For each film the name, and the number of each node with its time.
+  // For each animation: its name, and each node's index with its arrival time.
   const told = films.map(({ name, spread: { who, took, audience, about } }) => ({
     name,
     audience,
@@ -59,7 +62,7 @@ export function filmSection({ scenario }: RehearsalPlan, arms: readonly Arm[]): 
   return drawn({ title: 'Propagation, node by node', caption, svg: dotsOf(nodes), data }, controls)
 }
 
-/** The first news of each kind, of every protocol. */
+/** Selects the first update of each kind for every protocol. */
 function filmsOf(arms: readonly Arm[]): Film[] {
   return arms.flatMap(({ configuration: { name: protocol }, measured }) => {
     const known = measured.recorded.spreads.filter(({ took }) => took.length > 1)
@@ -73,7 +76,7 @@ function filmsOf(arms: readonly Arm[]): Film[] {
   })
 }
 
-/** All nodes on a grid, each datacenter and rack together. */
+/** Lays out all nodes on a grid, grouped by datacenter and rack. */
 function dotsOf(nodes: RehearsalPlan['scenario']['nodes']): string {
   const columns = Math.ceil(Math.sqrt(nodes.length * 3))
   const cell = Math.min(40, WIDTH / columns)

@@ -1,4 +1,4 @@
-/** The parts of a report's page, as HTML. */
+/** HTML building blocks of a report. */
 import { renderHtmlPage, renderCard } from '../../../src/ring/html.js'
 import { escapeXml } from '../../../src/ring/svg.js'
 import { csvLine } from '../series.js'
@@ -16,7 +16,7 @@ export interface ReportHead {
   readonly tone: Tone
 }
 
-/** One page that needs nothing else. */
+/** Returns a self-contained page. */
 export function pageOf(
   { title, heading, asks, tone }: ReportHead,
   sections: readonly string[],
@@ -43,7 +43,10 @@ ${sections.filter((each) => each !== '').join('\n')}
   return renderHtmlPage(title, style, body)
 }
 
-/** A card with a plot, its data and what saves it. @param controls as HTML, above the plot */
+/**
+ * Renders a card with a plot and its download links.
+ * @param controls HTML to place above the plot
+ */
 export function drawn({ title, caption, svg, data }: Drawing, controls = ''): string {
   const words = `<figcaption>${escapeXml(caption)}</figcaption>`
   const figure = `<figure>${controls}<div class="plot">${svg}</div>${words}${toolsOf(title, data)}</figure>`
@@ -59,7 +62,7 @@ function toolsOf(title: string, data: Drawing['data']): string {
   return `<p class="tools"><a download="${file}.csv" href="${link}">Data (CSV)</a><button type="button" data-save="svg">Save as SVG</button><button type="button" data-save="png">Save as PNG</button></p>`
 }
 
-/** @param command what repeats the run */
+/** @param command the command that reproduces the run */
 export function factsList(facts: readonly (readonly [string, string])[], command: string): string {
   const rows = facts.map(
     ([name, value]) => `<div><dt>${escapeXml(name)}</dt><dd>${escapeXml(value)}</dd></div>`,
@@ -68,7 +71,7 @@ export function factsList(facts: readonly (readonly [string, string])[], command
   return `<dl class="facts">${rows.join('')}</dl>${again}`
 }
 
-/** @param head as HTML */
+/** @param head the row header, as HTML */
 export function rowOf(head: string, cells: readonly string[]): string {
   const data = cells.map((cell) => `<td class="number">${escapeXml(cell)}</td>`)
   return `<tr><th scope="row">${head}</th>${data.join('')}</tr>`

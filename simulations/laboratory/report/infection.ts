@@ -1,4 +1,4 @@
-/** A plot of how news spreads in a cluster, beside the epidemic in theory. */
+/** Plots how updates propagate through a cluster, next to the theoretical epidemic model. */
 import * as Plot from '@observablehq/plot'
 import { log10 } from '../../../src/base/math.js'
 import { createGossipSettings } from '../../../src/gossip/settings.js'
@@ -12,9 +12,9 @@ import type { RehearsalPlan } from '../plan.js'
 import type { Arm } from '../rehearsal.js'
 import { draw, ink, type Drawing } from './drawing.js'
 
-/** The kinds of news in the plot: a node that joined, and a fact that one published. */
+/** The plotted kinds of update: a node's join, and a metadata change. */
 const SHOWN = ['arrival', 'fact'] as const
-/** A logarithmic axis begins here. */
+/** A logarithmic axis cannot start at 0. */
 const LEAST_MS = 0.2
 
 interface Known extends KnowingShare {
@@ -99,14 +99,13 @@ function marksOf(measured: readonly Known[], setting: Epidemic): Plot.Markish[] 
   ]
 }
 
-/** The share of nodes that know by time, taken over all news of a kind together. */
+/** The fraction of nodes reached over time, pooled over all updates of one kind. */
 function curveOf(spreads: readonly Spread[]): KnowingShare[] {
   const took = spreads.flatMap((each) => each.took).sort((a, b) => a - b)
   const audience = spreads.reduce((sum, each) => sum + each.audience, 0)
   return visible(took.map((after, i) => ({ after, share: (i + 1) / audience })))
 }
 
-/** A curve whose times are not below the beginning of the axis. */
 function visible(curve: readonly KnowingShare[]): KnowingShare[] {
   return curve.map(({ after, share }) => ({ after: Math.max(LEAST_MS, after), share }))
 }
@@ -125,7 +124,7 @@ function epidemicOf({ nodes, links, settings }: Scenario): Epidemic {
   }
 }
 
-/** The mean of a delay, or its median where that is known. */
+/** The mean of a delay, or its median if that is what the distribution provides. */
 function typicalDelay(delay: Delay): number {
   switch (delay.kind) {
     case 'constant':

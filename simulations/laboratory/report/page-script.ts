@@ -1,6 +1,6 @@
 /**
- * What a report does in a browser: it saves plots as SVG and PNG, and plays the film. It is text, because a report is
- * written by the command, which has no bundler.
+ * The browser script of a report: it saves plots as SVG and PNG, and plays the animation. It is a
+ * string because the CLI writes reports without a bundler.
  */
 import { themeVariablesCss, lightThemeCss } from '../../../src/ring/theme.js'
 import { HEADING } from './figure.js'

@@ -1,6 +1,6 @@
 /**
- * `--report`: one HTML page without other files. It has the question of the scenario, whether the run
- * passed, figures, plots, settings, and the command that makes the same page again.
+ * `--report`: a self-contained HTML page with the scenario's question, the verdict, measurements,
+ * plots, settings, and the command that reproduces it.
  */
 import type { SettingDeclarations } from '../../../src/base/settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'

@@ -1,4 +1,4 @@
-/** The plot of an experiment from a paper: the column of its table that was measured here, beside the published one. */
+/** Plots a reproduced experiment: the measured column of its table next to the published one. */
 import * as Plot from '@observablehq/plot'
 import type { Comparison, Paper } from '../../papers/paper.js'
 import { draw, ink, LETTER, type Drawing } from './drawing.js'

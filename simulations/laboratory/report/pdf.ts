@@ -1,18 +1,20 @@
 /**
- * A figure as a PDF of one page that is just as large: lines and text, with the font embedded, as publishers demand. The
- * same figure gives the same bytes.
+ * Renders a plot as a single-page PDF of the same size, with vector graphics and an embedded font,
+ * as publishers require. The output is deterministic.
  */
 import pdfmake from 'pdfmake'
 import fonts from 'pdfmake/build/vfs_fonts.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { lightThemeCss } from '../../../src/ring/theme.js'
 
-/** Points of a pixel. */
 const POINT = 0.75
-/** Points around the drawing, whose title begins at its very edge. */
+/** Needed because the title starts at the very edge of the plot. */
 const MARGIN = 4
 
-/** @param svg as `svgFile` makes it @param made the command that made it */
+/**
+ * @param svg the output of `svgFile`
+ * @param made the command that produced the plot
+ */
 export function pdfOf(svg: string, title: string, made: string): Promise<Uint8Array> {
   const font = (file: string): Buffer => Buffer.from(assertDefined(fonts[file], file), 'base64')
   pdfmake.setFonts({
@@ -33,7 +35,7 @@ export function pdfOf(svg: string, title: string, made: string): Promise<Uint8Ar
     .getBuffer()
 }
 
-/** Without what only a browser knows: the variables of the theme become its light colours. */
+/** Replaces CSS variables, which only browsers support, with the light theme's colours. */
 function forPrint(svg: string): string {
   const theme = lightThemeCss('svg')
   const colourOf = (_: string, name: string): string =>

@@ -1,4 +1,7 @@
-/** What is used of pdfmake. Its published types would bring those of the DOM into all sources. */
+/**
+ * Declares the used subset of pdfmake. Its published types would pull the DOM types into all
+ * sources.
+ */
 declare module 'pdfmake' {
   interface Size {
     readonly width: number
@@ -20,7 +23,7 @@ declare module 'pdfmake' {
 }
 
 declare module 'pdfmake/build/vfs_fonts.js' {
-  /** In base 64, by the name of the file. */
+  /** Base64 data by file name. */
   const fonts: Readonly<Record<string, string>>
   export = fonts
 }

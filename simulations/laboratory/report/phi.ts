@@ -1,4 +1,7 @@
-/** A plot of phi over the run, as one node sees another: how improbable the silence between them is. */
+/**
+ * Plots phi over the run for one monitored peer: how improbable its silence is to the observing
+ * node.
+ */
 import * as Plot from '@observablehq/plot'
 import { createGossipSettings } from '../../../src/gossip/settings.js'
 import { SAMPLE, type Sample } from '../../measures/recorder.js'
@@ -8,11 +11,11 @@ import { draw, ink, type Drawing } from './drawing.js'
 import { secondsAxis, troubleMarks } from './timeline.js'
 
 export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing | undefined {
-  // The first arm is the protocol as shipped.
+  // The first result is the default protocol's.
   const recorded = arms[0]?.measured.recorded
   const edge = recorded?.edge ?? null
   if (recorded === undefined || edge === null) return undefined
-  // A line at 0 says nothing: the watching node heard of the crash in another way.
+  // A flat line is uninformative: the observer learned of the crash by other means.
   if (!recorded.phi.some(({ value }) => value >= 1)) return undefined
   const { profile, ...changed } = plan.scenario.settings
   const { phiThreshold } = createGossipSettings(profile, changed)
@@ -51,7 +54,10 @@ export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing |
   }
 }
 
-/** The samples in seconds. Where some are missing there is a point without a value, at which the line breaks. */
+/**
+ * Converts sample times to seconds, and inserts a NaN point at each gap so that the line breaks
+ * there.
+ */
 function withGaps(samples: readonly Sample[]): Sample[] {
   return samples.flatMap(({ at, value }, i) => {
     const before = samples[i - 1]?.at ?? at

@@ -1,4 +1,7 @@
-/** The plots of a sweep: the distribution of each figure, or how it grows with the one number that varies. */
+/**
+ * The plots of a sweep: the distribution of each measure, and its trend if a single numeric
+ * parameter varies.
+ */
 import * as Plot from '@observablehq/plot'
 import { findKey, type SettingDeclarations } from '../../../src/base/settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
@@ -10,7 +13,7 @@ import type { RehearsalPlan } from '../plan.js'
 import { draw, ink, LETTER, type Datum, type Drawing } from './drawing.js'
 import { KEY, keyOf, LABEL, valueAxis, type ValueAxis } from './value-axis.js'
 
-/** Where the largest size is so many times the smallest, their axis is logarithmic. */
+/** The x axis is logarithmic if its largest value is at least this many times the smallest. */
 const WIDE = 8
 
 interface Point extends Distribution {
@@ -18,11 +21,11 @@ interface Point extends Distribution {
   /** The values that vary, by name. */
   readonly varied: RunGroup['varied']
   readonly protocol: string
-  /** The number that varies; NaN where none does. */
+  /** The value of the numeric parameter that varies; NaN if there is none. */
   readonly at: number
 }
 
-/** One plot for each figure that answers the scenario's question. */
+/** Returns the plots of the scenario's key measures. */
 export function sweepDrawings(plan: RehearsalPlan, groups: readonly RunGroup[]): Drawing[] {
   const axis = growingAxis(groups)
   return answersOf(plan.figure, groups).flatMap((name) => {
@@ -42,7 +45,7 @@ export function sweepDrawings(plan: RehearsalPlan, groups: readonly RunGroup[]):
   })
 }
 
-/** Rows of a distribution: with more the plot would be longer than anybody reads. */
+/** With more rows, a distribution plot would be too long to read. */
 const ROWS_MAX = 60
 
 const UNITS: Readonly<Record<Unit, string>> = {
@@ -68,7 +71,6 @@ function scaled(spread: Distribution, unit: Unit): Distribution {
   }
 }
 
-/** The values behind a plot: a row for each group of runs. */
 function dataOf(unit: string, points: readonly Point[]): Datum[] {
   return points.map((point) => ({
     ...point.varied,
@@ -92,7 +94,10 @@ function unitOf(name: string, { units }: RehearsalPlan): string {
   return units?.[name] ?? (setting?.kind === 'number' ? setting.unit : '')
 }
 
-/** The protocols that ours is compared with, in their order. The shapes tell them apart in grey too. */
+/**
+ * Colours and shapes of the compared protocols, in order. The shapes keep them distinct in
+ * greyscale.
+ */
 const COLOURS = [ink.other, ink.ablated, ink.theory, ink.trouble, ink.text]
 const SHAPES = ['square', 'triangle', 'diamond', 'cross', 'star', 'wye'] as const
 
@@ -107,7 +112,7 @@ function looksOf(groups: readonly RunGroup[]): Looks {
   const others = [...new Set(groups.map(({ protocol }) => protocol))].filter(
     (each) => each !== SHIPPED.name,
   )
-  // Ours is not among the others, and so has no place in either list.
+  // The default protocol has index -1, and so gets the fallback colour and shape.
   return {
     colour: ({ protocol }) => COLOURS[others.indexOf(protocol) % COLOURS.length] ?? ink.ours,
     shape: ({ protocol }) => SHAPES[others.indexOf(protocol) % SHAPES.length] ?? 'circle',
@@ -128,7 +133,7 @@ function axisOf(of: 'x' | 'y', { unit, points }: Drawn, top: 'p95' | 'worst'): V
   return valueAxis(of, unit, means, [...all, ...lows])
 }
 
-/** The intervals that there are, as far as the axis has room for them. */
+/** Returns the points that have a confidence interval, with its lower end clamped to the axis. */
 function intervalsOf(points: readonly Point[], { floor }: ValueAxis): Point[] {
   return points.flatMap((point) =>
     point.meanLow === null ? [] : [{ ...point, meanLow: Math.max(floor, point.meanLow) }],
@@ -191,7 +196,6 @@ function distribution(drawn: Drawn): Drawing {
   return { title: `${title}: every run`, caption, svg, data: dataOf(unit, points) }
 }
 
-/** Pixels. */
 const GROWTH = { height: 400, top: 28, line: 15, cap: 3, apart: 36 }
 
 function growth(drawn: Drawn, axis: string, axisUnit: string): Drawing {
@@ -203,7 +207,7 @@ function growth(drawn: Drawn, axis: string, axisUnit: string): Drawing {
   const common = { x: 'at', z: 'protocol' }
   const symbol = { ...common, y: 'mean', fill: look.colour, symbol: look.shape, r: 3.5 }
   const protocols = [...new Set(points.map(({ protocol }) => protocol))]
-  // Each a little to the side, or equal values and their bars would hide each other.
+  // Offset each protocol horizontally, or equal values and their error bars would overlap.
   const curve = (protocol: string, i: number): Plot.Markish[] => {
     const own = points.filter((point) => point.protocol === protocol).sort((a, b) => a.at - b.at)
     const bars = intervalsOf(own, values)
@@ -270,7 +274,10 @@ function growth(drawn: Drawn, axis: string, axisUnit: string): Drawing {
   }
 }
 
-/** Where the name of each protocol stands: at the right, as high as its last point, or so many pixels off where two would overlap. */
+/**
+ * Places each protocol's label at the right edge, level with its last point, shifted by `dy` pixels
+ * to avoid overlaps.
+ */
 function names(points: readonly Point[], { shareOf }: ValueAxis): { point: Point; dy: number }[] {
   const inOrder = points.toSorted((a, b) => a.at - b.at)
   const at = inOrder.at(-1)?.at ?? 0

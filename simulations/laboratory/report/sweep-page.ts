@@ -1,4 +1,7 @@
-/** The report of a sweep as a page: the distributions as plots and in tables, and the command that repeats the sweep. */
+/**
+ * The HTML report of a sweep: the distributions as plots and tables, and the command that
+ * reproduces the sweep.
+ */
 import { renderCard } from '../../../src/ring/html.js'
 import { escapeXml } from '../../../src/ring/svg.js'
 import { figureText, measureWords } from '../../measures/words.js'

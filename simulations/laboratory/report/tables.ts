@@ -1,4 +1,4 @@
-/** A plot of how many different member tables the running nodes have, over the run. */
+/** Plots the number of distinct member tables among the running nodes over time. */
 import * as Plot from '@observablehq/plot'
 import type { RehearsalPlan } from '../plan.js'
 import type { Arm } from '../rehearsal.js'

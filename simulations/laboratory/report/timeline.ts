@@ -1,9 +1,9 @@
-/** What the plots over time share: the axis of seconds, and marks at the times of faults. */
+/** Shared parts of the time-series plots: the time axis, and markers for faults. */
 import * as Plot from '@observablehq/plot'
 import { endOfTrouble, spanOf, type Scenario } from '../../scenario.js'
 import { ink } from './drawing.js'
 
-/** Faults that are marked: more would cover the plot. */
+/** More bands would cover the plot. */
 const BANDS_MAX = 60
 
 interface Band {
@@ -12,7 +12,7 @@ interface Band {
   readonly what: string
 }
 
-/** A band for each fault that lasts, and a line for each that does not. */
+/** Returns a band for each fault with a duration, and a line for each instantaneous one. */
 export function troubleMarks(scenario: Scenario): Plot.Markish[] {
   const bands = scenario.steps
     .map(({ at, fault }): Band => {
@@ -48,7 +48,7 @@ function labelled(bands: readonly Band[]): Band[] {
   })
 }
 
-/** From the start to the end of the run, so that all plots can be compared. */
+/** Spans the whole run, so that all plots line up. */
 export function secondsAxis(scenario: Scenario): Plot.ScaleOptions {
   const end = endOfTrouble(scenario) + scenario.calm
   return { label: 'simulated seconds', labelArrow: 'none', domain: [0, end / 1000] }
@@ -63,7 +63,7 @@ export function roundTicks(values: readonly number[]): number[] {
   return all.filter((tick) => tick >= least && tick <= most * 1.001)
 }
 
-/** An axis with a number at each tick. The usual one of a logarithmic scale leaves most of them out. */
+/** An axis with a label at every tick. The default logarithmic axis omits most labels. */
 export function numberedAxis(
   of: 'x' | 'y',
   ticks: readonly number[],

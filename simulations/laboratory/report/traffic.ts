@@ -1,4 +1,4 @@
-/** A plot of the bytes a second that nodes send, over the run. */
+/** Plots the bytes per second that nodes send over time. */
 import * as Plot from '@observablehq/plot'
 import type { RehearsalPlan } from '../plan.js'
 import type { Arm } from '../rehearsal.js'
@@ -60,7 +60,10 @@ interface Point {
   readonly most: number
 }
 
-/** The traffic in seconds. A logarithmic axis has no zero, so the line breaks there. */
+/**
+ * Converts times to seconds. Zero becomes NaN, because a logarithmic axis cannot show it; the line
+ * breaks there.
+ */
 function pointsOf(arm: Arm | undefined): Point[] {
   return (arm?.measured.recorded.traffic ?? []).map(({ at, mean, most }) => ({
     at: at / 1000,

@@ -3,13 +3,13 @@ import type { ShowOptions } from '../show.js'
 
 export interface SwarmOptions extends ShowOptions {
   readonly runs: number
-  /** The seed of the first run; each further run has the next one. */
+  /** The seed of the first run. Further runs use consecutive seeds. */
   readonly seed: number
-  /** Threads; as many as there are processors where it is not given. */
+  /** The number of worker threads; by default, one per processor. */
   readonly workers?: number
-  /** Try changes of the ring with clients that read and write, instead of gossip alone. */
+  /** Test ring changes under client load instead of gossip. */
   readonly ring?: true
-  /** Try locks, with clients that want them, instead of gossip. */
+  /** Test locks with competing clients instead of gossip. */
   readonly locks?: true
   readonly json?: true
 }

@@ -1,6 +1,6 @@
 /**
- * Tries many seeds in threads, and sums up the trials: the failures, and counts of what happened, which
- * show how much there was to check.
+ * Runs many seeds in worker threads and aggregates the results: failures, and coverage counts that
+ * show what was exercised.
  */
 import type { SeedTrial } from '../../swarm/trial.js'
 import type { Pool } from '../pool.js'
@@ -10,12 +10,12 @@ export interface SwarmSurvey {
   readonly runs: number
   readonly failures: readonly SeedTrial[]
   readonly counts: Readonly<Record<string, number>>
-  /** How often checkers excused something, by the reason. */
+  /** How often the checks applied each exemption, by reason. */
   readonly excused: Readonly<Record<string, number>>
-  /** Counts that stayed 0: nothing was proved about these. */
+  /** The counters that stayed 0, meaning that those cases were not tested. */
   readonly idle: readonly string[]
   readonly nodeHours: number
-  /** The longest time that the nodes of any run took to agree after the last fault, in milliseconds. */
+  /** The longest convergence time after the last fault in any run, in milliseconds. */
   readonly slowestAgreement: number
 }
 
@@ -24,14 +24,17 @@ export interface Surveying {
   readonly first: number
   readonly runs: number
   readonly threads: number
-  /** Called after each trial. @returns whether to go on */
+  /**
+   * Called after each trial.
+   * @returns whether to continue
+   */
   readonly onTrial?: (tried: number, failures: number) => boolean
 }
 
-/** Failures that are kept: a bug that makes so many is found by the first of them. */
+/** A bug that causes more failures than this can be found from the first ones. */
 const FAILURES_MAX = 100
 
-/** Tries seeds until all runs are done or `onTrial` ends it. */
+/** Runs seeds until all are done or `onTrial` returns false. */
 export async function survey(
   pool: Pool<SwarmTask, SwarmAnswer>,
   what: Surveying,
@@ -52,11 +55,11 @@ export async function survey(
 
 class Sum {
   runs = 0
-  /** Bounded: FAILURES_MAX. */
+  /** Bounded by `FAILURES_MAX`. */
   readonly failures: SeedTrial[] = []
   /** Bounded by the kinds that are counted. */
   private readonly counts = new Map<string, number>()
-  /** Bounded by the exceptions of the checkers. */
+  /** Bounded by the exemptions in the checks. */
   private readonly excused = new Map<string, number>()
   private nodeHours = 0
   private slowest = 0

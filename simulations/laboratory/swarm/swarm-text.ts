@@ -1,4 +1,7 @@
-/** The outcome of a swarm as text: its counts, and each failure with the command that repeats it. */
+/**
+ * Formats the outcome of a swarm as text: coverage counts, and each failure with the command that
+ * reproduces it.
+ */
 import type { Violation } from '../../checks/check.js'
 import { formatPaddedTable } from '../../../src/cli/layout/table.js'
 import type { Colours } from '../../../src/cli/command-context.js'
@@ -9,17 +12,16 @@ export interface FailedSeed {
   readonly seed: number
   readonly nodes: number
   readonly violation: Violation | null
-  /** The command that repeats it. */
+  /** The command that reproduces the failure. */
   readonly repeat: string
-  /** The file with the shrunk scenario; null where it was not shrunk. */
+  /** The file with the shrunk scenario; null if it was not shrunk. */
   readonly file: string | null
 }
 
 const COLUMNS = 3
-/** Failures that are printed. */
 const TOLD_MAX = 20
 
-/** @param idle counts that should not have stayed 0 */
+/** @param idle the coverage counters that unexpectedly stayed 0 */
 export function swarmText(
   options: SwarmOptions,
   found: SwarmSurvey,
@@ -56,7 +58,9 @@ export function countLines(counts: Readonly<Record<string, number>>): string[] {
   ).map((line) => `  ${line}`)
 }
 
-/** How often checkers let something pass. A high number means that a kind of bug may hide. */
+/**
+ * Lists how often each exemption applied. A high count means that it may be hiding a class of bugs.
+ */
 function excuseLines(excused: Readonly<Record<string, number>>): string[] {
   const rows = Object.entries(excused).map(([why, count]) => [String(count), why])
   return rows.length === 0

@@ -1,4 +1,4 @@
-/** `murmur simulate swarm`: tries many seeds, shrinks the failures, and prints what it found. */
+/** `murmur simulate swarm`: runs many seeds, shrinks the failures, and prints the results. */
 import { availableParallelism } from 'node:os'
 import type { SeedTrial } from '../../swarm/trial.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
@@ -12,24 +12,24 @@ import type { SwarmOptions } from './options.js'
 import { swarmText, type FailedSeed } from './swarm-text.js'
 import type { SwarmAnswer, Swarm, SwarmTask } from './task.js'
 
-/** Failures that are shrunk, which takes long; the others mostly have the same cause. */
+/** Shrinking is slow, and further failures usually have the same cause. */
 const SHRUNK_MAX = 3
 
 /**
- * From so many runs on, a count that stays 0 is a failure of the swarm. Fewer runs may miss what is rare:
- * four in a thousand ring changes are replacements, for example.
+ * From this many runs on, a coverage count of 0 fails the swarm. Fewer runs may miss rare cases:
+ * only four in a thousand ring changes are replacements, for example.
  */
 const TELLING_RUNS = { gossip: 200, ring: 5000, locks: 2000 } as const
-/** How the names of files with shrunk scenarios begin. */
+/** The name prefixes of files with shrunk scenarios. */
 const FILES = { gossip: 'swarm', ring: 'ring', locks: 'locks' } as const
 
-/** In the bundle this code is in a chunk, in a folder below the file of the worker. */
+/** In the bundle, this code is in a chunk one directory below the worker's file. */
 const WORKER = new URL(
   import.meta.url.endsWith('.ts') ? './worker.ts' : '../swarm-worker.js',
   import.meta.url,
 )
 
-/** @throws {CommandFailure} where a run failed, or the swarm was stopped */
+/** @throws {CommandFailure} if a run fails or the swarm is interrupted */
 export async function runSwarm(options: SwarmOptions, context: CommandContext): Promise<void> {
   const threads = Math.min(options.workers ?? availableParallelism(), options.runs)
   const pool = new Pool<SwarmTask, SwarmAnswer>(WORKER, threads)
@@ -75,7 +75,7 @@ async function surveyWithProgress(
   )
 }
 
-/** The messages that --show asks for: of the first run that failed, or of the only run. */
+/** Returns the messages requested by `--show`, from the first failed run or the only run. */
 async function messagesOf(
   pool: Pool<SwarmTask, SwarmAnswer>,
   { runs, failures }: SwarmSurvey,
@@ -88,7 +88,10 @@ async function messagesOf(
   return answer.kind === 'shown' ? saidText(answer.lines) : ''
 }
 
-/** The failures with their commands. The first few are shrunk, and their scenarios written to files. */
+/**
+ * Adds a reproduction command to each failure. The first few are also shrunk and saved as scenario
+ * files.
+ */
 async function shrunk(
   pool: Pool<SwarmTask, SwarmAnswer>,
   trials: readonly SeedTrial[],

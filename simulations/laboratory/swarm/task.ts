@@ -1,15 +1,15 @@
-/** The tasks of the threads of a swarm, and their answers. */
+/** The messages exchanged with the worker threads of a swarm. */
 import type { RingScenario } from '../../data/ring-scenario.js'
 import type { LockScenario } from '../../locks/lock-scenario.js'
 import type { Shrunk, SeedTrial } from '../../swarm/trial.js'
 import type { Shown } from '../../transcript.js'
 
-/** What a swarm tries: gossip alone, changes of the ring with clients that read and write, or locks. */
+/** What a swarm tests: gossip alone, ring changes under client load, or locks. */
 export type Swarm = 'gossip' | 'ring' | 'locks'
 
 export type SwarmTask = { readonly swarm: Swarm; readonly seed: number } & (
   | { readonly kind: 'try' }
-  /** Runs the seed once more, for its messages. */
+  /** Reruns the seed to record its messages. */
   | { readonly kind: 'show'; readonly shown: Shown }
   | { readonly kind: 'shrink' }
 )

@@ -1,4 +1,4 @@
-/** A thread of the swarm: tries seeds, and shrinks the scenarios of those that fail. */
+/** A swarm worker thread: runs seeds, and shrinks failing scenarios. */
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../../src/agent/system/entropy.js'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.js'

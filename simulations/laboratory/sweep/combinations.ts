@@ -1,31 +1,32 @@
-/** The combinations of values that a sweep runs: each value of an option or a setting with each value of the others. */
+/** Expands the option and setting values of a sweep into their Cartesian product. */
 import type { SettingDeclarations } from '../../../src/base/settings.js'
 import { usageError } from '../../../src/cli/failure.js'
 
-/** One combination of values. */
 export interface Combination {
-  /** The options of the scenario that were given. */
+  /** The scenario options given on the command line. */
   readonly given: Readonly<Record<string, unknown>>
   /** Settings of the nodes as `key=value`, as for `--set`. */
   readonly set: readonly string[]
-  /** The options and settings that have several values in the sweep, each with its value here. */
+  /** This combination's values of the options and settings that vary in the sweep. */
   readonly varied: Readonly<Record<string, string>>
 }
 
-/** An option or a setting, with the values that a sweep gives it. */
+/** An option or setting, with all its values in the sweep. */
 interface Axis {
   readonly kind: 'option' | 'setting'
   readonly name: string
   readonly values: readonly string[]
 }
 
-/** Nobody can look at the figures of more combinations: so many are probably a typing mistake. */
+/** More combinations than this are probably a typing mistake. */
 const COMBINATIONS_MAX = 10_000
 
 /**
- * All combinations of the values that were given: only one where nothing has several values.
+ * Returns all combinations of the given values; just one if nothing has several values.
  *
- * @param options the options of the scenario @param given their values @param set what `--set` gives
+ * @param options the scenario's declared options
+ * @param given their values
+ * @param set the values of `--set`
  */
 export function combinationsOf(
   options: SettingDeclarations,
@@ -54,7 +55,6 @@ export function combinationsOf(
   return combinations
 }
 
-/** The same combination with one more value. */
 function withValue(
   { given, set, varied }: Combination,
   { kind, name }: Axis,
@@ -67,7 +67,6 @@ function withValue(
   }
 }
 
-/** The values in `100,200`. */
 function valuesIn(text: string): string[] {
   return text.split(',').map((value) => value.trim())
 }

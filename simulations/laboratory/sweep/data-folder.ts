@@ -1,7 +1,8 @@
 /**
- * The data of a sweep in a folder, for tools such as pandas and R. `runs.csv` and `runs.jsonl` have a line for each run, and
- * `series.csv` has one for each value over time. Each line begins with the number of its run; `summary.csv` is made anew of them all. A sweep that was stopped goes
- * on after the last run whose data is complete.
+ * Stores a sweep's data in a folder, for tools such as pandas and R. `runs.csv` and `runs.jsonl`
+ * have one line per run, and `series.csv` one per time-series value. Each line starts with its run
+ * number; `summary.csv` is regenerated from all runs. An interrupted sweep resumes after the last
+ * complete run.
  */
 import { createReadStream } from 'node:fs'
 import { appendFile, mkdir, readFile, stat, truncate, writeFile } from 'node:fs/promises'
@@ -15,14 +16,14 @@ import { statisticsOf, type RunGroup } from './tally.js'
 /** The data of one run; all runs of a sweep have the same columns. */
 export type RunRow = Readonly<Record<string, string | number | boolean | null>>
 
-/** In the order in which a run is written: when its line is in the last file, its data is complete. */
+/** In write order, so a run is complete once its line is in the last file. */
 const FILES = ['series.csv', 'runs.csv', 'runs.jsonl'] as const
 
 const BASIS = 'basis.txt'
 
 export class DataFolder {
   private readonly path: string
-  /** Whether the runs in it would come out differently now. */
+  /** Whether the stored runs were produced from different inputs, and might differ if repeated. */
   isOutdated = false
 
   private constructor(path: string) {
@@ -30,12 +31,12 @@ export class DataFolder {
   }
 
   /**
-   * Opens a folder, or makes a new one.
+   * Opens or creates a folder.
    *
-   * @param command the command of the sweep
-   * @param basis a digest of all that its runs follow from, beside the command
-   * @param onRow is called with each run that the folder has already, in order
-   * @throws {CommandFailure} where the folder has the data of another command
+   * @param command the sweep's command line
+   * @param basis a digest of all other inputs that determine the results
+   * @param onRow called with each run already in the folder, in order
+   * @throws {CommandFailure} if the folder holds the data of another command
    */
   static async open(
     path: string,
@@ -63,7 +64,7 @@ export class DataFolder {
       await writeFile(named, `${command}\n`)
       return folder
     }
-    // Folders of earlier releases have none.
+    // Folders written by older releases lack this file.
     const then = await readFile(join(path, BASIS), 'utf8').catch(() => basis)
     folder.isOutdated = then !== basis
     await folder.resume(onRow)
@@ -80,7 +81,7 @@ export class DataFolder {
     for (const [i, file] of FILES.entries()) await appendFile(join(this.path, file), texts[i] ?? '')
   }
 
-  /** Writes a line for each figure of each group of runs. */
+  /** Writes `summary.csv`, with one line per measure and group of runs. */
   async summarize(groups: readonly RunGroup[]): Promise<void> {
     const rows = groups.flatMap(({ varied, protocol, spreads }) =>
       Object.entries(spreads).map(([figure, spread]) => ({
@@ -96,7 +97,7 @@ export class DataFolder {
     await writeFile(join(this.path, 'summary.csv'), lines.map(csvLine).join(''))
   }
 
-  /** Removes the lines of a run that was written only in part. */
+  /** Loads the complete runs, and removes the lines of a partially written one. */
   private async resume(onRow: (row: RunRow) => void): Promise<void> {
     let done = 0
     await this.keep('runs.jsonl', (line) => {
@@ -110,7 +111,7 @@ export class DataFolder {
       await this.keep(file, (line) => line.startsWith('run,') || Number.parseInt(line) <= done)
   }
 
-  /** Removes the first line that is cut short or not to be kept, and all lines after it. */
+  /** Truncates a file at the first line that is incomplete or fails the predicate. */
   private async keep(file: string, isKept: (line: string) => boolean): Promise<void> {
     const path = join(this.path, file)
     const { size } = await stat(path)
@@ -118,7 +119,7 @@ export class DataFolder {
     const lines = createInterface({ input: createReadStream(path), crlfDelay: Infinity })
     for await (const line of lines) {
       const end = bytes + Buffer.byteLength(line) + 1
-      // Without its newline a line may be cut anywhere: "1" may be the start of run 12.
+      // A line without its newline may be cut anywhere: "1" may be the start of run 12.
       if (end > size || !isKept(line)) break
       bytes = end
     }

@@ -5,21 +5,24 @@ import type { Combination } from './combinations.js'
 import type { SeedSeries } from './seeds.js'
 import type { RunGroup } from './tally.js'
 
-/** One run for each combination of values, configuration of the protocol and seed. */
+/** A sweep has one run for each combination of values, protocol variant and seed. */
 export interface Sweep {
   readonly combinations: readonly Combination[]
   readonly seeds: SeedSeries
   readonly configurations: readonly ProtocolVariant[]
   readonly planOf: (combination: Combination, seed: number) => RehearsalPlan
-  /** The command that repeats the sweep. */
+  /** The command that reproduces the sweep. */
   readonly command: string
 }
 
 export interface SweepOutcome {
   readonly groups: readonly RunGroup[]
-  /** The runs that were done; fewer than planned where the sweep was stopped. */
+  /** The completed runs; fewer than planned if the sweep was interrupted. */
   readonly runs: number
   readonly planned: number
-  /** The first runs in which the protocol as shipped broke a property. The other protocols are not checked. */
+  /**
+   * The first runs in which the default protocol violated an invariant. Other protocols are not
+   * checked.
+   */
   readonly failures: readonly { readonly what: string; readonly repeat: string }[]
 }

@@ -1,23 +1,26 @@
-/** The seeds of a sweep, such as `--seeds` gives them. */
+/** The seeds of a sweep, as specified by `--seeds`. */
 
-/** A series of seeds that is computed, not kept: there may be millions. */
+/** Seeds are computed on demand, because there may be millions. */
 export interface SeedSeries {
   readonly count: number
-  /** @param index from 0 on */
+  /** @param index zero-based */
   at(index: number): number
   /** The seeds as they were typed. */
   readonly text: string
 }
 
-/** Ten million: a sweep keeps 8 bytes for each figure of each run. */
+/** Limits memory: a sweep retains 8 bytes for each measure of each run. */
 const SEEDS_MAX = 10_000_000
 
-/** The seeds of a sweep over values alone. */
+/** For a sweep that varies only values. */
 export function onlySeed(seed: number): SeedSeries {
   return { count: 1, at: () => seed, text: String(seed) }
 }
 
-/** Reads seeds such as `7`, `1-100` or `1-10,50-59`. @returns undefined for any other text, and for too many seeds */
+/**
+ * Parses seeds such as `7`, `1-100` or `1-10,50-59`.
+ * @returns undefined if the text is invalid or has too many seeds
+ */
 export function seedsIn(text: string): SeedSeries | undefined {
   const ranges: { from: number; count: number }[] = []
   for (const part of text.split(',')) {

@@ -1,4 +1,4 @@
-/** The outcome of a sweep as text: the distributions of the figures that answer the scenario's question. */
+/** Formats the outcome of a sweep as text: the distributions of the scenario's key measures. */
 import { figureText, measureWords, type Unit } from '../../measures/words.js'
 import type { Figure } from '../../scenarios/named.js'
 import type { Colours } from '../../../src/cli/command-context.js'
@@ -7,7 +7,7 @@ import type { RehearsalPlan } from '../plan.js'
 import type { Sweep, SweepOutcome } from './plan.js'
 import type { RunGroup, Distribution } from './tally.js'
 
-/** The figures that answer the question of a scenario, by the plot that answers it. */
+/** The key measures of a scenario, by its main plot. */
 const ANSWERS: Readonly<Record<Figure, readonly string[]>> = {
   infection: ['arrivalLastMs', 'factMedianMs', 'factLastMs'],
   detection: ['detectionMedianMs', 'detectionLastMs', 'falseAlarms'],
@@ -17,20 +17,22 @@ const ANSWERS: Readonly<Record<Figure, readonly string[]>> = {
   traffic: ['steadyBytesPerSecond', 'mostBytesPerSecond', 'detectionLastMs'],
 }
 
-/** The width of the small plot beside each row, in characters. */
 const PLOT = 24
 
-/** The figures to show: those that answer the question, or the first three where all of these are 0. */
+/**
+ * Returns the non-zero key measures or, if there are none, the first three other non-zero measures.
+ */
 export function answersOf(figure: Figure, groups: readonly RunGroup[]): string[] {
   const isThere = (name: string): boolean =>
     groups.some(({ spreads }) => (spreads[name]?.worst ?? 0) > 0)
-  // The times of detection leave out the nodes that never knew, and flatter a protocol that has such.
+  // Detection times exclude nodes that never detected the crash, which would flatter a protocol
+  // that has such nodes.
   const missed = ANSWERS[figure].includes('detectionLastMs') ? ['detectionMissed'] : []
   const some = [...ANSWERS[figure], ...missed].filter(isThere)
   return some.length > 0 ? some : Object.keys(measureWords).filter(isThere).slice(0, 3)
 }
 
-/** The figures that answer the question with a plain 0: no false alarm in any run. */
+/** Returns the key measures that were 0 in all runs, such as false alarms. */
 function nonesOf(figure: Figure, groups: readonly RunGroup[]): string[] {
   const isNone = (name: string): boolean =>
     groups.some(({ spreads }) => spreads[name] !== undefined) &&
@@ -38,7 +40,7 @@ function nonesOf(figure: Figure, groups: readonly RunGroup[]): string[] {
   return ANSWERS[figure].filter(isNone)
 }
 
-/** The whole text, with the commands that repeat failed runs and the sweep. */
+/** Includes the commands that reproduce the sweep and its failed runs. */
 export function sweepText(
   plan: RehearsalPlan,
   sweep: Sweep,
@@ -92,7 +94,7 @@ function wordsOf(name: string): string {
 
 export const MEAN_HEADS = ['mean', '95 % interval']
 
-/** The mean, and how far its interval reaches to either side. */
+/** Returns the mean, and the half-width of its confidence interval. */
 export function meanCells(spread: Distribution | undefined, unit: Unit): string[] {
   if (spread === undefined) return ['-', '-']
   const { mean, meanHigh } = spread
@@ -110,7 +112,10 @@ function labelHeads(group: RunGroup | undefined): string[] {
   return [...Object.keys(group?.varied ?? {}), 'protocol']
 }
 
-/** A line from the least to the worst value with a dot at the median, on an axis that begins at 0. */
+/**
+ * Draws a line from the minimum to the maximum with a dot at the median, on an axis that starts at
+ * 0.
+ */
 function strip(spread: Distribution | undefined, most: number): string {
   if (spread === undefined || most === 0) return ''
   const at = (value: number): number => Math.round((value / most) * (PLOT - 1))

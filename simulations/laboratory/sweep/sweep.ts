@@ -1,6 +1,7 @@
 /**
- * Runs a sweep on all cores. Results are taken in the order of the runs, not as they arrive. So the same command always
- * writes the same data, and a sweep that was stopped can go on after its last complete run.
+ * Runs a sweep on all cores. Results are processed in run order rather than arrival order, so the
+ * same command always writes the same data, and an interrupted sweep can resume after its last
+ * complete run.
  */
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -23,10 +24,13 @@ import { GroupTally } from './tally.js'
 import type { SweepAnswer, SweepTask } from './task.js'
 import { runInThreads } from './threads.js'
 
-/** The failed runs that are reported: the others mostly have the same cause. */
+/** Further failures usually have the same cause. */
 const FAILURES_MAX = 10
 
-/** A digest of the release, the scenarios, and the files of protocols; not of what those files import. */
+/**
+ * Hashes the release, the scenarios, and the custom protocol files, but not what those files
+ * import.
+ */
 async function basisOf({ combinations, configurations, planOf, seeds }: Sweep): Promise<string> {
   const plans = combinations.map((combination) => planOf(combination, seeds.at(0)))
   const hash = createHash('sha256').update(JSON.stringify([getVersion(), plans]))
@@ -36,9 +40,9 @@ async function basisOf({ combinations, configurations, planOf, seeds }: Sweep): 
 }
 
 /**
- * Runs a sweep and writes its outcome. With `--data` it only does the runs that the folder does not have yet.
+ * Runs a sweep and writes its outcome. With `--data`, skips the runs that the folder already has.
  *
- * @throws {CommandFailure} where a run failed, or the sweep was stopped
+ * @throws {CommandFailure} if a run fails or the sweep is interrupted
  */
 export async function runSweep(
   sweep: Sweep,
@@ -64,7 +68,8 @@ export async function runSweep(
     if (options.csv) context.out.write(csvLine(cells))
   }
   const count = (row: RunRow): void => {
-    // Not earlier: a folder with the data of another sweep is refused before anything is printed.
+    // The header is printed lazily, so that a folder of another sweep is rejected before any
+    // output.
     if (runs === 0) print(columns)
     print(columns.map((column) => row[column] ?? null))
     tallies[Math.floor(runs++ / seeds.count)]?.add(summaryIn(row))
@@ -142,7 +147,10 @@ function taskOf(sweep: Sweep, run: number, series: boolean): SweepTask {
   return { scenario, seed: plan.seed, checked: configuration === SHIPPED, own, series }
 }
 
-/** What a run simulates. The runs go through all seeds, then to the next configuration, then to the next combination. */
+/**
+ * Maps a run number to its plan and variant. The seed varies fastest, then the variant, then the
+ * combination.
+ */
 function runAt(
   { combinations, configurations, seeds, planOf }: Sweep,
   run: number,
@@ -153,12 +161,11 @@ function runAt(
   return { plan: planOf(combination, seeds.at(run % seeds.count)), configuration }
 }
 
-/** The columns of the data. They are the same for all runs, so those of a run without results will do. */
+/** All runs have the same columns, so a dummy run suffices. */
 function columnsOf(plan: RehearsalPlan): string[] {
   return Object.keys(rowOf(0, plan, SHIPPED, { summary: {}, traceHash: '', violation: null }))
 }
 
-/** A run as a row of data. */
 function rowOf(
   run: number,
   plan: RehearsalPlan,
@@ -181,12 +188,12 @@ function rowOf(
   }
 }
 
-/** Makes a number of a value that is one, so that it has no quotes in JSON. */
+/** Converts numeric strings to numbers, so that they are unquoted in JSON. */
 function asData([name, text]: readonly [string, string]): [string, string | number] {
   return [name, text === '' || Number.isNaN(Number(text)) ? text : Number(text)]
 }
 
-/** The figures in a row, which may have been read from a file. */
+/** Extracts the measures from a row, which may have been read from a file. */
 function summaryIn(row: RunRow): Summary {
   const figures = Object.keys(measureWords).flatMap((key): [string, number][] => {
     const value = row[key]

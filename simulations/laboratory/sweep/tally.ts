@@ -1,28 +1,30 @@
 /**
- * The distributions of the figures over all seeds, for one combination of values and one protocol. All values are kept, 8
- * bytes each, so that the quantiles are exact.
+ * The distribution of each measure over all seeds, for one combination of values and one protocol.
+ * All values are retained, at 8 bytes each, so that the quantiles are exact.
  */
 import { ascending, mean, quantile } from '../../measures/figures.js'
 import { intervalOf, type MeanInterval } from '../../measures/interval.js'
 import type { Summary } from '../../measures/summary.js'
 
-/** The distribution of a figure. */
 export interface Distribution extends MeanInterval {
   readonly least: number
   readonly median: number
   readonly mean: number
   readonly p95: number
   readonly worst: number
-  /** The runs that have this figure: a run has no time of detection, for example, if no node crashed. */
+  /**
+   * The number of runs that have this measure. A run without a crash has no detection time, for
+   * example.
+   */
   readonly runs: number
-  /** All values, smallest first; of more than a hundred each hundredth of them. */
+  /** All values in ascending order, or the percentiles if there are more than 100. */
   readonly percentiles: readonly number[]
 }
 
 /** The runs of one combination of values with one protocol. */
 export interface RunGroup {
   readonly protocol: string
-  /** The options and settings that have several values in the sweep, each with its value here. */
+  /** This group's values of the options and settings that vary in the sweep. */
   readonly varied: Readonly<Record<string, string>>
   readonly runs: number
   readonly spreads: Readonly<Record<string, Distribution>>
@@ -32,7 +34,7 @@ export class GroupTally {
   readonly protocol: string
   readonly varied: Readonly<Record<string, string>>
   private runs = 0
-  /** The values of each figure; bounded by the runs of the sweep. */
+  /** The values of each measure; bounded by the runs of the sweep. */
   private readonly figures = new Map<string, number[]>()
 
   constructor(protocol: string, varied: Readonly<Record<string, string>>) {

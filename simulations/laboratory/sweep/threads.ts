@@ -1,4 +1,4 @@
-/** Runs simulations on all cores, and gives their results in the order of the runs. */
+/** Runs simulations on all cores, and delivers their results in run order. */
 import { availableParallelism } from 'node:os'
 import type { CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
@@ -7,26 +7,26 @@ import { Pool } from '../pool.js'
 import type { SweepAnswer, SweepTask } from './task.js'
 
 export interface Runs {
-  /** The first run to do; earlier ones are done already. */
+  /** The first run to execute; earlier ones are already done. */
   readonly from: number
-  /** How many there are, with those that are done. */
+  /** The total number of runs, including those already done. */
   readonly runs: number
-  /** How many fit into memory at once. */
+  /** The number of runs that fit into memory at once. */
   readonly sideBySide: number
   readonly taskOf: (run: number) => SweepTask
   readonly take: (run: number, answer: SweepAnswer) => Promise<void> | void
 }
 
-/** Tasks that are open for each thread, so that the others are not idle while one has a long run. */
+/** Tasks are queued ahead, so that other threads do not idle during one long run. */
 const AHEAD = 4
 
-/** In the bundle this code is in a chunk, in a folder below the file of the worker. */
+/** In the bundle, this code is in a chunk one directory below the worker's file. */
 const WORKER = new URL(
   import.meta.url.endsWith('.ts') ? './worker.ts' : '../sweep-worker.js',
   import.meta.url,
 )
 
-/** Does all runs that are missing. After Ctrl-C it ends early, and `take` was called for fewer. */
+/** Executes the remaining runs. Returns early after Ctrl-C, with only some results delivered. */
 export async function runInThreads(
   { from, runs, sideBySide, taskOf, take }: Runs,
   context: CommandContext,
@@ -34,17 +34,17 @@ export async function runInThreads(
   const threads = Math.min(availableParallelism(), runs - from, sideBySide)
   if (threads <= 0) return
   const pool = new Pool<SweepTask, SweepAnswer | string>(WORKER, threads)
-  // A run may take minutes, for which Ctrl-C does not wait.
+  // A run may take minutes, so Ctrl-C must not wait for it.
   let forget = (): void => undefined
   const stop = new Promise<undefined>((done) => {
     forget = context.onStop(() => done(undefined))
   })
   await withProgress(context, async (progress, stopped) => {
-    /** Each waits for the answer to an open task, in the order of the runs; bounded: AHEAD for each thread. */
+    /** Each entry awaits one task's result, in run order; bounded by `AHEAD` per thread. */
     const open: (() => Promise<void>)[] = []
     for (let run = from; run < runs && !stopped(); run++) {
       const asked = pool.ask(taskOf(run))
-      // A failure is handled where the answer is awaited below.
+      // The rejection is handled when the result is awaited below.
       asked.catch(() => undefined)
       open.push(async () => {
         const answer = await Promise.race([asked, stop])
@@ -58,7 +58,7 @@ export async function runInThreads(
     for (const finish of open) if (!stopped()) await finish()
   }).finally(async () => {
     await pool.close()
-    // Not before: a signal that comes twice would end the process before it has told its outcome.
+    // Unsubscribe last, or a second signal would kill the process before it prints its outcome.
     forget()
   })
 }

@@ -1,4 +1,4 @@
-/** A thread of a sweep: runs scenarios, and answers with their figures. */
+/** A sweep worker thread: runs scenarios and returns their measurements. */
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../../src/agent/system/entropy.js'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
@@ -10,7 +10,8 @@ import type { SweepAnswer, SweepTask } from './task.js'
 setSha256Implementation(sha256)
 
 parentPort?.on('message', (task: SweepTask) => {
-  // A mistake in the module of a protocol is for its author, and this thread is not at fault.
+  // An error in a custom protocol is reported to its author as a message instead of crashing the
+  // thread.
   const refusal = (thrown: unknown): string => {
     if (thrown instanceof ProtocolError) return thrown.message
     throw thrown

@@ -1,4 +1,7 @@
-/** The gossip of Cassandra, reduced to its cost: each second a node sends all its heartbeat numbers to one peer. */
+/**
+ * Cassandra's gossip, reduced to its cost: every second, a node sends all its heartbeat counters to
+ * one peer.
+ */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Toy, type Birth, type Words } from './toy.js'
@@ -11,7 +14,7 @@ interface Silence {
 export class Digester extends Toy<Silence> {
   private readonly self: Address
   private readonly random: Random
-  /** The newest heartbeat number of each member; bounded by the members. */
+  /** The latest heartbeat counter of each member; bounded by the members. */
   private readonly heartbeats = new Map<Address, number>()
 
   constructor({ self, peers, random, now }: Birth) {

@@ -1,24 +1,31 @@
-/** A placement driver, which alone decides where ranges go, and the stores that report to it and do what it says. */
+/**
+ * A placement driver, which alone decides where ranges go, and the stores that report to it and
+ * follow its commands.
+ */
 import { at } from '../../../src/base/assert.js'
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Toy, type Birth, type Words } from './toy.js'
 
 export interface Decided {
-  /** `decides`: a driver gives its first look to the loads. `moved`: a store gave a range away. */
+  /**
+   * `decides`: a driver evaluates the loads for the first time. `moved`: a store gave a range away.
+   */
   readonly kind: 'decides' | 'moved'
 }
 
 export interface DriverSettings {
   /** The time between two decisions. */
   readonly pace: Millis
-  /** The share of the stores that have to report before the first decision. */
+  /** The fraction of the stores that must report before the first decision. */
   readonly wait: number
 }
 
 // ANCHOR: driver
 export class Driver extends Toy<Decided> {
   private readonly settings: DriverSettings
-  /** Which stores there are is a fact, and stands in a log. What they hold has to be reported. Bounded by the stores. */
+  /**
+   * The set of stores is known from a log, but their loads must be reported. Bounded by the stores.
+   */
   private readonly loads = new Map<Address, number>()
   /** Bounded by the stores. */
   private readonly heard = new Set<Address>()

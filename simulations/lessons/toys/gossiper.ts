@@ -1,5 +1,6 @@
 /**
- * Spreads one rumor. Nodes that know it tell some peers in each round, for a number of rounds, and others may ask for it.
+ * Spreads one rumor. A node that has it pushes it to random peers for a number of rounds, and other
+ * nodes may pull it.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
@@ -13,7 +14,7 @@ export interface RumorSettings {
   readonly period: Millis
   readonly fanOut: number
   readonly way: 'push' | 'pull' | 'both'
-  /** The rounds in which a node tells it; 0 for ever. */
+  /** The number of rounds for which a node pushes the rumor; 0 for no limit. */
   readonly rounds: number
 }
 

@@ -20,7 +20,7 @@ export class Heartbeater extends Toy<Opinion> {
   private readonly settings: HeartbeatSettings
   /** When the last heartbeat of each peer arrived; bounded by the peers. */
   private readonly heard = new Map<Address, Millis>()
-  /** The peers that it believes to be down; bounded by the peers. */
+  /** The peers that are considered down; bounded by the peers. */
   private readonly down = new Set<Address>()
   private nextBeat: Millis
 

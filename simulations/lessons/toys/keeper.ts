@@ -1,6 +1,6 @@
 /**
- * A value on several replicas. A client writes to all of them and waits for W answers, then reads from all and takes the
- * newest of the first R answers. The class plays both parts.
+ * A replicated value. A client writes to all replicas and waits for W acks, then reads from all and
+ * takes the newest of the first R responses. The class plays both roles.
  */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import { Toy, type Birth, type Words } from './toy.js'
@@ -8,7 +8,7 @@ import { Toy, type Birth, type Words } from './toy.js'
 export interface Read {
   readonly kind: 'read'
   readonly stale: boolean
-  /** The time until R replicas had answered. */
+  /** The time until R replicas had responded. */
   readonly took: Millis
 }
 

@@ -1,12 +1,13 @@
 /**
- * A node that coordinates writes by the ring that it knows. Until it hears of the new owner by gossip, it writes only to
- * the old one. With a fence, an old owner that knows the new ring refuses such writes, and the coordinator tries again.
+ * A node that coordinates writes using its own view of the ring. Until it learns of the new owner
+ * by gossip, it writes only to the old one. With fencing, an old owner that knows the new ring
+ * rejects such writes, and the coordinator retries.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Gossiper, type RumorSettings } from './gossiper.js'
 import { Toy, type Birth, type Words } from './toy.js'
 
-/** What a node did with a write, or that it learnt of the new ring. */
+/** A node stored or rejected a write, or learned of the new ring. */
 export interface RingEvent {
   readonly kind: 'kept' | 'refused' | 'learnt'
   readonly key: string
@@ -15,7 +16,7 @@ export interface RingEvent {
 }
 
 export interface RingSettings {
-  /** Only `push`: every message of the gossiper is passed on as the rumor itself. */
+  /** Must be `push`, because every message of the gossiper is forwarded as the rumor itself. */
   readonly gossip: RumorSettings & { readonly way: 'push' }
   readonly fence: boolean
   readonly oldOwner: Address
@@ -26,7 +27,7 @@ export interface RingSettings {
 export class RingMember extends Toy<RingEvent> {
   knows = false
   private readonly settings: RingSettings
-  /** Spreads the news of the new ring. */
+  /** Gossips the new ring. */
   private readonly rumor: Gossiper
 
   constructor(settings: RingSettings, birth: Birth) {

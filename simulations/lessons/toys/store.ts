@@ -1,4 +1,7 @@
-/** A store that decides for itself whether to give one of its ranges away, from loads that others sent some time ago. */
+/**
+ * A store that decides independently whether to give a range away, based on possibly stale load
+ * reports.
+ */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { Toy, type Birth, type Words } from './toy.js'
@@ -9,13 +12,13 @@ export interface Moved {
 }
 
 export interface StoreSettings {
-  /** The time between two messages with its load. */
+  /** The time between two load reports. */
   readonly news: Millis
   /** The time between two decisions. */
   readonly pace: Millis
-  /** The share above the mean that it accepts. */
+  /** The tolerated load above the mean, as a fraction. */
   readonly slack: number
-  /** Whether it gives ranges to the emptiest store, or to any below the mean. */
+  /** Whether ranges go to the emptiest store, or to any store below the mean. */
   readonly choice: 'emptiest' | 'any'
   readonly load: number
 }

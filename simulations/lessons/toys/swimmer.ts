@@ -1,7 +1,7 @@
 /**
- * SWIM in short: a node probes one member a period, asks others to probe it too, suspects it before it declares it dead,
- * and adds news to every message. The state of a member is one number that only grows: three times its incarnation, plus
- * 0, 1 or 2 for alive, suspect and dead.
+ * A minimal SWIM: a node probes one member per period, falls back to indirect probes, suspects a
+ * member before declaring it dead, and piggybacks updates on every message. A member's state is one
+ * number that only grows: three times its incarnation, plus 0, 1 or 2 for alive, suspect or dead.
  */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
@@ -11,24 +11,23 @@ export interface Verdict {
   readonly kind: 'dead'
   readonly peer: Address
   readonly incarnation: number
-  /** Whether the node came to this verdict itself, and did not hear it from others. */
+  /** Whether this node declared the peer dead itself, rather than learning it by gossip. */
   readonly own: boolean
 }
 
 export interface SwimSettings {
   readonly period: Millis
   readonly timeout: Millis
-  /** Members that are asked to probe one that did not answer. */
+  /** The number of indirect probes. */
   readonly relays: number
-  /** How long a suspect may refute; 0 to declare it dead at once. */
+  /** The time that a suspect has to refute; 0 declares it dead at once. */
   readonly suspicion: Millis
 }
 
 const SUSPECT = 1
 const DEAD = 2
-/** How many messages carry a piece of news. */
+/** The number of messages that carry each update. */
 const RIDES = 8
-/** How many pieces of news one message carries. */
 const LOAD = 6
 
 export class Swimmer extends Toy<Verdict> {
@@ -37,9 +36,9 @@ export class Swimmer extends Toy<Verdict> {
   private readonly random: Random
   /** The state of each member; bounded by the members. */
   private readonly belief = new Map<Address, number>()
-  /** The members with news, and how many more messages carry it; bounded by the members. */
+  /** The remaining transmissions of each member's update; bounded by the members. */
   private readonly news = new Map<Address, number>()
-  /** When the time of each suspect is over; bounded by the members. */
+  /** When each suspicion expires; bounded by the members. */
   private readonly until = new Map<Address, Millis>()
   /** The members still to probe, in random order; filled again when it is empty. Bounded by the members. */
   private order: Address[] = []

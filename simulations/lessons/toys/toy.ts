@@ -1,6 +1,6 @@
 /**
- * The base class of the toys, which are small protocols for the lessons. Their messages are a few words of text. They are
- * a `Machine` like the real node, so that the same simulator runs them.
+ * The base class of the toys, which are small protocols for the lessons. A message is a list of
+ * words. Like the real node, a toy is a `Machine`, so the same simulator runs it.
  */
 import { NEVER } from '../../../src/base/machine.js'
 import type { Address, Channel, Effect, Machine, Millis } from '../../../src/base/machine.js'
@@ -17,7 +17,7 @@ export abstract class Toy<Event extends Telling> implements Machine<Words, Event
   private outbox: Effect<Event>[] = []
 
   // ANCHOR: toy
-  /** When `due` is to be called. */
+  /** When to call `due`. */
   wakeAt: Millis = NEVER
 
   /** Called when a message arrives. */
@@ -37,9 +37,9 @@ export abstract class Toy<Event extends Telling> implements Machine<Words, Event
   }
   // ANCHOR_END: toy
 
-  /** Called when the lesson asks this node for something. */
+  /** Called when the lesson sends this node a command. */
   protected asked(_words: Words, _now: Millis): void {
-    // Most toys take no orders.
+    // Most toys have no commands.
   }
 
   receive(from: Address, bytes: Uint8Array, _via: Channel, now: Millis): Effect<Event>[] {
@@ -74,7 +74,7 @@ export abstract class Toy<Event extends Telling> implements Machine<Words, Event
 }
 
 // ANCHOR: birth
-/** What a toy is given when it starts. */
+/** What a toy receives when it starts. */
 export interface Birth {
   readonly self: Address
   /** All other nodes. */
@@ -84,12 +84,14 @@ export interface Birth {
 }
 // ANCHOR_END: birth
 
-/** The first command to a toy. It does nothing, but the simulator then looks at `wakeAt`. */
+/** A no-op first command, after which the simulator reads `wakeAt`. */
 const START: Words = ['start']
 
 export type ToyCluster<M extends Toy<E>, E extends Telling> = Kernel<M, Words, E>
 
-/** A simulated cluster of so many toys, named n1, n2 and so on, which all start at time 0. */
+/**
+ * Creates a simulated cluster of `count` toys, named n1, n2 and so on, which all start at time 0.
+ */
 export function toyCluster<M extends Toy<E>, E extends Telling>(
   count: number,
   world: { readonly seed: number; readonly link?: Partial<Link> },
@@ -108,7 +110,6 @@ export function toyCluster<M extends Toy<E>, E extends Telling>(
   return kernel
 }
 
-/** Makes a fault happen after a time. */
 export function faultAfter<M extends Toy<E>, E extends Telling>(
   kernel: ToyCluster<M, E>,
   after: Millis,

@@ -1,6 +1,7 @@
 /**
- * The leader election of Raft, without a log. A follower that hears no leader for a random time becomes a candidate, and
- * a candidate with a majority of the votes of a term becomes its leader.
+ * Raft's leader election, without a log. A follower that receives no heartbeat within a random
+ * timeout becomes a candidate, and a candidate with a majority of a term's votes becomes its
+ * leader.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'

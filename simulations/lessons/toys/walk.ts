@@ -1,14 +1,17 @@
 /** The replicas of a key, in simple code for the book. Agents use src/ring/placement.ts, which is faster. */
 import { at } from '../../../src/base/assert.js'
 
-/** A token, and who has it. */
+/** The node that owns a token, and its rack. */
 export interface Place {
   readonly node: string
   readonly rack: string
 }
 
 // ANCHOR: plain-walk
-/** Goes clockwise from the range of the key, and takes each node once, and no rack twice while others are left. */
+/**
+ * Walks clockwise from the key's range, taking each node at most once, and repeating a rack only if
+ * there are too few.
+ */
 export function replicasOf(ring: readonly Place[], range: number, copies: number): Place[] {
   const taken: Place[] = []
   let repeats = copies - new Set(ring.map(({ rack }) => rack)).size

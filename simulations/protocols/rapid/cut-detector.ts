@@ -1,6 +1,7 @@
 /**
- * Rapid's detection of a cut (section 4.2). A subject is stable with alerts from H of its K rings, and unstable with L or
- * more but fewer than H. The stable ones are proposed together, as soon as none is unstable. No alert is taken back.
+ * Rapid's cut detection (section 4.2). A subject is stable once it has alerts from H of its K
+ * rings, and unstable with at least L but fewer than H. All stable subjects are proposed together
+ * as soon as none is unstable. Alerts are irrevocable.
  */
 import type { Millis } from '../../../src/base/machine.js'
 import type { EdgeAlert, RapidCut, RapidProcess } from './messages.js'
@@ -8,7 +9,7 @@ import type { EdgeAlert, RapidCut, RapidProcess } from './messages.js'
 interface Tally {
   readonly subject: RapidProcess
   readonly rings: Set<number>
-  /** When it became unstable, or was reinforced last. */
+  /** When the subject became unstable, or was last reinforced. */
   since: Millis
 }
 
@@ -37,7 +38,7 @@ export class CutDetector {
       this.tallies.set(subject.id, tally)
       for (const ring of rings) this.count(tally, ring, now)
     }
-    // An observer that has L alerts itself may never speak: its alert is implied.
+    // An observer that has L alerts itself may never report, so its alert is implicit.
     for (const tally of this.unstable)
       for (const [ring, { id }] of this.observersOf(tally.subject).entries())
         if ((this.tallies.get(id)?.rings.size ?? 0) >= this.marks.L) this.count(tally, ring, now)
@@ -45,7 +46,7 @@ export class CutDetector {
     return [...this.stable].map(({ subject }) => subject).sort((a, b) => a.id - b.id)
   }
 
-  /** The subjects that have been unstable for so long, counted from the last time that they were named here. */
+  /** Returns the subjects that have been unstable for `span`, and restarts their timers. */
   overdue(span: Millis, now: Millis): RapidProcess[] {
     const late = [...this.unstable].filter(({ since }) => now - since >= span)
     for (const tally of late) tally.since = now

@@ -1,16 +1,17 @@
 /**
- * Rapid's agreement on one cut (section 4.3). Each process votes for the cut that it has detected, and the same vote from
- * more than three quarters decides. A process that waits for that in vain leads a round of classical Paxos.
+ * Rapid's consensus on one cut (section 4.3). Each process votes for the cut that it detected, and
+ * identical votes from more than three quarters decide. If that times out, a process leads a round
+ * of classic Paxos.
  */
 import type { Address } from '../../../src/base/machine.js'
 import type { ConsensusMessage, RapidCut } from './messages.js'
 import type { Rings } from './rings.js'
 
-/** @param to undefined: all members, the sender too */
+/** @param to undefined broadcasts to all members, including the sender */
 type Send = (to: Address | undefined, message: ConsensusMessage) => void
 type Promised = Extract<ConsensusMessage, { kind: 'promise' }>
 
-/** The rank of the fast round; those of classical rounds are higher, and no two members have the same. */
+/** Classic rounds have higher ranks, which are unique per member. */
 const FAST = 1
 
 export class FastPaxos {
@@ -20,10 +21,10 @@ export class FastPaxos {
   private proposal: RapidCut = [] // bounded by the members and the joiners
   private promised = 0
   private voted: Pick<Promised, 'votedIn' | 'cut'> = { votedIn: 0, cut: [] }
-  /** The rank of the round that this process leads, until it has asked to accept. */
+  /** The rank of the round that this process leads, until it sends `accept`. */
   private leading: number | undefined
   private readonly promises = new Map<number, Promised>() // bounded by the members
-  /** Who has voted, by rank and cut; bounded by the members and the rounds. */
+  /** The voters by rank and cut; bounded by the members and the rounds. */
   private readonly votes = new Map<string, Set<number>>()
 
   /** @param self the id of this process */
@@ -45,7 +46,7 @@ export class FastPaxos {
     this.send(undefined, { kind: 'vote', of: this.rings.id, by: this.self, cut })
   }
 
-  /** Begins a classical round, above all that were seen. */
+  /** Starts a classic round with a rank above all those seen. */
   recover(): void {
     const { members, id: of } = this.rings
     const place = members.filter(({ id }) => id < this.self).length
@@ -91,7 +92,10 @@ export class FastPaxos {
     return voters.add(by).size
   }
 
-  /** The most frequent vote of the latest round: one that three quarters have cast is that in every majority. */
+  /**
+   * Picks the most frequent vote of the latest round. A value with three quarters of the votes is
+   * the most frequent in every majority.
+   */
   private safeCut(): RapidCut {
     const promises = [...this.promises.values()]
     const latest = Math.max(FAST, ...promises.map(({ votedIn }) => votedIn))

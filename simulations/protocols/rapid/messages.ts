@@ -1,4 +1,4 @@
-/** What the processes of Rapid tell each other. */
+/** The messages of the Rapid protocol. */
 import { list, struct, u32, union, varint, type Infer } from '../../../src/base/codec.js'
 import { ITEMS_MAX, word } from '../built-in.js'
 
@@ -7,13 +7,13 @@ const Process = struct({ id: varint, name: word, address: word, started: varint 
 export type RapidProcess = Infer<typeof Process>
 
 const Cut = list(Process, ITEMS_MAX)
-/** Processes in the order of their ids: the members among them are removed, the others are added. */
+/** Processes ordered by ID. Those that are members are removed, and the others are added. */
 export type RapidCut = Infer<typeof Cut>
 
 const Alert = struct({ subject: Process, rings: list(varint, 64) })
 export type EdgeAlert = Infer<typeof Alert>
 
-/** `of` is the id of the configuration for which a message holds. */
+/** `of` is the ID of the configuration to which a message belongs. */
 const consensus = {
   /** The fast round. */
   vote: { of: u32, by: varint, cut: Cut },
@@ -28,11 +28,11 @@ export const RapidMessage = union({
   probe: { subject: varint, epoch: varint, round: varint },
   answer: { subject: varint, round: varint },
   alerts: { of: u32, alerts: list(Alert, ITEMS_MAX) },
-  /** To a seed, which names the observers. */
+  /** Sent to a seed, which responds with the joiner's observers. */
   prejoin: { joiner: Process },
   observers: { of: u32, addresses: list(word, 64) },
   join: { of: u32, joiner: Process },
-  /** The configuration has changed since the seed answered. */
+  /** Asks the joiner to retry, because the configuration has changed since the seed responded. */
   again: { of: u32 },
   configuration: { epoch: varint, members: Cut },
   leave: { subject: Process },

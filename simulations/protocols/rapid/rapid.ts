@@ -1,11 +1,14 @@
 /**
- * Rapid (Suresh, Malkhi, Gopalan, Porto Carreiro and Lokhandwala, USENIX ATC 2018, sections 4 and 6): K observers probe each
- * process and alert all others, the alerts make a cut, and consensus on the cut makes the next configuration. A process is
- * down when a configuration no longer has it.
+ * Rapid (Suresh, Malkhi, Gopalan, Porto Carreiro and Lokhandwala, USENIX ATC 2018, sections 4 and
+ * 6): K observers probe each process and broadcast alerts, the alerts form a cut, and consensus on
+ * the cut yields the next configuration. A process is down once a configuration excludes it.
  *
- * As in the authors' library, all messages go over TCP, and alerts and votes go to each member; the paper gossips these over
- * UDP. Added to both, so that a run can go on after a fault: a probe from an older configuration is answered with the present
- * one, a process that was removed joins again with a new id, and Paxos is tried until it decides. Facts do not spread.
+ * As in the authors' library, all messages use TCP, and alerts and votes go to each member
+ * directly; the paper gossips them over UDP. Three additions let a run continue after faults: a
+ * probe from an older configuration is answered with the current one, a removed process rejoins
+ * with a new ID, and Paxos is retried until it decides. For example, a process that was removed
+ * during a partition probes a peer afterwards, receives the new configuration, and rejoins.
+ * Metadata is not propagated.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { ln } from '../../../src/base/math.js'
@@ -83,28 +86,28 @@ export const rapid = builtIn({
   start: (node, settings) => new Rapid(node, settings),
 })
 
-/** The last probes of an edge that count. */
+/** The number of recent probes of an edge that are considered. */
 const PROBES = 10
-/** The wait for a seed and for the observers, and the least wait for the fast round: as in the authors' library. */
+/** These three timeouts are those of the authors' library. The fast round's is a minimum. */
 const SEED_WAIT: Millis = 1000
 const JOIN_WAIT: Millis = 5000
 const FAST_WAIT: Millis = 1000
 
 interface Edge {
   readonly subject: RapidProcess
-  /** Whether each of the last probes has failed; the latest has, until it is answered. */
+  /** Whether each recent probe failed. The latest counts as failed until its response arrives. */
   readonly failed: boolean[]
   isFaulty: boolean
 }
 
-/** All that holds for one configuration only. */
+/** The state that is valid for one configuration only. */
 interface Membership {
   readonly rings: Rings
   readonly detector: CutDetector
   readonly paxos: FastPaxos
   /** By the id of the subject. */
   readonly edges: ReadonlyMap<number, Edge>
-  /** Those that wait for an answer, by id. */
+  /** Joiners that await a response, by ID. */
   readonly joiners: Map<number, RapidProcess>
   readonly batch: EdgeAlert[]
   probeAt: Millis
@@ -117,17 +120,17 @@ class Rapid implements SimulatedMachine {
   private readonly node: SimulatedNode
   private readonly settings: Settings
   private readonly out = new StepEffects<RapidMessage>(RapidMessage, 'stream')
-  /** Messages to itself; bounded by one step. */
+  /** Messages to this process itself; bounded by one step. */
   private readonly own: RapidMessage[] = []
   private self: RapidProcess
-  /** The latest configuration that is known here, with this process or without. */
+  /** The latest known configuration, whether or not it includes this process. */
   private latest: Rings
-  /** Undefined while it is no member. */
+  /** Undefined while this process is not a member. */
   private membership: Membership | undefined
   private joinAt: Millis
-  /** The configuration that it has asked to join. */
+  /** The configuration that this process has requested to join. */
   private joining: number | undefined
-  /** Seeds that were asked since one answered. */
+  /** The number of attempts since a seed last responded. */
   private asked = 0
   private round = 0
 
@@ -187,7 +190,8 @@ class Rapid implements SimulatedMachine {
       if (subject === this.self.id) this.send([from], { kind: 'answer', subject, round })
       if (epoch < latest.epoch) this.show([from])
     } else if (message.kind === 'configuration') {
-      // A joiner takes only the configuration that has it: of the others it is no witness.
+      // A joiner installs only a configuration that includes it, so that it emits no events for the
+      // others.
       const isMeant = state !== undefined || message.members.some(({ id }) => id === this.self.id)
       if (isMeant && message.epoch > latest.epoch) this.install(message.epoch, message.members, now)
     } else if (state !== undefined) this.asMember(state, from, message, now)
@@ -241,10 +245,13 @@ class Rapid implements SimulatedMachine {
     }
   }
 
-  /** Asks the next seed. The first node founds the cluster, if none of its seeds answers as a member. */
+  /**
+   * Contacts the seeds, or a random known address. The first node bootstraps the cluster if no seed
+   * responds as a member.
+   */
   private ask(now: Millis): void {
     const { seeds, isFirst = false, random } = this.node
-    // After its removal it founds none, unless the cut has left nobody.
+    // A removed node must not bootstrap again, unless the cut left no members.
     const isFree = isFirst && this.latest.members.length === 0
     if (isFree && this.asked > 0) return this.install(this.latest.epoch + 1, [this.self], now)
     const known = [...new Set([...seeds, ...this.latest.addresses])]
@@ -273,7 +280,7 @@ class Rapid implements SimulatedMachine {
       this.alert(state, subject, now)
   }
 
-  /** Alerts for the rings in which this process observes the subject, if there are any. */
+  /** Queues an alert for the rings in which this process observes the subject, if there are any. */
   private alert(state: Membership, subject: RapidProcess, now: Millis): void {
     const observers = state.rings.observersOf(subject)
     const rings = observers.flatMap(({ id }, ring) => (id === this.self.id ? [ring] : []))
@@ -282,7 +289,10 @@ class Rapid implements SimulatedMachine {
     state.batchAt = now + this.settings.batchingWindowInMs
   }
 
-  /** The waits are exponential with a mean of N seconds, so that about one member a second begins a round. */
+  /**
+   * The jitter is exponential with a mean of N seconds, so that about one member per second starts
+   * a round.
+   */
   private awaitDecision(state: Membership, now: Millis): void {
     const jitter = -ln(1 - this.node.random.between(0, 1)) * 1000 * state.rings.members.length
     state.recoverAt = now + FAST_WAIT + jitter
@@ -303,7 +313,10 @@ class Rapid implements SimulatedMachine {
     this.joinAt = now
   }
 
-  /** A node that restarts may be a member twice for a time, and is up as long as its later life is. */
+  /**
+   * A restarted node may be a member twice for a while. It counts as up as long as its latest
+   * process is.
+   */
   private tellChanges(former: Rings, rings: Rings): void {
     const latestOf = ({ members }: Rings): Map<string, RapidProcess> => {
       const inOrder = members.toSorted((a, b) => a.started - b.started)
@@ -347,7 +360,7 @@ class Rapid implements SimulatedMachine {
     this.out.send(others, message)
   }
 
-  /** Ends a step. */
+  /** Handles the messages that this process sent to itself, and returns the step's effects. */
   private done(now: Millis): SimulatedEffect[] {
     for (let next = this.own.shift(); next !== undefined; next = this.own.shift())
       this.take(this.self.address, next, now)
@@ -357,7 +370,10 @@ class Rapid implements SimulatedMachine {
   }
 }
 
-/** The first id of a life follows from its name and start, so that nodes that are settled know each other's. */
+/**
+ * The initial ID is derived from the name and start time, so that preloaded nodes can compute each
+ * other's.
+ */
 function processOf({ name, address }: SimulatedMember, started: Millis): RapidProcess {
   const hash = (seed: number): number => {
     let sum = scramble(seed, started)

@@ -1,14 +1,17 @@
-/** A configuration of Rapid with its K rings: in each of them a process observes the next one (section 4.1). */
+/**
+ * A Rapid configuration with its K rings. In each ring, a process observes its successor (section
+ * 4.1).
+ */
 import { at } from '../../../src/base/assert.js'
 import type { Address } from '../../../src/base/machine.js'
 import { scramble } from '../../../src/base/random.js'
 import type { RapidCut, RapidProcess } from './messages.js'
 
 export class Rings {
-  /** How many configurations there were before. */
+  /** The number of earlier configurations. */
   readonly epoch: number
   readonly id: number
-  /** Bounded by the nodes, each of which may be here with a former id too. */
+  /** Bounded by the nodes, each of which may also appear under a former ID. */
   readonly members: readonly RapidProcess[]
   private readonly ids: ReadonlySet<number> // bounded like the members
   private readonly count: number
@@ -31,14 +34,14 @@ export class Rings {
     return new Set(this.members.map(({ address }) => address))
   }
 
-  /** The members after a cut. */
+  /** Returns the members after a cut. */
   after(cut: RapidCut): RapidProcess[] {
     const named = new Set(cut.map(({ id }) => id))
     const kept = this.members.filter(({ id }) => !named.has(id))
     return [...kept, ...cut.filter((each) => !this.has(each))]
   }
 
-  /** One for each ring, also of a process that is about to join. */
+  /** Returns one observer per ring. The subject may also be a joiner. */
   observersOf(subject: RapidProcess): readonly RapidProcess[] {
     const found = this.observers.get(subject.id) ?? this.neighbours(subject, -1)
     this.observers.set(subject.id, found)
@@ -49,7 +52,10 @@ export class Rings {
     return this.neighbours(observer, 1)
   }
 
-  /** The nearest other member in each ring. A search is cheaper than K sorted lists at each node for each configuration. */
+  /**
+   * The nearest other member in each ring. A linear search is cheaper than building K sorted lists
+   * per node and configuration.
+   */
   private neighbours({ id }: RapidProcess, way: 1 | -1): RapidProcess[] {
     const others = this.members.filter((member) => member.id !== id)
     return Array.from({ length: others.length === 0 ? 0 : this.count }, (_, ring) => {

@@ -1,7 +1,7 @@
 /**
- * One client of the proof: one operation after the other for as long as it runs, at whichever agent
- * it draws. It writes rows of its own at QUORUM, some at ALL, deletes a few, and reads rows of
- * everybody at QUORUM. What fails is not acknowledged, and was perhaps done all the same.
+ * One client of the consistency run. It sends operations sequentially to random agents: writes of
+ * its own rows at QUORUM or ALL, a few deletes, and QUORUM reads of any row. A failed write is
+ * unacknowledged, but may still have been applied.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
@@ -12,29 +12,35 @@ const row = v.object({ value: v.nullable(v.string()) })
 const wrote = v.object({ seen: v.string() })
 const refusal = v.object({ error: v.object({ code: v.string() }) })
 
-/** Beyond the two seconds that an agent takes before it gives up. */
+/** Longer than the agent's own timeout of two seconds. */
 const PATIENCE = 10_000
-/** Half of all operations meet so many of its rows, so that versions follow each other closely. */
+/** Half of a client's writes go to this many rows, so that versions follow each other closely. */
 const HOT = 50
 
 export interface ClientParts {
   readonly ledger: Ledger
   readonly random: Random
-  /** Its rows are those whose number leaves `turn` when divided by `of`. */
+  /** The client writes the rows whose number modulo `of` equals `turn`. */
   readonly turn: number
   readonly of: number
-  /** The API of each agent that may be asked. */
+  /** Returns the API URLs of the agents that are currently usable. */
   readonly urls: () => readonly string[]
-  /** Milliseconds after each operation. */
+  /** Milliseconds to wait after each operation. */
   readonly pause: number
 }
 
 export class Client {
   readonly counts = { reads: 0, writes: 0, writesAtAll: 0, deletes: 0 }
-  /** How often each answer other than yes came, by code and level; at most as many as there are. */
+  /**
+   * Number of failed requests by error code and consistency level; bounded by the number of such
+   * pairs.
+   */
   readonly refused = new Map<string, number>()
   private readonly parts: ClientParts
-  /** The stamp of its last write: the next one comes after it, whoever takes it. */
+  /**
+   * Query parameter with the timestamp of the last write, so that any coordinator orders the next
+   * write after it.
+   */
   private seen = ''
   private stopped = false
 

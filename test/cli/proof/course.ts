@@ -1,7 +1,7 @@
 /**
- * What happens to the agents while clients write and read: nodes join, leave, are killed and
- * replaced, and die in the middle of a movement on either side of it. Each step ends when all who
- * are up say that the ring is settled.
+ * Changes the topology while clients read and write: nodes join, leave, are killed and replaced,
+ * and crash as source or target of streaming. Each step ends when all live agents report a settled
+ * ring.
  */
 import { parseApiUrl, callAgent } from '../../../src/cli/client/api.js'
 import { listLocalAgents } from '../../../src/cli/local/cluster.js'
@@ -17,14 +17,13 @@ export const stepNames = [
   'remove',
 ] as const
 
-/** Epochs that a movement takes from its beginning to its end. */
 const COMMITS = 3
 
 export type StepName = (typeof stepNames)[number]
 
 export class Course {
   private readonly cluster: LiveCluster
-  /** Members, the oldest first; those that are down too, as long as the ring has them. */
+  /** Ring members, oldest first, including those that are down. */
   private members: string[]
   private readonly down = new Set<string>()
 
@@ -33,19 +32,22 @@ export class Course {
     this.members = Array.from({ length: agents }, (_, i) => `n${i + 1}`)
   }
 
-  /** Those that may be asked. */
+  /** Names of the members that are up. */
   get up(): string[] {
     return this.members.filter((name) => !this.down.has(name))
   }
 
-  /** @returns what was done, in words */
+  /**
+   * Runs a step and waits for the ring to settle.
+   * @returns a description of the step
+   */
   async take(step: StepName): Promise<string> {
     const said = await this.step(step)
     await this.settled()
     return said
   }
 
-  /** All who are up say that the ring is settled among just these. */
+  /** Waits until all live agents report a settled ring with the expected number of members. */
   async settled(): Promise<void> {
     const count = this.members.length
     await until(`a ring of ${count}`, async () => {
@@ -57,7 +59,7 @@ export class Course {
     })
   }
 
-  /** Every agent has deleted what is others' now. */
+  /** Waits until every agent has deleted the ranges that it no longer owns. */
   async cleaned(): Promise<void> {
     await until('old copies are gone', async () => {
       const all = await Promise.all(this.up.map((name) => this.moves(name)))
@@ -66,7 +68,10 @@ export class Course {
     })
   }
 
-  /** @throws {Error} when the command fails */
+  /**
+   * Runs a murmur command.
+   * @throws {Error} if it fails
+   */
   async done(...args: readonly string[]): Promise<Ended> {
     const ended = await this.cluster.murmur(...args)
     if (ended.code !== 0) throw new Error(`murmur ${args.join(' ')}: ${ended.out}${ended.err}`)
@@ -85,7 +90,7 @@ export class Course {
         return `${oldest} is killed, ${by} replaces it`
       }
       case 'leave':
-        // It is asked until it has left, and then not: clients meet an agent that ends.
+        // Clients keep using the agent until it has left, so they also see it shut down.
         await this.done('decommission', oldest)
         this.gone(oldest)
         return `${oldest} is decommissioned`
@@ -95,7 +100,7 @@ export class Course {
       }
       case 'joiner dies': {
         const name = this.nextName()
-        // The command may say that its agent ended; the movement waits for it.
+        // `local add` may fail because its agent was killed. The move resumes after the restart.
         const joining = this.join().catch(() => this.members.push(name))
         await Promise.all([joining, this.interrupt(name)])
         return `${name} joins, is killed meanwhile, and started again`
@@ -131,7 +136,7 @@ export class Course {
     this.down.delete(name)
   }
 
-  /** Kills it while rows are being copied, and starts it again. */
+  /** Kills the agent during streaming, and restarts it. */
   private async interrupt(name: string): Promise<void> {
     await this.untilMoving()
     await this.kill(name)
@@ -143,7 +148,9 @@ export class Course {
     this.down.delete(name)
   }
 
-  /** Rows are being copied just now, or were while a busy machine did not let us look. */
+  /**
+   * Waits until a move is streaming, or has already finished between two polls on a busy machine.
+   */
   private async untilMoving(): Promise<void> {
     const [first = ''] = this.up
     let before: number | undefined
@@ -160,7 +167,7 @@ export class Course {
   }
 }
 
-/** What cannot be asked just now does not hold yet. */
+/** Polls until the condition is true. A rejected promise counts as false. */
 export function until(what: string, holds: () => Promise<boolean>): Promise<void> {
   return awaited(() => holds().catch(() => false), what)
 }

@@ -1,6 +1,6 @@
 /**
- * What lies in the stores of agents that are stopped, held against the ring and against what
- * clients were told: every version is where it must be, and nothing is where it has no part.
+ * Compares the stores of stopped agents with the ring and with what was acknowledged to clients.
+ * Every version must be on enough replicas, and no row may be on a non-replica.
  */
 import { assertDefined } from '../../../src/base/assert.js'
 import { loadEngine } from '../../../src/agent/data/load-engine.js'
@@ -15,14 +15,14 @@ import { Ring } from '../../../src/ring/ring.js'
 import { parseToken } from '../../../src/ring/token.js'
 import { ABSENT, DELETED, said, type Ledger } from './ledger.js'
 
-/** The version of each row in one store; ABSENT where it has none. */
+/** The version of each row in one store, or `ABSENT` if the store lacks the row. */
 export interface Holdings {
   readonly versions: Uint32Array
-  /** What else lies there, in words. */
+  /** Descriptions of stored entries that no client wrote. */
   readonly strange: readonly string[]
 }
 
-/** @param engine what the agent kept its rows in; '': LevelDB */
+/** @param engine the agent's storage engine, or '' for LevelDB */
 export async function holdingsIn(
   dataDir: string,
   ledger: Ledger,
@@ -59,7 +59,7 @@ function rowIn(entry: Entry, ledger: Ledger): { row: number; version: number } |
   return version < 0 ? `a value of ${key} that nobody wrote` : { row, version }
 }
 
-/** The names of the replicas of each key, by an own reading of the ring. */
+/** Returns a function from key to replica names, computed locally from the ring's tokens. */
 export function replicasBy(ring: RingResponse, copies: number): (key: string) => string[] {
   const names = new Map(ring.nodes.map(({ hostId, name }) => [hostId, name]))
   const claims = ring.nodes.map(({ hostId, dc, rack, tokens }) => {
@@ -72,14 +72,14 @@ export function replicasBy(ring: RingResponse, copies: number): (key: string) =>
 }
 
 export interface Verdict {
-  /** Rows that are on every replica in one version, and rows that are on a majority only. */
+  /** `whole` counts the rows with the same version on all replicas, and `partly` the others. */
   readonly whole: number
   readonly partly: number
-  /** What must not be, in words. */
+  /** Descriptions of the violations found. */
   readonly wrong: readonly string[]
 }
 
-/** @param held by name; of every agent that has a store */
+/** @param held the store contents of each agent, by name */
 export function judge(
   ledger: Ledger,
   held: ReadonlyMap<string, Holdings>,
@@ -91,7 +91,7 @@ export function judge(
     const replicas = replicasOf(key)
     const versions = replicas.map((name) => {
       const version = held.get(name)?.versions[row] ?? ABSENT
-      // The mark of a deletion is forgotten once all replicas had it.
+      // A tombstone may be purged once all replicas have it.
       return version === ABSENT && ledger.isDeleted(row) ? DELETED : version
     })
     wrong.push(...faultsOf(ledger, row, replicas, versions).map((fault) => `${key}: ${fault}`))

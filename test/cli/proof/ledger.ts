@@ -1,27 +1,27 @@
 /**
- * What clients were told of every row, and so what may be read of it. Each row has one writer, which
- * counts its versions up, so a version is a number: the least that must be read is what was
- * acknowledged or read at a quorum, the most is what was tried. A deletion is the last version.
+ * Tracks which versions of each row a read may return. Each row has one writer, which numbers its
+ * versions. The minimum is the highest version acknowledged or read at quorum, and the maximum is
+ * the highest attempted. A deletion counts as the final version.
  */
 import { assertDefined } from '../../../src/base/assert.js'
 
 export const ABSENT = 0
 export const DELETED = 0xffff_ffff
-/** Of what a row reads that its writer never wrote. */
+/** Stands for a value that the row's writer never wrote. */
 const FOREIGN = -1
 
 export class Ledger {
   readonly keys: readonly string[]
-  /** What was read or found and must not be, in words. */
+  /** Descriptions of the violations found. */
   readonly wrong: string[] = []
   private readonly bytes: number
   private readonly rows: ReadonlyMap<string, number>
   private readonly least: Uint32Array
-  /** Acknowledged at ALL. */
+  /** The highest version of each row that was acknowledged at ALL. */
   private readonly everywhere: Uint32Array
   private readonly most: Uint32Array
 
-  /** @param bytes of a value, about */
+  /** @param bytes approximate size of a value */
   constructor(count: number, bytes: number) {
     this.keys = Array.from({ length: count }, (_, i) => `customer ${String(i).padStart(6, '0')}`)
     this.rows = new Map(this.keys.map((key, row) => [key, row]))
@@ -31,12 +31,12 @@ export class Ledger {
     this.most = new Uint32Array(count)
   }
 
-  /** The row of a key; undefined for one that nobody wrote. */
+  /** Returns the row number of a key, or undefined for an unknown key. */
   rowOf(key: string): number | undefined {
     return this.rows.get(key)
   }
 
-  /** Only its row has this text. */
+  /** Returns a value that is unique to this row and version. */
   text(row: number, version: number): string {
     return `${version} of ${assertDefined(this.keys[row], 'a row')}, `.padEnd(
       this.bytes,
@@ -50,7 +50,7 @@ export class Ledger {
     return this.text(row, version) === text ? version : FOREIGN
   }
 
-  /** The next version of a row, to be written now. */
+  /** Records a write attempt and returns its version. */
   next(row: number): number {
     return (this.most[row] = (this.most[row] ?? 0) + 1)
   }
@@ -83,9 +83,9 @@ export class Ledger {
   }
 
   /**
-   * A quorum answered: no later one may answer less.
+   * Checks the result of a quorum read. Later quorum reads must not return an older version.
    *
-   * @param floor as it was when the question was asked
+   * @param floor the row's minimum version when the read started
    */
   read(row: number, floor: number, text: string | null): void {
     const version = this.versionOf(row, text)

@@ -1,7 +1,7 @@
 /**
- * The proof: real agents with real rows, clients that write and read throughout while the ring
- * changes in every way, and afterwards a look into every store. What must not be is told, whatever
- * it is; nothing is tried again until it fits.
+ * An end-to-end consistency run with real agents. Clients read and write while the ring goes
+ * through every kind of change, and every store is inspected afterwards. Every violation is
+ * reported; no check is retried until it passes.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,28 +15,31 @@ import { Course, until, type StepName } from './course.js'
 import { holdingsIn, judge, replicasBy, type Holdings, type Verdict } from './holdings.js'
 import { DELETED, Ledger } from './ledger.js'
 
-/** Of so many rows one is imported at ALL. */
+/** Every nth row is imported at ALL instead of QUORUM. */
 const AT_ALL = 10
 const COPIES = 3
-/** Keys in one question of the last reading. */
+/** Keys per request in the final read of all rows. */
 const BATCH = 500
 const QUESTION = 60_000
 
 export interface Size {
   readonly agents: number
   readonly rows: number
-  /** Of a value, about. */
+  /** Approximate size of a value. */
   readonly bytes: number
   readonly clients: number
   /** Milliseconds that a client waits after each operation. */
   readonly pause: number
   readonly steps: readonly StepName[]
-  /** Reads, writes, and writes at ALL, of which clients do so many at least, also after the last step. */
+  /**
+   * Minimum number of reads, of QUORUM writes and of ALL writes. Clients continue after the last
+   * step until it is reached.
+   */
   readonly least?: number
   readonly seed: number
-  /** For every agent. */
+  /** Flags passed to every agent. */
   readonly flags: readonly string[]
-  /** What rows are kept in, as `--storage` takes it: a path from the root. LevelDB where there is none. */
+  /** The storage engine, as an absolute path for `--storage`. Defaults to LevelDB. */
   readonly engine?: string
 }
 
@@ -46,17 +49,17 @@ export interface Told {
 }
 
 export interface Proof {
-  /** What was done, in order. */
+  /** The completed steps, in order. */
   readonly done: readonly Told[]
   readonly counts: Readonly<Record<string, number>>
   readonly refused: readonly (readonly [code: string, times: number])[]
-  /** What must not be, in words; none where all is well. */
+  /** Descriptions of the violations; empty on success. */
   readonly wrong: readonly string[]
 }
 
 /**
- * @param cluster none yet; its agents run on afterwards
- * @param say is told of each step once it is done
+ * @param cluster a cluster that is not started yet; its agents keep running afterwards
+ * @param say called after each step
  */
 export function prove(
   cluster: LiveCluster,
@@ -66,7 +69,7 @@ export function prove(
   return new Proving(cluster, size, say).run()
 }
 
-/** Rows of the keyspace `shop`; undefined where one of them was refused. */
+/** Reads keys of the keyspace `shop` at ALL. Returns undefined if any read fails. */
 export async function textsAtAll(
   url: string,
   keys: readonly string[],
@@ -161,7 +164,7 @@ class Proving {
     return `every agent has deleted what is others' now`
   }
 
-  /** Stops all agents, looks into their stores and starts them again. */
+  /** Stops all agents, checks their stores and restarts them. */
   private async inspect(): Promise<Verdict & { readonly said: string }> {
     const { course, cluster, ledger } = this
     const names = course.up
@@ -179,7 +182,7 @@ class Proving {
     return { ...verdict, said }
   }
 
-  /** Every row at ALL: what comes is the last word on what could not be acknowledged. */
+  /** Reads every row at ALL, which decides the outcome of unacknowledged writes. */
   private async readAll(): Promise<string> {
     const { ledger } = this
     const { keys } = ledger

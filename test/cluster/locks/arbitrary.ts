@@ -1,4 +1,4 @@
-/** Anything that voters and owners of locks may say to each other. */
+/** fast-check generators for every message of the lock protocol. */
 import fc from 'fast-check'
 import type { LockMessage, LockBody } from '../../../src/cluster/locks/lock-message.js'
 import type { Holder, LockValue, SessionId } from '../../../src/cluster/locks/lock.js'
@@ -7,7 +7,7 @@ import { hostId } from '../arbitrary.js'
 const count = fc.nat(1_000_000_000)
 const flag = fc.boolean()
 const name = fc.string({ minLength: 1, maxLength: 12 })
-/** As they are sent, in whole microseconds. */
+/** Times have microsecond precision on the wire. */
 const time = count.map((micros) => micros / 1000)
 
 const session: fc.Arbitrary<SessionId> = fc.record({
@@ -39,7 +39,7 @@ const answer = fc.oneof(
   fc.record({ kind: fc.constant('outranked' as const), name, ballot: count, top: count }),
 )
 
-/** One of each kind: the compiler names a kind that is forgotten. */
+/** One generator per message kind. The type makes a missing kind a compile error. */
 const bodies: Readonly<Record<LockBody['kind'], fc.Arbitrary<LockBody>>> = {
   renew: fc.record({ kind: fc.constant('renew'), session, sent: time }),
   renewed: fc.record({

@@ -1,12 +1,12 @@
 /**
- * Nothing grows without bound: names that are used once leave nothing behind, and whoever never gives
- * a lock back takes no more room than its callers may.
+ * Tests that lock state is bounded: released locks leave no state behind, and a client that never
+ * releases its locks hits a limit.
  */
 import { expect, test } from '@jest/globals'
 import { sample } from '../../soak.js'
 import { Stage, TTL } from './stage.js'
 
-/** Entries of all collections that can be reached from a value. */
+/** Counts the entries of all collections reachable from a value. */
 function weigh(value: unknown, seen = new Set<unknown>()): number {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return 0
   if (seen.has(value)) return 0
@@ -23,12 +23,12 @@ function sum(values: readonly unknown[], seen: Set<unknown>): number {
   return values.reduce<number>((total, each) => total + weigh(each, seen), 0)
 }
 
-/** Of the locks alone: what the world around them remembers is no concern of theirs. */
+/** Counts only the lock state of a node, excluding the simulator's own state. */
 function weight(stage: Stage, name: string): number {
   return weigh(stage.host(name).node?.locks)
 }
 
-test('names that are used once leave nothing behind', () => {
+test('lock names that are used once do not accumulate in memory or on disk', () => {
   const together = 1000
   const rounds = sample(1000, 15)
   const stage = new Stage(2, 1)
@@ -50,15 +50,15 @@ test('names that are used once leave nothing behind', () => {
     if (round % 5 === 4) weights.push(weight(stage, 'n1') + weight(stage, 'n2'))
   }
   expect(free).toBe(rounds * together)
-  // The last ones go with the next write, or after a second.
+  // The last registers are deleted with the next write, or after a second.
   world.run(2000)
   expect(stage.host('n1').disk.size).toBeLessThan(10)
-  // The first ones that are free are remembered, up to a few thousand.
+  // Memory grows at first, because up to a few thousand free registers are cached.
   expect(weights.at(-1)).toBeLessThan(1.1 * (weights[1] ?? 0))
   expect(weights.at(-1)).toBeLessThan(20_000)
 })
 
-test('a client that never gives anything back is refused in the end, and with its agent all is free', () => {
+test('lock requests above the per-agent limit are rejected, and leaked locks are freed when the agent crashes', () => {
   const stage = new Stage(4, 3)
   const { world } = stage
   const taken = Array.from({ length: sample(5000, 1000) }, (_, i) => stage.ask('n4', `leak ${i}`))

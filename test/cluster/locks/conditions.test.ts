@@ -1,16 +1,16 @@
 /**
- * The bad conditions that locks are made for, one by one and in virtual time. The swarm has them all
- * at once: see test/swarm/seeds.test.ts.
+ * Tests locks under one kind of failure at a time, in virtual time. test/swarm/seeds.test.ts
+ * combines the failures at random.
  */
 import { describe, expect, test } from '@jest/globals'
 import { FencedCounter } from '../../../simulations/locks/fenced-counter.js'
 import { sample } from '../../soak.js'
 import { Stage, TTL } from './stage.js'
 
-/** The voters wait 2 % longer than the lease says, and whoever waits asks them now and then. */
+/** Voters wait 2% longer than the lease, and waiters poll them periodically. */
 const TAKEN_OVER = TTL * 1.02 + 1000
 
-test('a holder that stands still for longer than its ttl learns it as it wakes, and its token is refused', () => {
+test('a holder paused for longer than its TTL gets lock.lost on resuming, and its fencing token is rejected', () => {
   const stage = new Stage(4, 3)
   const { world } = stage
   const counter = new FencedCounter()
@@ -29,8 +29,11 @@ test('a holder that stands still for longer than its ttl learns it as it wakes, 
   expect(counter.write(old.token, read ?? -1)).toBe('refused')
 })
 
-describe('clocks that run at different rates', () => {
-  /** After how long the second agent has the lock once the first, which has it, is cut off. */
+describe('lock takeover with clock drift', () => {
+  /**
+   * Partitions the holder, lets another agent take the lock over, and returns both grants and the
+   * time of lock.lost.
+   */
   function takeOver(slow: number, fast: number) {
     const stage = new Stage(5, 3)
     const { world } = stage
@@ -45,12 +48,12 @@ describe('clocks that run at different rates', () => {
     return { old, next, lost: stage.told('lock.lost', first)[0]?.at ?? NaN }
   }
 
-  test('two percent apart: the holder stops before anybody else begins', () => {
+  test('at 2% drift, the old holder loses the lock before the new one is granted it', () => {
     const { next, lost } = takeOver(0.99, 1.0099)
     expect(next.at - lost).toBeGreaterThan(95)
   })
 
-  test('far more: two may believe that they hold it, and the tokens tell who does', () => {
+  test('at much higher drift, the holders overlap and the fencing token rejects the old one', () => {
     const { old, next, lost } = takeOver(0.7, 1.3)
     expect(next.at).toBeLessThan(lost)
     const counter = new FencedCounter()
@@ -65,33 +68,30 @@ test.each([
   [3, 4000],
   [5, 2000],
   [5, 10_000],
-])(
-  'all of %i voters restart one after the other, %i ms apart: no lock is lost',
-  (voters, apart) => {
-    for (let seed = 1; seed <= sample(200, 5); seed++) {
-      const stage = new Stage(voters + 2, voters, { seed })
-      const { world } = stage
-      const [holder, rival] = [`n${voters + 1}`, `n${voters + 2}`]
-      const held = stage.ask(holder, 'report')
-      stage.granted(held)
-      const waits = stage.ask(rival, 'report')
-      for (const voter of world.hosts.slice(0, voters)) {
-        world.crash(voter)
-        world.run(Math.min(500, apart / 4))
-        world.start(voter)
-        world.run(apart - Math.min(500, apart / 4))
-      }
-      world.run(2 * TTL)
-      expect([seed, stage.told('lock.lost', held), stage.told('lock.granted', waits)]).toEqual([
-        ...[seed, [], []],
-      ])
-      stage.release(holder, held)
-      stage.granted(waits)
+])('no lock is lost in a rolling restart of %i voters, %i ms apart', (voters, apart) => {
+  for (let seed = 1; seed <= sample(200, 5); seed++) {
+    const stage = new Stage(voters + 2, voters, { seed })
+    const { world } = stage
+    const [holder, rival] = [`n${voters + 1}`, `n${voters + 2}`]
+    const held = stage.ask(holder, 'report')
+    stage.granted(held)
+    const waits = stage.ask(rival, 'report')
+    for (const voter of world.hosts.slice(0, voters)) {
+      world.crash(voter)
+      world.run(Math.min(500, apart / 4))
+      world.start(voter)
+      world.run(apart - Math.min(500, apart / 4))
     }
-  },
-)
+    world.run(2 * TTL)
+    expect([seed, stage.told('lock.lost', held), stage.told('lock.granted', waits)]).toEqual([
+      ...[seed, [], []],
+    ])
+    stage.release(holder, held)
+    stage.granted(waits)
+  }
+})
 
-test('a minority grants nothing, and says so; whoever held a lock has lost it by then', () => {
+test('without a voter majority, held locks are lost and new requests wait with the reason "majority"', () => {
   const stage = new Stage(4, 3)
   const { world } = stage
   const held = stage.ask('n1', 'report')
@@ -107,7 +107,7 @@ test('a minority grants nothing, and says so; whoever held a lock has lost it by
   stage.granted(asks, TTL)
 })
 
-test('a lock changes hands while the voters change, and no two agents ever hold it', () => {
+test('tokens keep increasing and a held lock stays exclusive while the voter set changes', () => {
   const stage = new Stage(6, 1)
   const { world } = stage
   const held = stage.ask('n6', 'kept')
@@ -145,9 +145,9 @@ test.each([
   ['one megabyte', 'x'.repeat(2 ** 20), '255'],
   ['an escape code', '\u001b[2J', 'control'],
   ['two lines', 'a\nb', 'control'],
-  ['a zero', 'a\u0000', 'control'],
-  ['half a character', '\ud800', 'surrogate'],
-])('a name that nobody can use is refused, and does no harm: %s', (_, name, rule) => {
+  ['a NUL character', 'a\u0000', 'control'],
+  ['a lone surrogate', '\ud800', 'surrogate'],
+])('an invalid lock name is rejected without affecting later requests: %s', (_, name, rule) => {
   const stage = new Stage(1, 1)
   const claims = [{ claim: 1, name, note: '' }]
   const why = stage.host('n1').node?.locks.command({ kind: 'lock.acquire', claims }, 0)
@@ -159,7 +159,7 @@ test.each([
   ['255 bytes', 'x'.repeat(255)],
   ['letters of two bytes', 'é'.repeat(127)],
   ...['a b/c:d%', '🦜', '__proto__', 'constructor', '..'].map((name) => [name, name] as const),
-])('any other name is a name, and outlives a restart: %s', (_, name) => {
+])('a lock with an unusual but valid name survives voter restarts: %s', (_, name) => {
   const stage = new Stage(4, 3)
   const claim = stage.ask('n4', name)
   stage.granted(claim)
@@ -176,12 +176,12 @@ test.each([
   stage.granted(again, 2 * TTL)
 })
 
-test('a new voter that has read too few of those before it goes on with one that votes', () => {
+test('a new voter that reached too few previous voters finishes its state transfer from an active voter', () => {
   const stage = new Stage(5, 5, { news: 0 })
   const { world } = stage
   const late = stage.host('n3')
   const heard = ['n1', 'n3'].map((name) => stage.host(name))
-  // One of the five and itself are no majority.
+  // n3 reaches only n1, and two of the five previous voters are not a majority.
   world.network.passes = (from, to) =>
     ![from, to].includes(late) || (heard.includes(from) && heard.includes(to))
   world.configurations.reconfigure(world.getHostIds(['n1', 'n2', 'n3']))
@@ -191,21 +191,21 @@ test('a new voter that has read too few of those before it goes on with one that
     if (world.configurations.recordTransfer(hostId, node?.locks.transferredEpoch ?? 0))
       world.broadcastRecord()
   expect(late.node?.locks.voterStatus.votes).toBe(false)
-  // Of those who vote only the one is left that it has read.
+  // The only active voter left is n1, which n3 has already read.
   world.crash(stage.host('n2'))
   world.network.passes = () => true
   world.run(1000)
   expect(late.node?.locks.voterStatus.votes).toBe(true)
 })
 
-test('voters that follow some whose registers began empty wait as well until old sessions are over', () => {
+test('voters that take over from a reset voter set also wait for old sessions to expire', () => {
   const stage = new Stage(7, 3)
   const { world } = stage
   const holder = stage.host('n7')
   const old = stage.ask('n7', 'report')
   stage.granted(old)
   for (const name of ['n1', 'n2']) world.crash(stage.host(name))
-  // The holder is cut off, and does not hear of other voters.
+  // The holder is partitioned and does not learn of the new voters.
   world.network.passes = (from, to) => ![from, to].includes(holder)
   const tellOthers = (): void => {
     const seats = world.configurations.newest

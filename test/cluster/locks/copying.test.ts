@@ -1,4 +1,4 @@
-/** A new voter copies the registers of those before it, with a disk that takes its time. */
+/** Tests the transfer of lock registers from the previous voters to a new voter. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
@@ -26,71 +26,74 @@ function withLocks(): RestoredLocks {
   return { status, held, refused: [] }
 }
 
-test.each([20, 100, 700])('each piece is sent once, with %i ms for a write', (write) => {
-  const members = { time: (now: number) => now, isForgetful: () => false }
-  const voters = new Map(
-    [A, B, C, D].map((self) => {
-      const outbox = new LockOutbox()
-      const restored = self === D ? EMPTY_LOCK_STATE : withLocks()
-      return [
-        self,
-        {
-          outbox,
-          voter: new LockAcceptor(
-            { self, members, restored, isNew: self === D, lostRingLeaseMs: 0 },
+test.each([20, 100, 700])(
+  'state transfer sends each page once if a disk write takes %i ms',
+  (write) => {
+    const members = { time: (now: number) => now, isForgetful: () => false }
+    const voters = new Map(
+      [A, B, C, D].map((self) => {
+        const outbox = new LockOutbox()
+        const restored = self === D ? EMPTY_LOCK_STATE : withLocks()
+        return [
+          self,
+          {
             outbox,
-            0,
-            0,
-          ),
-        },
-      ]
-    }),
-  )
-  const d = assertDefined(voters.get(D), 'the new voter').voter
-  const tasks: { readonly at: number; readonly act: () => void }[] = []
-  let now = 0
-  const after = (span: number, act: () => void): void => void tasks.push({ at: now + span, act })
-  const pieces: string[] = []
-  const turn = (self: string): void => {
-    const { outbox, voter } = assertDefined(voters.get(self), self)
-    voter.tick(now)
-    const { envelopes, effects } = outbox.drain()
-    const tickets = effects.flatMap((each) => (each.kind === 'persist' ? [each.ticket] : []))
-    if (tickets.length > 0)
-      after(write, () => {
-        for (const ticket of tickets) voter.handleWriteResult(ticket, true, now)
-        turn(self)
-      })
-    for (const { to, body } of envelopes) {
-      if (body.kind === 'copied') pieces.push(`${self} after ${body.after}`)
-      const head = { sender: self, cluster: 0, since: 2, writes: 0 }
-      after(1, () => {
-        voters.get(to)?.voter.handleMessage({ head, body }, 'stream', now)
-        turn(to)
-      })
+            voter: new LockAcceptor(
+              { self, members, restored, isNew: self === D, lostRingLeaseMs: 0 },
+              outbox,
+              0,
+              0,
+            ),
+          },
+        ]
+      }),
+    )
+    const d = assertDefined(voters.get(D), 'the new voter').voter
+    const tasks: { readonly at: number; readonly act: () => void }[] = []
+    let now = 0
+    const after = (span: number, act: () => void): void => void tasks.push({ at: now + span, act })
+    const pieces: string[] = []
+    const turn = (self: string): void => {
+      const { outbox, voter } = assertDefined(voters.get(self), self)
+      voter.tick(now)
+      const { envelopes, effects } = outbox.drain()
+      const tickets = effects.flatMap((each) => (each.kind === 'persist' ? [each.ticket] : []))
+      if (tickets.length > 0)
+        after(write, () => {
+          for (const ticket of tickets) voter.handleWriteResult(ticket, true, now)
+          turn(self)
+        })
+      for (const { to, body } of envelopes) {
+        if (body.kind === 'copied') pieces.push(`${self} after ${body.after}`)
+        const head = { sender: self, cluster: 0, since: 2, writes: 0 }
+        after(1, () => {
+          voters.get(to)?.voter.handleMessage({ head, body }, 'stream', now)
+          turn(to)
+        })
+      }
     }
-  }
-  const seats = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
-  for (const [self, { voter }] of voters) {
-    voter.reconfigure(seats, MAX_FEATURE_LEVEL, 0)
-    turn(self)
-  }
-  while (!d.isVoting) {
-    tasks.sort((a, b) => a.at - b.at)
-    if (d.wakeAt < (tasks[0]?.at ?? Infinity)) {
-      now = Math.max(now, d.wakeAt)
-      turn(D)
-    } else {
-      const next = assertDefined(tasks.shift(), 'something to come')
-      now = next.at
-      next.act()
+    const seats = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
+    for (const [self, { voter }] of voters) {
+      voter.reconfigure(seats, MAX_FEATURE_LEVEL, 0)
+      turn(self)
     }
-  }
-  expect(pieces.length).toBeGreaterThan(0)
-  expect(new Set(pieces).size).toBe(pieces.length)
-})
+    while (!d.isVoting) {
+      tasks.sort((a, b) => a.at - b.at)
+      if (d.wakeAt < (tasks[0]?.at ?? Infinity)) {
+        now = Math.max(now, d.wakeAt)
+        turn(D)
+      } else {
+        const next = assertDefined(tasks.shift(), 'something to come')
+        now = next.at
+        next.act()
+      }
+    }
+    expect(pieces.length).toBeGreaterThan(0)
+    expect(new Set(pieces).size).toBe(pieces.length)
+  },
+)
 
-test('tokens grow at a voter that has forgotten a free lock, and copies it from one that missed its grants', () => {
+test('fencing tokens keep rising if a voter evicted a free lock and then copies it from a voter that missed its grants', () => {
   const stage = new Stage(5, 3)
   const { world } = stage
   const { network } = world
@@ -106,7 +109,7 @@ test('tokens grow at a voter that has forgotten a free lock, and copies it from 
     stage.release('n4', claim)
   }
   world.run(100)
-  // So many other locks are asked for that n1 forgets this one.
+  // Request enough other locks to evict this one from the memory of n1.
   const { hostId: sender, address } = stage.host('n4')
   const asks = Array.from({ length: MAX_IDLE_REGISTERS }, (_, i) => {
     return { kind: 'prepare', name: `other ${i}`, ballot: token + 3, insists: false } as const

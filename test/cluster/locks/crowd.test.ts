@@ -1,9 +1,12 @@
-/** Very many who wait for one lock. */
+/** Tests a lock with many waiters on one agent. */
 import { expect, test } from '@jest/globals'
 import { NOTIFIED_QUEUE_HEAD_LENGTH } from '../../../src/cluster/locks/proposer.js'
 import { Stage } from './stage.js'
 
-/** What one agent is told at each hand-over, for so many who wait there, who get it in their order. */
+/**
+ * Queues `waiting` requests for one lock on one agent, and returns the number of events emitted at
+ * each of four handovers.
+ */
 function toldAtEach(waiting: number): number[] {
   const stage = new Stage(1, 1)
   const { world } = stage
@@ -21,14 +24,14 @@ function toldAtEach(waiting: number): number[] {
   })
 }
 
-test('a hand-over costs as much whether a hundred wait or a thousand, and goes to the next in line', () => {
+test('a handover goes to the next waiter, and emits as many events with 1,000 waiters as with 100', () => {
   const few = toldAtEach(100)
   expect(toldAtEach(1000)).toEqual(few)
-  // Who gave it back and who has it are told, and of the others those who come next.
+  // Only the old holder, the new holder and the waiters near the head of the queue are notified.
   expect(Math.max(...few)).toBeLessThanOrEqual(NOTIFIED_QUEUE_HEAD_LENGTH + 1)
 })
 
-test('whoever waits is told at first why, and again once its turn is near or nobody can have it', () => {
+test('a waiter gets lock.waiting when it queues, and again only when it nears the head of the queue', () => {
   const stage = new Stage(1, 1)
   const claims = Array.from({ length: 3 * NOTIFIED_QUEUE_HEAD_LENGTH }, () => stage.ask('n1', 'a'))
   const [first = 0, second = 0] = claims

@@ -1,8 +1,11 @@
-/** A holder dies, and somebody on its host tells the voters. */
+/**
+ * Tests the release messages that another process on the host sends to the voters after a lock
+ * holder dies.
+ */
 import { expect, test } from '@jest/globals'
 import { Stage } from './stage.js'
 
-test('its locks are free at once, also where a voter has missed their grant', () => {
+test('release messages free the locks of a dead holder at once, even if a voter missed the grant', () => {
   const stage = new Stage(5, 3)
   const { world } = stage
   const [n1, n3, n4] = [stage.host('n1'), stage.host('n3'), stage.host('n4')]
@@ -23,7 +26,7 @@ test('its locks are free at once, also where a voter has missed their grant', ()
   expect(stage.granted(next).at - told).toBeLessThan(200)
 })
 
-test('what is said too late ends no lock of the next process', () => {
+test('late release messages do not affect the locks of the restarted agent', () => {
   const stage = new Stage(4, 3)
   const { world } = stage
   const n4 = stage.host('n4')

@@ -1,4 +1,4 @@
-/** The session of an agent, as the agent itself may trust in it. */
+/** Tests lock sessions: the holder's lease, and how voters track sessions. */
 import { expect, test } from '@jest/globals'
 import { Lease } from '../../../src/cluster/locks/proposer.js'
 import { LockOutbox } from '../../../src/cluster/locks/lock-outbox.js'
@@ -7,10 +7,9 @@ import { idOf } from '../fixture.js'
 import { SessionTable } from '../../../src/cluster/locks/acceptor.js'
 import { TTL } from './stage.js'
 
-test('whoever lost a lock has time to stop, also where the voters change meanwhile', () => {
+test('after a lost lease, the next session is not renewed until the holder has had time to stop, even if the voters change', () => {
   const outbox = new LockOutbox()
   const lease = new Lease(outbox, idOf('n1'), TTL, 0)
-  /** How many renewals are sent at that time. */
   const sentAt = (now: number): number => {
     lease.tick(now)
     return outbox.drain().envelopes.length
@@ -20,13 +19,13 @@ test('whoever lost a lock has time to stop, also where the voters change meanwhi
   expect(sentAt(0)).toBe(1)
   lease.startNextSession(1000, 1000 + CLIENT_STOP_MS)
   lease.reconfigure([idOf('n3')], 1010)
-  // Voters that hear of the next session give the locks of the last one to others.
+  // A renewal of the next session would let voters grant the locks of the previous one to others.
   expect(sentAt(1010)).toBe(0)
   expect(sentAt(999 + CLIENT_STOP_MS)).toBe(0)
   expect(sentAt(1000 + CLIENT_STOP_MS)).toBe(1)
 })
 
-test('a session that follows one of a clock far ahead is not over once that time has come', () => {
+test('a session that replaces one from a clock far ahead stays valid when real time reaches that clock', () => {
   const year = 366 * 86_400_000
   const begun = 1_700_000_000_000
   const sessions = new SessionTable({ time: (now) => begun + now }, 0, [])

@@ -1,4 +1,4 @@
-/** What people are told of locks while voters differ, in virtual time. */
+/** Tests listing and inspecting locks while voters disagree, in virtual time. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { Stage, TTL, type EventOf } from './stage.js'
@@ -6,7 +6,7 @@ import { Stage, TTL, type EventOf } from './stage.js'
 class Asking extends Stage {
   private queries = 0
 
-  /** The names of the locks that are held, as one agent is told them, page by page. */
+  /** Pages through the held locks on agent `by` and returns their names. */
   list(by: string, most = 1000): string[] {
     const names: string[] = []
     for (let after: string | null = ''; after !== null;) {
@@ -25,7 +25,7 @@ class Asking extends Stage {
     return this.answer('lock.seen', query)
   }
 
-  /** An agent holds these locks, and gives them back while n3 hears nothing. */
+  /** Acquires these locks on n4, then releases them while voter n3 is partitioned. */
   giveBackUnheard(names: readonly string[]): void {
     const { world } = this
     const claims = names.map((name) => this.ask('n4', name))
@@ -48,17 +48,17 @@ class Asking extends Stage {
   }
 }
 
-test('a lock that was given back is not listed as held, though one voter missed that', () => {
+test('a released lock is not listed, even if one voter missed the release', () => {
   const stage = new Asking(4, 3)
   stage.giveBackUnheard(['a', 'b', 'c'])
   stage.granted(stage.ask('n1', 'd'))
-  // The agent on n3 hears its own voter first.
+  // The agent on n3 gets the reply of its own outdated voter first.
   for (const by of ['n1', 'n2', 'n3', 'n4'])
     for (const most of [1, 2, 1000])
       expect([by, most, stage.list(by, most)]).toEqual([by, most, ['d']])
 })
 
-test('nor is it listed where one voter began anew before its disk had forgotten the holder', () => {
+test('a released lock is not listed if a voter restarted before deleting the holder from disk', () => {
   const stage = new Asking(4, 3)
   const { world } = stage
   const claim = stage.ask('n4', 'a')
@@ -73,7 +73,7 @@ test('nor is it listed where one voter began anew before its disk had forgotten 
   expect(stage.list('n3')).toEqual([])
 })
 
-test('one lock is free where the voters that know of its return have forgotten it since', () => {
+test('a released lock is reported free if one voter missed the release and the others have restarted since', () => {
   const stage = new Asking(4, 3)
   const { world } = stage
   stage.giveBackUnheard(['a'])
@@ -88,7 +88,7 @@ test('one lock is free where the voters that know of its return have forgotten i
   expect(value.holder).toBeNull()
 })
 
-test('a lock that a majority has is listed while a voter is down', () => {
+test('a held lock is listed while one voter is down', () => {
   const stage = new Asking(4, 3)
   stage.granted(stage.ask('n4', 'a'))
   stage.world.run(100)
@@ -97,7 +97,7 @@ test('a lock that a majority has is listed while a voter is down', () => {
   expect(stage.look('n1', 'a').value.holder).not.toBeNull()
 })
 
-test('nobody holds the locks of an agent that died one ttl ago, though nobody has asked for them', () => {
+test('the locks of an agent that has been dead for one TTL are reported free, even without waiters', () => {
   const stage = new Asking(4, 3)
   const { world } = stage
   for (const name of ['a', 'c']) stage.granted(stage.ask('n4', name))
@@ -111,7 +111,7 @@ test('nobody holds the locks of an agent that died one ttl ago, though nobody ha
   expect(stage.look('n1', 'a').value.holder).toBeNull()
 })
 
-test.each([255, 256])('nobody has a lock that begins with %i letters, and all say so', (size) => {
+test.each([255, 256])('listing with a prefix of %i characters returns an empty page', (size) => {
   const { world } = new Asking(4, 3)
   const asked = { kind: 'lock.list', query: 9, after: '', most: 10 } as const
   world.tell(world.host('n4'), { ...asked, prefix: 'x'.repeat(size) })

@@ -1,4 +1,4 @@
-/** Lost packets and slow links delay the changes of a text, and stop none. */
+/** Tests that writes to a value register make progress despite packet loss and slow links. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Effect, Millis } from '../../../src/base/machine.js'
@@ -14,13 +14,15 @@ const NAME = `${VALUE_REGISTER_PREFIX}shop`
 
 interface Seen {
   readonly changes: number
-  /** The longest time between two changes. */
+  /** The longest time between two successful writes. */
   readonly gap: Millis
-  /** How many callers were told that too few voters answer. */
+  /** The number of writes that failed because too few voters responded. */
   readonly unanswered: number
 }
 
-/** Five agents want to change one text of 5 kB all the time, and each pauses for a tenth of a second after an answer. */
+/**
+ * Five agents keep writing 5 kB to one value register. Each pauses for 100 ms after every response.
+ */
 function contend(link: Partial<Link>, span: Millis): Seen {
   const { world } = new Stage(5, 5, { link })
   const asking = new Map<number, string>()
@@ -49,21 +51,21 @@ function contend(link: Partial<Link>, span: Millis): Seen {
   return { changes, unanswered, gap: Math.max(gap, world.now - last) }
 }
 
-test('a text of some kB is changed again and again while 37 % of all packets are lost', () => {
+test('writes of 5 kB to a value register keep succeeding at 37% packet loss', () => {
   const { changes, unanswered, gap } = contend({ loss: 0.37 }, 10_000)
   expect(changes).toBeGreaterThan(40)
   expect(gap).toBeLessThan(1000)
   expect(unanswered).toBe(0)
 })
 
-test('rivals on three continents change a text in turn', () => {
+test('contending writers make progress over links with 60 to 140 ms of delay', () => {
   const link = { delay: { kind: 'uniform', from: 60, to: 140 } } as const
   const { changes, unanswered } = contend(link, 20_000)
   expect(changes).toBeGreaterThan(15)
   expect(unanswered).toBe(0)
 })
 
-test('fragments that are lost, repeated and out of order become one message, and nothing is kept of it', () => {
+test('lost, duplicated and reordered fragments are reassembled into one message, leaving no state behind', () => {
   const random = Random.from(7)
   const outboxes = { a: new LockOutbox(), b: new LockOutbox() }
   const [a, b] = [
@@ -101,7 +103,7 @@ function bytesOf(effect: Effect<LockEvent>): Uint8Array[] {
   return effect.kind === 'send' ? [effect.bytes] : []
 }
 
-test('of messages that are too large together one gives way', () => {
+test('if two partial messages exceed the reassembly limit, one is dropped and the other completes', () => {
   const fragments = new FragmentTransport(new LockOutbox(), 1400, Random.from(1))
   const bytes = new Uint8Array(1200)
   const of = 4000
@@ -112,7 +114,7 @@ test('of messages that are too large together one gives way', () => {
   expect(whole.map(({ length }) => length)).toEqual([of * bytes.length])
 })
 
-test('over a long link that loses nothing, short messages are soon sent only once', () => {
+test('retransmission adapts to a slow lossless link, so short messages are sent only once', () => {
   const [near, far] = [1, 75].map((delay) => {
     const stage = new Stage(4, 3, { link: { delay: { kind: 'uniform', from: delay, to: delay } } })
     const { world } = stage

@@ -1,4 +1,4 @@
-/** Agents and voters that start again. */
+/** Tests locks across restarts of agents and voters. */
 import { expect, test } from '@jest/globals'
 import { disturb } from '../../../simulations/disturbance.js'
 import { assertDefined } from '../../../src/base/assert.js'
@@ -6,7 +6,7 @@ import { encodeLockMessage, decodeLockMessage } from '../../../src/cluster/locks
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
 import { Stage, TTL } from './stage.js'
 
-test('once a voter that has started is quiet no more, another one may stop', () => {
+test('once the startup grace period of a restarted voter ends, another voter can stop without delaying grants', () => {
   const stage = new Stage(4, 3)
   const { world } = stage
   const [n1, n2] = [stage.host('n1'), stage.host('n2')]
@@ -23,7 +23,7 @@ test('once a voter that has started is quiet no more, another one may stop', () 
 })
 
 test.each([1500, 1650, 1800])(
-  'an old disk is noticed by the renewals of a holder with the ttl of earlier releases, %i ms later',
+  'a stale disk is detected from the renewals of a holder with the older 10 s TTL, at an offset of %i ms',
   (offset) => {
     const stage = new Stage(5, 3, { ttl: 5000, ttls: { n4: 10_000 } })
     const { world } = stage
@@ -49,11 +49,11 @@ test.each([1500, 1650, 1800])(
   },
 )
 
-test('an agent that starts again is not promised the ballot in which it has proposed before', () => {
+test('a restarted agent is not promised a ballot that it used before the restart', () => {
   const stage = new Stage(4, 3)
   const { world } = stage
   const { network } = world
-  // All voters promise the first ballot, and only n1 hears its proposal.
+  // All voters promise the first ballot, and only n1 receives the accept request.
   network.onSent = ({ from, bytes }) => {
     const body = decodeLockMessage(bytes)?.body
     if (body?.kind === 'asks' && body.asks[0]?.kind === 'accept')
@@ -74,7 +74,7 @@ test('an agent that starts again is not promised the ballot in which it has prop
   expect(stage.told('lock.granted', other)).toEqual([])
 })
 
-test('a voter that has closed a session keeps it closed, though it hears late of an earlier one', () => {
+test('a voter keeps a revoked session revoked after a late message about an earlier session and a restart', () => {
   const stage = new Stage(5, 3)
   const { world } = stage
   const { network } = world
@@ -84,7 +84,8 @@ test('a voter that has closed a session keeps it closed, though it hears late of
   world.start(holder)
   const held = stage.ask('n4', 'doc')
   stage.granted(held, 5000)
-  // Agents of earlier releases have single voters close a session, and so does any agent whose answers come late.
+  // Capture a request that makes a single voter revoke a session. Older agents send these, as does
+  // any agent whose replies are delayed.
   let closing: Uint8Array | undefined
   network.onSent = ({ bytes }) => {
     const { head, body } = decodeLockMessage(bytes) ?? {}
@@ -111,7 +112,7 @@ test('a voter that has closed a session keeps it closed, though it hears late of
   expect(stage.told('lock.lost', held).filter((lost) => lost.at < at)).toHaveLength(1)
 })
 
-test('where voters of an earlier release may follow, tokens after a recovery stay below theirs after the next', () => {
+test('at an older feature level, tokens after the first recovery stay in the range that older voters reserve for it', () => {
   const stage = new Stage(1, 1)
   const { world } = stage
   world.configurations.reset(world.getHostIds(['n1']))
@@ -124,7 +125,7 @@ test('where voters of an earlier release may follow, tokens after a recovery sta
   expect(Math.floor(token / 2 ** 40)).toBe(1)
 })
 
-test('a lock is free again of which one voter has missed the return, and the others have forgotten it', () => {
+test('a released lock can be acquired quickly if one voter missed the release and the others have restarted since', () => {
   const stage = new Stage(5, 3)
   const { world } = stage
   stage.granted(stage.ask('n4', 'leader'))
@@ -139,7 +140,8 @@ test('a lock is free again of which one voter has missed the return, and the oth
     world.start(stage.host(name))
     world.run(TTL / 2)
   }
-  // Whoever waits hears the former holder from its own voter, and that holder hears the other two first.
+  // The waiter sees the former holder in its own voter's reply, while the former holder gets the
+  // other two replies first.
   const lag = { kind: 'lag', from: ['n3'], to: ['n4'], by: 20, span: 10 * TTL } as const
   disturb(world, lag, (host) => world.start(host))
   const asked = world.now
@@ -147,7 +149,7 @@ test('a lock is free again of which one voter has missed the return, and the oth
 })
 
 test.each(['n6', 'n7'])(
-  'a lock is free again of which two voters have missed the returns of different grants, the later one to %s',
+  'a released lock can be acquired quickly if two voters missed the releases of different grants, the later one to %s',
   (later) => {
     const stage = new Stage(7, 5)
     const { world } = stage
@@ -168,7 +170,8 @@ test.each(['n6', 'n7'])(
       world.start(stage.host(name))
       world.run(TTL / 2)
     }
-    // Whoever waits hears of the earlier grant first, and each former holder of the grant that it is not asked for.
+    // The waiter sees the earlier grant first, and each former holder first sees the grant that it
+    // was not queried about.
     for (const [from, to, by] of [
       [['n5'], ['n4', 'n7'], 40],
       [['n2', 'n3', 'n4'], ['n6'], 20],
@@ -180,7 +183,7 @@ test.each(['n6', 'n7'])(
   },
 )
 
-test('a ring of agents that keep nothing rests also where a voter begins with the second committee', () => {
+test('a re-bootstrapped ephemeral ring waits for old leases, even at a voter that starts in the second voter set', () => {
   const stage = new Stage(5, 3)
   const { world } = stage
   const { token } = stage.granted(stage.ask('n5', 'doc'))

@@ -1,14 +1,16 @@
-/** How many rounds of questions to the voters a lock takes, in virtual time. */
+/** Counts the round trips to the voters that acquiring a lock takes, in virtual time. */
 import { expect, test } from '@jest/globals'
 import type { Millis } from '../../../src/base/machine.js'
 import { Stage } from './stage.js'
 
 const DELAY: Millis = 50
-/** A question and its answer: the simulator lets each frame wait as if its connection were new. */
+/**
+ * The simulator delays each frame as if it needed a new connection, so a round trip takes six link
+ * delays.
+ */
 const ROUND = 6 * DELAY
 const link = { delay: { kind: 'uniform', from: DELAY, to: DELAY } } as const
 
-/** Takes a lock that is free, and gives it back. */
 function lock(stage: Stage, by: string, name: string): { token: number; rounds: number } {
   const { world } = stage
   const begun = world.now
@@ -20,9 +22,9 @@ function lock(stage: Stage, by: string, name: string): { token: number; rounds: 
   return { token, rounds: Math.floor((at - begun) / ROUND) }
 }
 
-test('an agent takes a lock in two rounds, and the same one again in one', () => {
+test('acquiring a lock takes two round trips, and re-acquiring it takes one', () => {
   const stage = new Stage(4, 3, { link })
-  // The first of all also waits for the session.
+  // Warm up: the first acquisition also has to open the session.
   lock(stage, 'n4', 'other')
   const first = lock(stage, 'n4', 'report')
   const again = lock(stage, 'n4', 'report')
@@ -30,7 +32,7 @@ test('an agent takes a lock in two rounds, and the same one again in one', () =>
   expect(again.token).toBeGreaterThan(first.token)
 })
 
-test('an agent takes a lock again that another one has had since, with a higher token', () => {
+test('fencing tokens rise when two agents acquire a lock alternately', () => {
   const stage = new Stage(5, 3, { link })
   const tokens = ['n4', 'n5', 'n4', 'n5'].map((by) => lock(stage, by, 'report').token)
   expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))

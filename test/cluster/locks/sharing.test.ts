@@ -1,4 +1,7 @@
-/** Who is to own a part, held to a scan by hand, and what moves when participants come and go. */
+/**
+ * Tests the assignment of shards to participants: agreement with a simple scan, balance, and how
+ * few shards move when participants change.
+ */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
 import {
@@ -18,7 +21,7 @@ import { anyClaims } from '../../ring/arbitrary.js'
 const anyParts = fc.integer({ min: 0, max: 9 }).map((power) => 2 ** power)
 const chosenBy = fc.func(fc.boolean())
 
-/** The ids of those who are to own each part. */
+/** Returns the owner's ID for each shard. */
 function idsOf(
   ring: Ring,
   parts: number,
@@ -29,7 +32,7 @@ function idsOf(
   return Array.from(owners, (owner) => ring.members[owner]?.id ?? 'nobody')
 }
 
-/** From the beginning of the part clockwise, token by token, until a participant is met. */
+/** Walks clockwise from the start of the shard, token by token, to the first participant. */
 function walked(ring: Ring, part: number, parts: number, takes: (id: string) => boolean): string {
   const first: Token = { hi: -(2 ** 31) + part * (2 ** 32 / parts), lo: 0 }
   const all = Array.from({ length: ring.size }, (_, i) => i)
@@ -38,7 +41,7 @@ function walked(ring: Ring, part: number, parts: number, takes: (id: string) => 
   return order.find(takes) ?? 'nobody'
 }
 
-test('below its level a part goes to the first participant clockwise from its beginning', () => {
+test('below the evenShards feature level, a shard goes to the first participant clockwise from its start', () => {
   fc.assert(
     fc.property(anyClaims(), anyParts, chosenBy, (claims, parts, chosen) => {
       const ring = Ring.of(claims)
@@ -49,7 +52,7 @@ test('below its level a part goes to the first participant clockwise from its be
   )
 })
 
-/** A ring in which each node has random tokens, as many as `tokens` says. */
+/** Creates a ring in which each node has `tokens(id)` pseudo-random tokens. */
 function ringOf(ids: readonly string[], tokens: (id: string) => number = () => 16): Ring {
   const claims = ids.map((id) => {
     const own = decodeInitialTokens(generateInitialTokens(id, tokens(id))) ?? []
@@ -58,12 +61,12 @@ function ringOf(ids: readonly string[], tokens: (id: string) => number = () => 1
   return Ring.of(claims)
 }
 
-/** How many parts each has, in the order of `ids`. */
+/** Returns the shard counts in the order of `ids`. */
 function countsOf(owners: readonly string[], ids: readonly string[]): number[] {
   return ids.map((id) => owners.filter((owner) => owner === id).length)
 }
 
-test('each participant gets its share of the parts, rounded up or down', () => {
+test('each participant gets its proportional number of shards, rounded up or down', () => {
   fc.assert(
     fc.property(anyClaims(), anyParts, chosenBy, (claims, parts, chosen) => {
       const ring = Ring.of(claims)
@@ -81,9 +84,9 @@ test('each participant gets its share of the parts, rounded up or down', () => {
   )
 })
 
-test('evenly spaced tokens do not line up with the parts', () => {
+test('shards are balanced even if evenly spaced tokens align with the shard boundaries', () => {
   const ids = ['a', 'b', 'c']
-  // They take turns.
+  // The tokens of the three nodes alternate around the ring.
   const claims = ids.map((id, turn) => {
     const tokens = Array.from({ length: 16 }, (_, i) => {
       return { hi: Math.round(((3 * i + turn) * 2 ** 32) / 48) - 2 ** 31, lo: 0 }
@@ -98,7 +101,7 @@ test('evenly spaced tokens do not line up with the parts', () => {
   expect(countsOf(idsOf(ring, 64, everybody), ids).sort()).toEqual([21, 21, 22])
 })
 
-test('whoever comes or goes moves few parts of others', () => {
+test('adding a participant moves at most 25% more shards than the minimum', () => {
   let [least, moved] = [0, 0]
   for (let round = 0; round < 50; round++) {
     const ids = Array.from({ length: 4 }, (_, i) => `${round * 4 + i}`.padStart(32, '0'))
@@ -111,7 +114,7 @@ test('whoever comes or goes moves few parts of others', () => {
   expect(moved / least).toBeLessThan(1.25)
 })
 
-test('a node with twice the tokens gets twice the parts, and nodes that do not take part change nothing', () => {
+test('a node with twice the tokens gets twice the shards, and non-participants have no effect', () => {
   const ids = ['a', 'b', 'c']
   const ring = ringOf(ids, (id) => (id === 'a' ? 32 : 16))
   const owners = idsOf(ring, 256, () => true)
@@ -121,7 +124,7 @@ test('a node with twice the tokens gets twice the parts, and nodes that do not t
 })
 
 test.each([FEATURE_LEVELS.evenShards - 1, FEATURE_LEVELS.evenShards])(
-  'at level %i nobody owns a part where nobody takes part',
+  'at feature level %i, shards have no owner if there are no participants',
   (level) => {
     expect([...assignShards(Ring.of([]), 2, level, () => true)]).toEqual([NO_OWNER, NO_OWNER])
     const ring = Ring.of([{ id: 'a', dc: 'dc1', rack: 'r1', tokens: [{ hi: 1, lo: 1 }] }])
@@ -129,7 +132,7 @@ test.each([FEATURE_LEVELS.evenShards - 1, FEATURE_LEVELS.evenShards])(
   },
 )
 
-test('a key falls into the arc of its token', () => {
+test('a key maps to the shard whose range contains its token', () => {
   fc.assert(
     fc.property(fc.string(), anyParts, (key, parts) => {
       const token = BigInt(formatToken(tokenOf(key))) + 2n ** 63n
@@ -138,12 +141,12 @@ test('a key falls into the arc of its token', () => {
   )
 })
 
-test('parts are a power of two, up to 4096', () => {
+test('a shard count must be a power of two up to 4096', () => {
   expect([1, 2, 256, 4096].every(isValidShardCount)).toBe(true)
   expect([0, -2, 3, 2.5, 8192, NaN, Infinity, 2 ** 32].some(isValidShardCount)).toBe(false)
 })
 
-test('what an agent takes part in is read as it was told, and junk as nothing', () => {
+test('gossiped shard groups round-trip, and truncated metadata decodes as empty', () => {
   const all = [
     { group: 'rooms', parts: 256, since: 1_766_190_000_000 },
     { group: 'carts', parts: 1, since: 0 },

@@ -1,8 +1,14 @@
-/** Locks whose holder died without a word, in virtual time. */
+/**
+ * Tests single-attempt acquisition of locks whose holder crashed without releasing them, in virtual
+ * time.
+ */
 import { expect, test } from '@jest/globals'
 import { Stage, TTL } from './stage.js'
 
-/** What a claim is told first, as a caller hears it who tries only once. */
+/**
+ * Returns the kind of the first event for a request, which is all that a single-attempt caller
+ * sees.
+ */
 function firstWord(stage: Stage, claim: number): string | undefined {
   const find = () =>
     stage.world.told.find(({ event }) => 'claim' in event && event.claim === claim)?.event.kind
@@ -10,7 +16,7 @@ function firstWord(stage: Stage, claim: number): string | undefined {
   return find()
 }
 
-/** Asks once, and gives up unless the lock is granted. */
+/** Requests the lock, and withdraws the request unless the first event is a grant. */
 function tryOnce(stage: Stage, by: string): string | undefined {
   const claim = stage.ask(by, 'nightly')
   const word = firstWord(stage, claim)
@@ -21,8 +27,8 @@ function tryOnce(stage: Stage, by: string): string | undefined {
 test.each([
   ['every agent', ['n1', 'n2', 'n3'], true],
   ['the agent of the holder', ['n3'], true],
-  ['the agent of the holder, which stays away,', ['n3'], false],
-])('after a crash of %s the first try gets the lock one ttl later', (_, crashed, isBack) => {
+  ['the agent of the holder, without a restart,', ['n3'], false],
+])('one TTL after a crash of %s a single attempt acquires the lock', (_, crashed, isBack) => {
   const stage = new Stage(3, 3)
   const { world } = stage
   const { token } = stage.granted(stage.ask('n3', 'nightly'))
@@ -36,7 +42,7 @@ test.each([
   expect(stage.granted(claim).token).toBeGreaterThan(token)
 })
 
-test('who tries once is told at once of a holder that lives, also behind others who wait', () => {
+test('a single attempt on a lock with a live holder gets lock.waiting at once, even behind other waiters', () => {
   const stage = new Stage(3, 3)
   const { world } = stage
   const held = stage.ask('n3', 'nightly')

@@ -1,4 +1,7 @@
-/** Words for the stories of locks: a few agents that have nothing else, and callers on them. */
+/**
+ * A test fixture for locks: a few simulated agents that run only the lock protocol, with helpers
+ * that act as their callers.
+ */
 import { assertDefined } from '../../../src/base/assert.js'
 import type { Millis } from '../../../src/base/machine.js'
 import type { LockEvent } from '../../../src/cluster/locks/lock-event.js'
@@ -22,7 +25,7 @@ export class Stage {
   readonly world: LockWorld
   private claims = 0
 
-  /** @param voters the first of the agents, so many, keep the locks */
+  /** @param voters how many of the agents, starting with n1, are lock voters */
   constructor(agents: number, voters: number, options: Partial<LockWorldOptions> = {}) {
     const names = Array.from({ length: agents }, (_, index) => `n${index + 1}`)
     const calm = { seed: 1, ttl: TTL, link: {}, isWild: false, news: 20 }
@@ -35,7 +38,10 @@ export class Stage {
     return this.world.host(name)
   }
 
-  /** A caller on this agent wants a lock. @returns its claim */
+  /**
+   * Requests lock `name` on agent `by`.
+   * @returns the ID of the request
+   */
   ask(by: string, name: string): number {
     const claim = ++this.claims
     const claims = [{ claim, name, note: by }]
@@ -63,7 +69,7 @@ export class Stage {
     return { disk: new Map(host.disk), record: this.world.recordIndex(host) }
   }
 
-  /** Splits the network. Agents that are in no group reach nobody. */
+  /** Partitions the network. Agents that are in no group are isolated. */
   partition(...groups: readonly (readonly string[])[]): void {
     this.world.network.passes = (from, to) =>
       groups.some((group) => group.includes(from.name) && group.includes(to.name))
@@ -73,19 +79,22 @@ export class Stage {
     this.world.network.passes = () => true
   }
 
-  /** Whether a claim was granted and has not been lost since. */
+  /** Whether a request was granted and the lock has not been lost since. */
   holds(claim: number): boolean {
     return this.told('lock.granted', claim).length > this.told('lock.lost', claim).length
   }
 
-  /** What a claim was told of one kind, the last one last. */
+  /** Returns the events of one kind for a request, oldest first. */
   told<K extends Kind>(kind: K, claim: number): (EventOf<K> & { readonly at: Millis })[] {
     return this.world.told.flatMap(({ at, event }) =>
       isOf(event, kind) && 'claim' in event && event.claim === claim ? [{ ...event, at }] : [],
     )
   }
 
-  /** Lets time pass until a claim has its lock. @returns the token, and when that was */
+  /**
+   * Advances time until the request is granted.
+   * @returns the fencing token and the time of the grant
+   */
   granted(claim: number, limit: Millis = 1000): { readonly token: number; readonly at: Millis } {
     const find = () => this.told('lock.granted', claim)[0]
     this.world.until(() => find() !== undefined, limit, 5)

@@ -85,7 +85,7 @@ test('a takeover from a dead holder needs one prepare after its lease is revoked
   expect([...forcedBallots]).toEqual([token])
 })
 
-test('a waiter takes a lock over from a second holder that came and ended unseen', () => {
+test('a waiter takes over from a second holder whose whole lease passed while the waiter was partitioned', () => {
   const stage = new Stage(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
   const { world } = stage
   const [first, second, waiter] = ['n4', 'n5', 'n6']

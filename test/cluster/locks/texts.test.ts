@@ -1,6 +1,6 @@
 /**
- * Texts that the voters of the locks keep, in plain conditions and in virtual time. The swarm has all the
- * bad ones: see test/swarm/seeds.test.ts.
+ * Tests value registers, the compare-and-set values that lock voters store, in scripted scenarios
+ * in virtual time. test/swarm/seeds.test.ts tests them under random failures.
  */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
@@ -38,7 +38,7 @@ class TextStage extends Stage {
     return undefined
   }
 
-  /** Lets time pass until it is answered. */
+  /** Submits a request and advances time until it succeeds. */
   text(by: string, asked: Asked, name = NAME): EventOf<'lock.text'> {
     const query = this.begin(by, asked, name)
     this.world.until(() => this.answer(query) !== undefined, 5000, 1)
@@ -47,7 +47,10 @@ class TextStage extends Stage {
     return answer
   }
 
-  /** From now on only agents of one group reach each other. @param groups names, with spaces between */
+  /**
+   * Partitions the network into groups.
+   * @param groups each a space-separated list of agent names
+   */
   link(...groups: readonly string[]): void {
     this.world.network.passes = (from, to) =>
       groups.some((group) => group.includes(from.name) && group.includes(to.name))
@@ -62,7 +65,7 @@ class TextStage extends Stage {
   }
 }
 
-test('a text is changed by whoever has seen the last one, and by nobody else', () => {
+test('a register write succeeds only with the token of the current value', () => {
   const stage = new TextStage(5, 3)
   expect(stage.read('n5')).toMatchObject({ token: 0, text: null })
   const first = stage.write('n4', 0, 'one')
@@ -74,7 +77,7 @@ test('a text is changed by whoever has seen the last one, and by nobody else', (
     expect(stage.read(by)).toMatchObject({ token: second.token, text: 'two' })
 })
 
-test('a text outlives its voters, one after the other and all at once, and no list of locks has it', () => {
+test('a register survives a restart of all voters and voter changes, and is not listed as a lock', () => {
   const stage = new TextStage(6, 3)
   const { world } = stage
   const long = 'é'.repeat(MAX_REGISTER_VALUE_BYTES / 2)
@@ -100,7 +103,7 @@ test('a text outlives its voters, one after the other and all at once, and no li
   expect(listed.flatMap(({ locks }) => locks.map(({ name }) => name))).toEqual(['a lock'])
 })
 
-test('who waits for a change is told of it at once, and a write goes on when a voter is gone', () => {
+test('a blocking read returns as soon as a write commits, even with one voter down', () => {
   const stage = new TextStage(4, 3)
   const { world } = stage
   const { token } = stage.write('n4', 0, 'one')
@@ -115,11 +118,11 @@ test('who waits for a change is told of it at once, and a write goes on when a v
   expect(world.now - asked).toBeLessThan(100)
 })
 
-test('a change whose answers were lost is known again, though others changed the text since', () => {
+test('a write whose replies were lost is reported as successful, even after later writes', () => {
   const stage = new TextStage(5, 3, { ttl: 300, usualTtl: 300 })
   const { world } = stage
   const { token } = stage.write('n4', 0, 'one')
-  // All hear it, and it hears nobody.
+  // Messages from n4 arrive, but n4 receives none.
   world.network.passes = (_, to) => to !== stage.host('n4')
   const lost = stage.begin('n4', { kind: 'lock.write', after: token, text: 'two' })
   world.run(100)
@@ -127,7 +130,7 @@ test('a change whose answers were lost is known again, though others changed the
   expect(second.text).toBe('two')
   stage.write('n5', second.token, 'three')
   expect(stage.answer(lost)).toBeUndefined()
-  // Voters that have started anew send no former answer again.
+  // Restart the voters so that they do not retransmit their earlier replies.
   for (const voter of ['n1', 'n2', 'n3'].map((name) => stage.host(name))) {
     world.crash(voter)
     world.start(voter)
@@ -137,7 +140,7 @@ test('a change whose answers were lost is known again, though others changed the
   expect(stage.answer(lost)).toMatchObject({ made: true, text: 'three' })
 })
 
-test('what a majority has in memory alone is read by nobody', () => {
+test('a value that a majority has not yet persisted is never returned by a read', () => {
   const stage = new TextStage(4, 3)
   for (const name of ['n1', 'n2']) stage.host(name).storing = 'hangs'
   const writes = stage.begin('n3', { kind: 'lock.write', after: 0, text: 'one' })
@@ -148,7 +151,7 @@ test('what a majority has in memory alone is read by nobody', () => {
     expect(stage.answer(query)).toMatchObject({ kind: 'lock.unanswered' })
 })
 
-test('a text that disks have refused is written again for the next reader', () => {
+test('a value whose disk writes failed is written again by the next read', () => {
   const stage = new TextStage(4, 3)
   for (const name of ['n1', 'n2']) stage.host(name).storing = 'fails'
   const refused = stage.begin('n3', { kind: 'lock.write', after: 0, text: 'one' })
@@ -158,7 +161,7 @@ test('a text that disks have refused is written again for the next reader', () =
   expect(stage.read('n4')).toMatchObject({ text: 'one' })
 })
 
-test('without a majority neither is answered, and whoever asked is told', () => {
+test('without a majority, reads and writes fail with the reason "majority"', () => {
   const stage = new TextStage(4, 3)
   for (const name of ['n1', 'n2']) stage.world.crash(stage.host(name))
   const queries = [
@@ -170,7 +173,7 @@ test('without a majority neither is answered, and whoever asked is told', () => 
     expect(stage.answer(query)).toMatchObject({ kind: 'lock.unanswered', why: 'majority' })
 })
 
-test('a ring with an earlier program among its nodes is asked for no text, and no log hears of it', () => {
+test('a register write fails at once, with no other effect, below the required feature level', () => {
   const { world, hosts } = bootstrapCluster(3, {
     seed: 3,
     make: (options, now, { name }) =>
@@ -193,7 +196,7 @@ test('a ring with an earlier program among its nodes is asked for no text, and n
   ])
 })
 
-test('more agents than a text remembers change it at once, and each is told whether it did', () => {
+test("every concurrent writer learns its outcome, even with more writers than the register's history holds", () => {
   const agents = MAX_TRACKED_WRITERS + 16
   const stage = new TextStage(agents, 5)
   const { world } = stage
@@ -207,12 +210,12 @@ test('more agents than a text remembers change it at once, and each is told whet
   expect(said.sort()).toEqual([...names.slice(1).map(() => false), true])
 })
 
-test('a change that most new voters have copied from one former voter is not read, and then undone', () => {
+test('a read stays valid if most new voters copied an uncommitted write from a single previous voter', () => {
   const stage = new TextStage(8, 3)
   const { world } = stage
   const { token } = stage.write('n7', 0, 'one')
   world.run(100)
-  // Two writers each reach one voter with their change, and give up.
+  // Two writes each reach one voter and time out.
   stage.link('n7 n1')
   stage.begin('n7', { kind: 'lock.write', after: token, text: 'lower' })
   world.run(7000)
@@ -233,7 +236,7 @@ test('a change that most new voters have copied from one former voter is not rea
   expect(stage.read('n8')).toMatchObject({ token: seen.token, text: seen.text })
 })
 
-test('who waits for a change is told of it at once, though a write of its agent has lost a race meanwhile', () => {
+test('a blocking read returns the new value even if a write on the same agent lost the race', () => {
   const stage = new TextStage(5, 3)
   const { world } = stage
   const { token } = stage.write('n1', 0, 'one')
@@ -251,7 +254,7 @@ test('who waits for a change is told of it at once, though a write of its agent 
   expect(stage.answer(waits)).toMatchObject({ text: 'two' })
 })
 
-test('a first change that one voter has does not count as failed because the others agree on no text, which they forget', () => {
+test('a first write accepted by one voter is not reported as failed if it can still be read after the other voters restart', () => {
   const stage = new TextStage(5, 3, { ttl: 300, usualTtl: 300 })
   const { world } = stage
   const [first, ...others] = world.configurations.newest.voters.map((id) =>
@@ -268,7 +271,8 @@ test('a first change that one voter has does not count as failed because the oth
   const writes = stage.begin('n4', { kind: 'lock.write', after: 0, text: 'first text' })
   world.run(1100)
   world.network.onSent = undefined
-  // The rival has the turn at the first voter, does not hear it, and finds no text at the others.
+  // The rival takes the writer's turn at the first voter, misses its reply, and finds no value at
+  // the other voters.
   world.network.passes = (from, to) => from !== writer && (from !== first || to !== rival)
   const looks = stage.begin('n5', { kind: 'lock.write', after: 1000, text: 'other' })
   world.run(20)
@@ -286,7 +290,7 @@ test('a first change that one voter has does not count as failed because the oth
   expect(stage.answer(writes)).toMatchObject({ made: stage.read('n4').text === 'first text' })
 })
 
-test('a ballot that former voters have promised to one agent is not promised to another by a voter that stays', () => {
+test('a ballot promised to one agent before a voter change is not promised to another after it', () => {
   const stage = new TextStage(6, 3)
   const { world } = stage
   const seat = (...names: readonly string[]): void => {
@@ -321,19 +325,19 @@ test('a ballot that former voters have promised to one agent is not promised to 
   expect(stage.read('n3').text).toBe('two')
 })
 
-test('a voter with a change that was never made wakes who waits for a change only once', () => {
+test('a voter with an uncommitted write wakes a blocking read only once', () => {
   const stage = new TextStage(5, 3)
   const { world } = stage
   const { token } = stage.write('n4', 0, 'one')
   world.run(100)
-  // n2 misses the text, and only n3 hears of the next one.
+  // n2 misses the second write, and only n3 receives the third.
   stage.link('n4 n1 n3')
   const seen = stage.write('n4', token, 'two').token
   world.run(4000)
   stage.link('n4 n3')
   stage.begin('n4', { kind: 'lock.write', after: seen, text: 'given up' })
   world.run(7000)
-  // A ballot makes the other two agree.
+  // This read runs a ballot that brings n1 and n2 into agreement.
   stage.link('n5 n1 n2')
   expect(stage.read('n5').text).toBe('two')
   world.run(4000)
@@ -344,7 +348,7 @@ test('a voter with a change that was never made wakes who waits for a change onl
   expect(stage.answer(waits)).toBeUndefined()
 })
 
-test('whoever would replace a text that a recovery has emptied is told the empty one', () => {
+test('a write with a token from before a recovery fails and returns the empty value', () => {
   const stage = new TextStage(5, 3)
   for (const by of ['n4', 'n5'])
     expect(stage.write(by, 7, 'late')).toMatchObject({ made: false, token: 0, text: '' })

@@ -1,10 +1,13 @@
-/** Agents in line for a lock: what they are told, what they cause, and those of them that have died. */
+/**
+ * Tests the wait queue of a lock: notifications to waiters, the traffic that they cause, and
+ * waiters that crash.
+ */
 import { expect, test } from '@jest/globals'
 import { MAX_LOCK_NAME_BYTES } from '../../../src/cluster/locks/lock.js'
 import { MAX_DATAGRAM_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
 import { Stage, TTL } from './stage.js'
 
-test.each([0, 2, 3, 7])('a lock that is given back passes over %i dead agents', (dead) => {
+test.each([0, 2, 3, 7])('a released lock skips %i dead waiters quickly', (dead) => {
   const stage = new Stage(dead + 5, 3)
   const held = stage.ask('n1', 'doc')
   stage.granted(held)
@@ -20,7 +23,7 @@ test.each([0, 2, 3, 7])('a lock that is given back passes over %i dead agents', 
   const at = stage.world.now
   stage.release('n1', held)
   expect(stage.granted(last, 60_000).at - at).toBeLessThan(50 + Math.floor(dead / 3) * 220)
-  // The next time the dead keep nobody waiting.
+  // The dead waiters do not delay the next handover.
   const next = stage.ask(`n${dead + 5}`, 'doc')
   stage.world.run(1000)
   const then = stage.world.now
@@ -28,7 +31,7 @@ test.each([0, 2, 3, 7])('a lock that is given back passes over %i dead agents', 
   expect(stage.granted(next, 60_000).at - then).toBeLessThan(50)
 })
 
-test('an agent that has died in line is soon counted no more', () => {
+test('a waiter that crashed is dropped from the queue within three TTLs', () => {
   const stage = new Stage(5, 3)
   const { world } = stage
   stage.granted(stage.ask('n1', 'doc'))
@@ -45,7 +48,7 @@ test('an agent that has died in line is soon counted no more', () => {
   expect(world.told.at(-1)?.event).toMatchObject({ sights: [sight, sight, sight] })
 })
 
-test('who waits is told when the voters lose their majority, and so is whoever comes behind it', () => {
+test('existing and new waiters are notified when the voters lose their majority', () => {
   const stage = new Stage(5, 3)
   const { world } = stage
   const reasons = (claim: number) => stage.told('lock.waiting', claim).map(({ why }) => why)
@@ -58,7 +61,7 @@ test('who waits is told when the voters lose their majority, and so is whoever c
   expect(reasons(stage.ask('n5', 'doc'))).toEqual(['majority'])
 })
 
-test('a voter that did not hear a living holder for a while answers it again, though others wait', () => {
+test('a voter that missed the renewals of a live holder accepts them again, even with waiters queued', () => {
   const stage = new Stage(3, 3)
   const { world } = stage
   const held = stage.ask('n1', 'doc')
@@ -73,7 +76,7 @@ test('a voter that did not hear a living holder for a while answers it again, th
   expect(stage.told('lock.lost', held)).toEqual([])
 })
 
-test('the answer to a renewal fits into a datagram, however long the names that others wait for', () => {
+test('a renewal reply fits into a datagram, even if many contended locks have long names', () => {
   const stage = new Stage(5, 3)
   let longest = 0
   stage.world.network.onSent = ({ bytes, via }) => {
@@ -89,14 +92,14 @@ test('the answer to a renewal fits into a datagram, however long the names that 
   expect(longest).toBeLessThanOrEqual(MAX_DATAGRAM_BYTES)
 })
 
-test('an agent that has ended its session takes no lock for those who still wait there', () => {
+test('an agent that has ended its session acquires no lock for its remaining waiters', () => {
   const stage = new Stage(4, 3)
   const { world } = stage
   const held = stage.ask('n4', 'doc')
   stage.granted(held)
   const next = stage.ask('n4', 'doc')
   stage.release('n4', held)
-  // The end is slow on its way, and would close the session under the next holder.
+  // The end message is delayed, and would otherwise close the session of the next holder.
   world.network.passes = (from) => from.name !== 'n4'
   world.tell(stage.host('n4'), { kind: 'lock.end' })
   world.network.passes = () => true
@@ -104,7 +107,7 @@ test('an agent that has ended its session takes no lock for those who still wait
   expect(stage.told('lock.granted', next)).toEqual([])
 })
 
-test('a grant has the note of who gets it, not of one who gave up while the voters wrote', () => {
+test('a grant stores the note of the new holder, not that of a request withdrawn during the accept phase', () => {
   const stage = new Stage(4, 3)
   const { world } = stage
   for (const host of world.hosts) host.writes = 100
@@ -122,7 +125,7 @@ test('a grant has the note of who gets it, not of one who gave up while the vote
   expect(world.told.at(-1)?.event).toMatchObject({ value: { token, holder: { note: 'gets it' } } })
 })
 
-test('a return counts that only the voter has heard of whose answer comes last', () => {
+test('a release seen only by the last voter to reply lets the next agent acquire the lock without a retry storm', () => {
   const stage = new Stage(5, 3, { link: { delay: { kind: 'uniform', from: 1, to: 1 } } })
   const { world } = stage
   const held = stage.ask('n4', 'doc')

@@ -1,4 +1,6 @@
-/** The data of a sweep is whole again after a full disk or the end of the process has cut a file anywhere. */
+/**
+ * A resumed sweep repairs its data files after a full disk or a crash has truncated one of them.
+ */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,7 +16,10 @@ beforeEach(async () => {
 })
 afterEach(() => rm(path, { recursive: true }))
 
-/** Does the runs that the folder does not have. @returns its files */
+/**
+ * Adds the runs that the folder lacks.
+ * @returns the contents of its files
+ */
 async function goOn(): Promise<string[]> {
   let done = 0
   const folder = await DataFolder.open(path, 'a command', 'basis', ['run', 'seed'], () => done++)
@@ -26,12 +31,12 @@ async function goOn(): Promise<string[]> {
 test.each([
   ['at the end of its line', 'runs.jsonl', '\n'],
   ['within its number', 'series.csv', '2,tables,,12,1\n'],
-])('a run that was cut %s is written again', async (_, file, lost) => {
+])('a run truncated %s is rewritten on resume', async (_, file, lost) => {
   const whole = await goOn()
   const cut = FILES.indexOf(file)
   for (const [i, name] of FILES.entries()) {
     const text = whole[i] ?? ''
-    // The files are written in this order: those after the cut one do not have the run yet.
+    // The files are written in this order, so those after the truncated one lack the last run.
     const rest =
       i > cut ? text.replace(/.*\n$/, '') : i === cut ? text.slice(0, -lost.length) : text
     await writeFile(join(path, name), rest)
@@ -39,7 +44,7 @@ test.each([
   expect(await goOn()).toEqual(whole)
 })
 
-test('runs that would come out differently now are known, but not those of earlier releases', async () => {
+test('a folder is outdated if its basis differs, but not if it has no basis file', async () => {
   const isOutdated = async (basis: string): Promise<boolean> =>
     (await DataFolder.open(path, 'a command', basis, ['run'], () => undefined)).isOutdated
   expect([await isOutdated('a'), await isOutdated('a'), await isOutdated('b')]).toEqual([

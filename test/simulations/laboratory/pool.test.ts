@@ -1,8 +1,8 @@
-/** Threads of simulations that die. */
+/** Tests how the simulation worker pool handles crashed threads. */
 import { expect, test } from '@jest/globals'
 import { Pool } from '../../../simulations/laboratory/pool.js'
 
-/** Answers with the seed; 13 throws, 14 ends the thread. */
+/** A worker that echoes the seed. Seed 13 throws, and seed 14 exits the thread. */
 const WORKER = `
   import { parentPort } from 'node:worker_threads'
   parentPort.on('message', ({ seed }) => {
@@ -12,7 +12,7 @@ const WORKER = `
   })`
 const FILE = new URL(`data:text/javascript,${encodeURIComponent(WORKER)}`)
 
-test('a thread that died fails its own task, and others go on in its place', async () => {
+test('a crashed worker fails only its own task and is replaced', async () => {
   const pool = new Pool<{ seed: number }, number>(FILE, 2)
   try {
     const seeds = [13, 14, 13, 1, 14, 2]

@@ -1,9 +1,9 @@
-/** Progress where stderr is no terminal. */
+/** Tests progress output if stderr is not a terminal. */
 import { expect, test } from '@jest/globals'
 import { withProgress } from '../../../simulations/laboratory/progress.js'
 import { FakeWorld } from '../../cli/fake-world.js'
 
-test('is a line each ten seconds, and none for short work', async () => {
+test('without a terminal, progress prints one line every ten seconds', async () => {
   const world = new FakeWorld()
   let seconds = 0
   world.wall = () => seconds * 1000

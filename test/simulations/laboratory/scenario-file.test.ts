@@ -1,4 +1,7 @@
-/** Scenario files: the schema for editors, the short forms, what `--dry-run` says, and the page that explains them. */
+/**
+ * Tests scenario files: the JSON schema, shorthand forms, `--dry-run`, and the examples in
+ * docs/scenarios.md.
+ */
 import { describe, expect, test } from '@jest/globals'
 import { Ajv } from 'ajv'
 import { readFileSync } from 'node:fs'
@@ -22,28 +25,28 @@ function scenario(file: object, seed = 1): Scenario {
   return read.scenarioOf(seed)
 }
 
-describe('the schema', () => {
+describe('the scenario schema', () => {
   const check = new Ajv({ strict: false }).compile(scenarioSchema())
 
-  test.each(['bad-day.yaml', 'flaky-card.json'])('takes %s', (name) => {
+  test.each(['bad-day.yaml', 'flaky-card.json'])('accepts the example %s', (name) => {
     const file: unknown = parse(readFileSync(`${root}examples/scenarios/${name}`, 'utf8'))
     check(file)
     expect(check.errors).toBeNull()
   })
 
   test.each([
-    ['a setting that there is not', { nodes: 3, settings: { relais: 3 } }],
+    ['an unknown setting', { nodes: 3, settings: { relais: 3 } }],
     ['a value out of its bounds', { nodes: 3, settings: { relays: 99 } }],
-    ['a fault that there is not', { nodes: 3, steps: [{ at: 1, fault: { kind: 'krash' } }] }],
+    ['an unknown fault', { nodes: 3, steps: [{ at: 1, fault: { kind: 'krash' } }] }],
     ['a time without a unit', { nodes: 3, calm: 'long' }],
     ['a node without a name', { nodes: [{ dc: 'dc1' }] }],
-  ])('refuses %s, as the command does', (_, file) => {
+  ])('rejects %s, as the parser does', (_, file) => {
     expect(check(file)).toBe(false)
     expect(readScenario(file, 'mine').kind).toBe('broken')
   })
 })
 
-test('the page lists every fault and every delay in the words of its declaration', () => {
+test('docs/scenarios.md lists every fault and delay with its declared description', () => {
   for (const each of [...happenings, ...delays]) {
     const fields = Object.keys(each.entries).filter((key) => key !== 'kind')
     const shape = [`kind: ${each.entries.kind.literal}`, ...fields].join(', ')
@@ -51,7 +54,7 @@ test('the page lists every fault and every delay in the words of its declaration
   }
 })
 
-test('the file that the page builds is read, and its nodes are spread', () => {
+test('the example built in docs/scenarios.md parses, with nodes spread over racks', () => {
   const parts = [...page.matchAll(/^ {7}(?!murmur)(.*)$/gm)].map(([, line]) => line)
   const { nodes, links } = scenario(v.parse(v.looseObject({}), parse(parts.join('\n'))))
   expect(nodes).toHaveLength(40)
@@ -64,19 +67,19 @@ describe('churn', () => {
   const crash = { at: '5 s', fault: { kind: 'crash', nodes: ['n7'] } }
   const file = { nodes: 50, steps: [{ at: '15 s', fault }, crash] }
 
-  test('has the given rate, leaves out who is in another step, and brings all back', () => {
+  test('crashes nodes at the given rate, skips nodes used by other steps, and restarts them all', () => {
     const { steps } = scenario(file)
     const names = (kind: string): string[] =>
       steps.flatMap((step) =>
         step.fault.kind === kind && 'nodes' in step.fault ? step.fault.nodes : [],
       )
     const ends = names('crash').filter((name) => name !== 'n7')
-    // A Poisson process with 300 expected: less than 4 deviations away.
+    // A Poisson process with a mean of 300 should be within four standard deviations.
     expect(Math.abs(ends.length - 300)).toBeLessThan(4 * Math.sqrt(300))
     expect(names('restart').sort()).toEqual(ends.sort())
   })
 
-  test('is another one for another seed, and lasts as long', () => {
+  test('differs between seeds but has the same duration', () => {
     const [one, same, other] = [scenario(file), scenario(file), scenario(file, 2)]
     expect(same).toEqual(one)
     expect(other.steps).not.toEqual(one.steps)
@@ -84,18 +87,18 @@ describe('churn', () => {
   })
 })
 
-test('names of nodes in links are checked', () => {
+test('an unknown node in a link is rejected', () => {
   const read = readScenario({ nodes: 3, links: [{ from: ['n4'], link: { loss: 1 } }] }, 'mine')
   expect(read).toMatchObject({ kind: 'broken', problems: [{ path: 'links.0.from.0' }] })
 })
 
-test('a datacenter without nodes is warned of, as earlier releases took it', () => {
+test('an unknown datacenter in a link is only a warning, since earlier releases accepted it', () => {
   const links = [{ between: ['east', 'wesst'], link: { loss: 0.1 } }]
   const found = strangePlaces(scenario({ nodes: { count: 4, dcs: ['east', 'west'] }, links }))
   expect(found).toEqual([expect.stringMatching(/^links.0.between: .* wesst, did you mean west\?$/)])
 })
 
-test('--dry-run says what would happen, and runs nothing', async () => {
+test('--dry-run prints the plan and runs nothing', async () => {
   const context = new FakeWorld()
   context.cwd = root
   const words = 'simulate examples/scenarios/bad-day.yaml --dry-run --seeds 1-50 --compare swim'

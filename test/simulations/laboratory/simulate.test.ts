@@ -1,6 +1,6 @@
 /**
- * `murmur simulate` as it is typed: the table and the JSON, partial results, files with mistakes,
- * sizes that do not fit, reports that stand alone.
+ * Tests the `murmur simulate` command: table and JSON output, partial results, invalid scenario
+ * files, memory limits and self-contained reports.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -42,7 +42,7 @@ async function complaint(words: string, context = new FakeWorld()): Promise<stri
   return context.err.text
 }
 
-test('--json has the promised shape; the hash follows the seed', async () => {
+test('--json has the documented shape, and the trace hash depends on the seed', async () => {
   const first = await outcome('convergence --nodes 12 --seed 7 --compare swim')
   expect(first).toMatchObject({ scenario: 'convergence', nodes: 12, seed: 7, passed: true })
   expect(Object.keys(first.measures.comparison)).toEqual(['swim'])
@@ -51,7 +51,7 @@ test('--json has the promised shape; the hash follows the seed', async () => {
   expect(other.traceHash).not.toBe(first.traceHash)
 })
 
-test('alone it lists the scenarios', async () => {
+test('simulate without arguments lists the scenarios', async () => {
   const context = new FakeWorld()
   expect(await runCli(['simulate'], context)).toBe(0)
   for (const { name, asks } of catalogue) {
@@ -60,7 +60,7 @@ test('alone it lists the scenarios', async () => {
   }
 })
 
-test('the table names the hash and the command that repeats it', async () => {
+test('the output includes the trace hash and the command that reproduces it', async () => {
   const context = new FakeWorld()
   const words = ['simulate', 'small', '--nodes', '2', '--seed', '3', '--compare', 'none']
   expect(await runCli(words, context)).toBe(0)
@@ -79,7 +79,7 @@ describe('--show messages', () => {
     return lines.split('\n')
   }
 
-  test('tells the last messages above the outcome, one a line, and how many came before', async () => {
+  test('prints the last 200 messages and the number omitted', async () => {
     const [before, ...lines] = await said('--show', 'messages')
     expect(before).toMatch(/^\d+ earlier messages omitted$/)
     expect(lines).toHaveLength(200)
@@ -89,7 +89,7 @@ describe('--show messages', () => {
     )
   })
 
-  test('of one node, during two seconds', async () => {
+  test('filters by node with --of and by time with --during', async () => {
     const lines = await said('--of', 'n2', '--during', '3-5')
     expect(lines.length).toBeGreaterThan(2)
     for (const line of lines) {
@@ -100,17 +100,17 @@ describe('--show messages', () => {
     expect(await said('--of', 'n7')).toContain('unknown node n7; the nodes include n1, n2, n3')
   })
 
-  test('wrong times, and output for programs, are refused', async () => {
+  test('rejects an invalid time range, and --json or --csv', async () => {
     expect(await complaint('small --during 5-3')).toContain('such as 12-14.5')
     expect(await complaint('small --show messages --json')).toContain('cannot be used with')
     expect(await complaint('small --of n1 --csv')).toContain('cannot be used with')
   })
 })
 
-test('Ctrl-C in the middle keeps what was measured, marked as a part', async () => {
+test('Ctrl-C prints the measurements so far, marked as incomplete', async () => {
   const context = new FakeWorld()
   const running = runCli(['simulate', 'churn', '--nodes', '30', '--json'], context)
-  // From then on it gives us a turn after each part of the way.
+  // Once it listens for Ctrl-C, the command yields to the event loop regularly.
   await until(() => context.heeds)
   context.interrupt()
   expect(await running).toBe(1)
@@ -120,32 +120,32 @@ test('Ctrl-C in the middle keeps what was measured, marked as a part', async () 
   expect(context.err.text).toContain('interrupted')
 })
 
-describe('wrong use', () => {
-  test('an unknown scenario, option, configuration or setting: the nearest name', async () => {
+describe('simulate input validation', () => {
+  test('suggests the nearest name for an unknown scenario, option, protocol or setting', async () => {
     expect(await complaint('convergance')).toContain('did you mean convergence?')
     expect(await complaint('detection --crush one')).toContain('did you mean --crash?')
     expect(await complaint('detection --compare swin')).toContain('did you mean swim?')
     expect(await complaint('detection --set relay=2')).toContain('did you mean indirectProbes?')
   })
 
-  test('a value out of bounds: the range', async () => {
+  test('prints the valid range for an out-of-range value', async () => {
     expect(await complaint('detection --nodes 1')).toContain('2 to 20000 nodes')
     expect(await complaint('detection --crash two')).toContain('one of one, tenth, rack')
     expect(await complaint('detection --seed -1')).toContain('0 to 9007199254740991')
   })
 
-  test('a size that does not fit: what it needs, the limit, what would fit', () => {
+  test('rejects a cluster too large for memory, and names the size that would fit', () => {
     const told = /20000 nodes need about .* GB .* at most \d+/
     expect(() => refuseTooLarge(clusterOf(20_000, true), 2e9)).toThrow(told)
     expect(() => refuseTooLarge(clusterOf(10_000, true), 4e9)).not.toThrow()
   })
 
-  test('a sweep runs as many side by side as fit, and one in any case', () => {
+  test('runs as many simulations in parallel as fit in memory, and at least one', () => {
     expect(fitSideBySide(clusterOf(10_000, true), 8e9)).toBe(3)
     expect(fitSideBySide(clusterOf(10_000, true), 1e9)).toBe(1)
   })
 
-  test('who meets needs far more than who is settled', () => {
+  test('estimates far more memory for a forming cluster than for a converged one', () => {
     expect(() => refuseTooLarge(clusterOf(2000, false), 12e9)).toThrow(/at most 1\d\d\d nodes/)
     expect(() => refuseTooLarge(clusterOf(2000, true), 1e9)).not.toThrow()
     expect(() => refuseTooLarge(clusterOf(200, false), 1e9)).not.toThrow()
@@ -164,7 +164,7 @@ describe('a scenario file', () => {
   })
   afterAll(() => rmSync(folder, { recursive: true }))
 
-  test('of the examples runs', async () => {
+  test('from the examples runs successfully', async () => {
     const context = new FakeWorld()
     context.cwd = root
     const words = ['simulate', 'examples/scenarios/bad-day.yaml', '--compare', 'none']
@@ -172,7 +172,7 @@ describe('a scenario file', () => {
     expect(context.out.text).toContain('bad-day')
   })
 
-  test('is told every problem, with its path and reason', () => {
+  test('has all its problems reported with their paths', () => {
     const read = readScenario(
       {
         nodes: [{ name: 'n1' }, { name: 'n1' }, { name: 'n2', rak: 'r' }],
@@ -195,7 +195,7 @@ describe('a scenario file', () => {
     ])
   })
 
-  test('is told of names that no node has, and of settings there are not', () => {
+  test('has unknown node names and settings reported', () => {
     const read = readScenario(
       {
         nodes: 3,
@@ -211,7 +211,7 @@ describe('a scenario file', () => {
     ])
   })
 
-  test('of ring changes, as the swarm writes it, is read as it was drawn', () => {
+  test('generated by the ring swarm round-trips through JSON', () => {
     for (let seed = 1; seed <= 60; seed++) {
       const drawn = drawRing(seed)
       expect(readRing(JSON.parse(JSON.stringify(drawn)), 'mine')).toEqual({
@@ -221,7 +221,7 @@ describe('a scenario file', () => {
     }
   })
 
-  test('of ring changes is told every problem too, and runs', async () => {
+  test('with ring changes has all its problems reported, and runs if valid', async () => {
     const ring = {
       founders: 2,
       nodes: [{ name: 'n1' }, { name: 'n2' }],
@@ -264,7 +264,7 @@ describe('a scenario file', () => {
     expect(await complaint('ring.json --csv', context)).toContain('--csv does not apply')
   })
 
-  test('that is no YAML at all is refused with the place', async () => {
+  test('that is not valid YAML is rejected with the line number', async () => {
     const file = join(folder, 'broken.yaml')
     writeFileSync(file, 'nodes: [1, 2\nsteps: }')
     expect(await complaint(file)).toMatch(/broken.yaml is neither YAML nor JSON: .*line/)
@@ -272,7 +272,7 @@ describe('a scenario file', () => {
   })
 })
 
-test('a report and a figure stand alone and carry their command', async () => {
+test('reports and figures are self-contained and include their command', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-report-'))
   const context = new FakeWorld()
   context.cwd = folder
@@ -288,7 +288,7 @@ test('a report and a figure stand alone and carry their command', async () => {
     }
     expect(page.match(/<svg /g)?.length).toBeGreaterThanOrEqual(4)
     expect(page).toContain('download="crash-detection-time.csv" href="data:text/csv')
-    // The film has a time for each of the two that hear of the crash, and its script can be read.
+    // The animation has a time for both nodes that detect the crash, and its script parses.
     const [, film = ''] = /data-film='([^']*)'/.exec(page) ?? []
     expect(JSON.parse(film)).toContainEqual(
       expect.objectContaining({ name: 'murmur: the crash of n3', audience: 2, about: 2 }),
@@ -300,7 +300,7 @@ test('a report and a figure stand alone and carry their command', async () => {
   }
 })
 
-test('every scenario has its section and its figure in the documents', () => {
+test('every scenario has a section and a figure in docs/simulations.md', () => {
   const page = readFileSync(join(root, 'docs/simulations.md'), 'utf8')
   for (const { name, options } of catalogue) {
     expect(page).toContain(`## ${name}`)

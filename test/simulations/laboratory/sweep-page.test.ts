@@ -1,4 +1,4 @@
-/** What the page of a sweep says first. */
+/** Tests the heading of a sweep's HTML report. */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
 import { sweepPage } from '../../../simulations/laboratory/report/sweep-page.js'
@@ -28,7 +28,7 @@ test.each([
   ['stopped', 12, [], 'stall: stopped after 12 of 40 runs'],
   ['failed', 40, [failure], 'stall: some of 40 runs failed'],
   ['whole', 40, [], 'stall: all 40 runs passed'],
-])('the heading of a sweep that is %s', (_, runs, failures, heading) => {
+])('the report heading gives the outcome of a sweep: %s', (_, runs, failures, heading) => {
   const sweep = { combinations: [], seeds: onlySeed(1), configurations: [], planOf: plan }
   const outcome = { groups: [], runs, planned: 40, failures }
   const page = sweepPage(plan(), { ...sweep, command: '' }, outcome)

@@ -1,6 +1,6 @@
 /**
- * `murmur simulate` over many seeds and values: the order of runs, their data, and going on. Threads
- * need the built command.
+ * Tests `murmur simulate` over many seeds and parameter values: run order, data files and resuming.
+ * Worker threads need the built CLI.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals'
 import { spawnSync } from 'node:child_process'
@@ -38,14 +38,14 @@ function sweep(words: string): { code: number | null; out: string; err: string }
 
 const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
 
-test('seeds are ranges and single ones, without a list of them', () => {
+test('seed lists accept ranges and single seeds without expanding them', () => {
   const seeds = seedsIn('5,10-12, 20-9000000')
   expect(seeds?.count).toBe(8_999_985)
   expect([0, 1, 3, 4, 5].map((i) => seeds?.at(i))).toEqual([5, 10, 12, 20, 21])
   for (const wrong of ['', '3-1', 'a', '1-', '1-99999999']) expect(seedsIn(wrong)).toBeUndefined()
 })
 
-test('a combination for every value with every other; what does not vary tells nothing apart', () => {
+test('combinations form the cross product, labelled only by the values that vary', () => {
   const given = { nodes: '10,20', crash: 'one' }
   const combinations = combinationsOf(detection.options, given, [
     'relays=2',
@@ -60,8 +60,8 @@ test('a combination for every value with every other; what does not vary tells n
   })
 })
 
-describe('protocols with settings of their own', () => {
-  test('go by the names of memberlist, of the papers, and by ours', () => {
+describe('--compare with per-protocol settings', () => {
+  test('accepts setting names from memberlist, the papers and murmur', () => {
     const asked = 'swim:suspicionMult=4,probeInterval=500,lifeguard:k=1,murmur:relays=2'
     const [, swim, lifeguard, ours] = configurationsFor(asked, 10)
     expect(swim?.settings).toMatchObject({ probePeriod: 500, suspicionFactor: 2, ackCap: 500 })
@@ -72,7 +72,7 @@ describe('protocols with settings of their own', () => {
     expect(ours?.settings).toEqual({ relays: 2 })
   })
 
-  test('those of other authors run only where they are named', () => {
+  test('runs third-party protocols such as rapid only if they are named', () => {
     const names = (asked: string) => configurationsFor(asked, 10).map(({ name }) => name)
     expect(names('all,rapid:K=12,H=11')).toEqual([...names('all'), 'rapid:K=12,H=11'])
     expect(names('all')).not.toContain('rapid')
@@ -88,13 +88,13 @@ describe('protocols with settings of their own', () => {
     ['rapid:H=11', 'L <= H <= K, got 3, 11 and 10'],
     ['phi-accrual:treshold=3', 'threshold'],
     ['swim:k', 'NAME:KEY=VALUE'],
-  ])('%s is refused', async (asked, why) => {
+  ])('rejects %s', async (asked, why) => {
     const { code, err } = await simulate(`small --compare ${asked}`)
     expect(code).toBe(2)
     expect(err.text).toContain(why)
   })
 
-  test('what --set does not reach is said', async () => {
+  test('warns if --set does not apply to a compared protocol', async () => {
     const { err } = await simulate('small --nodes 2 --compare swim --set suspicionFactor=3')
     expect(err.text).toContain('--set suspicionFactor=3 does not apply to swim')
   })
@@ -103,7 +103,7 @@ describe('protocols with settings of their own', () => {
 describe('a sweep', () => {
   const words = 'small --nodes 2,3 --seeds 1-2 --compare swim'
 
-  test('tells distributions; the same runs give the same data', () => {
+  test('prints distributions and writes one data row per run', () => {
     const { code, out } = sweep(`${words} --data whole --report sweep.html --figure sweep.pdf`)
     expect(code).toBe(0)
     expect(out).toMatch(
@@ -117,7 +117,7 @@ describe('a sweep', () => {
     expect(read('sweep.html')).toContain('all 8 runs passed')
   })
 
-  test('has means with their intervals as data, and a PDF of lines with its font', () => {
+  test('writes means with confidence intervals, and a vector PDF with an embedded font', () => {
     const [head, ...lines] = read('whole/summary.csv').trimEnd().split('\n')
     expect(head).toBe(
       'nodes,protocol,figure,runs,least,median,mean,p95,worst,deviation,meanLow,meanHigh',
@@ -130,11 +130,11 @@ describe('a sweep', () => {
     expect(read('sweep.pdf')).not.toContain('/Subtype /Image')
   })
 
-  test('goes on behind the last run that is whole', () => {
+  test('resumes after the last complete run', () => {
     const files = ['runs.csv', 'runs.jsonl', 'series.csv']
     const whole = files.map((file) => read(`whole/${file}`))
     for (const [i, file] of files.entries()) {
-      // As a sweep leaves it that ends while it writes the fifth run.
+      // Truncate the file as if the sweep had stopped while writing the fifth run.
       const text = whole[i] ?? ''
       const fifth = text.search(file === 'runs.jsonl' ? /^\{"run":5,/m : /^5,/m)
       writeFileSync(join(folder, 'whole', file), text.slice(0, fifth + 9))
@@ -145,7 +145,7 @@ describe('a sweep', () => {
     expect(files.map((file) => read(`whole/${file}`))).toEqual(whole)
   })
 
-  test('does not mix its data with that of another', () => {
+  test('rejects a data folder that belongs to another sweep', () => {
     const { code, err } = sweep('small --seeds 1-3 --data whole')
     expect(code).toBe(1)
     expect(err).toContain('another sweep')

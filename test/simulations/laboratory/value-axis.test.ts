@@ -1,4 +1,4 @@
-/** Which axis values get. */
+/** Tests the choice of a linear, log or symlog axis for a set of values. */
 import { expect, test } from '@jest/globals'
 import { valueAxis } from '../../../simulations/laboratory/report/value-axis.js'
 
@@ -9,7 +9,7 @@ test.each([
   [[0.5, 20], 'log', [0.5, 1, 2, 5, 10, 20]],
   [[0, 2, 751], 'symlog', [0, 1, 10, 100, 1000]],
   [[0, 2, 1541], 'symlog', [0, 1, 10, 100, 1000]],
-])('%j has the scale %s', (values, type, ticks) => {
+])('the axis for %j has scale type %s', (values, type, ticks) => {
   const { scale } = valueAxis('y', 'count', values, values)
   expect([scale.type, scale.ticks]).toEqual([type, ticks])
 })
