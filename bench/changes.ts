@@ -10,7 +10,11 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { rackOf, ringed, ringOf } from '../simulations/ringed.js'
+import {
+  rackForIndex,
+  createWorldWithRing,
+  createInitialRecord,
+} from '../simulations/preloaded-ring.js'
 import type { World } from '../simulations/world.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 import { runAgent } from '../src/agent/agent.js'
@@ -23,49 +27,49 @@ import { median } from './statistics.js'
 const TOKENS = 16
 const RACKS = 3
 
-function cpuMillis(work: () => void): number {
+function measureCpuMillis(work: () => void): number {
   const from = process.cpuUsage()
   work()
   const { user, system } = process.cpuUsage(from)
   return (user + system) / 1000
 }
 
-function newcomer(index: number, hostId: string, address: string): JoiningNode {
-  const place = { name: `n${index}`, address, dc: 'dc1', rack: rackOf(index) }
+function createJoiningNode(index: number, hostId: string, address: string): JoiningNode {
+  const place = { name: `n${index}`, address, dc: 'dc1', rack: rackForIndex(index) }
   return { hostId, ...place, tokens: TOKENS, features: 1 }
 }
 
-function idOf(index: number): string {
+function createHostId(index: number): string {
   return `00000000-0000-4000-8000-${index.toString(16).padStart(12, '0')}`
 }
 
-function planner(count: number): void {
+function benchPlanner(count: number): void {
   const founders = Array.from({ length: count }, (_, i) =>
-    newcomer(i, idOf(i), `10.0.0.1:${i + 1}`),
+    createJoiningNode(i, createHostId(i), `10.0.0.1:${i + 1}`),
   )
-  const parent = ringOf(founders)
-  const who = newcomer(count, idOf(count), `10.0.0.2:1`)
-  const wishes = {
+  const parent = createInitialRecord(founders)
+  const who = createJoiningNode(count, createHostId(count), `10.0.0.2:1`)
+  const changes = {
     join: { kind: 'join', who },
-    leave: { kind: 'leave', hostId: idOf(1), force: false },
+    leave: { kind: 'leave', hostId: createHostId(1), force: false },
     'remove ten of a rack': {
       kind: 'remove',
-      hostIds: Array.from({ length: 10 }, (_, i) => idOf(i * RACKS)),
+      hostIds: Array.from({ length: 10 }, (_, i) => createHostId(i * RACKS)),
       loseData: false,
     },
   } as const
-  for (const [what, wish] of Object.entries(wishes)) {
-    const intents = [createChangeRequest(idOf(0), 1, 0, wish)]
-    const millis = cpuMillis(() => computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents }))
+  for (const [what, ringChange] of Object.entries(changes)) {
+    const intents = [createChangeRequest(createHostId(0), 1, 0, ringChange)]
+    const millis = measureCpuMillis(() => computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents }))
     console.log(`plan a ${what} with ${count} nodes: ${millis.toFixed(0)} ms of CPU`)
   }
 }
 
-const epochs = (world: World): number[] =>
+const currentEpochs = (world: World): number[] =>
   world.live.map(({ node }) => node?.record?.record.epoch ?? 0)
 
 /** When the ring record of an epoch was first proposed, and when each node applied it. */
-interface Passage {
+interface EpochPropagation {
   proposed: number
   readonly held: number[]
 }
@@ -73,24 +77,24 @@ interface Passage {
 /**
  * Records the propagation of every epoch from now on. The map is bounded by the epochs of the run.
  */
-function passagesOf(world: World): Map<number, Passage> {
-  const passages = new Map<number, Passage>()
+function trackPropagation(world: World): Map<number, EpochPropagation> {
+  const propagations = new Map<number, EpochPropagation>()
   const from = world.now
   const { onTold } = world
-  world.onTold = (told) => {
-    onTold(told)
-    const { event, at } = told
+  world.onTold = (emitted) => {
+    onTold(emitted)
+    const { event, at } = emitted
     if (event.kind !== 'ring.proposed' && event.kind !== 'ring.changed') return
-    const passage = passages.get(event.epoch) ?? { proposed: at - from, held: [] }
-    passages.set(event.epoch, passage)
-    if (event.kind === 'ring.changed') passage.held.push(at - from)
+    const propagation = propagations.get(event.epoch) ?? { proposed: at - from, held: [] }
+    propagations.set(event.epoch, propagation)
+    if (event.kind === 'ring.changed') propagation.held.push(at - from)
   }
-  return passages
+  return propagations
 }
 
-function sayPassages(passages: ReadonlyMap<number, Passage>): void {
+function printPropagation(propagations: ReadonlyMap<number, EpochPropagation>): void {
   const seconds = (millis = NaN): string => (millis / 1000).toFixed(2)
-  for (const [epoch, { proposed, held }] of passages) {
+  for (const [epoch, { proposed, held }] of propagations) {
     const nearly = held[Math.floor(held.length * 0.9)]
     console.log(
       `  epoch ${epoch}: proposed at ${seconds(proposed)} s, held by the first at ` +
@@ -100,37 +104,37 @@ function sayPassages(passages: ReadonlyMap<number, Passage>): void {
   }
 }
 
-function change(count: number): void {
-  const world = ringed({ nodes: count })
+function benchSimulatedJoin(count: number): void {
+  const world = createWorldWithRing({ nodes: count })
   world.run(5000)
-  const passages = passagesOf(world)
+  const propagations = trackPropagation(world)
   const at = world.now
   const from = process.cpuUsage()
-  const fresh = world.add(`n${count}`, { rack: rackOf(count) })
+  const fresh = world.add(`n${count}`, { rack: rackForIndex(count) })
   world.start(fresh, world.seedsOf(fresh))
-  const done = world.until(() => epochs(world).every((epoch) => epoch >= 4), 120_000, 100)
+  const done = world.until(() => currentEpochs(world).every((epoch) => epoch >= 4), 120_000, 100)
   const { user } = process.cpuUsage(from)
   const took = done === undefined ? 'not within 120 s' : `${((world.now - at) / 1000).toFixed(1)} s`
   console.log(
     `a join to ${count}, three records held by all: ${took}, ${(user / 1e6).toFixed(0)} s of CPU`,
   )
-  sayPassages(passages)
+  printPropagation(propagations)
 }
 
-function replace(count: number): void {
+function benchAutoReplace(count: number): void {
   const config = [
     { name: 'autoReplace', value: 'true' },
     { name: 'autoReplaceAfter', value: '300' },
   ]
-  const world = ringed({ nodes: count, config })
+  const world = createWorldWithRing({ nodes: count, config })
   const prepared = new Set<string>()
   let cut = Infinity
   const { onTold } = world
   const from = world.now
-  world.onTold = (told) => {
-    onTold(told)
-    const { event } = told
-    if (event.kind === 'cut.detected') cut = Math.min(cut, told.at - from)
+  world.onTold = (emitted) => {
+    onTold(emitted)
+    const { event } = emitted
+    if (event.kind === 'cut.detected') cut = Math.min(cut, emitted.at - from)
     if (event.kind === 'ring.changed')
       for (const reason of event.reasons)
         if (reason.code === 'remove.started')
@@ -140,7 +144,7 @@ function replace(count: number): void {
   for (const host of world.hosts.slice(0, 10 * RACKS)) if (host.rack === 'rack0') world.crash(host)
   world.run(290_000)
   const early = prepared.size
-  const done = world.until(() => epochs(world).every((epoch) => epoch >= 4), 60_000, 500)
+  const done = world.until(() => currentEpochs(world).every((epoch) => epoch >= 4), 60_000, 500)
   world.run(30_000)
   const took =
     done === undefined ? 'not done' : `done ${((world.now - 30_000 - from) / 1000).toFixed(0)} s`
@@ -151,8 +155,8 @@ function replace(count: number): void {
 }
 
 /** Starts one agent. The first three agents bootstrap the ring. */
-async function start(base: string, index: number, agents: readonly Agent[]): Promise<Agent> {
-  const own = {
+async function startAgent(base: string, index: number, agents: readonly Agent[]): Promise<Agent> {
+  const options = {
     name: `n${index}`,
     bind: '127.0.0.1:0',
     api: 'off',
@@ -160,7 +164,7 @@ async function start(base: string, index: number, agents: readonly Agent[]): Pro
   }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
   const expect = index <= 3 ? 3 : 0
-  const agent = await runAgent(configurationOf({ ...own, seeds, expect }))
+  const agent = await runAgent(configurationOf({ ...options, seeds, expect }))
   await agent.ready
   return agent
 }
@@ -168,7 +172,7 @@ async function start(base: string, index: number, agents: readonly Agent[]): Pro
 async function joinOnce(): Promise<{ seconds: number; commits: number[]; barriers: number[] }> {
   const base = mkdtempSync(join(tmpdir(), 'murmur-bench-'))
   const agents: Agent[] = []
-  for (let i = 1; i <= 3; i++) agents.push(await start(base, i, agents))
+  for (let i = 1; i <= 3; i++) agents.push(await startAgent(base, i, agents))
   const epochOf = (agent: Agent): number => agent.node.status(agent.now()).epoch ?? 0
   await until(() => agents.every((agent) => epochOf(agent) >= 1))
   const replication = networkTopologyStrategy({ dc1: 3 })
@@ -190,7 +194,7 @@ async function joinOnce(): Promise<{ seconds: number; commits: number[]; barrier
       }
     })
   const from = performance.now()
-  agents.push(await start(base, 4, agents))
+  agents.push(await startAgent(base, 4, agents))
   await until(() => agents.every((agent) => epochOf(agent) >= 5))
   const seconds = (performance.now() - from) / 1000
   await Promise.all(agents.map((agent) => agent.stop('now')))
@@ -198,31 +202,33 @@ async function joinOnce(): Promise<{ seconds: number; commits: number[]; barrier
   return { seconds, commits, barriers }
 }
 
-async function until(holds: () => boolean): Promise<void> {
-  for (const end = performance.now() + 60_000; !holds();) {
+async function until(condition: () => boolean): Promise<void> {
+  for (const end = performance.now() + 60_000; !condition();) {
     if (performance.now() > end) throw new Error('not within a minute')
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }
 
-async function joining(runs: number): Promise<void> {
-  const made = []
-  for (let i = 0; i < runs; i++) made.push(await joinOnce())
+async function benchRealJoin(runs: number): Promise<void> {
+  const results = []
+  for (let i = 0; i < runs; i++) results.push(await joinOnce())
   const ms = (values: readonly number[]): string =>
     `${median(values).toFixed(0)} (at most ${Math.max(...values).toFixed(0)}) ms`
-  const seconds = made.map((each) => each.seconds)
+  const seconds = results.map((each) => each.seconds)
   console.log(
     `a fourth agent joins, ${runs} runs: ${median(seconds).toFixed(2)} ` +
       `(${Math.min(...seconds).toFixed(2)}-${Math.max(...seconds).toFixed(2)}) s from its start ` +
       'until all hold the last of three records',
   )
-  console.log(`  commit, from proposal to record: ${ms(made.flatMap(({ commits }) => commits))}`)
-  console.log(`  barrier, from record to proposal: ${ms(made.flatMap(({ barriers }) => barriers))}`)
+  console.log(`  commit, from proposal to record: ${ms(results.flatMap(({ commits }) => commits))}`)
+  console.log(
+    `  barrier, from record to proposal: ${ms(results.flatMap(({ barriers }) => barriers))}`,
+  )
 }
 
-const [question, size] = process.argv.slice(2)
+const [benchmark, size] = process.argv.slice(2)
 const count = Number(size ?? 1000)
-if (question === undefined || question === 'planner') planner(count)
-if (question === undefined || question === 'change') change(count)
-if (question === undefined || question === 'replace') replace(count)
-if (question === undefined || question === 'join') await joining(5)
+if (benchmark === undefined || benchmark === 'planner') benchPlanner(count)
+if (benchmark === undefined || benchmark === 'change') benchSimulatedJoin(count)
+if (benchmark === undefined || benchmark === 'replace') benchAutoReplace(count)
+if (benchmark === undefined || benchmark === 'join') await benchRealJoin(5)

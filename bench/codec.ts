@@ -20,7 +20,7 @@ import type { MessageBody } from '../src/gossip/wire/message.js'
 import { median } from './statistics.js'
 
 const ROUNDS = 9
-const TRIPS = 200_000
+const TRIPS_PER_ROUND = 200_000
 
 interface CodecFigures {
   readonly bytes: number
@@ -38,15 +38,15 @@ interface Spread {
 process.stdout.write(`${JSON.stringify(benchCodec())}\n`)
 
 function benchCodec(): CodecFigures {
-  const { head, body, updates } = sample()
+  const { head, body, updates } = createSampleMessage()
   const out = new Writer(1400)
   let bytes = 0
   const own = (): number => {
     out.reset()
     writeHeaderAndBody(out, head, body)
-    const mark = openSection(out, SECTION.rumors)
+    const sectionStart = openSection(out, SECTION.rumors)
     for (const update of updates) writeRumor(out, update)
-    closeSection(out, mark)
+    closeSection(out, sectionStart)
     const sent = out.take()
     bytes = sent.length
     const got = decodeGossipMessage(sent, 1400)
@@ -58,12 +58,16 @@ function benchCodec(): CodecFigures {
   }
   const pairs = Array.from(
     { length: ROUNDS },
-    () => [rate(own, TRIPS), rate(json, TRIPS / 10)] as const,
+    () => [measureRate(own, TRIPS_PER_ROUND), measureRate(json, TRIPS_PER_ROUND / 10)] as const,
   )
-  return { bytes, own: spread(pairs.map(([a]) => a)), json: spread(pairs.map(([, b]) => b)) }
+  return {
+    bytes,
+    own: computeSpread(pairs.map(([a]) => a)),
+    json: computeSpread(pairs.map(([, b]) => b)),
+  }
 }
 
-function sample() {
+function createSampleMessage() {
   const head = {
     cluster: 0x1234abcd,
     sender: 0x1234567890ab,
@@ -79,7 +83,7 @@ function sample() {
   return { head, body, updates }
 }
 
-function rate(trip: () => number, times: number): number {
+function measureRate(trip: () => number, times: number): number {
   const before = process.cpuUsage()
   let sum = 0
   for (let i = 0; i < times; i++) sum += trip()
@@ -88,6 +92,6 @@ function rate(trip: () => number, times: number): number {
   return (times / (user + system)) * 1e6
 }
 
-function spread(values: readonly number[]): Spread {
+function computeSpread(values: readonly number[]): Spread {
   return { median: median(values), min: Math.min(...values), max: Math.max(...values) }
 }

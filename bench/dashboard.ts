@@ -15,22 +15,22 @@ import type { Agent } from '../src/agent/running-agent.js'
 import { assertDefined } from '../src/base/assert.js'
 import { browserPath } from '../test/browser.js'
 import { until } from '../test/until.js'
-import { said } from './statistics.js'
+import { formatMedianAndRange } from './statistics.js'
 
-const LOADS = 10
-const EVENTS = 10
+const PAGE_LOADS = 10
+const EVENT_COUNT = 10
 /** Agent starts are spaced out, because each one is gossiped to all other agents. */
-const APART = 50
+const START_INTERVAL_MS = 50
 
 /** Browser script: milliseconds from navigation until a ring with nodes is painted. */
-const PICTURE = `window.picture = new Promise((resolve) => {
+const FIRST_PAINT_SCRIPT = `window.picture = new Promise((resolve) => {
   const look = () => document.querySelector('.ring .node')
     ? requestAnimationFrame(() => resolve(performance.now())) : setTimeout(look, 5)
   look()
 })`
 
 /** Browser script: milliseconds from a node's leave event until the event list shows it. */
-const heard = (node: string): string => `new Promise((resolve) => {
+const eventDelayScript = (node: string): string => `new Promise((resolve) => {
   const look = () => {
     const line = [...document.querySelectorAll('.events li')].find((each) =>
       each.textContent.includes(' ${node} has left'))
@@ -45,28 +45,32 @@ const folder = mkdtempSync(join(tmpdir(), 'murmur-bench-'))
 const agents: Agent[] = []
 let browser: Browser | undefined
 try {
-  for (let i = 0; i < count; i++) agents.push(await start(i))
+  for (let i = 0; i < count; i++) agents.push(await startAgent(i))
   const [first] = agents
   const url = `http://${assertDefined(first, 'an agent').api}/`
-  await until(async () => (await nodesIn(url)) === count, 'a ring of all')
+  await until(async () => (await fetchMemberCount(url)) === count, 'a ring of all')
   const executablePath = assertDefined(browserPath, 'a browser')
   browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] })
   const page = await browser.newPage()
-  console.log(`first picture of ${count} nodes: ${said(await loads(page, url), 0)} ms`)
-  console.log(`an event is on the page after ${said(await events(page), 0)} ms`)
+  console.log(
+    `first picture of ${count} nodes: ${formatMedianAndRange(await measurePageLoads(page, url), 0)} ms`,
+  )
+  console.log(
+    `an event is on the page after ${formatMedianAndRange(await measureEventDelays(page), 0)} ms`,
+  )
 } finally {
   await browser?.close()
   await Promise.all(agents.map((agent) => agent.stop('now')))
   rmSync(folder, { recursive: true })
 }
 
-async function start(i: number): Promise<Agent> {
+async function startAgent(i: number): Promise<Agent> {
   const seeds = agents.slice(0, 3).map(({ address }) => address)
   const place = { name: `n${i + 1}`, rack: `rack${(i % 3) + 1}`, bind: '127.0.0.1:0', seeds }
   const api = i === 0 ? '127.0.0.1:0' : 'off'
-  const own = { ...place, api, dataDir: join(folder, String(i)), expect: count }
-  const agent = await runAgent(configurationOf(own), { log: silentLog })
-  await sleep(APART)
+  const options = { ...place, api, dataDir: join(folder, String(i)), expect: count }
+  const agent = await runAgent(configurationOf(options), { log: silentLog })
+  await sleep(START_INTERVAL_MS)
   return agent
 }
 
@@ -74,7 +78,7 @@ async function start(i: number): Promise<Agent> {
  * Returns 0 if the request fails: with 100 agents, this process can stall past a connection
  * timeout.
  */
-async function nodesIn(url: string): Promise<number> {
+async function fetchMemberCount(url: string): Promise<number> {
   const answer = await fetch(`${url}v1/cluster`).then(
     async (response) => (await response.json()) as { members: number },
     () => ({ members: 0 }),
@@ -82,24 +86,24 @@ async function nodesIn(url: string): Promise<number> {
   return answer.members
 }
 
-async function loads(page: Page, url: string): Promise<number[]> {
-  const took: number[] = []
-  await page.addInitScript(PICTURE)
-  for (let i = 0; i < LOADS; i++) {
+async function measurePageLoads(page: Page, url: string): Promise<number[]> {
+  const durations: number[] = []
+  await page.addInitScript(FIRST_PAINT_SCRIPT)
+  for (let i = 0; i < PAGE_LOADS; i++) {
     await page.goto(url)
-    took.push(Number(await page.evaluate('window.picture')))
+    durations.push(Number(await page.evaluate('window.picture')))
   }
-  return took
+  return durations
 }
 
-async function events(page: Page): Promise<number[]> {
-  const took: number[] = []
+async function measureEventDelays(page: Page): Promise<number[]> {
+  const durations: number[] = []
   // The first agent serves the page, so keep it and one peer running.
-  for (let i = 0; i < EVENTS && agents.length > 2; i++) {
+  for (let i = 0; i < EVENT_COUNT && agents.length > 2; i++) {
     const leaver = assertDefined(agents.pop(), 'an agent')
-    const shown = page.evaluate(heard(leaver.name))
+    const shown = page.evaluate(eventDelayScript(leaver.name))
     await leaver.stop('leave')
-    took.push(Number(await shown))
+    durations.push(Number(await shown))
   }
-  return took
+  return durations
 }

@@ -28,11 +28,11 @@ import type { StreamChunk } from '../src/base/rpc.js'
 import type { Entry } from '../src/rows/storage.js'
 import { median } from './statistics.js'
 
-const PIECE = 256 * 1024
-const BULK = 400 * 1024 * 1024
+const CHUNK_BYTES = 256 * 1024
+const BULK_BYTES = 400 * 1024 * 1024
 const MB = 1e6
-const MOVE = 'bench'
-const VALUE = 500
+const MOVE_ID = 'bench'
+const VALUE_BYTES = 500
 const RUNS = 5
 
 const { values } = parseArgs({
@@ -44,16 +44,16 @@ const { values } = parseArgs({
   },
 })
 const count = Number(values.rows)
-const own = process.argv[1] ?? ''
+const scriptPath = process.argv[1] ?? ''
 
-function rpcAt(): TcpRpc {
+function createRpc(): TcpRpc {
   return new TcpRpc({
     introduce: () => ({ cluster: 'bench', clusterId: '', address: '127.0.0.1:1' }),
     dial: (to) => connect({ host: '127.0.0.1', port: Number(to.split(':')[1]), noDelay: true }),
   })
 }
 
-const sight = {
+const clusterView = {
   self: 'source',
   epoch: 1,
   trusted: true,
@@ -67,62 +67,68 @@ const sight = {
 }
 
 /** Rows in storage key order. The values compress like text, not like zeros. */
-function rows(): Entry[] {
+function generateRows(): Entry[] {
   const words = Buffer.from(Array.from({ length: 65_536 }, (_, i) => (i * 2654435761) >>> 24))
   const entries = Array.from({ length: count }, (_, i) => {
-    const from = (i * 7919) % (words.length - VALUE)
+    const from = (i * 7919) % (words.length - VALUE_BYTES)
     const stamp = { millis: i, counter: 0, hostId: '00000000-0000-0000-0000-00000000000a' }
-    const value = words.subarray(from, from + VALUE)
+    const value = words.subarray(from, from + VALUE_BYTES)
     return encodeRowEntry({ keyspace: 'bench', key: Buffer.from(`row ${i}`), value, stamp })
   })
   return entries.sort((a, b) => compareBytes(a.key, b.key))
 }
 
-function bytesOf(entries: readonly Entry[]): number {
+function totalBytes(entries: readonly Entry[]): number {
   return entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
 }
 
-async function fill(storage: LevelStorage): Promise<{ bytes: number; perSecond: number }> {
-  const entries = rows()
-  const bytes = bytesOf(entries)
-  const perBatch = Math.max(1, Math.round((count * PIECE) / bytes))
-  const begun = performance.now()
+async function fillStorage(storage: LevelStorage): Promise<{ bytes: number; perSecond: number }> {
+  const entries = generateRows()
+  const bytes = totalBytes(entries)
+  const perBatch = Math.max(1, Math.round((count * CHUNK_BYTES) / bytes))
+  const startedAt = performance.now()
   for (let i = 0; i < entries.length; i += perBatch)
     await storage.write(entries.slice(i, i + perBatch))
-  return { bytes, perSecond: rate(bytes, begun) }
+  return { bytes, perSecond: bytesPerSecond(bytes, startedAt) }
 }
 
-async function scanned(storage: LevelStorage): Promise<number> {
-  const begun = performance.now()
+async function measureScanRate(storage: LevelStorage): Promise<number> {
+  const startedAt = performance.now()
   let bytes = 0
-  for await (const batch of storage.scan(getKeyspaceSpan('bench'))) bytes += bytesOf(batch)
-  return rate(bytes, begun)
+  for await (const batch of storage.scan(getKeyspaceSpan('bench'))) bytes += totalBytes(batch)
+  return bytesPerSecond(bytes, startedAt)
 }
 
-function rate(bytes: number, begun: number): number {
-  return Math.round((bytes / (performance.now() - begun)) * 1000)
+function bytesPerSecond(bytes: number, startedAt: number): number {
+  return Math.round((bytes / (performance.now() - startedAt)) * 1000)
 }
 
-async function* bulk(): AsyncGenerator<StreamChunk, void, undefined> {
-  const bytes = Buffer.alloc(PIECE, 7)
-  for (let sent = 0; sent < BULK; sent += PIECE)
+async function* generateBulkChunks(): AsyncGenerator<StreamChunk, void, undefined> {
+  const bytes = Buffer.alloc(CHUNK_BYTES, 7)
+  for (let sent = 0; sent < BULK_BYTES; sent += CHUNK_BYTES)
     yield await Promise.resolve({ position: Uint8Array.of(1), bytes })
 }
 
 /**
  * Runs in the child process: fills a store, reports its local write and scan rates, then serves it.
  */
-async function source(directory: string): Promise<void> {
+async function runSource(directory: string): Promise<void> {
   const storage = await LevelStorage.open(join(directory, 'source'), { reserve: 0 })
-  const { bytes, perSecond: write } = await fill(storage)
-  const scan = await scanned(storage)
+  const { bytes, perSecond: write } = await fillStorage(storage)
+  const scan = await measureScanRate(storage)
   const versions = new VersionedStore(storage)
   const services = new ServiceRouter()
-  const pace = new AdaptiveRateLimiter(0, machineClock)
+  const rateLimiter = new AdaptiveRateLimiter(0, machineClock)
   const hash = () => new BufferedHash()
-  services.add('copy', new StreamingSource({ storage, versions, sight, pace, hash }))
-  services.add('bulk', { answer: () => Promise.resolve(Buffer.alloc(0)), stream: () => bulk() })
-  const rpc = rpcAt()
+  services.add(
+    'copy',
+    new StreamingSource({ storage, versions, sight: clusterView, pace: rateLimiter, hash }),
+  )
+  services.add('bulk', {
+    answer: () => Promise.resolve(Buffer.alloc(0)),
+    stream: () => generateBulkChunks(),
+  })
+  const rpc = createRpc()
   rpc.serve(services)
   const server = createServer({ noDelay: true }, (socket) => rpc.accept(socket))
   server.listen(0, '127.0.0.1')
@@ -139,13 +145,13 @@ async function source(directory: string): Promise<void> {
  */
 async function watchMemory(): Promise<() => Promise<number>> {
   const before = await privateBytes()
-  let most = before
+  let peak = before
   const timer = setInterval(() => {
-    void privateBytes().then((now) => (most = Math.max(most, now)))
+    void privateBytes().then((now) => (peak = Math.max(peak, now)))
   }, 50)
   return async () => {
     clearInterval(timer)
-    return Math.max(most, await privateBytes()) - before
+    return Math.max(peak, await privateBytes()) - before
   }
 }
 
@@ -155,11 +161,11 @@ async function privateBytes(): Promise<number> {
 }
 
 /** Repeats the benchmark in fresh processes and takes the median of each figure separately. */
-function medians(): Record<string, number> {
-  const args = [...process.execArgv, own, '--once', '--json', '--rows', String(count)]
+function measureMedians(): Record<string, number> {
+  const args = [...process.execArgv, scriptPath, '--once', '--json', '--rows', String(count)]
   const runs = Array.from({ length: RUNS }, () => {
-    const said: unknown = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
-    return said as Record<string, number>
+    const report: unknown = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
+    return report as Record<string, number>
   })
   const names = Object.keys(runs[0] ?? {})
   const each = names.map((name): [string, number] => {
@@ -168,27 +174,27 @@ function medians(): Record<string, number> {
   return { runs: RUNS, ...Object.fromEntries(each) }
 }
 
-async function measured(): Promise<Record<string, number>> {
+async function measureOnce(): Promise<Record<string, number>> {
   const directory = await mkdtemp(join('dist', 'bench-data-'))
   const args = ['--source', directory, '--rows', String(count)]
-  const child = fork(own, args, { execArgv: process.execArgv })
+  const child = fork(scriptPath, args, { execArgv: process.execArgv })
   try {
-    const said = figuresIn(await messageOf(child))
-    const [port, bytes] = [said('port'), said('bytes')]
-    const [write, scan] = [said('write'), said('scan')]
+    const report = createFigureReader(await nextMessage(child))
+    const [port, bytes] = [report('port'), report('bytes')]
+    const [write, scan] = [report('write'), report('scan')]
     const to = `127.0.0.1:${port}`
-    const transport = await drawn(to)
+    const transport = await measureTransport(to)
     const memory = await watchMemory()
-    const moved = await move(directory, to)
-    const answer = messageOf(child)
+    const moved = await measureStreaming(directory, to)
+    const answer = nextMessage(child)
     child.send('memory')
-    const told = figuresIn(await answer)
+    const memoryReport = createFigureReader(await answer)
     return {
       ...{ rows: count, bytes, ...transport, scan, write, ...moved },
       ratio: Number((moved.copy / Math.min(scan, write)).toFixed(2)),
       overhead: Number((moved.wire / bytes).toFixed(3)),
       targetMemory: await memory(),
-      sourceMemory: told('grown'),
+      sourceMemory: memoryReport('grown'),
     }
   } finally {
     child.kill()
@@ -197,32 +203,34 @@ async function measured(): Promise<Record<string, number>> {
 }
 
 /** Transport throughput in bytes per second of wall-clock time and of CPU time; median of five. */
-async function drawn(to: string): Promise<{ transport: number; transportByProcessor: number }> {
-  const rpc = rpcAt()
+async function measureTransport(
+  to: string,
+): Promise<{ transport: number; transportByProcessor: number }> {
+  const rpc = createRpc()
   const byClock: number[] = []
   const byProcessor: number[] = []
   for (let run = 0; run < 5; run++) {
-    const begun = performance.now()
+    const startedAt = performance.now()
     const spent = process.cpuUsage()
     let bytes = 0
-    const asked = { timeout: 20_000 }
-    for await (const piece of rpc.open(to, 'bulk/all', Buffer.alloc(0), asked))
+    const callOptions = { timeout: 20_000 }
+    for await (const piece of rpc.open(to, 'bulk/all', Buffer.alloc(0), callOptions))
       bytes += piece.bytes.length
     const { user, system } = process.cpuUsage(spent)
-    byClock.push(rate(bytes, begun))
+    byClock.push(bytesPerSecond(bytes, startedAt))
     byProcessor.push(Math.round((bytes / (user + system)) * 1e6))
   }
   await rpc.close()
   return { transport: median(byClock), transportByProcessor: median(byProcessor) }
 }
 
-async function move(directory: string, to: string) {
+async function measureStreaming(directory: string, to: string) {
   const storage = await LevelStorage.open(join(directory, 'target'), { reserve: 0 })
   const wal = await LevelWal.open(join(directory, 'log'), { reserve: 0, writeBuffer: 65_536 })
-  const rpc = rpcAt()
-  const begun = performance.now()
+  const rpc = createRpc()
+  const startedAt = performance.now()
   let bytes = 0
-  let copied = begun
+  let copied = startedAt
   const parts = {
     ...{ storage, versions: new VersionedStore(storage), rpc, paces: [] },
     journal: await StreamingJournal.open(wal),
@@ -232,38 +240,38 @@ async function move(directory: string, to: string) {
       copied = performance.now()
     },
   }
-  const leg = { move: MOVE, part: 'all', source: 'source' }
+  const leg = { move: MOVE_ID, part: 'all', source: 'source' }
   await streamSpan(
     to,
-    { of: 'source', move: MOVE, epoch: 1, ...getKeyspaceSpan('bench') },
+    { of: 'source', move: MOVE_ID, epoch: 1, ...getKeyspaceSpan('bench') },
     leg,
     parts,
   )
-  const whole = rate(bytes, begun)
-  const copy = Math.round((bytes / (copied - begun)) * 1000)
+  const whole = bytesPerSecond(bytes, startedAt)
+  const copy = Math.round((bytes / (copied - startedAt)) * 1000)
   await rpc.close()
   await storage.close()
   await wal.close()
   return { copy, whole, wire: rpc.traffic.bytesIn }
 }
 
-function messageOf(child: ChildProcess): Promise<unknown> {
+function nextMessage(child: ChildProcess): Promise<unknown> {
   return new Promise((resolve) => child.once('message', resolve))
 }
 
-function figuresIn(said: unknown): (name: string) => number {
-  const figures = new Map<string, unknown>(Object.entries(said ?? {}))
+function createFigureReader(report: unknown): (name: string) => number {
+  const figures = new Map<string, unknown>(Object.entries(report ?? {}))
   return (name) => Number(figures.get(name))
 }
 
-function inWords(figures: Record<string, number>): string {
+function formatFigures(figures: Record<string, number>): string {
   return Object.entries(figures)
     .map(([name, value]) => `${name} ${value > MB ? `${(value / MB).toFixed(1)} MB` : value}`)
     .join('\n')
 }
 
-if (values.source !== '') await source(values.source)
+if (values.source !== '') await runSource(values.source)
 else {
-  const figures = values.once ? await measured() : medians()
-  console.log(values.json ? JSON.stringify(figures) : inWords(figures))
+  const figures = values.once ? await measureOnce() : measureMedians()
+  console.log(values.json ? JSON.stringify(figures) : formatFigures(figures))
 }

@@ -19,11 +19,11 @@ import { callAgent } from '../src/cli/client/api.js'
 import { listLocalAgents } from '../src/cli/local/cluster.js'
 import { findFreeBasePort } from '../src/cli/local/ports.js'
 import { buildCommand, LiveCluster } from '../test/cli/live-cluster.js'
-import { Client } from '../test/cli/proof/client.js'
-import { until } from '../test/cli/proof/course.js'
+import { WorkloadClient } from '../test/cli/proof/client.js'
+import { until } from '../test/cli/proof/topology-steps.js'
 import { Ledger } from '../test/cli/proof/ledger.js'
-import { textsAtAll } from '../test/cli/proof/prove.js'
-import { builtFrom } from './released.js'
+import { readValuesAtAll } from '../test/cli/proof/consistency-run.js'
+import { buildCommit } from './released.js'
 
 const { values } = parseArgs({
   options: {
@@ -33,81 +33,88 @@ const { values } = parseArgs({
     from: { type: 'string', default: '1' },
   },
 })
-const RELEASED = '1ad6ef40'
+const RELEASED_COMMIT = '1ad6ef40'
 /** Upper bound on the agents started in a run. Their ports lie below the ephemeral port range. */
-const AGENTS = 34
+const MAX_AGENTS = 34
 const [FIRST_PORT, PORTS] = [20_000, 9000]
-const PATIENCE = 240_000
+const COMMAND_TIMEOUT_MS = 240_000
 /** The ring is bootstrapped with this many agents of each build, and refilled after each change. */
-const EACH = 3
+const AGENTS_PER_BUILD = 3
 /**
  * With this factor every row keeps a quorum when two nodes are down; the low factor tolerates one.
  */
-const MANY = 5
-const FEW = 3
+const HIGH_REPLICATION_FACTOR = 5
+const LOW_REPLICATION_FACTOR = 3
 const CLIENTS = 4
-const PAUSE = 20
+const CLIENT_PAUSE_MS = 20
 /** Rows per request in the final verification. */
-const BATCH = 500
+const READ_BATCH_ROWS = 500
 /** Maximum delay between killing a node and restarting or removing it. */
-const LATER = 3000
+const MAX_RECOVERY_DELAY_MS = 3000
 /** How often a change is submitted before the run fails. */
-const TRIES = 5
+const MAX_ATTEMPTS = 5
 
 await buildCommand()
-const cluster = new LiveCluster(PATIENCE)
-const released = values.released ?? builtFrom(RELEASED, join(cluster.folder, 'released'))
+const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
+const released = values.released ?? buildCommit(RELEASED_COMMIT, join(cluster.folder, 'released'))
 const builds = { old: resolve(released), new: cluster.program }
 type Build = keyof typeof builds
 const BUILDS: readonly Build[] = ['old', 'new']
 
 const random = Random.from(Number(values.seed))
 const ledger = new Ledger(Number(values.rows), 200)
-const { wrong } = ledger
-/** The build of each member; bounded by `AGENTS`. */
+const { violations } = ledger
+/** The build of each member; bounded by `MAX_AGENTS`. */
 const members = new Map<string, Build>()
 /** Members that are currently down. */
 const dead = new Set<string>()
 /** Members that get no requests: those that are down, and those that will exit after leaving. */
-const silent = new Set<string>()
-const asked = (): string[] => [...members.keys()].filter((name) => !silent.has(name))
+const unavailable = new Set<string>()
+const availableAgents = (): string[] => [...members.keys()].filter((name) => !unavailable.has(name))
 const clients = Array.from({ length: CLIENTS }, (_, turn) => {
-  const urls = () => asked().map((name) => cluster.url(name))
-  const own = random.fork(`client ${turn}`)
-  return new Client({ ledger, turn, urls, of: CLIENTS, pause: PAUSE, random: own })
+  const urls = () => availableAgents().map((name) => cluster.url(name))
+  const clientRandom = random.fork(`client ${turn}`)
+  return new WorkloadClient({
+    ledger,
+    turn,
+    urls,
+    of: CLIENTS,
+    pause: CLIENT_PAUSE_MS,
+    random: clientRandom,
+  })
 })
 
 // Runs a command with the CLI of the given build. Returns the error output, or undefined on
 // success.
 
-async function murmur(build: Build, ...args: readonly string[]): Promise<string | undefined> {
+async function runCommand(build: Build, ...args: readonly string[]): Promise<string | undefined> {
   cluster.program = builds[build]
   const { code, out, err } = await cluster.murmur(...args)
   return code === 0 ? undefined : `${build} murmur ${args.join(' ')}: ${out}${err}`
 }
 
-async function done(build: Build, ...args: readonly string[]): Promise<void> {
-  const refusal = await murmur(build, ...args)
-  if (refusal !== undefined) throw new Error(refusal)
+async function runCommandOrThrow(build: Build, ...args: readonly string[]): Promise<void> {
+  const failure = await runCommand(build, ...args)
+  if (failure !== undefined) throw new Error(failure)
 }
 
 /** Tries random agents, each with the CLI of its own build, until one accepts the request. */
-async function request(...args: readonly string[]): Promise<void> {
-  let said: string | undefined
+async function submitChange(...args: readonly string[]): Promise<void> {
+  let text: string | undefined
   await until(`an agent that takes: ${args.join(' ')}`, async () => {
-    const at = random.pick(asked())
-    said = await murmur(buildOf(at), ...args, '--api', cluster.url(at))
-    return said === undefined
+    const at = random.pick(availableAgents())
+    text = await runCommand(getBuild(at), ...args, '--api', cluster.url(at))
+    return text === undefined
   }).catch((cause: unknown) => {
-    throw new Error(said, { cause })
+    throw new Error(text, { cause })
   })
 }
 
-const buildOf = (name: string): Build => assertDefined(members.get(name), name)
-const called = (name: string): string => `${name} (${buildOf(name)})`
+const getBuild = (name: string): Build => assertDefined(members.get(name), name)
+const describeMember = (name: string): string => `${name} (${getBuild(name)})`
 
 /** Starts an agent without waiting for it to own tokens. */
-async function start(build: Build, ...flags: readonly string[]): Promise<string> {
+async function startAgent(build: Build, ...flags: readonly string[]): Promise<string> {
   const name = `n${listLocalAgents(cluster.dir).length + 1}`
   cluster.program = builds[build]
   cluster.start('local', 'add', ...(flags.length === 0 ? [] : ['--', ...flags]))
@@ -118,59 +125,59 @@ async function start(build: Build, ...flags: readonly string[]): Promise<string>
 
 async function kill(name: string): Promise<void> {
   dead.add(name)
-  silent.add(name)
-  await done(buildOf(name), 'local', 'kill', name)
+  unavailable.add(name)
+  await runCommandOrThrow(getBuild(name), 'local', 'kill', name)
 }
 
 async function restart(name: string): Promise<void> {
-  await done(buildOf(name), 'local', 'restart', name)
+  await runCommandOrThrow(getBuild(name), 'local', 'restart', name)
   dead.delete(name)
-  if (name !== leaving) silent.delete(name)
+  if (name !== leaving) unavailable.delete(name)
 }
 
 function forget(name: string): void {
-  for (const each of [members, dead, silent]) each.delete(name)
+  for (const each of [members, dead, unavailable]) each.delete(name)
 }
 
 // Observing the cluster.
 
 /** Waits until all available agents agree on a stable ring that contains exactly `members`. */
-async function settled(): Promise<void> {
+async function waitForStableRing(): Promise<void> {
   const names = [...members.keys()].sort().join()
   await until(`a settled ring of ${names}`, async () => {
-    const all = await Promise.all(asked().map((name) => cluster.status(name)))
+    const all = await Promise.all(availableAgents().map((name) => cluster.status(name)))
     return all.every(({ nodes, settled: isSettled, digest }) => {
       const owners = nodes.filter(({ state, tokens }) => state === 'normal' && tokens > 0)
-      const said = owners.map(({ name }) => name).sort()
-      return isSettled && digest !== null && digest === all[0]?.digest && said.join() === names
+      const text = owners.map(({ name }) => name).sort()
+      return isSettled && digest !== null && digest === all[0]?.digest && text.join() === names
     })
   })
 }
 
-const ringAt = (name: string) => callAgent(cluster.url(name), 'GET /v1/cluster', {})
-const movesAt = (name: string) => callAgent(cluster.url(name), 'GET /v1/moves', {})
+const fetchCluster = (name: string) => callAgent(cluster.url(name), 'GET /v1/cluster', {})
+const fetchMoves = (name: string) => callAgent(cluster.url(name), 'GET /v1/moves', {})
 
 /**
  * Waits for a range movement. On a busy machine it may finish between polls, so a later epoch also
  * counts.
  */
-async function moving(since: number): Promise<void> {
+async function waitForMovement(since: number): Promise<void> {
   await until('a movement', async () => {
-    const { moves, epoch } = await movesAt(random.pick(asked()))
+    const { moves, epoch } = await fetchMoves(random.pick(availableAgents()))
     return moves.length > 0 || (epoch ?? 0) > since + 1
   })
 }
 
 /** Waits until no change request is pending and no range is moving. */
-async function quiet(): Promise<void> {
+async function waitForNoChanges(): Promise<void> {
   await until('the end of all changes', async () => {
-    const all = await Promise.all(asked().map(movesAt))
+    const all = await Promise.all(availableAgents().map(fetchMoves))
     return all.every(({ moves, intents }) => moves.length + intents.length === 0)
   })
 }
 
 async function isMember(name: string): Promise<boolean> {
-  const { nodes } = await cluster.status(random.pick(asked()))
+  const { nodes } = await cluster.status(random.pick(availableAgents()))
   return nodes.some((node) => node.name === name && node.tokens > 0)
 }
 
@@ -180,66 +187,70 @@ async function isMember(name: string): Promise<boolean> {
 /** The member being decommissioned, or the empty string. */
 let leaving = ''
 
-function copies(count: number): Promise<void> {
-  return request('keyspace', 'alter', 'shop', '--replication', `dc1=${count}`)
+function setReplicationFactor(count: number): Promise<void> {
+  return submitChange('keyspace', 'alter', 'shop', '--replication', `dc1=${count}`)
 }
 
-async function copiesKept(): Promise<number> {
-  const { keyspaces } = await ringAt(random.pick(asked()))
+async function fetchReplicationFactor(): Promise<number> {
+  const { keyspaces } = await fetchCluster(random.pick(availableAgents()))
   return Number(/dc1=(\d+)/.exec(keyspaces[0]?.replication ?? '')?.[1])
 }
 
 interface Change {
   readonly what: string
   /** Checks that the change was applied. Absent if the change leaves nothing to check. */
-  readonly holds?: () => Promise<boolean>
-  readonly ask?: () => Promise<void>
+  readonly isApplied?: () => Promise<boolean>
+  readonly resubmit?: () => Promise<void>
 }
 
 const changes = {
-  join: async () => ({ what: `${called(await start(random.pick(BUILDS)))} joins` }),
+  join: async () => ({ what: `${describeMember(await startAgent(random.pick(BUILDS)))} joins` }),
   leave: async () => {
-    const name = random.pick(asked())
+    const name = random.pick(availableAgents())
     leaving = name
-    silent.add(name)
-    await request('decommission', name)
+    unavailable.add(name)
+    await submitChange('decommission', name)
     return {
-      what: `${called(name)} leaves`,
-      holds: async () => !(await isMember(name)),
+      what: `${describeMember(name)} leaves`,
+      isApplied: async () => !(await isMember(name)),
       // Forced, because the crash may have left fewer nodes than the replication factor.
-      ask: () => request('decommission', name, '--force'),
+      resubmit: () => submitChange('decommission', name, '--force'),
     }
   },
   remove: async () => {
-    const name = random.pick(asked())
+    const name = random.pick(availableAgents())
     await kill(name)
-    const remove = () => request('remove', name)
+    const remove = () => submitChange('remove', name)
     await remove()
     return {
-      what: `${called(name)} is removed`,
-      holds: async () => !(await isMember(name)),
-      ask: remove,
+      what: `${describeMember(name)} is removed`,
+      isApplied: async () => !(await isMember(name)),
+      resubmit: remove,
     }
   },
   replace: async () => {
-    const name = random.pick(asked())
+    const name = random.pick(availableAgents())
     await kill(name)
-    const by = await start(random.pick(BUILDS), '--replace', name)
+    const by = await startAgent(random.pick(BUILDS), '--replace', name)
     return {
-      what: `${called(name)} is replaced by ${called(by)}`,
-      holds: async () => !(await isMember(name)),
-      ask: () => request('remove', name),
+      what: `${describeMember(name)} is replaced by ${describeMember(by)}`,
+      isApplied: async () => !(await isMember(name)),
+      resubmit: () => submitChange('remove', name),
     }
   },
   rebalance: async () => {
-    await request('rebalance', '--bar', '1.001')
+    await submitChange('rebalance', '--bar', '1.001')
     return { what: 'the ring is rebalanced' }
   },
   keyspace: async () => {
-    const alter = () => copies(FEW)
+    const alter = () => setReplicationFactor(LOW_REPLICATION_FACTOR)
     await alter()
-    const holds = async () => (await copiesKept()) === FEW
-    return { what: `the keyspace gets ${FEW} copies instead of ${MANY}`, holds, ask: alter }
+    const holds = async () => (await fetchReplicationFactor()) === LOW_REPLICATION_FACTOR
+    return {
+      what: `the keyspace gets ${LOW_REPLICATION_FACTOR} copies instead of ${HIGH_REPLICATION_FACTOR}`,
+      isApplied: holds,
+      resubmit: alter,
+    }
   },
 } satisfies Readonly<Record<string, () => Promise<Change>>>
 
@@ -247,27 +258,27 @@ const changes = {
  * Starts a change and kills a random node during it. The node is restarted if `returns`, otherwise
  * removed.
  */
-async function take(kind: keyof typeof changes, returns: boolean): Promise<void> {
-  const { epoch } = await movesAt(random.pick(asked()))
+async function runChangeWithCrash(kind: keyof typeof changes, returns: boolean): Promise<void> {
+  const { epoch } = await fetchMoves(random.pick(availableAgents()))
   const change: Change = await changes[kind]()
-  await moving(epoch ?? 0)
+  await waitForMovement(epoch ?? 0)
   const victim = random.pick([...members.keys()].filter((name) => !dead.has(name)))
-  const said = `${change.what}; ${called(victim)} dies${returns ? ', and returns' : ''}`
+  const text = `${change.what}; ${describeMember(victim)} dies${returns ? ', and returns' : ''}`
   await kill(victim)
-  await sleep(random.int(LATER))
+  await sleep(random.int(MAX_RECOVERY_DELAY_MS))
   if (returns) await restart(victim)
   else await remove(victim)
-  for (let tries = 1; change.holds !== undefined; tries++) {
-    await quiet()
-    if (await change.holds()) break
-    if (tries === TRIES) throw new Error(`asked ${TRIES} times in vain: ${said}`)
-    await change.ask?.()
+  for (let tries = 1; change.isApplied !== undefined; tries++) {
+    await waitForNoChanges()
+    if (await change.isApplied()) break
+    if (tries === MAX_ATTEMPTS) throw new Error(`asked ${MAX_ATTEMPTS} times in vain: ${text}`)
+    await change.resubmit?.()
   }
-  console.log(said)
+  console.log(text)
 }
 
 async function remove(name: string): Promise<void> {
-  await request('remove', name)
+  await submitChange('remove', name)
   await until(`a ring without ${name}`, async () => !(await isMember(name)))
   forget(name)
 }
@@ -276,31 +287,63 @@ async function remove(name: string): Promise<void> {
  * Restores the node count of each build and the replication factor, so that rows again survive two
  * failures.
  */
-async function refill(): Promise<void> {
+async function restoreCluster(): Promise<void> {
   for (const name of dead) forget(name)
   if (leaving !== '') forget(leaving)
   leaving = ''
   for (const build of BUILDS)
-    while ([...members.values()].filter((each) => each === build).length < EACH) await start(build)
-  await settled()
-  if ((await copiesKept()) === MANY) return
-  await copies(MANY)
-  await until('the restored replication factor', async () => (await copiesKept()) === MANY)
-  await settled()
+    while ([...members.values()].filter((each) => each === build).length < AGENTS_PER_BUILD)
+      await startAgent(build)
+  await waitForStableRing()
+  if ((await fetchReplicationFactor()) === HIGH_REPLICATION_FACTOR) return
+  await setReplicationFactor(HIGH_REPLICATION_FACTOR)
+  await until(
+    'the restored replication factor',
+    async () => (await fetchReplicationFactor()) === HIGH_REPLICATION_FACTOR,
+  )
+  await waitForStableRing()
 }
 
-async function found(): Promise<void> {
-  const port = String(await findFreeBasePort(FIRST_PORT + random.int(PORTS), AGENTS))
-  const flags = ['--expect', String(2 * EACH), '--kv', '--data-reserve', '1', '--copy-rate', '1']
-  await done('old', 'local', 'up', '-n', String(EACH), '--base-port', port, '-d', '--', ...flags)
-  for (let i = 1; i <= EACH; i++) members.set(`n${i}`, 'old')
-  for (let i = 1; i <= EACH; i++) await start('new')
-  await settled()
-  await request('keyspace', 'create', 'shop', '--replication', `dc1=${MANY}`, '--wait')
-  const lines = ledger.keys.map((key, row) => `${key},${ledger.text(row, ledger.next(row))}`)
+async function bootstrapCluster(): Promise<void> {
+  const port = String(await findFreeBasePort(FIRST_PORT + random.int(PORTS), MAX_AGENTS))
+  const flags = [
+    '--expect',
+    String(2 * AGENTS_PER_BUILD),
+    '--kv',
+    '--data-reserve',
+    '1',
+    '--copy-rate',
+    '1',
+  ]
+  await runCommandOrThrow(
+    'old',
+    'local',
+    'up',
+    '-n',
+    String(AGENTS_PER_BUILD),
+    '--base-port',
+    port,
+    '-d',
+    '--',
+    ...flags,
+  )
+  for (let i = 1; i <= AGENTS_PER_BUILD; i++) members.set(`n${i}`, 'old')
+  for (let i = 1; i <= AGENTS_PER_BUILD; i++) await startAgent('new')
+  await waitForStableRing()
+  await submitChange(
+    'keyspace',
+    'create',
+    'shop',
+    '--replication',
+    `dc1=${HIGH_REPLICATION_FACTOR}`,
+    '--wait',
+  )
+  const lines = ledger.keys.map(
+    (key, row) => `${key},${ledger.formatValue(row, ledger.beginWrite(row))}`,
+  )
   writeFileSync(join(cluster.folder, 'rows.csv'), lines.join('\n'))
-  await done('new', 'kv', 'import', 'shop', 'rows.csv')
-  ledger.keys.forEach((_, row) => ledger.acknowledged(row, 1, 'QUORUM'))
+  await runCommandOrThrow('new', 'kv', 'import', 'shop', 'rows.csv')
+  ledger.keys.forEach((_, row) => ledger.recordAck(row, 1, 'QUORUM'))
 }
 
 /** Verifies every row at consistency level ALL, through one agent of each build. */
@@ -308,60 +351,63 @@ async function readAll(): Promise<void> {
   for (const build of BUILDS) {
     const at = cluster.url(
       assertDefined(
-        asked().find((name) => buildOf(name) === build),
+        availableAgents().find((name) => getBuild(name) === build),
         build,
       ),
     )
-    for (let from = 0; from < ledger.keys.length; from += BATCH) {
-      const texts = await textsAtAll(at, ledger.keys.slice(from, from + BATCH))
-      if (texts === undefined) wrong.push(`rows from ${from} on are refused at ALL (${build})`)
-      texts?.forEach((text, i) => ledger.read(from + i, ledger.floor(from + i), text))
+    for (let from = 0; from < ledger.keys.length; from += READ_BATCH_ROWS) {
+      const texts = await readValuesAtAll(at, ledger.keys.slice(from, from + READ_BATCH_ROWS))
+      if (texts === undefined) violations.push(`rows from ${from} on are refused at ALL (${build})`)
+      texts?.forEach((text, i) => ledger.recordRead(from + i, ledger.minVersion(from + i), text))
     }
   }
 }
 
 /** Records a violation for each agent that exited unexpectedly and for each logged error. */
-function complaints(): void {
+function checkExitsAndLogs(): void {
   for (const { name, running } of listLocalAgents(cluster.dir)) {
-    if (!running && members.has(name)) wrong.push(`${name} ended by itself`)
+    if (!running && members.has(name)) violations.push(`${name} ended by itself`)
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
-    for (const line of log.split('\n')) if (line.includes(' error ')) wrong.push(`${name}: ${line}`)
+    for (const line of log.split('\n'))
+      if (line.includes(' error ')) violations.push(`${name}: ${line}`)
   }
 }
 
-async function timed(work: () => Promise<unknown>): Promise<void> {
-  const begun = performance.now()
+async function runTimed(work: () => Promise<unknown>): Promise<void> {
+  const startedAt = performance.now()
   await work()
-  console.log(`${((performance.now() - begun) / 1000).toFixed(1).padStart(7)} s`)
+  console.log(`${((performance.now() - startedAt) / 1000).toFixed(1).padStart(7)} s`)
 }
 
 try {
-  await timed(found)
+  await runTimed(bootstrapCluster)
   const running = clients.map((client) => client.run())
   // The order matters: the ring must be unbalanced by the time of the rebalance.
   const kinds = Object.keys(changes) as (keyof typeof changes)[]
   const all = [true, false].flatMap((returns) => kinds.map((kind) => ({ kind, returns })))
   for (const { kind, returns } of all.slice(Number(values.from) - 1))
-    await timed(async () => {
-      await take(kind, returns)
-      await refill()
+    await runTimed(async () => {
+      await runChangeWithCrash(kind, returns)
+      await restoreCluster()
     })
   for (const client of clients) client.stop()
   await Promise.all(running)
-  await timed(readAll)
-  complaints()
+  await runTimed(readAll)
+  checkExitsAndLogs()
 } catch (error) {
   for (const client of clients) client.stop()
-  wrong.push(inspect(error))
-  for (const name of asked())
-    console.log(name, buildOf(name), inspect(await movesAt(name).catch(String), { depth: 4 }))
+  violations.push(inspect(error))
+  for (const name of availableAgents())
+    console.log(name, getBuild(name), inspect(await fetchMoves(name).catch(String), { depth: 4 }))
 }
 const sum = (what: 'reads' | 'writes'): number =>
   clients.reduce((total, { counts }) => total + counts[what], 0)
 console.log(`${sum('reads')} reads, ${sum('writes')} writes at QUORUM`)
-for (const each of wrong.slice(0, 20)) console.log(`WRONG: ${each}`)
+for (const each of violations.slice(0, 20)) console.log(`WRONG: ${each}`)
 console.log(
-  wrong.length === 0 ? 'All changes were applied, and no data was lost.' : `${wrong.length} wrong`,
+  violations.length === 0
+    ? 'All changes were applied, and no data was lost.'
+    : `${violations.length} wrong`,
 )
 await cluster.close()
-process.exitCode = wrong.length === 0 ? 0 : 1
+process.exitCode = violations.length === 0 ? 0 : 1

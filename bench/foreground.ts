@@ -13,7 +13,14 @@ import { parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
 import { listLocalAgents } from '../src/cli/local/cluster.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
-import { done, figuresOf, inWords, keyOf, load, type Kind } from './clients.js'
+import {
+  runCommandOrThrow,
+  computeLatencyStats,
+  formatLatencyStats,
+  rowKey,
+  generateLoad,
+  type OperationKind,
+} from './clients.js'
 import { median } from './statistics.js'
 
 const { values, positionals: flags } = parseArgs({
@@ -28,21 +35,21 @@ const { values, positionals: flags } = parseArgs({
 })
 const [agents, rows, bytes] = [Number(values.agents), Number(values.rows), Number(values.bytes)]
 
-const WARM = 5000
-const BEFORE = 15_000
+const WARMUP_MS = 5000
+const BASELINE_MS = 15_000
 
-async function founded(cluster: LiveCluster): Promise<string[]> {
+async function bootstrapCluster(cluster: LiveCluster): Promise<string[]> {
   const count = String(agents)
   const base = String(await freeBasePort())
   const up = ['local', 'up', '-n', count, '--expect', count, '--base-port', base, '--detach']
-  await done(cluster, ...up, '--', '--kv', '--data-reserve', '1', ...flags)
-  await done(cluster, 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
+  await runCommandOrThrow(cluster, ...up, '--', '--kv', '--data-reserve', '1', ...flags)
+  await runCommandOrThrow(cluster, 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
   const random = Random.from(1)
   const word = (): string => random.bits().toString(36)
   const text = (): string => Array.from({ length: Math.ceil(bytes / 7) }, word).join(' ')
-  const lines = Array.from({ length: rows }, (_, i) => `${keyOf(i)},${text().slice(0, bytes)}`)
+  const lines = Array.from({ length: rows }, (_, i) => `${rowKey(i)},${text().slice(0, bytes)}`)
   writeFileSync(join(cluster.folder, 'rows.csv'), lines.join('\n'))
-  await done(cluster, 'kv', 'import', 'shop', 'rows.csv')
+  await runCommandOrThrow(cluster, 'kv', 'import', 'shop', 'rows.csv')
   return Array.from({ length: agents }, (_, i) => cluster.url(`n${i + 1}`))
 }
 
@@ -50,7 +57,7 @@ async function founded(cluster: LiveCluster): Promise<string[]> {
  * Starts one more agent, then kills the CLI process, which would otherwise keep polling for
  * progress.
  */
-async function add(cluster: LiveCluster): Promise<void> {
+async function addAgent(cluster: LiveCluster): Promise<void> {
   const name = `n${agents + 1}`
   const command = cluster.start('local', 'add')
   while (!listLocalAgents(cluster.dir).some((agent) => agent.name === name && agent.running))
@@ -59,7 +66,7 @@ async function add(cluster: LiveCluster): Promise<void> {
 }
 
 /** Waits until the joining node is a normal token owner. */
-async function joined(cluster: LiveCluster): Promise<void> {
+async function waitForJoin(cluster: LiveCluster): Promise<void> {
   for (;;) {
     const { nodes } = await cluster.status('n1')
     const normal = nodes.filter(({ state, tokens }) => state === 'normal' && tokens > 0)
@@ -68,34 +75,36 @@ async function joined(cluster: LiveCluster): Promise<void> {
   }
 }
 
-type Ratios = Record<Kind, number>
+type Ratios = Record<OperationKind, number>
 
-async function once(): Promise<Ratios> {
+async function measureOnce(): Promise<Ratios> {
   const cluster = new LiveCluster()
   const stop = new AbortController()
   try {
-    const urls = await founded(cluster)
+    const urls = await bootstrapCluster(cluster)
     const random = Random.from(2)
     const running = Array.from({ length: Number(values.clients) }, (_, i) =>
-      load(urls, { count: rows, bytes }, random.fork(`client ${i}`), stop.signal),
+      generateLoad(urls, { count: rows, bytes }, random.fork(`client ${i}`), stop.signal),
     )
-    await sleep(WARM)
+    await sleep(WARMUP_MS)
     const from = performance.now()
-    await sleep(BEFORE)
-    const joins = performance.now()
-    await add(cluster)
-    await joined(cluster)
+    await sleep(BASELINE_MS)
+    const joinStartedAt = performance.now()
+    await addAgent(cluster)
+    await waitForJoin(cluster)
     const end = performance.now()
     stop.abort()
-    const took = (await Promise.all(running)).flat()
-    console.log(`the join took ${((end - joins) / 1000).toFixed(1)} s`)
-    const ratioOf = (kind: Kind): number => {
-      const before = figuresOf(took, kind, from, joins)
-      const during = figuresOf(took, kind, joins, end)
-      console.log(`  ${kind} before ${inWords(before)}; during ${inWords(during)}`)
+    const samples = (await Promise.all(running)).flat()
+    console.log(`the join took ${((end - joinStartedAt) / 1000).toFixed(1)} s`)
+    const reportRatio = (kind: OperationKind): number => {
+      const before = computeLatencyStats(samples, kind, from, joinStartedAt)
+      const during = computeLatencyStats(samples, kind, joinStartedAt, end)
+      console.log(
+        `  ${kind} before ${formatLatencyStats(before)}; during ${formatLatencyStats(during)}`,
+      )
       return during.p99 / before.p99
     }
-    return { read: ratioOf('read'), write: ratioOf('write') }
+    return { read: reportRatio('read'), write: reportRatio('write') }
   } finally {
     stop.abort()
     await cluster.close()
@@ -104,9 +113,11 @@ async function once(): Promise<Ratios> {
 
 await buildCommand()
 const ratios: Ratios[] = []
-for (let run = 0; run < Number(values.runs); run++) ratios.push(await once())
+for (let run = 0; run < Number(values.runs); run++) ratios.push(await measureOnce())
 for (const kind of ['read', 'write'] as const) {
   const all = ratios.map((each) => each[kind])
-  const said = all.map((ratio) => ratio.toFixed(2)).join(', ')
-  console.log(`p99 of a ${kind} during a join over before: ${median(all).toFixed(2)} (${said})`)
+  const formatted = all.map((ratio) => ratio.toFixed(2)).join(', ')
+  console.log(
+    `p99 of a ${kind} during a join over before: ${median(all).toFixed(2)} (${formatted})`,
+  )
 }

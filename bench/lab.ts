@@ -12,7 +12,7 @@ const run = promisify(execFile)
 export type System = 'serf' | 'murmur'
 
 /** One result line printed by the lab. */
-export interface Measured {
+export interface LabMeasurement {
   readonly system: System
   readonly version: string
   readonly at: string
@@ -20,9 +20,9 @@ export interface Measured {
 }
 
 /** Lists the lab's missing prerequisites, each with how to get it. Empty if the lab can run. */
-export async function missing(): Promise<string[]> {
-  const lacks: string[] = []
-  if (process.getuid?.() !== 0) lacks.push('root: network namespaces need it')
+export async function findMissingPrerequisites(): Promise<string[]> {
+  const problems: string[] = []
+  if (process.getuid?.() !== 0) problems.push('root: network namespaces need it')
   for (const [command, from] of [
     ['serf', 'serf'],
     ['nft', 'nftables'],
@@ -30,27 +30,27 @@ export async function missing(): Promise<string[]> {
     ['python3', 'python3'],
   ] as const) {
     const found = await run('sh', ['-c', `command -v ${command}`]).catch(() => undefined)
-    if (found === undefined) lacks.push(`${command}: apt-get install ${from}`)
+    if (found === undefined) problems.push(`${command}: apt-get install ${from}`)
   }
-  return lacks
+  return problems
 }
 
 /**
  * Runs an experiment on a fresh cluster. If the lab fails, logs the error and returns undefined.
  */
-export async function measure(
+export async function runLabExperiment(
   system: System,
   experiment: string,
   args: readonly string[],
-): Promise<Measured | undefined> {
-  const own = { MURMUR: `node ${resolve('dist/murmur.js')}`, MURMUR_API_OPEN: 'true' }
-  const env = { ...process.env, ...own }
+): Promise<LabMeasurement | undefined> {
+  const labEnv = { MURMUR: `node ${resolve('dist/murmur.js')}`, MURMUR_API_OPEN: 'true' }
+  const env = { ...process.env, ...labEnv }
   const argv = ['lab.py', experiment, '--adapter', system, ...args]
   try {
     const options = { cwd: 'bench/lab', env, timeout: 900_000, maxBuffer: 1 << 26 }
     const { stdout } = await run('python3', argv, options)
     const line = stdout.split('\n').find((text) => text.startsWith('{'))
-    return line === undefined ? undefined : asMeasured(JSON.parse(line), system)
+    return line === undefined ? undefined : parseMeasurement(JSON.parse(line), system)
   } catch (problem) {
     process.stderr.write(
       `${system} ${experiment} ${args.join(' ')}: ${String(problem).slice(0, 300)}\n`,
@@ -59,7 +59,7 @@ export async function measure(
   }
 }
 
-function asMeasured(line: unknown, system: System): Measured | undefined {
+function parseMeasurement(line: unknown, system: System): LabMeasurement | undefined {
   if (!isRecord(line) || !isRecord(line['result'])) return undefined
   const { version, at, result } = line
   return { system, version: String(version), at: String(at), result }
@@ -70,7 +70,7 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
 }
 
 /** The number at a dotted path of the result, such as `false.events`, or undefined. */
-export function numberAt(measured: Measured, path: string): number | undefined {
+export function getNumberAtPath(measured: LabMeasurement, path: string): number | undefined {
   let value: unknown = measured.result
   for (const key of path.split('.')) value = isRecord(value) ? value[key] : undefined
   return typeof value === 'number' ? value : undefined
@@ -80,13 +80,15 @@ export function numberAt(measured: Measured, path: string): number | undefined {
  * The number at a dotted path in each of the result's `runs`, or in the result itself if it has no
  * runs.
  */
-export function numbersAt(measured: Measured, path: string): number[] {
+export function getNumbersAtPath(measured: LabMeasurement, path: string): number[] {
   const { runs } = measured.result
   const list = Array.isArray(runs)
     ? runs.map((result: unknown) => ({ ...measured, result }))
     : [measured]
   return list.flatMap((one) => {
-    const value = isRecord(one.result) ? numberAt({ ...one, result: one.result }, path) : undefined
+    const value = isRecord(one.result)
+      ? getNumberAtPath({ ...one, result: one.result }, path)
+      : undefined
     return value === undefined ? [] : [value]
   })
 }

@@ -20,11 +20,11 @@ import * as v from 'valibot'
 import { assertDefined } from '../src/base/assert.js'
 import { Random } from '../src/base/random.js'
 import type { GossipSettings } from '../src/gossip/settings.js'
-import { draw, ink } from '../simulations/laboratory/report/drawing.js'
-import { svgFile } from '../simulations/laboratory/report/figure.js'
-import { configurations } from '../simulations/configurations.js'
-import { MeasuredRun, type Measured } from '../simulations/measures/measured.js'
-import { catalogue } from '../simulations/scenarios/catalogue.js'
+import { renderPlot, palette } from '../simulations/laboratory/report/drawing.js'
+import { createSvgFile } from '../simulations/laboratory/report/figure.js'
+import { protocolVariants } from '../simulations/configurations.js'
+import { MeasuredRun, type RunMeasurements } from '../simulations/measures/measured.js'
+import { namedScenarios } from '../simulations/scenarios/catalogue.js'
 import { median } from './statistics.js'
 import { writeReport } from './report-file.js'
 
@@ -34,7 +34,7 @@ type Options = Readonly<Record<string, unknown>>
 const all = process.argv.includes('--all')
 const SEED = 1
 const NODES = 128
-const SPAN = all ? 120_000 : 32_000
+const SPAN_MS = all ? 120_000 : 32_000
 /**
  * The paper's parameters: C stalled nodes, stall duration D (ms), and interval I (ms) between
  * stalls.
@@ -42,10 +42,10 @@ const SPAN = all ? 120_000 : 32_000
 const C = all ? [1, 4, 8, 12, 16, 20, 24, 28, 32] : [4, 16, 32]
 const D = all ? [128, 512, 2048, 8192, 16_384, 32_768] : [2048, 8192]
 const I = all ? [1, 4, 16, 64, 256, 1024, 4096, 16_384] : [64]
-const FACTORS = [0.5, 1, 1.4, 2, 4]
-const KILLS = all ? 20 : 5
+const SUSPICION_FACTORS = [0.5, 1, 1.4, 2, 4]
+const CRASH_RUNS = all ? 20 : 5
 
-const swim = configurations.find(({ name }) => name === 'swim')?.settings ?? {}
+const swim = protocolVariants.find(({ name }) => name === 'swim')?.settings ?? {}
 
 const cells = C.flatMap((c) => D.flatMap((d) => I.map((i) => ({ c, d, i }))))
 type Cell = (typeof cells)[number]
@@ -60,78 +60,80 @@ const rowShape = v.object({
 })
 type Row = v.InferOutput<typeof rowShape>
 
-const part = option('--part')
+const part = getOption('--part')
 if (part !== undefined) {
-  for (const cell of missing(partOf(part)))
-    process.stdout.write(`${JSON.stringify(measured(cell))}\n`)
+  for (const cell of findUnmeasuredCells(selectShard(part)))
+    process.stdout.write(`${JSON.stringify(measureCell(cell))}\n`)
   process.exit()
 }
-const grid = await whole()
-const kills = { swim: killsOf(swim), ours: killsOf({}) }
-say(JSON.stringify(kills))
-const tradeOff = FACTORS.map((suspicionFactor) => {
+const grid = await measureGrid()
+const kills = { swim: measureDetectionTimes(swim), ours: measureDetectionTimes({}) }
+log(JSON.stringify(kills))
+const tradeOff = SUSPICION_FACTORS.map((suspicionFactor) => {
   const settings = { suspicionFactor }
-  const hard = { nodes: NODES, stalled: 16, stop: 8192, run: 64, span: SPAN }
+  const hard = { nodes: NODES, stalled: 16, stop: 8192, run: 64, span: SPAN_MS }
   const loss = { nodes: 50, loss: 50 }
   const row = {
     suspicionFactor,
-    detection: median(killsOf(settings)),
-    pause: tolerablePause(settings),
-    stall: falseOf(measure('stall', hard, settings, SEED)).all,
-    loss: falseOf(measure('loss', loss, settings, SEED)).all,
+    detection: median(measureDetectionTimes(settings)),
+    pause: findLongestToleratedPause(settings),
+    stall: countFalsePositives(runScenario('stall', hard, settings, SEED)).all,
+    loss: countFalsePositives(runScenario('loss', loss, settings, SEED)).all,
   }
-  say(JSON.stringify(row))
+  log(JSON.stringify(row))
   return row
 })
-writeReport('lifeguard-grid.md', page())
-writeReport('suspicion-trade-off.svg', tradeOffPlot())
+writeReport('lifeguard-grid.md', renderReport())
+writeReport('suspicion-trade-off.svg', renderTradeOffPlot())
 
-function option(name: string): string | undefined {
+function getOption(name: string): string | undefined {
   const at = process.argv.indexOf(name)
   return at < 0 ? undefined : process.argv[at + 1]
 }
 
 /** Reads the results that an earlier run saved to the `--rows` file. */
-function kept(): Row[] {
-  const file = option('--rows')
+function readSavedRows(): Row[] {
+  const file = getOption('--rows')
   if (file === undefined || !existsSync(file)) return []
   const lines = readFileSync(file, 'utf8').split('\n')
   return lines.filter((line) => line !== '').map((line) => v.parse(rowShape, JSON.parse(line)))
 }
 
-function missing(wanted: readonly Cell[]): Cell[] {
-  const have = new Set(kept().map(nameOf))
-  return wanted.filter((cell) => !have.has(nameOf(cell)))
+function findUnmeasuredCells(wanted: readonly Cell[]): Cell[] {
+  const have = new Set(readSavedRows().map(cellKey))
+  return wanted.filter((cell) => !have.has(cellKey(cell)))
 }
 
-function nameOf({ c, d, i }: Cell): string {
+function cellKey({ c, d, i }: Cell): string {
   return `${c} ${d} ${i}`
 }
 
 /** Parses `K/N` and selects every Nth cell, starting at index K. */
-function partOf(text: string): readonly Cell[] {
+function selectShard(text: string): readonly Cell[] {
   const [k, n] = text.split('/').map(Number)
   return cells.filter((_, index) => index % (n ?? 1) === k)
 }
 
-function measured(cell: Cell): Row {
-  const options = { nodes: NODES, stalled: cell.c, stop: cell.d, run: cell.i, span: SPAN }
+function measureCell(cell: Cell): Row {
+  const options = { nodes: NODES, stalled: cell.c, stop: cell.d, run: cell.i, span: SPAN_MS }
   const [plain, ours] = [swim, {}].map((settings) =>
-    falseOf(measure('stall', options, settings, SEED)),
+    countFalsePositives(runScenario('stall', options, settings, SEED)),
   )
   return v.parse(rowShape, { ...cell, plain, ours })
 }
 
 /** Measures all cells, split across child processes. */
-async function whole(): Promise<Row[]> {
-  const parts = Math.min(availableParallelism(), missing(cells).length)
-  const rows = await Promise.all(Array.from({ length: parts }, (_, k) => ofPart(`${k}/${parts}`)))
-  const all = new Map([...kept(), ...rows.flat()].map((row) => [nameOf(row), row]))
-  return cells.map((cell) => assertDefined(all.get(nameOf(cell)), nameOf(cell)))
+async function measureGrid(): Promise<Row[]> {
+  const parts = Math.min(availableParallelism(), findUnmeasuredCells(cells).length)
+  const rows = await Promise.all(
+    Array.from({ length: parts }, (_, k) => measureShardInChild(`${k}/${parts}`)),
+  )
+  const all = new Map([...readSavedRows(), ...rows.flat()].map((row) => [cellKey(row), row]))
+  return cells.map((cell) => assertDefined(all.get(cellKey(cell)), cellKey(cell)))
 }
 
-async function ofPart(part: string): Promise<Row[]> {
-  const file = option('--rows')
+async function measureShardInChild(part: string): Promise<Row[]> {
+  const file = getOption('--rows')
   const args = ['--import', 'tsx', fileURLToPath(import.meta.url), ...process.argv.slice(2)]
   const child = spawn(process.execPath, [...args, '--part', part], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -140,7 +142,7 @@ async function ofPart(part: string): Promise<Row[]> {
   for await (const line of createInterface({ input: child.stdout })) {
     rows.push(v.parse(rowShape, JSON.parse(line)))
     if (file !== undefined) appendFileSync(file, `${line}\n`)
-    say(line)
+    log(line)
   }
   return rows
 }
@@ -148,18 +150,18 @@ async function ofPart(part: string): Promise<Row[]> {
 /**
  * Plots detection time against the longest tolerated pause, with one point per suspicion factor.
  */
-function tradeOffPlot(): string {
+function renderTradeOffPlot(): string {
   const label = 'Detection time against tolerated pause, by suspicionFactor'
   const place = { x: 'detection', y: 'pause' } as const
-  const plot = draw(
+  const plot = renderPlot(
     { label, height: 330 },
     {
       marginTop: 30,
       x: { label: 'seconds until half of the survivors know of a crash', domain: [0, 14] },
       y: { label: 'longest pause without being marked down, s', domain: [0, 8], grid: true },
       marks: [
-        Plot.line(tradeOff, { ...place, stroke: ink.ours, strokeWidth: 2 }),
-        Plot.dot(tradeOff, { ...place, r: 5, fill: ink.ours, stroke: 'var(--back)' }),
+        Plot.line(tradeOff, { ...place, stroke: palette.ours, strokeWidth: 2 }),
+        Plot.dot(tradeOff, { ...place, r: 5, fill: palette.ours, stroke: 'var(--back)' }),
         Plot.text(tradeOff, {
           ...place,
           text: ({ suspicionFactor, loss }: (typeof tradeOff)[number]) =>
@@ -167,16 +169,21 @@ function tradeOffPlot(): string {
           textAnchor: 'start',
           dx: 10,
           dy: 8,
-          fill: ink.text,
+          fill: palette.text,
         }),
       ],
     },
   )
-  return svgFile(plot, label, 'node --import tsx bench/lifeguard-grid.ts')
+  return createSvgFile(plot, label, 'node --import tsx bench/lifeguard-grid.ts')
 }
 
-function measure(name: string, options: Options, settings: Settings, seed: number): Measured {
-  const built = catalogue.find((each) => each.name === name)?.build(options, Random.from(seed))
+function runScenario(
+  name: string,
+  options: Options,
+  settings: Settings,
+  seed: number,
+): RunMeasurements {
+  const built = namedScenarios.find((each) => each.name === name)?.build(options, Random.from(seed))
   if (built?.kind !== 'scenario') throw new Error(`${name}: ${JSON.stringify(built)}`)
   const { scenario } = built
   const changed = { ...scenario, settings: { ...scenario.settings, ...settings } }
@@ -185,41 +192,44 @@ function measure(name: string, options: Options, settings: Settings, seed: numbe
   return run.measured
 }
 
-function falseOf(measured: Measured | undefined): { all: number; healthy: number } {
+function countFalsePositives(measured: RunMeasurements | undefined): {
+  all: number
+  healthy: number
+} {
   const { falseAlarms = 0, falseAtHealthy = 0 } = measured?.recorded.alarms ?? {}
   return { all: falseAlarms, healthy: falseAtHealthy }
 }
 
 /** For each seed, the seconds until half of the survivors have detected one crash. */
-function killsOf(settings: Settings): number[] {
-  return Array.from({ length: KILLS }, (_, i) => {
-    const { summary } = measure('detection', { nodes: NODES }, settings, SEED + i)
+function measureDetectionTimes(settings: Settings): number[] {
+  return Array.from({ length: CRASH_RUNS }, (_, i) => {
+    const { summary } = runScenario('detection', { nodes: NODES }, settings, SEED + i)
     return Number(summary['detectionMedianMs']) / 1000
   })
 }
 
 /** The longest process pause, in whole seconds, for which no node marks the process down. */
-function tolerablePause(settings: Settings): number {
+function findLongestToleratedPause(settings: Settings): number {
   for (let pause = 1000; pause <= 20_000; pause += 1000) {
     const once = { nodes: 30, stalled: 1, stop: pause, run: 60_000, span: pause, what: 'process' }
-    const { recorded } = measure('stall', once, settings, SEED)
+    const { recorded } = runScenario('stall', once, settings, SEED)
     if (recorded.alarms.aboutTroubled > 0) return (pause - 1000) / 1000
   }
   return 20
 }
 
-function page(): string {
+function renderReport(): string {
   const sum = (pick: (row: (typeof grid)[number]) => number): number =>
     grid.reduce((total, row) => total + pick(row), 0)
   const [plain, ours] = [sum((row) => row.plain.all), sum((row) => row.ours.all)]
-  const share = (count: number): string => `${((100 * count) / plain).toFixed(2)} %`
-  const medianOf = (values: readonly number[]): string => `${median(values).toFixed(2)} s`
-  const holds = ours <= 0.015 * plain && median(kills.ours) <= median(kills.swim)
+  const formatPercent = (count: number): string => `${((100 * count) / plain).toFixed(2)} %`
+  const formatMedian = (values: readonly number[]): string => `${median(values).toFixed(2)} s`
+  const meetsTarget = ours <= 0.015 * plain && median(kills.ours) <= median(kills.swim)
   return `# The Lifeguard grid, and what the suspicion trades
 
 <!-- Written by \`node --import tsx bench/lifeguard-grid.ts\`. -->
 
-In the simulator, seed ${SEED}: ${NODES} nodes of which C stop and go for ${SPAN / 1000} s: their sockets stand still for D ms,
+In the simulator, seed ${SEED}: ${NODES} nodes of which C stop and go for ${SPAN_MS / 1000} s: their sockets stand still for D ms,
 then move for I ms, while their timers go on (Dadgar, Phillips and Currey, "Lifeguard", DSN 2018, arXiv 1707.00788, section
 V, the interval experiment). A false positive is a verdict on one of the other nodes; in brackets those that were
 reached by nodes that were well. Plain SWIM: period 1 s, time-out 0.5 s, k = 3, suspicion 5 log10 N s. Ours: as
@@ -229,17 +239,17 @@ C: ${C.join(', ')}; D: ${D.join(', ')} ms; I: ${I.join(', ')} ms${all ? '' : ": 
 
 | C | D ms | I ms | plain SWIM | ours |
 |---|---|---|---|---|
-${(all ? summed() : grid).map((row) => `| ${row.c} | ${row.d} | ${row.i} | ${cellText(row.plain)} | ${cellText(row.ours)} |`).join('\n')}
+${(all ? sumOverIntervals() : grid).map((row) => `| ${row.c} | ${row.d} | ${row.i} | ${formatCounts(row.plain)} | ${formatCounts(row.ours)} |`).join('\n')}
 | all | | | ${plain} | ${ours} |
-| of plain SWIM's | | | | ${share(ours)} |
-| one crash of ${NODES} known to half, median of ${KILLS} | | | ${medianOf(kills.swim)} | ${medianOf(kills.ours)} |
+| of plain SWIM's | | | | ${formatPercent(ours)} |
+| one crash of ${NODES} known to half, median of ${CRASH_RUNS} | | | ${formatMedian(kills.swim)} | ${formatMedian(kills.ours)} |
 
-The bar: at most 1.5 % of plain SWIM's false positives, and a median detection no slower than its. **${holds ? 'It holds' : 'It does not hold'}.**
+The bar: at most 1.5 % of plain SWIM's false positives, and a median detection no slower than its. **${meetsTarget ? 'It holds' : 'It does not hold'}.**
 
 ## What the shortest suspicion trades
 
 The suspicion lasts at least \`suspicionFactor\` x max(1, log10 N) s; shipped are 1.4 (\`lan\`) and 2 (\`calm\`). Detection: one crash
-of ${NODES}, known to half, median of ${KILLS} seeds. Pause: the longest stand-still of a whole process, of 30, that nobody called down,
+of ${NODES}, known to half, median of ${CRASH_RUNS} seeds. Pause: the longest stand-still of a whole process, of 30, that nobody called down,
 in whole seconds. False alarms: 16 of ${NODES} with D = 8192 ms, I = 64 ms; and 50 nodes under 50 % loss for a minute.
 
 ![Detection time against the pause that is forgiven](suspicion-trade-off.svg)
@@ -251,28 +261,28 @@ ${tradeOff.map((row) => `| ${row.suspicionFactor} | ${row.detection.toFixed(2)} 
 }
 
 /** Aggregates to one row per C and D, because the full grid has hundreds of cells. */
-function summed(): (Omit<Row, 'i'> & { i: string })[] {
+function sumOverIntervals(): (Omit<Row, 'i'> & { i: string })[] {
   return C.flatMap((c) =>
     D.map((d) => {
       const rows = grid.filter((row) => row.c === c && row.d === d)
       const { plain, ours } = rows.reduce((sum, row) => ({
         ...sum,
-        plain: plus(sum.plain, row.plain),
-        ours: plus(sum.ours, row.ours),
+        plain: addCounts(sum.plain, row.plain),
+        ours: addCounts(sum.ours, row.ours),
       }))
       return { c, d, i: 'all', plain, ours }
     }),
   )
 }
 
-function plus(a: Row['plain'], b: Row['plain']): Row['plain'] {
+function addCounts(a: Row['plain'], b: Row['plain']): Row['plain'] {
   return { all: a.all + b.all, healthy: a.healthy + b.healthy }
 }
 
-function cellText({ all: every, healthy }: { all: number; healthy: number }): string {
+function formatCounts({ all: every, healthy }: { all: number; healthy: number }): string {
   return `${every} (${healthy})`
 }
 
-function say(line: string): void {
+function log(line: string): void {
   process.stderr.write(`${line}\n`)
 }

@@ -15,51 +15,51 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { promisify } from 'node:util'
 import { benchAgents } from './agents.js'
-import { isRecord, missing } from './lab.js'
-import { etcdLacks } from './requests/etcd.js'
-import { outage } from './outage.js'
+import { isRecord, findMissingPrerequisites } from './lab.js'
+import { checkEtcdPrerequisites } from './requests/etcd.js'
+import { benchMachineOutage } from './outage.js'
 import { writeReport } from './report-file.js'
-import { sealed } from './sealed.js'
-import { reportOf, type PartName, type Results } from './report.js'
+import { benchEncryption } from './sealed.js'
+import { renderBenchmarkReport, type PartName, type Results } from './report.js'
 
-const RESULTS = 'bench/results.json'
+const RESULTS_PATH = 'bench/results.json'
 
 // Every Node process would parse this certificate file at startup, which more than doubles the
 // startup time.
 delete process.env['NODE_EXTRA_CA_CERTS']
 
-const words = process.argv.slice(2)
-const mostAt = words.indexOf('--most')
-const most = mostAt < 0 ? Infinity : Number(words.splice(mostAt, 2)[1])
+const args = process.argv.slice(2)
+const maxRunsIndex = args.indexOf('--most')
+const maxRuns = maxRunsIndex < 0 ? Infinity : Number(args.splice(maxRunsIndex, 2)[1])
 const results = readResults()
-const wanted = (part: string): boolean => words.length === 0 || words.includes(part)
+const isSelected = (part: string): boolean => args.length === 0 || args.includes(part)
 
-if (words.join() !== 'report') {
+if (args.join() !== 'report') {
   execFileSync('node', ['scripts/build.mjs'], { stdio: 'inherit' })
   process.env['DIST_IS_BUILT'] = 'all'
 }
 /** The clusters of this part stay idle while the other parts are measured. */
-const rested = wanted('rested') ? await begun('rested') : undefined
-if (wanted('codec')) await own('codec')
-if (wanted('swim')) await own('swim')
-if (wanted('ring')) await own('ring')
-if (wanted('ring-balance')) await own('ring-balance')
-if (wanted('data')) await own('data')
-if (wanted('requests')) await own('requests')
-if (wanted('outage')) await machines()
-if (wanted('takeover')) await own('takeover')
-if (wanted('encryption')) await encryption()
-if (words.includes('report')) write()
+const finishRested = isSelected('rested') ? await startPart('rested') : undefined
+if (isSelected('codec')) await runPart('codec')
+if (isSelected('swim')) await runPart('swim')
+if (isSelected('ring')) await runPart('ring')
+if (isSelected('ring-balance')) await runPart('ring-balance')
+if (isSelected('data')) await runPart('data')
+if (isSelected('requests')) await runPart('requests')
+if (isSelected('outage')) await runOutage()
+if (isSelected('takeover')) await runPart('takeover')
+if (isSelected('encryption')) await runEncryption()
+if (args.includes('report')) writeResults()
 const PARTS = [
   ...['codec', 'swim', 'ring', 'ring-balance', 'data', 'requests', 'rested', 'outage'],
   ...['takeover', 'encryption', 'report'],
 ]
-const rowWords = words.filter((word) => !PARTS.includes(word))
-if (words.length === 0 || rowWords.length > 0) await agents(rowWords)
-await rested?.()
+const rowFilters = args.filter((word) => !PARTS.includes(word))
+if (args.length === 0 || rowFilters.length > 0) await runSerfComparison(rowFilters)
+await finishRested?.()
 
-async function own(part: PartName): Promise<void> {
-  const end = await begun(part)
+async function runPart(part: PartName): Promise<void> {
+  const end = await startPart(part)
   await end?.()
 }
 
@@ -69,10 +69,12 @@ async function own(part: PartName): Promise<void> {
  * @returns a function that closes the child's stdin and saves its result, or undefined if a
  *   prerequisite is missing
  */
-async function begun(part: PartName): Promise<(() => Promise<void>) | undefined> {
-  const lacks = ['requests', 'rested'].includes(part) ? await etcdLacks() : undefined
-  if (lacks !== undefined) {
-    say(lacks)
+async function startPart(part: PartName): Promise<(() => Promise<void>) | undefined> {
+  const missingTools = ['requests', 'rested'].includes(part)
+    ? await checkEtcdPrerequisites()
+    : undefined
+  if (missingTools !== undefined) {
+    log(missingTools)
     process.exitCode = 1
     return undefined
   }
@@ -95,57 +97,57 @@ async function begun(part: PartName): Promise<(() => Promise<void>) | undefined>
   return async () => {
     running.child.stdin?.end()
     const line = (await running).stdout.trim()
-    say(`${part}: ${line}`)
+    log(`${part}: ${line}`)
     results.parts[part] = { at: today(), figures: asRecord(JSON.parse(line)) }
-    write()
+    writeResults()
   }
 }
 
-async function machines(): Promise<void> {
-  const figures = await outage(Math.min(most, 3))
-  say(`outage: ${JSON.stringify(figures)}`)
+async function runOutage(): Promise<void> {
+  const figures = await benchMachineOutage(Math.min(maxRuns, 3))
+  log(`outage: ${JSON.stringify(figures)}`)
   results.parts.outage = { at: today(), figures }
-  write()
+  writeResults()
 }
 
-async function encryption(): Promise<void> {
-  if (await lacksLab()) return
-  const figures = await sealed(Math.min(most, 3))
-  say(`encryption: ${JSON.stringify(figures)}`)
+async function runEncryption(): Promise<void> {
+  if (await reportMissingLab()) return
+  const figures = await benchEncryption(Math.min(maxRuns, 3))
+  log(`encryption: ${JSON.stringify(figures)}`)
   results.parts.encryption = { at: today(), figures }
-  write()
+  writeResults()
 }
 
-async function agents(only: readonly string[]): Promise<void> {
-  if (await lacksLab()) return
-  for await (const figures of benchAgents(only, most, say)) {
+async function runSerfComparison(only: readonly string[]): Promise<void> {
+  if (await reportMissingLab()) return
+  for await (const figures of benchAgents(only, maxRuns, log)) {
     results.rows[figures.name] = { ...figures, at: today() }
-    write()
+    writeResults()
   }
 }
 
 /**
  * Prints the lab's missing prerequisites and sets the exit code. Returns true if any is missing.
  */
-async function lacksLab(): Promise<boolean> {
-  const lacks = await missing()
-  if (lacks.length === 0) return false
-  say(`The comparison with serf needs:\n${lacks.map((lack) => `  ${lack}`).join('\n')}`)
+async function reportMissingLab(): Promise<boolean> {
+  const missingTools = await findMissingPrerequisites()
+  if (missingTools.length === 0) return false
+  log(`The comparison with serf needs:\n${missingTools.map((lack) => `  ${lack}`).join('\n')}`)
   process.exitCode = 1
   return true
 }
 
-function write(): void {
-  if (words.join() !== 'report')
+function writeResults(): void {
+  if (args.join() !== 'report')
     results.machine = `${cpus().length} x ${cpus()[0]?.model ?? 'unknown processor'}, Node ${process.version}`
-  writeFileSync(RESULTS, `${JSON.stringify(results, null, 2)}\n`)
-  writeReport('benchmark-report.md', reportOf(results))
+  writeFileSync(RESULTS_PATH, `${JSON.stringify(results, null, 2)}\n`)
+  writeReport('benchmark-report.md', renderBenchmarkReport(results))
 }
 
 function readResults(): Results {
   const empty: Results = { machine: '', parts: {}, rows: {} }
   try {
-    const read: unknown = JSON.parse(readFileSync(RESULTS, 'utf8'))
+    const read: unknown = JSON.parse(readFileSync(RESULTS_PATH, 'utf8'))
     return isResults(read) ? read : empty
   } catch {
     return empty
@@ -166,6 +168,6 @@ function today(): string {
   return new Date().toISOString().slice(0, 10)
 }
 
-function say(line: string): void {
+function log(line: string): void {
   process.stderr.write(`${line}\n`)
 }

@@ -9,7 +9,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { buildCommand, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
-import { done } from './clients.js'
+import { runCommandOrThrow } from './clients.js'
 
 const { values } = parseArgs({
   options: {
@@ -20,9 +20,9 @@ const { values } = parseArgs({
   },
 })
 const [rows, after] = [Number(values.rows), Number(values.after)]
-const BEFORE = Math.floor(rows / 5)
+const ROWS_BEFORE_KILL = Math.floor(rows / 5)
 
-async function put(url: string, from: number, to: number): Promise<void> {
+async function putRows(url: string, from: number, to: number): Promise<void> {
   for (let row = from; row < to; row++) {
     const response = await fetch(`${url}/v1/kv/shop/row${row}?level=QUORUM`, {
       method: 'PUT',
@@ -33,7 +33,7 @@ async function put(url: string, from: number, to: number): Promise<void> {
   }
 }
 
-async function held(url: string): Promise<number> {
+async function countStoredRows(url: string): Promise<number> {
   let count = 0
   for (let row = 0; row < rows; row++) {
     const response = await fetch(`${url}/v1/kv/shop/row${row}?level=ONE`)
@@ -44,28 +44,28 @@ async function held(url: string): Promise<number> {
 
 /** Kills the agent without a graceful shutdown. */
 async function kill(cluster: LiveCluster, name: string): Promise<void> {
-  await done(cluster, 'local', 'kill', name)
+  await runCommandOrThrow(cluster, 'local', 'kill', name)
 }
 
-async function run(): Promise<number> {
+async function measureOnce(): Promise<number> {
   const cluster = new LiveCluster()
   if (values.program !== undefined) cluster.program = values.program
   try {
     const base = String(await freeBasePort())
     const up = ['local', 'up', '-n', '3', '--expect', '3', '--base-port', base, '--detach']
-    await done(cluster, ...up, '--', '--kv', '--data-reserve', '1')
-    await done(cluster, 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
+    await runCommandOrThrow(cluster, ...up, '--', '--kv', '--data-reserve', '1')
+    await runCommandOrThrow(cluster, 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
     const url = cluster.url('n1')
     while ((await fetch(`${url}/v1/kv/shop/row0`)).status === 404) await sleep(50)
-    await put(url, 0, BEFORE)
-    const writing = put(url, BEFORE, rows)
+    await putRows(url, 0, ROWS_BEFORE_KILL)
+    const writing = putRows(url, ROWS_BEFORE_KILL, rows)
     await kill(cluster, 'n3')
     await writing
     const restart = cluster.start('local', 'restart', 'n3')
     await once(restart, 'exit')
     await sleep(after * 1000)
     for (const name of ['n1', 'n2']) await kill(cluster, name)
-    return await held(cluster.url('n3'))
+    return await countStoredRows(cluster.url('n3'))
   } finally {
     await cluster.close()
   }
@@ -73,7 +73,7 @@ async function run(): Promise<number> {
 
 if (values.program === undefined) await buildCommand()
 for (let i = 0; i < Number(values.runs); i++) {
-  const count = await run()
+  const count = await measureOnce()
   console.log(`${count} of ${rows} rows, ${after} s after its return`)
   if (count < rows) process.exitCode = 1
 }

@@ -12,20 +12,20 @@
 import type { ChildProcess } from 'node:child_process'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { buildCommand, ending, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
-import { until } from '../test/cli/proof/course.js'
-import { builtFrom } from './released.js'
+import { buildCommand, waitForExit, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
+import { until } from '../test/cli/proof/topology-steps.js'
+import { buildCommit } from './released.js'
 
 const { values } = parseArgs({
   options: { released: { type: 'string' }, 'base-port': { type: 'string' } },
 })
-const RELEASED = 'da68b56'
-const PATIENCE = 60_000
+const RELEASED_COMMIT = 'da68b56'
+const COMMAND_TIMEOUT_MS = 60_000
 const NAMES = ['n1', 'n2', 'n3'] as const
 type Name = (typeof NAMES)[number]
 
 /** The fields of the ring record that this test checks. */
-interface Told {
+interface ObservedRecord {
   readonly epoch: number
   readonly digest: string
   readonly features: number
@@ -35,21 +35,28 @@ interface Told {
 }
 
 await buildCommand()
-const cluster = new LiveCluster(PATIENCE)
+const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
 const builds = {
-  old: resolve(values.released ?? builtFrom(RELEASED, join(cluster.folder, 'released'))),
+  old: resolve(values.released ?? buildCommit(RELEASED_COMMIT, join(cluster.folder, 'released'))),
   new: cluster.program,
 }
 const port = Number(values['base-port'] ?? (await freeBasePort()))
 const agents = new Map<Name, ChildProcess>()
 
-const gossipAt = (name: Name): string => `127.0.0.1:${port + NAMES.indexOf(name)}`
-const apiAt = (name: Name): string => `127.0.0.1:${port + 5 + NAMES.indexOf(name)}`
+const gossipAddress = (name: Name): string => `127.0.0.1:${port + NAMES.indexOf(name)}`
+const apiAddress = (name: Name): string => `127.0.0.1:${port + 5 + NAMES.indexOf(name)}`
 
 function start(name: Name, build: keyof typeof builds): ChildProcess {
   cluster.program = builds[build]
-  const places = ['--bind', gossipAt(name), '--api', apiAt(name), '--data-dir', name]
-  const seeds = NAMES.filter((other) => other !== name).map(gossipAt)
+  const locationFlags = [
+    '--bind',
+    gossipAddress(name),
+    '--api',
+    apiAddress(name),
+    '--data-dir',
+    name,
+  ]
+  const seeds = NAMES.filter((other) => other !== name).map(gossipAddress)
   const rest = [
     '--kv',
     '--cluster',
@@ -59,12 +66,12 @@ function start(name: Name, build: keyof typeof builds): ChildProcess {
     '--expect',
     String(NAMES.length),
   ]
-  const child = cluster.start('agent', '--name', name, ...places, ...rest)
+  const child = cluster.start('agent', '--name', name, ...locationFlags, ...rest)
   agents.set(name, child)
   return child
 }
 
-async function exchange(name: Name): Promise<void> {
+async function upgradeAgent(name: Name): Promise<void> {
   await stop(name)
   start(name, 'new')
 }
@@ -72,22 +79,22 @@ async function exchange(name: Name): Promise<void> {
 async function stop(name: Name): Promise<void> {
   const child = agents.get(name)
   if (child === undefined) return
-  const ended = ending(child)
+  const ended = waitForExit(child)
   child.kill('SIGTERM')
   await ended
   agents.delete(name)
 }
 
 /** Fetches an agent's current ring record, or undefined if it has none yet. */
-async function toldBy(name: Name): Promise<Told | undefined> {
+async function fetchRingRecord(name: Name): Promise<ObservedRecord | undefined> {
   const stop = new AbortController()
   try {
-    const response = await fetch(`http://${apiAt(name)}/v1/watch`, { signal: stop.signal })
+    const response = await fetch(`http://${apiAddress(name)}/v1/watch`, { signal: stop.signal })
     let text = ''
-    for await (const piece of response.body ?? []) {
-      text += Buffer.from(piece).toString()
+    for await (const chunk of response.body ?? []) {
+      text += Buffer.from(chunk).toString()
       const [, data] = /^data: (.*)\n/m.exec(text) ?? []
-      if (data !== undefined) return JSON.parse(data) as Told
+      if (data !== undefined) return JSON.parse(data) as ObservedRecord
     }
   } catch {
     // The agent is starting or has no ring yet.
@@ -97,12 +104,17 @@ async function toldBy(name: Name): Promise<Told | undefined> {
   return undefined
 }
 
-/** Waits until all agents have the same ring record and it satisfies `holds`. */
-async function agreed(what: string, holds: (told: Told) => boolean): Promise<void> {
+/** Waits until all agents have the same ring record and it satisfies `predicate`. */
+async function waitForAgreement(
+  what: string,
+  predicate: (record: ObservedRecord) => boolean,
+): Promise<void> {
   await until(what, async () => {
-    const all = await Promise.all(NAMES.map(toldBy))
+    const all = await Promise.all(NAMES.map(fetchRingRecord))
     const [first] = all
-    return first !== undefined && holds(first) && all.every((each) => each?.digest === first.digest)
+    return (
+      first !== undefined && predicate(first) && all.every((each) => each?.digest === first.digest)
+    )
   })
   console.log(what)
 }
@@ -111,28 +123,28 @@ async function agreed(what: string, holds: (told: Told) => boolean): Promise<voi
  * Runs this build's CLI against one agent.
  * @returns the error output, or undefined on success
  */
-async function ask(name: Name, ...words: readonly string[]): Promise<string | undefined> {
+async function runCommand(name: Name, ...args: readonly string[]): Promise<string | undefined> {
   cluster.program = builds.new
-  const { code, err } = await cluster.murmur(...words, '--api', apiAt(name))
+  const { code, err } = await cluster.murmur(...args, '--api', apiAddress(name))
   return code === 0 ? undefined : err.trim()
 }
 
-async function refuses(name: Name, why: RegExp, ...words: readonly string[]): Promise<void> {
-  const said = await ask(name, ...words)
-  if (said === undefined || !why.test(said))
-    throw new Error(`${words.join(' ')} at ${name}: ${said ?? 'accepted'}`)
-  console.log(`${words.join(' ')} at ${name}: ${said}`)
+async function expectRejected(name: Name, why: RegExp, ...args: readonly string[]): Promise<void> {
+  const output = await runCommand(name, ...args)
+  if (output === undefined || !why.test(output))
+    throw new Error(`${args.join(' ')} at ${name}: ${output ?? 'accepted'}`)
+  console.log(`${args.join(' ')} at ${name}: ${output}`)
 }
 
-async function accepts(name: Name, ...words: readonly string[]): Promise<void> {
-  const said = await ask(name, ...words)
-  if (said !== undefined) throw new Error(`${words.join(' ')} at ${name}: ${said}`)
+async function expectAccepted(name: Name, ...args: readonly string[]): Promise<void> {
+  const output = await runCommand(name, ...args)
+  if (output !== undefined) throw new Error(`${args.join(' ')} at ${name}: ${output}`)
 }
 
 /** Total number of tombstones that the agents have purged since they started. */
-async function forgotten(): Promise<number> {
+async function countPurgedTombstones(): Promise<number> {
   const texts = await Promise.all(
-    NAMES.map(async (name) => (await fetch(`http://${apiAt(name)}/metrics`)).text()),
+    NAMES.map(async (name) => (await fetch(`http://${apiAddress(name)}/metrics`)).text()),
   )
   const pattern = /^murmur_marks_forgotten_total (\d+)$/m
   return texts.reduce((sum, text) => sum + Number(pattern.exec(text)?.[1] ?? 0), 0)
@@ -142,70 +154,78 @@ async function forgotten(): Promise<number> {
 async function readAll(): Promise<void> {
   for (const name of NAMES)
     for (let i = 0; i < ROWS; i++) {
-      const answer = await fetch(`http://${apiAt(name)}/v1/kv/shop/k${i}?level=ALL`)
+      const answer = await fetch(`http://${apiAddress(name)}/v1/kv/shop/k${i}?level=ALL`)
       const { found } = (await answer.json()) as { readonly found?: boolean }
-      if (found !== i >= DELETED)
+      if (found !== i >= DELETED_ROWS)
         throw new Error(`${name} says of k${i}: found is ${String(found)}`)
     }
 }
 
-const understood = ({ members }: Told): string => members.map(({ features }) => features).join('')
+const formatFeatureLevels = ({ members }: ObservedRecord): string =>
+  members.map(({ features }) => features).join('')
 const ROWS = 20
-const DELETED = 5
-const OWN = ['config', 'set', 'app.schema', '7'] as const
+const DELETED_ROWS = 5
+const SET_CUSTOM_SETTING = ['config', 'set', 'app.schema', '7'] as const
 
 try {
   start('n1', 'new')
   start('n2', 'old')
   start('n3', 'old')
-  await agreed('bootstrapped by both builds at feature level 1', ({ features }) => features === 1)
-  await accepts('n1', 'config', 'set', 'autoReplaceAfter', '1800')
-  await agreed(
+  await waitForAgreement(
+    'bootstrapped by both builds at feature level 1',
+    ({ features }) => features === 1,
+  )
+  await expectAccepted('n1', 'config', 'set', 'autoReplaceAfter', '1800')
+  await waitForAgreement(
     'both builds apply a change from a new agent',
     ({ config }) => config['autoReplaceAfter'] === '1800',
   )
-  await accepts('n2', 'config', 'reset', 'autoReplaceAfter')
-  await agreed(
+  await expectAccepted('n2', 'config', 'reset', 'autoReplaceAfter')
+  await waitForAgreement(
     'both builds apply a change from an old agent',
     ({ config }) => Object.keys(config).length === 0,
   )
-  await accepts('n2', 'keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
-  for (let i = 0; i < ROWS; i++) await accepts('n2', 'kv', 'put', 'shop', `k${i}`, 'value')
-  for (let i = 0; i < DELETED; i++) await accepts('n3', 'kv', 'delete', 'shop', `k${i}`)
-  await refuses('n1', /needs feature level 2.*murmur config upgrade/s, ...OWN)
-  await refuses('n1', /up to 1, not 2/, 'config', 'upgrade')
+  await expectAccepted('n2', 'keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
+  for (let i = 0; i < ROWS; i++) await expectAccepted('n2', 'kv', 'put', 'shop', `k${i}`, 'value')
+  for (let i = 0; i < DELETED_ROWS; i++) await expectAccepted('n3', 'kv', 'delete', 'shop', `k${i}`)
+  await expectRejected('n1', /needs feature level 2.*murmur config upgrade/s, ...SET_CUSTOM_SETTING)
+  await expectRejected('n1', /up to 1, not 2/, 'config', 'upgrade')
   for (const name of ['n2', 'n3'] as const) {
-    await exchange(name)
-    await agreed(`${name} is exchanged, and says so`, (told) =>
-      told.members.some((member) => member.name === name && member.features === 2),
+    await upgradeAgent(name)
+    await waitForAgreement(`${name} is exchanged, and says so`, (record) =>
+      record.members.some((member) => member.name === name && member.features === 2),
     )
-    await refuses('n1', /needs feature level 2/, ...OWN)
+    await expectRejected('n1', /needs feature level 2/, ...SET_CUSTOM_SETTING)
   }
-  await agreed('all agents support level 2, which is not enabled yet', (told) => {
-    return understood(told) === '222' && told.features === 1 && told.locks === null
+  await waitForAgreement('all agents support level 2, which is not enabled yet', (record) => {
+    return formatFeatureLevels(record) === '222' && record.features === 1 && record.locks === null
   })
   await readAll()
-  if ((await forgotten()) > 0)
+  if ((await countPurgedTombstones()) > 0)
     throw new Error('tombstones were purged while an older version could still rejoin')
-  await accepts('n3', 'config', 'upgrade')
-  await agreed('the level rises, and the locks have voters', ({ features, locks }) => {
+  await expectAccepted('n3', 'config', 'upgrade')
+  await waitForAgreement('the level rises, and the locks have voters', ({ features, locks }) => {
     return features === 2 && locks?.voters.length === 3 && locks.before.length === 0
   })
-  await accepts('n2', ...OWN)
-  await agreed('custom settings are accepted', ({ config }) => config['app.schema'] === '7')
+  await expectAccepted('n2', ...SET_CUSTOM_SETTING)
+  await waitForAgreement(
+    'custom settings are accepted',
+    ({ config }) => config['app.schema'] === '7',
+  )
   await until('all tombstones are purged', async () => {
-    await accepts('n1', 'repair', 'now')
-    return (await forgotten()) === DELETED * NAMES.length
+    await expectAccepted('n1', 'repair', 'now')
+    return (await countPurgedTombstones()) === DELETED_ROWS * NAMES.length
   })
   await readAll()
   console.log('all tombstones are purged, and no deleted row reappeared')
   await stop('n3')
-  const { code, out, err } = await ending(start('n3', 'old'))
-  const said = `${out}${err}`.trim().split('\n').at(-1) ?? ''
-  if (code === 0 || !said.includes('data.newer')) throw new Error(`an old program says: ${said}`)
-  console.log(`an old program is refused: ${said}`)
+  const { code, out, err } = await waitForExit(start('n3', 'old'))
+  const output = `${out}${err}`.trim().split('\n').at(-1) ?? ''
+  if (code === 0 || !output.includes('data.newer'))
+    throw new Error(`an old program says: ${output}`)
+  console.log(`an old program is refused: ${output}`)
   start('n3', 'new')
-  await agreed(
+  await waitForAgreement(
     'the data directory is intact after the rejected downgrade',
     ({ features }) => features === 2,
   )

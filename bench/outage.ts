@@ -10,16 +10,16 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { builtFrom } from './released.js'
+import { buildCommit } from './released.js'
 
-const RELEASED = 'da68b56'
+const RELEASED_COMMIT = 'da68b56'
 const AGENTS = 30
 /** Machines disconnected from each cluster, one at a time. */
-const VICTIMS = 6
-const REST = 15_000
-const LIMIT = 180_000
+const FAILURES_PER_CLUSTER = 6
+const WARMUP_MS = 15_000
+const TIMEOUT_MS = 180_000
 
-interface Said {
+interface LoggedEvent {
   readonly at: number
   readonly by: number
   readonly event: string
@@ -42,21 +42,22 @@ export type OutageFigures = Readonly<Record<Build, readonly number[]>> & {
 }
 
 /** @param rounds the number of clusters to measure per build */
-export async function outage(rounds: number): Promise<OutageFigures> {
+export async function benchMachineOutage(rounds: number): Promise<OutageFigures> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-outage-'))
-  const took: Record<Build, number[]> = { ours: [], released: [] }
+  const durations: Record<Build, number[]> = { ours: [], released: [] }
   const alarms: Record<Build, number> = { ours: 0, released: 0 }
   try {
     const commands: Record<Build, string> = {
       ours: resolve('dist/murmur.js'),
-      released: builtFrom(RELEASED, join(folder, 'released')),
+      released: buildCommit(RELEASED_COMMIT, join(folder, 'released')),
     }
     for (let round = 1; round <= rounds; round++)
       for (const build of ['released', 'ours'] as const) {
         const cluster = new Cluster(commands[build], join(folder, `${build}-${round}`))
         try {
-          await cluster.form()
-          for (let i = 0; i < VICTIMS; i++) took[build].push(await cluster.lose())
+          await cluster.startAll()
+          for (let i = 0; i < FAILURES_PER_CLUSTER; i++)
+            durations[build].push(await cluster.disconnectLastAgent())
           alarms[build] += cluster.alarms
         } finally {
           await cluster.close()
@@ -65,56 +66,56 @@ export async function outage(rounds: number): Promise<OutageFigures> {
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
-  return { ...took, alarms }
+  return { ...durations, alarms }
 }
 
 class Cluster {
   alarms = 0
   private readonly command: string
   private readonly folder: string
-  private readonly net = `murmur-outage-${process.pid}`
+  private readonly bridgeNamespace = `murmur-outage-${process.pid}`
   /** Bounded by `AGENTS`. */
   private agents: Agent[] = []
   /** One network namespace per agent; bounded by `AGENTS`. */
-  private readonly spaces: string[] = []
+  private readonly namespaces: string[] = []
   /** Membership events logged by all agents; bounded by the length of the run. */
-  private readonly said: Said[] = []
+  private readonly events: LoggedEvent[] = []
 
   constructor(command: string, folder: string) {
     this.command = command
     this.folder = folder
     mkdirSync(folder)
-    ip('netns', 'add', this.net)
-    ip('-n', this.net, 'link', 'add', 'bridge', 'type', 'bridge')
-    ip('-n', this.net, 'link', 'set', 'bridge', 'up')
+    ip('netns', 'add', this.bridgeNamespace)
+    ip('-n', this.bridgeNamespace, 'link', 'add', 'bridge', 'type', 'bridge')
+    ip('-n', this.bridgeNamespace, 'link', 'set', 'bridge', 'up')
   }
 
-  async form(): Promise<void> {
+  async startAll(): Promise<void> {
     this.start(1)
-    await this.until(() => this.said.length > 0)
+    await this.until(() => this.events.length > 0)
     for (let index = 2; index <= AGENTS; index++) this.start(index)
-    const ups = (): number => new Set(this.tellers('member.up')).size
+    const ups = (): number => new Set(this.listObserverPairs('member.up')).size
     await this.until(() => ups() === AGENTS * AGENTS)
-    await sleep(REST)
+    await sleep(WARMUP_MS)
   }
 
   /** @returns the seconds until the last survivor marked the disconnected agent down */
-  async lose(): Promise<number> {
+  async disconnectLastAgent(): Promise<number> {
     const victim = this.agents.pop()
     if (victim === undefined) throw new Error('no agent is left')
-    const [since, before] = [performance.now(), this.said.length]
-    ip('-n', this.net, 'link', 'set', `to${victim.index}`, 'down')
-    const heard = (): Said[] =>
-      this.said
+    const [since, before] = [performance.now(), this.events.length]
+    ip('-n', this.bridgeNamespace, 'link', 'set', `to${victim.index}`, 'down')
+    const downEvents = (): LoggedEvent[] =>
+      this.events
         .slice(before)
         .filter(({ by, event }) => event === 'member.down' && by !== victim.index)
     const name = `n${victim.index}`
-    const knowing = (): Said[] => heard().filter(({ node }) => node === name)
-    await this.until(() => knowing().length >= this.agents.length)
+    const detections = (): LoggedEvent[] => downEvents().filter(({ node }) => node === name)
+    await this.until(() => detections().length >= this.agents.length)
     victim.process.kill('SIGKILL')
     await sleep(3000)
-    this.alarms += heard().filter(({ node }) => node !== name).length
-    return (Math.max(...knowing().map(({ at }) => at)) - since) / 1000
+    this.alarms += downEvents().filter(({ node }) => node !== name).length
+    return (Math.max(...detections().map(({ at }) => at)) - since) / 1000
   }
 
   async close(): Promise<void> {
@@ -122,49 +123,52 @@ class Cluster {
     const ends = live.map(({ process: agent }) => once(agent, 'exit'))
     for (const { process: agent } of live) agent.kill('SIGKILL')
     await Promise.all(ends)
-    for (const space of [...this.spaces, this.net]) ip('netns', 'del', space)
+    for (const namespace of [...this.namespaces, this.bridgeNamespace])
+      ip('netns', 'del', namespace)
   }
 
   /** Creates a network namespace and connects it to the bridge with a veth pair. */
-  private plug(index: number, address: string): string {
-    const space = `${this.net}-${index}`
-    ip('netns', 'add', space)
-    this.spaces.push(space)
-    const cable = ['type', 'veth', 'peer', 'name', 'eth0', 'netns', space]
-    ip('-n', this.net, 'link', 'add', `to${index}`, ...cable)
-    ip('-n', this.net, 'link', 'set', `to${index}`, 'master', 'bridge', 'up')
-    ip('-n', space, 'addr', 'add', `${address}/24`, 'dev', 'eth0')
-    for (const card of ['lo', 'eth0']) ip('-n', space, 'link', 'set', card, 'up')
-    return space
+  private createNamespace(index: number, address: string): string {
+    const namespace = `${this.bridgeNamespace}-${index}`
+    ip('netns', 'add', namespace)
+    this.namespaces.push(namespace)
+    const vethArgs = ['type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace]
+    ip('-n', this.bridgeNamespace, 'link', 'add', `to${index}`, ...vethArgs)
+    ip('-n', this.bridgeNamespace, 'link', 'set', `to${index}`, 'master', 'bridge', 'up')
+    ip('-n', namespace, 'addr', 'add', `${address}/24`, 'dev', 'eth0')
+    for (const card of ['lo', 'eth0']) ip('-n', namespace, 'link', 'set', card, 'up')
+    return namespace
   }
 
   private start(index: number): void {
     const address = `10.99.0.${index}`
-    const space = this.plug(index, address)
+    const namespace = this.createNamespace(index, address)
     const seeds = index === 1 ? [] : ['--seeds', '10.99.0.1:7946']
-    const own = ['--name', `n${index}`, '--bind', `${address}:7946`, '--api', 'off']
+    const identityFlags = ['--name', `n${index}`, '--bind', `${address}:7946`, '--api', 'off']
     const rest = ['--data-dir', join(this.folder, `n${index}`), '--log-format', 'json', ...seeds]
-    const argv = [`--net=/run/netns/${space}`, process.execPath, this.command, 'agent']
-    const agent = spawn('nsenter', [...argv, ...own, ...rest], {
+    const argv = [`--net=/run/netns/${namespace}`, process.execPath, this.command, 'agent']
+    const agent = spawn('nsenter', [...argv, ...identityFlags, ...rest], {
       stdio: ['ignore', 'pipe', 'ignore'],
     })
     createInterface({ input: agent.stdout }).on('line', (line) => {
-      const said: unknown = line.startsWith('{') ? JSON.parse(line) : undefined
-      if (!isSaying(said)) return
-      this.said.push({ at: performance.now(), by: index, event: said.event, node: said.node })
+      const logged: unknown = line.startsWith('{') ? JSON.parse(line) : undefined
+      if (!isMemberEvent(logged)) return
+      this.events.push({ at: performance.now(), by: index, event: logged.event, node: logged.node })
     })
     this.agents.push({ index, process: agent })
   }
 
   /** Returns "observer subject" for each logged event of this type. */
-  private tellers(event: string): string[] {
-    return this.said.filter((said) => said.event === event).map(({ by, node }) => `${by} ${node}`)
+  private listObserverPairs(event: string): string[] {
+    return this.events
+      .filter((logged) => logged.event === event)
+      .map(({ by, node }) => `${by} ${node}`)
   }
 
-  private async until(holds: () => boolean): Promise<void> {
-    const end = performance.now() + LIMIT
-    while (!holds()) {
-      if (performance.now() > end) throw new Error(`not within ${LIMIT / 1000} s`)
+  private async until(condition: () => boolean): Promise<void> {
+    const end = performance.now() + TIMEOUT_MS
+    while (!condition()) {
+      if (performance.now() > end) throw new Error(`not within ${TIMEOUT_MS / 1000} s`)
       await sleep(50)
     }
   }
@@ -174,7 +178,7 @@ function ip(...args: readonly string[]): void {
   execFileSync('ip', args)
 }
 
-function isSaying(value: unknown): value is { readonly event: string; readonly node: string } {
+function isMemberEvent(value: unknown): value is { readonly event: string; readonly node: string } {
   if (typeof value !== 'object' || value === null) return false
   return 'event' in value && 'node' in value && String(value.event).startsWith('member.')
 }

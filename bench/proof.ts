@@ -9,8 +9,12 @@
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildCommand, LiveCluster } from '../test/cli/live-cluster.js'
-import { stepNames } from '../test/cli/proof/course.js'
-import { prove, type Proof, type Told } from '../test/cli/proof/prove.js'
+import { stepNames } from '../test/cli/proof/topology-steps.js'
+import {
+  runConsistencyCheck,
+  type ConsistencyReport,
+  type StepTiming,
+} from '../test/cli/proof/consistency-run.js'
 
 const { values } = parseArgs({
   options: {
@@ -27,24 +31,24 @@ const { values } = parseArgs({
 })
 
 /** Generous, because one command may move all rows. */
-const PATIENCE = 3_600_000
-const TOLD = 20
+const COMMAND_TIMEOUT_MS = 3_600_000
+const MAX_PRINTED_VIOLATIONS = 20
 
-function say({ what, seconds }: Told): void {
+function printStep({ what, seconds }: StepTiming): void {
   console.log(`${seconds.toFixed(1).padStart(7)} s  ${what}`)
 }
 
-function sum({ counts, refused, wrong }: Proof): void {
+function printSummary({ counts, refused, wrong }: ConsistencyReport): void {
   for (const [name, count] of Object.entries(counts))
     console.log(`${String(count).padStart(9)}  ${name}`)
   for (const [code, times] of refused) console.log(`${String(times).padStart(9)}  ${code}`)
-  for (const each of wrong.slice(0, TOLD)) console.log(`WRONG: ${each}`)
+  for (const each of wrong.slice(0, MAX_PRINTED_VIOLATIONS)) console.log(`WRONG: ${each}`)
   console.log(wrong.length === 0 ? 'Nothing lost, stale or out of place.' : `${wrong.length} wrong`)
 }
 
 await buildCommand()
-const cluster = new LiveCluster(PATIENCE)
-const proof = await prove(
+const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
+const proof = await runConsistencyCheck(
   cluster,
   {
     agents: Number(values.agents),
@@ -57,7 +61,7 @@ const proof = await prove(
     flags: ['--copy-rate', values['copy-rate']],
     ...(values.storage !== undefined && { engine: resolve(values.storage) }),
   },
-  say,
+  printStep,
 ).finally(() => cluster.close())
-sum(proof)
+printSummary(proof)
 process.exitCode = proof.wrong.length === 0 ? 0 : 1

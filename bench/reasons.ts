@@ -58,7 +58,7 @@ const REASONS: readonly Reason[] = [
 ]
 
 /** Lists each report row marked `**no**`, with the reason why it missed its target. */
-export function missedLines(lines: readonly string[]): string[] {
+export function renderMissedTargets(lines: readonly string[]): string[] {
   const missed = lines.filter((line) => line.startsWith('|') && line.includes('| **no** |'))
   if (missed.length === 0) return []
   const names = missed.map((line) => line.split(' | ')[0]?.slice(2) ?? line)

@@ -6,45 +6,45 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { configurationOf, runAgent } from '../dist/index.js'
 
 const [name, bind, seeds] = process.argv.slice(2)
-const PARTS = 16
-const TICK = 100
+const SHARD_COUNT = 16
+const TICK_MS = 100
 /** Delay between two requests for the same key. */
-const PAUSE = 50
+const REQUEST_INTERVAL_MS = 50
 
 /** @param {string} what @param {number} [of] */
-const say = (what, of = 0) => process.send?.({ what, of, at: Date.now() })
+const report = (what, of = 0) => process.send?.({ what, of, at: Date.now() })
 
 const agent = await runAgent(
   configurationOf({ name, bind, seeds, ephemeral: true, expect: 3, api: 'off' }),
 )
 void agent.lead('timer', async ({ signal, token }) => {
-  say('lead', token)
+  report('lead', token)
   while (!signal.aborted) {
-    say('tick', token)
-    await sleep(TICK, undefined, { signal }).catch(() => undefined)
+    report('tick', token)
+    await sleep(TICK_MS, undefined, { signal }).catch(() => undefined)
   }
-  say('rest', token)
+  report('rest', token)
 })
 const share = await agent.share('users', {
-  parts: PARTS,
-  start: (part) => say('start', part),
-  stop: (part) => say('stop', part),
+  parts: SHARD_COUNT,
+  start: (part) => report('start', part),
+  stop: (part) => report('stop', part),
   answer: (_part, _key, question) => question,
 })
 await agent.joined
-say('in')
+report('in')
 await Promise.all(
-  Array.from({ length: PARTS }, async (_, key) => {
+  Array.from({ length: SHARD_COUNT }, async (_, key) => {
     while (!process.exitCode) {
-      const asked = Date.now()
+      const sentAt = Date.now()
       try {
         await share.ask(`user ${key}`, Buffer.from('?'), { repeatable: true })
-        say('answered', Date.now() - asked)
+        report('answered', Date.now() - sentAt)
       } catch (error) {
         if (error.code === 'share.closed') return
-        say(`failed ${error.code}`, Date.now() - asked)
+        report(`failed ${error.code}`, Date.now() - sentAt)
       }
-      await sleep(PAUSE)
+      await sleep(REQUEST_INTERVAL_MS)
     }
   }),
 )

@@ -21,24 +21,24 @@ const load = createRequire(join(REDLOCK, 'index.js'))
 const ioredis = load('ioredis') as { default: new (url: string) => Redis }
 const redlocks = load('redlock') as { default: new (clients: Redis[]) => Redlock }
 /** The lease used in Redlock's examples. All other options are the library's defaults. */
-const LEASE = 5000
-const TICK = 100
+const LEASE_MS = 5000
+const TICK_MS = 100
 
-const say = (what: string): unknown => process.send?.({ what, of: 0, at: Date.now() })
+const report = (what: string): unknown => process.send?.({ what, of: 0, at: Date.now() })
 
 const redis = new ioredis.default(REDIS_URL)
 const redlock = new redlocks.default([redis])
 await redis.ping()
-say('in')
+report('in')
 for (;;)
   try {
-    await redlock.using(['timer'], LEASE, async (signal) => {
-      say('lead')
+    await redlock.using(['timer'], LEASE_MS, async (signal) => {
+      report('lead')
       while (!signal.aborted) {
-        say('tick')
-        await sleep(TICK)
+        report('tick')
+        await sleep(TICK_MS)
       }
-      say('rest')
+      report('rest')
     })
   } catch (error) {
     // An ExecutionError means that another instance held the lock through all retries; try again.

@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 
 const root = new URL('..', import.meta.url).pathname
-const BUILD =
+const BUILD_SCRIPT =
   "import('./scripts/build.mjs').then(async ({ build }) => " +
   'process.exit((await build({ library: false })) ? 0 : 1))'
 
@@ -13,7 +13,7 @@ const BUILD =
  * @returns the path of the built CLI
  * @throws {Error} if the commit is not in the local history
  */
-export function builtFrom(commit: string, folder: string): string {
+export function buildCommit(commit: string, folder: string): string {
   mkdirSync(folder)
   const archive = join(folder, 'sources.tar')
   try {
@@ -24,6 +24,6 @@ export function builtFrom(commit: string, folder: string): string {
   }
   execFileSync('tar', ['xf', archive, '-C', folder])
   execFileSync('npm', ['ci', '--no-audit', '--no-fund'], { cwd: folder, stdio: 'ignore' })
-  execFileSync(process.execPath, ['-e', BUILD], { cwd: folder })
+  execFileSync(process.execPath, ['-e', BUILD_SCRIPT], { cwd: folder })
   return join(folder, 'dist/murmur.js')
 }

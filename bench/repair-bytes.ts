@@ -20,7 +20,7 @@ import type { Agent } from '../src/agent/running-agent.js'
 import { assertDefined } from '../src/base/assert.js'
 import { encodeRowEntry } from '../src/rows/row.js'
 import { until } from '../test/until.js'
-import { keyOf } from './clients.js'
+import { rowKey } from './clients.js'
 
 const { values } = parseArgs({
   options: {
@@ -31,19 +31,19 @@ const { values } = parseArgs({
 })
 const [rows, bytes] = [Number(values.rows), Number(values.bytes)]
 /** Every Nth row differs between the replicas. */
-const STEP = Math.round(1 / Number(values.changed))
-const BATCH = 20_000
+const CHANGED_ROW_STEP = Math.round(1 / Number(values.changed))
+const WRITE_BATCH_ROWS = 20_000
 /** Repair counts as finished after this long without a new round. */
-const CALM = 15_000
+const IDLE_MS = 15_000
 const NAMES = ['n1', 'n2', 'n3']
 
 const base = await mkdtemp(join(tmpdir(), 'murmur-bytes-'))
 const agents = new Map<string, Agent>()
 
 async function start(name: string): Promise<void> {
-  const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
+  const options = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(base, name) }
   const seeds = [...agents.values()].slice(0, 1).map(({ address }) => address)
-  const agent = await runAgent(configurationOf({ ...own, kv: true, expect: 3, seeds }))
+  const agent = await runAgent(configurationOf({ ...options, kv: true, expect: 3, seeds }))
   agents.set(name, agent)
   await agent.ready
 }
@@ -62,7 +62,7 @@ const epochs = (): (number | null)[] =>
  * Bootstraps three agents with a fully replicated keyspace, then stops them.
  * @returns the keyspace's storage label
  */
-async function found(): Promise<string> {
+async function bootstrapCluster(): Promise<string> {
   for (const name of NAMES) await start(name)
   await until(() => epochs().every((epoch) => epoch === 1), 'a bootstrapped ring')
   const { api } = assertDefined(agents.get('n1'), 'n1')
@@ -77,25 +77,25 @@ async function found(): Promise<string> {
  * Writes every `step`th row to n1's store with timestamp `millis`. Writing in key order minimizes
  * LevelDB compaction.
  */
-async function write(keyspace: string, step: number, millis: number): Promise<void> {
+async function writeRows(keyspace: string, step: number, millis: number): Promise<void> {
   const stamp = { millis, counter: 0, hostId: '00000000-0000-0000-0000-00000000000a' }
   const entries = Array.from({ length: Math.ceil(rows / step) }, (_, i) => {
-    const key = Buffer.from(keyOf(i * step))
+    const key = Buffer.from(rowKey(i * step))
     return encodeRowEntry({ keyspace, key, stamp, value: randomBytes(bytes) })
   }).sort((a, b) => Buffer.compare(a.key, b.key))
   const storage = await LevelStorage.open(join(base, 'n1', 'rows'))
-  for (let from = 0; from < entries.length; from += BATCH)
-    await storage.write(entries.slice(from, from + BATCH))
+  for (let from = 0; from < entries.length; from += WRITE_BATCH_ROWS)
+    await storage.write(entries.slice(from, from + WRITE_BATCH_ROWS))
   await storage.close()
 }
 
 /** Replaces a node's store with a copy of n1's. */
-async function copy(name: string): Promise<void> {
+async function cloneFirstStore(name: string): Promise<void> {
   await rm(join(base, name, 'rows'), { recursive: true })
   await cp(join(base, 'n1', 'rows'), join(base, name, 'rows'), { recursive: true })
 }
 
-async function counted(metric: string): Promise<number> {
+async function sumCounter(metric: string): Promise<number> {
   const counts = [...agents.values()].map(async ({ api }) => {
     const text = await (await fetch(`http://${api}/metrics`)).text()
     return Number(new RegExp(`^murmur_${metric}_total (\\d+)$`, 'm').exec(text)?.[1])
@@ -103,37 +103,39 @@ async function counted(metric: string): Promise<number> {
   return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
 }
 
-async function calm(): Promise<void> {
+async function waitForRepairIdle(): Promise<void> {
   let last = -1
-  for (let now = 0; now !== last || now === 0; now = await counted('repair_rounds')) {
+  for (let now = 0; now !== last || now === 0; now = await sumCounter('repair_rounds')) {
     last = now
-    await sleep(CALM)
+    await sleep(IDLE_MS)
   }
 }
 
 try {
-  const keyspace = await found()
+  const keyspace = await bootstrapCluster()
   const written = Date.now()
-  await write(keyspace, 1, written)
-  await copy('n3')
-  await write(keyspace, STEP, written + 1)
-  await copy('n2')
-  console.log(`${rows} rows of ${bytes} bytes; one in ${STEP} is newer on two of three replicas`)
+  await writeRows(keyspace, 1, written)
+  await cloneFirstStore('n3')
+  await writeRows(keyspace, CHANGED_ROW_STEP, written + 1)
+  await cloneFirstStore('n2')
+  console.log(
+    `${rows} rows of ${bytes} bytes; one in ${CHANGED_ROW_STEP} is newer on two of three replicas`,
+  )
   const from = performance.now()
   for (const name of NAMES) await start(name)
-  await calm()
+  await waitForRepairIdle()
   const seconds = ((performance.now() - from) / 1000).toFixed(0)
-  const [sent, rounds, given] = [
-    await counted('data_bytes_sent'),
-    await counted('repair_rounds'),
-    await counted('repair_rows'),
+  const [sent, rounds, repairedRows] = [
+    await sumCounter('data_bytes_sent'),
+    await sumCounter('repair_rounds'),
+    await sumCounter('repair_rows'),
   ]
-  const differing = Math.ceil(rows / STEP)
-  const bar = bytes * (2 * differing + rows / 100)
-  const inMB = (count: number): string => `${(count / 1e6).toFixed(2)} MB`
-  console.log(`${given} of ${differing} rows given in ${rounds} rounds and ${seconds} s`)
-  console.log(`${inMB(sent)} exchanged; at most ${inMB(bar)}`)
-  if (given < differing || sent > bar) process.exitCode = 1
+  const differing = Math.ceil(rows / CHANGED_ROW_STEP)
+  const maxBytes = bytes * (2 * differing + rows / 100)
+  const formatMegabytes = (count: number): string => `${(count / 1e6).toFixed(2)} MB`
+  console.log(`${repairedRows} of ${differing} rows given in ${rounds} rounds and ${seconds} s`)
+  console.log(`${formatMegabytes(sent)} exchanged; at most ${formatMegabytes(maxBytes)}`)
+  if (repairedRows < differing || sent > maxBytes) process.exitCode = 1
 } finally {
   await stopAll()
   await rm(base, { recursive: true, force: true })

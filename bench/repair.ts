@@ -12,7 +12,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
-import { done, figuresOf, inWords, keyOf, load, type Kind } from './clients.js'
+import {
+  runCommandOrThrow,
+  computeLatencyStats,
+  formatLatencyStats,
+  rowKey,
+  generateLoad,
+  type OperationKind,
+} from './clients.js'
 import { median } from './statistics.js'
 
 const { values, positionals: flags } = parseArgs({
@@ -31,50 +38,50 @@ const [rows, bytes, seconds] = [values.rows, values.bytes, values.seconds].map(N
   number,
   number,
 ]
-const WARM = 3000
+const WARMUP_MS = 3000
 const KINDS = ['read', 'write'] as const
 /** The script exits with 1 if the median ratio to the baseline is higher. */
-const BAR = 1.25
-const GIVEN = /^murmur_rows_given_total (\d+)$/m
-const COMPARED = /^murmur_repair_rounds_total (\d+)$/m
+const MAX_P99_RATIO = 1.25
+const HINTED_ROWS_METRIC = /^murmur_rows_given_total (\d+)$/m
+const REPAIR_ROUNDS_METRIC = /^murmur_repair_rounds_total (\d+)$/m
 
-type Figures = Record<Kind, number>
+type ByOperation = Record<OperationKind, number>
 
 async function importAll(cluster: LiveCluster, random: Random): Promise<void> {
   const word = (): string => random.bits().toString(36)
   const text = (): string => Array.from({ length: Math.ceil(bytes / 7) }, word).join(' ')
-  const lines = Array.from({ length: rows }, (_, i) => `${keyOf(i)},${text().slice(0, bytes)}`)
+  const lines = Array.from({ length: rows }, (_, i) => `${rowKey(i)},${text().slice(0, bytes)}`)
   writeFileSync(join(cluster.folder, 'rows.csv'), lines.join('\n'))
-  await done(cluster, 'kv', 'import', 'shop', 'rows.csv')
+  await runCommandOrThrow(cluster, 'kv', 'import', 'shop', 'rows.csv')
 }
 
-/** Measures the p99 latency of clients of n1 and n2 while `beside` runs. */
-async function measured(
+/** Measures the p99 latency of clients of n1 and n2 while `background` runs. */
+async function measureP99(
   cluster: LiveCluster,
   random: Random,
-  beside: (stop: AbortSignal) => Promise<void>,
-): Promise<Figures> {
+  background: (stop: AbortSignal) => Promise<void>,
+): Promise<ByOperation> {
   const stop = new AbortController()
   const urls = ['n1', 'n2'].map((name) => cluster.url(name))
   const running = Array.from({ length: Number(values.clients) }, (_, i) =>
-    load(urls, { count: rows, bytes }, random.fork(`client ${i}`), stop.signal),
+    generateLoad(urls, { count: rows, bytes }, random.fork(`client ${i}`), stop.signal),
   )
-  await sleep(WARM)
+  await sleep(WARMUP_MS)
   const from = performance.now()
-  const working = beside(stop.signal)
+  const working = background(stop.signal)
   await sleep(seconds * 1000)
   const to = performance.now()
   stop.abort()
-  const took = (await Promise.all(running)).flat()
+  const samples = (await Promise.all(running)).flat()
   await working
-  const figures = KINDS.map((kind) => [kind, figuresOf(took, kind, from, to)] as const)
-  console.log(figures.map(([kind, each]) => `  ${kind} ${inWords(each)}`).join(';'))
+  const figures = KINDS.map((kind) => [kind, computeLatencyStats(samples, kind, from, to)] as const)
+  console.log(figures.map(([kind, each]) => `  ${kind} ${formatLatencyStats(each)}`).join(';'))
   const [read, write] = figures.map(([, { p99 }]) => p99)
   return { read: read ?? Number.NaN, write: write ?? Number.NaN }
 }
 
 /** Sums a counter over n1 and n2, the agents that are never restarted. */
-async function counted(cluster: LiveCluster, metric: RegExp): Promise<number> {
+async function sumCounter(cluster: LiveCluster, metric: RegExp): Promise<number> {
   const counts = ['n1', 'n2'].map(async (name) => {
     const text = await (await fetch(`${cluster.url(name)}/metrics`)).text()
     return Number(metric.exec(text)?.[1] ?? 0)
@@ -82,42 +89,47 @@ async function counted(cluster: LiveCluster, metric: RegExp): Promise<number> {
   return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0)
 }
 
-const nothing = (): Promise<void> => Promise.resolve()
+const noop = (): Promise<void> => Promise.resolve()
 
-async function withHints(cluster: LiveCluster, random: Random): Promise<Figures> {
-  await done(cluster, 'local', 'kill', 'n3')
+async function measureDuringHandoff(cluster: LiveCluster, random: Random): Promise<ByOperation> {
+  await runCommandOrThrow(cluster, 'local', 'kill', 'n3')
   await importAll(cluster, random)
-  const before = await counted(cluster, GIVEN)
-  const figures = await measured(cluster, random, () => done(cluster, 'local', 'restart', 'n3'))
-  console.log(`  ${(await counted(cluster, GIVEN)) - before} rows given`)
+  const before = await sumCounter(cluster, HINTED_ROWS_METRIC)
+  const figures = await measureP99(cluster, random, () =>
+    runCommandOrThrow(cluster, 'local', 'restart', 'n3'),
+  )
+  console.log(`  ${(await sumCounter(cluster, HINTED_ROWS_METRIC)) - before} rows given`)
   return figures
 }
 
-async function comparing(cluster: LiveCluster, random: Random): Promise<Figures> {
-  const before = await counted(cluster, COMPARED)
-  const figures = await measured(cluster, random, async (stop) => {
+async function measureDuringRepair(cluster: LiveCluster, random: Random): Promise<ByOperation> {
+  const before = await sumCounter(cluster, REPAIR_ROUNDS_METRIC)
+  const figures = await measureP99(cluster, random, async (stop) => {
     while (!stop.aborted) {
       await fetch(`${cluster.url('n1')}/v1/repair`, { method: 'POST', body: '{}' })
       await sleep(1000)
     }
   })
-  console.log(`  ${(await counted(cluster, COMPARED)) - before} pieces compared`)
+  console.log(`  ${(await sumCounter(cluster, REPAIR_ROUNDS_METRIC)) - before} pieces compared`)
   return figures
 }
 
 await buildCommand()
 const cluster = new LiveCluster()
-const ratios: Figures[] = []
+const ratios: ByOperation[] = []
 try {
   const base = String(await freeBasePort())
   const up = ['local', 'up', '-n', '3', '--expect', '3', '--base-port', base, '--detach']
-  await done(cluster, ...up, '--', '--kv', '--data-reserve', '1', ...flags)
-  await done(cluster, 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
+  await runCommandOrThrow(cluster, ...up, '--', '--kv', '--data-reserve', '1', ...flags)
+  await runCommandOrThrow(cluster, 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
   const random = Random.from(1)
   await importAll(cluster, random)
   for (let pair = 0; pair < Number(values.pairs); pair++) {
-    const without = await measured(cluster, random, nothing)
-    const during = await (values.what === 'hints' ? withHints : comparing)(cluster, random)
+    const without = await measureP99(cluster, random, noop)
+    const during = await (values.what === 'hints' ? measureDuringHandoff : measureDuringRepair)(
+      cluster,
+      random,
+    )
     ratios.push({ read: during.read / without.read, write: during.write / without.write })
   }
 } finally {
@@ -125,7 +137,9 @@ try {
 }
 for (const kind of KINDS) {
   const all = ratios.map((each) => each[kind])
-  const said = all.map((ratio) => ratio.toFixed(2)).join(', ')
-  console.log(`p99 of a ${kind} during repair over without: ${median(all).toFixed(2)} (${said})`)
-  if (median(all) > BAR) process.exitCode = 1
+  const formatted = all.map((ratio) => ratio.toFixed(2)).join(', ')
+  console.log(
+    `p99 of a ${kind} during repair over without: ${median(all).toFixed(2)} (${formatted})`,
+  )
+  if (median(all) > MAX_P99_RATIO) process.exitCode = 1
 }

@@ -1,10 +1,17 @@
 /** Renders the benchmark report as Markdown from the saved results. */
 import { isRecord } from './lab.js'
-import { missedLines } from './reasons.js'
-import { requestLines } from './requests/report.js'
-import { ringLines } from './ring-report.js'
-import { barInWords, holds, inWords, REST, rows, type RowFigures } from './rows.js'
-import { median, said } from './statistics.js'
+import { renderMissedTargets } from './reasons.js'
+import { renderRequestSection } from './requests/report.js'
+import { renderRingSection } from './ring-report.js'
+import {
+  formatRowTarget,
+  meetsRowTarget,
+  formatRowValues,
+  IDLE_BUDGET,
+  rows,
+  type RowFigures,
+} from './rows.js'
+import { median, formatMedianAndRange } from './statistics.js'
 
 export type PartName =
   | 'codec'
@@ -20,19 +27,19 @@ export type PartName =
 
 export interface Results {
   machine: string
-  parts: Partial<Record<PartName, { readonly at: string; readonly figures: Part }>>
+  parts: Partial<Record<PartName, { readonly at: string; readonly figures: PartFigures }>>
   /** Keyed by row name. */
   rows: Record<string, RowFigures & { readonly at: string }>
 }
 
-type Part = Readonly<Record<string, unknown>>
+type PartFigures = Readonly<Record<string, unknown>>
 
-export function reportOf(results: Results): string {
-  const lines = [...figureLines(results), ...besideLines(results)]
-  return [...lines, ...missedLines(lines)].join('\n')
+export function renderBenchmarkReport(results: Results): string {
+  const lines = [...renderMainSection(results), ...renderExtraSection(results)]
+  return [...lines, ...renderMissedTargets(lines)].join('\n')
 }
 
-function figureLines(results: Results): string[] {
+function renderMainSection(results: Results): string[] {
   return [
     '# Measured',
     '',
@@ -45,34 +52,34 @@ function figureLines(results: Results): string[] {
     'lines they print, one cluster at a time. Memory is the mean over all agents, 45 s after the cluster',
     'is whole. `npm run bench` repeats all; what it lacks, it names.',
     '',
-    ...agentTable(results),
+    ...renderSerfTable(results),
     '',
-    ...outageLines(results),
-    ...takeoverLines(results),
-    ...encryptionLines(results),
-    ...ringLines(results.parts),
-    ...dataLines(results),
-    ...requestLines(results.parts.requests, results.parts.rested),
+    ...renderOutage(results),
+    ...renderTakeover(results),
+    ...renderEncryption(results),
+    ...renderRingSection(results.parts),
+    ...renderStreaming(results),
+    ...renderRequestSection(results.parts.requests, results.parts.rested),
   ]
 }
 
-function besideLines(results: Results): string[] {
-  return ['## Beside it', '', ...codecLines(results), ...swimLines(results), '']
+function renderExtraSection(results: Results): string[] {
+  return ['## Beside it', '', ...renderCodec(results), ...renderSwim(results), '']
 }
 
-function agentTable(results: Results): string[] {
+function renderSerfTable(results: Results): string[] {
   const head = ['| what | serf | murmur | bar | holds | measured |', '|---|---|---|---|---|---|']
   const lines = rows.map((plan) => {
     const row = results.rows[plan.name]
-    if (row === undefined) return `| ${plan.name} | | | ${barInWords(plan)} | not measured | |`
-    const kept = holds(plan, row)
+    if (row === undefined) return `| ${plan.name} | | | ${formatRowTarget(plan)} | not measured | |`
+    const meetsTarget = meetsRowTarget(plan, row)
     const failed = (count: number): string => (count === 0 ? '' : `, ${count} gave up`)
     const cells = [
       plan.name,
-      `${inWords(plan, row.serf)}${failed(row.failed.serf)}`,
-      `${inWords(plan, row.murmur)}${failed(row.failed.murmur)}`,
-      barInWords(plan),
-      kept === undefined ? 'not known' : kept ? 'yes' : '**no**',
+      `${formatRowValues(plan, row.serf)}${failed(row.failed.serf)}`,
+      `${formatRowValues(plan, row.murmur)}${failed(row.failed.murmur)}`,
+      formatRowTarget(plan),
+      meetsTarget === undefined ? 'not known' : meetsTarget ? 'yes' : '**no**',
       row.at,
     ]
     return `| ${cells.join(' | ')} |`
@@ -81,78 +88,81 @@ function agentTable(results: Results): string[] {
 }
 
 /** Compares outage detection with the released build, which has no liveness connections. */
-function outageLines(results: Results): string[] {
+function renderOutage(results: Results): string[] {
   const part = results.parts.outage
   const what =
     'A whole machine of 30 goes, and nothing is closed or refused: the last live agent knows'
   if (part === undefined) return [`${what} after a time that was not measured yet.`, '']
-  const [ours, released] = [numbersOf(part.figures['ours']), numbersOf(part.figures['released'])]
+  const [ours, released] = [toNumbers(part.figures['ours']), toNumbers(part.figures['released'])]
   const holds = median(ours) <= 1.1 * median(released)
   return [
-    `${what} after ${said(ours)} s; the released build in the same run ${said(released)} s. The bar is no later,`,
+    `${what} after ${formatMedianAndRange(ours)} s; the released build in the same run ${formatMedianAndRange(released)} s. The bar is no later,`,
     `within a tenth: ${holds ? 'holds' : '**missed**'}. ${part.at}.`,
     '',
   ]
 }
 
 /** There is no baseline: Redis and etcd free a lock only when its TTL expires. */
-function takeoverLines({ parts: { takeover: part } }: Results): string[] {
+function renderTakeover({ parts: { takeover: part } }: Results): string[] {
   if (part === undefined) return []
-  const of = (name: string): readonly number[] => numbersOf(part.figures[name])
+  const of = (name: string): readonly number[] => toNumbers(part.figures[name])
   const alone = of('leadsAlone')
   return [
     'Three copies of a program that runs an agent, each in a process of its own, on a machine with other work for both cores.',
-    `The one that leads is killed with \`kill -9\`: another one leads after ${said(of('leads'))} s, and every part of a shared`,
-    `group has an owner again after ${said(of('parts'))} s. ${part.at}.`,
+    `The one that leads is killed with \`kill -9\`: another one leads after ${formatMedianAndRange(of('leads'))} s, and every part of a shared`,
+    `group has an owner again after ${formatMedianAndRange(of('parts'))} s. ${part.at}.`,
     ...(alone.length === 0
       ? []
       : [
-          `If all that it had started is killed too, \`--lock-ttl\` has to pass: ${said(alone)} s.`,
+          `If all that it had started is killed too, \`--lock-ttl\` has to pass: ${formatMedianAndRange(alone)} s.`,
         ]),
     '',
   ]
 }
 
-function encryptionLines(results: Results): string[] {
+function renderEncryption(results: Results): string[] {
   const part = results.parts.encryption
   if (part === undefined) return []
   const of = (kind: string, what: string): readonly number[] => {
     const figures = part.figures[kind]
-    return numbersOf(isRecord(figures) ? figures[what] : undefined)
+    return toNumbers(isRecord(figures) ? figures[what] : undefined)
   }
   const verdict = (holds: boolean): string => (holds ? 'holds' : '**missed**')
   const [bytes, cpu, memory] = [of('sealed', 'bytes'), of('sealed', 'cpu'), of('sealed', 'memory')]
-  const most = { cpu: REST.cpu * REST.sealed, memory: REST.memory * REST.sealed }
-  const [ratios, turns] = [numbersOf(part.figures['ratios']), numbersOf(part.figures['turns'])]
+  const limits = {
+    cpu: IDLE_BUDGET.cpu * IDLE_BUDGET.sealed,
+    memory: IDLE_BUDGET.memory * IDLE_BUDGET.sealed,
+  }
+  const [ratios, turns] = [toNumbers(part.figures['ratios']), toNumbers(part.figures['turns'])]
   return [
-    `With a keyring a steady agent of 30 sends ${said(bytes)} B/s, serf with its own ${said(of('serf', 'bytes'))} B/s; the bar is`,
-    `no more: ${verdict(median(bytes) <= median(of('serf', 'bytes')))}. It takes ${said(cpu)} ms/s of processor time, serf ${said(of('serf', 'cpu'))};`,
-    `the bar is ${most.cpu.toFixed(1)}: ${verdict(median(cpu) <= most.cpu)}. It takes ${said(memory)} MiB of memory; the bar is ${most.memory.toFixed(0)}:`,
-    `${verdict(median(memory) <= most.memory)}. Beside 30 agents without one, from 45 s after the start on, it takes ${said(ratios)} times as much processor`,
+    `With a keyring a steady agent of 30 sends ${formatMedianAndRange(bytes)} B/s, serf with its own ${formatMedianAndRange(of('serf', 'bytes'))} B/s; the bar is`,
+    `no more: ${verdict(median(bytes) <= median(of('serf', 'bytes')))}. It takes ${formatMedianAndRange(cpu)} ms/s of processor time, serf ${formatMedianAndRange(of('serf', 'cpu'))};`,
+    `the bar is ${limits.cpu.toFixed(1)}: ${verdict(median(cpu) <= limits.cpu)}. It takes ${formatMedianAndRange(memory)} MiB of memory; the bar is ${limits.memory.toFixed(0)}:`,
+    `${verdict(median(memory) <= limits.memory)}. Beside 30 agents without one, from 45 s after the start on, it takes ${formatMedianAndRange(ratios)} times as much processor`,
     'time as those.',
     `While 1,000 peers connect at once no turn of an agent takes longer than`,
-    `${said(turns)} ms of processor time; the bar is 50: ${verdict(median(turns) <= 50)}. ${part.at}.`,
+    `${formatMedianAndRange(turns)} ms of processor time; the bar is 50: ${verdict(median(turns) <= 50)}. ${part.at}.`,
     '',
   ]
 }
 
-function numbersOf(value: unknown): number[] {
+function toNumbers(value: unknown): number[] {
   return Array.isArray(value) ? value.map(Number) : []
 }
 
-function codecLines(results: Results): string[] {
+function renderCodec(results: Results): string[] {
   const part = results.parts.codec
   if (part === undefined) return []
   const { bytes, own, json } = part.figures
   const isFast = isRecord(own) && Number(own['median']) >= 3e6
   return [
-    `- Codec, a ping with six updates (${String(bytes)} bytes), encoded, taken and decoded: ${millions(own)}`,
-    `  million round trips a second of processor time; JSON of the same content in the same run ${millions(json)}.`,
+    `- Codec, a ping with six updates (${String(bytes)} bytes), encoded, taken and decoded: ${formatMillions(own)}`,
+    `  million round trips a second of processor time; JSON of the same content in the same run ${formatMillions(json)}.`,
     `  The bar is 3 million, kept by a processor on which JSON reached 0.19: ${isFast ? 'holds' : '**missed**'}. ${part.at}.`,
   ]
 }
 
-function swimLines(results: Results): string[] {
+function renderSwim(results: Results): string[] {
   const part = results.parts.swim
   if (part === undefined) return []
   const figure = (name: string): string => Number(part.figures[name]).toFixed(1)
@@ -164,7 +174,7 @@ function swimLines(results: Results): string[] {
   ]
 }
 
-function millions(spread: unknown): string {
+function formatMillions(spread: unknown): string {
   if (typeof spread !== 'object' || spread === null) return '?'
   const { median, min, max }: Record<string, number> = { ...spread }
   return [median, min, max]
@@ -175,7 +185,7 @@ function millions(spread: unknown): string {
 }
 
 /** The section on range streaming, with a target for each figure. */
-function dataLines(results: Results): string[] {
+function renderStreaming(results: Results): string[] {
   const part = results.parts.data
   if (part === undefined) return []
   const figure = (name: string): number => Number(part.figures[name])
@@ -183,7 +193,7 @@ function dataLines(results: Results): string[] {
   const mebibytes = (name: string): string => `${(figure(name) / 2 ** 20).toFixed(0)} MiB`
   const slower = Math.min(figure('scan'), figure('write'))
   const memory = Math.max(figure('targetMemory'), figure('sourceMemory'))
-  const holds = (given: boolean): string => (given ? 'yes' : '**no**')
+  const holds = (isMet: boolean): string => (isMet ? 'yes' : '**no**')
   const share = ((figure('copy') / slower) * 100).toFixed(0)
   return [
     '## Moving rows',

@@ -8,16 +8,16 @@
  */
 import { parseArgs } from 'node:util'
 import { buildCommand } from '../test/cli/live-cluster.js'
-import { besideEtcd } from './requests/beside-etcd.js'
-import { etcdLacks } from './requests/etcd.js'
+import { benchLocksAgainstEtcd } from './requests/beside-etcd.js'
+import { checkEtcdPrerequisites } from './requests/etcd.js'
 import type { Figure } from './requests/figure.js'
-import { handOvers } from './requests/hand-over.js'
-import { imports } from './requests/imports.js'
-import { keysBesideEtcd } from './requests/keys.js'
-import { emptyRequests, rowsBesideEtcd } from './requests/load.js'
-import { manyLocks } from './requests/many.js'
-import { figureLine } from './requests/report.js'
-import { share, sharing } from './requests/sharing.js'
+import { benchLockHandover } from './requests/hand-over.js'
+import { benchImport } from './requests/imports.js'
+import { benchKeysAgainstEtcd } from './requests/keys.js'
+import { benchEmptyRequests, benchRowsAgainstEtcd } from './requests/load.js'
+import { benchManyLocks } from './requests/many.js'
+import { formatFigureRow } from './requests/report.js'
+import { runShardWorker, benchShardRebalance } from './requests/sharing.js'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -29,37 +29,37 @@ const { values, positionals } = parseArgs({
 })
 const rounds = Number(values.rounds)
 const steps: Readonly<Record<string, () => Promise<Figure[]>>> = {
-  empty: () => emptyRequests(rounds),
-  rows: () => rowsBesideEtcd(rounds),
-  imports: () => imports(Math.min(rounds, 3)),
-  locks: () => besideEtcd(rounds),
-  keys: () => keysBesideEtcd(rounds),
-  many: () => manyLocks(),
-  'hand-over': () => handOvers(),
-  sharing: () => sharing(rounds),
+  empty: () => benchEmptyRequests(rounds),
+  rows: () => benchRowsAgainstEtcd(rounds),
+  imports: () => benchImport(Math.min(rounds, 3)),
+  locks: () => benchLocksAgainstEtcd(rounds),
+  keys: () => benchKeysAgainstEtcd(rounds),
+  many: () => benchManyLocks(),
+  'hand-over': () => benchLockHandover(),
+  sharing: () => benchShardRebalance(rounds),
 }
 
 async function main(): Promise<void> {
   const wanted = positionals.length === 0 ? Object.keys(steps) : positionals
-  const lacks = wanted.some((step) => ['empty', 'rows', 'locks', 'keys'].includes(step))
-    ? await etcdLacks()
+  const missingTools = wanted.some((step) => ['empty', 'rows', 'locks', 'keys'].includes(step))
+    ? await checkEtcdPrerequisites()
     : undefined
-  if (lacks !== undefined) {
-    console.error(lacks)
+  if (missingTools !== undefined) {
+    console.error(missingTools)
     process.exitCode = 1
     return
   }
   await buildCommand()
   const figures: Figure[] = []
   for (const step of wanted) {
-    const made = await steps[step]?.()
-    if (made === undefined) throw new RangeError(`there is no step ${step}`)
-    for (const figure of made) console.error(figureLine(figure))
-    figures.push(...made)
+    const stepFigures = await steps[step]?.()
+    if (stepFigures === undefined) throw new RangeError(`there is no step ${step}`)
+    for (const figure of stepFigures) console.error(formatFigureRow(figure))
+    figures.push(...stepFigures)
   }
   if (values.json) console.log(JSON.stringify({ figures }))
 }
 
 const [dataDir = '', seed = '', expect = ''] = positionals
-if (values.sharer) await share(dataDir, seed, Number(expect))
+if (values.sharer) await runShardWorker(dataDir, seed, Number(expect))
 else await main()

@@ -15,17 +15,17 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { buildCommand } from '../test/cli/live-cluster.js'
-import { ofEtcd, ofVoters } from './requests/beside-etcd.js'
-import { builtClient } from './requests/etcd.js'
+import { measureEtcdLocks, measureAgentLocks } from './requests/beside-etcd.js'
+import { buildGoClient } from './requests/etcd.js'
 import { quantile, type Figure } from './requests/figure.js'
-import { figureLine } from './requests/report.js'
-import { BEFORE_REST, type Taken } from './requests/taking.js'
+import { formatFigureRow } from './requests/report.js'
+import { IDLE_WARMUP_LOCKS, type LockMeasurement } from './requests/taking.js'
 
-const COUNTS = { before: BEFORE_REST, alone: 500, together: 1000 }
+const COUNTS = { before: IDLE_WARMUP_LOCKS, alone: 500, together: 1000 }
 
 interface Round {
-  readonly ours: Taken
-  readonly theirs: Taken
+  readonly ours: LockMeasurement
+  readonly theirs: LockMeasurement
 }
 
 const { values, positionals } = parseArgs({
@@ -38,32 +38,32 @@ const { values, positionals } = parseArgs({
 })
 
 const [client, round] = positionals
-if (client === undefined) await all()
-else await one(client, Number(round) % 2 === 0)
+if (client === undefined) await runParent()
+else await runRound(client, Number(round) % 2 === 0)
 
-async function all(): Promise<void> {
+async function runParent(): Promise<void> {
   await buildCommand()
   const folder = mkdtempSync(join(tmpdir(), 'murmur-rested-'))
   try {
-    const client = builtClient(folder)
-    const resting: ChildProcess[] = []
+    const client = buildGoClient(folder)
+    const children: ChildProcess[] = []
     // One process per round, so that the client code is not warm from the previous round.
     for (let round = 1; round <= Number(values.rounds); round++) {
       const child = fork(fileURLToPath(import.meta.url), [client, String(round)], {
         execArgv: process.execArgv,
       })
-      resting.push(child)
-      await heard(child)
+      children.push(child)
+      await nextMessage(child)
     }
     console.error('all rest')
     await Promise.all([sleep(Number(values.minutes) * 60_000), text(process.stdin)])
     const rounds: Round[] = []
-    for (const child of resting) {
+    for (const child of children) {
       child.send('end of the rest')
-      rounds.push((await heard(child)) as Round)
+      rounds.push((await nextMessage(child)) as Round)
     }
-    const figures = figuresOf(rounds)
-    for (const figure of figures) console.error(figureLine(figure))
+    const figures = buildFigures(rounds)
+    for (const figure of figures) console.error(formatFigureRow(figure))
     if (values.json) console.log(JSON.stringify({ figures }))
   } finally {
     rmSync(folder, { recursive: true })
@@ -75,39 +75,39 @@ async function all(): Promise<void> {
  * measurements. The order alternates between rounds, because the first system also pays for waking
  * the idle machine.
  */
-async function one(client: string, isEtcdFirst: boolean): Promise<void> {
-  const tell = (message: unknown): unknown => process.send?.(message)
+async function runRound(client: string, isEtcdFirst: boolean): Promise<void> {
+  const sendToParent = (message: unknown): unknown => process.send?.(message)
   const folder = mkdtempSync(join(tmpdir(), 'murmur-rested-'))
   try {
     const end = once(process, 'message')
-    const ours = ofVoters(COUNTS, async () => {
-      tell('rests')
+    const ours = measureAgentLocks(COUNTS, async () => {
+      sendToParent('rests')
       await end
       if (isEtcdFirst) await theirs
     })
-    const theirs = ofEtcd(join(folder, 'etcd'), client, COUNTS, isEtcdFirst ? end : ours)
-    tell({ ours: await ours, theirs: await theirs })
+    const theirs = measureEtcdLocks(join(folder, 'etcd'), client, COUNTS, isEtcdFirst ? end : ours)
+    sendToParent({ ours: await ours, theirs: await theirs })
   } finally {
     rmSync(folder, { recursive: true })
   }
 }
 
 /** Resolves with the child's next message, or rejects if the child exits first. */
-function heard(child: ChildProcess): Promise<unknown> {
+function nextMessage(child: ChildProcess): Promise<unknown> {
   return new Promise((resolve, reject) => {
     child.once('message', resolve)
     child.once('exit', (code) => reject(new Error(`a round ended with ${code}`)))
   })
 }
 
-function figuresOf(rounds: readonly Round[]): Figure[] {
-  const both = ({ alone }: Taken): number[] =>
+function buildFigures(rounds: readonly Round[]): Figure[] {
+  const both = ({ alone }: LockMeasurement): number[] =>
     alone.lock.map((time, i) => time + (alone.release[i] ?? 0))
-  const last = ({ together }: Taken): number => Math.max(...together.lock)
-  const kinds: readonly [string, (taken: Taken) => number][] = [
-    ['a lock and its release REST, the first', (taken) => both(taken)[0] ?? Number.NaN],
-    ['a lock and its release REST, median', (taken) => quantile(both(taken), 0.5)],
-    ['a lock and its release REST, p99', (taken) => quantile(both(taken), 0.99)],
+  const last = ({ together }: LockMeasurement): number => Math.max(...together.lock)
+  const kinds: readonly [string, (measurement: LockMeasurement) => number][] = [
+    ['a lock and its release REST, the first', (measurement) => both(measurement)[0] ?? Number.NaN],
+    ['a lock and its release REST, median', (measurement) => quantile(both(measurement), 0.5)],
+    ['a lock and its release REST, p99', (measurement) => quantile(both(measurement), 0.99)],
     [`${COUNTS.together} locks side by side REST, the last`, last],
   ]
   return kinds.map(([what, of]) => ({

@@ -15,8 +15,8 @@ import { networkTopologyStrategy, type Replication } from '../src/ring/replicati
 import { Ring } from '../src/ring/ring.js'
 
 const RF3 = networkTopologyStrategy({ dc1: 3 })
-const TOP = 100
-const SHOWN = [6, 12, 24, 50, 100]
+const MAX_NODES = 100
+const REPORTED_SIZES = [6, 12, 24, 50, 100]
 
 const { values } = parseArgs({
   options: { seeds: { type: 'string', default: '3' }, json: { type: 'boolean', default: false } },
@@ -24,14 +24,14 @@ const { values } = parseArgs({
 const seeds = Number(values.seeds)
 /** With --json only the worst figures are printed, by number of racks. */
 const worstFigures: { racks: number; grown: number; halved: number; cost: number }[] = []
-const say = (line: string): void => {
+const print = (line: string): void => {
   if (!values.json) console.log(line)
 }
 
-/** Returns a ring of every size up to `TOP`, each grown from the previous one. */
-function growth(racks: number, seed: number, tokensFor: typeof allocated): Ring[] {
+/** Returns a ring of every size up to `MAX_NODES`, each grown from the previous one. */
+function growRings(racks: number, seed: number, tokensFor: typeof allocateBalanced): Ring[] {
   const rings = [Ring.of([])]
-  for (let n = 1; n <= TOP; n++) {
+  for (let n = 1; n <= MAX_NODES; n++) {
     const ring = rings[n - 1] ?? Ring.of([])
     const joiner = { id: `n${String(n).padStart(3, '0')}`, dc: 'dc1', rack: `r${n % racks}` }
     rings.push(ring.with({ ...joiner, tokens: tokensFor(ring, joiner, seed) }))
@@ -39,11 +39,19 @@ function growth(racks: number, seed: number, tokensFor: typeof allocated): Ring[
   return rings
 }
 
-function allocated(ring: Ring, joiner: Member, seed: number): ReturnType<typeof allocateTokens> {
+function allocateBalanced(
+  ring: Ring,
+  joiner: Member,
+  seed: number,
+): ReturnType<typeof allocateTokens> {
   return allocateTokens(ring, RF3, { joiner }, `seed ${seed}`)
 }
 
-function byChance(ring: Ring, joiner: Member, seed: number): ReturnType<typeof allocateTokens> {
+function allocateRandomly(
+  ring: Ring,
+  joiner: Member,
+  seed: number,
+): ReturnType<typeof allocateTokens> {
   return randomTokens(ring, 16, `seed ${seed} ${joiner.id}`)
 }
 
@@ -52,7 +60,7 @@ function imbalance(ring: Ring, replication: Replication = RF3): number {
 }
 
 /** Removes a seeded random half of each rack. */
-function halved(ring: Ring, seed: number): Ring {
+function removeHalf(ring: Ring, seed: number): Ring {
   const racks = [...new Set(ring.members.map(({ rack }) => rack))]
   const random = Random.from(seed).fork('who leaves')
   let result = ring
@@ -69,9 +77,9 @@ interface Worst {
   ratio: number
 }
 
-function worstOf(rings: readonly Ring[]): Worst {
+function findWorstImbalance(rings: readonly Ring[]): Worst {
   const worst = { size: 0, ratio: 0 }
-  for (let size = 6; size <= TOP; size++) {
+  for (let size = 6; size <= MAX_NODES; size++) {
     const ratio = imbalance(rings[size] ?? Ring.of([]))
     if (ratio > worst.ratio) Object.assign(worst, { size, ratio })
   }
@@ -84,43 +92,47 @@ const mean = (list: readonly number[]): number => list.reduce((a, b) => a + b, 0
 for (const racks of [1, 3]) {
   const name = racks === 1 ? 'no racks' : `${racks} racks`
   const all: Ring[][] = []
-  for (let seed = 1; seed <= seeds; seed++) all.push(growth(racks, seed, allocated))
-  const chance = Array.from({ length: seeds }, (_, i) => growth(racks, i + 1, byChance))
-  const shown = (list: readonly Ring[][]): string[] =>
-    SHOWN.map((n) => {
+  for (let seed = 1; seed <= seeds; seed++) all.push(growRings(racks, seed, allocateBalanced))
+  const randomRings = Array.from({ length: seeds }, (_, i) =>
+    growRings(racks, i + 1, allocateRandomly),
+  )
+  const formatCells = (list: readonly Ring[][]): string[] =>
+    REPORTED_SIZES.map((n) => {
       const ratios = list.map((rings) => imbalance(rings[n] ?? Ring.of([])))
       return `${fixed(mean(ratios))} (${fixed(Math.max(...ratios))})`
     })
-  say(
+  print(
     `\n${name}, RF 3, 16 tokens: mean (worst) of ${seeds} seeds, largest share over its rack's mean`,
   )
-  say(`| nodes | ${SHOWN.join(' | ')} | worst of all sizes 6..${TOP} |`)
-  say(`|${'---|'.repeat(SHOWN.length + 2)}`)
-  const worst = all.map(worstOf).sort((a, b) => b.ratio - a.ratio)[0]
-  say(`| ours | ${shown(all).join(' | ')} | ${fixed(worst?.ratio ?? 0)} at ${worst?.size ?? 0} |`)
-  say(`| random | ${shown(chance).join(' | ')} | |`)
-  say(`\n${name}, halved and rebalanced`)
-  say(
+  print(`| nodes | ${REPORTED_SIZES.join(' | ')} | worst of all sizes 6..${MAX_NODES} |`)
+  print(`|${'---|'.repeat(REPORTED_SIZES.length + 2)}`)
+  const worst = all.map(findWorstImbalance).sort((a, b) => b.ratio - a.ratio)[0]
+  print(
+    `| ours | ${formatCells(all).join(' | ')} | ${fixed(worst?.ratio ?? 0)} at ${worst?.size ?? 0} |`,
+  )
+  print(`| random | ${formatCells(randomRings).join(' | ')} | |`)
+  print(`\n${name}, halved and rebalanced`)
+  print(
     '| nodes | before | after | moved over unavoidable | moved, share of all data | token moves |',
   )
-  say('|---|---|---|---|---|---|')
+  print('|---|---|---|---|---|---|')
   const figures = { racks, grown: worst?.ratio ?? 0, halved: 0, cost: 0 }
   worstFigures.push(figures)
   for (const size of [6, 12, 18, 24, 36, 48, 60, 78, 96]) {
     const plans = all.flatMap((rings) =>
-      [1, 2, 3, 4].map((seed) => rebalance(halved(rings[size] ?? Ring.of([]), seed), RF3)),
+      [1, 2, 3, 4].map((seed) => rebalance(removeHalf(rings[size] ?? Ring.of([]), seed), RF3)),
     )
-    const most = (pick: (plan: (typeof plans)[number]) => number): number =>
+    const maxOver = (pick: (plan: (typeof plans)[number]) => number): number =>
       Math.max(...plans.map(pick))
     const cost = plans.map((plan) => (plan.unavoidable > 0 ? plan.moved / plan.unavoidable : 1))
     figures.halved = Math.max(
       figures.halved,
-      most((p) => p.after),
+      maxOver((p) => p.after),
     )
     figures.cost = Math.max(figures.cost, ...cost)
-    say(
-      `| ${size} to ${size / 2} | ${fixed(most((p) => p.before))} | ${fixed(most((p) => p.after))} | ` +
-        `${fixed(Math.max(...cost))} | ${fixed(most((p) => p.moved / 3))} | ${most((p) => p.moves.length)} |`,
+    print(
+      `| ${size} to ${size / 2} | ${fixed(maxOver((p) => p.before))} | ${fixed(maxOver((p) => p.after))} | ` +
+        `${fixed(Math.max(...cost))} | ${fixed(maxOver((p) => p.moved / 3))} | ${maxOver((p) => p.moves.length)} |`,
     )
   }
 }

@@ -19,7 +19,7 @@ const load = createRequire(import.meta.url)
  */
 
 /** @param {string} name */
-function installed(name) {
+function isInstalled(name) {
   try {
     load.resolve(name)
     return true
@@ -86,7 +86,7 @@ const driver = (nodes) => {
 }
 
 /** @type {() => Maker[]} */
-export function peers() {
+export function listInstalledPeers() {
   const uniform = {
     distribution: 'uniform',
     range: 1000003,
@@ -108,15 +108,15 @@ export function peers() {
     { from: 'hashring', name: 'hashring (md5)', points: 256, make: hashring(256) },
     { from: 'cassandra-driver', name: 'cassandra-driver token map', points: 256, make: driver },
   ]
-  return all.filter(({ from }) => installed(from))
+  return all.filter(({ from }) => isInstalled(from))
 }
 
 /**
  * Returns cassandra-driver's key hash function, or undefined if the driver is not installed.
  * @type {() => ((key: Buffer) => unknown) | undefined}
  */
-export function driverTokens() {
-  if (!installed('cassandra-driver')) return undefined
+export function loadDriverTokenizer() {
+  if (!isInstalled('cassandra-driver')) return undefined
   const { Murmur3Tokenizer } = load('cassandra-driver/lib/tokenizer.js')
   const tokenizer = new Murmur3Tokenizer()
   return (key) => tokenizer.hash(key)

@@ -32,17 +32,17 @@ interface Part {
   readonly at: string
   readonly figures: unknown
 }
-type Line = readonly [what: string, own: string, peer: string, bar: string, holds: boolean]
+type TableRow = readonly [what: string, own: string, peer: string, bar: string, holds: boolean]
 
-export function ringLines(parts: Readonly<Partial<Record<string, Part>>>): string[] {
+export function renderRingSection(parts: Readonly<Partial<Record<string, Part>>>): string[] {
   const { ring, 'ring-balance': balance } = parts
   const lines = [
-    ...(ring === undefined ? [] : speedLines(v.parse(Ring, ring.figures))),
-    ...(balance === undefined ? [] : balanceLines(v.parse(Balance, balance.figures))),
+    ...(ring === undefined ? [] : buildSpeedRows(v.parse(Ring, ring.figures))),
+    ...(balance === undefined ? [] : buildBalanceRows(v.parse(Balance, balance.figures))),
   ]
   if (lines.length === 0) return []
-  const rows = lines.map(([what, own, peer, bar, holds]) => {
-    return `| ${[what, own, peer, bar, holds ? 'yes' : '**no**'].join(' | ')} |`
+  const rows = lines.map(([what, own, peer, bar, meetsTarget]) => {
+    return `| ${[what, own, peer, bar, meetsTarget ? 'yes' : '**no**'].join(' | ')} |`
   })
   return [
     '## The ring',
@@ -60,35 +60,41 @@ export function ringLines(parts: Readonly<Partial<Record<string, Part>>>): strin
   ]
 }
 
-function speedLines({ hash, small, large, plans }: v.InferOutput<typeof Ring>): Line[] {
+function buildSpeedRows({ hash, small, large, plans }: v.InferOutput<typeof Ring>): TableRow[] {
   const [bytes, text] = small.filter(({ ring }) => ring.startsWith('ours'))
   const [big] = large
   if (bytes === undefined || text === undefined || big === undefined) return []
   const peers = small.filter(({ ring, agree }) => !ring.startsWith('ours') && agree === 1)
   const times = hash.own / (hash.driver ?? Infinity)
   const plan = Math.max(...plans.map(({ first }) => first))
-  const fast = (what: string, pick: (row: Row) => number, least: number): Line[] => {
-    const [name, peer] = bestOf(peers, pick, (a, b) => a > b)
-    const beside = `${millions(peer)} (${name})`
-    const bar = `>= ${least} M/s, above the peer`
+  const rateRows = (what: string, pick: (row: Row) => number, min: number): TableRow[] => {
+    const [name, peer] = findBestPeer(peers, pick, (a, b) => a > b)
+    const peerCell = `${formatMillions(peer)} (${name})`
+    const bar = `>= ${min} M/s, above the peer`
     return [
       [
         `${what}, from a key of 16 bytes`,
-        millions(pick(bytes)),
-        beside,
+        formatMillions(pick(bytes)),
+        peerCell,
         bar,
-        pick(bytes) >= least * 1e6,
+        pick(bytes) >= min * 1e6,
       ],
-      [`${what}, from a text`, millions(pick(text)), beside, 'above the peer', pick(text) > peer],
+      [
+        `${what}, from a text`,
+        formatMillions(pick(text)),
+        peerCell,
+        'above the peer',
+        pick(text) > peer,
+      ],
     ]
   }
-  const cheap = (
+  const costRow = (
     what: string,
     pick: (row: Row) => number | null,
     unit: string,
-    most: number,
-  ): Line => {
-    const [name, peer] = bestOf(
+    max: number,
+  ): TableRow => {
+    const [name, peer] = findBestPeer(
       peers,
       (row) => pick(row) ?? Infinity,
       (a, b) => a < b,
@@ -96,27 +102,27 @@ function speedLines({ hash, small, large, plans }: v.InferOutput<typeof Ring>): 
     const own = pick(bytes) ?? Infinity
     return [
       what,
-      `${fixed(own)} ${unit}`,
-      `${fixed(peer)} ${unit} (${name})`,
-      `<= ${most} ${unit}`,
-      own <= most,
+      `${formatNumber(own)} ${unit}`,
+      `${formatNumber(peer)} ${unit} (${name})`,
+      `<= ${max} ${unit}`,
+      own <= max,
     ]
   }
-  const driver = `${millions(hash.driver ?? 0)} (cassandra-driver)`
+  const driver = `${formatMillions(hash.driver ?? 0)} (cassandra-driver)`
   return [
-    ['tokens of 16-byte keys', millions(hash.own), driver, '>= 8 times', times >= 8],
-    ...fast('owners, 100 nodes x 256 tokens', ({ owners }) => owners, 5),
-    ...fast('replica lists there, RF 3, three racks', ({ lists }) => lists, 2),
-    cheap(
+    ['tokens of 16-byte keys', formatMillions(hash.own), driver, '>= 8 times', times >= 8],
+    ...rateRows('owners, 100 nodes x 256 tokens', ({ owners }) => owners, 5),
+    ...rateRows('replica lists there, RF 3, three racks', ({ lists }) => lists, 2),
+    costRow(
       'memory of that ring, with the replicas of all ranges asked',
       ({ kib }) => kib,
       'KiB',
       614,
     ),
-    cheap('build it', ({ build }) => build, 'ms', 5),
-    cheap("one node's change", ({ add }) => add, 'ms', 1),
-    ['owners, 1,000 nodes x 256 tokens', millions(big.owners), '', '', true],
-    ['replica lists there', millions(big.lists), '', '', true],
+    costRow('build it', ({ build }) => build, 'ms', 5),
+    costRow("one node's change", ({ add }) => add, 'ms', 1),
+    ['owners, 1,000 nodes x 256 tokens', formatMillions(big.owners), '', '', true],
+    ['replica lists there', formatMillions(big.lists), '', '', true],
     [
       'plan a join to 1,000 nodes x 16 tokens, first call, the slowest of 1, 3 and 10 racks',
       `${plan.toFixed(0)} ms`,
@@ -127,8 +133,8 @@ function speedLines({ hash, small, large, plans }: v.InferOutput<typeof Ring>): 
   ]
 }
 
-function balanceLines({ racks: all }: v.InferOutput<typeof Balance>): Line[] {
-  return all.flatMap(({ racks, grown, halved, cost }): Line[] => {
+function buildBalanceRows({ racks: all }: v.InferOutput<typeof Balance>): TableRow[] {
+  return all.flatMap(({ racks, grown, halved, cost }): TableRow[] => {
     const where = racks === 1 ? 'no racks' : `${racks} racks`
     return [
       [
@@ -150,7 +156,7 @@ function balanceLines({ racks: all }: v.InferOutput<typeof Balance>): Line[] {
   })
 }
 
-function bestOf(
+function findBestPeer(
   rows: readonly Row[],
   pick: (row: Row) => number,
   better: (a: number, b: number) => boolean,
@@ -161,10 +167,10 @@ function bestOf(
   )
 }
 
-function millions(rate: number): string {
+function formatMillions(rate: number): string {
   return `${(rate / 1e6).toFixed(2)} M/s`
 }
 
-function fixed(value: number): string {
+function formatNumber(value: number): string {
   return value.toFixed(value < 10 ? 2 : 0)
 }

@@ -17,7 +17,7 @@ import { networkTopologyStrategy } from '../src/ring/replication.js'
 import { Ring } from '../src/ring/ring.js'
 import { formatToken, tokenInto } from '../src/ring/token.js'
 import { computeTransfers } from '../src/ring/transfer.js'
-import { driverTokens, peers } from './ring-peers.mjs'
+import { loadDriverTokenizer, listInstalledPeers } from './ring-peers.mjs'
 
 const KEYS = 16384
 const ROUNDS = 7
@@ -25,23 +25,23 @@ const RF3 = networkTopologyStrategy({ dc1: 3 })
 
 setFlagsFromString('--expose-gc')
 
-function cpu(): number {
+function cpuMillis(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000
 }
 
 /** Calls per second of CPU time, in the best round. */
-function rate(call: (i: number) => unknown): number {
+function measureRate(call: (i: number) => unknown): number {
   for (let i = 0; i < 50000; i++) call(i & (KEYS - 1))
   let best = 0
   for (let round = 0; round < ROUNDS; round++) {
-    const start = cpu()
+    const start = cpuMillis()
     let calls = 0
     let used = 0
     while (used < 60) {
       for (let i = 0; i < 2000; i++) call((calls + i) & (KEYS - 1))
       calls += 2000
-      used = cpu() - start
+      used = cpuMillis() - start
     }
     best = Math.max(best, (calls / used) * 1000)
   }
@@ -49,17 +49,17 @@ function rate(call: (i: number) => unknown): number {
 }
 
 /** The lowest CPU time of `times` calls, in milliseconds. */
-function cost(times: number, call: (i: number) => unknown): number {
+function measureMinCpu(times: number, call: (i: number) => unknown): number {
   let least = Infinity
   for (let i = 0; i < times; i++) {
-    const start = cpu()
+    const start = cpuMillis()
     call(i)
-    least = Math.min(least, cpu() - start)
+    least = Math.min(least, cpuMillis() - start)
   }
   return least
 }
 
-async function heap(): Promise<number> {
+async function measureHeapAfterGc(): Promise<number> {
   for (let i = 0; i < 4; i++) {
     runInNewContext('gc()')
     await new Promise((done) => setTimeout(done, 30))
@@ -69,40 +69,40 @@ async function heap(): Promise<number> {
 }
 
 /** Memory that a ring retains, measured in a fresh process. */
-function kept(ring: string, nodes: number): string {
+function measureRetainedKib(ring: string, nodes: number): string {
   const file = fileURLToPath(import.meta.url)
   const args = [...process.execArgv, file, '--kept', ring, String(nodes)]
   return spawnSync(process.execPath, args, { encoding: 'utf8' }).stdout.trim()
 }
 
-async function printKept(name: string, nodes: number): Promise<void> {
-  const peer = peers().find((one) => one.name === name)
+async function printRetainedKib(name: string, nodes: number): Promise<void> {
+  const peer = listInstalledPeers().find((one) => one.name === name)
   const points = peer?.points ?? 256
-  const all = claims(nodes, points)
-  const named = forPeers(all)
-  const build = (): unknown => peer?.make(named) ?? askedPlacement(all)
+  const all = createTokenClaims(nodes, points)
+  const named = toPeerNodes(all)
+  const build = (): unknown => peer?.make(named) ?? createWarmPlacement(all)
   // Build once first, so that one-time allocations are not attributed to the ring.
   build()
-  const before = await heap()
-  const held = build()
-  const after = await heap()
-  console.log(held === undefined ? '' : Math.round((after - before) / 1024))
+  const before = await measureHeapAfterGc()
+  const retained = build()
+  const after = await measureHeapAfterGc()
+  console.log(retained === undefined ? '' : Math.round((after - before) / 1024))
 }
 
 /** Includes the replica table, which the first lookup builds lazily. */
-function askedPlacement(all: readonly TokenAssignment[]): Placement {
+function createWarmPlacement(all: readonly TokenAssignment[]): Placement {
   const placement = new Placement(Ring.of(all), RF3)
   placement.replicasAt(0)
   return placement
 }
 
-function forPeers(
+function toPeerNodes(
   all: readonly TokenAssignment[],
 ): { name: string; rack: string; tokens: string[] }[] {
   return all.map(({ id, rack, tokens }) => ({ name: id, rack, tokens: tokens.map(formatToken) }))
 }
 
-function claims(nodes: number, tokens: number): TokenAssignment[] {
+function createTokenClaims(nodes: number, tokens: number): TokenAssignment[] {
   const empty = Ring.of([])
   return Array.from({ length: nodes }, (_, i) => ({
     id: `10.0.${i >> 8}.${i & 255}:7946`,
@@ -124,12 +124,12 @@ const bytes = texts.map((_, i) => {
 const key = (i: number): Uint8Array => bytes[i] ?? NO_KEY
 const text = (i: number): string => texts[i] ?? ''
 
-function tokens(): { own: number; driver: number | null } {
+function benchHashing(): { own: number; driver: number | null } {
   const out = new Int32Array(2)
   const buffers = bytes.map((one) => Buffer.from(one))
-  const own = rate((i) => tokenInto(out, key(i)))
-  const hash = driverTokens()
-  const driver = hash === undefined ? null : rate((i) => hash(buffers[i] ?? Buffer.alloc(0)))
+  const own = measureRate((i) => tokenInto(out, key(i)))
+  const hash = loadDriverTokenizer()
+  const driver = hash === undefined ? null : measureRate((i) => hash(buffers[i] ?? Buffer.alloc(0)))
   return { own, driver }
 }
 
@@ -149,8 +149,8 @@ interface Row {
   readonly agree: number | null
 }
 
-function ours(nodes: number, points: number): Row[] {
-  const all = claims(nodes, points)
+function benchOwnRing(nodes: number, points: number): Row[] {
+  const all = createTokenClaims(nodes, points)
   const own = randomTokens(Ring.of([]), points, 'zz')
   const joiner = { id: 'zz', dc: 'dc1', rack: 'r0', tokens: own }
   const ring = Ring.of(all)
@@ -160,13 +160,13 @@ function ours(nodes: number, points: number): Row[] {
   const fromBytes = {
     ring: 'ours, 16 bytes',
     points,
-    owners: rate((i) => ring.ownerOfKey(key(i))),
-    lists: rate((i) => placement.replicasOfKey(key(i))),
-    build: cost(30, () => new Placement(Ring.of(all), RF3)),
-    add: cost(100, () => new Placement(ring.with(joiner), RF3)),
-    drop: cost(100, () => new Placement(grown.without('zz'), RF3)),
-    kib: Number(kept('ours', nodes)),
-    agree: agreement(
+    owners: measureRate((i) => ring.ownerOfKey(key(i))),
+    lists: measureRate((i) => placement.replicasOfKey(key(i))),
+    build: measureMinCpu(30, () => new Placement(Ring.of(all), RF3)),
+    add: measureMinCpu(100, () => new Placement(ring.with(joiner), RF3)),
+    drop: measureMinCpu(100, () => new Placement(grown.without('zz'), RF3)),
+    kib: Number(measureRetainedKib('ours', nodes)),
+    agree: measureAgreement(
       (i) => grown.ownerOfKey(key(i))?.id,
       (i) => late.ownerOfKey(key(i))?.id,
     ),
@@ -174,16 +174,16 @@ function ours(nodes: number, points: number): Row[] {
   const fromText = {
     ...fromBytes,
     ring: 'ours, text',
-    owners: rate((i) => ring.ownerOfKey(text(i))),
-    lists: rate((i) => placement.replicasOfKey(text(i))),
+    owners: measureRate((i) => ring.ownerOfKey(text(i))),
+    lists: measureRate((i) => placement.replicasOfKey(text(i))),
     kib: null,
   }
   return [fromBytes, fromText]
 }
 
-function theirs(nodes: number): Row[] {
-  return peers().map(({ name, points, make }) => {
-    const all = forPeers(claims(nodes, points))
+function benchPeers(nodes: number): Row[] {
+  return listInstalledPeers().map(({ name, points, make }) => {
+    const all = toPeerNodes(createTokenClaims(nodes, points))
     const ring = make(all)
     const early = make(all.slice(0, -1))
     early.owner('first')
@@ -191,30 +191,30 @@ function theirs(nodes: number): Row[] {
     const late = make(all)
     const agree = name.startsWith('cassandra')
       ? 1 // The driver is given its tokens, so insertion order cannot matter.
-      : agreement(
+      : measureAgreement(
           (i) => early.owner(text(i)),
           (i) => late.owner(text(i)),
         )
-    const owners = rate((i) => ring.owner(text(i)))
-    const lists = rate((i) => ring.three(text(i)))
-    const build = cost(3, () => make(all).three('first'))
-    const add = cost(3, (i) => {
+    const owners = measureRate((i) => ring.owner(text(i)))
+    const lists = measureRate((i) => ring.three(text(i)))
+    const build = measureMinCpu(3, () => make(all).three('first'))
+    const add = measureMinCpu(3, (i) => {
       ring.add(`10.9.9.${i}:7946`)
       ring.three('first')
     })
-    const kib = Number(kept(name, nodes))
+    const kib = Number(measureRetainedKib(name, nodes))
     return { ring: name, points, owners, lists, build, add, drop: null, kib, agree }
   })
 }
 
-function agreement(one: (i: number) => unknown, other: (i: number) => unknown): number {
+function measureAgreement(one: (i: number) => unknown, other: (i: number) => unknown): number {
   let same = 0
   for (let i = 0; i < KEYS; i++) if (one(i) === other(i)) same++
   return same / KEYS
 }
 
-function planning(): { racks: number; first: number; best: number }[] {
-  const all = claims(1000, 16)
+function benchPlanning(): { racks: number; first: number; best: number }[] {
+  const all = createTokenClaims(1000, 16)
   return [3, 1, 10].map((racks) => {
     const ring = Ring.of(all.map((claim, i) => ({ ...claim, rack: `r${i % racks}` })))
     const plan = (): unknown => {
@@ -224,41 +224,42 @@ function planning(): { racks: number; first: number; best: number }[] {
       const after = new Placement(ring.with({ ...joiner, tokens: own }), RF3)
       return [getOwnership(before), getOwnership(after), computeTransfers(before, after)]
     }
-    const first = cost(1, plan)
-    return { racks, first, best: cost(5, plan) }
+    const first = measureMinCpu(1, plan)
+    return { racks, first, best: measureMinCpu(5, plan) }
   })
 }
 
-const line = (...cells: readonly (string | number)[]): void =>
+const printTableRow = (...cells: readonly (string | number)[]): void =>
   console.log(`| ${cells.join(' | ')} |`)
-const rule = (columns: number): void => console.log(`|${'---|'.repeat(columns)}`)
+const printTableRule = (columns: number): void => console.log(`|${'---|'.repeat(columns)}`)
 const number = (value: number | null, digits = 2): string => value?.toFixed(digits) ?? ''
 
 function print({ hash, small, large, plans }: Figures): void {
   console.log('\nTokens of 16-byte keys\n')
-  line('implementation', 'million/s', 'times')
-  rule(3)
-  line('ours, 32-bit halves', millions(hash.own), '')
+  printTableRow('implementation', 'million/s', 'times')
+  printTableRule(3)
+  printTableRow('ours, 32-bit halves', millions(hash.own), '')
   if (hash.driver !== null)
-    line('cassandra-driver', millions(hash.driver), number(hash.own / hash.driver, 1))
+    printTableRow('cassandra-driver', millions(hash.driver), number(hash.own / hash.driver, 1))
   printRows(100, small)
   printRows(1000, large)
   console.log(
     '\nPlanning a join to 1,000 nodes x 16 tokens, RF 3: tokens, ownership, transfers, ms\n',
   )
-  line('racks', 'first', 'best of 5')
-  rule(3)
-  for (const { racks, first, best } of plans) line(racks, number(first, 0), number(best, 0))
+  printTableRow('racks', 'first', 'best of 5')
+  printTableRule(3)
+  for (const { racks, first, best } of plans)
+    printTableRow(racks, number(first, 0), number(best, 0))
 }
 
 function printRows(nodes: number, rows: readonly Row[]): void {
   console.log(`\n${nodes} nodes, look-ups from the key, RF 3, three racks\n`)
   const times = ['build ms', 'add ms', 'drop ms', 'KiB', 'agree']
-  line('ring', 'tokens a node', 'owners M/s', 'lists M/s', ...times)
-  rule(9)
+  printTableRow('ring', 'tokens a node', 'owners M/s', 'lists M/s', ...times)
+  printTableRule(9)
   for (const { ring, points, owners, lists, build, add, drop, kib, agree } of rows) {
     const cells = [millions(owners), millions(lists), number(build), number(add), number(drop)]
-    line(ring, points, ...cells, number(kib, 0), agree === null ? '' : number(agree, 3))
+    printTableRow(ring, points, ...cells, number(kib, 0), agree === null ? '' : number(agree, 3))
   }
 }
 
@@ -269,15 +270,20 @@ interface Figures {
   readonly plans: readonly { racks: number; first: number; best: number }[]
 }
 
-function measured(): Figures {
+function measureAll(): Figures {
   // Planning runs first, so that it is measured before JIT compilation, as an operator would see
   // it.
-  const plans = planning()
-  const hash = tokens()
-  return { hash, small: [...ours(100, 256), ...theirs(100)], large: ours(1000, 256), plans }
+  const plans = benchPlanning()
+  const hash = benchHashing()
+  return {
+    hash,
+    small: [...benchOwnRing(100, 256), ...benchPeers(100)],
+    large: benchOwnRing(1000, 256),
+    plans,
+  }
 }
 
 const [, , option, ring = '', size = '100'] = process.argv
-if (option === '--kept') await printKept(ring, Number(size))
-else if (option === '--json') console.log(JSON.stringify(measured()))
-else print(measured())
+if (option === '--kept') await printRetainedKib(ring, Number(size))
+else if (option === '--json') console.log(JSON.stringify(measureAll()))
+else print(measureAll())

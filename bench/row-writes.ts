@@ -13,9 +13,9 @@ import { join } from 'node:path'
 import { parseArgs, promisify } from 'node:util'
 import * as v from 'valibot'
 import { buildCommand } from '../test/cli/live-cluster.js'
-import { builtClient } from './requests/etcd.js'
-import { founded } from './requests/load.js'
-import { VOTERS, Voters } from './requests/voters.js'
+import { buildGoClient } from './requests/etcd.js'
+import { createBenchKeyspace } from './requests/load.js'
+import { VOTERS, VoterCluster } from './requests/voters.js'
 import { median } from './statistics.js'
 
 const run = promisify(execFile)
@@ -40,64 +40,71 @@ const kinds = [
 type Kind = (typeof kinds)[number]
 
 /** @returns the mean time that a client waits for a response, in milliseconds */
-async function timeOf(
+async function measureMeanLatency(
   client: string,
-  voters: Voters,
+  voters: VoterCluster,
   kind: Kind,
   clients: number,
 ): Promise<number> {
-  const urls = VOTERS.map((name) => `http://${voters.api(name)}/v1/kv/bench/`)
+  const urls = VOTERS.map((name) => `http://${voters.apiAddress(name)}/v1/kv/bench/`)
   const counts =
     clients === 1 ? ['-before', '300', '-count', '700'] : ['-before', '3000', '-count', '6000']
-  const how = ['-what', kind.what, '-query', kind.query, '-clients', String(clients)]
+  const workloadFlags = ['-what', kind.what, '-query', kind.query, '-clients', String(clients)]
   const pids = VOTERS.map((name) => voters.pid(name)).join()
-  const whom = [
+  const targetFlags = [
     '-pids',
     pids,
     '-endpoints',
     urls.map((url) => url + encodeURIComponent(kind.path)).join(),
   ]
-  const { stdout } = await run(client, ['load', ...how, ...whom, ...counts, '-rows', String(ROWS)])
+  const { stdout } = await run(client, [
+    'load',
+    ...workloadFlags,
+    ...targetFlags,
+    ...counts,
+    '-rows',
+    String(ROWS),
+  ])
   return (1000 * clients) / v.parse(Load, JSON.parse(stdout)).rate
 }
 
 /** Writes every row once; the fenced rows are written with their fencing token. */
-async function fill(voters: Voters): Promise<void> {
-  const url = `http://${voters.api('n1')}/v1/kv/bench/`
+async function preloadRows(voters: VoterCluster): Promise<void> {
+  const url = `http://${voters.apiAddress('n1')}/v1/kv/bench/`
   for (let row = 0; row < ROWS; row++)
     await Promise.all(
       kinds.slice(0, 2).map(async ({ path, query }) => {
         const name = `${encodeURIComponent(path)}row${row}${query === '' ? '?' : `${query}&`}timeout=30000`
-        const answer = await fetch(url + name, { method: 'PUT', body: 'v' })
-        if (!answer.ok) throw new Error(await answer.text())
+        const response = await fetch(url + name, { method: 'PUT', body: 'v' })
+        if (!response.ok) throw new Error(await response.text())
       }),
     )
 }
 
 await buildCommand()
 const folder = mkdtempSync(join(tmpdir(), 'murmur-row-writes-'))
-const builds = [new Voters(['--kv'], before), new Voters(['--kv'])] as const
+const builds = [new VoterCluster(['--kv'], before), new VoterCluster(['--kv'])] as const
 try {
-  const client = builtClient(folder)
+  const client = buildGoClient(folder)
   for (const voters of builds) {
     await voters.start()
-    await founded(voters)
-    await fill(voters)
+    await createBenchKeyspace(voters)
+    await preloadRows(voters)
   }
   for (const clients of values.clients.split(',').map(Number)) {
     const times = kinds.map((): [number[], number[]] => [[], []])
     for (let round = 0; round < Number(values.rounds); round++)
-      for (const [place, kind] of kinds.entries())
+      for (const [kindIndex, kind] of kinds.entries())
         for (const [i, voters] of builds.entries())
-          times[place]?.[i]?.push(await timeOf(client, voters, kind, clients))
+          times[kindIndex]?.[i]?.push(await measureMeanLatency(client, voters, kind, clients))
     const medians = times.map((both) => both.map(median))
     const plain = medians[0]?.[0] ?? Number.NaN
-    kinds.forEach(({ name }, place) => {
-      const [then = Number.NaN, now = Number.NaN] = medians[place] ?? []
-      const beside = name === 'read' ? then : plain
+    kinds.forEach(({ name }, kindIndex) => {
+      const [then = Number.NaN, now = Number.NaN] = medians[kindIndex] ?? []
+      const baseline = name === 'read' ? then : plain
       console.log(
         `${name}, ${clients} clients: ${then.toFixed(2)} ms before, ${now.toFixed(2)} ms now, ` +
-          `${(now / beside).toFixed(2)} times a ${name === 'read' ? 'read' : 'plain write'} before`,
+          `${(now / baseline).toFixed(2)} times a ${name === 'read' ? 'read' : 'plain write'} before`,
       )
     })
   }

@@ -2,7 +2,7 @@
  * Defines the rows of the comparison with Serf: the experiment, the result to read, and the target.
  */
 
-import { median, said } from './statistics.js'
+import { median, formatMedianAndRange } from './statistics.js'
 
 export interface RowPlan {
   readonly name: string
@@ -25,12 +25,12 @@ export interface RowPlan {
  * Budget of an idle agent: CPU in ms per second, memory in MiB, and the factor allowed with
  * encryption.
  */
-export const REST = { cpu: 4, memory: 70, sealed: 4 / 3 } as const
+export const IDLE_BUDGET = { cpu: 4, memory: 70, sealed: 4 / 3 } as const
 
 /** Six kills per fresh cluster. */
-const KILLS = 54
+const TOTAL_KILLS = 54
 
-const detect = (kill: number): readonly string[] => [
+const detectArgs = (kill: number): readonly string[] => [
   '--n',
   '30',
   '--times',
@@ -48,14 +48,16 @@ export interface RowFigures {
 }
 
 export const rows: readonly RowPlan[] = [
-  killed(': the last live agent knows', 'last', 's', { most: 0.7 }, 'median'),
-  killed(', the slowest', 'last', 's', { most: 1 }, 'max'),
-  killed(': others called down', 'false_failed', 'events', { fewer: true }, 'sum'),
-  plan('3 of 30 are killed at once', 'detect', detect(3), 2, 'last', 's', { most: 0.8 }),
-  plan(
+  killRow(': the last live agent knows', 'last', 's', { most: 0.7 }, 'median'),
+  killRow(', the slowest', 'last', 's', { most: 1 }, 'max'),
+  killRow(': others called down', 'false_failed', 'events', { fewer: true }, 'sum'),
+  createRowPlan('3 of 30 are killed at once', 'detect', detectArgs(3), 2, 'last', 's', {
+    most: 0.8,
+  }),
+  createRowPlan(
     'graceful leave of one of 30 known to all',
     'detect',
-    [...detect(1), '--how', 'leave'],
+    [...detectArgs(1), '--how', 'leave'],
     1,
     'last',
     's',
@@ -63,9 +65,9 @@ export const rows: readonly RowPlan[] = [
       times: 1,
     },
   ),
-  bootstrap(30, { times: 1 }),
-  bootstrap(60, { most: 3 }),
-  plan(
+  bootstrapRow(30, { times: 1 }),
+  bootstrapRow(60, { most: 3 }),
+  createRowPlan(
     'all views whole after a 60 s partition heals (starts spread over 40 s)',
     'partition',
     ['--n', '30', '--secs', '60', '--over', '40', '--jitter', '0'],
@@ -74,15 +76,15 @@ export const rows: readonly RowPlan[] = [
     's',
     { most: 5 },
   ),
-  ...[30, 60, 100].flatMap((n) => steady(n)),
-  stress('false alarms, 8 of 32 stopped 8 s, running 0.5 s', 8, 8, 0.5, 3),
-  stress('false alarms, 16 of 32 stopped 8 s, running 0.1 s', 16, 8, 0.1, 3),
-  stress('false alarms, 16 of 32 stopped 16 s, running 0.1 s', 16, 16, 0.1, 3),
-  loss(40),
-  loss(50),
+  ...[30, 60, 100].flatMap((n) => steadyRows(n)),
+  stressRow('false alarms, 8 of 32 stopped 8 s, running 0.5 s', 8, 8, 0.5, 3),
+  stressRow('false alarms, 16 of 32 stopped 8 s, running 0.1 s', 16, 8, 0.1, 3),
+  stressRow('false alarms, 16 of 32 stopped 16 s, running 0.1 s', 16, 16, 0.1, 3),
+  lossRow(40),
+  lossRow(50),
 ]
 
-function plan(
+function createRowPlan(
   name: string,
   experiment: string,
   args: readonly string[],
@@ -96,18 +98,18 @@ function plan(
 }
 
 /** A row for kill detection. Serf detects so much more slowly that it gets only three clusters. */
-function killed(
+function killRow(
   name: string,
   read: string,
   unit: string,
   bar: RowPlan['bar'],
   as: RowPlan['as'],
 ): RowPlan {
-  const row = plan(
+  const row = createRowPlan(
     `one of 30 is killed${name}`,
     'detect',
-    detect(1),
-    KILLS / 6,
+    detectArgs(1),
+    TOTAL_KILLS / 6,
     read,
     unit,
     bar,
@@ -116,28 +118,52 @@ function killed(
   return { ...row, theirs: 3 }
 }
 
-function bootstrap(n: number, bar: RowPlan['bar']): RowPlan {
+function bootstrapRow(n: number, bar: RowPlan['bar']): RowPlan {
   const name = `from the last readiness to all views whole, ${n} agents`
-  return plan(name, 'bootstrap', ['--n', `${n}`], 8, 'whole_after_ready_s', 's', bar)
+  return createRowPlan(name, 'bootstrap', ['--n', `${n}`], 8, 'whole_after_ready_s', 's', bar)
 }
 
-function steady(n: number): RowPlan[] {
+function steadyRows(n: number): RowPlan[] {
   const args = ['--n', `${n}`, '--windows', '1']
   const runs = 2
   return [
-    plan(`steady bytes sent per agent, ${n}`, 'steady', args, runs, 'bytes_per_s.median', 'B/s', {
-      times: 1,
-    }),
-    plan(`CPU of a steady agent, ${n}`, 'steady', args, runs, 'cpu_ms_per_s.median', 'ms/s', {
-      most: REST.cpu,
-    }),
-    plan(`memory of an idle agent, ${n}`, 'steady', args, runs, 'rss_MiB.median', 'MiB RSS', {
-      most: REST.memory,
-    }),
+    createRowPlan(
+      `steady bytes sent per agent, ${n}`,
+      'steady',
+      args,
+      runs,
+      'bytes_per_s.median',
+      'B/s',
+      {
+        times: 1,
+      },
+    ),
+    createRowPlan(
+      `CPU of a steady agent, ${n}`,
+      'steady',
+      args,
+      runs,
+      'cpu_ms_per_s.median',
+      'ms/s',
+      {
+        most: IDLE_BUDGET.cpu,
+      },
+    ),
+    createRowPlan(
+      `memory of an idle agent, ${n}`,
+      'steady',
+      args,
+      runs,
+      'rss_MiB.median',
+      'MiB RSS',
+      {
+        most: IDLE_BUDGET.memory,
+      },
+    ),
   ]
 }
 
-function stress(name: string, slow: number, down: number, up: number, runs: number): RowPlan {
+function stressRow(name: string, slow: number, down: number, up: number, runs: number): RowPlan {
   const args = [
     '--n',
     '32',
@@ -152,12 +178,12 @@ function stress(name: string, slow: number, down: number, up: number, runs: numb
     '--settle',
     '8',
   ]
-  return plan(name, 'stress', args, runs, 'false.events', 'events', { fewer: true }, 'sum')
+  return createRowPlan(name, 'stress', args, runs, 'false.events', 'events', { fewer: true }, 'sum')
 }
 
-function loss(percent: number): RowPlan {
+function lossRow(percent: number): RowPlan {
   const args = ['--n', '30', '--loss', `${percent}`, '--secs', '48', '--settle', '8']
-  return plan(
+  return createRowPlan(
     `false alarms, ${percent} % loss`,
     'loss',
     args,
@@ -169,36 +195,36 @@ function loss(percent: number): RowPlan {
   )
 }
 
-export function figureOf(plan: RowPlan, values: readonly number[]): number {
+export function aggregateValues(plan: RowPlan, values: readonly number[]): number {
   if (plan.as === 'median') return median(values)
   if (plan.as === 'max') return Math.max(...values)
   return values.reduce((sum, value) => sum + value, 0)
 }
 
 /** Formats the median with its range, or the sum with its terms, including the unit. */
-export function inWords(plan: RowPlan, values: readonly number[]): string {
+export function formatRowValues(plan: RowPlan, values: readonly number[]): string {
   if (values.length === 0) return 'none'
-  if (plan.as !== 'sum') return `${said(values)} ${plan.unit}`
-  const sum = figureOf(plan, values)
+  if (plan.as !== 'sum') return `${formatMedianAndRange(values)} ${plan.unit}`
+  const sum = aggregateValues(plan, values)
   const [unit, runs] = [sum === 1 ? 'event' : 'events', values.length === 1 ? 'run' : 'runs']
   const parts = sum === 0 || values.length === 1 ? '' : ` (${values.join(', ')})`
   return `${sum} ${unit} in ${values.length} ${runs}${parts}`
 }
 
-export function barInWords(plan: RowPlan): string {
+export function formatRowTarget(plan: RowPlan): string {
   if ('most' in plan.bar) return `at most ${plan.bar.most} ${plan.unit}`
   if (!('times' in plan.bar)) return 'fewer where serf has any, else 0'
   return plan.bar.times === 1 ? "at most serf's" : `at most ${plan.bar.times} of serf's`
 }
 
 /** Whether Murmuration meets the row's target; undefined if either system has no values. */
-export function holds(
+export function meetsRowTarget(
   plan: RowPlan,
   { murmur: ours, serf: theirs, failed }: RowFigures,
 ): boolean | undefined {
   if (ours.length === 0 || theirs.length === 0) return undefined
   if (failed.murmur > 0) return false
-  const [a, b] = [figureOf(plan, ours), figureOf(plan, theirs)]
+  const [a, b] = [aggregateValues(plan, ours), aggregateValues(plan, theirs)]
   if ('times' in plan.bar) return a <= b * plan.bar.times
   if ('most' in plan.bar) return a <= plan.bar.most
   return b > 0 ? a < b : a === 0

@@ -12,20 +12,20 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { formatKeyLine, generateKey } from '../src/agent/keys/keyring.js'
 import { ClusterKey } from '../src/agent/encryption/session.js'
 import { connectTunnel } from '../src/agent/encryption/tunnels.js'
-import { besidePlain } from './beside.js'
-import { measure, numberAt } from './lab.js'
+import { measureEncryptionCpuRatio } from './beside.js'
+import { runLabExperiment, getNumberAtPath } from './lab.js'
 
 const AGENTS = '30'
 const PEERS = 1000
 const PORT = 31_000
 const CLUSTER = 'storm'
 /** Long enough to include the closing of idle connections, which happens after five seconds. */
-const AFTER = 8000
+const POST_STORM_WAIT_MS = 8000
 
 /**
  * Injected into the agent: prints the CPU time of each event-loop tick that is the longest so far.
  */
-const WATCH = `
+const TICK_MONITOR_SCRIPT = `
 let last = process.cpuUsage(), longest = 0
 setInterval(() => {
   const { user, system } = process.cpuUsage(last)
@@ -38,7 +38,7 @@ process.on('SIGUSR2', () => { longest = 0 })`
 
 type Kind = 'plain' | 'sealed' | 'serf'
 
-export type SealedFigures = Readonly<
+export type EncryptionFigures = Readonly<
   Record<Kind, Readonly<Record<'bytes' | 'cpu' | 'memory', number[]>>>
 > & {
   /** Ratios of CPU time with a keyring to CPU time without. */
@@ -48,12 +48,12 @@ export type SealedFigures = Readonly<
 }
 
 /** @param rounds the number of clusters of each kind, and of connection storms */
-export async function sealed(rounds: number): Promise<SealedFigures> {
+export async function benchEncryption(rounds: number): Promise<EncryptionFigures> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-sealed-'))
   const key = generateKey([])
   const keyring = join(folder, 'keyring')
   writeFileSync(keyring, formatKeyLine(key), { mode: 0o600 })
-  const none = (): SealedFigures['plain'] => ({ bytes: [], cpu: [], memory: [] })
+  const none = (): EncryptionFigures['plain'] => ({ bytes: [], cpu: [], memory: [] })
   const figures = { plain: none(), sealed: none(), serf: none() }
   const turns: number[] = []
   const ratios: number[] = []
@@ -64,16 +64,22 @@ export async function sealed(rounds: number): Promise<SealedFigures> {
   }
   try {
     for (let round = 0; round < rounds; round++) {
-      ratios.push(...(await besidePlain(join(folder, `beside ${round}`), keyring)))
+      ratios.push(...(await measureEncryptionCpuRatio(join(folder, `beside ${round}`), keyring)))
       for (const kind of ['plain', 'sealed', 'serf'] as const) {
         const args = ['--n', AGENTS, '--windows', '1', ...options[kind]]
-        const measured = await measure(kind === 'serf' ? 'serf' : 'murmur', 'steady', args)
+        const measured = await runLabExperiment(kind === 'serf' ? 'serf' : 'murmur', 'steady', args)
         if (measured === undefined) continue
-        figures[kind].bytes.push(numberAt(measured, 'bytes_per_s.median') ?? NaN)
-        figures[kind].cpu.push(numberAt(measured, 'cpu_ms_per_s.median') ?? NaN)
-        figures[kind].memory.push(numberAt(measured, 'rss_MiB.median') ?? NaN)
+        figures[kind].bytes.push(getNumberAtPath(measured, 'bytes_per_s.median') ?? NaN)
+        figures[kind].cpu.push(getNumberAtPath(measured, 'cpu_ms_per_s.median') ?? NaN)
+        figures[kind].memory.push(getNumberAtPath(measured, 'rss_MiB.median') ?? NaN)
       }
-      turns.push(await storm(join(folder, `storm ${round}`), keyring, new ClusterKey(key, CLUSTER)))
+      turns.push(
+        await measureConnectionStorm(
+          join(folder, `storm ${round}`),
+          keyring,
+          new ClusterKey(key, CLUSTER),
+        ),
+      )
     }
   } finally {
     rmSync(folder, { recursive: true, force: true })
@@ -82,17 +88,21 @@ export async function sealed(rounds: number): Promise<SealedFigures> {
 }
 
 /** @returns the agent's longest event-loop tick, in milliseconds of CPU time */
-async function storm(dataDir: string, keyring: string, key: ClusterKey): Promise<number> {
-  const own = ['--bind', `127.0.0.1:${PORT}`, '--api', 'off', '--cluster', CLUSTER]
-  const watch = `data:text/javascript,${encodeURIComponent(WATCH)}`
-  const argv = ['--import', watch, 'dist/murmur.js', 'agent', ...own]
+async function measureConnectionStorm(
+  dataDir: string,
+  keyring: string,
+  key: ClusterKey,
+): Promise<number> {
+  const flags = ['--bind', `127.0.0.1:${PORT}`, '--api', 'off', '--cluster', CLUSTER]
+  const watch = `data:text/javascript,${encodeURIComponent(TICK_MONITOR_SCRIPT)}`
+  const argv = ['--import', watch, 'dist/murmur.js', 'agent', ...flags]
   const agent = spawn(process.execPath, [...argv, '--data-dir', dataDir, '--keyring', keyring], {
     stdio: ['ignore', 'ignore', 'pipe'],
   })
   const ended = once(agent, 'exit')
   let longest = 0
-  agent.stderr.on('data', (piece: Buffer) => {
-    for (const [, millis] of String(piece).matchAll(/^turn (.+)$/gm)) longest = Number(millis)
+  agent.stderr.on('data', (chunk: Buffer) => {
+    for (const [, millis] of String(chunk).matchAll(/^turn (.+)$/gm)) longest = Number(millis)
   })
   await sleep(3000)
   agent.kill('SIGUSR2')
@@ -105,7 +115,7 @@ async function storm(dataDir: string, keyring: string, key: ClusterKey): Promise
     return new Promise((resolve) => socket.once('secureConnect', resolve).once('close', resolve))
   })
   await Promise.all(connected)
-  await sleep(AFTER)
+  await sleep(POST_STORM_WAIT_MS)
   agent.kill()
   await ended
   return longest

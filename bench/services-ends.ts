@@ -31,37 +31,37 @@ process.on('exit', () => {
   rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
 })
 
-function run(program: string, ...argv: string[]) {
+function spawnTracked(program: string, ...argv: string[]) {
   const child = spawn(program, argv, { stdio: ['ignore', 'pipe', 'ignore'] })
   child.stdout.resume()
   children.push(child)
   return child
 }
 
-function isHere(program: string): boolean {
+function isInstalled(program: string): boolean {
   const isMissing = spawnSync(program, ['-h']).error !== undefined
   if (isMissing) console.log(`${program} is missing`)
   return !isMissing
 }
 
-async function server(host: string): Promise<ChildProcess> {
+async function startServer(host: string): Promise<ChildProcess> {
   const code = `require('node:http').createServer().listen(9101, '${host}', () => console.log('up'))`
-  const child = run(process.execPath, '-e', code)
+  const child = spawnTracked(process.execPath, '-e', code)
   await once(child.stdout, 'data')
   return child
 }
 
-const quantile = (values: readonly number[], part: number): number =>
-  [...values].sort((a, b) => a - b)[Math.floor(values.length * part)] ?? NaN
+const quantile = (values: readonly number[], fraction: number): number =>
+  [...values].sort((a, b) => a - b)[Math.floor(values.length * fraction)] ?? NaN
 
 /** Duration of each round in milliseconds, by label. */
 const times = new Map<string, number[]>()
-async function timed(what: string, waited: Promise<void>): Promise<void> {
+async function recordTime(what: string, waited: Promise<void>): Promise<void> {
   const from = performance.now()
   await waited
   times.set(what, [...(times.get(what) ?? []), performance.now() - from])
 }
-function tellTimes(): void {
+function printTimes(): void {
   for (const [what, all] of times)
     console.log(
       `${what}: ${Math.round(quantile(all, 0.5))} ms in the median of ${all.length}, ${Math.round(Math.max(...all))} at most`,
@@ -71,7 +71,7 @@ function tellTimes(): void {
 
 // ---- Instances starting and stopping ----
 
-const start = (i: number) =>
+const startAgent = (i: number) =>
   runAgent(
     configurationOf({
       ...{ name: `n${i}`, ephemeral: true, bind: `127.8.0.${i}:7946`, api: `127.8.0.${i}:7980` },
@@ -79,18 +79,18 @@ const start = (i: number) =>
     }),
     { signals: false },
   )
-const agents = [await start(1)]
-agents.push(...(await Promise.all(Array.from({ length: AGENTS - 1 }, (_, i) => start(i + 2)))))
+const agents = [await startAgent(1)]
+agents.push(...(await Promise.all(Array.from({ length: AGENTS - 1 }, (_, i) => startAgent(i + 2)))))
 
 /**
  * Resolves once every agent lists `count` instances as up. DNS responses come from the same list.
  */
-async function all(name: string | undefined, count: number): Promise<void> {
-  const isSo = (): boolean =>
+async function waitForInstances(name: string | undefined, count: number): Promise<void> {
+  const isConverged = (): boolean =>
     agents.every(
       (agent) => agent.services(name).filter(({ state }) => state === 'up').length === count,
     )
-  while (!isSo()) await sleep(2)
+  while (!isConverged()) await sleep(2)
 }
 
 await sleep(10_000)
@@ -98,20 +98,20 @@ for (let round = 0; round < ROUNDS; round++) {
   const host = fork('bench/services-copy.mjs', [`h${round}`, `127.8.1.${round + 1}`, SEED])
   children.push(host)
   await once(host, 'message')
-  await all('web', 1)
+  await waitForInstances('web', 1)
   // Register again in each round; otherwise flap damping would delay the service's return.
-  const told = agents[1]?.serve({ name: 'api', port: 9101 })
+  const registration = agents[1]?.serve({ name: 'api', port: 9101 })
   await sleep(2000)
-  const api = await server('127.8.0.2')
-  await timed('a new instance is listed by all agents', all('api', 1))
+  const api = await startServer('127.8.0.2')
+  await recordTime('a new instance is listed by all agents', waitForInstances('api', 1))
   await sleep(1000 + 100 * Math.random())
   api.kill('SIGKILL')
-  await timed('a killed service is dropped by all agents', all('api', 0))
+  await recordTime('a killed service is dropped by all agents', waitForInstances('api', 0))
   host.kill('SIGKILL')
-  await timed('a killed host is dropped by all agents', all('web', 0))
-  told?.end()
+  await recordTime('a killed host is dropped by all agents', waitForInstances('web', 0))
+  registration?.end()
 }
-tellTimes()
+printTimes()
 
 // ---- 1,000 services ----
 
@@ -125,24 +125,24 @@ async function bytesSent(): Promise<number> {
   })
   return (await Promise.all(sent)).reduce((sum, bytes) => sum + bytes, 0)
 }
-async function atRest(): Promise<number> {
+async function measureIdleTraffic(): Promise<number> {
   await sleep(15_000)
   const before = await bytesSent()
   await sleep(20_000)
   return Math.round(((await bytesSent()) - before) / 20)
 }
-const without = await atRest()
+const without = await measureIdleTraffic()
 const ports = Array.from({ length: 1000 }, (_, i) => 10_000 + i)
 for (const [i, port] of ports.entries())
   await once(createServer().listen(port, `127.8.0.${(i % AGENTS) + 1}`), 'listening')
 for (const [i, port] of ports.entries())
   agents[i % AGENTS]?.serve({ name: `s${i % 100}`, port, tags: ['blue'] })
-await all(undefined, 1000)
-console.log(`bytes a second at rest: ${without}, with 1,000 services ${await atRest()}`)
+await waitForInstances(undefined, 1000)
+console.log(`bytes a second at rest: ${without}, with 1,000 services ${await measureIdleTraffic()}`)
 
-if (isHere('dnsperf')) {
+if (isInstalled('dnsperf')) {
   const flags = ['--ephemeral', '--bind', '127.8.2.1:7946', '--api', 'off', '--seeds', SEED]
-  const asked = run(
+  const dnsAgent = spawnTracked(
     process.execPath,
     'dist/murmur.js',
     'agent',
@@ -151,13 +151,13 @@ if (isHere('dnsperf')) {
     '127.8.2.1:8600',
   )
   await sleep(10_000)
-  const questions = join(folder, 'questions')
+  const queryFile = join(folder, 'questions')
   writeFileSync(
-    questions,
+    queryFile,
     Array.from({ length: 100 }, (_, i) => `s${i}.murmur.internal A\n`).join(''),
   )
-  const ask = async (seconds: number, ...more: string[]): Promise<string> => {
-    const argv = ['-s', '127.8.2.1', '-p', '8600', '-d', questions, '-l', String(seconds), ...more]
+  const query = async (seconds: number, ...more: string[]): Promise<string> => {
+    const argv = ['-s', '127.8.2.1', '-p', '8600', '-d', queryFile, '-l', String(seconds), ...more]
     // Write to a file: dnsperf would block on a full pipe to this busy process and count that as
     // latency.
     const file = join(folder, 'answers')
@@ -166,59 +166,59 @@ if (isHere('dnsperf')) {
     closeSync(out)
     return readFileSync(file, 'utf8')
   }
-  const most = /Queries per second: +(\d+)/.exec(await ask(5))?.[1]
-  const said = await ask(10, '-Q', '10000', '-v')
-  const waits = [...said.matchAll(/^> NOERROR .* ([\d.]+)$/gm)].map(([, s]) => Number(s) * 1000)
-  const [median, p99] = [0.5, 0.99].map((part) => quantile(waits, part).toFixed(2))
-  console.log(`DNS, ten addresses each: at most ${most} a second`)
+  const maxRate = /Queries per second: +(\d+)/.exec(await query(5))?.[1]
+  const output = await query(10, '-Q', '10000', '-v')
+  const waits = [...output.matchAll(/^> NOERROR .* ([\d.]+)$/gm)].map(([, s]) => Number(s) * 1000)
+  const [median, p99] = [0.5, 0.99].map((fraction) => quantile(waits, fraction).toFixed(2))
+  console.log(`DNS, ten addresses each: at most ${maxRate} a second`)
   console.log(
     `at 10,000 a second for 10 s: ${waits.length} answers, p50 ${median} ms, p99 ${p99} ms`,
   )
-  asked.kill('SIGKILL')
+  dnsAgent.kill('SIGKILL')
 }
 await Promise.all(agents.map((agent) => agent.stop('now')))
 
 // ---- Consul ----
 
-function consul(i: number): ChildProcess {
+function startConsul(i: number): ChildProcess {
   const host = `127.8.3.${i}`
   const service = { name: 'api', port: 9101, check: { tcp: `${host}:9101`, interval: '10s' } }
   const file = join(folder, `consul${i}.json`)
   writeFileSync(file, JSON.stringify({ service, disable_update_check: true }))
   const place = [`-node=n${i}`, `-bind=${host}`, `-client=${host}`, `-data-dir=${folder}/n${i}`]
   const cluster = ['-server', '-bootstrap-expect=3', '-retry-join=127.8.3.1']
-  return run(CONSUL, 'agent', ...place, ...cluster, `-config-file=${file}`)
+  return spawnTracked(CONSUL, 'agent', ...place, ...cluster, `-config-file=${file}`)
 }
 
 /** Resolves once the DNS of the first two Consul servers returns `count` instances. */
-async function named(count: number): Promise<void> {
+async function waitForConsulInstances(count: number): Promise<void> {
   for (const i of [1, 2]) {
     const resolver = new Resolver({ timeout: 500, tries: 1 })
     resolver.setServers([`127.8.3.${i}:8600`])
-    const ask = () => resolver.resolve4('api.service.consul').catch(() => [])
-    while ((await ask()).length !== count) await sleep(10)
+    const query = () => resolver.resolve4('api.service.consul').catch(() => [])
+    while ((await query()).length !== count) await sleep(10)
   }
 }
 
-if (isHere(CONSUL)) {
-  await Promise.all([1, 2].map((i) => server(`127.8.3.${i}`)))
-  for (const i of [1, 2]) consul(i)
-  let api = await server('127.8.3.3')
+if (isInstalled(CONSUL)) {
+  await Promise.all([1, 2].map((i) => startServer(`127.8.3.${i}`)))
+  for (const i of [1, 2]) startConsul(i)
+  let api = await startServer('127.8.3.3')
   for (let round = 0; round < CONSUL_ROUNDS; round++) {
-    const host = consul(3)
-    await named(3)
+    const host = startConsul(3)
+    await waitForConsulInstances(3)
     // A starting server reports its service as critical until the first check. Wait for that, then
     // kill at a random point between two checks.
     await sleep(12_000)
-    await named(3)
+    await waitForConsulInstances(3)
     await sleep(10_000 * Math.random())
     api.kill('SIGKILL')
-    await timed('Consul: a killed service is dropped', named(2))
-    api = await server('127.8.3.3')
-    await named(3)
+    await recordTime('Consul: a killed service is dropped', waitForConsulInstances(2))
+    api = await startServer('127.8.3.3')
+    await waitForConsulInstances(3)
     host.kill('SIGKILL')
-    await timed('Consul: a killed host is dropped', named(2))
+    await recordTime('Consul: a killed host is dropped', waitForConsulInstances(2))
   }
-  tellTimes()
+  printTimes()
 }
 process.exit()

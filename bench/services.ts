@@ -16,14 +16,14 @@ import { runAgent } from '../src/agent/agent.js'
 import { configurationOf } from '../src/agent/configuration/configuration.js'
 
 /** Per load balancer. */
-const RATE = 200
+const REQUESTS_PER_SECOND = 200
 /** Time for a newly started load balancer to discover the instances. */
-const FOUND = 6000
+const DISCOVERY_WAIT_MS = 6000
 const SEED = '127.7.0.9:7946'
 const [DNS, CATALOGUE] = ['127.0.0.1:8653', '127.0.0.1:8553']
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-balanced-'))
-const file = (name: string, text: string): string => {
+const writeTempFile = (name: string, text: string): string => {
   writeFileSync(join(folder, name), text)
   return join(folder, name)
 }
@@ -59,8 +59,12 @@ listen web
 `
 const catalogue = '--providers.consulcatalog'
 const balancers = [
-  { name: 'nginx', port: 8401, argv: ['nginx', '-c', file('nginx.conf', nginx)] },
-  { name: 'HAProxy', port: 8402, argv: ['haproxy', '-q', '-f', file('haproxy.cfg', haproxy)] },
+  { name: 'nginx', port: 8401, argv: ['nginx', '-c', writeTempFile('nginx.conf', nginx)] },
+  {
+    name: 'HAProxy',
+    port: 8402,
+    argv: ['haproxy', '-q', '-f', writeTempFile('haproxy.cfg', haproxy)],
+  },
   {
     name: 'Traefik',
     port: 8403,
@@ -72,9 +76,9 @@ const balancers = [
     ],
   },
 ].filter(({ name, argv: [program = ''] }) => {
-  const isHere = spawnSync(program, ['-v']).error === undefined
-  if (!isHere) console.log(`${name} is missing`)
-  return isHere
+  const isInstalled = spawnSync(program, ['-v']).error === undefined
+  if (!isInstalled) console.log(`${name} is missing`)
+  return isInstalled
 })
 
 interface Count {
@@ -88,7 +92,7 @@ const counts = new Map<string, Count>()
 let phase = 'at rest'
 const connections = new Connections({ keepAlive: true })
 
-function ask({ name, port }: (typeof balancers)[number]): void {
+function sendRequest({ name, port }: (typeof balancers)[number]): void {
   const key = `${name} ${phase}`
   const count = counts.get(key) ?? { answered: 0, failed: 0, from: 0, to: 0 }
   counts.set(key, count)
@@ -98,12 +102,12 @@ function ask({ name, port }: (typeof balancers)[number]): void {
     count.from ||= now
     count.to = now
   }
-  get({ host: '127.0.0.1', port, agent: connections }, (answer) => {
-    answer.resume().on('end', () => (answer.statusCode === 200 ? count.answered++ : fail()))
+  get({ host: '127.0.0.1', port, agent: connections }, (response) => {
+    response.resume().on('end', () => (response.statusCode === 200 ? count.answered++ : fail()))
   }).on('error', fail)
 }
 
-async function start(number: number): Promise<ChildProcess> {
+async function startInstance(number: number): Promise<ChildProcess> {
   const copy = fork('bench/services-copy.mjs', [`web${number}`, `127.7.0.${number}`, SEED])
   await once(copy, 'message')
   return copy
@@ -111,32 +115,32 @@ async function start(number: number): Promise<ChildProcess> {
 
 const settings = { name: 'edge', ephemeral: true, bind: SEED, api: 'off', dns: DNS } as const
 const agent = await runAgent(configurationOf({ ...settings, consul: CATALOGUE }))
-const copies = await Promise.all([1, 2, 3].map(start))
+const instances = await Promise.all([1, 2, 3].map(startInstance))
 const programs = balancers.map(({ argv: [program = '', ...argv] }) =>
   spawn(program, argv, { stdio: ['ignore', 'ignore', 'inherit'] }),
 )
-await sleep(FOUND)
-const asking = setInterval(() => {
-  for (const balancer of balancers) ask(balancer)
-}, 1000 / RATE)
+await sleep(DISCOVERY_WAIT_MS)
+const loadTimer = setInterval(() => {
+  for (const balancer of balancers) sendRequest(balancer)
+}, 1000 / REQUESTS_PER_SECOND)
 await sleep(3000)
 phase = 'while all are restarted'
-for (const [i, copy] of copies.entries()) {
+for (const [i, copy] of instances.entries()) {
   copy.kill('SIGTERM')
   await once(copy, 'exit')
-  copies[i] = await start(i + 1)
+  instances[i] = await startInstance(i + 1)
   await sleep(3000)
 }
 phase = 'after one is killed'
-copies[1]?.kill('SIGKILL')
+instances[1]?.kill('SIGKILL')
 await sleep(5000)
-clearInterval(asking)
+clearInterval(loadTimer)
 await sleep(500)
 for (const [key, { answered, failed, from, to }] of counts) {
   const span = failed === 0 ? '' : `, within ${Math.round(to - from)} ms`
   console.log(`${key}: ${failed} of ${answered + failed} failed${span}`)
 }
-for (const copy of copies) copy.kill('SIGKILL')
+for (const instance of instances) instance.kill('SIGKILL')
 // Use SIGTERM: after SIGKILL, nginx would leave its worker process running.
 for (const program of programs) program.kill()
 await agent.stop('now')

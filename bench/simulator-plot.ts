@@ -3,11 +3,11 @@
  * bench/simulator.ts.
  */
 import * as Plot from '@observablehq/plot'
-import { draw, ink } from '../simulations/laboratory/report/drawing.js'
-import { svgFile } from '../simulations/laboratory/report/figure.js'
+import { renderPlot, palette } from '../simulations/laboratory/report/drawing.js'
+import { createSvgFile } from '../simulations/laboratory/report/figure.js'
 
 /** The cost of simulating one cluster size. */
-export interface Cost {
+export interface SimulationCost {
   readonly hosts: number
   /**
    * CPU seconds per virtual second while idle. `crash` is the same for the 20 seconds after a
@@ -17,11 +17,11 @@ export interface Cost {
   readonly crash: number
 }
 
-export function growthPlot(costs: readonly Cost[]): string {
+export function renderGrowthPlot(costs: readonly SimulationCost[]): string {
   const label = 'CPU time of a virtual second against the number of hosts'
   const lines = (['rest', 'crash'] as const).map((what) => {
     const place = { x: 'hosts', y: what } as const
-    const colour = what === 'rest' ? ink.ours : ink.ablated
+    const colour = what === 'rest' ? palette.ours : palette.ablated
     return [
       Plot.line(costs, { ...place, stroke: colour, strokeWidth: 2 }),
       Plot.dot(costs, { ...place, r: 4, fill: colour }),
@@ -34,15 +34,15 @@ export function growthPlot(costs: readonly Cost[]): string {
       }),
     ]
   })
-  const plot = draw(
+  const plot = renderPlot(
     { label, height: 330 },
     {
       marginTop: 30,
       marginRight: 32,
       x: { type: 'log', label: 'hosts, each with a full view', tickFormat: ',' },
       y: { type: 'log', label: 'CPU seconds for a virtual second', grid: true, tickFormat: '~g' },
-      marks: [Plot.ruleY([1], { stroke: ink.muted, strokeDasharray: '4 4' }), ...lines.flat()],
+      marks: [Plot.ruleY([1], { stroke: palette.muted, strokeDasharray: '4 4' }), ...lines.flat()],
     },
   )
-  return svgFile(plot, label, 'node --import tsx bench/simulator.ts growth')
+  return createSvgFile(plot, label, 'node --import tsx bench/simulator.ts growth')
 }

@@ -4,24 +4,24 @@
  * default sizes. `growth` goes up to 10,000 hosts and writes .murmur/simulator-growth.svg.
  */
 import { Inspector } from '../simulations/checks/inspector.js'
-import { properties } from '../simulations/checks/properties.js'
-import { Heap } from '../simulations/heap.js'
+import { gossipChecks } from '../simulations/checks/properties.js'
+import { EventHeap } from '../simulations/heap.js'
 import type { VirtualHost } from '../simulations/host.js'
 import type { Scenario } from '../simulations/scenario.js'
 import { World } from '../simulations/world.js'
 import type { Millis } from '../src/base/machine.js'
 import type { NodeEvent } from '../src/cluster/node.js'
-import { growthPlot, type Cost } from './simulator-plot.js'
+import { renderGrowthPlot, type SimulationCost } from './simulator-plot.js'
 import { writeReport } from './report-file.js'
 
-const HELD = 20_000
+const HEAP_SIZE = 20_000
 const EVENTS = 3_000_000
 /** Approximate number of messages per measurement; large enough for the JIT compiler to warm up. */
 const MESSAGES = 300_000
-const A_SECOND = 3.8
+const IDLE_MESSAGES_PER_SECOND = 3.8
 
 /** The scenario given to the checkers: `count` nodes that start out converged. */
-function scenarioOf(count: number): Scenario {
+function createScenario(count: number): Scenario {
   const nodes = Array.from({ length: count }, (_, index) => ({
     name: `n${index}`,
     dc: 'dc1',
@@ -46,61 +46,61 @@ function cpuSeconds(): number {
   return (user + system) / 1e6
 }
 
-function timed(work: () => void): number {
+function measureCpuSeconds(work: () => void): number {
   const from = cpuSeconds()
   work()
   return cpuSeconds() - from
 }
 
 /** Each popped event pushes a later one, so the heap keeps its size. */
-function heapPace(): void {
-  const heap = new Heap<undefined>()
+function benchHeap(): void {
+  const heap = new EventHeap<undefined>()
   let state = 1
   const wait = (): number => (state = Math.imul(state, 1664525) + 1013904223) >>> 12
-  for (let i = 0; i < HELD; i++) heap.push(wait(), 1, i, 0, undefined)
-  const seconds = timed(() => {
+  for (let i = 0; i < HEAP_SIZE; i++) heap.push(wait(), 1, i, 0, undefined)
+  const seconds = measureCpuSeconds(() => {
     for (let i = 0; i < EVENTS; i++) {
-      heap.take()
+      heap.pop()
       heap.push(heap.time + wait(), 1, heap.a, 0, undefined)
     }
   })
-  console.log(`heap of ${HELD}: ${(EVENTS / seconds / 1e6).toFixed(1)} M events/s`)
+  console.log(`heap of ${HEAP_SIZE}: ${(EVENTS / seconds / 1e6).toFixed(1)} M events/s`)
 }
 
-interface Heard {
+interface ObservedEvent {
   readonly at: Millis
   readonly by: string
   readonly event: NodeEvent
 }
 
 /** A simulated world that counts messages and records view, cut and member-down events. */
-class Stage {
+class InstrumentedWorld {
   readonly world = new World({ seed: 1 })
   readonly inspector: Inspector | undefined
   /** Bounded by the length of the run. */
-  readonly heard: Heard[] = []
+  readonly events: ObservedEvent[] = []
   sent = 0
 
   /** @param scenario the scenario for the checkers, or null to run without checkers */
   constructor(scenario: Scenario | null) {
     const { world } = this
     const checked = scenario !== null
-    if (checked) this.inspector = new Inspector(world, scenario, 'world', properties)
+    if (checked) this.inspector = new Inspector(world, scenario, 'world', gossipChecks)
     const { onTold } = world
     const { onSent } = world.network
     world.network.onSent = (message) => {
       this.sent++
       onSent?.(message)
     }
-    world.onTold = (told) => {
-      if (checked) onTold(told)
-      const { kind } = told.event
+    world.onTold = (emitted) => {
+      if (checked) onTold(emitted)
+      const { kind } = emitted.event
       if (kind === 'view.changed' || kind === 'cut.detected' || kind === 'member.down')
-        this.heard.push(told)
+        this.events.push(emitted)
     }
   }
 
-  settled(count: number): readonly VirtualHost[] {
+  addConvergedHosts(count: number): readonly VirtualHost[] {
     for (let i = 0; i < count; i++) this.world.add(`n${i}`)
     this.world.settle(this.world.hosts)
     return this.world.hosts
@@ -110,9 +110,9 @@ class Stage {
    * Advances virtual time and prints the cost.
    * @returns CPU seconds
    */
-  pass(what: string, span: Millis): number {
+  runAndReport(what: string, span: Millis): number {
     this.sent = 0
-    const seconds = timed(() => {
+    const seconds = measureCpuSeconds(() => {
       this.world.run(span)
     })
     const gigabytes = (process.memoryUsage().rss / 1e9).toFixed(2)
@@ -122,55 +122,59 @@ class Stage {
     return seconds
   }
 
-  of(kind: NodeEvent['kind'], since: Millis): Heard[] {
-    return this.heard.filter(({ at, event }) => at >= since && event.kind === kind)
+  eventsSince(kind: NodeEvent['kind'], since: Millis): ObservedEvent[] {
+    return this.events.filter(({ at, event }) => at >= since && event.kind === kind)
   }
 }
 
 /** Measures an idle period, a crash, and the idle period after it. */
-function crash(count: number, checked: boolean): Cost {
+function benchCrash(count: number, checked: boolean): SimulationCost {
   console.log(`${count} hosts${checked ? ', all checkers' : ''}`)
-  const stage = new Stage(checked ? scenarioOf(count) : null)
-  console.log(`  settle: ${timed(() => void stage.settled(count)).toFixed(2)} s`)
-  stage.pass('warm up', 2000)
-  const rest = stage.pass('at rest', 20_000)
-  stage.world.crash(stage.world.host(`n${Math.floor(count / 2)}`))
-  const fall = stage.pass('a crash', 20_000)
-  stage.pass('after it', 20_000)
-  const cuts = stage.of('cut.detected', 0).length
-  const first = stage.inspector?.violations[0]
+  const simulation = new InstrumentedWorld(checked ? createScenario(count) : null)
+  console.log(
+    `  settle: ${measureCpuSeconds(() => void simulation.addConvergedHosts(count)).toFixed(2)} s`,
+  )
+  simulation.runAndReport('warm up', 2000)
+  const rest = simulation.runAndReport('at rest', 20_000)
+  simulation.world.crash(simulation.world.host(`n${Math.floor(count / 2)}`))
+  const crashSeconds = simulation.runAndReport('a crash', 20_000)
+  simulation.runAndReport('after it', 20_000)
+  const cuts = simulation.eventsSince('cut.detected', 0).length
+  const first = simulation.inspector?.violations[0]
   const broken = first === undefined ? '' : `, BROKEN: ${JSON.stringify(first)}`
-  console.log(`  ${cuts} told of a cut${broken}, trace ${stage.world.traceHash}`)
-  return { hosts: count, rest: rest / 20, crash: fall / 20 }
+  console.log(`  ${cuts} told of a cut${broken}, trace ${simulation.world.traceHash}`)
+  return { hosts: count, rest: rest / 20, crash: crashSeconds / 20 }
 }
 
 /** Measures message throughput of an idle cluster, without checkers and with all of them. */
-function messages(count: number): void {
+function benchMessages(count: number): void {
   for (const checked of [false, true]) {
     console.log(`${MESSAGES} messages of ${count} hosts${checked ? ', all checkers' : ''}`)
-    const stage = new Stage(checked ? scenarioOf(count) : null)
-    stage.settled(count)
-    stage.pass('warm up', (MESSAGES / count / A_SECOND) * 50)
-    stage.pass('at rest', (MESSAGES / count / A_SECOND) * 1000)
-    if (stage.inspector !== undefined)
-      console.log(`  ${stage.inspector.violations.length} violations`)
+    const simulation = new InstrumentedWorld(checked ? createScenario(count) : null)
+    simulation.addConvergedHosts(count)
+    simulation.runAndReport('warm up', (MESSAGES / count / IDLE_MESSAGES_PER_SECOND) * 50)
+    simulation.runAndReport('at rest', (MESSAGES / count / IDLE_MESSAGES_PER_SECOND) * 1000)
+    if (simulation.inspector !== undefined)
+      console.log(`  ${simulation.inspector.violations.length} violations`)
   }
 }
 
 /**
  * Starts all hosts at once with one seed node, and measures the time until membership converges.
  */
-function bootstrap(count: number): void {
-  const stage = new Stage(null)
-  const { world } = stage
+function benchBootstrap(count: number): void {
+  const simulation = new InstrumentedWorld(null)
+  const { world } = simulation
   const hosts = Array.from({ length: count }, (_, index) => world.add(`n${index}`))
   const seeds = hosts.slice(0, 1).map(({ address }) => address)
   const from = cpuSeconds()
   hosts.forEach((host, index) => void world.start(host, index === 0 ? [] : seeds))
-  const whole = (): boolean => hosts.every(({ node }) => node?.table.present === count)
-  const took = world.until(whole, 60_000, 250)
+  const isConverged = (): boolean => hosts.every(({ node }) => node?.table.present === count)
+  const took = world.until(isConverged, 60_000, 250)
   world.run(8000)
-  const views = stage.heard.flatMap(({ event }) => (event.kind === 'view.changed' ? [event] : []))
+  const views = simulation.events.flatMap(({ event }) =>
+    event.kind === 'view.changed' ? [event] : [],
+  )
   const sizes = [...new Set(views.map(({ size }) => size))].sort((a, b) => a - b)
   const cpu = (cpuSeconds() - from).toFixed(1)
   console.log(
@@ -180,25 +184,25 @@ function bootstrap(count: number): void {
 }
 
 /** Adds one host to a converged cluster, and measures the time until the last view change. */
-function join(count: number): void {
-  const stage = new Stage(null)
-  const { world } = stage
-  const hosts = stage.settled(count)
+function benchJoin(count: number): void {
+  const simulation = new InstrumentedWorld(null)
+  const { world } = simulation
+  const hosts = simulation.addConvergedHosts(count)
   world.run(5000)
   const since = world.now
   const seeds = hosts.slice(0, 3).map(({ address }) => address)
   world.start(world.add('late'), seeds)
   world.run(10_000)
-  const times = stage.of('view.changed', since).map(({ at }) => at - since)
+  const times = simulation.eventsSince('view.changed', since).map(({ at }) => at - since)
   const last = Math.max(...times).toFixed(0)
   console.log(`join of 1 to ${count}: published by ${times.length}, the last after ${last} ms`)
 }
 
 /** Crashes ten hosts at once, and counts the cuts that the survivors report. */
-function ten(count: number): void {
-  const stage = new Stage(null)
-  const { world } = stage
-  const hosts = stage.settled(count)
+function benchTenCrashes(count: number): void {
+  const simulation = new InstrumentedWorld(null)
+  const { world } = simulation
+  const hosts = simulation.addConvergedHosts(count)
   world.run(15_000)
   const since = world.now
   for (let i = 0; i < 10; i++) {
@@ -206,10 +210,10 @@ function ten(count: number): void {
     if (victim !== undefined) world.crash(victim)
   }
   world.run(30_000)
-  const cuts = stage.of('cut.detected', since)
-  const tellers = new Map<string, number>()
-  for (const { by } of cuts) tellers.set(by, (tellers.get(by) ?? 0) + 1)
-  const once = [...tellers.values()].filter((times) => times === 1).length
+  const cuts = simulation.eventsSince('cut.detected', since)
+  const cutsByObserver = new Map<string, number>()
+  for (const { by } of cuts) cutsByObserver.set(by, (cutsByObserver.get(by) ?? 0) + 1)
+  const once = [...cutsByObserver.values()].filter((times) => times === 1).length
   const ids = new Set(
     cuts.flatMap(({ event }) => (event.kind === 'cut.detected' ? [event.id] : [])),
   )
@@ -221,10 +225,10 @@ function ten(count: number): void {
 }
 
 /** Measures the bytes per second that each host of a converged cluster sends, headers included. */
-function bytes(count: number, seconds: number): void {
-  const stage = new Stage(null)
-  const { world } = stage
-  const hosts = stage.settled(count)
+function benchIdleTraffic(count: number, seconds: number): void {
+  const simulation = new InstrumentedWorld(null)
+  const { world } = simulation
+  const hosts = simulation.addConvergedHosts(count)
   world.run(10_000)
   let most = 0
   let sum = 0
@@ -242,29 +246,29 @@ function bytes(count: number, seconds: number): void {
 }
 
 /** Bounded by the number of requested sizes. */
-const costs: Cost[] = []
+const costs: SimulationCost[] = []
 
-const QUESTIONS: Record<string, (count: number) => void> = {
-  heap: heapPace,
+const BENCHMARKS: Record<string, (count: number) => void> = {
+  heap: benchHeap,
   crash: (count) => {
-    crash(count, false)
+    benchCrash(count, false)
   },
   checked: (count) => {
-    crash(count, true)
+    benchCrash(count, true)
   },
-  messages,
+  messages: benchMessages,
   growth: (count) => {
-    costs.push(crash(count, false))
+    costs.push(benchCrash(count, false))
   },
-  bootstrap,
-  join,
-  ten,
+  bootstrap: benchBootstrap,
+  join: benchJoin,
+  ten: benchTenCrashes,
   bytes: (count) => {
-    bytes(count, 600)
+    benchIdleTraffic(count, 600)
   },
 }
 
-const SIZES: Record<string, readonly number[]> = {
+const DEFAULT_SIZES: Record<string, readonly number[]> = {
   heap: [0],
   crash: [10, 100, 1000],
   checked: [10, 100, 1000],
@@ -276,9 +280,10 @@ const SIZES: Record<string, readonly number[]> = {
   bytes: [1000],
 }
 
-const [question, ...sizes] = process.argv.slice(2)
-for (const [name, ask] of Object.entries(QUESTIONS)) {
-  if (question !== undefined && question !== name) continue
-  for (const count of sizes.length > 0 ? sizes.map(Number) : (SIZES[name] ?? [])) ask(count)
+const [selected, ...sizes] = process.argv.slice(2)
+for (const [name, runBenchmark] of Object.entries(BENCHMARKS)) {
+  if (selected !== undefined && selected !== name) continue
+  for (const count of sizes.length > 0 ? sizes.map(Number) : (DEFAULT_SIZES[name] ?? []))
+    runBenchmark(count)
 }
-if (costs.length > 1) writeReport('simulator-growth.svg', growthPlot(costs))
+if (costs.length > 1) writeReport('simulator-growth.svg', renderGrowthPlot(costs))

@@ -4,9 +4,9 @@
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
-import { RESTARTS } from './size/plan.js'
-import { measure, memberlist, murmur } from './size/played.js'
-import { deaths, traffic } from './size/simulated.js'
+import { RESTART_PHASE_MS } from './size/plan.js'
+import { measureAgentCost, startMemberlistCluster, startMurmurCluster } from './size/played.js'
+import { measureSimulatedDetection, measureSimulatedTraffic } from './size/simulated.js'
 
 const [what = '', size, seconds] = process.argv.slice(2)
 const nodes = Number(size)
@@ -14,50 +14,59 @@ const nodes = Number(size)
  * A multiple of memberlist's push/pull interval, which is 30, 90, 180 and 300 s at the four
  * measured sizes.
  */
-const rest = 1000 * Number(seconds ?? (nodes > 1000 ? 300 : 180))
-const span = seconds === undefined ? RESTARTS : 1000 * Number(seconds)
-const PROGRAM = resolve('dist/bench/memberlist')
+const idleMs = 1000 * Number(seconds ?? (nodes > 1000 ? 300 : 180))
+const span = seconds === undefined ? RESTART_PHASE_MS : 1000 * Number(seconds)
+const MEMBERLIST_BINARY = resolve('dist/bench/memberlist')
 
-const QUESTIONS: Record<string, () => unknown> = {
-  agent: () => alone(async () => measure(await murmur(nodes, false), nodes, rest)),
-  'agent-in-ring': () => alone(async () => measure(await murmur(nodes, true), nodes, rest)),
-  memberlist: () => alone(async () => measure(await memberlist(nodes, built()), nodes, rest)),
-  'traffic-at-rest': () => traffic(nodes, false, span),
-  'traffic-restarting': () => traffic(nodes, true, span),
-  'deaths-at-rest': () => deaths(nodes, false),
-  'deaths-restarting': () => deaths(nodes, true),
-  'memberlist-deaths-at-rest': () => inGo('at-rest'),
-  'memberlist-deaths-restarting': () => inGo('restarting'),
+const BENCHMARKS: Record<string, () => unknown> = {
+  agent: () =>
+    runInNetworkNamespace(async () =>
+      measureAgentCost(await startMurmurCluster(nodes, false), nodes, idleMs),
+    ),
+  'agent-in-ring': () =>
+    runInNetworkNamespace(async () =>
+      measureAgentCost(await startMurmurCluster(nodes, true), nodes, idleMs),
+    ),
+  memberlist: () =>
+    runInNetworkNamespace(async () =>
+      measureAgentCost(await startMemberlistCluster(nodes, buildMemberlist()), nodes, idleMs),
+    ),
+  'traffic-at-rest': () => measureSimulatedTraffic(nodes, false, span),
+  'traffic-restarting': () => measureSimulatedTraffic(nodes, true, span),
+  'deaths-at-rest': () => measureSimulatedDetection(nodes, false),
+  'deaths-restarting': () => measureSimulatedDetection(nodes, true),
+  'memberlist-deaths-at-rest': () => runMemberlistBenchmark('at-rest'),
+  'memberlist-deaths-restarting': () => runMemberlistBenchmark('restarting'),
 }
 
-function inGo(how: string): void {
-  execFileSync(built(), [how, String(nodes)], { stdio: 'inherit' })
+function runMemberlistBenchmark(mode: string): void {
+  execFileSync(buildMemberlist(), [mode, String(nodes)], { stdio: 'inherit' })
 }
 
-function built(): string {
+function buildMemberlist(): string {
   if (process.env['SIZE_IS_ALONE'] === undefined)
-    execFileSync('go', ['build', '-o', PROGRAM, '.'], { cwd: 'bench/size/memberlist' })
-  return PROGRAM
+    execFileSync('go', ['build', '-o', MEMBERLIST_BINARY, '.'], { cwd: 'bench/size/memberlist' })
+  return MEMBERLIST_BINARY
 }
 
 /** Re-executes this script in a new network namespace, and runs `work` there. */
-async function alone(work: () => Promise<void>): Promise<void> {
+async function runInNetworkNamespace(work: () => Promise<void>): Promise<void> {
   if (process.env['SIZE_IS_ALONE'] !== undefined) {
     execFileSync('ip', ['link', 'set', 'lo', 'up'])
     process.on('SIGTERM', () => process.exit(1))
     await work()
     process.exit(0)
   }
-  if (what === 'memberlist') built()
+  if (what === 'memberlist') buildMemberlist()
   // Every Node process would parse the extra certificate file at startup.
   const env = { ...process.env, SIZE_IS_ALONE: '1', NODE_EXTRA_CA_CERTS: undefined }
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
   process.exitCode = spawnSync('unshare', ['-rn', ...again], { env, stdio: 'inherit' }).status ?? 1
 }
 
-const ask = QUESTIONS[what]
-if (ask !== undefined && nodes >= 10) await ask()
+const runBenchmark = BENCHMARKS[what]
+if (runBenchmark !== undefined && nodes >= 10) await runBenchmark()
 else {
-  console.error(`bench/size.ts ${Object.keys(QUESTIONS).join('|')} NODES, at least 10`)
+  console.error(`bench/size.ts ${Object.keys(BENCHMARKS).join('|')} NODES, at least 10`)
   process.exitCode = 2
 }

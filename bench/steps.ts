@@ -47,12 +47,12 @@ const RUNS = 5
 type Costs = Record<string, number>
 
 const [nodes, tokens] = process.argv.slice(2).map(Number)
-if (nodes === undefined || tokens === undefined) report()
-else process.stdout.write(JSON.stringify(measure(nodes, tokens)))
+if (nodes === undefined || tokens === undefined) printReport()
+else process.stdout.write(JSON.stringify(measureSteps(nodes, tokens)))
 
-function report(): void {
+function printReport(): void {
   const columns = SIZES.map((size) => {
-    const runs = Array.from({ length: RUNS }, () => runOf(size))
+    const runs = Array.from({ length: RUNS }, () => measureInChild(size))
     const steps = Object.keys(runs[0] ?? {})
     return new Map(steps.map((step) => [step, median(runs.map((run) => run[step] ?? NaN))]))
   })
@@ -64,33 +64,33 @@ function report(): void {
   }
 }
 
-function runOf(size: { readonly nodes: number; readonly tokens: number }): Costs {
+function measureInChild(size: { readonly nodes: number; readonly tokens: number }): Costs {
   const self = fileURLToPath(import.meta.url)
-  const words = [...process.execArgv, self, String(size.nodes), String(size.tokens)]
-  return JSON.parse(execFileSync(process.execPath, words, { encoding: 'utf8' })) as Costs
+  const args = [...process.execArgv, self, String(size.nodes), String(size.tokens)]
+  return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })) as Costs
 }
 
 /** Times each operation in the order in which an agent would first run it. */
-function measure(count: number, tokens: number): Costs {
+function measureSteps(count: number, tokens: number): Costs {
   setSha256Implementation((bytes) => createHash('sha256').update(bytes).digest())
   const costs: Costs = {}
   const step = <T>(name: string, work: () => T): T => {
-    const before = spent()
-    const made = work()
-    costs[name] = Math.max(costs[name] ?? 0, spent() - before)
-    return made
+    const before = mainThreadCpuMillis()
+    const result = work()
+    costs[name] = Math.max(costs[name] ?? 0, mainThreadCpuMillis() - before)
+    return result
   }
-  const plan = (name: string, parent: EncodedRecord, wish: RingChange): PlannerResult => {
-    const intents = [createChangeRequest(idOf(0), parent.record.epoch, 0, wish)]
+  const plan = (name: string, parent: EncodedRecord, change: RingChange): PlannerResult => {
+    const intents = [createChangeRequest(createHostId(0), parent.record.epoch, 0, change)]
     return step(name, () => getPlan(parent, { ...EMPTY_PLANNER_INPUTS, intents }))
   }
-  const next = (name: string, parent: EncodedRecord, wish: RingChange): EncodedRecord => {
-    const made = plan(name, parent, wish)
-    if (made.kind === 'nothing') throw new Error(`${name}: ${JSON.stringify(made.blocked)}`)
-    return assertDefined(encodeRecord(made.record), 'a record that fits')
+  const next = (name: string, parent: EncodedRecord, change: RingChange): EncodedRecord => {
+    const result = plan(name, parent, change)
+    if (result.kind === 'nothing') throw new Error(`${name}: ${JSON.stringify(result.blocked)}`)
+    return assertDefined(encodeRecord(result.record), 'a record that fits')
   }
-  const founders = Array.from({ length: count }, (_, i) => newcomer(i, tokens))
-  const view = viewOf(founders)
+  const founders = Array.from({ length: count }, (_, i) => createJoiningNode(i, tokens))
+  const view = createGossipView(founders)
 
   const first = step('found', () => createFirstRecord(founders, 0))
   const read = assertDefined(
@@ -106,30 +106,37 @@ function measure(count: number, tokens: number): Costs {
   )
   const seen = { peers: [], foreigners: [] } as Partial<RingView> as RingView
   const [, ...others] = view.members
-  const oneAway = { ...view, members: others }
+  const viewWithoutOne = { ...view, members: others }
   step('doctor', () =>
-    checkDataRisks(ring.record, assessOutage(ring.record, oneAway, seen), oneAway, 0),
+    checkDataRisks(ring.record, assessOutage(ring.record, viewWithoutOne, seen), viewWithoutOne, 0),
   )
   step('what may fail', () => computeFailureTolerance(ring.record, view, seen))
-  const joiner = newcomer(count, tokens)
+  const joiner = createJoiningNode(count, tokens)
   const joining = next('plan a join', ring, { kind: 'join', who: joiner })
   step('preview a join', () => createChangePreview(ring.record, joining.record, new Map()))
   const [move] = joining.record.moves
   step('copies of a joiner', () =>
     planStreamTasks(joining.record, assertDefined(move, 'a move'), joiner.hostId),
   )
-  plan('plan a second join', joining, { kind: 'join', who: newcomer(count + 1, tokens) })
-  next('plan a leave', ring, { kind: 'leave', hostId: idOf(2), force: true })
-  next('plan a removal', ring, { kind: 'remove', hostIds: [idOf(3)], loseData: false })
-  const by = newcomer(count + 2, tokens)
-  next('plan a replacement', ring, { kind: 'replace', hostId: idOf(1), by, loseData: false })
+  plan('plan a second join', joining, { kind: 'join', who: createJoiningNode(count + 1, tokens) })
+  next('plan a leave', ring, { kind: 'leave', hostId: createHostId(2), force: true })
+  next('plan a removal', ring, { kind: 'remove', hostIds: [createHostId(3)], loseData: false })
+  const by = createJoiningNode(count + 2, tokens)
+  next('plan a replacement', ring, {
+    kind: 'replace',
+    hostId: createHostId(1),
+    by,
+    loseData: false,
+  })
   next('plan another number of copies', ring, {
     ...create,
     kind: 'alter',
     replication: simpleStrategy(2),
   })
-  step('spare ranges', () => findObsoleteRanges(ring.record, idOf(1)))
-  step('who may be given up', () => findSafelyRemovable(ring.record, [idOf(1)], new Set([idOf(1)])))
+  step('spare ranges', () => findObsoleteRanges(ring.record, createHostId(1)))
+  step('who may be given up', () =>
+    findSafelyRemovable(ring.record, [createHostId(1)], new Set([createHostId(1)])),
+  )
   step('levelling, looked at', () => isWorthRebalancing(ring.record))
   const uneven = { ...ring.record, members: ring.record.members.filter((_, i) => i % 4 !== 1) }
   step('levelling after leaves', () => isWorthRebalancing(uneven))
@@ -137,29 +144,36 @@ function measure(count: number, tokens: number): Costs {
 }
 
 /** Excludes V8's compiler threads, because they do not block the event loop. */
-function spent(): number {
+function mainThreadCpuMillis(): number {
   const [nanos] = readFileSync(`/proc/self/task/${process.pid}/schedstat`, 'utf8').split(' ')
   return Number(nanos) / 1e6
 }
 
-function idOf(i: number): string {
+function createHostId(i: number): string {
   const digits = createHash('sha256').update(String(i)).digest('hex')
   return digits.slice(0, 32).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
-function newcomer(i: number, tokens: number): JoiningNode {
+function createJoiningNode(i: number, tokens: number): JoiningNode {
   const place = { address: `10.0.${i >> 8}.${i & 255}:7946`, dc: 'dc1', rack: 'rack1' }
-  return { hostId: idOf(i), name: `n${i}`, ...place, tokens, features: MAX_FEATURE_LEVEL }
+  return { hostId: createHostId(i), name: `n${i}`, ...place, tokens, features: MAX_FEATURE_LEVEL }
 }
 
-function viewOf(members: readonly JoiningNode[]): GossipView {
+function createGossipView(members: readonly JoiningNode[]): GossipView {
   const seen = members.map(({ hostId, name, address, dc, rack, tokens }): MemberView => ({
     ...{ hostId, name, address, dc, rack, tokenCount: tokens, liveness: 'up', gone: null },
     ...{ generation: 1, incarnation: 0, phi: null, rtt: null, since: 0, version: 1 },
-    ...{ facts: [], observers: [], self: hostId === idOf(0) },
+    ...{ facts: [], observers: [], self: hostId === createHostId(0) },
   }))
   return {
-    ...{ cluster: 'bench', self: idOf(0), started: true, digest: 0, differing: [], health: 0 },
+    ...{
+      cluster: 'bench',
+      self: createHostId(0),
+      started: true,
+      digest: 0,
+      differing: [],
+      health: 0,
+    },
     ...{ members: seen, clocks: [], seeds: [], counters: {} },
   }
 }

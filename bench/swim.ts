@@ -7,7 +7,7 @@ import { createRequire } from 'node:module'
 
 const MEMBERS = 20
 const BASE_PORT = 30_900
-const LIMIT = 30_000
+const TIMEOUT_MS = 30_000
 
 interface Swim {
   bootstrap(hosts: readonly string[], done: (problem: unknown) => void): void
@@ -23,36 +23,37 @@ type SwimClass = new (options: object) => Swim
 
 const FAULTY = 2
 
-const began = performance.now()
-const { local, members } = start()
-await until(() => members.every((member) => alive(member) === MEMBERS - 1))
-const whole = performance.now()
+const startedAt = performance.now()
+const { local, members } = startMembers()
+await until(() => members.every((member) => countAlive(member) === MEMBERS - 1))
+const convergedAt = performance.now()
 const cpu = process.cpuUsage()
 await sleep(10_000)
 const used = process.cpuUsage(cpu)
 const victim = members[MEMBERS - 1]
 const killedAt = performance.now()
-const seen: number[] = []
+const detectionTimes: number[] = []
 for (const member of members.slice(0, -1)) {
   member.on('change', ({ host, state }) => {
-    if (host === local(MEMBERS - 1) && state === FAULTY) seen.push(performance.now() - killedAt)
+    if (host === local(MEMBERS - 1) && state === FAULTY)
+      detectionTimes.push(performance.now() - killedAt)
   })
 }
 victim?.leave()
-await until(() => seen.length >= MEMBERS - 1)
+await until(() => detectionTimes.length >= MEMBERS - 1)
 process.stdout.write(
   `${JSON.stringify({
     members: MEMBERS,
-    wholeSeconds: (whole - began) / 1000,
+    wholeSeconds: (convergedAt - startedAt) / 1000,
     cpuMsPerSecond: (used.user + used.system) / 1000 / 10 / MEMBERS,
-    firstSeconds: Math.min(...seen) / 1000,
-    lastSeconds: seen.length >= MEMBERS - 1 ? Math.max(...seen) / 1000 : null,
-    knew: seen.length,
+    firstSeconds: Math.min(...detectionTimes) / 1000,
+    lastSeconds: detectionTimes.length >= MEMBERS - 1 ? Math.max(...detectionTimes) / 1000 : null,
+    knew: detectionTimes.length,
   })}\n`,
 )
 process.exit(0)
 
-function start() {
+function startMembers() {
   const Swim: unknown = createRequire(import.meta.url)('swim')
   if (!isSwimClass(Swim)) throw new TypeError('the package gave no class')
   const name = (index: number): string => `127.0.0.1:${BASE_PORT + index}`
@@ -82,13 +83,13 @@ function isSwimClass(loaded: unknown): loaded is SwimClass {
   return typeof loaded === 'function'
 }
 
-function alive(member: Swim): number {
+function countAlive(member: Swim): number {
   return member.members().filter(({ state }) => state === 0).length
 }
 
-async function until(holds: () => boolean): Promise<void> {
+async function until(condition: () => boolean): Promise<void> {
   const from = performance.now()
-  while (!holds() && performance.now() - from < LIMIT) await sleep(20)
+  while (!condition() && performance.now() - from < TIMEOUT_MS) await sleep(20)
 }
 
 async function sleep(span: number): Promise<void> {

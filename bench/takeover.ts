@@ -24,14 +24,14 @@ import { configurationOf, runAgent } from 'murmuration-cluster'
 import type { GrantedLock } from '../src/agent/locks/locks.js'
 import { WORK_STOP_MS } from '../src/cluster/locks/timing.js'
 import { freeBasePort } from '../test/cli/live-cluster.js'
-import { said } from './statistics.js'
+import { formatMedianAndRange } from './statistics.js'
 
-const COPIES = 3
-const PARTS = 64
+const INSTANCE_COUNT = 3
+const SHARD_COUNT = 64
 /** By this time after its start an instance votes on locks, even with the longest TTL measured. */
-const QUIET = 4000
+const VOTER_GRACE_MS = 4000
 /** Random delay before each kill, so that kills fall anywhere between two lease renewals. */
-const SPREAD = 4000
+const KILL_JITTER_MS = 4000
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -54,70 +54,76 @@ type Figures = Record<'leads' | 'parts' | 'leadsAlone' | 'partsAlone', number[]>
  * What an instance reports to its parent: readiness, leadership, or the number of a shard that it
  * now owns.
  */
-type Word = 'ready' | 'leads' | number
+type InstanceMessage = 'ready' | 'leads' | number
 
-const LOOK = 20
+const LEASE_POLL_MS = 20
 
 const [folder, base, index] = positionals
-if (folder === undefined && values.calm !== undefined) await rest(Number(values.calm))
-else if (folder === undefined) await measure()
-else await copy(folder, Number(base), Number(index))
+if (folder === undefined && values.calm !== undefined) await measureLeaseMargin(Number(values.calm))
+else if (folder === undefined) await measureTakeover()
+else await runInstance(folder, Number(base), Number(index))
 
 /** The application that each of the three child processes runs. */
-async function copy(dataDir: string, first: number, own: number): Promise<void> {
-  const tell = (word: Word): unknown => process.send?.(word)
+async function runInstance(dataDir: string, first: number, instanceIndex: number): Promise<void> {
+  const report = (message: InstanceMessage): unknown => process.send?.(message)
   process.once('disconnect', () => process.exit())
-  const places = Array.from({ length: COPIES }, (_, i) => `127.0.0.1:${first + i}`)
+  const addresses = Array.from({ length: INSTANCE_COUNT }, (_, i) => `127.0.0.1:${first + i}`)
   const { 'lock-ttl': ttl } = values
   const agent = await runAgent(
     configurationOf({
       dataDir,
       cluster: `takeover-${first}`,
-      bind: places[own] ?? '',
-      seeds: places.filter((_, i) => i !== own),
-      expect: COPIES,
+      bind: addresses[instanceIndex] ?? '',
+      seeds: addresses.filter((_, i) => i !== instanceIndex),
+      expect: INSTANCE_COUNT,
       api: 'off',
       ...(ttl === undefined ? {} : { lockTtl: Number(ttl) }),
     }),
   )
   if (values.calm !== undefined) {
     const lock: Partial<GrantedLock> = await agent.lock('timer', { wait: 300_000 })
-    process.send?.(await lookAtLease(lock, Number(values.calm)))
+    process.send?.(await sampleLeaseMargin(lock, Number(values.calm)))
     return
   }
-  void agent.ready.then(() => sleep(QUIET)).then(() => tell('ready'))
+  void agent.ready.then(() => sleep(VOTER_GRACE_MS)).then(() => report('ready'))
   await agent.share('rooms', {
-    parts: PARTS,
-    start: (part) => void tell(part),
+    parts: SHARD_COUNT,
+    start: (part) => void report(part),
     stop: () => undefined,
     answer: () => new Uint8Array(),
   })
   await agent.lead('timer', async ({ signal }) => {
-    tell('leads')
+    report('leads')
     if (!signal.aborted) await once(signal, 'abort')
   })
 }
 
 /** Implements `--calm`: reports the leader's remaining lease without killing any instance. */
-async function rest(seconds: number): Promise<void> {
+async function measureLeaseMargin(seconds: number): Promise<void> {
   const home = mkdtempSync(join(tmpdir(), 'murmur-takeover-'))
   const busy = Array.from({ length: Number(values.busy) }, () =>
     spawn(process.execPath, ['-e', 'for (;;);'], { detached: true, stdio: 'ignore' }),
   )
   const first = await freeBasePort()
-  const copies = Array.from({ length: COPIES }, (_, own) =>
+  const instances = Array.from({ length: INSTANCE_COUNT }, (_, instanceIndex) =>
     fork(fileURLToPath(import.meta.url), [
-      ...[join(home, String(own)), String(first), String(own), '--calm', String(seconds)],
+      ...[
+        join(home, String(instanceIndex)),
+        String(first),
+        String(instanceIndex),
+        '--calm',
+        String(seconds),
+      ],
       ...(values['lock-ttl'] === undefined ? [] : ['--lock-ttl', values['lock-ttl']]),
     ]),
   )
   try {
     const left: unknown = await Promise.race(
-      copies.map((copy) => new Promise((resolve) => copy.once('message', resolve))),
+      instances.map((copy) => new Promise((resolve) => copy.once('message', resolve))),
     )
     console.log(JSON.stringify(left))
   } finally {
-    for (const child of [...copies, ...busy]) child.kill('SIGKILL')
+    for (const child of [...instances, ...busy]) child.kill('SIGKILL')
     rmSync(home, { recursive: true, force: true })
   }
 }
@@ -126,57 +132,58 @@ async function rest(seconds: number): Promise<void> {
  * @returns the ten lowest per-second minima of the remaining lease, the median minimum, and whether
  *   the lock was lost
  */
-async function lookAtLease(lock: Partial<GrantedLock>, seconds: number): Promise<unknown> {
-  const least: number[] = []
+async function sampleLeaseMargin(lock: Partial<GrantedLock>, seconds: number): Promise<unknown> {
+  const minima: number[] = []
   for (let second = 0; second < seconds; second++) {
     let left = Infinity
     for (const end = performance.now() + 1000; performance.now() < end;) {
       left = Math.min(left, (lock.remainingMs?.() ?? 0) - WORK_STOP_MS)
-      await sleep(LOOK)
+      await sleep(LEASE_POLL_MS)
     }
-    least.push(Math.round(left))
+    minima.push(Math.round(left))
   }
-  least.sort((a, b) => a - b)
+  minima.sort((a, b) => a - b)
   const isLost = lock.signal?.aborted === true
-  return { isLost, least: least.slice(0, 10), median: least[Math.floor(least.length / 2)] }
+  return { isLost, least: minima.slice(0, 10), median: minima[Math.floor(minima.length / 2)] }
 }
 
-async function measure(): Promise<void> {
+async function measureTakeover(): Promise<void> {
   const home = mkdtempSync(join(tmpdir(), 'murmur-takeover-'))
   const ports = await freeBasePort()
-  const copies: ChildProcess[] = []
-  const owners = new Map<Word, number>()
-  const changed = new Map<Word, (at: number) => void>()
-  const start = (own: number): void => {
+  const instances: ChildProcess[] = []
+  const owners = new Map<InstanceMessage, number>()
+  const changed = new Map<InstanceMessage, (at: number) => void>()
+  const start = (instanceIndex: number): void => {
     const child = fork(fileURLToPath(import.meta.url), [
-      ...[join(home, String(own)), String(ports), String(own)],
+      ...[join(home, String(instanceIndex)), String(ports), String(instanceIndex)],
       ...(values['lock-ttl'] === undefined ? [] : ['--lock-ttl', values['lock-ttl']]),
     ])
-    copies[own] = child
-    child.on('message', (word: Word) => {
-      owners.set(word, own)
-      changed.get(word)?.(performance.now())
+    instances[instanceIndex] = child
+    child.on('message', (message: InstanceMessage) => {
+      owners.set(message, instanceIndex)
+      changed.get(message)?.(performance.now())
     })
   }
-  const next = (word: Word): Promise<number> => new Promise((resolve) => changed.set(word, resolve))
+  const next = (message: InstanceMessage): Promise<number> =>
+    new Promise((resolve) => changed.set(message, resolve))
   const figures = { leads: [], parts: [], leadsAlone: [], partsAlone: [] } satisfies Figures
   try {
-    for (let i = 0; i < COPIES; i++) start(i)
-    while (owners.size < PARTS + 2) await sleep(100)
-    await sleep(QUIET)
+    for (let i = 0; i < INSTANCE_COUNT; i++) start(i)
+    while (owners.size < SHARD_COUNT + 2) await sleep(100)
+    await sleep(VOTER_GRACE_MS)
     for (let kill = 0; kill < 2 * Number(values.kills); kill++) {
-      const isAlone = kill >= Number(values.kills)
-      const [leads, parts]: number[][] = isAlone
+      const killsChildren = kill >= Number(values.kills)
+      const [leads, parts]: number[][] = killsChildren
         ? [figures.leadsAlone, figures.partsAlone]
         : [figures.leads, figures.parts]
-      await sleep(Math.random() * SPREAD)
+      await sleep(Math.random() * KILL_JITTER_MS)
       const victim = owners.get('leads') ?? 0
       owners.delete('ready')
-      const lost = [...owners].filter(([, by]) => by === victim).map(([word]) => word)
+      const lost = [...owners].filter(([, by]) => by === victim).map(([message]) => message)
       const taken = lost.map(next)
       const killed = performance.now()
-      if (isAlone) killChildren(copies[victim]?.pid)
-      copies[victim]?.kill('SIGKILL')
+      if (killsChildren) killChildren(instances[victim]?.pid)
+      instances[victim]?.kill('SIGKILL')
       const times = (await Promise.all(taken)).map((at) => (at - killed) / 1000)
       const lead = times[lost.indexOf('leads')] ?? Number.NaN
       const last = Math.max(...times.filter((_, i) => lost[i] !== 'leads'))
@@ -188,10 +195,11 @@ async function measure(): Promise<void> {
       await isBack
     }
   } finally {
-    for (const child of copies) child.kill('SIGKILL')
+    for (const child of instances) child.kill('SIGKILL')
     rmSync(home, { recursive: true, force: true })
   }
-  for (const [what, seconds] of Object.entries(figures)) console.error(what, said(seconds))
+  for (const [what, seconds] of Object.entries(figures))
+    console.error(what, formatMedianAndRange(seconds))
   if (values.json) console.log(JSON.stringify(figures))
 }
 

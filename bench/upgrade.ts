@@ -14,11 +14,11 @@ import { inspect, parseArgs } from 'node:util'
 import { Random } from '../src/base/random.js'
 import { listLocalAgents } from '../src/cli/local/cluster.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../test/cli/live-cluster.js'
-import { Client } from '../test/cli/proof/client.js'
-import { until } from '../test/cli/proof/course.js'
+import { WorkloadClient } from '../test/cli/proof/client.js'
+import { until } from '../test/cli/proof/topology-steps.js'
 import { Ledger } from '../test/cli/proof/ledger.js'
-import { textsAtAll } from '../test/cli/proof/prove.js'
-import { builtFrom } from './released.js'
+import { readValuesAtAll } from '../test/cli/proof/consistency-run.js'
+import { buildCommit } from './released.js'
 
 const { values } = parseArgs({
   options: {
@@ -29,47 +29,47 @@ const { values } = parseArgs({
   },
 })
 /** Every later build must be compatible with the data and agents of this commit. */
-const RELEASED = 'da68b56'
+const RELEASED_COMMIT = 'da68b56'
 /** Also limits the wait for a stable ring. */
-const PATIENCE = 120_000
+const COMMAND_TIMEOUT_MS = 120_000
 const CLIENTS = 4
-const PAUSE = 20
+const CLIENT_PAUSE_MS = 20
 /** Rows of 200 KB, which together exceed the size limit of one response between agents. */
-const LARGE = Array.from({ length: 8 }, (_, i) => `large ${i}`)
+const LARGE_ROW_KEYS = Array.from({ length: 8 }, (_, i) => `large ${i}`)
 const LARGE_BYTES = 200_000
 /** Rows per request in the final verification. */
-const BATCH = 500
+const READ_BATCH_ROWS = 500
 
 await buildCommand()
-const cluster = new LiveCluster(PATIENCE)
-const released = values.released ?? builtFrom(RELEASED, join(cluster.folder, 'released'))
+const cluster = new LiveCluster(COMMAND_TIMEOUT_MS)
+const released = values.released ?? buildCommit(RELEASED_COMMIT, join(cluster.folder, 'released'))
 const builds = { old: resolve(released), new: cluster.program }
 type Build = keyof typeof builds
 
 const ledger = new Ledger(Number(values.rows), 200)
-const wrong = ledger.wrong
+const wrong = ledger.violations
 /** The build of each member. */
 const members = new Map<string, Build>()
 /** The agents that clients may send requests to. */
-const asked = new Set<string>()
+const availableAgents = new Set<string>()
 const killed = new Set<string>()
 const random = Random.from(Number(values.seed))
 const clients = Array.from({ length: CLIENTS }, (_, turn) => {
-  const urls = () => [...asked].map((name) => cluster.url(name))
-  return new Client({
-    ...{ ledger, turn, urls, of: CLIENTS, pause: PAUSE },
+  const urls = () => [...availableAgents].map((name) => cluster.url(name))
+  return new WorkloadClient({
+    ...{ ledger, turn, urls, of: CLIENTS, pause: CLIENT_PAUSE_MS },
     random: random.fork(`client ${turn}`),
   })
 })
 
-async function run(build: Build, ...args: readonly string[]): Promise<string> {
+async function runCommand(build: Build, ...args: readonly string[]): Promise<string> {
   cluster.program = builds[build]
   const { code, out, err } = await cluster.murmur(...args)
   if (code !== 0) throw new Error(`${build} murmur ${args.join(' ')}: ${out}${err}`)
   return out
 }
 
-async function settled(): Promise<void> {
+async function waitForStableRing(): Promise<void> {
   await until(`a ring of ${members.size}`, async () => {
     const all = await Promise.all([...members.keys()].map((name) => cluster.status(name)))
     return all.every(({ nodes, settled, epoch }) => {
@@ -79,106 +79,118 @@ async function settled(): Promise<void> {
   })
 }
 
-function large(key: string): string {
+function largeValue(key: string): string {
   return `${key} `.padEnd(LARGE_BYTES, 'x')
 }
 
 /** Reads the large rows through every agent, both singly and in one batch. */
-async function readLarge(): Promise<void> {
+async function verifyLargeRows(): Promise<void> {
   for (const [name, build] of members) {
     const url = `${cluster.url(name)}/v1/kv/shop`
-    for (const key of LARGE) {
+    for (const key of LARGE_ROW_KEYS) {
       const response = await fetch(`${url}/${encodeURIComponent(key)}`)
       const text = await response.text()
-      if (!text.includes(`"${large(key)}"`))
+      if (!text.includes(`"${largeValue(key)}"`))
         wrong.push(`${key} through ${name} (${build}): ${response.status} ${text.slice(0, 200)}`)
     }
-    const body = JSON.stringify({ get: LARGE })
+    const body = JSON.stringify({ get: LARGE_ROW_KEYS })
     const text = await (await fetch(url, { method: 'POST', body })).text()
-    const missing = LARGE.filter((key) => !text.includes(`"${large(key)}"`))
+    const missing = LARGE_ROW_KEYS.filter((key) => !text.includes(`"${largeValue(key)}"`))
     if (missing.length > 0)
       wrong.push(`${missing.join()} at once by ${name} (${build}): ${text.slice(0, 200)}`)
   }
 }
 
-const refusals = (): Map<string, number> => {
+const countRejections = (): Map<string, number> => {
   const sum = new Map<string, number>()
-  for (const { refused } of clients)
-    for (const [code, times] of refused) sum.set(code, (sum.get(code) ?? 0) + times)
+  for (const { failures } of clients)
+    for (const [code, times] of failures) sum.set(code, (sum.get(code) ?? 0) + times)
   return sum
 }
 
-async function step(what: string, work: () => Promise<unknown>): Promise<void> {
-  const begun = performance.now()
-  const before = refusals()
+async function runStep(what: string, work: () => Promise<unknown>): Promise<void> {
+  const startedAt = performance.now()
+  const before = countRejections()
   await work()
-  await settled()
-  await readLarge()
-  const more = [...refusals()].map(([code, n]) => [code, n - (before.get(code) ?? 0)] as const)
-  const told = more.filter(([, n]) => n > 0).map(([code, n]) => `${n} ${code}`)
-  const seconds = ((performance.now() - begun) / 1000).toFixed(1)
-  console.log(`${seconds.padStart(7)} s  ${what}${told.length > 0 ? `; ${told.join(', ')}` : ''}`)
+  await waitForStableRing()
+  await verifyLargeRows()
+  const more = [...countRejections()].map(
+    ([code, n]) => [code, n - (before.get(code) ?? 0)] as const,
+  )
+  const newRejections = more.filter(([, n]) => n > 0).map(([code, n]) => `${n} ${code}`)
+  const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
+  console.log(
+    `${seconds.padStart(7)} s  ${what}${newRejections.length > 0 ? `; ${newRejections.join(', ')}` : ''}`,
+  )
 }
 
 function upgrade(name: string): Promise<void> {
-  return step(`${name} is upgraded`, async () => {
-    asked.delete(name)
-    await run('new', 'local', 'restart', name)
+  return runStep(`${name} is upgraded`, async () => {
+    availableAgents.delete(name)
+    await runCommand('new', 'local', 'restart', name)
     members.set(name, 'new')
-    asked.add(name)
+    availableAgents.add(name)
   })
 }
 
-function joins(build: Build): Promise<void> {
+function addNode(build: Build): Promise<void> {
   const name = `n${listLocalAgents(cluster.dir).length + 1}`
-  return step(`${name} joins (${build})`, async () => {
+  return runStep(`${name} joins (${build})`, async () => {
     // Retry, because the port may briefly be in use as the source port of another connection.
-    await until('a joined node', async () => (await run(build, 'local', 'add')) !== '')
+    await until('a joined node', async () => (await runCommand(build, 'local', 'add')) !== '')
     members.set(name, build)
-    asked.add(name)
+    availableAgents.add(name)
   })
 }
 
-function leaves(name: string, at: string): Promise<void> {
+function decommissionNode(name: string, at: string): Promise<void> {
   const build = members.get(at) ?? 'new'
-  return step(`${name} (${members.get(name)}) is decommissioned at ${at} (${build})`, async () => {
-    asked.delete(name)
-    await run(build, 'decommission', name, '--api', cluster.url(at))
-    members.delete(name)
-  })
+  return runStep(
+    `${name} (${members.get(name)}) is decommissioned at ${at} (${build})`,
+    async () => {
+      availableAgents.delete(name)
+      await runCommand(build, 'decommission', name, '--api', cluster.url(at))
+      members.delete(name)
+    },
+  )
 }
 
-function removed(name: string, at: string): Promise<void> {
+function killAndRemoveNode(name: string, at: string): Promise<void> {
   const build = members.get(at) ?? 'new'
-  return step(`${name} (${members.get(name)}) is killed, removed at ${at} (${build})`, async () => {
-    asked.delete(name)
-    killed.add(name)
-    await run(build, 'local', 'kill', name)
-    await until('a removal', async () => {
-      cluster.program = builds[build]
-      return (await cluster.murmur('remove', name, '--api', cluster.url(at))).code === 0
-    })
-    members.delete(name)
-  })
+  return runStep(
+    `${name} (${members.get(name)}) is killed, removed at ${at} (${build})`,
+    async () => {
+      availableAgents.delete(name)
+      killed.add(name)
+      await runCommand(build, 'local', 'kill', name)
+      await until('a removal', async () => {
+        cluster.program = builds[build]
+        return (await cluster.murmur('remove', name, '--api', cluster.url(at))).code === 0
+      })
+      members.delete(name)
+    },
+  )
 }
 
-async function begin(): Promise<void> {
+async function bootstrapCluster(): Promise<void> {
   const port = values['base-port'] ?? String(await freeBasePort())
   const flags = ['--expect', '5', '--base-port', port, '--detach']
-  await run('old', 'local', 'up', '-n', '5', ...flags, '--', '--kv', '--data-reserve', '1')
+  await runCommand('old', 'local', 'up', '-n', '5', ...flags, '--', '--kv', '--data-reserve', '1')
   for (const name of ['n1', 'n2', 'n3', 'n4', 'n5']) {
     members.set(name, 'old')
-    asked.add(name)
+    availableAgents.add(name)
   }
-  await settled()
-  await run('old', 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
-  const lines = ledger.keys.map((key, row) => `${key},${ledger.text(row, ledger.next(row))}`)
+  await waitForStableRing()
+  await runCommand('old', 'keyspace', 'create', 'shop', '--replication', 'dc1=3')
+  const lines = ledger.keys.map(
+    (key, row) => `${key},${ledger.formatValue(row, ledger.beginWrite(row))}`,
+  )
   writeFileSync(join(cluster.folder, 'rows.csv'), lines.join('\n'))
-  await run('old', 'kv', 'import', 'shop', 'rows.csv')
-  ledger.keys.forEach((_, row) => ledger.acknowledged(row, 1, 'QUORUM'))
-  for (const key of LARGE) {
+  await runCommand('old', 'kv', 'import', 'shop', 'rows.csv')
+  ledger.keys.forEach((_, row) => ledger.recordAck(row, 1, 'QUORUM'))
+  for (const key of LARGE_ROW_KEYS) {
     const url = `${cluster.url('n1')}/v1/kv/shop/${encodeURIComponent(key)}`
-    const { ok, status } = await fetch(url, { method: 'PUT', body: large(key) })
+    const { ok, status } = await fetch(url, { method: 'PUT', body: largeValue(key) })
     if (!ok) throw new Error(`${key}: ${status}`)
   }
 }
@@ -187,7 +199,7 @@ async function begin(): Promise<void> {
  * Checks that no agent logged an error, and that only killed nodes were marked down. Gracefully
  * stopped nodes announce their exit.
  */
-function falseAlarms(): void {
+function checkLogs(): void {
   for (const { name } of listLocalAgents(cluster.dir)) {
     const log = readFileSync(join(cluster.dir, name, 'log/out'), 'utf8')
     for (const line of log.split('\n')) {
@@ -200,34 +212,37 @@ function falseAlarms(): void {
 
 /** Verifies every row at ALL. A value newer than the last acknowledged write is allowed. */
 async function readAll(): Promise<void> {
-  for (let from = 0; from < ledger.keys.length; from += BATCH) {
-    const texts = await textsAtAll(cluster.url('n1'), ledger.keys.slice(from, from + BATCH))
+  for (let from = 0; from < ledger.keys.length; from += READ_BATCH_ROWS) {
+    const texts = await readValuesAtAll(
+      cluster.url('n1'),
+      ledger.keys.slice(from, from + READ_BATCH_ROWS),
+    )
     if (texts === undefined) wrong.push(`rows from ${from} on are refused at ALL`)
-    texts?.forEach((text, i) => ledger.read(from + i, ledger.floor(from + i), text))
+    texts?.forEach((text, i) => ledger.recordRead(from + i, ledger.minVersion(from + i), text))
   }
 }
 
 try {
-  await step('five agents of the released build', begin)
+  await runStep('five agents of the released build', bootstrapCluster)
   const running = clients.map((client) => client.run())
   await upgrade('n1')
   await upgrade('n2')
-  await joins('new')
-  await joins('old')
-  await leaves('n3', 'n1')
-  await leaves('n6', 'n4')
-  await joins('new')
-  await removed('n5', 'n2')
-  await removed('n8', 'n4')
+  await addNode('new')
+  await addNode('old')
+  await decommissionNode('n3', 'n1')
+  await decommissionNode('n6', 'n4')
+  await addNode('new')
+  await killAndRemoveNode('n5', 'n2')
+  await killAndRemoveNode('n8', 'n4')
   for (const [name, build] of members) if (build === 'old') await upgrade(name)
   for (const client of clients) client.stop()
   await Promise.all(running)
-  await step('every row is read at ALL', readAll)
+  await runStep('every row is read at ALL', readAll)
 } catch (error) {
   wrong.push(inspect(error))
 }
-falseAlarms()
-for (const code of refusals().keys())
+checkLogs()
+for (const code of countRejections().keys())
   if (code.endsWith(' at QUORUM')) wrong.push(`clients were refused: ${code}`)
 const counts = clients.map((client) => client.counts)
 console.log(`${counts.reduce((sum, { reads }) => sum + reads, 0)} reads`)

@@ -8,24 +8,24 @@ import { join } from 'node:path'
 import { configurationOf, runAgent, type Agent, type Announcement } from 'murmuration-cluster'
 
 /** Port 0 selects a free port. The HTTP API is turned off. */
-function start(name: string, dataDir: string, seeds: readonly string[]): Promise<Agent> {
+function startAgent(name: string, dataDir: string, seeds: readonly string[]): Promise<Agent> {
   return runAgent(
     configurationOf({ name, dataDir, seeds, cluster: 'embedded', bind: '127.0.0.1:0', api: 'off' }),
   )
 }
 
 /** Resolves when `agent` emits `event` for the named node. */
-function hears(agent: Agent, event: string, node: string): Promise<Announcement> {
+function waitForEvent(agent: Agent, event: string, node: string): Promise<Announcement> {
   return new Promise((resolve) => {
-    const unsubscribe = agent.subscribe((said) => {
-      if (said.event !== event || said.node !== node) return
+    const unsubscribe = agent.subscribe((received) => {
+      if (received.event !== event || received.node !== node) return
       unsubscribe()
-      resolve(said)
+      resolve(received)
     })
   })
 }
 
-function react(agent: Agent): void {
+function logMembership(agent: Agent): void {
   const { name } = agent
   agent.on('member.up', ({ node }) => console.log(`${name}: ${node} is up, send it work`))
   agent.on('member.down', ({ node }) => console.log(`${name}: ${node} is down, take its work over`))
@@ -33,19 +33,19 @@ function react(agent: Agent): void {
 }
 
 const folder = await mkdtemp(join(tmpdir(), 'murmur-embed-'))
-const ada = await start('ada', join(folder, 'ada'), [])
-react(ada)
+const ada = await startAgent('ada', join(folder, 'ada'), [])
+logMembership(ada)
 await ada.ready
-const adaHasSettled = hears(ada, 'view.changed', 'ada')
-const bob = await start('bob', join(folder, 'bob'), [ada.address])
-react(bob)
+const adaViewChanged = waitForEvent(ada, 'view.changed', 'ada')
+const bob = await startAgent('bob', join(folder, 'bob'), [ada.address])
+logMembership(bob)
 // `view.changed` fires once membership has been stable for a moment, which is a good time to act on
 // it.
-await Promise.all([adaHasSettled, hears(bob, 'view.changed', 'bob')])
+await Promise.all([adaViewChanged, waitForEvent(bob, 'view.changed', 'bob')])
 const names = ada.node.status(ada.now()).nodes.map(({ name, liveness }) => `${name} ${liveness}`)
 console.log(`ada sees ${names.sort().join(', ')}`)
 
-const bobHasLeft = hears(ada, 'member.left', 'bob')
+const bobHasLeft = waitForEvent(ada, 'member.left', 'bob')
 await bob.stop('leave')
 await bobHasLeft
 await ada.stop('leave')

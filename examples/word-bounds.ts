@@ -11,15 +11,15 @@ import { holds, tokenIn, type Range } from './word-ring.js'
  */
 export class Bounds {
   /** Sorted by token. Each segment covers the tokens above `after`, up to the next segment. */
-  private steps = [{ after: -(2n ** 63n) - 1n, promise: 0, floor: 0 }]
+  private segments = [{ after: -(2n ** 63n) - 1n, promise: 0, floor: 0 }]
 
   of(word: string): { readonly promise: number; readonly floor: number } {
-    return this.at(tokenIn(word))
+    return this.findSegment(tokenIn(word))
   }
 
   /** The highest write barrier and the lowest purge watermark in a range. */
   over(range: Range): { readonly promise: number; readonly floor: number } {
-    const inside = this.cut(range)
+    const inside = this.splitAtRange(range)
     return {
       promise: Math.max(...inside.map(({ promise }) => promise)),
       floor: Math.min(...inside.map(({ floor }) => floor)),
@@ -27,27 +27,27 @@ export class Bounds {
   }
 
   raise(range: Range, { promise = 0, floor = 0 }): void {
-    for (const step of this.cut(range)) {
-      step.promise = Math.max(step.promise, promise)
-      step.floor = Math.max(step.floor, floor)
+    for (const segment of this.splitAtRange(range)) {
+      segment.promise = Math.max(segment.promise, promise)
+      segment.floor = Math.max(segment.floor, floor)
     }
   }
 
   forget(range: Range): void {
-    for (const step of this.cut(range)) step.promise = step.floor = 0
+    for (const segment of this.splitAtRange(range)) segment.promise = segment.floor = 0
   }
 
-  private at(token: bigint) {
-    return this.steps.findLast(({ after }) => after < token) ?? { promise: 0, floor: 0 }
+  private findSegment(token: bigint) {
+    return this.segments.findLast(({ after }) => after < token) ?? { promise: 0, floor: 0 }
   }
 
   /** Splits the segments at both ends of a range, and returns those inside it. */
-  private cut(range: Range) {
+  private splitAtRange(range: Range) {
     for (const after of range.map(BigInt)) {
-      if (this.steps.some((step) => step.after === after)) continue
-      this.steps.push({ ...this.at(after + 1n), after })
-      this.steps.sort((a, b) => (a.after < b.after ? -1 : 1))
+      if (this.segments.some((segment) => segment.after === after)) continue
+      this.segments.push({ ...this.findSegment(after + 1n), after })
+      this.segments.sort((a, b) => (a.after < b.after ? -1 : 1))
     }
-    return this.steps.filter(({ after }) => holds(range, after + 1n))
+    return this.segments.filter(({ after }) => holds(range, after + 1n))
   }
 }

@@ -8,15 +8,15 @@ import { formatToken, tokenOf } from 'murmuration-cluster'
 export const Range = v.tuple([v.string(), v.string()])
 export type Range = v.InferOutput<typeof Range>
 
-const Served = v.object({
+const ServedRange = v.object({
   range: Range,
   /** While a range moves there are two replica sets, and a write needs a majority of each. */
   writes: v.array(v.array(v.string())),
   reads: v.array(v.string()),
   since: v.number(),
 })
-type Served = v.InferOutput<typeof Served>
-const Ranges = v.object({ epoch: v.nullable(v.number()), served: v.array(Served) })
+type ServedRange = v.InferOutput<typeof ServedRange>
+const RangesResponse = v.object({ epoch: v.nullable(v.number()), served: v.array(ServedRange) })
 
 /**
  * Why a request is rejected: this store's ring is outdated ('behind'), or the sender's is
@@ -34,19 +34,19 @@ export const tokenIn = (word: string): bigint => BigInt(formatToken(tokenOf(word
 
 export class WordRing {
   epoch = 0
-  private served: readonly Served[] = []
+  private served: readonly ServedRange[] = []
 
   /** Fetches the ring from the agent, and adopts it only if its epoch is newer. */
   async look(api: string): Promise<void> {
-    const answer: unknown = await (await fetch(`${api}/v1/ranges?keyspace=words`)).json()
-    if (!v.is(Ranges, answer)) return
-    const { epoch, served } = answer
+    const response: unknown = await (await fetch(`${api}/v1/ranges?keyspace=words`)).json()
+    if (!v.is(RangesResponse, response)) return
+    const { epoch, served } = response
     if (epoch === null || epoch <= this.epoch) return
     this.epoch = epoch
     this.served = served
   }
 
-  of(word: string): Served | undefined {
+  of(word: string): ServedRange | undefined {
     const token = tokenIn(word)
     return this.served.find(({ range }) => holds(range, token))
   }

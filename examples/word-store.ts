@@ -21,16 +21,20 @@ const Task = v.object({
   refills: v.optional(v.boolean()),
 })
 /** The events of `GET /v1/moves/events`. */
-const Copy = v.object({ move: v.string(), epoch: v.number(), tasks: v.array(Task) })
-const Over = v.object({ move: v.string() })
-const Drop = v.object({
+const CopyEvent = v.object({ move: v.string(), epoch: v.number(), tasks: v.array(Task) })
+const MoveOverEvent = v.object({ move: v.string() })
+const DropEvent = v.object({
   epoch: v.number(),
   ranges: v.array(v.object({ range: Range, owners: v.array(Peer) })),
 })
-const Part = v.object({ epoch: v.number(), range: Range, upTo: Time })
-const Round = v.object({ ...Part.entries, round: v.string(), replicas: v.array(Peer) })
+const RepairSegment = v.object({ epoch: v.number(), range: Range, upTo: Time })
+const RepairRound = v.object({
+  ...RepairSegment.entries,
+  round: v.string(),
+  replicas: v.array(Peer),
+})
 /** The fields of `GET /v1/gossip` that are needed to find the other stores. */
-const Gossip = v.object({
+const GossipResponse = v.object({
   members: v.array(
     v.object({
       hostId: v.string(),
@@ -38,7 +42,7 @@ const Gossip = v.object({
     }),
   ),
 })
-const Refusal = v.object({ error: v.object({ code: v.string(), message: v.string() }) })
+const ErrorResponse = v.object({ error: v.object({ code: v.string(), message: v.string() }) })
 /** A word, the timestamp of its last write or deletion, and which of the two that was. */
 const Row = v.tuple([v.string(), v.number(), v.picklist(['there', 'deleted'])])
 /**
@@ -52,14 +56,14 @@ type Rows = v.InferOutput<typeof Rows>
 type Task = v.InferOutput<typeof Task>
 
 /** Each store gossips its URL under this key. */
-const FACT = 'words'
+const ADDRESS_METADATA_KEY = 'words'
 /**
  * Worth retrying: the epoch has advanced, the agent is still catching up, or the agent's disk is
  * slow.
  */
-const PASSING = new Set(['epoch.other', 'store.failed'])
+const TRANSIENT_ERRORS = new Set(['epoch.other', 'store.failed'])
 /** Limits the retries while another store has not reached an epoch yet. */
-const TRIES = 20
+const MAX_ATTEMPTS = 20
 
 export class WordStore {
   readonly name: string
@@ -74,7 +78,7 @@ export class WordStore {
    */
   private isServing = false
   /** The URLs of the other stores, by host ID. */
-  private readonly places = new Map<string, string>()
+  private readonly storeUrls = new Map<string, string>()
   private api = ''
   private server: Server | undefined
 
@@ -92,24 +96,24 @@ export class WordStore {
 
   /** Writes or deletes a word on a majority of its replicas. Can be called on any store. */
   async put(word: string, what: Row[2]): Promise<void> {
-    await this.served(word, async (epoch) => {
-      const before = await this.newest(word, epoch)
+    await this.retryAcrossEpochs(word, async (epoch) => {
+      const before = await this.readQuorum(word, epoch)
       if (before === undefined) return undefined
       // Exceed the stored timestamp, which may come from a faster clock; otherwise this write would
       // be ignored.
       const time = Math.max(Date.now(), (before?.[1] ?? 0) + 1)
-      return this.give([word, time, what], epoch)
+      return this.writeQuorum([word, time, what], epoch)
     })
   }
 
   /** Reads from a majority of replicas whether a word exists. Can be called on any store. */
   async get(word: string): Promise<boolean> {
-    return this.served(word, async (epoch) => {
-      const newest = await this.newest(word, epoch)
+    return this.retryAcrossEpochs(word, async (epoch) => {
+      const newest = await this.readQuorum(word, epoch)
       if (newest === undefined) return undefined
       if (newest === null) return false
       // Write the result back, so that later reads see it too, even if the range moves.
-      return (await this.give(newest, epoch)) && newest[2] === 'there'
+      return (await this.writeQuorum(newest, epoch)) && newest[2] === 'there'
     })
   }
 
@@ -119,8 +123,8 @@ export class WordStore {
    */
   write(row: Row): boolean {
     const [word, time] = row
-    const held = this.rows.get(word)
-    if (held !== undefined && !isNewer(row, held)) return true
+    const stored = this.rows.get(word)
+    if (stored !== undefined && !isNewer(row, stored)) return true
     if (time <= this.bounds.of(word).promise) return false
     this.rows.set(word, row)
     return true
@@ -132,10 +136,10 @@ export class WordStore {
     this.isServing = false
     this.server = createServer((request, response) => {
       const body: Buffer[] = []
-      request.on('data', (piece: Buffer) => body.push(piece))
+      request.on('data', (chunk: Buffer) => body.push(chunk))
       request.on('end', () => {
-        const asked = new URL(request.url ?? '', 'http://store').searchParams
-        const answer = this.answer(asked, Buffer.concat(body).toString())
+        const params = new URL(request.url ?? '', 'http://store').searchParams
+        const answer = this.handlePeerRequest(params, Buffer.concat(body).toString())
         response.writeHead(answer === undefined ? 409 : 200).end(JSON.stringify(answer))
       })
     }).unref()
@@ -144,10 +148,10 @@ export class WordStore {
     const address = this.server.address()
     const port = typeof address === 'object' && address !== null ? address.port : 0
     const body = `http://127.0.0.1:${port}`
-    await fetch(`${this.api}/v1/facts/${FACT}`, { method: 'PUT', body })
-    void this.follow('watch', this.server, () => this.look())
-    void this.follow('moves/events?repair=true', this.server, (event, data) =>
-      this.obey(event, data),
+    await fetch(`${this.api}/v1/facts/${ADDRESS_METADATA_KEY}`, { method: 'PUT', body })
+    void this.followEvents('watch', this.server, () => this.adoptCurrentEpoch())
+    void this.followEvents('moves/events?repair=true', this.server, (event, data) =>
+      this.handleAgentEvent(event, data),
     )
   }
 
@@ -158,14 +162,14 @@ export class WordStore {
   }
 
   /** Handles an event stream of the agent. After a reconnect, repeated events are handled again. */
-  private async follow(
+  private async followEvents(
     path: string,
     server: Server,
     act: (event: string, data: unknown) => Promise<void>,
   ): Promise<void> {
     while (this.server === server) {
       try {
-        for await (const { event, data } of eventsOf(`${this.api}/v1/${path}`))
+        for await (const { event, data } of readServerSentEvents(`${this.api}/v1/${path}`))
           await act(event, data)
       } catch (error) {
         if (this.server === server) console.error(`${this.name}: ${String(error)}, trying again`)
@@ -178,42 +182,42 @@ export class WordStore {
    * Adopts the current ring and reports its epoch until the agent accepts it. Range movements wait
    * for this report.
    */
-  private async look(): Promise<void> {
+  private async adoptCurrentEpoch(): Promise<void> {
     while (this.server !== undefined) {
       await this.ring.look(this.api)
       const { epoch } = this.ring
       if (epoch === 0) return
-      const said = await fetch(`${this.api}/v1/store`, {
+      const result = await fetch(`${this.api}/v1/store`, {
         method: 'PUT',
         body: JSON.stringify({ epoch }),
       })
-      if (said.ok) {
+      if (result.ok) {
         this.isServing = true
         return
       }
-      const { error } = v.parse(Refusal, await said.json())
-      if (!PASSING.has(error.code)) throw new Error(error.message)
+      const { error } = v.parse(ErrorResponse, await result.json())
+      if (!TRANSIENT_ERRORS.has(error.code)) throw new Error(error.message)
       await new Promise((again) => setTimeout(again, 100))
     }
   }
 
-  private async obey(event: string, data: unknown): Promise<void> {
-    if (event === 'copy') await this.copy(v.parse(Copy, data))
-    if (event === 'over') this.copied.delete(v.parse(Over, data).move)
-    if (event === 'drop') await this.drop(v.parse(Drop, data))
+  private async handleAgentEvent(event: string, data: unknown): Promise<void> {
+    if (event === 'copy') await this.handleCopy(v.parse(CopyEvent, data))
+    if (event === 'over') this.copied.delete(v.parse(MoveOverEvent, data).move)
+    if (event === 'drop') await this.handleDrop(v.parse(DropEvent, data))
     // Run in the background, because other events can take long. The agent requests a failed round
     // again.
-    if (event === 'promise') this.compare(v.parse(Round, data)).catch(() => undefined)
-    if (event === 'raise') this.settle(v.parse(Part, data))
+    if (event === 'promise') this.runRepairRound(v.parse(RepairRound, data)).catch(() => undefined)
+    if (event === 'raise') this.purgeTombstones(v.parse(RepairSegment, data))
   }
 
   /**
    * Handles another store's request for a word or a range.
    * @returns undefined to reject the request
    */
-  private answer(asked: URLSearchParams, body: string): unknown {
-    const epoch = Number(asked.get('epoch'))
-    const word = asked.get('word')
+  private handlePeerRequest(params: URLSearchParams, body: string): unknown {
+    const epoch = Number(params.get('epoch'))
+    const word = params.get('word')
     // A sender with a newer epoch must retry once this store has caught up.
     if (!this.isServing || epoch > this.ring.epoch) return undefined
     if (word !== null) {
@@ -223,18 +227,18 @@ export class WordStore {
       if (body === '') return this.rows.get(word) ?? null
       return this.write(v.parse(Row, JSON.parse(body))) ? null : undefined
     }
-    const range: Range = [asked.get('left') ?? '', asked.get('right') ?? '']
+    const range: Range = [params.get('left') ?? '', params.get('right') ?? '']
     if (body !== '') this.merge(v.parse(Rows, JSON.parse(body)).rows)
     // Repair relies on this store accepting no older write after it has responded.
-    this.bounds.raise(range, { promise: Number(asked.get('promise')) })
-    return this.within(range)
+    this.bounds.raise(range, { promise: Number(params.get('promise')) })
+    return this.readRange(range)
   }
 
   /**
    * Retries until `act` succeeds within one epoch and the word's replicas have not changed since.
    */
-  private async served<T>(word: string, act: (epoch: number) => Promise<T | undefined>) {
-    for (let tries = 0; tries < TRIES; tries++) {
+  private async retryAcrossEpochs<T>(word: string, act: (epoch: number) => Promise<T | undefined>) {
+    for (let tries = 0; tries < MAX_ATTEMPTS; tries++) {
       const { epoch } = this.ring
       const done = await act(epoch)
       if (done !== undefined && this.ring.objection(word, epoch) === undefined) return done
@@ -248,37 +252,37 @@ export class WordStore {
    * Returns the newest version among a majority of replicas, null if there is none, or undefined
    * without a quorum.
    */
-  private async newest(word: string, epoch: number): Promise<Row | null | undefined> {
+  private async readQuorum(word: string, epoch: number): Promise<Row | null | undefined> {
     const reads = this.ring.of(word)?.reads ?? []
-    const answers = await this.askAll(reads, { epoch, word })
-    if (!isMost(reads, answers)) return undefined
-    const rows = [...answers.values()].filter((row) => row !== null)
+    const responses = await this.sendToReplicas(reads, { epoch, word })
+    if (!hasMajority(reads, responses)) return undefined
+    const rows = [...responses.values()].filter((row) => row !== null)
     return rows.sort((a, b) => (isNewer(a, b) ? -1 : 1))[0] ?? null
   }
 
   /** Writes to a majority of each replica set; there are two while the range moves. */
-  private async give(row: Row, epoch: number): Promise<true | undefined> {
+  private async writeQuorum(row: Row, epoch: number): Promise<true | undefined> {
     const { writes } = this.ring.of(row[0]) ?? { writes: [[]] }
-    const taken = await this.askAll(new Set(writes.flat()), { epoch, word: row[0] }, row)
-    return writes.every((set) => isMost(set, taken)) ? true : undefined
+    const acks = await this.sendToReplicas(new Set(writes.flat()), { epoch, word: row[0] }, row)
+    return writes.every((set) => hasMajority(set, acks)) ? true : undefined
   }
 
   /** Returns the successful responses by host ID. */
-  private async askAll(
+  private async sendToReplicas(
     hostIds: Iterable<string>,
     what: { readonly epoch: number; readonly word: string },
     row?: Row,
   ): Promise<ReadonlyMap<string, Row | null>> {
-    const answers = new Map<string, Row | null>()
-    const asking = [...hostIds].map(async (hostId) => {
-      const answer = await this.send(hostId, { ...what, epoch: String(what.epoch) }, row)
-      answers.set(hostId, v.parse(v.nullable(Row), answer))
+    const responses = new Map<string, Row | null>()
+    const requests = [...hostIds].map(async (hostId) => {
+      const response = await this.send(hostId, { ...what, epoch: String(what.epoch) }, row)
+      responses.set(hostId, v.parse(v.nullable(Row), response))
     })
-    await Promise.allSettled(asking)
-    return answers
+    await Promise.allSettled(requests)
+    return responses
   }
 
-  private async copy({ move, epoch, tasks }: v.InferOutput<typeof Copy>): Promise<void> {
+  private async handleCopy({ move, epoch, tasks }: v.InferOutput<typeof CopyEvent>): Promise<void> {
     let copied = 0
     const done = this.copied.get(move) ?? new Set<string>()
     this.copied.set(move, done)
@@ -300,9 +304,9 @@ export class WordStore {
     const { range, source, others, quorums, refills } = task
     const theirs = new Set<string>()
     const floors = new Map<string, number>()
-    const take = async ({ hostId, liveness }: v.InferOutput<typeof Peer>): Promise<void> => {
+    const pullFrom = async ({ hostId, liveness }: v.InferOutput<typeof Peer>): Promise<void> => {
       if (liveness === 'down') return
-      const from = await this.ask(hostId, range, epoch).catch(() => undefined)
+      const from = await this.exchangeWithRetry(hostId, range, epoch).catch(() => undefined)
       if (from === undefined) return
       this.bounds.raise(range, { promise: from.promise })
       this.merge(from.rows)
@@ -311,9 +315,9 @@ export class WordStore {
     }
     // Prefer the replica that loses the range, which has the acknowledged writes. If it does not
     // respond, merge enough other replicas to intersect every write quorum.
-    if (source !== null) await take(source)
+    if (source !== null) await pullFrom(source)
     if (floors.size === 0) {
-      for (const other of others) await take(other)
+      for (const other of others) await pullFrom(other)
       const isEnough = quorums.every(({ of, needed }) => {
         return of.filter((hostId) => floors.has(hostId)).length >= needed
       })
@@ -325,7 +329,7 @@ export class WordStore {
     const floor = Math.min(...floors.values())
     // Remove old words that the sources lack: they were deleted while this node was not a replica,
     // or were rejected by all others as too late.
-    for (const [word, time] of refills === true ? [] : this.within(range).rows)
+    for (const [word, time] of refills === true ? [] : this.readRange(range).rows)
       if (time <= floor && !theirs.has(word)) this.rows.delete(word)
     // Raise the floor only after all rows have arrived, because missing rows below it count as
     // deleted.
@@ -333,21 +337,22 @@ export class WordStore {
     return theirs.size
   }
 
-  private async drop({ epoch, ranges }: v.InferOutput<typeof Drop>): Promise<void> {
+  private async handleDrop({ epoch, ranges }: v.InferOutput<typeof DropEvent>): Promise<void> {
     let gone = 0
     for (const { range, owners } of ranges) {
       // Reset the watermarks first: a floor without its rows would imply that they were all
       // deleted.
       this.bounds.forget(range)
-      const held = this.within(range)
-      if (held.rows.length === 0) continue
+      const stored = this.readRange(range)
+      if (stored.rows.length === 0) continue
       // Hand the rows to the current owners first, in case only this store has some of them.
-      for (const { hostId } of owners) await this.ask(hostId, range, epoch, { give: held })
-      for (const row of held.rows) {
+      for (const { hostId } of owners)
+        await this.exchangeWithRetry(hostId, range, epoch, { give: stored })
+      for (const row of stored.rows) {
         // Keep rows that were rewritten meanwhile, since the range may be moving back here.
         if (this.rows.get(row[0]) === row) this.rows.delete(row[0])
       }
-      gone += held.rows.length
+      gone += stored.rows.length
     }
     if (gone > 0) console.log(`${this.name} dropped ${gone} words that others keep now`)
     await this.post(`drops/${epoch}/dropped`)
@@ -356,7 +361,10 @@ export class WordStore {
   /**
    * Merges the rows of the other replicas, and reports to the agent which replicas were reached.
    */
-  private async compare({ round, ...part }: v.InferOutput<typeof Round>): Promise<void> {
+  private async runRepairRound({
+    round,
+    ...part
+  }: v.InferOutput<typeof RepairRound>): Promise<void> {
     const { epoch, range, upTo, replicas } = part
     this.bounds.raise(range, { promise: upTo })
     const reached: string[] = []
@@ -372,9 +380,9 @@ export class WordStore {
   }
 
   /** All replicas match up to `upTo`, so older tombstones are no longer needed. */
-  private settle({ range, upTo }: v.InferOutput<typeof Part>): void {
+  private purgeTombstones({ range, upTo }: v.InferOutput<typeof RepairSegment>): void {
     this.bounds.raise(range, { floor: upTo })
-    for (const [word, time, what] of this.within(range).rows)
+    for (const [word, time, what] of this.readRange(range).rows)
       if (what === 'deleted' && time <= upTo) this.rows.delete(word)
   }
 
@@ -382,8 +390,8 @@ export class WordStore {
   private merge(rows: readonly Row[]): void {
     for (const row of rows) {
       const [word, time, what] = row
-      const held = this.rows.get(word)
-      if (held !== undefined && !isNewer(row, held)) continue
+      const stored = this.rows.get(word)
+      if (stored !== undefined && !isNewer(row, stored)) continue
       if (time > this.bounds.of(word).floor) this.rows.set(word, row)
       // Below the floor, a live row that is missing here was deleted, so it is ignored. A tombstone
       // still deletes the older row.
@@ -391,7 +399,7 @@ export class WordStore {
     }
   }
 
-  private within(range: Range): Rows {
+  private readRange(range: Range): Rows {
     const rows = [...this.rows.values()].filter(([word]) => holds(range, tokenIn(word)))
     return { ...this.bounds.over(range), rows }
   }
@@ -400,12 +408,17 @@ export class WordStore {
    * Exchanges the rows of a range with another store, retrying until that store has reached the
    * epoch.
    */
-  private async ask(hostId: string, range: Range, epoch: number, what?: Exchanged): Promise<Rows> {
-    for (let tries = 0; tries < TRIES; tries++) {
+  private async exchangeWithRetry(
+    hostId: string,
+    range: Range,
+    epoch: number,
+    what?: ExchangeOptions,
+  ): Promise<Rows> {
+    for (let tries = 0; tries < MAX_ATTEMPTS; tries++) {
       try {
         return await this.exchange(hostId, range, epoch, what)
       } catch (error) {
-        if (!(error instanceof NotYet)) throw error
+        if (!(error instanceof RetryableError)) throw error
         await new Promise((again) => setTimeout(again, 100))
       }
     }
@@ -416,7 +429,7 @@ export class WordStore {
     hostId: string,
     [left, right]: Range,
     epoch: number,
-    { give, promise = 0 }: Exchanged = {},
+    { give, promise = 0 }: ExchangeOptions = {},
   ): Promise<Rows> {
     const query = { left, right, promise: String(promise), epoch: String(epoch) }
     return v.parse(Rows, await this.send(hostId, query, give))
@@ -424,28 +437,28 @@ export class WordStore {
 
   /** @throws if the other store is unreachable or rejects the request */
   private async send(hostId: string, query: Record<string, string>, body?: unknown) {
-    const place = this.places.get(hostId) ?? (await this.placeOf(hostId))
+    const url = this.storeUrls.get(hostId) ?? (await this.lookUpStoreUrl(hostId))
     const init = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
-    const answer = await fetch(`${place}?${new URLSearchParams(query).toString()}`, init).catch(
+    const response = await fetch(`${url}?${new URLSearchParams(query).toString()}`, init).catch(
       (error: unknown) => {
         // The store may have restarted on another port.
-        this.places.delete(hostId)
+        this.storeUrls.delete(hostId)
         throw error
       },
     )
-    if (!answer.ok) throw new NotYet(`${hostId} refuses it`)
-    const said: unknown = await answer.json()
-    return said
+    if (!response.ok) throw new RetryableError(`${hostId} refuses it`)
+    const result: unknown = await response.json()
+    return result
   }
 
   /** Looks up another store's URL in the gossiped metadata, and caches it. */
-  private async placeOf(hostId: string): Promise<string> {
-    const gossip = v.parse(Gossip, await (await fetch(`${this.api}/v1/gossip`)).json())
+  private async lookUpStoreUrl(hostId: string): Promise<string> {
+    const gossip = v.parse(GossipResponse, await (await fetch(`${this.api}/v1/gossip`)).json())
     const member = gossip.members.find((each) => each.hostId === hostId)
-    const place = member?.facts.find(({ key }) => key === FACT)?.text
-    if (place === undefined) throw new NotYet(`nobody knows where the store of ${hostId} is`)
-    this.places.set(hostId, place)
-    return place
+    const url = member?.facts.find(({ key }) => key === ADDRESS_METADATA_KEY)?.text
+    if (url === undefined) throw new RetryableError(`nobody knows where the store of ${hostId} is`)
+    this.storeUrls.set(hostId, url)
+    return url
   }
 
   private async post(path: string, body?: unknown): Promise<void> {
@@ -454,25 +467,27 @@ export class WordStore {
   }
 }
 
-interface Exchanged {
+interface ExchangeOptions {
   readonly give?: Rows
   /** A write barrier: the other store must reject new writes up to this timestamp. */
   readonly promise?: number
 }
 
 /** The other store is not ready yet, but may accept the request soon. */
-class NotYet extends Error {}
+class RetryableError extends Error {}
 
 /** A deletion wins a timestamp tie, so that all replicas keep the same version. */
-function isNewer([, time, what]: Row, [, held, was]: Row): boolean {
-  return time === held ? what === 'deleted' && was === 'there' : time > held
+function isNewer([, time, what]: Row, [, stored, was]: Row): boolean {
+  return time === stored ? what === 'deleted' && was === 'there' : time > stored
 }
 
-function isMost(set: readonly string[], answered: ReadonlyMap<string, unknown>): boolean {
+function hasMajority(set: readonly string[], answered: ReadonlyMap<string, unknown>): boolean {
   return 2 * set.filter((hostId) => answered.has(hostId)).length > set.length
 }
 
-async function* eventsOf(url: string): AsyncGenerator<{ event: string; data: unknown }> {
+async function* readServerSentEvents(
+  url: string,
+): AsyncGenerator<{ event: string; data: unknown }> {
   const { body } = await fetch(url)
   if (body === null) return
   const reader = body.getReader()

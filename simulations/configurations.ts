@@ -14,18 +14,20 @@ export interface ProtocolVariant {
   readonly isSwim?: boolean
   readonly settings: Partial<GossipSettings>
   /** Set for a protocol with a separate implementation, to which `settings` does not apply. */
-  readonly own?: OwnSource
+  readonly own?: CustomProtocolSource
 }
 
 /**
  * A protocol's module URL or built-in name, with its settings. It is plain data, so that worker
  * threads can load the protocol themselves.
  */
-export type OwnSource = OwnCode & { readonly settings: Readonly<Record<string, unknown>> }
-export type OwnCode = { readonly url: string } | { readonly builtIn: string }
+export type CustomProtocolSource = CustomProtocolCode & {
+  readonly settings: Readonly<Record<string, unknown>>
+}
+export type CustomProtocolCode = { readonly url: string } | { readonly builtIn: string }
 
 /** The default protocol, in the profile of the run. */
-export const SHIPPED: ProtocolVariant = {
+export const DEFAULT_VARIANT: ProtocolVariant = {
   name: 'murmur',
   says: "murmur's protocol with all its features",
   settings: {},
@@ -34,8 +36,8 @@ export const SHIPPED: ProtocolVariant = {
 const { probe, suspicion, buddy } = lifeguardParts
 
 /** In the order of tables and plots. The first is the baseline for comparisons. */
-export const configurations: readonly ProtocolVariant[] = [
-  SHIPPED,
+export const protocolVariants: readonly ProtocolVariant[] = [
+  DEFAULT_VARIANT,
   { name: 'swim', says: 'plain SWIM with fixed timeouts', isSwim: true, settings: plainSwim },
   {
     name: 'swim+probe',

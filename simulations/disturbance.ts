@@ -4,11 +4,11 @@
  */
 import { assertNever } from '../src/base/assert.js'
 import type { Address, Machine, Millis } from '../src/base/machine.js'
-import type { NetworkBarrier } from './barriers.js'
-import { microsOf } from './clock.js'
+import type { NetworkFault } from './network-faults.js'
+import { toMicros } from './clock.js'
 import type { VirtualHost } from './host.js'
-import type { Kernel, Telling } from './kernel.js'
-import type { Override } from './links.js'
+import type { Kernel, MachineEvent } from './kernel.js'
+import type { LinkOverride } from './links.js'
 
 export type Disturbance =
   | { readonly kind: 'start' | 'crash' | 'readdress'; readonly nodes: readonly string[] }
@@ -135,19 +135,19 @@ type LinkFault =
       readonly span: Millis
     }
   /** Overrides every link, or the link between two datacenters. */
-  | ({ readonly kind: 'link'; readonly span: Millis } & Override)
+  | ({ readonly kind: 'link'; readonly span: Millis } & LinkOverride)
 
 /**
  * Injects a fault now, and ends it after its span.
  * @param start starts a host, as its operator would
  */
-export function disturb<M extends Machine<C, E>, C, E extends Telling>(
+export function injectDisturbance<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   fault: Disturbance,
   start: (host: VirtualHost<M>) => void,
 ): void {
-  const each = (names: readonly string[], strike: (host: VirtualHost<M>) => void): void =>
-    names.map((name) => kernel.host(name)).forEach(strike)
+  const each = (names: readonly string[], apply: (host: VirtualHost<M>) => void): void =>
+    names.map((name) => kernel.host(name)).forEach(apply)
   switch (fault.kind) {
     case 'start':
       return each(fault.nodes, (host) => (host.node === undefined ? start(host) : undefined))
@@ -169,7 +169,7 @@ export function disturb<M extends Machine<C, E>, C, E extends Telling>(
     case 'stall':
       return each(fault.nodes, (host) => kernel.stall(host, fault.span))
     case 'blink':
-      return each(fault.nodes, (host) => blink(kernel, host, fault))
+      return each(fault.nodes, (host) => schedulePauses(kernel, host, fault))
     case 'clock':
       return each(fault.nodes, (host) => kernel.jump(host, fault.jump))
     case 'slow':
@@ -195,15 +195,15 @@ export function disturb<M extends Machine<C, E>, C, E extends Telling>(
         each(fault.nodes, (host) => (host.writes -= fault.most)),
       )
     default:
-      return disturbLinks(kernel, fault)
+      return injectLinkFault(kernel, fault)
   }
 }
 
-function disturbLinks<M extends Machine<C, E>, C, E extends Telling>(
+function injectLinkFault<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   fault: LinkFault,
 ): void {
-  if (fault.kind !== 'link') return raise(kernel, fault)
+  if (fault.kind !== 'link') return addNetworkFault(kernel, fault)
   const { links } = kernel.network
   links.override(fault)
   kernel.after(fault.span, () => {
@@ -212,37 +212,37 @@ function disturbLinks<M extends Machine<C, E>, C, E extends Telling>(
 }
 
 /** Gives a host another address. A process learns its address only when it starts, so a running one restarts. */
-function readdress<M extends Machine<C, E>, C, E extends Telling>(
+function readdress<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   host: VirtualHost<M>,
   start: (host: VirtualHost<M>) => void,
 ): void {
-  const lived = host.node !== undefined
+  const wasRunning = host.node !== undefined
   kernel.crash(host)
-  kernel.move(host, elsewhere(host.address))
-  if (lived) start(host)
+  kernel.move(host, nextNetworkAddress(host.address))
+  if (wasRunning) start(host)
 }
 
-function raise<M extends Machine<C, E>, C, E extends Telling>(
+function addNetworkFault<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   fault: Exclude<LinkFault, { kind: 'link' }>,
 ): void {
   const { barriers } = kernel.network
-  const barrier = barrierOf(fault, kernel.now, (name) => kernel.host(name).index)
-  barriers.raise(barrier)
+  const networkFault = toNetworkFault(fault, kernel.now, (name) => kernel.host(name).index)
+  barriers.raise(networkFault)
   if (fault.kind === 'refuse' && fault.breaks)
     for (const from of fault.from)
       for (const to of fault.to) kernel.breakLine(kernel.host(from), kernel.host(to))
   kernel.after(fault.span, () => {
-    barriers.lift(barrier)
+    barriers.lift(networkFault)
   })
 }
 
-function barrierOf(
+function toNetworkFault(
   fault: Exclude<LinkFault, { kind: 'link' }>,
   now: Millis,
   index: (name: string) => number,
-): NetworkBarrier {
+): NetworkFault {
   switch (fault.kind) {
     case 'cut':
     case 'flipflop':
@@ -251,9 +251,9 @@ function barrierOf(
       const ends = { from: new Set(fault.from.map(index)), to: new Set(fault.to.map(index)) }
       if (fault.kind === 'cut') return { kind: 'cut', ...ends }
       if (fault.kind === 'refuse') return { kind: 'refuse', ...ends, datagrams: fault.datagrams }
-      if (fault.kind === 'lag') return { kind: 'lag', ...ends, by: microsOf(fault.by) }
-      const [on, off] = [microsOf(fault.on), microsOf(fault.off)]
-      return { kind: 'flipflop', ...ends, on, off, since: microsOf(now) }
+      if (fault.kind === 'lag') return { kind: 'lag', ...ends, by: toMicros(fault.by) }
+      const [on, off] = [toMicros(fault.on), toMicros(fault.off)]
+      return { kind: 'flipflop', ...ends, on, off, since: toMicros(now) }
     }
     case 'partition': {
       const sides = fault.sides.flatMap((side, number) =>
@@ -266,7 +266,7 @@ function barrierOf(
         kind: 'echo',
         hosts: new Set(fault.nodes.map(index)),
         share: fault.share,
-        late: microsOf(fault.late),
+        late: toMicros(fault.late),
       }
     case 'lossy':
       return {
@@ -280,7 +280,7 @@ function barrierOf(
   }
 }
 
-function blink<M extends Machine<C, E>, C, E extends Telling>(
+function schedulePauses<M extends Machine<C, E>, C, E extends MachineEvent>(
   kernel: Kernel<M, C, E>,
   host: VirtualHost<M>,
   { stop, run, span, what }: Extract<Disturbance, { kind: 'blink' }>,
@@ -298,7 +298,7 @@ function blink<M extends Machine<C, E>, C, E extends Telling>(
  * Returns the same address in the next network. The second octet reflects how often the host has
  * moved.
  */
-function elsewhere(address: Address): Address {
+function nextNetworkAddress(address: Address): Address {
   const [first = '', second = '0', ...rest] = address.split('.')
   return [first, (Number(second) + 16) % 256, ...rest].join('.')
 }

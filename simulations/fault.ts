@@ -5,13 +5,13 @@
 import type { Millis } from '../src/base/machine.js'
 import { encodeUtf8 } from '../src/base/utf8.js'
 import type { NodeCommand } from '../src/cluster/node.js'
-import { disturb, type Disturbance } from './disturbance.js'
+import { injectDisturbance, type Disturbance } from './disturbance.js'
 import type { World } from './world.js'
 
 /**
  * Commands from operators and applications. They are not faults, but are scheduled in the same way.
  */
-type Order =
+type NodeCommandStep =
   | { readonly kind: 'leave' | 'drain' | 'rejoin'; readonly nodes: readonly string[] }
   | {
       readonly kind: 'ban'
@@ -27,13 +27,13 @@ type Order =
     }
 
 /** Offsets the wall clocks of some hosts. The offset persists across restarts. */
-interface WallClocks {
+interface WallClockFault {
   readonly kind: 'wall'
   readonly nodes: readonly string[]
   readonly off: Millis
 }
 
-export type Fault = WallClocks | Disturbance | Order
+export type Fault = WallClockFault | Disturbance | NodeCommandStep
 
 export interface FaultStep {
   readonly at: Millis
@@ -41,16 +41,16 @@ export interface FaultStep {
 }
 
 /** Schedules the steps, at times counted from the start of the simulation. */
-export function plan(world: World, steps: readonly FaultStep[]): void {
+export function scheduleFaults(world: World, steps: readonly FaultStep[]): void {
   for (const { at, fault } of steps) {
     world.after(at - world.now, () => {
-      inflict(world, fault)
+      injectFault(world, fault)
     })
   }
 }
 
-export function inflict(world: World, fault: Fault): void {
-  const order = (names: readonly string[], command: NodeCommand): void =>
+export function injectFault(world: World, fault: Fault): void {
+  const sendCommand = (names: readonly string[], command: NodeCommand): void =>
     names.forEach((name) => {
       world.tell(world.host(name), command)
     })
@@ -58,22 +58,22 @@ export function inflict(world: World, fault: Fault): void {
     case 'leave':
     case 'drain':
     case 'rejoin':
-      return order(fault.nodes, { kind: fault.kind })
+      return sendCommand(fault.nodes, { kind: fault.kind })
     case 'wall':
       return fault.nodes.forEach((name) => {
         world.setClock(world.host(name), fault.off)
       })
     case 'publish':
-      return order([fault.node], {
+      return sendCommand([fault.node], {
         kind: 'publish',
         key: fault.key,
         value: encodeUtf8(fault.value),
       })
     case 'ban': {
       const { hostId } = world.host(fault.node)
-      return order([fault.by], { kind: 'ban', hostId, as: fault.as })
+      return sendCommand([fault.by], { kind: 'ban', hostId, as: fault.as })
     }
     default:
-      return disturb(world, fault, (host) => world.start(host, world.seedsOf(host)))
+      return injectDisturbance(world, fault, (host) => world.start(host, world.seedsOf(host)))
   }
 }

@@ -5,11 +5,11 @@
  */
 import { assert } from '../src/base/assert.js'
 
-const SHIFT = 2
+const ARITY_BITS = 2
 /** A 4-ary tree is half as deep as a binary one. */
-const WAYS = 1 << SHIFT
+const ARITY = 1 << ARITY_BITS
 
-export class Heap<T> {
+export class EventHeap<T> {
   size = 0
   /**
    * The fields of the most recently popped event: its time, its kind, two numbers and a payload.
@@ -18,7 +18,7 @@ export class Heap<T> {
   kind = 0
   a = 0
   b = 0
-  what: T | undefined
+  payload: T | undefined
   private pushed = 0
   /** By heap index; like all arrays below, bounded by the scheduled events. */
   private times = new Float64Array(64)
@@ -33,7 +33,7 @@ export class Heap<T> {
   private firsts = new Float64Array(64)
   private seconds = new Float64Array(64)
   /** By slot; bounded by the scheduled events. */
-  private readonly whats: (T | undefined)[] = []
+  private readonly payloads: (T | undefined)[] = []
 
   constructor() {
     for (let slot = 0; slot < this.slots.length; slot++) this.slots[slot] = slot
@@ -44,71 +44,71 @@ export class Heap<T> {
     return this.size === 0 ? Infinity : (this.times[0] ?? 0)
   }
 
-  push(time: number, kind: number, a: number, b: number, what: T): void {
+  push(time: number, kind: number, a: number, b: number, payload: T): void {
     assert(Number.isInteger(time), 'event times are integers')
     if (this.size === this.slots.length) this.grow()
     const slot = this.slots[this.size] ?? 0
     this.kinds[slot] = kind
     this.firsts[slot] = a
     this.seconds[slot] = b
-    this.whats[slot] = what
-    this.rise(this.size++, time, this.pushed++, slot)
+    this.payloads[slot] = payload
+    this.siftUp(this.size++, time, this.pushed++, slot)
   }
 
   /** Removes the earliest event, and exposes it through the public fields. */
-  take(): void {
+  pop(): void {
     assert(this.size > 0, 'the heap is not empty')
     const slot = this.slots[0] ?? 0
     this.time = this.times[0] ?? 0
     this.kind = this.kinds[slot] ?? 0
     this.a = this.firsts[slot] ?? 0
     this.b = this.seconds[slot] ?? 0
-    this.what = this.whats[slot]
-    this.whats[slot] = undefined
+    this.payload = this.payloads[slot]
+    this.payloads[slot] = undefined
     const last = --this.size
-    this.sink(this.times[last] ?? 0, this.orders[last] ?? 0, this.slots[last] ?? 0)
+    this.siftDown(this.times[last] ?? 0, this.orders[last] ?? 0, this.slots[last] ?? 0)
     this.slots[last] = slot
   }
 
-  private rise(from: number, time: number, order: number, slot: number): void {
+  private siftUp(from: number, time: number, order: number, slot: number): void {
     const { times, orders, slots } = this
-    let place = from
-    while (place > 0) {
-      const parent = (place - 1) >> SHIFT
+    let index = from
+    while (index > 0) {
+      const parent = (index - 1) >> ARITY_BITS
       // The new event was added last, so it stays below others with the same time.
       if ((times[parent] ?? 0) <= time) break
-      times[place] = times[parent] ?? 0
-      orders[place] = orders[parent] ?? 0
-      slots[place] = slots[parent] ?? 0
-      place = parent
+      times[index] = times[parent] ?? 0
+      orders[index] = orders[parent] ?? 0
+      slots[index] = slots[parent] ?? 0
+      index = parent
     }
-    times[place] = time
-    orders[place] = order
-    slots[place] = slot
+    times[index] = time
+    orders[index] = order
+    slots[index] = slot
   }
 
-  private sink(time: number, order: number, slot: number): void {
+  private siftDown(time: number, order: number, slot: number): void {
     const { times, orders, slots, size } = this
-    let place = 0
+    let index = 0
     for (;;) {
-      const child = this.earliestChild(place)
+      const child = this.earliestChild(index)
       if (child >= size) break
       const at = times[child] ?? 0
       if (time < at || (time === at && order < (orders[child] ?? 0))) break
-      times[place] = at
-      orders[place] = orders[child] ?? 0
-      slots[place] = slots[child] ?? 0
-      place = child
+      times[index] = at
+      orders[index] = orders[child] ?? 0
+      slots[index] = slots[child] ?? 0
+      index = child
     }
-    times[place] = time
-    orders[place] = order
-    slots[place] = slot
+    times[index] = time
+    orders[index] = order
+    slots[index] = slot
   }
 
-  private earliestChild(place: number): number {
+  private earliestChild(index: number): number {
     const { times, orders } = this
-    let best = WAYS * place + 1
-    const end = Math.min(best + WAYS, this.size)
+    let best = ARITY * index + 1
+    const end = Math.min(best + ARITY, this.size)
     for (let child = best + 1; child < end; child++) {
       const [time, least] = [times[child] ?? 0, times[best] ?? 0]
       const sooner = time === least && (orders[child] ?? 0) < (orders[best] ?? 0)
@@ -119,17 +119,17 @@ export class Heap<T> {
 
   private grow(): void {
     const former = this.slots.length
-    this.times = copied(this.times, new Float64Array(former * 2))
-    this.orders = copied(this.orders, new Float64Array(former * 2))
-    this.firsts = copied(this.firsts, new Float64Array(former * 2))
-    this.seconds = copied(this.seconds, new Float64Array(former * 2))
-    this.slots = copied(this.slots, new Int32Array(former * 2))
-    this.kinds = copied(this.kinds, new Uint8Array(former * 2))
+    this.times = copyInto(this.times, new Float64Array(former * 2))
+    this.orders = copyInto(this.orders, new Float64Array(former * 2))
+    this.firsts = copyInto(this.firsts, new Float64Array(former * 2))
+    this.seconds = copyInto(this.seconds, new Float64Array(former * 2))
+    this.slots = copyInto(this.slots, new Int32Array(former * 2))
+    this.kinds = copyInto(this.kinds, new Uint8Array(former * 2))
     for (let slot = former; slot < this.slots.length; slot++) this.slots[slot] = slot
   }
 }
 
-function copied<T extends Float64Array | Int32Array | Uint8Array>(from: T, into: T): T {
+function copyInto<T extends Float64Array | Int32Array | Uint8Array>(from: T, into: T): T {
   into.set(from)
   return into
 }

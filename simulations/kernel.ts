@@ -17,10 +17,10 @@ import type {
 import type { Ticket } from '../src/base/machine.js'
 import { Random } from '../src/base/random.js'
 import { hostIdFromWords, type HostId } from '../src/gossip/identity.js'
-import { microsOf, type Micros } from './clock.js'
-import { Heap } from './heap.js'
-import { VirtualHost, type ProcessInput, type HostPlace } from './host.js'
-import { CALM, Links, type Link, type Override } from './links.js'
+import { toMicros, type Micros } from './clock.js'
+import { EventHeap } from './heap.js'
+import { VirtualHost, type ProcessInput, type HostLocation } from './host.js'
+import { FAULT_FREE_LINK, Links, type Link, type LinkOverride } from './links.js'
 import { Network } from './network.js'
 import { Processor } from './processor.js'
 import { RunTrace } from './trace.js'
@@ -30,7 +30,7 @@ export interface KernelOptions<M, E> {
   /** The default link between any two hosts. */
   readonly link?: Partial<Link>
   /** Overrides of the default link. */
-  readonly links?: readonly Override[]
+  readonly links?: readonly LinkOverride[]
   /** Creates a host's state machine at each start. */
   readonly birth: (host: VirtualHost<M>, now: Millis, random: Random) => M
   /** Whether the process exits after its machine emits this event. */
@@ -38,7 +38,7 @@ export interface KernelOptions<M, E> {
 }
 
 /** An event emitted by a state machine. The kernel reads only its kind. */
-export interface Telling {
+export interface MachineEvent {
   readonly kind: string
 }
 
@@ -55,23 +55,23 @@ interface Write {
   readonly bytes: Uint8Array | null
 }
 
-interface Closing {
+interface StreamClosure {
   readonly peer: Address
   readonly why: StreamCloseReason
 }
 
-type Payload = Uint8Array | Closing | Write | (() => void) | undefined
+type Payload = Uint8Array | StreamClosure | Write | (() => void) | undefined
 
 /** A crash before a write completes loses the write. */
-const DISK_DELAY: Micros = 1000
+const BASE_WRITE_LATENCY_US: Micros = 1000
 
 /** Like an event loop, a process checks its timer after this many inputs from its backlog. */
-const READ_BEFORE_TIMER = 32
+const MAX_INPUTS_BEFORE_TIMER = 32
 
 /**
  * The kinds of scheduled events. The comments give the meaning of each event's two numeric fields.
  */
-const WHAT = {
+const EVENT_KIND = {
   /** A callback; the numbers are unused. */
   act: 0,
   /**
@@ -90,14 +90,14 @@ const WHAT = {
   resume: 6,
 } as const
 
-const DEFAULT_PLACE: HostPlace = { dc: 'dc1', rack: 'rack1' }
+const DEFAULT_LOCATION: HostLocation = { dc: 'dc1', rack: 'rack1' }
 
-export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
+export class Kernel<M extends Machine<C, E>, C, E extends MachineEvent> {
   /** The hosts in order of creation; bounded by the scenario. */
   readonly hosts: VirtualHost<M>[] = []
   /** All emitted events, unless `onTold` was replaced; bounded by the length of the run. */
   readonly told: KernelEvent<E>[] = []
-  onTold: (told: KernelEvent<E>) => void = (told) => void this.told.push(told)
+  onTold: (entry: KernelEvent<E>) => void = (entry) => void this.told.push(entry)
   /** Called after every step of a host's machine. */
   onStep: (host: VirtualHost<M>) => void = () => undefined
   /**
@@ -112,24 +112,34 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
   private readonly options: KernelOptions<M, E>
   /** The hosts by name; bounded by the run. */
   private readonly byName = new Map<string, VirtualHost<M>>()
-  private readonly heap = new Heap<Payload>()
+  private readonly heap = new EventHeap<Payload>()
   private readonly trace = new RunTrace()
   private micros: Micros = 0
-  private readonly fates: Random
-  private readonly disks: Random
+  private readonly networkRandom: Random
+  private readonly diskRandom: Random
 
   constructor(options: KernelOptions<M, E>) {
     this.options = options
     this.random = Random.from(options.seed)
-    this.fates = this.random.fork('network')
-    this.disks = this.random.fork('disks')
-    const links = new Links(this.fates, { ...CALM, ...options.link }, options.links)
+    this.networkRandom = this.random.fork('network')
+    this.diskRandom = this.random.fork('disks')
+    const links = new Links(
+      this.networkRandom,
+      { ...FAULT_FREE_LINK, ...options.link },
+      options.links,
+    )
     this.network = new Network(links, {
       deliver: (at, via, to, from, bytes) => {
-        this.heap.push(at, via === 'stream' ? WHAT.frame : WHAT.datagram, to, from, bytes)
+        this.heap.push(
+          at,
+          via === 'stream' ? EVENT_KIND.frame : EVENT_KIND.datagram,
+          to,
+          from,
+          bytes,
+        )
       },
       close: (at, host, peer, why) => {
-        this.heap.push(at, WHAT.closed, host.index, host.life, { peer, why })
+        this.heap.push(at, EVENT_KIND.closed, host.index, host.life, { peer, why })
       },
     })
   }
@@ -144,11 +154,11 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
   }
 
   /** Adds a host without starting it. */
-  add(name: string, place: Partial<HostPlace> = {}): VirtualHost<M> {
+  add(name: string, place: Partial<HostLocation> = {}): VirtualHost<M> {
     const index = this.hosts.length
     const hostId = this.drawHostId(`host ${index}`)
-    const where = { ...DEFAULT_PLACE, ...place }
-    const host = new VirtualHost<M>(name, index, where, hostId, addressNumber(index))
+    const where = { ...DEFAULT_LOCATION, ...place }
+    const host = new VirtualHost<M>(name, index, where, hostId, addressForIndex(index))
     this.hosts.push(host)
     this.byName.set(name, host)
     this.network.attach(host)
@@ -196,23 +206,23 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
 
   /** Pauses a host's process, as SIGSTOP does. */
   stall(host: VirtualHost<M>, span: Millis): void {
-    this.hold(host, this.micros + microsOf(span))
+    this.pauseUntil(host, this.micros + toMicros(span))
   }
 
   /** Blocks a host's sockets in both directions, while its timers keep firing. */
   block(host: VirtualHost<M>, span: Millis): void {
-    host.blockedUntil = Math.max(host.blockedUntil, this.micros + microsOf(span))
-    this.heap.push(host.blockedUntil, WHAT.resume, host.index, host.life, undefined)
+    host.blockedUntil = Math.max(host.blockedUntil, this.micros + toMicros(span))
+    this.heap.push(host.blockedUntil, EVENT_KIND.resume, host.index, host.life, undefined)
   }
 
   /** Sets the processing time of each input; 0 restores full speed. */
   slow(host: VirtualHost<M>, perInput: Millis): void {
-    host.perInput = microsOf(perInput)
+    host.perInput = toMicros(perInput)
   }
 
   /** Makes hosts share `cores` cores. Each step of a machine occupies one for `step`. */
   crowd(hosts: readonly VirtualHost<M>[], cores: number, step: Millis): Processor {
-    const processor = new Processor(cores, microsOf(step))
+    const processor = new Processor(cores, toMicros(step))
     for (const host of hosts) host.processor = processor
     return processor
   }
@@ -235,7 +245,7 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
 
   /** Calls `act` after `span` of world time. */
   after(span: Millis, act: () => void): void {
-    this.heap.push(this.micros + Math.max(0, microsOf(span)), WHAT.act, 0, 0, act)
+    this.heap.push(this.micros + Math.max(0, toMicros(span)), EVENT_KIND.act, 0, 0, act)
   }
 
   tell(host: VirtualHost<M>, command: C): void {
@@ -245,29 +255,29 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
   /** Runs one step of a host's machine now, even if the host is paused. */
   drive(host: VirtualHost<M>, step: (node: M, now: Millis) => readonly Effect<E>[]): void {
     const { node } = host
-    if (node !== undefined) this.perform(host, step(node, host.clock.at(this.micros)))
+    if (node !== undefined) this.applyEffects(host, step(node, host.clock.at(this.micros)))
   }
 
   /** Delivers arbitrary bytes to a host, such as a malformed message or a late duplicate. */
   inject(to: Address, from: Address, bytes: Uint8Array, via: Channel = 'datagram'): void {
     const host = this.network.at(to)
-    if (host !== undefined) this.arrive(host, from, bytes, via)
+    if (host !== undefined) this.deliver(host, from, bytes, via)
   }
 
   /**
    * Advances virtual time by `span`.
    *
-   * @param most stop early after this many events
+   * @param maxEvents stop early after this many events
    * @returns whether the whole span has elapsed
    */
-  run(span: Millis, most = Infinity): boolean {
-    const until = this.micros + microsOf(span)
+  run(span: Millis, maxEvents = Infinity): boolean {
+    const until = this.micros + toMicros(span)
     const { heap } = this
-    for (let happened = 0; heap.next <= until; happened++) {
-      if (happened >= most) return false
-      heap.take()
+    for (let eventCount = 0; heap.next <= until; eventCount++) {
+      if (eventCount >= maxEvents) return false
+      heap.pop()
       this.micros = heap.time
-      this.happen(heap.kind, heap.a, heap.b, heap.what)
+      this.dispatch(heap.kind, heap.a, heap.b, heap.payload)
     }
     this.micros = until
     return true
@@ -277,9 +287,9 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
    * Advances time until a condition holds.
    * @returns the elapsed time; undefined if it exceeded `limit`
    */
-  until(holds: () => boolean, limit: Millis, step: Millis = 50): Millis | undefined {
+  until(condition: () => boolean, limit: Millis, step: Millis = 50): Millis | undefined {
     const from = this.now
-    while (!holds()) {
+    while (!condition()) {
       if (this.now - from >= limit) return undefined
       this.run(step)
     }
@@ -290,27 +300,27 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
    * Like `run`, for machines with async code: time advances only once all of that code is blocked.
    */
   async flow(span: Millis): Promise<void> {
-    const until = this.micros + microsOf(span)
+    const until = this.micros + toMicros(span)
     const { heap } = this
     await this.promises()
     while (heap.next <= until) {
-      heap.take()
+      heap.pop()
       this.micros = heap.time
-      this.happen(heap.kind, heap.a, heap.b, heap.what)
-      const going = this.promises()
-      if (going !== undefined) await going
+      this.dispatch(heap.kind, heap.a, heap.b, heap.payload)
+      const pending = this.promises()
+      if (pending !== undefined) await pending
     }
     this.micros = until
   }
 
   /** Like `until`, for machines with async code. */
   async flowUntil(
-    holds: () => boolean,
+    condition: () => boolean,
     limit: Millis,
     step: Millis = 50,
   ): Promise<Millis | undefined> {
     const from = this.now
-    while (!holds()) {
+    while (!condition()) {
       if (this.now - from >= limit) return undefined
       await this.flow(step)
     }
@@ -327,42 +337,45 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     return hostIdFromWords(ids.bits(), ids.bits(), ids.bits(), ids.bits())
   }
 
-  private happen(kind: number, a: number, b: number, what: Payload): void {
-    if (what instanceof Uint8Array) {
+  private dispatch(kind: number, a: number, b: number, payload: Payload): void {
+    if (payload instanceof Uint8Array) {
       const host = this.network.owner(a)
-      const via = kind === WHAT.frame ? 'stream' : 'datagram'
-      if (host !== undefined) this.arrive(host, this.network.addressOf(b), what, via)
+      const via = kind === EVENT_KIND.frame ? 'stream' : 'datagram'
+      if (host !== undefined) this.deliver(host, this.network.addressOf(b), payload, via)
       return
     }
-    if (typeof what === 'function') return what()
+    if (typeof payload === 'function') return payload()
     const host = at(this.hosts, a)
     if (host.life !== b || host.node === undefined) return
     // Only the most recently scheduled wake event counts; superseded ones stay on the heap.
-    if (kind === WHAT.wake) return this.micros === host.armedAt ? this.wake(host) : undefined
-    if (kind === WHAT.resume) return this.resume(host)
-    if (what !== undefined)
-      this.take(host, 'peer' in what ? closed(what) : this.written(host, what))
+    if (kind === EVENT_KIND.wake) return this.micros === host.armedAt ? this.wake(host) : undefined
+    if (kind === EVENT_KIND.resume) return this.resume(host)
+    if (payload !== undefined)
+      this.handleInput(
+        host,
+        'peer' in payload ? toClosedInput(payload) : this.completeWrite(host, payload),
+      )
   }
 
-  private arrive(host: VirtualHost<M>, from: Address, bytes: Uint8Array, via: Channel): void {
+  private deliver(host: VirtualHost<M>, from: Address, bytes: Uint8Array, via: Channel): void {
     const { node } = host
     if (node === undefined) return
-    const held = Math.max(host.heldUntil, host.blockedUntil)
-    if (this.micros < held) return host.keep({ kind: 'arrive', from, bytes, via })
-    this.perform(host, node.receive(from, bytes, via, host.clock.at(this.micros)))
+    const pausedUntil = Math.max(host.heldUntil, host.blockedUntil)
+    if (this.micros < pausedUntil) return host.keep({ kind: 'arrive', from, bytes, via })
+    this.applyEffects(host, node.receive(from, bytes, via, host.clock.at(this.micros)))
   }
 
-  private take(host: VirtualHost<M>, input: ProcessInput): void {
-    if (input.kind === 'arrive') return this.arrive(host, input.from, input.bytes, input.via)
+  private handleInput(host: VirtualHost<M>, input: ProcessInput): void {
+    if (input.kind === 'arrive') return this.deliver(host, input.from, input.bytes, input.via)
     if (this.micros < host.heldUntil) return host.keep(input)
     const { node } = host
     const now = host.clock.at(this.micros)
     if (node === undefined) return
-    if (input.kind === 'stored') this.perform(host, node.stored(input.ticket, input.ok, now))
-    else this.perform(host, node.closed(input.peer, input.why, now))
+    if (input.kind === 'stored') this.applyEffects(host, node.stored(input.ticket, input.ok, now))
+    else this.applyEffects(host, node.closed(input.peer, input.why, now))
   }
 
-  private written(host: VirtualHost<M>, { ticket, key, bytes }: Write): ProcessInput {
+  private completeWrite(host: VirtualHost<M>, { ticket, key, bytes }: Write): ProcessInput {
     const ok = host.storing === 'works'
     if (ok) host.write(key, bytes)
     return { kind: 'stored', ticket, ok }
@@ -376,13 +389,13 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
     // own deadline.
     if (this.micros + 1 < host.dueAt) return this.armAt(host, host.dueAt)
     const now = host.clock.at(this.micros)
-    if (node.wakeAt <= now) this.perform(host, node.wake(now))
+    if (node.wakeAt <= now) this.applyEffects(host, node.wake(now))
     else this.arm(host)
   }
 
-  private hold(host: VirtualHost<M>, until: Micros): void {
+  private pauseUntil(host: VirtualHost<M>, until: Micros): void {
     host.heldUntil = Math.max(host.heldUntil, until)
-    this.heap.push(until, WHAT.resume, host.index, host.life, undefined)
+    this.heap.push(until, EVENT_KIND.resume, host.index, host.life, undefined)
   }
 
   /**
@@ -392,45 +405,45 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
   private resume(host: VirtualHost<M>): void {
     while (this.micros >= Math.max(host.heldUntil, host.blockedUntil)) {
       if (host.node === undefined) return
-      const kept = host.readInARow < READ_BEFORE_TIMER ? host.takeKept() : undefined
-      if (kept === undefined) {
+      const input = host.readInARow < MAX_INPUTS_BEFORE_TIMER ? host.takeKept() : undefined
+      if (input === undefined) {
         host.readInARow = 0
         this.wake(host)
         if (!host.keeps) return
       } else {
         host.readInARow++
-        this.take(host, kept)
+        this.handleInput(host, input)
       }
     }
   }
 
-  private perform(host: VirtualHost<M>, effects: readonly Effect<E>[]): void {
+  private applyEffects(host: VirtualHost<M>, effects: readonly Effect<E>[]): void {
     const { trace } = this
     this.steps++
-    trace.number(this.micros)
-    trace.number(host.index)
-    for (const effect of effects) this.effect(host, effect)
+    trace.addNumber(this.micros)
+    trace.addNumber(host.index)
+    for (const effect of effects) this.applyEffect(host, effect)
     this.onStep(host)
-    if (host.perInput > 0) this.hold(host, this.micros + host.perInput)
-    if (host.processor !== undefined) this.hold(host, host.processor.work(this.micros))
+    if (host.perInput > 0) this.pauseUntil(host, this.micros + host.perInput)
+    if (host.processor !== undefined) this.pauseUntil(host, host.processor.work(this.micros))
     this.arm(host)
   }
 
-  private effect(host: VirtualHost<M>, effect: Effect<E>): void {
+  private applyEffect(host: VirtualHost<M>, effect: Effect<E>): void {
     const { trace } = this
-    const leaves = Math.max(this.micros, host.blockedUntil)
+    const sentAt = Math.max(this.micros, host.blockedUntil)
     switch (effect.kind) {
       case 'send':
-        trace.bytes(effect.bytes)
-        return this.network.datagram(host, effect.to, effect.bytes, leaves)
+        trace.addBytes(effect.bytes)
+        return this.network.datagram(host, effect.to, effect.bytes, sentAt)
       case 'stream':
-        trace.bytes(effect.bytes)
-        return this.network.frame(host, effect.to, effect.bytes, leaves, effect.hold)
+        trace.addBytes(effect.bytes)
+        return this.network.frame(host, effect.to, effect.bytes, sentAt, effect.hold)
       case 'persist':
-        trace.text(effect.key)
-        return this.store(host, effect)
+        trace.addText(effect.key)
+        return this.scheduleWrite(host, effect)
       case 'event':
-        trace.text(effect.event.kind)
+        trace.addText(effect.event.kind)
         this.onTold({ at: this.now, by: host.name, event: effect.event })
         if (host.quits && this.options.ends?.(effect.event) === true) this.crash(host)
         return
@@ -454,21 +467,21 @@ export class Kernel<M extends Machine<C, E>, C, E extends Telling> {
   private armAt(host: VirtualHost<M>, when: Micros): void {
     if (when >= host.armedAt) return
     host.armedAt = when
-    this.heap.push(when, WHAT.wake, host.index, host.life, undefined)
+    this.heap.push(when, EVENT_KIND.wake, host.index, host.life, undefined)
   }
 
-  private store(host: VirtualHost<M>, write: Write): void {
+  private scheduleWrite(host: VirtualHost<M>, write: Write): void {
     if (host.storing === 'hangs') return
-    const more = host.writes > 0 ? microsOf(this.disks.between(0, host.writes)) : 0
-    host.writtenAt = Math.max(this.micros + DISK_DELAY + more, host.writtenAt)
-    this.heap.push(host.writtenAt, WHAT.written, host.index, host.life, write)
+    const more = host.writes > 0 ? toMicros(this.diskRandom.between(0, host.writes)) : 0
+    host.writtenAt = Math.max(this.micros + BASE_WRITE_LATENCY_US + more, host.writtenAt)
+    this.heap.push(host.writtenAt, EVENT_KIND.written, host.index, host.life, write)
   }
 }
 
-function closed({ peer, why }: Closing): ProcessInput {
+function toClosedInput({ peer, why }: StreamClosure): ProcessInput {
   return { kind: 'closed', peer, why }
 }
 
-function addressNumber(index: number): Address {
+function addressForIndex(index: number): Address {
   return `10.${index >> 16}.${(index >> 8) & 255}.${index & 255}:7946`
 }

@@ -5,7 +5,7 @@
 import { assertDefined } from '../src/base/assert.js'
 import { NEVER, type Millis } from '../src/base/machine.js'
 import type { Random } from '../src/base/random.js'
-import { microsOf, type Micros } from './clock.js'
+import { toMicros, type Micros } from './clock.js'
 import { drawDelay, type Delay } from './delay.js'
 
 export interface Link {
@@ -22,7 +22,7 @@ export interface Link {
 }
 
 /** A local network without faults. */
-export const CALM: Link = {
+export const FAULT_FREE_LINK: Link = {
   delay: { kind: 'uniform', from: 0.2, to: 0.8 },
   loss: 0,
   repeated: 0,
@@ -32,7 +32,7 @@ export const CALM: Link = {
 }
 
 /** Overrides some properties of every link, or of the selected links. */
-export interface Override {
+export interface LinkOverride {
   /** Two datacenters, in both directions. */
   readonly between?: readonly [string, string]
   /** The sending nodes. */
@@ -42,28 +42,28 @@ export interface Override {
   readonly link: Partial<Link>
 }
 
-export interface Station {
+export interface LinkEndpoint {
   readonly index: number
   readonly name: string
   readonly dc: string
 }
 
 /** A stream breaks after this long without an acknowledgement. */
-export const STREAM_PATIENCE: Millis = 3000
+export const STREAM_TIMEOUT_MS: Millis = 3000
 /** The retransmission timeout doubles after each loss, as in TCP. */
-const RETRANSMIT: Millis = 200
+const INITIAL_RETRANSMIT_MS: Millis = 200
 /** On a link with limited bandwidth, datagrams that would be queued for longer are dropped. */
-const QUEUE_MAX: Micros = 500_000
+const MAX_QUEUE_DELAY_US: Micros = 500_000
 /** Above this many tracked streams, those whose last frame has arrived are pruned. */
-const STREAMS_KEPT = 4096
+const STREAM_PRUNE_THRESHOLD = 4096
 
 export class Links {
   private readonly random: Random
   private base: Link
   /** Later overrides take precedence; bounded by the scenario. */
-  private readonly overrides: Override[] = []
+  private readonly overrides: LinkOverride[] = []
   /** The overrides for specific nodes, which are applied last; bounded by the scenario. */
-  private ofNodes: readonly OfNodes[] = []
+  private nodeOverrides: readonly NodeOverride[] = []
   /** Caches the effective link between two datacenters; bounded by their pairs. */
   private readonly effective = new Map<string, Map<string, Link>>()
   /**
@@ -71,15 +71,15 @@ export class Links {
    * pruned.
    */
   private readonly streams = new Map<number, Micros>()
-  private streamsMax = STREAMS_KEPT
+  private streamsMax = STREAM_PRUNE_THRESHOLD
   /** When a sender's queue to a datacenter will be empty; bounded by senders and datacenters. */
-  private readonly busy = new Map<string, Micros>()
+  private readonly busyUntil = new Map<string, Micros>()
 
-  constructor(random: Random, link: Link, overrides: readonly Override[] = []) {
+  constructor(random: Random, link: Link, overrides: readonly LinkOverride[] = []) {
     this.random = random
     this.base = link
     this.overrides.push(...overrides)
-    this.changed()
+    this.invalidate()
   }
 
   /** The default link, before overrides. */
@@ -89,39 +89,40 @@ export class Links {
 
   set link(link: Link) {
     this.base = link
-    this.changed()
+    this.invalidate()
   }
 
   /** Applies an override until `lift` is called. */
-  override(what: Override): void {
+  override(what: LinkOverride): void {
     this.overrides.push(what)
-    this.changed()
+    this.invalidate()
   }
 
-  lift(what: Override): void {
-    const place = this.overrides.indexOf(what)
-    if (place >= 0) this.overrides.splice(place, 1)
-    this.changed()
+  lift(what: LinkOverride): void {
+    const index = this.overrides.indexOf(what)
+    if (index >= 0) this.overrides.splice(index, 1)
+    this.invalidate()
   }
 
-  from(from: Station, to: Station): Link {
+  from(from: LinkEndpoint, to: LinkEndpoint): Link {
     const link = this.between(from.dc, to.dc)
-    if (this.ofNodes.length === 0) return link
-    const isMeant = (each: OfNodes): boolean =>
+    if (this.nodeOverrides.length === 0) return link
+    const applies = (each: NodeOverride): boolean =>
       (each.from?.has(from.name) ?? true) &&
       (each.to?.has(to.name) ?? true) &&
-      (each.between === undefined || joins(each.between, from.dc, to.dc))
-    return merged(link, this.ofNodes.filter(isMeant))
+      (each.between === undefined || connects(each.between, from.dc, to.dc))
+    return applyOverrides(link, this.nodeOverrides.filter(applies))
   }
 
   /** The link between two datacenters, ignoring overrides for specific nodes. */
   between(from: string, to: string): Link {
     const found = this.effective.get(from)?.get(to)
     if (found !== undefined) return found
-    const meant = this.overrides.filter(
-      (each) => !isOfNodes(each) && (each.between === undefined || joins(each.between, from, to)),
+    const applicable = this.overrides.filter(
+      (each) =>
+        !isNodeOverride(each) && (each.between === undefined || connects(each.between, from, to)),
     )
-    const link = merged(this.base, meant)
+    const link = applyOverrides(this.base, applicable)
     if (!this.effective.has(from)) this.effective.set(from, new Map())
     assertDefined(this.effective.get(from), 'a row').set(to, link)
     return link
@@ -133,29 +134,29 @@ export class Links {
    * @param loss the additional loss rate from network faults, 0..1
    */
   datagram(link: Link, loss: number, now: Micros): Micros {
-    if (this.happens(link.loss) || this.happens(loss)) return NEVER
-    const late = this.happens(link.late) ? this.lateness(link) : 0
+    if (this.chance(link.loss) || this.chance(loss)) return NEVER
+    const late = this.chance(link.late) ? this.drawLateness(link) : 0
     return now + this.delay(link) + late
   }
 
   /** Returns the arrival time of a datagram's duplicate, or `NEVER` if there is none. */
   again(link: Link, now: Micros): Micros {
-    return this.happens(link.repeated) ? now + this.delay(link) + this.lateness(link) : NEVER
+    return this.chance(link.repeated) ? now + this.delay(link) + this.drawLateness(link) : NEVER
   }
 
   /** Returns the delay of a frame's duplicate, or `NEVER` if there is none. */
   echo({ share, late }: { readonly share: number; readonly late: Micros }): Micros {
-    return this.happens(share) ? Math.round(this.random.between(0, late)) : NEVER
+    return this.chance(share) ? Math.round(this.random.between(0, late)) : NEVER
   }
 
   /** Returns when the bytes will have left the sender, or `NEVER` if its queue is full. */
-  leaves(link: Link, from: Station, to: Station, size: number, now: Micros): Micros {
+  leaves(link: Link, from: LinkEndpoint, to: LinkEndpoint, size: number, now: Micros): Micros {
     if (link.capacity === null) return now
     const pair = `${from.index} ${to.dc}`
-    const free = Math.max(now, this.busy.get(pair) ?? 0)
-    if (free - now > QUEUE_MAX) return NEVER
+    const free = Math.max(now, this.busyUntil.get(pair) ?? 0)
+    if (free - now > MAX_QUEUE_DELAY_US) return NEVER
     const left = free + Math.ceil((size * 1e6) / link.capacity)
-    this.busy.set(pair, left)
+    this.busyUntil.set(pair, left)
     return left
   }
 
@@ -167,41 +168,41 @@ export class Links {
    */
   frame(
     link: Link,
-    from: Station,
-    to: Station,
+    from: LinkEndpoint,
+    to: LinkEndpoint,
     { loss, lag }: { readonly loss: number; readonly lag: Micros },
     now: Micros,
   ): Micros {
     let wait = this.delay(link) + this.delay(link) + this.delay(link)
-    let again = RETRANSMIT
-    while (this.happens(link.loss) || this.happens(loss)) {
-      wait += microsOf(again)
-      again *= 2
-      if (wait > microsOf(STREAM_PATIENCE)) return NEVER
+    let retransmitDelay = INITIAL_RETRANSMIT_MS
+    while (this.chance(link.loss) || this.chance(loss)) {
+      wait += toMicros(retransmitDelay)
+      retransmitDelay *= 2
+      if (wait > toMicros(STREAM_TIMEOUT_MS)) return NEVER
     }
     const pair = from.index * 4294967296 + to.index
     const arrival = Math.max(now + wait + lag, this.streams.get(pair) ?? 0)
-    if (this.streams.size >= this.streamsMax) this.forget(now)
+    if (this.streams.size >= this.streamsMax) this.pruneStreams(now)
     this.streams.set(pair, arrival)
     return arrival
   }
 
   delay(link: Link): Micros {
-    return microsOf(drawDelay(link.delay, this.random))
+    return toMicros(drawDelay(link.delay, this.random))
   }
 
-  private lateness(link: Link): Micros {
-    return microsOf(this.random.between(0, link.lateMax))
+  private drawLateness(link: Link): Micros {
+    return toMicros(this.random.between(0, link.lateMax))
   }
 
   /** Draws no random number for a probability of 0, so that disabled faults do not change a run. */
-  private happens(share: number): boolean {
+  private chance(share: number): boolean {
     return share > 0 && this.random.between(0, 1) < share
   }
 
-  private changed(): void {
+  private invalidate(): void {
     this.effective.clear()
-    this.ofNodes = this.overrides.filter(isOfNodes).map(({ from, to, ...others }) => ({
+    this.nodeOverrides = this.overrides.filter(isNodeOverride).map(({ from, to, ...others }) => ({
       ...others,
       from: from && new Set(from),
       to: to && new Set(to),
@@ -209,27 +210,27 @@ export class Links {
   }
 
   /** Drops the entries of frames that have arrived, which can no longer delay others. */
-  private forget(now: Micros): void {
+  private pruneStreams(now: Micros): void {
     for (const [pair, arrival] of this.streams) if (arrival <= now) this.streams.delete(pair)
-    this.streamsMax = Math.max(STREAMS_KEPT, this.streams.size * 2)
+    this.streamsMax = Math.max(STREAM_PRUNE_THRESHOLD, this.streams.size * 2)
   }
 }
 
 /** An override for specific nodes, with sets for a fast lookup on each message. */
-interface OfNodes extends Pick<Override, 'between' | 'link'> {
+interface NodeOverride extends Pick<LinkOverride, 'between' | 'link'> {
   readonly from: ReadonlySet<string> | undefined
   readonly to: ReadonlySet<string> | undefined
 }
 
-function isOfNodes({ from, to }: Override): boolean {
+function isNodeOverride({ from, to }: LinkOverride): boolean {
   return from !== undefined || to !== undefined
 }
 
-function merged(link: Link, changes: readonly Pick<Override, 'link'>[]): Link {
+function applyOverrides(link: Link, changes: readonly Pick<LinkOverride, 'link'>[]): Link {
   return changes.reduce((sum, { link: part }) => ({ ...sum, ...part }), link)
 }
 
-function joins(between: readonly [string, string], from: string, to: string): boolean {
+function connects(between: readonly [string, string], from: string, to: string): boolean {
   const [one, other] = between
   return (one === from && other === to) || (one === to && other === from)
 }

@@ -3,13 +3,13 @@ import { at } from '../src/base/assert.js'
 import type { Micros } from './clock.js'
 
 export class Processor {
-  private readonly step: Micros
+  private readonly stepTime: Micros
   /** When each core becomes idle; bounded by the cores. */
-  private readonly free: Micros[]
+  private readonly freeAt: Micros[]
 
   constructor(cores: number, step: Micros) {
-    this.step = step
-    this.free = Array.from({ length: cores }, () => 0)
+    this.stepTime = step
+    this.freeAt = Array.from({ length: cores }, () => 0)
   }
 
   /**
@@ -17,9 +17,9 @@ export class Processor {
    * @returns when the step completes
    */
   work(now: Micros): Micros {
-    const core = this.free.indexOf(Math.min(...this.free))
-    const done = Math.max(now, at(this.free, core)) + this.step
-    this.free[core] = done
+    const core = this.freeAt.indexOf(Math.min(...this.freeAt))
+    const done = Math.max(now, at(this.freeAt, core)) + this.stepTime
+    this.freeAt[core] = done
     return done
   }
 }

@@ -6,12 +6,16 @@
 import { findKey, resolveSettings, resolveOverrides, suggestName } from '../src/base/settings.js'
 import type { SettingDeclarations, SettingProblem, SettingValues } from '../src/base/settings.js'
 import { gossipSettings, type GossipSettings } from '../src/gossip/settings.js'
-import { configurations, type OwnCode, type ProtocolVariant } from './configurations.js'
-import type { BuiltIn } from './protocols/built-in.js'
-import { builtInNamed } from './protocols/catalogue.js'
+import {
+  protocolVariants,
+  type CustomProtocolCode,
+  type ProtocolVariant,
+} from './configurations.js'
+import type { BuiltInProtocol } from './protocols/built-in.js'
+import { findBuiltInProtocol } from './protocols/catalogue.js'
 
-type Given = Readonly<Record<string, string>>
-type Ours = Partial<GossipSettings>
+type RawSettings = Readonly<Record<string, string>>
+type GossipOverrides = Partial<GossipSettings>
 
 /** The defaults are those of the SWIM and Lifeguard variants used in comparisons. */
 export const memberlistSettings = {
@@ -91,42 +95,49 @@ export const memberlistSettings = {
   },
 } as const satisfies SettingDeclarations
 
-type Memberlist = SettingValues<typeof memberlistSettings>
-type Name = keyof Memberlist
+type MemberlistValues = SettingValues<typeof memberlistSettings>
+type MemberlistName = keyof MemberlistValues
 
-const LETTERS: Readonly<Record<string, Name>> = {
+const PAPER_ALIASES: Readonly<Record<string, MemberlistName>> = {
   k: 'indirectChecks',
   lambda: 'retransmitMult',
   alpha: 'suspicionMult',
   beta: 'suspicionMaxTimeoutMult',
 }
 
-const OURS: Readonly<Record<Name, (theirs: Memberlist) => Ours>> = {
-  probeInterval: (theirs) => ({
-    probePeriod: theirs.probeInterval,
-    relayWait: rest(theirs),
-    suspicionFactor: seconds(theirs),
+const TO_GOSSIP_SETTINGS: Readonly<
+  Record<MemberlistName, (memberlist: MemberlistValues) => GossipOverrides>
+> = {
+  probeInterval: (memberlist) => ({
+    probePeriod: memberlist.probeInterval,
+    relayWait: indirectProbeWait(memberlist),
+    suspicionFactor: suspicionSeconds(memberlist),
   }),
-  probeTimeout: (theirs) => {
-    const { probeTimeout: wait } = theirs
-    return { ackFloor: wait, ackPrior: wait, ackCap: wait, relayWait: rest(theirs) }
+  probeTimeout: (memberlist) => {
+    const { probeTimeout: wait } = memberlist
+    return {
+      ackFloor: wait,
+      ackPrior: wait,
+      ackCap: wait,
+      relayWait: indirectProbeWait(memberlist),
+    }
   },
-  indirectChecks: (theirs) => ({ relays: theirs.indirectChecks }),
-  suspicionMult: (theirs) => ({ suspicionFactor: seconds(theirs) }),
-  suspicionMaxTimeoutMult: (theirs) => ({ suspicionRange: theirs.suspicionMaxTimeoutMult }),
-  awarenessMaxMultiplier: (theirs) => ({ healthMax: theirs.awarenessMaxMultiplier }),
-  gossipInterval: (theirs) => ({ gossipPeriod: theirs.gossipInterval }),
-  gossipNodes: (theirs) => ({ gossipFanout: theirs.gossipNodes }),
-  retransmitMult: (theirs) => ({ retransmits: theirs.retransmitMult }),
+  indirectChecks: (memberlist) => ({ relays: memberlist.indirectChecks }),
+  suspicionMult: (memberlist) => ({ suspicionFactor: suspicionSeconds(memberlist) }),
+  suspicionMaxTimeoutMult: (memberlist) => ({ suspicionRange: memberlist.suspicionMaxTimeoutMult }),
+  awarenessMaxMultiplier: (memberlist) => ({ healthMax: memberlist.awarenessMaxMultiplier }),
+  gossipInterval: (memberlist) => ({ gossipPeriod: memberlist.gossipInterval }),
+  gossipNodes: (memberlist) => ({ gossipFanout: memberlist.gossipNodes }),
+  retransmitMult: (memberlist) => ({ retransmits: memberlist.retransmitMult }),
 }
 
 /** The Lifeguard feature without which a setting has no effect. */
-const NEEDS: Partial<Record<Name, keyof GossipSettings>> = {
+const REQUIRED_FEATURE: Partial<Record<MemberlistName, keyof GossipSettings>> = {
   suspicionMaxTimeoutMult: 'confirmations',
   awarenessMaxMultiplier: 'healthMax',
 }
 
-export type Tuned =
+export type VariantOrProblems =
   | { readonly kind: 'tuned'; readonly configuration: ProtocolVariant }
   | { readonly kind: 'refused'; readonly problems: readonly SettingProblem[] }
 
@@ -134,32 +145,35 @@ export type Tuned =
  * Applies settings to a variant, as in `swim:suspicionMult=4`. All variants accept murmur's names;
  * those based on SWIM also accept the names of memberlist and the papers.
  */
-function tuned(protocol: ProtocolVariant, given: Given): Tuned {
-  const theirs: Partial<Record<Name, string>> = {}
-  const ours: Record<string, string> = {}
+function tuneVariant(protocol: ProtocolVariant, given: RawSettings): VariantOrProblems {
+  const memberlist: Partial<Record<MemberlistName, string>> = {}
+  const native: Record<string, string> = {}
   const problems: SettingProblem[] = []
-  for (const [asked, value] of Object.entries(given)) {
-    const name = protocol.isSwim === true ? (LETTERS[asked] ?? asked) : asked
-    if (protocol.isSwim === true && isTheirs(name)) {
-      theirs[name] = value
-      const part = NEEDS[name]
-      if (part !== undefined && protocol.settings[part] === 0)
-        problems.push(problem(name, `has no effect on ${protocol.name}; it applies to lifeguard`))
-    } else if (findKey(gossipSettings, name) !== undefined) ours[name] = value
-    else problems.push(problem(name, `unknown setting, ${hintFor(name, protocol)}`))
+  for (const [rawName, value] of Object.entries(given)) {
+    const name = protocol.isSwim === true ? (PAPER_ALIASES[rawName] ?? rawName) : rawName
+    if (protocol.isSwim === true && isMemberlistName(name)) {
+      memberlist[name] = value
+      const feature = REQUIRED_FEATURE[name]
+      if (feature !== undefined && protocol.settings[feature] === 0)
+        problems.push(
+          createProblem(name, `has no effect on ${protocol.name}; it applies to lifeguard`),
+        )
+    } else if (findKey(gossipSettings, name) !== undefined) native[name] = value
+    else problems.push(createProblem(name, `unknown setting, ${suggestSetting(name, protocol)}`))
   }
-  const settled = resolveSettings(memberlistSettings, theirs)
-  const own = resolveOverrides(gossipSettings, ours)
-  problems.push(...settled.problems, ...own.problems)
+  const resolved = resolveSettings(memberlistSettings, memberlist)
+  const own = resolveOverrides(gossipSettings, native)
+  problems.push(...resolved.problems, ...own.problems)
   if (problems.length > 0) return { kind: 'refused', problems }
 
   let { settings } = protocol
-  for (const name of Object.keys(theirs))
-    if (isTheirs(name)) settings = { ...settings, ...OURS[name](settled.values) }
-  const words = Object.entries(given).map(([name, value]) => `${name}=${value}`)
+  for (const name of Object.keys(memberlist))
+    if (isMemberlistName(name))
+      settings = { ...settings, ...TO_GOSSIP_SETTINGS[name](resolved.values) }
+  const assignments = Object.entries(given).map(([name, value]) => `${name}=${value}`)
   const configuration = {
     ...protocol,
-    name: `${protocol.name}:${words.join(',')}`,
+    name: `${protocol.name}:${assignments.join(',')}`,
     settings: { ...settings, ...own.values },
   }
   return { kind: 'tuned', configuration }
@@ -168,51 +182,51 @@ function tuned(protocol: ProtocolVariant, given: Given): Tuned {
 /**
  * Validates the given values against the settings that a separately implemented protocol declares.
  */
-export function configured(
-  { name, says, settings: declared, conflicts }: Omit<BuiltIn, 'start'>,
-  code: OwnCode,
-  given: Given,
-): Tuned {
-  const settled = resolveSettings(declared, given)
-  const problems = settled.problems.length > 0 ? settled.problems : conflicts(settled.values)
+export function configureCustomProtocol(
+  { name, says, settings: declared, conflicts }: Omit<BuiltInProtocol, 'start'>,
+  code: CustomProtocolCode,
+  given: RawSettings,
+): VariantOrProblems {
+  const resolved = resolveSettings(declared, given)
+  const problems = resolved.problems.length > 0 ? resolved.problems : conflicts(resolved.values)
   if (problems.length > 0) return { kind: 'refused', problems }
-  const words = Object.entries(given).map(([key, value]) => `${key}=${value}`)
-  const named = words.length === 0 ? name : `${name}:${words.join()}`
-  const own = { ...code, settings: settled.values }
+  const assignments = Object.entries(given).map(([key, value]) => `${key}=${value}`)
+  const named = assignments.length === 0 ? name : `${name}:${assignments.join()}`
+  const own = { ...code, settings: resolved.values }
   return { kind: 'tuned', configuration: { name: named, says, settings: {}, own } }
 }
 
 /** Returns the named protocol with these settings applied; undefined if the name is unknown. */
-export function protocolNamed(name: string, given: Given): Tuned | undefined {
-  const builtIn = builtInNamed(name)
-  if (builtIn !== undefined) return configured(builtIn, { builtIn: name }, given)
-  const found = configurations.find((each) => each.name === name)
+export function resolveProtocol(name: string, given: RawSettings): VariantOrProblems | undefined {
+  const builtIn = findBuiltInProtocol(name)
+  if (builtIn !== undefined) return configureCustomProtocol(builtIn, { builtIn: name }, given)
+  const found = protocolVariants.find((each) => each.name === name)
   if (found === undefined) return undefined
   return Object.keys(given).length > 0
-    ? tuned(found, given)
+    ? tuneVariant(found, given)
     : { kind: 'tuned', configuration: found }
 }
 
-function isTheirs(name: string): name is Name {
+function isMemberlistName(name: string): name is MemberlistName {
   return Object.hasOwn(memberlistSettings, name)
 }
 
-function problem(setting: string, why: string): SettingProblem {
+function createProblem(setting: string, why: string): SettingProblem {
   return { setting, says: `${setting}: ${why}` }
 }
 
-function hintFor(name: string, { isSwim }: ProtocolVariant): string {
+function suggestSetting(name: string, { isSwim }: ProtocolVariant): string {
   const accepted = isSwim ? { ...memberlistSettings, ...gossipSettings } : gossipSettings
   const near = suggestName(accepted, name)
   return near === undefined ? 'see murmur simulate protocols' : `did you mean ${near}?`
 }
 
 /** The part of the probe interval that remains for indirect probes. */
-function rest({ probeInterval, probeTimeout }: Memberlist): number {
+function indirectProbeWait({ probeInterval, probeTimeout }: MemberlistValues): number {
   return Math.max(1, probeInterval - probeTimeout)
 }
 
 /** murmur measures the suspicion timeout in seconds, memberlist in probe intervals. */
-function seconds({ suspicionMult, probeInterval }: Memberlist): number {
+function suspicionSeconds({ suspicionMult, probeInterval }: MemberlistValues): number {
   return (suspicionMult * probeInterval) / 1000
 }

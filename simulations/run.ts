@@ -6,12 +6,12 @@
 import type { Millis } from '../src/base/machine.js'
 import type { Check, Violation } from './checks/check.js'
 import type { CheckContext } from './checks/check-context.js'
-import { agree, livingOf } from './checks/agreement.js'
+import { isConverged, findLiveNodes } from './checks/agreement.js'
 import { Inspector } from './checks/inspector.js'
-import { properties } from './checks/properties.js'
+import { gossipChecks } from './checks/properties.js'
 import { RunTally, type RunCounts } from './checks/tally.js'
-import { inflict } from './fault.js'
-import { endOfTrouble, type Scenario } from './scenario.js'
+import { injectFault } from './fault.js'
+import { getFaultPhaseEnd, type Scenario } from './scenario.js'
 import type { Transcript } from './transcript.js'
 import { World } from './world.js'
 
@@ -24,7 +24,7 @@ export interface RunOptions {
    */
   readonly checked?: boolean
   /** Whether to stop at the first violation, or soon after convergence. */
-  readonly hasty?: boolean
+  readonly stopEarly?: boolean
   /**
    * Called after each second of virtual time.
    * @returns whether to continue
@@ -34,7 +34,7 @@ export interface RunOptions {
   readonly transcript?: Transcript | undefined
 }
 
-export interface Measures {
+export interface RunMeasures {
   /** Virtual time of the run. */
   readonly seconds: number
   readonly nodeHours: number
@@ -54,27 +54,31 @@ export interface RunOutcome {
   readonly counts: RunCounts
   /** How often the checks applied each exemption, by reason. */
   readonly excused: Readonly<Record<string, number>>
-  readonly measures: Measures
+  readonly measures: RunMeasures
 }
 
-const CLUSTER = 'world'
+const CLUSTER_NAME = 'world'
 
 /** The interval between convergence checks. */
-const LOOK: Millis = 1000
+const CHECK_INTERVAL_MS: Millis = 1000
 /** A run that may stop early ends once the nodes have agreed for this long. */
-const STAY: Millis = 5000
+const STABLE_CONVERGENCE_MS: Millis = 5000
 
 /** Agents re-resolve their seeds at this interval, and so find hosts that have moved. */
-const RESOLVE: Millis = 30_000
+const SEED_RESOLVE_INTERVAL_MS: Millis = 30_000
 
-export function run(scenario: Scenario, seed: number, options: RunOptions = {}): RunOutcome {
-  const running = new Run(scenario, seed, options)
-  while (running.step(LOOK)) continue
+export function runScenario(
+  scenario: Scenario,
+  seed: number,
+  options: RunOptions = {},
+): RunOutcome {
+  const running = new GossipRun(scenario, seed, options)
+  while (running.step(CHECK_INTERVAL_MS)) continue
   return running.outcome()
 }
 
 /** A run that advances incrementally, so that callers can inspect it in between. */
-export class Run {
+export class GossipRun {
   readonly world: World
   readonly end: Millis
   private readonly scenario: Scenario
@@ -84,7 +88,7 @@ export class Run {
   private readonly tally = new RunTally()
   private nodeMillis = 0
   /** A step that reaches its event limit at exactly this time leaves the check to the next step. */
-  private lookAt: Millis
+  private nextCheckAt: Millis
   private agreedAt: Millis | null = null
 
   constructor(scenario: Scenario, seed: number, options: RunOptions) {
@@ -92,36 +96,42 @@ export class Run {
     this.seed = seed
     this.options = options
     const { profile, ...settings } = scenario.settings
-    this.world = new World({ seed, profile, settings, links: scenario.links, cluster: CLUSTER })
-    const checks = options.checked === false ? [] : properties
-    const makers = [() => this.tally, ...checks, ...(options.watchers ?? [])]
-    this.inspector = new Inspector(this.world, scenario, CLUSTER, makers)
+    this.world = new World({
+      seed,
+      profile,
+      settings,
+      links: scenario.links,
+      cluster: CLUSTER_NAME,
+    })
+    const checks = options.checked === false ? [] : gossipChecks
+    const factories = [() => this.tally, ...checks, ...(options.watchers ?? [])]
+    this.inspector = new Inspector(this.world, scenario, CLUSTER_NAME, factories)
     const { violations } = this.inspector
     options.transcript?.listen(this.world, () => violations.length > 0)
-    this.end = endOfTrouble(scenario) + scenario.calm
+    this.end = getFaultPhaseEnd(scenario) + scenario.calm
     this.prepare()
     // Preloading the nodes has already advanced time by a few milliseconds.
-    this.lookAt = (Math.floor(this.world.now / LOOK) + 1) * LOOK
+    this.nextCheckAt = (Math.floor(this.world.now / CHECK_INTERVAL_MS) + 1) * CHECK_INTERVAL_MS
   }
 
   /**
-   * Advances by at most `span` of virtual time and `most` events.
+   * Advances by at most `span` of virtual time and `maxEvents` events.
    * @returns whether the run continues
    */
-  step(span: Millis, most = Infinity): boolean {
+  step(span: Millis, maxEvents = Infinity): boolean {
     const { world } = this
-    const look = Math.min(this.end, this.lookAt)
-    const passed = world.run(Math.min(span, look - world.now), most)
-    if (!passed || world.now < look) return true
-    this.look()
-    this.lookAt = world.now + LOOK
-    return world.now < this.end && this.goesOn()
+    const checkAt = Math.min(this.end, this.nextCheckAt)
+    const passed = world.run(Math.min(span, checkAt - world.now), maxEvents)
+    if (!passed || world.now < checkAt) return true
+    this.checkConvergence()
+    this.nextCheckAt = world.now + CHECK_INTERVAL_MS
+    return world.now < this.end && this.shouldContinue()
   }
 
   /** The outcome so far. The final agreement check runs only once the run is over. */
   outcome(): RunOutcome {
     const { violations } = this.inspector
-    if (violations.length === 0 && this.over) this.inspector.end()
+    if (violations.length === 0 && this.isFinished) this.inspector.end()
     const { world, scenario, seed, tally } = this
     return {
       scenario: scenario.name,
@@ -131,7 +141,7 @@ export class Run {
       passed: violations.length === 0,
       violations,
       counts: tally.counts,
-      excused: this.inspector.excuses.counts,
+      excused: this.inspector.exemptions.counts,
       measures: this.measures(),
     }
   }
@@ -143,27 +153,27 @@ export class Run {
     if (scenario.settled === true) world.settle(first)
     for (const { name, startAt } of scenario.nodes) {
       if (startAt === null || (scenario.settled === true && startAt === 0)) continue
-      this.at(startAt, () => inflict(world, { kind: 'start', nodes: [name] }))
+      this.scheduleAt(startAt, () => injectFault(world, { kind: 'start', nodes: [name] }))
     }
-    for (const { at, fault } of scenario.steps) this.at(at, () => inflict(world, fault))
+    for (const { at, fault } of scenario.steps) this.scheduleAt(at, () => injectFault(world, fault))
   }
 
   /** Calls `act` at the given time, or immediately if that has passed. */
-  at(time: Millis, act: () => void): void {
+  scheduleAt(time: Millis, act: () => void): void {
     this.world.after(Math.max(0, time - this.world.now), act)
   }
 
-  private get over(): boolean {
-    return this.world.now >= this.end || this.settled
+  private get isFinished(): boolean {
+    return this.world.now >= this.end || this.canStopEarly
   }
 
-  private look(): void {
+  private checkConvergence(): void {
     const { world, scenario } = this
-    if (world.now % RESOLVE === 0 && scenario.settled !== true) this.resolveSeeds()
-    this.nodeMillis += LOOK * world.live.length
-    const calm = world.now - endOfTrouble(this.scenario)
-    if (calm < 0) return
-    if (!this.agree()) this.agreedAt = null
+    if (world.now % SEED_RESOLVE_INTERVAL_MS === 0 && scenario.settled !== true) this.resolveSeeds()
+    this.nodeMillis += CHECK_INTERVAL_MS * world.live.length
+    const sinceFaults = world.now - getFaultPhaseEnd(this.scenario)
+    if (sinceFaults < 0) return
+    if (!this.isConverged()) this.agreedAt = null
     else this.agreedAt ??= world.now
   }
 
@@ -174,29 +184,33 @@ export class Run {
     }
   }
 
-  private agree(): boolean {
-    return agree(livingOf(this.world.hosts))
+  private isConverged(): boolean {
+    return isConverged(findLiveNodes(this.world.hosts))
   }
 
-  private goesOn(): boolean {
+  private shouldContinue(): boolean {
     const { world, options, inspector } = this
-    if (options.hasty === true && inspector.violations.length > 0) return false
+    if (options.stopEarly === true && inspector.violations.length > 0) return false
     if (options.onSecond?.(world.now, this.end) === false) return false
-    return !this.settled
+    return !this.canStopEarly
   }
 
-  private get settled(): boolean {
+  private get canStopEarly(): boolean {
     const { world, options, agreedAt } = this
-    return options.hasty === true && agreedAt !== null && world.now - agreedAt >= STAY
+    return (
+      options.stopEarly === true &&
+      agreedAt !== null &&
+      world.now - agreedAt >= STABLE_CONVERGENCE_MS
+    )
   }
 
-  private measures(): Measures {
+  private measures(): RunMeasures {
     const { world, agreedAt } = this
     return {
       seconds: world.now / 1000,
       nodeHours: this.nodeMillis / 3_600_000,
       bytes: world.hosts.reduce((sum, { bytesSent }) => sum + bytesSent, 0),
-      agreedAfter: agreedAt === null ? null : agreedAt - endOfTrouble(this.scenario),
+      agreedAfter: agreedAt === null ? null : agreedAt - getFaultPhaseEnd(this.scenario),
     }
   }
 }

@@ -5,7 +5,7 @@
 import type { Millis } from '../src/base/machine.js'
 import type { GossipSettings, Profile } from '../src/gossip/settings.js'
 import type { Fault, FaultStep } from './fault.js'
-import type { Override } from './links.js'
+import type { LinkOverride } from './links.js'
 
 export interface PlannedNode {
   readonly name: string
@@ -24,7 +24,7 @@ export interface Scenario {
    */
   readonly settled?: boolean
   /** Later overrides take precedence. */
-  readonly links: readonly Override[]
+  readonly links: readonly LinkOverride[]
   readonly settings: { readonly profile: Profile } & Partial<GossipSettings>
   /** In any order. */
   readonly steps: readonly FaultStep[]
@@ -34,16 +34,16 @@ export interface Scenario {
   readonly calm: Millis
 }
 
-export function endOfTrouble({ steps, trouble }: Scenario): Millis {
-  return steps.reduce((end, { at, fault }) => Math.max(end, at + spanOf(fault)), trouble)
+export function getFaultPhaseEnd({ steps, trouble }: Scenario): Millis {
+  return steps.reduce((end, { at, fault }) => Math.max(end, at + getFaultDuration(fault)), trouble)
 }
 
 /** Only CPU contention may be permanent: the nodes must converge despite it. */
-export function isForGood(fault: Fault): boolean {
+export function isPermanentFault(fault: Fault): boolean {
   return fault.kind === 'crowd' && fault.span === undefined
 }
 
 /** Returns 0 for instantaneous and permanent faults. */
-export function spanOf(fault: Fault): Millis {
+export function getFaultDuration(fault: Fault): Millis {
   return 'span' in fault ? (fault.span ?? 0) : 0
 }

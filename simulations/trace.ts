@@ -6,38 +6,39 @@
 import { scramble } from '../src/base/random.js'
 
 /** The two lanes use different multipliers, so that their collisions are independent. */
-const PRIME = 0x01000193
-const OTHER = 0x85ebca6b
+const FNV_PRIME = 0x01000193
+const HIGH_LANE_MULTIPLIER = 0x85ebca6b
 
 export class RunTrace {
   private low = 0x811c9dc5
   private high = 0x9e3779b9
 
   /** Adds an integer below 2^53. */
-  number(value: number): void {
+  addNumber(value: number): void {
     const rest = Math.floor(value / 4294967296)
-    this.low = Math.imul(this.low ^ value, PRIME)
-    this.low = Math.imul(this.low ^ (this.low >>> 15) ^ rest, PRIME)
-    this.high = Math.imul(this.high ^ (this.high >>> 13) ^ value, OTHER) + rest
+    this.low = Math.imul(this.low ^ value, FNV_PRIME)
+    this.low = Math.imul(this.low ^ (this.low >>> 15) ^ rest, FNV_PRIME)
+    this.high = Math.imul(this.high ^ (this.high >>> 13) ^ value, HIGH_LANE_MULTIPLIER) + rest
   }
 
   /** Loops by index, because an iterator takes three times as long. */
-  bytes(bytes: Uint8Array): void {
+  addBytes(bytes: Uint8Array): void {
     let { low, high } = this
     const { length } = bytes
     for (let i = 0; i < length; i++) {
       const byte = bytes[i] ?? 0
-      low = Math.imul(low ^ byte, PRIME)
-      high = Math.imul(high + byte, OTHER) ^ (high >>> 11)
+      low = Math.imul(low ^ byte, FNV_PRIME)
+      high = Math.imul(high + byte, HIGH_LANE_MULTIPLIER) ^ (high >>> 11)
     }
     this.low = low
     this.high = high
-    this.number(length)
+    this.addNumber(length)
   }
 
-  text(text: string): void {
-    for (let i = 0; i < text.length; i++) this.low = Math.imul(this.low ^ text.charCodeAt(i), PRIME)
-    this.number(text.length)
+  addText(text: string): void {
+    for (let i = 0; i < text.length; i++)
+      this.low = Math.imul(this.low ^ text.charCodeAt(i), FNV_PRIME)
+    this.addNumber(text.length)
   }
 
   /** The hash as 16 hexadecimal digits. */

@@ -4,13 +4,13 @@ import { formatTaggedObject, formatWireMessage } from '../src/cluster/message-fo
 import { Node } from '../src/cluster/node.js'
 import type { HostId, InstanceId } from '../src/gossip/identity.js'
 import type { MessageLabels } from '../src/gossip/wire/format-message.js'
-import { isOfData, readFrame } from './data/frames.js'
-import { readSaying } from './data/virtual-rpc.js'
+import { isDataFrame, decodeStoreFrame } from './data/frames.js'
+import { decodeRpcMessage } from './data/virtual-rpc.js'
 import type { VirtualHost } from './host.js'
 import type { Network } from './network.js'
 
 /** Which messages of a run to record. */
-export interface Shown {
+export interface TranscriptFilter {
   /** Only messages from or to these hosts; all messages if the list is empty. */
   readonly of: readonly string[]
   /** If null, records all messages until a check fails. */
@@ -18,12 +18,12 @@ export interface Shown {
 }
 
 /** The subset of a kernel that a transcript uses. */
-interface Heard<M> {
+interface TranscriptSource<M> {
   readonly hosts: readonly VirtualHost<M>[]
   readonly network: Network<M>
 }
 
-interface Said {
+interface RecordedMessage {
   readonly at: Millis
   readonly from: string
   readonly to: string
@@ -35,38 +35,38 @@ interface Said {
  * Only the last messages are printed, because the cause of a failure usually comes shortly before
  * it.
  */
-const TOLD = 200
+const MAX_PRINTED_MESSAGES = 200
 
 /** Listens to a run's network, and retains the most recent messages that match a filter. */
 export class Transcript {
-  private readonly shown: Shown
-  /** At most twice `TOLD`. */
-  private said: Said[] = []
-  private forgotten = 0
+  private readonly filter: TranscriptFilter
+  /** At most twice `MAX_PRINTED_MESSAGES`. */
+  private messages: RecordedMessage[] = []
+  private droppedCount = 0
   private legend: HostLegend<unknown> | undefined
   /** The hosts of the run; bounded by its scenario. */
   private hosts: readonly { readonly name: string }[] = []
 
-  constructor(shown: Shown) {
-    this.shown = shown
+  constructor(filter: TranscriptFilter) {
+    this.filter = filter
   }
 
   /**
    * Starts recording. An existing network listener still receives all messages.
    *
-   * @param isBroken whether a check has failed
+   * @param hasFailed whether a check has failed
    */
-  listen<M>({ hosts, network }: Heard<M>, isBroken: () => boolean): void {
+  listen<M>({ hosts, network }: TranscriptSource<M>, hasFailed: () => boolean): void {
     const legend = new HostLegend(() => hosts.map((host) => [host.name, host]))
     this.legend = legend
     this.hosts = hosts
     const { onSent } = network
     network.onSent = (sent) => {
       onSent?.(sent)
-      legend.learn(sent.from.name, sent.from)
-      if (this.shown.during === null && isBroken()) return
+      legend.register(sent.from.name, sent.from)
+      if (this.filter.during === null && hasFailed()) return
       const to = network.at(sent.to)?.name ?? 'no node'
-      this.keep({ at: sent.at, from: sent.from.name, to, via: sent.via, bytes: sent.bytes })
+      this.record({ at: sent.at, from: sent.from.name, to, via: sent.via, bytes: sent.bytes })
     }
   }
 
@@ -74,42 +74,45 @@ export class Transcript {
     const { legend } = this
     if (legend === undefined) return []
     const names = this.hosts.map(({ name }) => name)
-    const strange = this.shown.of.filter((name) => !names.includes(name))
-    const last = this.said.slice(-TOLD)
-    const before = this.forgotten + this.said.length - last.length
+    const unknownNames = this.filter.of.filter((name) => !names.includes(name))
+    const last = this.messages.slice(-MAX_PRINTED_MESSAGES)
+    const before = this.droppedCount + this.messages.length - last.length
     return [
-      ...strange.map(
+      ...unknownNames.map(
         (name) => `unknown node ${name}; the nodes include ${names.slice(0, 9).join(', ')}`,
       ),
       ...(before === 0 ? [] : [`${before} earlier messages omitted`]),
-      ...last.map((said) => messageLine(said, legend)),
+      ...last.map((message) => formatMessageLine(message, legend)),
     ]
   }
 
-  private keep(said: Said): void {
-    const { of, during } = this.shown
-    if (during !== null && (said.at < during.from || said.at > during.to)) return
-    if (of.length > 0 && !of.includes(said.from) && !of.includes(said.to)) return
-    this.said.push(said)
-    if (this.said.length < 2 * TOLD) return
-    this.said = this.said.slice(TOLD)
-    this.forgotten += TOLD
+  private record(message: RecordedMessage): void {
+    const { of, during } = this.filter
+    if (during !== null && (message.at < during.from || message.at > during.to)) return
+    if (of.length > 0 && !of.includes(message.from) && !of.includes(message.to)) return
+    this.messages.push(message)
+    if (this.messages.length < 2 * MAX_PRINTED_MESSAGES) return
+    this.messages = this.messages.slice(MAX_PRINTED_MESSAGES)
+    this.droppedCount += MAX_PRINTED_MESSAGES
   }
 }
 
 /** A line such as `   0.424  a -> b  ping 1 for b`. The arrow is `=>` for a stream. */
-export function messageLine({ at, from, to, via, bytes }: Said, legend: MessageLabels): string {
-  const frame = isOfData(bytes) ? readFrame(bytes) : undefined
-  const said = frame?.kind === 'rpc' ? readSaying(frame.bytes) : frame
-  const words =
-    said === undefined
+export function formatMessageLine(
+  { at, from, to, via, bytes }: RecordedMessage,
+  legend: MessageLabels,
+): string {
+  const frame = isDataFrame(bytes) ? decodeStoreFrame(bytes) : undefined
+  const message = frame?.kind === 'rpc' ? decodeRpcMessage(frame.bytes) : frame
+  const description =
+    message === undefined
       ? formatWireMessage(bytes, legend)
-      : `rows: ${formatTaggedObject(said, legend)}`
-  return `${clockText(at)}  ${from} ${via === 'stream' ? '=>' : '->'} ${to}  ${words}`
+      : `rows: ${formatTaggedObject(message, legend)}`
+  return `${formatTranscriptTime(at)}  ${from} ${via === 'stream' ? '=>' : '->'} ${to}  ${description}`
 }
 
 /** Formats the time at the start of a line, in seconds. */
-export function clockText(now: Millis): string {
+export function formatTranscriptTime(now: Millis): string {
   return (now / 1000).toFixed(3).padStart(8)
 }
 
@@ -133,18 +136,18 @@ export class HostLegend<M> implements MessageLabels {
    * Registers a host's current IDs. Must be called in each generation, because hosts do not retain
    * earlier ones.
    */
-  learn(label: string, { hostId, node }: VirtualHost<M>): void {
+  register(label: string, { hostId, node }: VirtualHost<M>): void {
     this.hostIds.set(hostId, label)
     if (node instanceof Node) this.tags.set(node.table.identity(0).tag, label)
   }
 
   readonly tag = (tag: InstanceId): string => {
-    if (!this.tags.has(tag)) this.learnAll()
+    if (!this.tags.has(tag)) this.registerAll()
     return this.tags.get(tag) ?? 'somebody'
   }
 
   readonly host = (hostId: HostId): string | undefined => {
-    if (this.hostIds.size === 0) this.learnAll()
+    if (this.hostIds.size === 0) this.registerAll()
     return this.hostIds.get(hostId)
   }
 
@@ -155,7 +158,7 @@ export class HostLegend<M> implements MessageLabels {
     return number
   }
 
-  private learnAll(): void {
-    for (const [label, host] of this.hosts()) this.learn(label, host)
+  private registerAll(): void {
+    for (const [label, host] of this.hosts()) this.register(label, host)
   }
 }

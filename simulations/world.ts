@@ -10,12 +10,12 @@ import { createGossipSettings, type GossipSettings, type Profile } from '../src/
 import type { PresetMember } from '../src/gossip/membership/preset-members.js'
 import type { VirtualHost } from './host.js'
 import { Kernel } from './kernel.js'
-import type { Link, Override } from './links.js'
+import type { Link, LinkOverride } from './links.js'
 
 export interface WorldOptions {
   readonly seed: number
   readonly link?: Partial<Link>
-  readonly links?: readonly Override[]
+  readonly links?: readonly LinkOverride[]
   readonly profile?: Profile
   readonly settings?: Partial<GossipSettings>
   readonly cluster?: string
@@ -30,12 +30,12 @@ export interface WorldOptions {
 }
 
 /** In epoch milliseconds. */
-const EPOCH = 1_700_000_000_000
+const START_WALL_TIME_MS = 1_700_000_000_000
 
 /** A node persists its generation within this time of starting, and sends nothing before that. */
-const GENERATION_STORED: Millis = 5
+const GENERATION_PERSIST_MS: Millis = 5
 
-const SEEDS = 3
+const SEED_COUNT = 3
 
 export class World extends Kernel<Node, NodeCommand, NodeEvent> {
   constructor(options: WorldOptions) {
@@ -48,7 +48,11 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
       keepsData: options.keepsData ?? false,
       make: options.make ?? ((node, now) => new Node(node, now)),
     }
-    super({ ...options, birth: (host, now, random) => birth(common, host, now, random), ends })
+    super({
+      ...options,
+      birth: (host, now, random) => createNode(common, host, now, random),
+      ends: isExitEvent,
+    })
   }
 
   /** Starts a host's node from the state on its disk. */
@@ -67,32 +71,34 @@ export class World extends Kernel<Node, NodeCommand, NodeEvent> {
   /** Starts hosts as an already formed cluster, see `Scenario.settled`. */
   settle(hosts: readonly VirtualHost[]): void {
     for (const host of hosts) this.start(host)
-    this.run(GENERATION_STORED)
-    const settlers = hosts.map((host): PresetMember => {
+    this.run(GENERATION_PERSIST_MS)
+    const members = hosts.map((host): PresetMember => {
       const table = assertDefined(host.node, `running node of ${host.name}`).table
       return { identity: table.identity(0), facts: table.facts(0), version: table.version(0) }
     })
     const first = hosts[0]?.node
     for (const host of hosts) {
-      const like = host.node === first || first === undefined ? settlers : first
-      this.drive(host, (node, now) => node.settle(like, now))
+      const source = host.node === first || first === undefined ? members : first
+      this.drive(host, (node, now) => node.settle(source, now))
     }
   }
 
-  /** Offsets a host's wall clock by `off`, also across restarts; 0 corrects it. */
-  setClock(host: VirtualHost, off: Millis): void {
-    host.clockOff = off
-    this.drive(host, (node, now) => node.command({ kind: 'clock', wall: EPOCH + now + off }, now))
+  /** Offsets a host's wall clock by `offset`, also across restarts; 0 corrects it. */
+  setClock(host: VirtualHost, offset: Millis): void {
+    host.clockOff = offset
+    this.drive(host, (node, now) =>
+      node.command({ kind: 'clock', wall: START_WALL_TIME_MS + now + offset }, now),
+    )
   }
 
   /** Returns a host's configured seeds: the first other hosts, at their current addresses. */
   seedsOf(host: VirtualHost): Address[] {
-    const others = this.hosts.filter((other) => other !== host).slice(0, SEEDS)
+    const others = this.hosts.filter((other) => other !== host).slice(0, SEED_COUNT)
     return others.map(({ address }) => address)
   }
 }
 
-interface Common {
+interface SharedNodeOptions {
   readonly settings: GossipSettings
   readonly cluster: string
   readonly tokens: number
@@ -101,7 +107,12 @@ interface Common {
   readonly make: NonNullable<WorldOptions['make']>
 }
 
-function birth(common: Common, host: VirtualHost, now: Millis, random: Random): Node {
+function createNode(
+  common: SharedNodeOptions,
+  host: VirtualHost,
+  now: Millis,
+  random: Random,
+): Node {
   const cluster = host.cluster ?? common.cluster
   const found = restoreGossipState(host.disk, cluster)
   const ring = restoreRing(host.disk)
@@ -120,7 +131,7 @@ function birth(common: Common, host: VirtualHost, now: Millis, random: Random): 
       replaces: host.replaces,
       restoredRing: ring.kind === 'restored' ? ring.ring : NOTHING_RESTORED,
       restored: found.kind === 'restored' ? found.restored : null,
-      wall: EPOCH + now + host.clockOff,
+      wall: START_WALL_TIME_MS + now + host.clockOff,
       random,
     },
     now,
@@ -128,6 +139,6 @@ function birth(common: Common, host: VirtualHost, now: Millis, random: Random): 
   )
 }
 
-function ends(event: NodeEvent): boolean {
+function isExitEvent(event: NodeEvent): boolean {
   return ['self.left', 'self.banned', 'identity.conflict'].includes(event.kind)
 }

@@ -5,8 +5,8 @@
 import fc from 'fast-check'
 
 /** UTF-16 surrogates are skipped because UTF-8 cannot encode them. */
-const [FIRST_HALF, HALVES] = [0xd800, 0x800]
+const [FIRST_SURROGATE, SURROGATE_COUNT] = [0xd800, 0x800]
 
 export const anyCharacter = fc
-  .integer({ min: 0, max: 0x10ffff - HALVES })
-  .map((point) => String.fromCodePoint(point < FIRST_HALF ? point : point + HALVES))
+  .integer({ min: 0, max: 0x10ffff - SURROGATE_COUNT })
+  .map((point) => String.fromCodePoint(point < FIRST_SURROGATE ? point : point + SURROGATE_COUNT))

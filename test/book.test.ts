@@ -23,12 +23,12 @@ import { Ring } from '../src/ring/ring.js'
 import { tokenOf } from '../src/ring/token.js'
 import { replicasOf } from '../simulations/lessons/toys/walk.js'
 import { lessons } from '../simulations/lessons/lessons.js'
-import { planted, soundBook } from './book/planted.js'
-import { bundled } from './bundled.js'
-import { PATIENCE } from './until.js'
+import { planted, createValidBook } from './book/planted.js'
+import { bundleTestProgram } from './bundled.js'
+import { TEST_TIMEOUT_MS } from './until.js'
 
 const book = readBook()
-const sound = await soundBook()
+const sound = await createValidBook()
 
 describe('the real book passes each rule', () => {
   test.each(rules)('$name', async ({ check }) => {
@@ -41,13 +41,13 @@ describe('book rules', () => {
     expect(await check(sound)).toEqual([])
   })
 
-  test.each(planted)('$rule: detects $fault', async ({ rule, plant, says }) => {
+  test.each(planted)('$rule: detects $fault', async ({ rule, plant, expectedMessage }) => {
     const { check } = assertDefined(
       rules.find(({ name }) => name === rule),
       rule,
     )
     const found = await check(plant(sound))
-    expect(found.join('\n')).toMatch(says)
+    expect(found.join('\n')).toMatch(expectedMessage)
   })
 
   test('every rule has a planted fault', () => {
@@ -89,7 +89,7 @@ describe('the lesson command', () => {
   ): { code: number | null; out: string; err: string } => {
     const done = spawnSync(process.execPath, [program, ...args], {
       encoding: 'utf8',
-      timeout: PATIENCE,
+      timeout: TEST_TIMEOUT_MS,
     })
     return { code: done.status, out: done.stdout, err: done.stderr }
   }
@@ -104,7 +104,7 @@ describe('the lesson command', () => {
   })
 
   test('reports invalid arguments in one sentence', async () => {
-    const program = fileURLToPath(await bundled('book/workshop/lesson.ts'))
+    const program = fileURLToPath(await bundleTestProgram('book/workshop/lesson.ts'))
     expect(lesson(program, 'move').err).toBe(
       'lesson: there is no lesson move: did you mean moved?\n',
     )

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { agentOptions, bundleOptions } from '../scripts/bundle.mjs'
 import { readCommit } from '../scripts/commit.mjs'
 import { manifest } from '../scripts/node-version.mjs'
-import { PATIENCE } from './until.js'
+import { TEST_TIMEOUT_MS } from './until.js'
 
 const program = `
 declare const MURMUR_VERSION: string
@@ -21,7 +21,7 @@ console.log(await level.get('a'))
 `
 
 function run(...args: readonly string[]): SpawnSyncReturns<string> {
-  return spawnSync(process.execPath, args, { encoding: 'utf8', timeout: PATIENCE })
+  return spawnSync(process.execPath, args, { encoding: 'utf8', timeout: TEST_TIMEOUT_MS })
 }
 
 describe('the bundle', () => {
@@ -48,13 +48,13 @@ describe('the bundle', () => {
 
   test('does not import node:http or node:https, which load fetch, at agent startup', async () => {
     const { metafile } = await build({ ...agentOptions(), metafile: true })
-    const begun = new Set(['dist/murmur-agent.js'])
-    for (const file of begun)
+    const staticImports = new Set(['dist/murmur-agent.js'])
+    for (const file of staticImports)
       for (const { path, kind } of metafile.outputs[file]?.imports ?? [])
-        if (kind === 'import-statement') begun.add(path)
-    expect(begun).toContain('node:fs')
-    expect(begun).not.toContain('node:http')
-    expect(begun).not.toContain('node:https')
+        if (kind === 'import-statement') staticImports.add(path)
+    expect(staticImports).toContain('node:fs')
+    expect(staticImports).not.toContain('node:http')
+    expect(staticImports).not.toContain('node:https')
   })
 
   test('starts as a command', () => {

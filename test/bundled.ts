@@ -9,10 +9,10 @@ import { pathToFileURL } from 'node:url'
 import { inPlace } from '../scripts/jest/bundle.mjs'
 
 /** Under node_modules so that external packages resolve. */
-const FOLDER = resolve('node_modules/.cache/murmuration')
+const CACHE_DIR = resolve('node_modules/.cache/murmuration')
 
 /** @returns the file URL of the bundled module */
-export async function bundled(source: string): Promise<string> {
+export async function bundleTestProgram(source: string): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: [source],
     bundle: true,
@@ -22,8 +22,8 @@ export async function bundled(source: string): Promise<string> {
     plugins: [inPlace],
     write: false,
   })
-  const path = resolve(FOLDER, basename(source).replace(/ts$/, 'mjs'))
-  mkdirSync(FOLDER, { recursive: true })
+  const path = resolve(CACHE_DIR, basename(source).replace(/ts$/, 'mjs'))
+  mkdirSync(CACHE_DIR, { recursive: true })
   writeFileSync(`${path}.${process.pid}`, outputFiles[0]?.contents ?? '')
   renameSync(`${path}.${process.pid}`, path)
   return pathToFileURL(path).href

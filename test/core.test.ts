@@ -23,14 +23,14 @@ const planted: Record<string, string> = {
 const innocent = 'export const sum = (a: number, b: number): number => Math.max(a, b)'
 
 const COMPILER = 'node_modules/typescript-native/bin/tsc'
-const CORE = ['base', 'gossip', 'ring', 'cluster', 'rows']
+const CORE_LAYERS = ['base', 'gossip', 'ring', 'cluster', 'rows']
 const CACHE = 'node_modules/.cache/murmuration'
 
 /**
  * Compiles the core together with the given extra files.
  * @returns the compiler's diagnostics and the list of files it read
  */
-function compiled(texts: Readonly<Record<string, string>>): Promise<string> {
+function compileCoreWith(texts: Readonly<Record<string, string>>): Promise<string> {
   mkdirSync(CACHE, { recursive: true })
   const folder = mkdtempSync(join(CACHE, 'core-'))
   const files = Object.entries(texts).map(([name, text]) => {
@@ -38,13 +38,13 @@ function compiled(texts: Readonly<Record<string, string>>): Promise<string> {
     return `${name}.mts`
   })
   const project = join(folder, 'tsconfig.json')
-  const include = CORE.map((floor) => resolve('src', floor, '**/*.ts'))
+  const include = CORE_LAYERS.map((layer) => resolve('src', layer, '**/*.ts'))
   writeFileSync(project, JSON.stringify({ extends: resolve('tsconfig.core.json'), files, include }))
   const args = [COMPILER, '-p', project, '--incremental', 'false', '--pretty', 'false']
   return new Promise((done) => {
-    execFile(process.execPath, [...args, '--listFiles'], { maxBuffer: 2 ** 24 }, (_, said) => {
+    execFile(process.execPath, [...args, '--listFiles'], { maxBuffer: 2 ** 24 }, (_, output) => {
       rmSync(folder, { recursive: true })
-      done(said)
+      done(output)
     })
   })
 }
@@ -53,15 +53,15 @@ describe('the core', () => {
   let lines: readonly string[] = []
 
   beforeAll(async () => {
-    lines = (await compiled({ ...planted, innocent })).split('\n')
+    lines = (await compileCoreWith({ ...planted, innocent })).split('\n')
   })
 
   const errors = (name: string): string[] =>
     lines.filter((line) => line.includes(`${name}.mts(`) && line.includes('error TS'))
 
   test('includes files from every core layer', () => {
-    for (const floor of CORE)
-      expect(lines.filter((line) => line.includes(`/src/${floor}/`)).length).toBeGreaterThan(0)
+    for (const layer of CORE_LAYERS)
+      expect(lines.filter((line) => line.includes(`/src/${layer}/`)).length).toBeGreaterThan(0)
   })
 
   test('compiles, and accepts pure computation', () => {

@@ -27,25 +27,25 @@ import {
 import { soaking } from './soak.js'
 
 /** Seeds tried in addition to the one used in the book. */
-const OTHERS = [8, 9, 10, 11]
+const EXTRA_SEEDS = [8, 9, 10, 11]
 
 /** Chapters whose figures render quickly. The soak run renders all figures. */
-const DRAWN = [11.1, 13, 14, 15, 21, 22, 22.1, 23, 23.1, 24, 25, 29, 32.1]
+const FAST_FIGURE_CHAPTERS = [11.1, 13, 14, 15, 21, 22, 22.1, 23, 23.1, 24, 25, 29, 32.1]
 
 const all = await chapters()
 
 /** Returns a description of each check that fails with any of the seeds. */
-async function broken(
+async function findFailures(
   subject: Subject,
   checks: readonly AnyCheck[],
   seeds: readonly number[],
 ): Promise<string[]> {
   const found: string[] = []
-  for (const seed of seeds) found.push(...(await brokenWith(subject, checks, seed)))
+  for (const seed of seeds) found.push(...(await findFailuresForSeed(subject, checks, seed)))
   return found
 }
 
-async function brokenWith(
+async function findFailuresForSeed(
   subject: Subject,
   checks: readonly AnyCheck[],
   seed: number,
@@ -56,11 +56,11 @@ async function brokenWith(
 }
 
 /** Results for the production node, cached by check description because chapters share checks. */
-const ofOurs = new Map<string, Promise<string[]>>()
+const productionResults = new Map<string, Promise<string[]>>()
 
-function brokenByUs(check: AnyCheck): Promise<string[]> {
-  const found = ofOurs.get(check.promise) ?? brokenWith(ours, [check], SEED)
-  ofOurs.set(check.promise, found)
+function findProductionFailures(check: AnyCheck): Promise<string[]> {
+  const found = productionResults.get(check.promise) ?? findFailuresForSeed(ours, [check], SEED)
+  productionResults.set(check.promise, found)
   return found
 }
 
@@ -92,10 +92,10 @@ test('a node with a stalled disk does not report that streaming is complete', as
   expect([sent('copying copy?'), sent('moving done')]).toEqual([true, false])
 })
 
-const BEGUN = readFileSync('book/course/start/node.ts', 'utf8')
+const STARTER_NODE_SOURCE = readFileSync('book/course/start/node.ts', 'utf8')
 
 /** Returns the source of `mine/node.ts` as the `take` command would leave it after a chapter. */
-function taken(text: string, until: number, form: readonly Chapter[] = all): string {
+function addPartsUpTo(text: string, until: number, form: readonly Chapter[] = all): string {
   return form
     .filter(({ number }) => number <= until)
     .reduce(
@@ -109,22 +109,22 @@ function taken(text: string, until: number, form: readonly Chapter[] = all): str
 
 test('a part list in the legacy layout is accepted, and is upgraded when regenerated', () => {
   const form = inEarlierForm(all)
-  const old = taken(BEGUN, 35, form)
+  const old = addPartsUpTo(STARTER_NODE_SOURCE, 35, form)
   expect(old).toContain('    ballot: new Moving(start),')
   expect(unusedIn(old, form, form)).toEqual([])
   const gone = form.filter(({ file }) => FILES.includes(file))
-  expect(taken(withoutParts(old, gone), 35)).toBe(taken(BEGUN, 35))
+  expect(addPartsUpTo(withoutParts(old, gone), 35)).toBe(addPartsUpTo(STARTER_NODE_SOURCE, 35))
 })
 
 test('the part list grows with each chapter and never restores a replaced part', () => {
-  const whole = taken(BEGUN, 35)
+  const whole = addPartsUpTo(STARTER_NODE_SOURCE, 35)
   expect(whole).toContain('    joining: new Joining(start, moving),')
   expect(whole).not.toContain('new Heartbeat(')
   const unheld = whole.replace('Joining(start, moving)', 'Joining(start, ballot)')
   expect(unusedIn(unheld, all, all).join()).toContain('it is `new Joining(start, moving)`')
   // A reader's handwritten file has no unused imports.
   const own = whole.replace(/^import .*heartbeat\.js'\n/gm, '')
-  expect(taken(own, 28)).toBe(own)
+  expect(addPartsUpTo(own, 28)).toBe(own)
   expect(unusedIn(own, all.slice(0, 2), all)).toEqual([])
   const without = own.replace('    lease: new Lease(start, rows),\n', '')
   expect(unusedIn(without, all, all)).toEqual([
@@ -133,7 +133,7 @@ test('the part list grows with each chapter and never restores a replaced part',
 })
 
 /** Results for the complete solution, cached by check description. */
-const ofWhole = new Map<string, readonly Judged[]>()
+const solutionResults = new Map<string, readonly Judged[]>()
 
 describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapter] as const))(
   '%s',
@@ -143,17 +143,17 @@ describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapte
 
     test('the complete solution passes and prints the recorded output', async () => {
       const isReplaced = all.some((later) => part && later.part?.instead === part.name)
-      const known = isReplaced ? undefined : ofWhole
+      const known = isReplaced ? undefined : solutionResults
       const slow = soaking ? [] : checks.filter(({ isSlow }) => isSlow)
       const quick = { ...chapter, checks: checks.filter((check) => !slow.includes(check)) }
       const written = await shownFor(chapter)
       const { lines, failures } = await reportOf(quick, [quick], written, { known })
       const command = `$ npm run mine -- ${number} --as solution`
       const recorded = readFileSync(`book/src/outputs/mine-${number}.txt`, 'utf8').split('\n')
-      const isLeft = (line = ''): boolean => slow.some(({ promise }) => line.includes(promise))
+      const isSkipped = (line = ''): boolean => slow.some(({ promise }) => line.includes(promise))
       // A check that a later chapter fixes is followed by an indented continuation line.
       const shown = recorded.filter(
-        (line, i) => !isLeft(line.startsWith(' '.repeat(8)) ? recorded[i - 1] : line),
+        (line, i) => !isSkipped(line.startsWith(' '.repeat(8)) ? recorded[i - 1] : line),
       )
       expect(shown).toEqual([command, ...lines, ''])
       expect(failures).toBe(0)
@@ -168,11 +168,11 @@ describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapte
         const written = await planted(number, bug)
         // Use only the seed that readers run with, since they would not see a failure under any
         // other.
-        expect(await brokenWith(written, wanted ? [wanted] : [], SEED)).not.toEqual([])
+        expect(await findFailuresForSeed(written, wanted ? [wanted] : [], SEED)).not.toEqual([])
       },
     )
 
-    if (soaking || DRAWN.includes(number))
+    if (soaking || FAST_FIGURE_CHAPTERS.includes(number))
       test('the recorded figure matches a fresh run', async () => {
         const recorded = readFileSync(`book/src/figures/mine-${number}.svg`, 'utf8')
         expect(await figureOf(chapter, await solution(number))).toBe(recorded)
@@ -180,23 +180,23 @@ describe.each(all.map((chapter) => [`${chapter.number} ${chapter.title}`, chapte
 
     if (soaking ? number >= 23 : number === 27)
       test('a solution in the legacy layout passes', async () => {
-        const held = now.filter(({ isSlow }) => soaking || isSlow !== true)
-        expect(await broken(await earlier(number), held, [SEED])).toEqual([])
+        const applicable = now.filter(({ isSlow }) => soaking || isSlow !== true)
+        expect(await findFailures(await earlier(number), applicable, [SEED])).toEqual([])
       })
 
     if (!soaking) return
     test('the solution up to this chapter passes', async () => {
-      expect(await broken(await solution(number), now, [SEED, ...OTHERS])).toEqual([])
+      expect(await findFailures(await solution(number), now, [SEED, ...EXTRA_SEEDS])).toEqual([])
     })
 
     test('the skeleton fails each new check', async () => {
-      const found = await broken(await skeleton(number), now, [SEED])
+      const found = await findFailures(await skeleton(number), now, [SEED])
       expect(found.map((each) => each.split(':')[0])).toEqual(now.map(({ promise }) => promise))
     })
 
     test('the production node passes the applicable checks', async () => {
-      const held = checks.filter(({ shipped }) => shipped)
-      expect((await Promise.all(held.map(brokenByUs))).flat()).toEqual([])
+      const applicable = checks.filter(({ shipped }) => shipped)
+      expect((await Promise.all(applicable.map(findProductionFailures))).flat()).toEqual([])
     })
   },
 )

@@ -20,7 +20,7 @@ import { TOKEN_VARIABLE } from '../src/client/user-token.js'
 import { agentSettings } from '../src/agent/configuration/settings.js'
 import { environmentName } from '../src/base/settings.js'
 import { buildProgram } from '../src/cli/program.js'
-import { FakeWorld } from './cli/fake-world.js'
+import { FakeContext } from './cli/fake-context.js'
 import { until } from './until.js'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
@@ -29,7 +29,10 @@ const read = (path: string): string => readFileSync(path, 'utf8')
  * Loads an agent configuration from environment variables and a file.
  * @throws on any error or warning
  */
-async function agentWith(env: Record<string, string>, config = ''): Promise<Configuration> {
+async function loadAgentConfiguration(
+  env: Record<string, string>,
+  config = '',
+): Promise<Configuration> {
   const flags = config === '' ? {} : { config }
   const loaded = await loadConfiguration({
     flags,
@@ -42,18 +45,18 @@ async function agentWith(env: Record<string, string>, config = ''): Promise<Conf
 }
 
 /** Returns the first capture group of every match in a Helm template. */
-function inChart(template: string, pattern: RegExp): string[] {
+function findInTemplate(template: string, pattern: RegExp): string[] {
   const text = read(`deploy/helm/templates/${template}`)
   return [...text.matchAll(pattern)].map(([, found = '']) => found)
 }
 
 test('the Helm chart uses only existing settings, variables, routes and commands', () => {
   const names = Object.keys(agentSettings)
-  const settings = inChart('_helpers.tpl', /(?<=^  |dict |crt" )"([a-z]\w+)" [("]/gm)
-  const variables = inChart('racks.yaml', /name: (MURMUR_\w+)/g)
-  const routes = inChart('racks.yaml', /path: (\/\w+)/g)
-  const commands = inChart('racks.yaml', /murmur ([a-z]+) /g)
-  const flags = inChart('racks.yaml', / (--\w[\w-]+)/g)
+  const settings = findInTemplate('_helpers.tpl', /(?<=^  |dict |crt" )"([a-z]\w+)" [("]/gm)
+  const variables = findInTemplate('racks.yaml', /name: (MURMUR_\w+)/g)
+  const routes = findInTemplate('racks.yaml', /path: (\/\w+)/g)
+  const commands = findInTemplate('racks.yaml', /murmur ([a-z]+) /g)
+  const flags = findInTemplate('racks.yaml', / (--\w[\w-]+)/g)
   expect([settings, variables, routes, commands, flags].map(({ length }) => length)).toEqual([
     7, 3, 3, 2, 4,
   ])
@@ -61,7 +64,7 @@ test('the Helm chart uses only existing settings, variables, routes and commands
   expect(names.map(environmentName)).toEqual(expect.arrayContaining(variables))
   expect(read('deploy/helm/templates/_helpers.tpl')).toContain(`name: ${TOKEN_VARIABLE},`)
   expect(Object.keys(declared)).toEqual(expect.arrayContaining(routes.map((path) => `GET ${path}`)))
-  const known = buildProgram(new FakeWorld()).commands.filter((each) =>
+  const known = buildProgram(new FakeContext()).commands.filter((each) =>
     ['lock', 'drain', 'agent'].includes(each.name()),
   )
   expect(known.map((each) => each.name())).toEqual(expect.arrayContaining(commands))
@@ -90,23 +93,23 @@ describe('the Helm hook that adapts the ring to the pods', () => {
     args: readonly string[],
     running: Readonly<Record<string, string>> = {},
   ): { code: number | null; asked: string; why: string } => {
-    const said = join(folder, 'said')
+    const callLog = join(folder, 'said')
     const status = JSON.stringify({ cluster: 'murmur', epoch, nodes })
     const keyspaces = [{ name: 'shop', replication: 'NetworkTopologyStrategy {dc0=1, dc1=2}' }]
-    const teller = `#!/bin/sh\n[ $MURMUR_API = ${api} ] || exit 1
+    const fakeCli = `#!/bin/sh\n[ $MURMUR_API = ${api} ] || exit 1
       case "$*" in status*) cat <<'END'\n${status}\nEND\n;;
       describecluster*) echo '${JSON.stringify({ keyspaces })}';;
       *needed*--dry-run*) echo '{ "verdict": "refused", "why": "1 racks would be left" }';;
       *--dry-run*) echo '{ "verdict": "done" }';;
       agent*) ! grep -q wrong $4 && sed 's/.*"cluster":"\\([a-z]*\\)".*/  cluster \\1\\n  place dc1, r1/' $4;;
-      *) echo "$@" >>${said};; esac\n`
-    writeFileSync(join(folder, 'murmur'), teller, { mode: 0o755 })
-    writeFileSync(said, '')
+      *) echo "$@" >>${callLog};; esac\n`
+    writeFileSync(join(folder, 'murmur'), fakeCli, { mode: 0o755 })
+    writeFileSync(callLog, '')
     const path = { PATH: `${folder}:/usr/bin:/bin`, PAUSE_MS: '1', TMPDIR: folder }
     const env = { ...path, MURMUR_API: 'http://it', ...running }
     const ring = [process.execPath, 'deploy/helm/ring.mjs', ...args] as const
     const ended = spawnSync(ring[0], ring.slice(1), { env, encoding: 'utf8' })
-    return { code: ended.status, asked: read(said), why: ended.stderr }
+    return { code: ended.status, asked: read(callLog), why: ended.stderr }
   }
   const nodes = [
     node('it-r1-0'),
@@ -191,13 +194,13 @@ const values = v.parse(Values, parse(read('deploy/helm/values.yaml')))
 test('volumes are retained by default when pods are scaled down', () => {
   expect(values.storage.retention).toEqual({ whenScaled: 'Retain', whenDeleted: 'Retain' })
   expect(
-    inChart('racks.yaml', /VolumeClaimRetentionPolicy: \{\{- toYaml \$\.Values\.(.*?) /g),
+    findInTemplate('racks.yaml', /VolumeClaimRetentionPolicy: \{\{- toYaml \$\.Values\.(.*?) /g),
   ).toEqual(['storage.retention'])
 })
 
 test('a recreated pod wipes its volume only if its node had left the ring', () => {
   const volume = mkdtempSync(join(tmpdir(), 'murmur-volume-'))
-  const [renew = ''] = inChart('racks.yaml', /- (cd \/var\/lib\/murmur; .*)/g)
+  const [renew = ''] = findInTemplate('racks.yaml', /- (cd \/var\/lib\/murmur; .*)/g)
   const begin = (): readonly string[] => {
     const command = renew.replace('/var/lib/murmur', volume)
     expect(spawnSync('sh', ['-ec', command]).status).toBe(0)
@@ -213,7 +216,7 @@ test('a recreated pod wipes its volume only if its node had left the ring', () =
 })
 
 test('a pod that fails its startup or liveness probe is killed within 10 seconds', () => {
-  const probes = inChart(
+  const probes = findInTemplate(
     'racks.yaml',
     /(startup|liveness)Probe:(?=[^]*?terminationGracePeriodSeconds: 10)/g,
   )
@@ -226,7 +229,7 @@ test('memory limits exceed the measured peak by at least 50%', () => {
   ) ?? ['']
   const measured = [...section.matchAll(/ (\d+) MiB \|$/gm)].map(([, size]) => Number(size))
   expect(measured.length).toBeGreaterThan(3)
-  const gibibytes = [values.resources.limits.memory, unit().get('MemoryMax') ?? '']
+  const gibibytes = [values.resources.limits.memory, readSystemdUnit().get('MemoryMax') ?? '']
   for (const limit of gibibytes)
     expect(parseInt(limit) * 1024).toBeGreaterThan(Math.max(...measured) * 1.5)
   expect(gibibytes).toEqual(['1Gi', '1G'])
@@ -241,36 +244,38 @@ test("the image's health check works with the API disabled", async () => {
   expect(flags.match(/--[a-z-]+/g)).toEqual(['--interval', '--start-period'])
   expect(text).toContain('ENV MURMUR_HEALTH_FILE=')
   const env = { ...process.env, MURMUR_HEALTH_FILE: healthFile }
-  const isWell = (): boolean => spawnSync('sh', ['-c', check], { env }).status === 0
-  expect(isWell()).toBe(false)
+  const isHealthy = (): boolean => spawnSync('sh', ['-c', check], { env }).status === 0
+  expect(isHealthy()).toBe(false)
   const own = { bind: '127.0.0.1:0', api: 'off', dataDir: join(folder, 'data'), healthFile }
   const agent = await runAgent(configurationOf(own))
-  await until(isWell)
+  await until(isHealthy)
   const past = Date.now() / 1000 - 60
   utimesSync(healthFile, past, past)
-  expect(isWell()).toBe(false)
-  await until(isWell)
+  expect(isHealthy()).toBe(false)
+  await until(isHealthy)
   await agent.stop('now')
   // The health file must be gone once `stop` resolves, because the process may exit immediately.
-  expect(isWell()).toBe(false)
+  expect(isHealthy()).toBe(false)
   rmSync(folder, { recursive: true })
 })
 
 /** Parses the key-value settings of the systemd unit. */
-function unit(): ReadonlyMap<string, string> {
+function readSystemdUnit(): ReadonlyMap<string, string> {
   const lines = read('deploy/murmur.service').matchAll(/^(\w+)=(.*)$/gm)
   return new Map([...lines].map(([, key = '', value = '']) => [key, value]))
 }
 
 test('Compose and systemd use the same stop timeout', () => {
   const [, seconds] = /^ {2}stop_grace_period: (\d+)s$/m.exec(read('deploy/compose.yaml')) ?? []
-  expect(seconds).toBe(unit().get('TimeoutStopSec'))
+  expect(seconds).toBe(readSystemdUnit().get('TimeoutStopSec'))
 })
 
 test('the systemd unit does not restart an agent after a permanent error or a requested exit', async () => {
   const lasting = ['api.open', 'self.banned', 'identity.conflict', 'data.foreign'].map(getExitCode)
-  expect(unit().get('RestartPreventExitStatus')).toBe(lasting.join(' '))
-  expect(unit().get('SuccessExitStatus')).toBe(Object.values(SIGNAL_EXIT_CODES).sort().join(' '))
-  const { dataDir } = await agentWith({}, 'examples/agent.yaml')
-  expect(dataDir).toBe(`/var/lib/${unit().get('StateDirectory') ?? ''}`)
+  expect(readSystemdUnit().get('RestartPreventExitStatus')).toBe(lasting.join(' '))
+  expect(readSystemdUnit().get('SuccessExitStatus')).toBe(
+    Object.values(SIGNAL_EXIT_CODES).sort().join(' '),
+  )
+  const { dataDir } = await loadAgentConfiguration({}, 'examples/agent.yaml')
+  expect(dataDir).toBe(`/var/lib/${readSystemdUnit().get('StateDirectory') ?? ''}`)
 })

@@ -15,7 +15,7 @@ interface Report {
   readonly diagnostics: readonly { readonly filename: string }[]
 }
 
-const FAULTS = {
+const VIOLATIONS = {
   'src/gossip/a.ts': 'const now = Date.now()',
   'src/base/a.ts': 'const now = new Date()',
   'src/ring/a.ts': "const { now } = globalThis['Da' + 'te']",
@@ -36,7 +36,7 @@ const FAULTS = {
   'src/b.ts': 'export default 1',
   'src/gossip/c.ts': "export { b } from './b.js'",
 }
-const NO_FAULTS = {
+const ALLOWED = {
   'src/agent/c.ts': 'const now = Date.now()',
   'src/gossip/d.ts': "const a = { Date: 1 }.Date // Date.now()\nconst b = 'Date'",
   'src/base/math.ts': 'const x = Math.log2(n)',
@@ -47,28 +47,28 @@ const NO_FAULTS = {
 
 /** A temporary project with the same lint configuration. */
 const folder = mkdtempSync(join(tmpdir(), 'murmur-lint-'))
-let faulty: readonly string[]
+let flaggedFiles: readonly string[]
 
 beforeAll(() => {
   for (const name of ['.oxlintrc.json', 'scripts/lint.mjs']) cpSync(name, join(folder, name))
-  for (const [path, text] of Object.entries({ ...FAULTS, ...NO_FAULTS })) {
+  for (const [path, text] of Object.entries({ ...VIOLATIONS, ...ALLOWED })) {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     writeFileSync(join(folder, path), text)
   }
   const args = [OXLINT, '--format=json', '--allow=no-unused-vars', 'src', 'simulations']
   const { stdout } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
   const { diagnostics } = JSON.parse(stdout) as Report
-  faulty = diagnostics.map(({ filename }) => filename)
+  flaggedFiles = diagnostics.map(({ filename }) => filename)
 })
 
 afterAll(() => {
   rmSync(folder, { recursive: true })
 })
 
-test.each(Object.entries(FAULTS))('lint rejects %s: %s', (path) => {
-  expect(faulty).toContain(path)
+test.each(Object.entries(VIOLATIONS))('lint rejects %s: %s', (path) => {
+  expect(flaggedFiles).toContain(path)
 })
 
-test.each(Object.entries(NO_FAULTS))('lint allows %s: %s', (path) => {
-  expect(faulty).not.toContain(path)
+test.each(Object.entries(ALLOWED))('lint allows %s: %s', (path) => {
+  expect(flaggedFiles).not.toContain(path)
 })

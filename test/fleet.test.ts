@@ -11,9 +11,9 @@ import { join } from 'node:path'
 
 const HOSTS = ['db1', 'db2', 'db3']
 const base = mkdtempSync(join(tmpdir(), 'murmur-fleet-'))
-const said = join(base, 'said')
+const callLog = join(base, 'said')
 
-const script = (path: string, ...lines: readonly string[]): void =>
+const writeScript = (path: string, ...lines: readonly string[]): void =>
   writeFileSync(join(base, path), `#!/bin/sh\n${lines.join('\n')}\n`, { mode: 0o755 })
 
 beforeAll(() => {
@@ -21,9 +21,9 @@ beforeAll(() => {
   for (const file of ['fleet.sh', 'host.sh', 'murmur.service'])
     copyFileSync(`deploy/${file}`, join(base, 'deploy', file))
   // The file `busy` names a host whose drain check fails.
-  script(
+  writeScript(
     'murmur',
-    `echo "$HOST murmur $1 $2" >>${said}`,
+    `echo "$HOST murmur $1 $2" >>${callLog}`,
     'case "$1 $2" in',
     '  --version*) cat "${0%/*}/version" ;;',
     "  'agent --config') echo '  cluster       orders'; echo '  listens at    0.0.0.0:7946, UDP and TCP'",
@@ -34,7 +34,7 @@ beforeAll(() => {
     `  'drain --check') [ "$(cat ${base}/busy)" != "$HOST" ] ;;`,
     'esac',
   )
-  script(
+  writeScript(
     'deploy/pack.sh',
     'mkdir -p "$1/dist"',
     `cp ${base}/murmur "$1/dist/murmur.js"`,
@@ -43,19 +43,19 @@ beforeAll(() => {
   for (const host of HOSTS) {
     for (const folder of ['opt', 'bin', 'etc/systemd/system'])
       mkdirSync(join(base, host, folder), { recursive: true })
-    script(`${host}/bin/node`, 'exit 0')
+    writeScript(`${host}/bin/node`, 'exit 0')
     // The user murmur does not exist on the test machine.
-    script(`${host}/bin/install`, 'exec /usr/bin/install $(echo "$*" | sed "s/-o murmur//")')
-    script(`${host}/bin/id`, '[ $# = 2 ] && exit 0; echo 0')
-    script(
+    writeScript(`${host}/bin/install`, 'exec /usr/bin/install $(echo "$*" | sed "s/-o murmur//")')
+    writeScript(`${host}/bin/id`, '[ $# = 2 ] && exit 0; echo 0')
+    writeScript(
       `${host}/bin/systemctl`,
       'case "$*" in',
       '  *is-active*) [ -e /opt/active ] ;;',
-      `  restart*) echo "$HOST restarts" >>${said}; touch /opt/active ;;`,
+      `  restart*) echo "$HOST restarts" >>${callLog}; touch /opt/active ;;`,
       'esac',
     )
   }
-  script(
+  writeScript(
     'ssh',
     // Root's umask on hardened hosts.
     'umask 077',
@@ -73,14 +73,17 @@ beforeAll(() => {
 })
 
 beforeEach(() => {
-  writeFileSync(said, '')
+  writeFileSync(callLog, '')
   writeFileSync(join(base, 'busy'), '')
   writeFileSync(join(base, 'gone'), '')
 })
 
 afterAll(() => rmSync(base, { recursive: true }))
 
-function fleet(version: string, ...flags: readonly string[]): { code: number | null; out: string } {
+function runFleet(
+  version: string,
+  ...flags: readonly string[]
+): { code: number | null; out: string } {
   const env = { ...process.env, SSH: join(base, 'ssh'), VERSION: version, HOME: base }
   const args = [...flags, join(base, 'fleet')]
   const { status, stdout, stderr } = spawnSync(join(base, 'deploy/fleet.sh'), args, {
@@ -94,16 +97,16 @@ function fleet(version: string, ...flags: readonly string[]): { code: number | n
 }
 
 /** Returns the logged drain checks and restarts, in order. */
-const steps = (): readonly string[] =>
-  readFileSync(said, 'utf8')
+const readDrainsAndRestarts = (): readonly string[] =>
+  readFileSync(callLog, 'utf8')
     .split('\n')
     .filter((line) => / restarts$| drain /.test(line))
 
-const mounts = spawnSync('unshare', ['--map-root-user', '--mount', 'true']).status === 0
-const here = mounts ? describe : describe.skip
-here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
+const canMount = spawnSync('unshare', ['--map-root-user', '--mount', 'true']).status === 0
+const describeIfAvailable = canMount ? describe : describe.skip
+describeIfAvailable(`fleet.sh${canMount ? '' : ': mounts of its own are missing'}`, () => {
   test('bootstraps a cluster host by host with a join code, and is idempotent', () => {
-    const plan = fleet('1.0', '--new', '--dry-run')
+    const plan = runFleet('1.0', '--new', '--dry-run')
     expect(plan).toEqual({
       code: 0,
       out: HOSTS.map(
@@ -117,8 +120,8 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
       code: 0,
       out: expect.stringMatching(/db3: running 1.0\ndb1: bootstrapped the ring\n$/),
     }
-    expect(fleet('1.0', '--new')).toMatchObject(begun)
-    expect(steps()).toEqual(HOSTS.map((host) => `${host} restarts`))
+    expect(runFleet('1.0', '--new')).toMatchObject(begun)
+    expect(readDrainsAndRestarts()).toEqual(HOSTS.map((host) => `${host} restarts`))
     expect(readFileSync(join(base, 'db2/etc/murmur/agent.yaml'), 'utf8')).toBe(
       'cluster: orders\nrack: r2\nseeds: db1:7946\njoin: /etc/murmur/join\n',
     )
@@ -130,12 +133,12 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     expect(readFileSync(join(base, 'db2/etc/murmur/join'), 'utf8')).toBe(code)
     expect(statSync(join(base, 'db2/etc/murmur/join')).mode & 0o777).toBe(0o600)
 
-    const again = fleet('1.0', '--new')
+    const again = runFleet('1.0', '--new')
     expect(again).toEqual({
       code: 0,
       out: HOSTS.map((host) => `${host}: up to date\n`).join(''),
     })
-    expect(steps()).toHaveLength(3)
+    expect(readDrainsAndRestarts()).toHaveLength(3)
   })
 
   test('brackets IPv6 host addresses when it appends a port', () => {
@@ -150,28 +153,28 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
 
   test('stops at a node that fails the drain check, and resumes there on the next run', () => {
     writeFileSync(join(base, 'busy'), 'db2')
-    const { code, out } = fleet('2.0')
+    const { code, out } = runFleet('2.0')
     expect([code, out]).toEqual([1, expect.stringContaining('db2: not upgraded')])
-    expect(steps()).toEqual([
+    expect(readDrainsAndRestarts()).toEqual([
       'db1 murmur drain --check',
       'db1 restarts',
       'db2 murmur drain --check',
     ])
 
     writeFileSync(join(base, 'busy'), '')
-    writeFileSync(said, '')
-    expect(fleet('2.0')).toMatchObject({
+    writeFileSync(callLog, '')
+    expect(runFleet('2.0')).toMatchObject({
       code: 0,
       out: expect.stringContaining('db1: up to date'),
     })
-    expect(steps()).toEqual(
+    expect(readDrainsAndRestarts()).toEqual(
       ['db2', 'db3'].flatMap((host) => [`${host} murmur drain --check`, `${host} restarts`]),
     )
   })
 
   test('keeps the previous release after a settings-only change', () => {
     appendFileSync(join(base, 'fleet/agent.yaml'), '\ndc: dc2')
-    expect(fleet('2.0')).toMatchObject({
+    expect(runFleet('2.0')).toMatchObject({
       code: 0,
       out: expect.stringContaining('db3: running 2.0'),
     })
@@ -184,13 +187,13 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
     const before = settings()
     appendFileSync(join(base, 'fleet/agent.yaml'), '\napi: 127.0.0.1:7999')
     writeFileSync(join(base, 'gone'), 'db1')
-    expect(fleet('2.0').code).toBe(1)
-    expect([settings(), steps()]).toEqual([before, ['db1 murmur drain --check']])
+    expect(runFleet('2.0').code).toBe(1)
+    expect([settings(), readDrainsAndRestarts()]).toEqual([before, ['db1 murmur drain --check']])
   })
 
   test('reports an error if it cannot bootstrap the ring', () => {
     writeFileSync(join(base, 'mute'), '')
-    const { code, out } = fleet('2.0', '--new')
+    const { code, out } = runFleet('2.0', '--new')
     expect([code, out]).toEqual([1, expect.stringContaining('db1: cannot query the agent')])
     rmSync(join(base, 'mute'))
   })
@@ -198,8 +201,8 @@ here(`fleet.sh${mounts ? '' : ': mounts of its own are missing'}`, () => {
   test.each([[['--wat']], [['--wait', 'long']], [['a', 'b']]])(
     'rejects the arguments %p',
     (flags) => {
-      expect(fleet('2.0', ...flags).code).toBe(2)
-      expect(steps()).toEqual([])
+      expect(runFleet('2.0', ...flags).code).toBe(2)
+      expect(readDrainsAndRestarts()).toEqual([])
     },
   )
 })

@@ -129,14 +129,15 @@ const IMPORTS =
 /** Documentation pages whose first TypeScript example must compile. */
 const PAGES = ['README.md', 'docs/clients.md', 'docs/library.md']
 
-function firstProgram(page: string): string {
+function readFirstExample(page: string): string {
   const text = /```ts\n(.*?)```/s.exec(readFileSync(page, 'utf8'))?.[1] ?? ''
   return text
     .replaceAll("'murmuration-cluster'", "'../dist/index.js'")
     .replaceAll("'murmuration-cluster/client'", "'../dist/client/index.js'")
 }
 
-const place = (name: string): string => resolve('test', `planted ${name.replace('/', ' ')}.ts`)
+const virtualPath = (name: string): string =>
+  resolve('test', `planted ${name.replace('/', ' ')}.ts`)
 
 describe("the library's type declarations", () => {
   let program: ts.Program
@@ -144,9 +145,9 @@ describe("the library's type declarations", () => {
   beforeAll(async () => {
     await buildLibrary()
     const texts = new Map(
-      Object.entries(PROGRAMS).map(([name, [text]]) => [place(name), IMPORTS + text]),
+      Object.entries(PROGRAMS).map(([name, [text]]) => [virtualPath(name), IMPORTS + text]),
     )
-    for (const page of PAGES) texts.set(place(page), firstProgram(page))
+    for (const page of PAGES) texts.set(virtualPath(page), readFirstExample(page))
     const file = ts.readJsonConfigFile('tsconfig.json', (path) => ts.sys.readFile(path))
     const { options } = ts.parseJsonSourceFileConfigFileContent(file, ts.sys, process.cwd())
     const host = ts.createCompilerHost(options)
@@ -161,19 +162,19 @@ describe("the library's type declarations", () => {
     program = ts.createProgram([...texts.keys(), resolve('dist/index.d.ts')], given, host)
   })
 
-  const errorsOf = (name: string): string[] =>
+  const getTypeErrors = (name: string): string[] =>
     program
-      .getSemanticDiagnostics(program.getSourceFile(place(name)))
+      .getSemanticDiagnostics(program.getSourceFile(virtualPath(name)))
       .map((each) => ts.flattenDiagnosticMessageText(each.messageText, '\n'))
 
-  test.each(Object.entries(PROGRAMS))('%s', (name, [, says]) => {
-    if (says === undefined) expect(errorsOf(name)).toEqual([])
-    else expect(errorsOf(name)).toEqual([expect.stringMatching(says)])
+  test.each(Object.entries(PROGRAMS))('%s', (name, [, expectedError]) => {
+    if (expectedError === undefined) expect(getTypeErrors(name)).toEqual([])
+    else expect(getTypeErrors(name)).toEqual([expect.stringMatching(expectedError)])
   })
 
   test.each(PAGES)('the first example in %s compiles', (page) => {
-    expect(firstProgram(page)).toContain('../dist/')
-    expect(errorsOf(page)).toEqual([])
+    expect(readFirstExample(page)).toContain('../dist/')
+    expect(getTypeErrors(page)).toEqual([])
   })
 
   test('document every setting with its default', () => {
@@ -184,12 +185,12 @@ describe("the library's type declarations", () => {
       .find(({ name }) => name.text === 'AgentSettings')
     const settings =
       given === undefined ? [] : checker.getTypeAtLocation(given.name).getProperties()
-    const told = settings.map((each) => [
+    const docs = settings.map((each) => [
       each.name,
       ts.displayPartsToString(each.getDocumentationComment(checker)),
     ])
-    expect(told.length).toBeGreaterThan(80)
-    for (const each of told)
+    expect(docs.length).toBeGreaterThan(80)
+    for (const each of docs)
       expect(each).toEqual([each[0], expect.stringMatching(/ Default: .+\.$/s)])
   })
 
@@ -198,12 +199,12 @@ describe("the library's type declarations", () => {
     const index = program.getSourceFile(resolve('dist/index.d.ts'))
     const module = index && checker.getSymbolAtLocation(index)
     const exported = module === undefined ? [] : checker.getExportsOfModule(module)
-    const bare = exported.filter((each) => {
+    const undocumented = exported.filter((each) => {
       const isAlias = (each.flags & ts.SymbolFlags.Alias) !== 0
       const meant = isAlias ? checker.getAliasedSymbol(each) : each
       return meant.getDocumentationComment(checker).length === 0
     })
     expect(exported.length).toBeGreaterThan(100)
-    expect(bare.map(({ name }) => name)).toEqual([])
+    expect(undocumented.map(({ name }) => name)).toEqual([])
   })
 })

@@ -35,7 +35,7 @@ import { MAX_GROUP_COMMIT_BYTES } from '../src/rows/store/versioned-store.js'
 import { MAX_CONFIGURATION_BYTES } from '../src/agent/configuration/configuration-file.js'
 import { MAX_NESTING_DEPTH } from '../src/base/json.js'
 import { MAX_TOPOLOGY_BYTES } from '../src/cli/plan/plan-actions.js'
-import { SCENARIO_BYTES } from '../simulations/laboratory/scenario-file.js'
+import { MAX_SCENARIO_BYTES } from '../simulations/laboratory/scenario-file.js'
 import { HELD_STREAM_IDLE_TIMEOUT_MS } from '../src/base/machine.js'
 import { MAX_ROW_KEY_BYTES, MAX_ROW_VALUE_BYTES } from '../src/rows/row.js'
 import { MAX_HOSTS_PER_REQUEST } from '../src/cluster/change-request.js'
@@ -106,7 +106,7 @@ const limits: Readonly<Record<string, string>> = {
   'RPC requests in flight per peer': formatBytes(MAX_IN_FLIGHT_REQUEST_BYTES),
   'Unread RPC response timeout': formatSeconds(SEND_STALL_TIMEOUT_MS),
   'Configuration file': formatBytes(MAX_CONFIGURATION_BYTES),
-  'Scenario file': formatBytes(SCENARIO_BYTES),
+  'Scenario file': formatBytes(MAX_SCENARIO_BYTES),
   'Topology file': formatBytes(MAX_TOPOLOGY_BYTES),
   'Nesting in these files': formatCount(MAX_NESTING_DEPTH),
   'Snapshot in a recording': formatBytes(MAX_SNAPSHOT_BYTES),

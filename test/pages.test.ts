@@ -26,10 +26,10 @@ import { complains } from '../scripts/book.mjs'
 import { present } from '../scripts/mdbook.mjs'
 import { bundleToys } from '../scripts/toys.mjs'
 import { assertDefined } from '../src/base/assert.js'
-import { brokenLinks } from './book/built.js'
+import { findBrokenLinks } from './book/broken-links.js'
 import { browserPath } from './browser.js'
 import { sample, soaking } from './soak.js'
-import { PATIENCE } from './until.js'
+import { TEST_TIMEOUT_MS } from './until.js'
 
 const mdbook = present(process.env)
 const missing = browserPath === undefined ? 'Chromium' : mdbook === null ? 'mdBook' : undefined
@@ -42,12 +42,12 @@ const PAGES = [
     [],
   ),
 ]
-const LOOKS = [
+const VIEWPORTS = [
   { look: 'on a phone', width: 390, height: 844, theme: 'light' },
   { look: 'in the dark', width: 1200, height: 900, theme: 'navy' },
 ] as const
 
-const TYPES: Readonly<Record<string, string>> = {
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
   '.css': 'text/css',
   '.js': 'text/javascript',
@@ -58,273 +58,288 @@ const TYPES: Readonly<Record<string, string>> = {
  * Browser script that returns the first characters of each output block or table that overflows its
  * container.
  */
-const CUT = `[...document.querySelectorAll('main pre > code:not(.language-ts), main .table-wrapper')]
+const FIND_OVERFLOW_SCRIPT = `[...document.querySelectorAll('main pre > code:not(.language-ts), main .table-wrapper')]
   .filter((each) => each.scrollWidth > each.clientWidth + 1)
   .map((each) => each.textContent.trim().slice(0, 40))`
 
 const axe = readFileSync('node_modules/axe-core/axe.min.js', 'utf8')
 
-const here = missing === undefined ? describe : describe.skip
-here(`the pages of the book${missing === undefined ? '' : `: ${missing} is missing`}`, () => {
-  let folder = ''
-  /** mdBook's output. Its exit code is 0 even if it prints warnings. */
-  let said = ''
-  let server: Server
-  let browser: Browser
-  let home = ''
-
-  beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'murmur-book-'))
-    const built = spawnSync(
-      assertDefined(mdbook, 'mdbook'),
-      ['build', 'book', '--dest-dir', folder],
-      {
-        encoding: 'utf8',
-        timeout: PATIENCE,
-      },
-    )
-    said = `${built.stdout}${built.stderr}`
-    if (built.status !== 0) throw built.error ?? new Error(said)
-    await bundleToys(folder)
-    server = await serve(folder)
-    const address = server.address()
-    home = `http://127.0.0.1:${typeof address === 'object' ? (address?.port ?? 0) : 0}`
-    const executablePath = assertDefined(browserPath, 'a browser')
-    browser = await chromium.launch({ executablePath, args: ['--no-sandbox'], timeout: PATIENCE })
-  })
-
-  afterAll(async () => {
-    await browser.close()
-    server.close()
-    rmSync(folder, { recursive: true })
-  })
-
-  const newPage = async (options: BrowserContextOptions = {}): Promise<Page> => {
-    const page = await browser.newPage(options)
-    page.setDefaultTimeout(PATIENCE)
-    return page
-  }
-
-  test('are built without a warning', () => {
-    expect(complains(said) ? said : '').toBe('')
-  })
-
-  test('include every page listed in SUMMARY.md', () => {
-    const listed =
-      readBook()
-        .pages.get('SUMMARY.md')
-        ?.matchAll(/\]\(([^)]+)\.md\)/g) ?? []
-    const pages = [...listed].map(([, page = '']) => page)
-    expect(pages.length).toBeGreaterThan(10)
-    expect(pages.filter((page) => !existsSync(join(folder, `${page}.html`)))).toEqual([])
-  })
-
-  test('show the outputs and tables of Part I without overflow at every width', async () => {
-    const page = await newPage()
-    const cut: string[] = []
-    const firstPart = readdirSync(folder)
-      .filter((each) => PART_ONE.test(each) && each.endsWith('.html'))
-      .sort()
-    // All pages share one style sheet, so only the soak run checks every page.
-    for (const name of sample(firstPart, firstPart.slice(0, 3))) {
-      // Load at phone width, because a wide page opens the sidebar, which then stays open.
-      await page.setViewportSize(LOOKS[0])
-      await page.goto(`${home}/${name}`)
-      for (const { look, width, height } of LOOKS) {
-        await page.setViewportSize({ width, height })
-        const found = v.parse(v.array(v.string()), await page.evaluate(CUT))
-        cut.push(...found.map((words) => `${name} ${look}: ${words}`))
-      }
-    }
-    expect(cut).toEqual([])
-    await page.close()
-  })
-
-  test('have no broken links', () => {
-    expect(brokenLinks(folder)).toEqual([])
-  })
-
-  describe.each(LOOKS)('$look', ({ width, height, theme }) => {
-    let page: Page
-    /** Script errors on the current page. */
-    let errors: string[] = []
+const describeIfAvailable = missing === undefined ? describe : describe.skip
+describeIfAvailable(
+  `the pages of the book${missing === undefined ? '' : `: ${missing} is missing`}`,
+  () => {
+    let folder = ''
+    /** mdBook's output. Its exit code is 0 even if it prints warnings. */
+    let output = ''
+    let server: Server
+    let browser: Browser
+    let home = ''
 
     beforeAll(async () => {
-      page = await newPage({ viewport: { width, height } })
-      page.on('pageerror', (error) => errors.push(error.message))
-      await page.addInitScript(`localStorage.setItem('mdbook-theme', '${theme}')`)
-    })
-
-    afterAll(() => page.close())
-
-    // All pages use the same colours, so one page with a figure is enough in dark mode.
-    const pages = theme === 'light' ? PAGES : sample(PAGES, PAGES.slice(0, 1))
-    test.each(pages)(
-      '%s has no accessibility violations, overflow or script errors',
-      async (name) => {
-        errors = []
-        await page.goto(`${home}/${name}`)
-        expect(await violations(page, sample(true, name === pages[0]))).toEqual([])
-        const beyond = await page.evaluate('document.documentElement.scrollWidth - innerWidth')
-        expect(beyond).toBe(0)
-        expect(errors).toEqual([])
-      },
-    )
-  })
-
-  test('the epidemic figure spreads an infection to all live nodes', async () => {
-    const page = await newPage()
-    await page.clock.install()
-    await page.goto(`${home}/03-epidemics.html`)
-    await page.getByRole('button', { name: 'Kill a third' }).click()
-    await page.getByRole('button', { name: 'Start an infection' }).click()
-    await page.clock.runFor(60_000)
-    await page.getByText('40 of 40 know').first().waitFor()
-    await page.close()
-  })
-
-  test('interactive figures work from a file URL', async () => {
-    const page = await newPage()
-    await page.goto(pathToFileURL(join(folder, '04-suspecting-the-dead.html')).href)
-    await page.getByText('the death is noticed after').first().waitFor()
-    await page.close()
-  })
-
-  test('the phi curve follows its sliders', async () => {
-    const page = await newPage()
-    await page.goto(`${home}/04-suspecting-the-dead.html`)
-    await page.getByText('1 false alarm; the death is noticed after').first().waitFor()
-    await page.getByLabel('Silence allowed').fill('4000')
-    await page.getByText('No false alarm').first().waitFor()
-    await page.close()
-  })
-
-  describe('"Change it" exercises, from a file URL at phone width', () => {
-    const book = readBook()
-    const changes = changesIn(book)
-    const first = assertDefined(changes[0], 'a change')
-    let page: Page
-
-    beforeAll(async () => {
-      page = await newPage({ viewport: LOOKS[0] })
-    })
-
-    afterAll(() => page.close())
-
-    /** Locates an exercise's box, loading its page first if necessary. */
-    async function boxOf(change: typeof first, on = page): Promise<Locator> {
-      const address = pathToFileURL(join(folder, change.page.replace(/md$/, 'html'))).href
-      if (on.url() !== address) await on.goto(address)
-      const beside = changes.filter((each) => each.page === change.page)
-      return on.locator('.change').nth(beside.indexOf(change))
-    }
-
-    /** Runs an exercise with the keyboard shortcut and returns the final status message. */
-    async function saidTo(box: Locator, lines?: string): Promise<string | null> {
-      const editor = box.getByLabel('In its place')
-      if (lines !== undefined) await editor.fill(lines)
-      await editor.press('Control+Enter')
-      await box.getByRole('button', { name: 'Run' }).waitFor()
-      return box.getByRole('status').textContent()
-    }
-
-    test('every exercise in the text has a diff', () => {
-      const said = [...book.pages].flatMap(([name, text]) =>
-        (text.match(/\*\*Change it\.\*\*/g) ?? []).map(() => name),
+      folder = mkdtempSync(join(tmpdir(), 'murmur-book-'))
+      const built = spawnSync(
+        assertDefined(mdbook, 'mdbook'),
+        ['build', 'book', '--dest-dir', folder],
+        {
+          encoding: 'utf8',
+          timeout: TEST_TIMEOUT_MS,
+        },
       )
-      expect(changes.map((change) => change.page)).toEqual(said)
+      output = `${built.stdout}${built.stderr}`
+      if (built.status !== 0) throw built.error ?? new Error(output)
+      await bundleToys(folder)
+      server = await serve(folder)
+      const address = server.address()
+      home = `http://127.0.0.1:${typeof address === 'object' ? (address?.port ?? 0) : 0}`
+      const executablePath = assertDefined(browserPath, 'a browser')
+      browser = await chromium.launch({
+        executablePath,
+        args: ['--no-sandbox'],
+        timeout: TEST_TIMEOUT_MS,
+      })
     })
 
-    test.each(sample(changes, [first]))(
-      '$page: $path prints the same output as in a terminal',
-      async (change) => {
-        const box = await boxOf(change)
-        expect(await saidTo(box)).toMatch(/^Done\./)
-        const [command, ...printed] = (await box.locator('.printed code').innerText()).split('\n')
-        expect(change.behind).toContain(`\`${command?.slice(2)}\``)
-        expect(printed.join('\n')).toBe(await inTerminal(change))
-        expect(await box.locator('.result').allTextContents()).not.toContain('no figure')
-        expect(await page.evaluate(CUT)).toEqual([])
-        if (soaking) expect(await violations(page, true)).toEqual([])
-      },
-    )
+    afterAll(async () => {
+      await browser.close()
+      server.close()
+      rmSync(folder, { recursive: true })
+    })
 
-    test.each([
-      ['a syntax error', 'this.nextBeat += 1\nthis.send(', /cannot be read as TypeScript/],
-      ['an endless loop', 'while (true) {}', /loop of yours has turned/],
-      ...sample<[string, string, RegExp][]>(
-        [
-          ['two words', '// a\nnext beat', /TypeScript in line 2 of yours: Unexpected token/],
-          ['a name twice', 'let a = 1; let a = 2', /cannot be read.* already been declared/],
-          ['an unknown name', 'nextBeat += 1', /broke off with "nextBeat is not defined"/],
-          ['a loop that sends', 'while (true) this.send("", "alive")', /loop of yours/],
-          ['a list that grows', 'const a = [1]; for (const b of a) a.push(b)', /loop of yours/],
-          ['a loop without a head', 'for (;;);', /loop of yours/],
-          ['a loop that ends', 'for (let i: number = 0; i < 2; i++) this.nextBeat += 250', /: 6\./],
-          ['a recursion', 'const f = (): number => f() + 1; f()', /broke off with "Maximum/],
+    const newPage = async (options: BrowserContextOptions = {}): Promise<Page> => {
+      const page = await browser.newPage(options)
+      page.setDefaultTimeout(TEST_TIMEOUT_MS)
+      return page
+    }
+
+    test('are built without a warning', () => {
+      expect(complains(output) ? output : '').toBe('')
+    })
+
+    test('include every page listed in SUMMARY.md', () => {
+      const listed =
+        readBook()
+          .pages.get('SUMMARY.md')
+          ?.matchAll(/\]\(([^)]+)\.md\)/g) ?? []
+      const pages = [...listed].map(([, page = '']) => page)
+      expect(pages.length).toBeGreaterThan(10)
+      expect(pages.filter((page) => !existsSync(join(folder, `${page}.html`)))).toEqual([])
+    })
+
+    test('show the outputs and tables of Part I without overflow at every width', async () => {
+      const page = await newPage()
+      const cut: string[] = []
+      const firstPart = readdirSync(folder)
+        .filter((each) => PART_ONE.test(each) && each.endsWith('.html'))
+        .sort()
+      // All pages share one style sheet, so only the soak run checks every page.
+      for (const name of sample(firstPart, firstPart.slice(0, 3))) {
+        // Load at phone width, because a wide page opens the sidebar, which then stays open.
+        await page.setViewportSize(VIEWPORTS[0])
+        await page.goto(`${home}/${name}`)
+        for (const { look, width, height } of VIEWPORTS) {
+          await page.setViewportSize({ width, height })
+          const found = v.parse(v.array(v.string()), await page.evaluate(FIND_OVERFLOW_SCRIPT))
+          cut.push(...found.map((words) => `${name} ${look}: ${words}`))
+        }
+      }
+      expect(cut).toEqual([])
+      await page.close()
+    })
+
+    test('have no broken links', () => {
+      expect(findBrokenLinks(folder)).toEqual([])
+    })
+
+    describe.each(VIEWPORTS)('$look', ({ width, height, theme }) => {
+      let page: Page
+      /** Script errors on the current page. */
+      let errors: string[] = []
+
+      beforeAll(async () => {
+        page = await newPage({ viewport: { width, height } })
+        page.on('pageerror', (error) => errors.push(error.message))
+        await page.addInitScript(`localStorage.setItem('mdbook-theme', '${theme}')`)
+      })
+
+      afterAll(() => page.close())
+
+      // All pages use the same colours, so one page with a figure is enough in dark mode.
+      const pages = theme === 'light' ? PAGES : sample(PAGES, PAGES.slice(0, 1))
+      test.each(pages)(
+        '%s has no accessibility violations, overflow or script errors',
+        async (name) => {
+          errors = []
+          await page.goto(`${home}/${name}`)
+          expect(await findAxeViolations(page, sample(true, name === pages[0]))).toEqual([])
+          const beyond = await page.evaluate('document.documentElement.scrollWidth - innerWidth')
+          expect(beyond).toBe(0)
+          expect(errors).toEqual([])
+        },
+      )
+    })
+
+    test('the epidemic figure spreads an infection to all live nodes', async () => {
+      const page = await newPage()
+      await page.clock.install()
+      await page.goto(`${home}/03-epidemics.html`)
+      await page.getByRole('button', { name: 'Kill a third' }).click()
+      await page.getByRole('button', { name: 'Start an infection' }).click()
+      await page.clock.runFor(60_000)
+      await page.getByText('40 of 40 know').first().waitFor()
+      await page.close()
+    })
+
+    test('interactive figures work from a file URL', async () => {
+      const page = await newPage()
+      await page.goto(pathToFileURL(join(folder, '04-suspecting-the-dead.html')).href)
+      await page.getByText('the death is noticed after').first().waitFor()
+      await page.close()
+    })
+
+    test('the phi curve follows its sliders', async () => {
+      const page = await newPage()
+      await page.goto(`${home}/04-suspecting-the-dead.html`)
+      await page.getByText('1 false alarm; the death is noticed after').first().waitFor()
+      await page.getByLabel('Silence allowed').fill('4000')
+      await page.getByText('No false alarm').first().waitFor()
+      await page.close()
+    })
+
+    describe('"Change it" exercises, from a file URL at phone width', () => {
+      const book = readBook()
+      const changes = changesIn(book)
+      const first = assertDefined(changes[0], 'a change')
+      let page: Page
+
+      beforeAll(async () => {
+        page = await newPage({ viewport: VIEWPORTS[0] })
+      })
+
+      afterAll(() => page.close())
+
+      /** Locates an exercise's box, loading its page first if necessary. */
+      async function openExercise(change: typeof first, on = page): Promise<Locator> {
+        const address = pathToFileURL(join(folder, change.page.replace(/md$/, 'html'))).href
+        if (on.url() !== address) await on.goto(address)
+        const beside = changes.filter((each) => each.page === change.page)
+        return on.locator('.change').nth(beside.indexOf(change))
+      }
+
+      /** Runs an exercise with the keyboard shortcut and returns the final status message. */
+      async function runExercise(box: Locator, lines?: string): Promise<string | null> {
+        const editor = box.getByLabel('In its place')
+        if (lines !== undefined) await editor.fill(lines)
+        await editor.press('Control+Enter')
+        await box.getByRole('button', { name: 'Run' }).waitFor()
+        return box.getByRole('status').textContent()
+      }
+
+      test('every exercise in the text has a diff', () => {
+        const output = [...book.pages].flatMap(([name, text]) =>
+          (text.match(/\*\*Change it\.\*\*/g) ?? []).map(() => name),
+        )
+        expect(changes.map((change) => change.page)).toEqual(output)
+      })
+
+      test.each(sample(changes, [first]))(
+        '$page: $path prints the same output as in a terminal',
+        async (change) => {
+          const box = await openExercise(change)
+          expect(await runExercise(box)).toMatch(/^Done\./)
+          const [command, ...printed] = (await box.locator('.printed code').innerText()).split('\n')
+          expect(change.behind).toContain(`\`${command?.slice(2)}\``)
+          expect(printed.join('\n')).toBe(await inTerminal(change))
+          expect(await box.locator('.result').allTextContents()).not.toContain('no figure')
+          expect(await page.evaluate(FIND_OVERFLOW_SCRIPT)).toEqual([])
+          if (soaking) expect(await findAxeViolations(page, true)).toEqual([])
+        },
+      )
+
+      test.each([
+        ['a syntax error', 'this.nextBeat += 1\nthis.send(', /cannot be read as TypeScript/],
+        ['an endless loop', 'while (true) {}', /loop of yours has turned/],
+        ...sample<[string, string, RegExp][]>(
           [
-            'a flood',
-            'this.nextBeat += 1000; this.hear = (to) => { this.send(to); this.send(to) }',
-            /A million messages/,
+            ['two words', '// a\nnext beat', /TypeScript in line 2 of yours: Unexpected token/],
+            ['a name twice', 'let a = 1; let a = 2', /cannot be read.* already been declared/],
+            ['an unknown name', 'nextBeat += 1', /broke off with "nextBeat is not defined"/],
+            ['a loop that sends', 'while (true) this.send("", "alive")', /loop of yours/],
+            ['a list that grows', 'const a = [1]; for (const b of a) a.push(b)', /loop of yours/],
+            ['a loop without a head', 'for (;;);', /loop of yours/],
+            [
+              'a loop that ends',
+              'for (let i: number = 0; i < 2; i++) this.nextBeat += 250',
+              /: 6\./,
+            ],
+            ['a recursion', 'const f = (): number => f() + 1; f()', /broke off with "Maximum/],
+            [
+              'a flood',
+              'this.nextBeat += 1000; this.hear = (to) => { this.send(to); this.send(to) }',
+              /A million messages/,
+            ],
+            ['a timer that stands', '', /broke off|are waiting/],
           ],
-          ['a timer that stands', '', /broke off|are waiting/],
-        ],
-        [],
-      ),
-    ])('%s produces an explanatory status message', async (_, lines, sentence) => {
-      expect(await saidTo(await boxOf(first), lines)).toMatch(sentence)
-    })
+          [],
+        ),
+      ])('%s produces an explanatory status message', async (_, lines, sentence) => {
+        expect(await runExercise(await openExercise(first), lines)).toMatch(sentence)
+      })
 
-    test('runs the original code and shows the result next to the prediction', async () => {
-      const box = await boxOf(first)
-      await box.getByRole('button', { name: 'As it was' }).click()
-      await box.getByLabel('Your prediction').fill('4')
-      expect(await saidTo(box)).toBe('Done. Seconds in which they disagree: 8. You predicted 4.')
-      expect(await box.locator('.result').textContent()).toBe('8')
-    })
+      test('runs the original code and shows the result next to the prediction', async () => {
+        const box = await openExercise(first)
+        await box.getByRole('button', { name: 'As it was' }).click()
+        await box.getByLabel('Your prediction').fill('4')
+        expect(await runExercise(box)).toBe(
+          'Done. Seconds in which they disagree: 8. You predicted 4.',
+        )
+        expect(await box.locator('.result').textContent()).toBe('8')
+      })
 
-    if (!soaking) return
+      if (!soaking) return
 
-    test('a runaway computation can be stopped by the button, and otherwise times out', async () => {
-      const own = await newPage()
-      await own.clock.install()
-      const box = await boxOf(first, own)
-      await box.getByLabel('In its place').fill('const f = (n) => n && f(n - 1) + f(n - 1); f(99)')
-      const begun = own.waitForEvent('worker')
-      await box.getByRole('button', { name: 'Run' }).click()
-      await begun
-      await box.getByRole('button', { name: 'Stop' }).press('Enter')
-      await box.getByText('You have stopped the run.').waitFor()
-      const started = own.waitForEvent('worker')
-      await box.getByRole('button', { name: 'Run' }).click()
-      const ended = (await started).waitForEvent('close')
-      await own.clock.runFor(90_000)
-      await box.getByText('No end after 90 s').waitFor()
-      await ended
-      await own.close()
-    })
+      test('a runaway computation can be stopped by the button, and otherwise times out', async () => {
+        const own = await newPage()
+        await own.clock.install()
+        const box = await openExercise(first, own)
+        await box
+          .getByLabel('In its place')
+          .fill('const f = (n) => n && f(n - 1) + f(n - 1); f(99)')
+        const begun = own.waitForEvent('worker')
+        await box.getByRole('button', { name: 'Run' }).click()
+        await begun
+        await box.getByRole('button', { name: 'Stop' }).press('Enter')
+        await box.getByText('You have stopped the run.').waitFor()
+        const started = own.waitForEvent('worker')
+        await box.getByRole('button', { name: 'Run' }).click()
+        const ended = (await started).waitForEvent('close')
+        await own.clock.runFor(90_000)
+        await box.getByText('No end after 90 s').waitFor()
+        await ended
+        await own.close()
+      })
 
-    test.each([
-      ['without JavaScript', { javaScriptEnabled: false }, 'screen'],
-      ['in print', {}, 'print'],
-    ] as const)('%s, shows only the diff and its command', async (_, options, media) => {
-      const own = await newPage(options)
-      await own.emulateMedia({ media })
-      const text = await (await boxOf(first, own)).innerText()
-      expect(text).toContain(`--- ${first.path}`)
-      expect(text).toContain('node scripts/lesson.mjs opinions')
-      expect(text).not.toMatch(/Your prediction|In its place/)
-      await own.close()
+      test.each([
+        ['without JavaScript', { javaScriptEnabled: false }, 'screen'],
+        ['in print', {}, 'print'],
+      ] as const)('%s, shows only the diff and its command', async (_, options, media) => {
+        const own = await newPage(options)
+        await own.emulateMedia({ media })
+        const text = await (await openExercise(first, own)).innerText()
+        expect(text).toContain(`--- ${first.path}`)
+        expect(text).toContain('node scripts/lesson.mjs opinions')
+        expect(text).not.toMatch(/Your prediction|In its place/)
+        await own.close()
+      })
     })
-  })
-})
+  },
+)
 
 /**
  * Returns the accessibility violations that axe finds, each with its rule and elements.
  *
  * @param coloured whether to check colour contrast, which is slower than all other rules together
  */
-async function violations(page: Page, coloured: boolean): Promise<unknown> {
+async function findAxeViolations(page: Page, coloured: boolean): Promise<unknown> {
   await page.evaluate(axe)
   const how = { resultTypes: ['violations'], rules: { 'color-contrast': { enabled: coloured } } }
   return page.evaluate(`axe.run(${JSON.stringify(how)}).then(({ violations }) =>
@@ -337,7 +352,7 @@ function serve(folder: string): Promise<Server> {
       const file = join(folder, decodeURIComponent(url.split('?')[0] ?? ''))
       const body = readFileSync(file)
       response
-        .setHeader('content-type', TYPES[extname(file)] ?? 'application/octet-stream')
+        .setHeader('content-type', CONTENT_TYPES[extname(file)] ?? 'application/octet-stream')
         .end(body)
     } catch {
       response.writeHead(404).end()

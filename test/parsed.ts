@@ -5,16 +5,19 @@
 import ts from 'typescript'
 import type { Source } from './sources.js'
 
-export interface Parsed extends Source {
+export interface ParsedSource extends Source {
   readonly tree: ts.SourceFile
 }
 
-export function parse({ path, text }: Source): Parsed {
+export function parse({ path, text }: Source): ParsedSource {
   return { path, text, tree: ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true) }
 }
 
 /** Returns all syntax nodes that satisfy the type guard. */
-export function picked<T extends ts.Node>(source: Parsed, test: (node: ts.Node) => node is T): T[] {
+export function findNodes<T extends ts.Node>(
+  source: ParsedSource,
+  test: (node: ts.Node) => node is T,
+): T[] {
   const found: T[] = []
   const visit = (node: ts.Node): void => {
     if (test(node)) found.push(node)
@@ -25,12 +28,12 @@ export function picked<T extends ts.Node>(source: Parsed, test: (node: ts.Node) 
 }
 
 /** Formats a node's start position as `path:line`. */
-export function place({ path, tree }: Parsed, node: ts.Node): string {
+export function formatLocation({ path, tree }: ParsedSource, node: ts.Node): string {
   return `${path}:${tree.getLineAndCharacterOfPosition(node.getStart(tree)).line + 1}`
 }
 
 /** Returns a comment's text without comment markers and with whitespace collapsed. */
-export function words(source: Parsed, range: ts.CommentRange): string {
+export function extractCommentText(source: ParsedSource, range: ts.CommentRange): string {
   return source.text
     .slice(range.pos, range.end)
     .replace(/^\/\*+|\*+\/$|^\/\/+/g, '')

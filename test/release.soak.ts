@@ -17,14 +17,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { until } from './until.js'
 
-const MINUTES = 60_000
+const MINUTE_MS = 60_000
 const folder = mkdtempSync(join(tmpdir(), 'murmur-host-'))
 const root = join(folder, 'debian')
-const able = process.getuid?.() === 0 && spawnSync('debootstrap', ['--version']).status === 0
+const canRun = process.getuid?.() === 0 && spawnSync('debootstrap', ['--version']).status === 0
 let host: ChildProcess | undefined
 
 /** Returns the PID of the container's systemd, which is the only child of unshare. */
-function init(): string {
+function getSystemdPid(): string {
   const pid = host?.pid ?? 0
   return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim()
 }
@@ -33,18 +33,21 @@ function init(): string {
  * Runs a shell script in the container.
  * @returns stdout and stderr, followed by the exit code
  */
-function on(script: string): string {
+function runOnHost(script: string): string {
   const env = ['env', '-i', 'HOME=/root', 'PATH=/usr/sbin:/usr/bin:/sbin:/bin']
   const shell = ['sh', '-c', `cd /root; exec 2>&1; ${script}`]
-  const args = ['--target', init(), '--all', '--', ...env, ...shell]
-  const { stdout, status } = spawnSync('nsenter', args, { encoding: 'utf8', timeout: 3 * MINUTES })
+  const args = ['--target', getSystemdPid(), '--all', '--', ...env, ...shell]
+  const { stdout, status } = spawnSync('nsenter', args, {
+    encoding: 'utf8',
+    timeout: 3 * MINUTE_MS,
+  })
   return `${stdout}${status}`
 }
 
-const agent = (): string => on('systemctl show murmur --property MainPID --value')
+const getAgentPid = (): string => runOnHost('systemctl show murmur --property MainPID --value')
 
 beforeAll(async () => {
-  if (!able) return
+  if (!canRun) return
   const [content, node] = [join(folder, 'content'), join(folder, 'node')]
   execFileSync('sh', ['deploy/pack.sh', content])
   mkdirSync(join(content, 'share'))
@@ -61,8 +64,10 @@ beforeAll(async () => {
   for (const name of ['murmur_1.0.0_amd64.deb', 'murmur_1.0.1_amd64.deb'])
     copyFileSync(join(folder, name), join(root, 'root', name))
   host = spawn('sh', ['test/systemd-host.sh', root], { stdio: 'ignore' })
-  await until(() => init() !== '' && on('systemctl is-system-running').startsWith('running'))
-}, 15 * MINUTES)
+  await until(
+    () => getSystemdPid() !== '' && runOnHost('systemctl is-system-running').startsWith('running'),
+  )
+}, 15 * MINUTE_MS)
 
 afterAll(async () => {
   const ended = new Promise((resolve) => host?.once('close', resolve))
@@ -76,9 +81,9 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-const onHost = able ? describe : describe.skip
+const describeIfAvailable = canRun ? describe : describe.skip
 
-onHost('a .deb on a bare Debian 12', () => {
+describeIfAvailable('a .deb on a bare Debian 12', () => {
   test(
     'forms a three-node ring with the commands in docs/install.md',
     async () => {
@@ -87,54 +92,56 @@ onHost('a .deb on a bare Debian 12', () => {
       const lines = [...part.matchAll(/^ {4}(.*)$/gm)].map(([, line = '']) => line)
       const [code = '', ...rest] = lines.filter((line) => !/useradd|-m 644/.test(line))
       const first = code.replace(/--first \S+/, '--first 127.0.0.1:7946')
-      expect(on(`dpkg --install murmur_1.0.0_amd64.deb`)).toMatch(/\n0$/)
-      expect(on(['set -e', first, ...rest].join('\n'))).toMatch(/\n0$/)
+      expect(runOnHost(`dpkg --install murmur_1.0.0_amd64.deb`)).toMatch(/\n0$/)
+      expect(runOnHost(['set -e', first, ...rest].join('\n'))).toMatch(/\n0$/)
       for (const i of [1, 2])
-        on(`systemd-run --same-dir --unit n${i} murmur agent --name n${i} --join join --data-dir n${i} \
+        runOnHost(`systemd-run --same-dir --unit n${i} murmur agent --name n${i} --join join --data-dir n${i} \
         --bind 127.0.0.1:800${i} --api 127.0.0.1:810${i}`)
-      await until(() => on('murmur status').includes('3 up'))
-      on('murmur cluster found')
-      await until(() => on('murmur status').includes('3 up; settled'))
+      await until(() => runOnHost('murmur status').includes('3 up'))
+      runOnHost('murmur cluster found')
+      await until(() => runOnHost('murmur status').includes('3 up; settled'))
     },
-    5 * MINUTES,
+    5 * MINUTE_MS,
   )
 
   test(
     'drains the agent during an upgrade and keeps modified settings',
     async () => {
-      const before = agent()
-      on('echo "# mine" >>/etc/murmur/agent.yaml')
-      await until(() => on('murmur drain --check').endsWith('0'))
-      expect(on('dpkg --install murmur_1.0.1_amd64.deb')).toMatch(/drains and ends[^]*\n0$/)
-      expect(on('systemctl is-active murmur')).toBe('active\n0')
-      expect(agent()).not.toBe(before)
-      expect(on('tail -n 1 /etc/murmur/agent.yaml')).toBe('# mine\n0')
+      const before = getAgentPid()
+      runOnHost('echo "# mine" >>/etc/murmur/agent.yaml')
+      await until(() => runOnHost('murmur drain --check').endsWith('0'))
+      expect(runOnHost('dpkg --install murmur_1.0.1_amd64.deb')).toMatch(/drains and ends[^]*\n0$/)
+      expect(runOnHost('systemctl is-active murmur')).toBe('active\n0')
+      expect(getAgentPid()).not.toBe(before)
+      expect(runOnHost('tail -n 1 /etc/murmur/agent.yaml')).toBe('# mine\n0')
     },
-    5 * MINUTES,
+    5 * MINUTE_MS,
   )
 
   test(
     'refuses an upgrade while the other nodes need the agent',
     () => {
-      const before = agent()
-      on('systemctl stop n1 n2')
-      expect(on('dpkg --install murmur_1.0.0_amd64.deb')).toMatch(/not upgraded[^]*\n1$/)
-      expect(agent()).toBe(before)
-      expect(on("dpkg-query --show --showformat '${Version} ${Status}' murmur")).toBe(
+      const before = getAgentPid()
+      runOnHost('systemctl stop n1 n2')
+      expect(runOnHost('dpkg --install murmur_1.0.0_amd64.deb')).toMatch(/not upgraded[^]*\n1$/)
+      expect(getAgentPid()).toBe(before)
+      expect(runOnHost("dpkg-query --show --showformat '${Version} ${Status}' murmur")).toBe(
         '1.0.1 install ok installed0',
       )
     },
-    5 * MINUTES,
+    5 * MINUTE_MS,
   )
 
   test(
     'keeps the data on removal and deletes it on purge',
     () => {
-      expect(on('dpkg --remove murmur')).toMatch(/\n0$/)
-      expect(on('ls /var/lib/murmur/witness.json /etc/murmur/join')).toMatch(/\n0$/)
-      expect(on('dpkg --purge murmur')).toMatch(/\n0$/)
-      expect(on('ls --directory /var/lib/murmur /etc/murmur; id murmur')).not.toMatch(/^\/|uid=/m)
+      expect(runOnHost('dpkg --remove murmur')).toMatch(/\n0$/)
+      expect(runOnHost('ls /var/lib/murmur/witness.json /etc/murmur/join')).toMatch(/\n0$/)
+      expect(runOnHost('dpkg --purge murmur')).toMatch(/\n0$/)
+      expect(runOnHost('ls --directory /var/lib/murmur /etc/murmur; id murmur')).not.toMatch(
+        /^\/|uid=/m,
+      )
     },
-    5 * MINUTES,
+    5 * MINUTE_MS,
   )
 })

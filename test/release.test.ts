@@ -19,10 +19,10 @@ import { dirname, join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-files-'))
-const made = join(folder, 'made')
-const LEVEL = 'node_modules/classic-level/prebuilds'
+const outputDir = join(folder, 'made')
+const LEVELDB_PREBUILDS = 'node_modules/classic-level/prebuilds'
 
-function put(path: string, text: string): void {
+function writeFixture(path: string, text: string): void {
   mkdirSync(dirname(join(folder, path)), { recursive: true })
   writeFileSync(join(folder, path), text)
 }
@@ -31,20 +31,27 @@ function put(path: string, text: string): void {
  * Builds all artifacts for a stub command and returns their contents by file name.
  * @param TZ the time zone of the build
  */
-function make(TZ: string): ReadonlyMap<string, Buffer> {
-  rmSync(made, { recursive: true, force: true })
-  mkdirSync(made)
+function buildArtifacts(TZ: string): ReadonlyMap<string, Buffer> {
+  rmSync(outputDir, { recursive: true, force: true })
+  mkdirSync(outputDir)
   const content = join(folder, 'content')
   const env = { ...process.env, TZ }
-  execFileSync('python3', ['scripts/wheel.py', content, made, '1.2.3'], { env })
-  const args = [content, join(folder, 'node'), made, '1.2.3', 'x64']
+  execFileSync('python3', ['scripts/wheel.py', content, outputDir, '1.2.3'], { env })
+  const args = [content, join(folder, 'node'), outputDir, '1.2.3', 'x64']
   execFileSync('python3', ['scripts/linux.py', ...args], { env })
-  execFileSync('python3', ['scripts/wheel.py', content, made, '1.2.3', join(folder, 'node'), 'x64'])
-  return new Map(readdirSync(made).map((name) => [name, readFileSync(join(made, name))]))
+  execFileSync('python3', [
+    'scripts/wheel.py',
+    content,
+    outputDir,
+    '1.2.3',
+    join(folder, 'node'),
+    'x64',
+  ])
+  return new Map(readdirSync(outputDir).map((name) => [name, readFileSync(join(outputDir, name))]))
 }
 
 /** Splits a .deb into its members. Each has a 60-byte header with its name and size. */
-function membersOf(deb: Buffer): ReadonlyMap<string, Buffer> {
+function parseArArchive(deb: Buffer): ReadonlyMap<string, Buffer> {
   const members = new Map<string, Buffer>()
   for (let at = '!<arch>\n'.length; at < deb.length;) {
     const head = deb.toString('latin1', at, at + 60)
@@ -55,39 +62,40 @@ function membersOf(deb: Buffer): ReadonlyMap<string, Buffer> {
   return members
 }
 
-const present = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
+const testWithPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
 
 beforeAll(() => {
-  put('content/package.json', '{ "type": "module" }')
-  put('content/dist/murmur.js', 'console.log(process.argv.slice(2), process.env.OWN)')
-  put('content/dist/murmur.d.ts', '')
+  writeFixture('content/package.json', '{ "type": "module" }')
+  writeFixture('content/dist/murmur.js', 'console.log(process.argv.slice(2), process.env.OWN)')
+  writeFixture('content/dist/murmur.d.ts', '')
   for (const kind of ['linux-x64', 'linux-arm64', 'win32-x64'])
-    put(`content/${LEVEL}/${kind}/a`, '')
-  for (const kind of ['1', 'bash', 'zsh', 'fish']) put(`content/share/murmur.${kind}`, kind)
+    writeFixture(`content/${LEVELDB_PREBUILDS}/${kind}/a`, '')
+  for (const kind of ['1', 'bash', 'zsh', 'fish'])
+    writeFixture(`content/share/murmur.${kind}`, kind)
   for (const path of ['LICENSE', 'deploy', 'examples/agent.yaml'])
     cpSync(path, join(folder, 'content', path), { recursive: true })
-  put('node/LICENSE', '')
-  put('node/bin/node', `#!/bin/sh\nOWN=its-own exec ${process.execPath} "$@"\n`)
+  writeFixture('node/LICENSE', '')
+  writeFixture('node/bin/node', `#!/bin/sh\nOWN=its-own exec ${process.execPath} "$@"\n`)
   chmodSync(join(folder, 'node/bin/node'), 0o755)
 })
 
 afterAll(() => rmSync(folder, { recursive: true }))
 
-present('release artifacts are byte-identical regardless of time zone and mtimes', () => {
-  const first = make('UTC')
+testWithPython('release artifacts are byte-identical regardless of time zone and mtimes', () => {
+  const first = buildArtifacts('UTC')
   const wheel = 'murmuration_cluster-1.2.3-py3-none-any.whl'
   expect([...first.keys()]).toEqual(
     expect.arrayContaining(['murmur-1.2.3-linux-x64.tar.gz', 'murmur_1.2.3_amd64.deb', wheel]),
   )
   // Rewrite a file to change its mtime, as a fresh checkout would.
-  put('content/package.json', '{ "type": "module" }')
-  expect(make('Asia/Tokyo')).toEqual(first)
+  writeFixture('content/package.json', '{ "type": "module" }')
+  expect(buildArtifacts('Asia/Tokyo')).toEqual(first)
 })
 
-present("the tarball's command uses the bundled Node, even through a symlink", () => {
+testWithPython("the tarball's command uses the bundled Node, even through a symlink", () => {
   const home = join(folder, 'home')
   mkdirSync(home)
-  execFileSync('tar', ['-xzf', join(made, 'murmur-1.2.3-linux-x64.tar.gz'), '-C', home])
+  execFileSync('tar', ['-xzf', join(outputDir, 'murmur-1.2.3-linux-x64.tar.gz'), '-C', home])
   const link = join(folder, 'murmur')
   symlinkSync(join(home, 'murmur-1.2.3-linux-x64/bin/murmur'), link)
   const { stdout } = spawnSync(link, ['lock', 'a b'], {
@@ -95,12 +103,12 @@ present("the tarball's command uses the bundled Node, even through a symlink", (
     encoding: 'utf8',
   })
   expect(stdout).toBe("[ 'lock', 'a b' ] its-own\n")
-  const native = join(home, 'murmur-1.2.3-linux-x64', LEVEL)
+  const native = join(home, 'murmur-1.2.3-linux-x64', LEVELDB_PREBUILDS)
   expect(readdirSync(native)).toEqual(['linux-x64'])
 })
 
-present('the .deb contains the unit, the command and agent.yaml as a conffile', () => {
-  const members = membersOf(readFileSync(join(made, 'murmur_1.2.3_amd64.deb')))
+testWithPython('the .deb contains the unit, the command and agent.yaml as a conffile', () => {
+  const members = parseArArchive(readFileSync(join(outputDir, 'murmur_1.2.3_amd64.deb')))
   expect([...members.keys()]).toEqual(['debian-binary', 'control.tar.gz', 'data.tar.gz'])
   const inside = (name: string): string =>
     gunzipSync(members.get(name) ?? Buffer.alloc(0)).toString('latin1')
@@ -113,8 +121,8 @@ present('the .deb contains the unit, the command and agent.yaml as a conffile', 
     expect(inside('data.tar.gz')).toContain(`\0./${path}\0`)
 })
 
-present('the Linux wheel uses the bundled Node and has no dependencies', () => {
-  const wheel = join(made, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl')
+testWithPython('the Linux wheel uses the bundled Node and has no dependencies', () => {
+  const wheel = join(outputDir, 'murmuration_cluster-1.2.3-py3-none-manylinux_2_28_x86_64.whl')
   const site = join(folder, 'site')
   execFileSync('python3', ['-m', 'zipfile', '--extract', wheel, site])
   // pip restores the executable bit, but zipfile does not.

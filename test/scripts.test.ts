@@ -12,7 +12,7 @@ import { differing, located } from '../scripts/install.mjs'
 import { complaint } from '../scripts/node-version.mjs'
 
 /** Copies the given project files into a new temporary directory. */
-function copyOf(...names: readonly string[]): string {
+function copyToTempDir(...names: readonly string[]): string {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-bare-'))
   for (const name of names) cpSync(name, join(folder, name), { recursive: true })
   return folder
@@ -32,7 +32,7 @@ describe('the Node version check', () => {
 })
 
 test('a build step reruns only if its input hash changed or an output is missing', () => {
-  const folder = copyOf('scripts', 'package.json')
+  const folder = copyToTempDir('scripts', 'package.json')
   const script = `
     import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
     import { once } from './scripts/build.mjs'
@@ -75,16 +75,16 @@ describe('the dependency installer', () => {
   })
 
   test('the build script loads without any installed packages', () => {
-    const folder = copyOf('scripts', 'package.json')
+    const folder = copyToTempDir('scripts', 'package.json')
     const args = ['--input-type=module', '--eval', "await import('./scripts/build.mjs')"]
     const { stderr } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
     rmSync(folder, { recursive: true })
     expect(stderr).toBe('')
   })
 
-  const volumes = spawnSync('unshare', ['-rm', 'true']).status === 0 ? test : test.skip
-  volumes('works if node_modules is a mounted volume', () => {
-    const folder = copyOf('scripts', '.npmrc')
+  const testWithMounts = spawnSync('unshare', ['-rm', 'true']).status === 0 ? test : test.skip
+  testWithMounts('works if node_modules is a mounted volume', () => {
+    const folder = copyToTempDir('scripts', '.npmrc')
     const own = { name: 'x', version: '1.0.0' }
     const lock = { ...own, lockfileVersion: 3, packages: { '': own } }
     writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...own, type: 'module' }))

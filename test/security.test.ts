@@ -6,15 +6,15 @@ test('every claim in test/security-claims.md names an existing test', () => {
   const table = readFileSync('test/security-claims.md', 'utf8')
   const rows = table.split('\n').filter((line) => /^\| (?!Claim)/.test(line))
   expect(rows.length).toBeGreaterThan(15)
-  const unheld = rows.filter((row) => {
+  const untestedClaims = rows.filter((row) => {
     const [, path = '', title = ''] = /^\| .+ \| `(test\/[^`]+)`: (.+) \|$/.exec(row) ?? []
     const text = existsSync(path) ? readFileSync(path, 'utf8') : ''
     // Match the `test(` call, so that the same words in a comment do not count.
-    return !new RegExp(`\\btest\\(\\s*'${escaped(title)}( \\(seed \\d+\\))?',`).test(text)
+    return !new RegExp(`\\btest\\(\\s*'${escapeRegExp(title)}( \\(seed \\d+\\))?',`).test(text)
   })
-  expect(unheld).toEqual([])
+  expect(untestedClaims).toEqual([])
 })
 
-function escaped(text: string): string {
+function escapeRegExp(text: string): string {
   return text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { present } from '../scripts/mdbook.mjs'
 import { buildManual } from '../scripts/site.mjs'
 import { assertDefined } from '../src/base/assert.js'
-import { brokenLinks } from './book/built.js'
+import { findBrokenLinks } from './book/broken-links.js'
 
 const MAX_MANUAL_WORDS = 55_000
 const MAX_CHANGELOG_BYTES = 10_000
@@ -32,7 +32,7 @@ withMdbook('every link of the built manual leads to a page, heading or file (nee
   try {
     buildManual(assertDefined(mdbook, 'mdBook'), site)
     // `npm run site` adds the book and the library reference, which take too long to build here.
-    expect(brokenLinks(site).sort()).toEqual([
+    expect(findBrokenLinks(site).sort()).toEqual([
       'companions.html: api/index.html',
       'companions.html: book/index.html',
       'index.html: book/index.html',

@@ -12,7 +12,7 @@ export interface Source {
  * Reads every TypeScript file under the given folders, in a stable order. Missing folders are
  * skipped.
  */
-export function sourcesUnder(...folders: readonly string[]): Source[] {
+export function readSources(...folders: readonly string[]): Source[] {
   return folders
     .filter((folder) => existsSync(folder))
     .flatMap((folder) =>

@@ -4,7 +4,7 @@ import type { StopSignal, WorkerClock } from '../src/base/timers.js'
 
 interface Timer {
   readonly at: number
-  readonly act: () => void
+  readonly callback: () => void
 }
 
 export class VirtualTime {
@@ -15,8 +15,8 @@ export class VirtualTime {
    * Schedules a callback.
    * @returns a function that cancels it
    */
-  after(span: number, act: () => void): () => void {
-    const timer = { at: this.now + Math.max(0, span), act }
+  after(delayMs: number, callback: () => void): () => void {
+    const timer = { at: this.now + Math.max(0, delayMs), callback }
     this.timers.add(timer)
     return () => this.timers.delete(timer)
   }
@@ -28,9 +28,9 @@ export class VirtualTime {
   clock(late = 0): WorkerClock {
     return {
       now: () => this.now,
-      sleep: (span: number, stop?: StopSignal) =>
+      sleep: (delayMs: number, stop?: StopSignal) =>
         new Promise<void>((resolve) => {
-          this.after(span + late, resolve)
+          this.after(delayMs + late, resolve)
           stop?.onStop(resolve)
         }),
     }
@@ -40,16 +40,16 @@ export class VirtualTime {
    * Runs timers until the condition holds or no timer is due by `end`.
    * @returns whether the condition was met
    */
-  async until(isOver: () => boolean, end: number): Promise<boolean> {
+  async until(isDone: () => boolean, end: number): Promise<boolean> {
     for (;;) {
       await turn()
-      if (isOver()) return true
+      if (isDone()) return true
       let next: Timer | undefined
       for (const timer of this.timers) if (next === undefined || timer.at < next.at) next = timer
       if (next === undefined || next.at > end) return false
       this.timers.delete(next)
       this.now = next.at
-      next.act()
+      next.callback()
     }
   }
 }

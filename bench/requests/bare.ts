@@ -6,28 +6,28 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { freeBasePort } from '../../test/cli/live-cluster.js'
 import { until } from '../../test/until.js'
-import { Members } from './members.js'
+import { BaselineCluster } from './members.js'
 
-const REPLICA = new URL('../../bench/requests/bare-replica.ts', import.meta.url).pathname
-const PLACES = [0, 1, 2]
+const REPLICA_SCRIPT = new URL('../../bench/requests/bare-replica.ts', import.meta.url).pathname
+const REPLICA_INDEXES = [0, 1, 2]
 
-export class BareReplicas extends Members {
+export class BareReplicas extends BaselineCluster {
   /** Resolves when all replicas respond. */
   async start(): Promise<void> {
     const port = await freeBasePort()
-    const own = (place: number): string => String(port + place)
-    const http = (place: number): string => String(port + PLACES.length + place)
-    for (const place of PLACES) {
-      const others = PLACES.filter((other) => other !== place).map(own)
-      const words = [join(this.folder, String(place)), own(place), http(place), ...others]
+    const peerPort = (index: number): string => String(port + index)
+    const http = (index: number): string => String(port + REPLICA_INDEXES.length + index)
+    for (const index of REPLICA_INDEXES) {
+      const others = REPLICA_INDEXES.filter((other) => other !== index).map(peerPort)
+      const args = [join(this.folder, String(index)), peerPort(index), http(index), ...others]
       this.processes.push(
-        spawn(process.execPath, ['--import', 'tsx', REPLICA, ...words], { stdio: 'inherit' }),
+        spawn(process.execPath, ['--import', 'tsx', REPLICA_SCRIPT, ...args], { stdio: 'inherit' }),
       )
     }
-    this.urls = PLACES.map((place) => `http://127.0.0.1:${http(place)}/`)
+    this.urls = REPLICA_INDEXES.map((index) => `http://127.0.0.1:${http(index)}/`)
     await until(async () => {
-      const answers = await Promise.all(this.urls.map((url) => fetch(url).catch(() => undefined)))
-      return answers.every((answer) => answer?.ok)
+      const responses = await Promise.all(this.urls.map((url) => fetch(url).catch(() => undefined)))
+      return responses.every((response) => response?.ok)
     }, 'three bare replicas')
   }
 }

@@ -6,59 +6,78 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { builtClient, Etcd } from './etcd.js'
+import { buildGoClient, Etcd } from './etcd.js'
 import { quantile, type Figure } from './figure.js'
-import { take, type Counts, type Taken, type Times } from './taking.js'
-import { Voters } from './voters.js'
+import {
+  measureLocks,
+  type LockCounts,
+  type LockMeasurement,
+  type LockLatencies,
+} from './taking.js'
+import { VoterCluster } from './voters.js'
 
-const COUNTS: Counts = { before: 500, alone: 500, together: 1000 }
+const COUNTS: LockCounts = { before: 500, alone: 500, together: 1000 }
 
 /** @param rounds the number of fresh clusters per system */
-export async function besideEtcd(rounds: number): Promise<Figure[]> {
+export async function benchLocksAgainstEtcd(rounds: number): Promise<Figure[]> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-etcd-'))
   try {
-    const client = builtClient(folder)
-    const [ours, theirs]: [Taken[], Taken[]] = [[], []]
+    const client = buildGoClient(folder)
+    const [ours, theirs]: [LockMeasurement[], LockMeasurement[]] = [[], []]
     for (let round = 1; round <= rounds; round++) {
-      theirs.push(await ofEtcd(join(folder, `round-${round}`), client))
-      ours.push(await ofVoters())
+      theirs.push(await measureEtcdLocks(join(folder, `round-${round}`), client))
+      ours.push(await measureAgentLocks())
     }
-    return figuresOf(ours, theirs)
+    return buildFigures(ours, theirs)
   } finally {
     rmSync(folder, { recursive: true })
   }
 }
 
-/** @param rest awaited between the warm-up and the measurement */
-export async function ofEtcd(
+/** @param idlePeriod awaited between the warm-up and the measurement */
+export async function measureEtcdLocks(
   folder: string,
   client: string,
   counts = COUNTS,
-  rest?: Promise<unknown>,
-): Promise<Taken> {
+  idlePeriod?: Promise<unknown>,
+): Promise<LockMeasurement> {
   const etcd = new Etcd(folder)
   try {
     await etcd.start()
-    return await etcd.take(client, counts, rest)
+    return await etcd.measureLocks(client, counts, idlePeriod)
   } finally {
     await etcd.close()
   }
 }
 
-/** @param rest called and awaited between the warm-up and the measurement */
-export async function ofVoters(counts = COUNTS, rest?: () => Promise<unknown>): Promise<Taken> {
-  const voters = new Voters()
+/** @param idlePeriod called and awaited between the warm-up and the measurement */
+export async function measureAgentLocks(
+  counts = COUNTS,
+  idlePeriod?: () => Promise<unknown>,
+): Promise<LockMeasurement> {
+  const voters = new VoterCluster()
   try {
     await voters.start()
-    return await take(await voters.join('program'), counts, () => voters.spent, rest)
+    return await measureLocks(
+      await voters.addClientAgent('program'),
+      counts,
+      () => voters.cpuMillis,
+      idlePeriod,
+    )
   } finally {
     await voters.close()
   }
 }
 
-function figuresOf(ours: readonly Taken[], theirs: readonly Taken[]): Figure[] {
+function buildFigures(
+  ours: readonly LockMeasurement[],
+  theirs: readonly LockMeasurement[],
+): Figure[] {
   const side = `${COUNTS.together} side by side`
-  const lines: readonly [string, (taken: Taken) => Times[keyof Times]][] = [
+  const lines: readonly [
+    string,
+    (measurement: LockMeasurement) => LockLatencies[keyof LockLatencies],
+  ][] = [
     [
       'a lock and its release',
       ({ alone }) => alone.lock.map((time, i) => time + (alone.release[i] ?? 0)),
@@ -68,19 +87,20 @@ function figuresOf(ours: readonly Taken[], theirs: readonly Taken[]): Figure[] {
     [`${side}, from the first asked for`, ({ together }) => together.lock],
     [`the release of ${side}`, ({ together }) => together.release],
   ]
-  const spent = ({ spent }: Taken): number => spent
+  const spent = ({ spent }: LockMeasurement): number => spent
   const work = {
     what: 'a lock and its release, processor time of the voters',
     ...{ unit: 'ms', ours: ours.map(spent), bar: { etcd: theirs.map(spent), none: true } },
   }
-  const times = lines.flatMap(([what, timesOf]) =>
+  const times = lines.flatMap(([what, selectTimes]) =>
     (
       [
         ['median', 0.5],
         ['p99', 0.99],
       ] as const
-    ).map(([name, share]) => {
-      const figure = (taken: Taken): number => quantile(timesOf(taken), share)
+    ).map(([name, fraction]) => {
+      const figure = (measurement: LockMeasurement): number =>
+        quantile(selectTimes(measurement), fraction)
       const bar = { etcd: theirs.map(figure) }
       return { what: `${what}, ${name}`, unit: 'ms', ours: ours.map(figure), bar }
     }),

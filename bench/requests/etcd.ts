@@ -6,20 +6,20 @@ import { promisify } from 'node:util'
 import * as v from 'valibot'
 import { freeBasePort } from '../../test/cli/live-cluster.js'
 import { until } from '../../test/until.js'
-import { Members } from './members.js'
-import type { Counts, Taken } from './taking.js'
+import { BaselineCluster } from './members.js'
+import type { LockCounts, LockMeasurement } from './taking.js'
 
 const run = promisify(execFile)
 
 const MEMBERS = [1, 2, 3]
 
 const Times = v.object({ lock: v.array(v.number()), release: v.array(v.number()) })
-const Printed = v.object({ alone: Times, together: Times, spent: v.number() })
+const ClientOutput = v.object({ alone: Times, together: Times, spent: v.number() })
 
 const Status = v.object({ header: v.object({ member_id: v.string() }), leader: v.string() })
 
 /** Returns installation advice if etcd or Go is missing, otherwise undefined. */
-export async function etcdLacks(): Promise<string | undefined> {
+export async function checkEtcdPrerequisites(): Promise<string | undefined> {
   for (const command of ['etcd', 'go'])
     if ((await run('sh', ['-c', `command -v ${command}`]).catch(() => undefined)) === undefined)
       return 'The comparison with etcd needs its server and Go: apt-get install etcd-server golang-go.'
@@ -27,14 +27,14 @@ export async function etcdLacks(): Promise<string | undefined> {
 }
 
 /** @returns the path of the executable */
-export function builtClient(folder: string): string {
+export function buildGoClient(folder: string): string {
   const file = join(folder, 'client')
   const cwd = new URL('../../bench/requests/client', import.meta.url).pathname
   execFileSync('go', ['build', '-o', file, '.'], { cwd, stdio: ['ignore', 'ignore', 'inherit'] })
   return file
 }
 
-export class Etcd extends Members {
+export class Etcd extends BaselineCluster {
   /** Resolves when all members accept writes. */
   async start(): Promise<void> {
     const port = await freeBasePort()
@@ -50,8 +50,8 @@ export class Etcd extends Members {
         ...{ 'initial-cluster': cluster, 'initial-cluster-state': 'new' },
       }
       const log = openSync(join(this.folder, `m${i}.log`), 'w')
-      const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
-      this.processes.push(spawn('etcd', words, { stdio: ['ignore', log, log] }))
+      const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
+      this.processes.push(spawn('etcd', args, { stdio: ['ignore', log, log] }))
     }
     const areHealthy = async (): Promise<boolean> =>
       (await Promise.all(this.urls.map(isHealthy))).every(Boolean)
@@ -60,15 +60,24 @@ export class Etcd extends Members {
 
   /**
    * @param client the path of the Go client
-   * @param rest awaited between the warm-up and the measurement
+   * @param idlePeriod awaited between the warm-up and the measurement
    */
-  async take(client: string, counts: Counts, rest?: Promise<unknown>): Promise<Taken> {
+  async measureLocks(
+    client: string,
+    counts: LockCounts,
+    idlePeriod?: Promise<unknown>,
+  ): Promise<LockMeasurement> {
     const numbers = Object.entries(counts).flatMap(([name, count]) => [`-${name}`, String(count)])
-    const whom = ['-endpoints', this.urls.join(), '-pids', this.pids.join()]
-    const running = run(client, ['locks', ...whom, ...numbers, ...(rest ? ['-rest'] : [])])
-    void rest?.then(() => running.child.stdin?.end())
+    const targetFlags = ['-endpoints', this.urls.join(), '-pids', this.pids.join()]
+    const running = run(client, [
+      'locks',
+      ...targetFlags,
+      ...numbers,
+      ...(idlePeriod ? ['-rest'] : []),
+    ])
+    void idlePeriod?.then(() => running.child.stdin?.end())
     const { stdout } = await running
-    return v.parse(Printed, JSON.parse(stdout))
+    return v.parse(ClientOutput, JSON.parse(stdout))
   }
 
   /**
@@ -77,8 +86,8 @@ export class Etcd extends Members {
    */
   async write(member: number, value: string): Promise<boolean> {
     const body = JSON.stringify({ key: btoa('key'), value: btoa(value) })
-    const answer = await this.ask(member, 'kv/put', body).catch(() => undefined)
-    return answer?.ok ?? false
+    const response = await this.post(member, 'kv/put', body).catch(() => undefined)
+    return response?.ok ?? false
   }
 
   /**
@@ -88,8 +97,8 @@ export class Etcd extends Members {
   async kill(): Promise<number> {
     const all = await Promise.all(
       MEMBERS.map(async (_, member) => {
-        const answer = await this.ask(member, 'maintenance/status', '{}')
-        return v.parse(Status, await answer.json())
+        const response = await this.post(member, 'maintenance/status', '{}')
+        return v.parse(Status, await response.json())
       }),
     )
     const leader = all.findIndex((each) => each.header.member_id === each.leader)
@@ -97,7 +106,7 @@ export class Etcd extends Members {
     return (leader + 1) % MEMBERS.length
   }
 
-  private ask(member: number, what: string, body: string): Promise<Response> {
+  private post(member: number, what: string, body: string): Promise<Response> {
     const signal = AbortSignal.timeout(15_000)
     return fetch(`${this.urls[member] ?? ''}/v3/${what}`, { method: 'POST', body, signal })
   }
@@ -105,6 +114,6 @@ export class Etcd extends Members {
 
 /** etcd's health check succeeds only if the member can reach a quorum. */
 async function isHealthy(url: string): Promise<boolean> {
-  const answer = await fetch(`${url}/health`).catch(() => undefined)
-  return answer?.ok ?? false
+  const response = await fetch(`${url}/health`).catch(() => undefined)
+  return response?.ok ?? false
 }

@@ -26,14 +26,14 @@ export const Figure = v.object({
 })
 export type Figure = v.InferInput<typeof Figure>
 
-export function holds({ ours, bar }: Figure): boolean {
+export function meetsFigureTarget({ ours, bar }: Figure): boolean {
   const { etcd = [], times = 1, share, most = times * median(etcd) } = bar
   if (share !== undefined) return median(ours) >= share * median(etcd)
   return median(ours) <= most
 }
 
 /** Nearest-rank quantile. */
-export function quantile(values: readonly number[], share: number): number {
+export function quantile(values: readonly number[], fraction: number): number {
   const sorted = [...values].sort((a, b) => a - b)
-  return sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN
+  return sorted[Math.ceil(fraction * sorted.length) - 1] ?? Number.NaN
 }

@@ -5,34 +5,34 @@ import { createInterface } from 'node:readline'
 import { deferred } from '../../src/agent/system/deferred.js'
 import type { Agent } from '../../src/index.js'
 import type { Figure } from './figure.js'
-import { Voters } from './voters.js'
+import { VoterCluster } from './voters.js'
 
 /** Repetitions of each kind of exit. */
 const ROUNDS = 3
 /** The agent that the holding client connects to. */
-const AT = 'n3'
+const HOLDER_AGENT = 'n3'
 /** The child of `murmur lock`. Prints its PID at startup, and the time when it receives SIGTERM. */
-const WORK =
+const CHILD_SCRIPT =
   "process.on('SIGTERM', () => { console.log(Date.now()); process.exit() }); " +
   'setInterval(() => {}, 1000); console.log(process.pid)'
 
-export async function handOvers(): Promise<Figure[]> {
-  const voters = new Voters()
+export async function benchLockHandover(): Promise<Figure[]> {
+  const voters = new VoterCluster()
   try {
     await voters.start()
-    const next = await voters.join('next')
-    const bench = new HandOvers(voters, next)
-    const line = async (what: string, most: number, work: () => Promise<number>) => {
+    const next = await voters.addClientAgent('next')
+    const bench = new HandoverBench(voters, next)
+    const line = async (what: string, maxMillis: number, work: () => Promise<number>) => {
       const ours: number[] = []
       for (let round = 0; round < ROUNDS; round++) ours.push(await work())
-      return { what: `the next owner after ${what}`, unit: 'ms', ours, bar: { most } }
+      return { what: `the next owner after ${what}`, unit: 'ms', ours, bar: { most: maxMillis } }
     }
     return [
-      await line('the child of `murmur lock` ended', 100, () => bench.childEnds()),
-      await line('a client died, with its child', 2100, () => bench.clientDies()),
-      await line('an agent had SIGTERM', 100, () => bench.agentStops()),
-      await line('a host died (ttl 10 s)', 11_000, () => bench.hostDies()),
-      await line('an agent was drained', 100, () => bench.agentDrains()),
+      await line('the child of `murmur lock` ended', 100, () => bench.measureChildExit()),
+      await line('a client died, with its child', 2100, () => bench.measureClientCrash()),
+      await line('an agent had SIGTERM', 100, () => bench.measureAgentStop()),
+      await line('a host died (ttl 10 s)', 11_000, () => bench.measureHostCrash()),
+      await line('an agent was drained', 100, () => bench.measureAgentDrain()),
     ]
   } finally {
     await voters.close()
@@ -45,28 +45,28 @@ interface Client {
   /** PID of the command's child process. */
   readonly pid: number
   /** Reads the child's next output line as a number. */
-  readonly said: () => Promise<number>
+  readonly readLine: () => Promise<number>
 }
 
-class HandOvers {
-  private readonly voters: Voters
-  private readonly next: Agent
+class HandoverBench {
+  private readonly voters: VoterCluster
+  private readonly waiter: Agent
   private count = 0
 
-  constructor(voters: Voters, next: Agent) {
+  constructor(voters: VoterCluster, next: Agent) {
     this.voters = voters
-    this.next = next
+    this.waiter = next
   }
 
-  childEnds(): Promise<number> {
-    return this.afterClient(({ pid }) => {
+  measureChildExit(): Promise<number> {
+    return this.measureWithClient(({ pid }) => {
       process.kill(pid, 'SIGKILL')
       return Date.now()
     })
   }
 
-  clientDies(): Promise<number> {
-    return this.afterClient(({ command, pid }) => {
+  measureClientCrash(): Promise<number> {
+    return this.measureWithClient(({ command, pid }) => {
       command.kill('SIGKILL')
       process.kill(pid, 'SIGKILL')
       return Date.now()
@@ -74,82 +74,94 @@ class HandOvers {
   }
 
   /** Measured from the moment the holder's abort signal fires. */
-  async agentDrains(): Promise<number> {
-    const name = this.name()
-    const agent = await this.voters.join('drained')
+  async measureAgentDrain(): Promise<number> {
+    const name = this.nextLockName()
+    const agent = await this.voters.addClientAgent('drained')
     const lock = await agent.lock(name)
     const aborted = once(lock.signal, 'abort').then(() => Date.now())
     let stopped: Promise<void> | undefined
-    const took = await this.afterwards(name, async () => {
+    const elapsed = await this.measureHandover(name, async () => {
       stopped = agent.stop('drain')
       const ended = await aborted
       void lock.release()
       return ended
     })
     await stopped
-    return took
+    return elapsed
   }
 
   /** Measured from the moment the client's child receives SIGTERM. */
-  async agentStops(): Promise<number> {
+  async measureAgentStop(): Promise<number> {
     let ended: Promise<void> | undefined
-    const took = await this.afterClient(({ said }) => {
-      ended = this.voters.end(AT, 'SIGTERM')
-      return said()
+    const elapsed = await this.measureWithClient(({ readLine }) => {
+      ended = this.voters.stopVoter(HOLDER_AGENT, 'SIGTERM')
+      return readLine()
     })
     await ended
-    await this.voters.run(AT)
-    return took
+    await this.voters.startVoter(HOLDER_AGENT)
+    return elapsed
   }
 
   /** Kills the client, its child and its agent, which is one of the three lock voters. */
-  async hostDies(): Promise<number> {
-    const took = await this.afterClient(({ command, pid }) => {
+  async measureHostCrash(): Promise<number> {
+    const elapsed = await this.measureWithClient(({ command, pid }) => {
       command.kill('SIGKILL')
       process.kill(pid, 'SIGKILL')
-      void this.voters.end(AT, 'SIGKILL')
+      void this.voters.stopVoter(HOLDER_AGENT, 'SIGKILL')
       return Date.now()
     })
-    await this.voters.run(AT)
-    return took
+    await this.voters.startVoter(HOLDER_AGENT)
+    return elapsed
   }
 
-  private async afterClient(end: (client: Client) => Promise<number> | number): Promise<number> {
-    const name = this.name()
-    const client = await this.client(name)
-    return this.afterwards(name, () => end(client))
+  private async measureWithClient(
+    end: (client: Client) => Promise<number> | number,
+  ): Promise<number> {
+    const name = this.nextLockName()
+    const client = await this.startClient(name)
+    return this.measureHandover(name, () => end(client))
   }
 
   /**
    * @param end stops the holder and returns the time at which it stopped
    * @returns the milliseconds from that time until the waiter has the lock
    */
-  private async afterwards(name: string, end: () => Promise<number> | number): Promise<number> {
+  private async measureHandover(
+    name: string,
+    end: () => Promise<number> | number,
+  ): Promise<number> {
     const waits = deferred<undefined>()
-    const granted = this.next.lock(name, { onWaiting: () => waits.resolve(undefined) })
+    const granted = this.waiter.lock(name, { onWaiting: () => waits.resolve(undefined) })
     granted.catch(() => undefined)
     await waits.promise
     const ended = await end()
     const lock = await granted
-    const took = Date.now() - ended
+    const elapsed = Date.now() - ended
     await lock.release()
-    return took
+    return elapsed
   }
 
-  private async client(name: string): Promise<Client> {
-    const work = [process.execPath, '-e', WORK]
-    const command = this.voters.murmur('lock', name, '--api', this.voters.api(AT), '--', ...work)
+  private async startClient(name: string): Promise<Client> {
+    const work = [process.execPath, '-e', CHILD_SCRIPT]
+    const command = this.voters.spawnCli(
+      'lock',
+      name,
+      '--api',
+      this.voters.apiAddress(HOLDER_AGENT),
+      '--',
+      ...work,
+    )
     if (command.stdout === null) throw new Error('the command has no stdout pipe')
     const lines = createInterface({ input: command.stdout })[Symbol.asyncIterator]()
-    const said = async (): Promise<number> => {
+    const readLine = async (): Promise<number> => {
       const line = await lines.next()
       if (line.done === true) throw new Error(`murmur lock ${name} ended`)
       return Number(line.value)
     }
-    return { command, pid: await said(), said }
+    return { command, pid: await readLine(), readLine }
   }
 
-  private name(): string {
+  private nextLockName(): string {
     return `lock-${++this.count}`
   }
 }

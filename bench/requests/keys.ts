@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { assertDefined } from '../../src/base/assert.js'
 import { Etcd } from './etcd.js'
 import { quantile, type Figure } from './figure.js'
-import { Voters } from './voters.js'
+import { VoterCluster } from './voters.js'
 
 /** A three-node cluster under test. */
 interface Store {
@@ -23,7 +23,7 @@ interface Store {
   kill(): Promise<number>
 }
 
-interface Seen {
+interface WriteLatencies {
   readonly times: readonly number[]
   /** Latencies of writes that rotate through the nodes. */
   readonly inTurn: readonly number[]
@@ -33,23 +33,28 @@ interface Seen {
 
 const WRITES = 300
 /** After the kill, a new write starts at this interval without waiting for earlier ones. */
-const PACE = 20
+const FAILOVER_WRITE_INTERVAL_MS = 20
 
 /** @param rounds the number of fresh clusters per system */
-export async function keysBesideEtcd(rounds: number): Promise<Figure[]> {
+export async function benchKeysAgainstEtcd(rounds: number): Promise<Figure[]> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-store-'))
-  const [ours, theirs]: [Seen[], Seen[]] = [[], []]
+  const [ours, theirs]: [WriteLatencies[], WriteLatencies[]] = [[], []]
   try {
     for (let round = 1; round <= rounds; round++) {
-      theirs.push(await ofEtcd(join(folder, `round-${round}`)))
-      ours.push(await ofAgents())
+      theirs.push(await measureEtcd(join(folder, `round-${round}`)))
+      ours.push(await measureAgents())
     }
   } finally {
     rmSync(folder, { recursive: true })
   }
-  const timesOf = (share: number) => (seen: Seen) => quantile(seen.times, share)
-  const figure = (what: string, of: (seen: Seen) => number, most: object): Figure => {
-    const bar = { etcd: theirs.map(of), ...most }
+  const timesOf = (fraction: number) => (latencies: WriteLatencies) =>
+    quantile(latencies.times, fraction)
+  const figure = (
+    what: string,
+    of: (latencies: WriteLatencies) => number,
+    target: object,
+  ): Figure => {
+    const bar = { etcd: theirs.map(of), ...target }
     return { what, unit: 'ms', ours: ours.map(of), bar }
   }
   return [
@@ -62,30 +67,30 @@ export async function keysBesideEtcd(rounds: number): Promise<Figure[]> {
   ]
 }
 
-async function ofEtcd(folder: string): Promise<Seen> {
+async function measureEtcd(folder: string): Promise<WriteLatencies> {
   const etcd = new Etcd(folder)
   try {
     await etcd.start()
-    return await see(etcd)
+    return await measureStore(etcd)
   } finally {
     await etcd.close()
   }
 }
 
-async function ofAgents(): Promise<Seen> {
-  const voters = new Voters()
+async function measureAgents(): Promise<WriteLatencies> {
+  const voters = new VoterCluster()
   try {
     await voters.start()
-    return await see(voters)
+    return await measureStore(voters)
   } finally {
     await voters.close()
   }
 }
 
-async function see(store: Store): Promise<Seen> {
+async function measureStore(store: Store): Promise<WriteLatencies> {
   for (const member of [2, 1, 0]) while (!(await store.write(member, 'x'))) await sleep(100)
-  const times = await written(store, () => 0)
-  const inTurn = await written(store, (i) => i % 3)
+  const times = await timeWrites(store, () => 0)
+  const inTurn = await timeWrites(store, (i) => i % 3)
   const other = await store.kill()
   const killed = performance.now()
   let gap: number | undefined
@@ -96,14 +101,14 @@ async function see(store: Store): Promise<Seen> {
         if (isWritten) gap ??= performance.now() - killed
       }),
     )
-    await sleep(PACE)
+    await sleep(FAILOVER_WRITE_INTERVAL_MS)
   }
   await Promise.all(writes)
   return { times, inTurn, gap: assertDefined(gap, 'a write') }
 }
 
 /** @param member selects the node for the nth write */
-async function written(store: Store, member: (place: number) => number): Promise<number[]> {
+async function timeWrites(store: Store, member: (index: number) => number): Promise<number[]> {
   const times: number[] = []
   for (let i = 0; i < WRITES; i++) {
     const began = performance.now()

@@ -14,9 +14,9 @@ import { assertDefined } from '../../src/base/assert.js'
 import { freeBasePort } from '../../test/cli/live-cluster.js'
 import { until } from '../../test/until.js'
 import { BareReplicas } from './bare.js'
-import { builtClient, Etcd } from './etcd.js'
+import { buildGoClient, Etcd } from './etcd.js'
 import type { Figure } from './figure.js'
-import { Voters, VOTERS } from './voters.js'
+import { VoterCluster, VOTERS } from './voters.js'
 
 const run = promisify(execFile)
 
@@ -39,7 +39,7 @@ interface Servers {
 }
 
 /** One workload, run against both Murmuration and a baseline. */
-interface Duel {
+interface Comparison {
   readonly what: string
   readonly question: 'read' | 'write' | 'get'
   readonly clients: number
@@ -54,13 +54,13 @@ interface Duel {
 
 const ROWS = 1000
 /** Numbers of concurrent clients. */
-const CROWDS = [1, 16, 128]
+const CLIENT_COUNTS = [1, 16, 128]
 
 /** A single client is slower, so it sends fewer requests. */
-const ALONE = ['-before', '300', '-count', '500']
-const TOGETHER = ['-before', '3000', '-count', '5000']
+const SINGLE_CLIENT_FLAGS = ['-before', '300', '-count', '500']
+const MULTI_CLIENT_FLAGS = ['-before', '3000', '-count', '5000']
 
-const BARE = `
+const BARE_SERVER_SCRIPT = `
 const body = process.argv[1]
 const head = { 'content-type': 'application/json', 'content-length': body.length }
 require('node:http').createServer((_, response) => response.writeHead(200, head).end(body))
@@ -70,25 +70,27 @@ require('node:http').createServer((_, response) => response.writeHead(200, head)
  * Measures `/readyz`, which involves no other node.
  * @param rounds runs per server, alternating
  */
-export async function emptyRequests(rounds: number): Promise<Figure[]> {
+export async function benchEmptyRequests(rounds: number): Promise<Figure[]> {
   return withClient(async (client) => {
-    const voters = new Voters(['--kv'])
+    const voters = new VoterCluster(['--kv'])
     const port = await freeBasePort()
     const url = `http://127.0.0.1:${port}/readyz`
     try {
       await voters.start()
-      const ours = `http://${voters.api('n1')}/readyz`
+      const ours = `http://${voters.apiAddress('n1')}/readyz`
       const body = await (await fetch(ours)).text()
-      const bare = spawn(process.execPath, ['-e', BARE, body, String(port)], { stdio: 'inherit' })
+      const bare = spawn(process.execPath, ['-e', BARE_SERVER_SCRIPT, body, String(port)], {
+        stdio: 'inherit',
+      })
       try {
         await until(() => fetch(url).then(({ ok }) => ok, () => false), 'a bare server') // prettier-ignore
         const pids = [assertDefined(bare.pid, 'the bare server')]
-        const duel: Duel = {
+        const comparison: Comparison = {
           ...{ what: '`/readyz` beside a bare Node server', question: 'get', clients: 16, rows: 1 },
           ...{ ours: { kind: 'http', urls: [ours], pids: [voters.pid('n1')] }, share: 0.6 },
           theirs: { kind: 'http', urls: [url], pids },
         }
-        return await fought(client, [duel], rounds)
+        return await runComparisons(client, [comparison], rounds)
       } finally {
         bare.kill()
       }
@@ -99,9 +101,9 @@ export async function emptyRequests(rounds: number): Promise<Figure[]> {
 }
 
 /** Measures QUORUM reads and writes of rows, and updates of a value register. */
-export async function rowsBesideEtcd(rounds: number): Promise<Figure[]> {
+export async function benchRowsAgainstEtcd(rounds: number): Promise<Figure[]> {
   return withClient(async (client, folder) => {
-    const voters = new Voters(['--kv'])
+    const voters = new VoterCluster(['--kv'])
     const etcd = new Etcd(join(folder, 'etcd'))
     const bare = new BareReplicas(join(folder, 'bare'))
     try {
@@ -109,31 +111,31 @@ export async function rowsBesideEtcd(rounds: number): Promise<Figure[]> {
       const pids = VOTERS.map((name) => voters.pid(name))
       const at = (path: string): Servers => ({
         ...{ kind: 'http', pids },
-        urls: VOTERS.map((name) => `http://${voters.api(name)}${path}`),
+        urls: VOTERS.map((name) => `http://${voters.apiAddress(name)}${path}`),
       })
       const ours = at('/v1/kv/bench/')
       const theirs = { kind: 'etcd', urls: etcd.urls, pids: etcd.pids } as const
-      await founded(voters)
+      await createBenchKeyspace(voters)
       const plain: Servers = { kind: 'http', urls: bare.urls, pids: bare.pids }
-      await filled([ours, theirs, plain])
-      const duels: Duel[] = (['read', 'write'] as const).flatMap((question) =>
-        CROWDS.map((clients) => ({
+      await preloadRows([ours, theirs, plain])
+      const comparisons: Comparison[] = (['read', 'write'] as const).flatMap((question) =>
+        CLIENT_COUNTS.map((clients) => ({
           what: `a ${question} at QUORUM, ${clients === 1 ? 'one client' : `${clients} clients`}`,
           ...{ question, clients, ours, theirs, rows: ROWS },
           ...(clients > 1 && { share: 0.5, times: 2 }),
         })),
       )
       for (const question of ['read', 'write'] as const)
-        duels.push({
+        comparisons.push({
           what: `a ${question} at QUORUM beside bare Node programs, 128 clients`,
           ...{ question, clients: 128, ours, theirs: plain, rows: ROWS },
         })
-      const consul = VOTERS.map((name) => `http://${voters.consul(name)}/v1/kv/`)
-      duels.push({
+      const consul = VOTERS.map((name) => `http://${voters.consulAddress(name)}/v1/kv/`)
+      comparisons.push({
         ...{ what: 'a text is changed, one client', question: 'write', clients: 1, rows: 1 },
         ...{ ours: { ...ours, urls: consul }, theirs: { ...theirs, kind: 'gateway' }, times: 2 },
       })
-      return await fought(client, duels, rounds)
+      return await runComparisons(client, comparisons, rounds)
     } finally {
       await Promise.all([etcd.close(), voters.close(), bare.close()])
     }
@@ -143,15 +145,15 @@ export async function rowsBesideEtcd(rounds: number): Promise<Figure[]> {
 async function withClient<T>(work: (client: string, folder: string) => Promise<T>): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-requests-'))
   try {
-    return await work(builtClient(folder), folder)
+    return await work(buildGoClient(folder), folder)
   } finally {
     rmSync(folder, { recursive: true })
   }
 }
 
 /** Creates the keyspace `bench`, and waits until all agents have it. */
-export async function founded(voters: Voters): Promise<void> {
-  const api = `http://${voters.api('n1')}`
+export async function createBenchKeyspace(voters: VoterCluster): Promise<void> {
+  const api = `http://${voters.apiAddress('n1')}`
   const body = { kind: 'create', keyspace: 'bench', replication: { dc1: 3 } } as const
   const create = (): Promise<boolean> =>
     callAgent(api, 'POST /v1/changes', { body }).then(
@@ -159,61 +161,78 @@ export async function founded(voters: Voters): Promise<void> {
       () => false,
     )
   await until(create, 'a ring that takes a keyspace')
-  const isThere = async (name: (typeof VOTERS)[number]): Promise<boolean> => {
-    const url = `http://${voters.api(name)}/v1/kv/bench/none`
+  const hasKeyspace = async (name: (typeof VOTERS)[number]): Promise<boolean> => {
+    const url = `http://${voters.apiAddress(name)}/v1/kv/bench/none`
     return (await fetch(url)).ok
   }
   await until(
-    async () => (await Promise.all(VOTERS.map(isThere))).every(Boolean),
+    async () => (await Promise.all(VOTERS.map(hasKeyspace))).every(Boolean),
     'a keyspace of all agents',
   )
 }
 
 /** Writes each row once, under the keys that the Go client uses. */
-async function filled(servers: readonly Servers[]): Promise<void> {
+async function preloadRows(servers: readonly Servers[]): Promise<void> {
   const value = 'v'.repeat(100)
   for (let row = 0; row < ROWS; row++)
     await Promise.all(
       servers.map(async ({ kind, urls: [url = ''] }) => {
         const name = `row${row}`
         const put = { key: btoa(name), value: btoa(value) }
-        const answer = await (kind === 'http'
+        const response = await (kind === 'http'
           ? fetch(url + name, { method: 'PUT', body: value })
           : fetch(`${url}/v3/kv/put`, { method: 'POST', body: JSON.stringify(put) }))
-        if (!answer.ok) throw new Error(`${url}: ${await answer.text()}`)
+        if (!response.ok) throw new Error(`${url}: ${await response.text()}`)
       }),
     )
 }
 
-async function fought(client: string, duels: readonly Duel[], rounds: number): Promise<Figure[]> {
+async function runComparisons(
+  client: string,
+  comparisons: readonly Comparison[],
+  rounds: number,
+): Promise<Figure[]> {
   const figures: Figure[] = []
-  for (const duel of duels) {
+  for (const comparison of comparisons) {
     const [ours, theirs]: [Load[], Load[]] = [[], []]
     for (let round = 0; round < rounds; round++) {
-      theirs.push(await load(client, duel, duel.theirs))
-      ours.push(await load(client, duel, duel.ours))
+      theirs.push(await runLoad(client, comparison, comparison.theirs))
+      ours.push(await runLoad(client, comparison, comparison.ours))
     }
-    figures.push(...figuresOf(duel, ours, theirs))
+    figures.push(...buildFigures(comparison, ours, theirs))
   }
   return figures
 }
 
-async function load(client: string, duel: Duel, servers: Servers): Promise<Load> {
-  const { question, clients, rows } = duel
+async function runLoad(client: string, comparison: Comparison, servers: Servers): Promise<Load> {
+  const { question, clients, rows } = comparison
   const { kind, urls, pids } = servers
-  const how = ['-kind', kind, '-what', question, '-clients', String(clients), '-rows', String(rows)]
-  const counts = clients === 1 ? ALONE : TOGETHER
-  const whom = ['-endpoints', urls.join(), '-pids', pids.join(), ...counts]
-  const { stdout } = await run(client, ['load', ...how, ...whom])
+  const workloadFlags = [
+    '-kind',
+    kind,
+    '-what',
+    question,
+    '-clients',
+    String(clients),
+    '-rows',
+    String(rows),
+  ]
+  const counts = clients === 1 ? SINGLE_CLIENT_FLAGS : MULTI_CLIENT_FLAGS
+  const targetFlags = ['-endpoints', urls.join(), '-pids', pids.join(), ...counts]
+  const { stdout } = await run(client, ['load', ...workloadFlags, ...targetFlags])
   return v.parse(Load, JSON.parse(stdout))
 }
 
-function figuresOf(duel: Duel, ours: readonly Load[], theirs: readonly Load[]): Figure[] {
-  const { what, share, times } = duel
-  const figure = (name: keyof Load, said: string, unit: string, bar: object): Figure => {
+function buildFigures(
+  comparison: Comparison,
+  ours: readonly Load[],
+  theirs: readonly Load[],
+): Figure[] {
+  const { what, share, times } = comparison
+  const figure = (name: keyof Load, label: string, unit: string, bar: object): Figure => {
     const of = (load: Load): number => load[name]
     return {
-      what: `${what}: ${said}`,
+      what: `${what}: ${label}`,
       unit,
       ours: ours.map(of),
       bar: { etcd: theirs.map(of), ...bar },

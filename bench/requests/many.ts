@@ -2,16 +2,16 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Figure } from './figure.js'
-import { Voters, VOTERS } from './voters.js'
+import { VoterCluster, VOTERS } from './voters.js'
 
 const LOCKS = 100_000
-const AT_ONCE = 1000
+const CONCURRENT_REQUESTS = 1000
 /** Covers six session renewals. */
-const QUIET = 20_000
+const MEASUREMENT_MS = 20_000
 /** Long enough for V8 to release the memory that it needed while the locks were acquired. */
-const CALM = 180_000
+const HEAP_SHRINK_WAIT_MS = 180_000
 /** Allows for variation in the background gossip traffic. */
-const NOISE = 1.1
+const MAX_TRAFFIC_RATIO = 1.1
 const MIB = 2 ** 20
 
 interface Cost {
@@ -21,25 +21,27 @@ interface Cost {
   readonly memory: readonly number[]
 }
 
-export async function manyLocks(): Promise<Figure[]> {
-  const voters = new Voters()
+export async function benchManyLocks(): Promise<Figure[]> {
+  const voters = new VoterCluster()
   try {
     await voters.start()
-    const agent = await voters.join('program')
+    const agent = await voters.addClientAgent('program')
     await agent.lock('first')
-    const one = await quietCost(voters)
-    for (let from = 0; from < LOCKS; from += AT_ONCE)
-      await Promise.all(Array.from({ length: AT_ONCE }, (_, i) => agent.lock(`lock ${from + i}`)))
-    const all = await quietCost(voters, CALM)
+    const one = await measureIdleCost(voters)
+    for (let from = 0; from < LOCKS; from += CONCURRENT_REQUESTS)
+      await Promise.all(
+        Array.from({ length: CONCURRENT_REQUESTS }, (_, i) => agent.lock(`lock ${from + i}`)),
+      )
+    const all = await measureIdleCost(voters, HEAP_SHRINK_WAIT_MS)
     const grown = all.memory.map((bytes, i) => (bytes - (one.memory[i] ?? NaN)) / MIB)
-    const held = `${LOCKS} locks held by one program`
+    const label = `${LOCKS} locks held by one program`
     return [
       {
-        what: `${held}: traffic of the voters, over that with one lock`,
-        ...{ unit: 'times', ours: [all.traffic / one.traffic], bar: { most: NOISE } },
+        what: `${label}: traffic of the voters, over that with one lock`,
+        ...{ unit: 'times', ours: [all.traffic / one.traffic], bar: { most: MAX_TRAFFIC_RATIO } },
       },
       {
-        what: `${held}: memory they take of a voter after three minutes`,
+        what: `${label}: memory they take of a voter after three minutes`,
         ...{ unit: 'MiB', ours: [Math.max(...grown)], bar: { most: 64 } },
       },
     ]
@@ -48,18 +50,18 @@ export async function manyLocks(): Promise<Figure[]> {
   }
 }
 
-async function quietCost(voters: Voters, calm = 0): Promise<Cost> {
-  const before = await bytesOf(voters)
-  await sleep(QUIET)
-  const traffic = (await bytesOf(voters)) - before
-  await sleep(calm)
+async function measureIdleCost(voters: VoterCluster, memoryWaitMs = 0): Promise<Cost> {
+  const before = await fetchTrafficBytes(voters)
+  await sleep(MEASUREMENT_MS)
+  const traffic = (await fetchTrafficBytes(voters)) - before
+  await sleep(memoryWaitMs)
   return { traffic, memory: VOTERS.map((name) => privateBytes(voters.pid(name))) }
 }
 
 /** Total traffic between agents, from the voters' metrics. */
-async function bytesOf(voters: Voters): Promise<number> {
+async function fetchTrafficBytes(voters: VoterCluster): Promise<number> {
   const texts = await Promise.all(
-    VOTERS.map(async (name) => (await fetch(`http://${voters.api(name)}/metrics`)).text()),
+    VOTERS.map(async (name) => (await fetch(`http://${voters.apiAddress(name)}/metrics`)).text()),
   )
   const counters = texts.flatMap((text) => [
     ...text.matchAll(/^murmur_(?:datagram|stream)_bytes_\w+_total (\d+)/gm),

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { assertDefined } from '../../src/base/assert.js'
 
-export class Members {
+export class BaselineCluster {
   protected readonly folder: string
   protected readonly processes: ChildProcess[] = []
   urls: readonly string[] = []

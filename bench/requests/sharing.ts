@@ -13,19 +13,19 @@ import { configurationOf, runAgent } from '../../src/index.js'
 import { until } from '../../test/until.js'
 import type { Figure } from './figure.js'
 
-const PARTS = 256
-const FOUNDERS = 3
+const SHARD_COUNT = 256
+const INITIAL_INSTANCES = 3
 /** Ownership counts as stable after this long without a change. */
-const QUIET = 5000
+const STABLE_AFTER_MS = 5000
 
 /** A worker first sends its address, then one message for each shard that it gains or loses. */
-const Said = v.union([
+const WorkerMessage = v.union([
   v.object({ address: v.string(), at: v.number() }),
   v.object({ part: v.number(), owns: v.boolean(), at: v.number() }),
 ])
-type Said = v.InferOutput<typeof Said>
+type WorkerMessage = v.InferOutput<typeof WorkerMessage>
 
-interface Change {
+interface OwnershipChange {
   readonly by: ChildProcess
   readonly part: number
   readonly owns: boolean
@@ -36,24 +36,28 @@ interface Change {
  * Entry point of a worker process.
  * @param seed empty for the first worker
  */
-export async function share(dataDir: string, seed: string, expect: number): Promise<void> {
-  const say = (said: Said): unknown => process.connected && process.send?.(said)
-  const tell = (part: number, owns: boolean): unknown => say({ part, owns, at: now() })
+export async function runShardWorker(dataDir: string, seed: string, expect: number): Promise<void> {
+  const send = (message: WorkerMessage): unknown => process.connected && process.send?.(message)
+  const reportOwnership = (part: number, owns: boolean): unknown => send({ part, owns, at: now() })
   const seeds = seed === '' ? [] : [seed]
-  const own = { dataDir, seeds, expect, bind: '127.0.0.1:0', api: 'off' }
-  const agent = await runAgent(configurationOf({ ...own, name: `sharer-${process.pid}` }))
+  const options = { dataDir, seeds, expect, bind: '127.0.0.1:0', api: 'off' }
+  const agent = await runAgent(configurationOf({ ...options, name: `sharer-${process.pid}` }))
   process.once('disconnect', () => void agent.stop('now').then(() => process.exit()))
   await agent.ready
-  say({ address: agent.address, at: now() })
+  send({ address: agent.address, at: now() })
   await agent.joined
-  const start = (part: number): unknown => tell(part, true)
-  await agent.share('rooms', { parts: PARTS, start, stop: (part) => tell(part, false) })
+  const start = (part: number): unknown => reportOwnership(part, true)
+  await agent.share('rooms', {
+    parts: SHARD_COUNT,
+    start,
+    stop: (part) => reportOwnership(part, false),
+  })
 }
 
-export async function sharing(rounds: number): Promise<Figure[]> {
+export async function benchShardRebalance(rounds: number): Promise<Figure[]> {
   const runs: Outcome[] = []
-  for (let round = 0; round < rounds; round++) runs.push(await joinOfFourth())
-  const what = `a fourth program joins three that share ${PARTS} parts`
+  for (let round = 0; round < rounds; round++) runs.push(await measureJoin())
+  const what = `a fourth program joins three that share ${SHARD_COUNT} parts`
   return [
     {
       what: `${what}: each part is where it belongs`,
@@ -71,55 +75,55 @@ interface Outcome {
   readonly twice: number
 }
 
-async function joinOfFourth(): Promise<Outcome> {
+async function measureJoin(): Promise<Outcome> {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-sharing-'))
-  const sharers: ChildProcess[] = []
+  const workers: ChildProcess[] = []
   /** Bounded by the length of the run. */
-  const changes: Change[] = []
-  const begin = async (seed: string, expect: number) => {
-    const words = ['--sharer', join(folder, String(sharers.length)), seed, String(expect)]
-    const by = fork(process.argv[1] ?? '', words, { execArgv: process.execArgv })
-    sharers.push(by)
-    const heard: unknown[] = await once(by, 'message')
-    by.on('message', (said) => {
-      const read = v.parse(Said, said)
+  const changes: OwnershipChange[] = []
+  const startWorker = async (seed: string, expect: number) => {
+    const args = ['--sharer', join(folder, String(workers.length)), seed, String(expect)]
+    const by = fork(process.argv[1] ?? '', args, { execArgv: process.execArgv })
+    workers.push(by)
+    const firstMessage: unknown[] = await once(by, 'message')
+    by.on('message', (message) => {
+      const read = v.parse(WorkerMessage, message)
       if ('part' in read) changes.push({ by, ...read })
     })
-    const ready = v.parse(Said, heard[0])
+    const ready = v.parse(WorkerMessage, firstMessage[0])
     if (!('address' in ready)) throw new Error('a worker did not report its address')
     return ready
   }
   try {
-    const { address } = await begin('', FOUNDERS)
-    for (let i = 1; i < FOUNDERS; i++) await begin(address, FOUNDERS)
-    await settled(changes, FOUNDERS)
-    const { at } = await begin(address, 0)
-    await settled(changes, FOUNDERS + 1)
+    const { address } = await startWorker('', INITIAL_INSTANCES)
+    for (let i = 1; i < INITIAL_INSTANCES; i++) await startWorker(address, INITIAL_INSTANCES)
+    await waitForStableOwners(changes, INITIAL_INSTANCES)
+    const { at } = await startWorker(address, 0)
+    await waitForStableOwners(changes, INITIAL_INSTANCES + 1)
     const last = Math.max(...changes.map((change) => change.at))
-    return { seconds: (last - at) / 1000, twice: replayed(changes).twice.size }
+    return { seconds: (last - at) / 1000, twice: replayOwnership(changes).twice.size }
   } finally {
-    const ends = sharers.map((sharer) => once(sharer, 'exit'))
-    for (const sharer of sharers) sharer.disconnect()
+    const ends = workers.map((worker) => once(worker, 'exit'))
+    for (const worker of workers) worker.disconnect()
     await Promise.all(ends)
     rmSync(folder, { recursive: true })
   }
 }
 
 /** Waits until `count` workers own all shards between them and ownership has stopped changing. */
-function settled(changes: readonly Change[], count: number): Promise<void> {
+function waitForStableOwners(changes: readonly OwnershipChange[], count: number): Promise<void> {
   return until(() => {
-    const { owners } = replayed(changes)
+    const { owners } = replayOwnership(changes)
     const last = changes.at(-1)?.at ?? Infinity
-    const isWhole = owners.size === PARTS && new Set(owners.values()).size === count
-    return isWhole && now() - last > QUIET
-  }, `${PARTS} parts owned by ${count}`)
+    const isFullyAssigned = owners.size === SHARD_COUNT && new Set(owners.values()).size === count
+    return isFullyAssigned && now() - last > STABLE_AFTER_MS
+  }, `${SHARD_COUNT} parts owned by ${count}`)
 }
 
 /**
  * Returns the final owner of each shard, and the shards that were started before their previous
  * owner stopped.
  */
-function replayed(changes: readonly Change[]) {
+function replayOwnership(changes: readonly OwnershipChange[]) {
   const owners = new Map<number, ChildProcess>()
   const twice = new Set<number>()
   for (const { by, part, owns } of [...changes].sort((a, b) => a.at - b.at)) {

@@ -1,7 +1,7 @@
 /** The workload for uncontended locks. client/locks.go runs the same workload against etcd. */
 import type { Agent, Lock } from '../../src/index.js'
 
-export interface Counts {
+export interface LockCounts {
   /** Sequential warm-up locks, to open connections, fill caches and trigger JIT compilation. */
   readonly before: number
   /** Locks acquired and released sequentially. */
@@ -11,75 +11,86 @@ export interface Counts {
 }
 
 /** Warm-up count for clusters that then sit idle: enough for V8 to optimize the hot code. */
-export const BEFORE_REST = 5000
+export const IDLE_WARMUP_LOCKS = 5000
 
 /** In milliseconds. Concurrent operations are measured from their common start. */
-export interface Times {
+export interface LockLatencies {
   readonly lock: readonly number[]
   readonly release: readonly number[]
 }
 
-export interface Taken {
-  readonly alone: Times
-  readonly together: Times
+export interface LockMeasurement {
+  readonly alone: LockLatencies
+  readonly together: LockLatencies
   /** Server CPU time per sequential lock and release, in milliseconds. */
   readonly spent: number
 }
 
 /**
  * @param spent returns the voters' total CPU time so far, in milliseconds
- * @param rest called and awaited between the warm-up and the measurement
+ * @param idlePeriod called and awaited between the warm-up and the measurement
  */
-export async function take(
+export async function measureLocks(
   agent: Agent,
-  { before, alone, together }: Counts,
+  { before, alone, together }: LockCounts,
   spent: () => number,
-  rest?: () => Promise<unknown>,
-): Promise<Taken> {
-  await inTurn(agent, 'before', before)
-  await sideBySide(agent, 'before', together)
-  await rest?.()
+  idlePeriod?: () => Promise<unknown>,
+): Promise<LockMeasurement> {
+  await lockSequentially(agent, 'before', before)
+  await lockConcurrently(agent, 'before', together)
+  await idlePeriod?.()
   const spentBefore = spent()
-  const one = await inTurn(agent, 'alone', alone)
+  const one = await lockSequentially(agent, 'alone', alone)
   const each = (spent() - spentBefore) / alone
-  return { alone: one, together: await sideBySide(agent, 'together', together), spent: each }
+  return { alone: one, together: await lockConcurrently(agent, 'together', together), spent: each }
 }
 
-async function inTurn(agent: Agent, prefix: string, count: number): Promise<Times> {
+async function lockSequentially(
+  agent: Agent,
+  prefix: string,
+  count: number,
+): Promise<LockLatencies> {
   const times = { lock: [] as number[], release: [] as number[] }
-  for (const name of names(prefix, count)) {
-    const begun = performance.now()
+  for (const name of createLockNames(prefix, count)) {
+    const startedAt = performance.now()
     const lock = await agent.lock(name)
-    const held = performance.now()
+    const acquiredAt = performance.now()
     await lock.release()
-    times.lock.push(held - begun)
-    times.release.push(performance.now() - held)
+    times.lock.push(acquiredAt - startedAt)
+    times.release.push(performance.now() - acquiredAt)
   }
   return times
 }
 
-async function sideBySide(agent: Agent, prefix: string, count: number): Promise<Times> {
+async function lockConcurrently(
+  agent: Agent,
+  prefix: string,
+  count: number,
+): Promise<LockLatencies> {
   const locks: Lock[] = []
-  const lock = await atOnce(names(prefix, count), async (name) => {
+  const lock = await timeConcurrently(createLockNames(prefix, count), async (name) => {
     locks.push(await agent.lock(name))
   })
-  return { lock, release: await atOnce(locks, (each) => each.release()) }
+  return { lock, release: await timeConcurrently(locks, (each) => each.release()) }
 }
 
 /**
  * Runs `work` on all items concurrently.
  * @returns the milliseconds until each one finished
  */
-async function atOnce<T>(all: readonly T[], work: (each: T) => Promise<void>): Promise<number[]> {
-  const begun = performance.now()
+async function timeConcurrently<T>(
+  all: readonly T[],
+  work: (each: T) => Promise<void>,
+): Promise<number[]> {
+  const startedAt = performance.now()
   return Promise.all(
     all.map(async (each) => {
       await work(each)
-      return performance.now() - begun
+      return performance.now() - startedAt
     }),
   )
 }
 
-function names(prefix: string, count: number): string[] {
+function createLockNames(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${prefix}/${i}`)
 }

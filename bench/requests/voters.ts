@@ -15,9 +15,9 @@ import { until } from '../../test/until.js'
 export const VOTERS = ['n1', 'n2', 'n3'] as const
 export type VoterName = (typeof VOTERS)[number]
 
-const MURMUR = new URL('../../dist/murmur.js', import.meta.url).pathname
+const CLI_PATH = new URL('../../dist/murmur.js', import.meta.url).pathname
 
-export class Voters {
+export class VoterCluster {
   private readonly folder = mkdtempSync(join(tmpdir(), 'murmur-voters-'))
   private readonly processes = new Map<VoterName, ChildProcess>()
   /** The client agents in this process; bounded by the benchmark. */
@@ -30,45 +30,38 @@ export class Voters {
    * @param flags extra flags for the voters
    * @param command the path of the CLI build to run
    */
-  constructor(flags: readonly string[] = [], command = MURMUR) {
+  constructor(flags: readonly string[] = [], command = CLI_PATH) {
     this.flags = flags
     this.command = command
   }
 
   async start(): Promise<void> {
     this.port = await freeBasePort()
-    await Promise.all(VOTERS.map((name) => this.run(name)))
+    await Promise.all(VOTERS.map((name) => this.startVoter(name)))
   }
 
   /** Starts or restarts a voter, and resolves once it is ready. */
-  async run(name: VoterName): Promise<void> {
-    const own = ['--name', name, '--bind', this.gossip(name), '--api', this.api(name)]
+  async startVoter(name: VoterName): Promise<void> {
+    const own = ['--name', name, '--bind', this.gossipAddress(name), '--api', this.apiAddress(name)]
     const shared = ['--expect', String(VOTERS.length), '--seeds', this.seeds.join()]
-    const store = ['--consul', this.consul(name)]
-    const words = [
-      ...own,
-      ...shared,
-      ...store,
-      ...this.flags,
-      '--data-dir',
-      join(this.folder, name),
-    ]
-    const agent = spawn(process.execPath, [this.command, 'agent', ...words], { stdio: 'ignore' })
+    const store = ['--consul', this.consulAddress(name)]
+    const args = [...own, ...shared, ...store, ...this.flags, '--data-dir', join(this.folder, name)]
+    const agent = spawn(process.execPath, [this.command, 'agent', ...args], { stdio: 'ignore' })
     this.processes.set(name, agent)
     await until(async () => {
       if (agent.exitCode !== null) throw new Error(`${name} ended with ${agent.exitCode}`)
-      const answer = await fetch(`http://${this.api(name)}/readyz`).catch(() => undefined)
-      return answer?.ok ?? false
+      const response = await fetch(`http://${this.apiAddress(name)}/readyz`).catch(() => undefined)
+      return response?.ok ?? false
     }, `an agent ${name} that is ready`)
   }
 
   /** HOST:PORT of the voter's HTTP API. */
-  api(name: VoterName): string {
+  apiAddress(name: VoterName): string {
     return `127.0.0.1:${this.port + VOTERS.length + VOTERS.indexOf(name)}`
   }
 
   /** HOST:PORT of the voter's Consul-compatible API. */
-  consul(name: VoterName): string {
+  consulAddress(name: VoterName): string {
     return `127.0.0.1:${this.port + 2 * VOTERS.length + VOTERS.indexOf(name)}`
   }
 
@@ -77,10 +70,10 @@ export class Voters {
    * @returns whether the write was acknowledged
    */
   async write(voter: number, value: string): Promise<boolean> {
-    const url = `http://${this.consul(VOTERS[voter] ?? 'n1')}/v1/kv/key`
+    const url = `http://${this.consulAddress(VOTERS[voter] ?? 'n1')}/v1/kv/key`
     const signal = AbortSignal.timeout(15_000)
-    const answer = await fetch(url, { method: 'PUT', body: value, signal }).catch(() => undefined)
-    return answer?.ok ?? false
+    const response = await fetch(url, { method: 'PUT', body: value, signal }).catch(() => undefined)
+    return response?.ok ?? false
   }
 
   /**
@@ -88,12 +81,12 @@ export class Voters {
    * @returns the index of a surviving voter
    */
   async kill(): Promise<number> {
-    await this.end('n1', 'SIGKILL')
+    await this.stopVoter('n1', 'SIGKILL')
     return 1
   }
 
   /** Total CPU time of the voters so far. proc(5) reports it in ticks of 10 ms. */
-  get spent(): number {
+  get cpuMillis(): number {
     const ticks = VOTERS.map((name) => {
       const line = readFileSync(`/proc/${this.pid(name)}/stat`, 'utf8')
       const [user, system] = line.slice(line.lastIndexOf(')')).split(' ').slice(12)
@@ -107,7 +100,7 @@ export class Voters {
   }
 
   /** Sends a signal to a voter and resolves when it has exited. */
-  async end(name: VoterName, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+  async stopVoter(name: VoterName, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const agent = this.processes.get(name)
     if (agent?.exitCode !== null || agent.signalCode !== null) return
     const ended = once(agent, 'exit')
@@ -115,12 +108,12 @@ export class Voters {
     await ended
   }
 
-  murmur(...words: readonly string[]): ChildProcess {
-    return spawn(process.execPath, [this.command, ...words])
+  spawnCli(...args: readonly string[]): ChildProcess {
+    return spawn(process.execPath, [this.command, ...args])
   }
 
   /** Starts an agent in this process and resolves once it has joined the ring. */
-  async join(name: string): Promise<Agent> {
+  async addClientAgent(name: string): Promise<Agent> {
     const own = { name, seeds: this.seeds, dataDir: join(this.folder, name) }
     const agent = await runAgent(configurationOf({ ...own, bind: '127.0.0.1:0', api: 'off' }))
     this.agents.push(agent)
@@ -134,15 +127,15 @@ export class Voters {
 
   async close(): Promise<void> {
     await Promise.all(this.agents.map((agent) => agent.stop('now')))
-    await Promise.all(VOTERS.map((name) => this.end(name, 'SIGKILL')))
+    await Promise.all(VOTERS.map((name) => this.stopVoter(name, 'SIGKILL')))
     rmSync(this.folder, { recursive: true })
   }
 
   private get seeds(): string[] {
-    return VOTERS.map((name) => this.gossip(name))
+    return VOTERS.map((name) => this.gossipAddress(name))
   }
 
-  private gossip(name: VoterName): string {
+  private gossipAddress(name: VoterName): string {
     return `127.0.0.1:${this.port + VOTERS.indexOf(name)}`
   }
 }

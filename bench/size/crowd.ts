@@ -9,7 +9,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect, createServer, type Socket as Connection } from 'node:net'
-import { ringOf } from '../../simulations/ringed.js'
+import { createInitialRecord } from '../../simulations/preloaded-ring.js'
 import { FrameReader, encodeFrameHeader } from '../../src/agent/net/frames.js'
 import { at, assertDefined } from '../../src/base/assert.js'
 import type { Writer } from '../../src/base/bytes.js'
@@ -57,46 +57,46 @@ import { createMemberUpdate, writeRumor, type Rumor } from '../../src/gossip/wir
 import { ClusterIdentity } from '../../src/gossip/wire/cluster-identity.js'
 import { decodeGossipMessage, SECTION } from '../../src/gossip/wire/codec.js'
 import type { Message, MessageBody } from '../../src/gossip/wire/message.js'
-import { AWAY } from './plan.js'
+import { RESTART_DOWNTIME_MS } from './plan.js'
 
 export const CLUSTER = 'size'
 const [AGENT_HOST, AGENT_PORT] = ['127.72.200.1', 7000]
-export const AGENT: Address = `${AGENT_HOST}:${AGENT_PORT}`
+export const AGENT_ADDRESS: Address = `${AGENT_HOST}:${AGENT_PORT}`
 const PORT = 7946
 const TOKENS = 16
 /**
  * A pending rumor is piggybacked on the next mirrored message, or sent on its own after this delay.
  */
-const ROUND = 200
-const WEB = { id: 'web:8080', name: 'web', host: '', port: 8080, tags: [], texts: [] }
+const GOSSIP_DELAY_MS = 200
+const WEB_SERVICE = { id: 'web:8080', name: 'web', host: '', port: 8080, tags: [], texts: [] }
 
-export function addressOf(row: MemberIndex): Address {
-  return `127.72.${Math.floor(row / 250)}.${(row % 250) + 1}:${PORT}`
+export function emulatedAddress(index: MemberIndex): Address {
+  return `127.72.${Math.floor(index / 250)}.${(index % 250) + 1}:${PORT}`
 }
 
 /** Sends a frame back on the connection that the request arrived on. */
 type Reply = (bytes: Uint8Array) => void
 
 /** Writes the identity and metadata of the impersonated member in place of the local member's. */
-class Voice extends RumorWriter {
-  speaker: MemberIndex = SELF
-  greets = false
+class ImpersonatingRumorWriter extends RumorWriter {
+  sender: MemberIndex = SELF
+  substitutesSender = false
 
-  override writeIntroduction(out: Writer, row: MemberIndex): void {
-    super.writeIntroduction(out, this.greets ? this.speaker : row)
+  override writeIntroduction(out: Writer, index: MemberIndex): void {
+    super.writeIntroduction(out, this.substitutesSender ? this.sender : index)
   }
 
-  override writeInlineMetadata(out: Writer, row: MemberIndex, after: number): void {
-    super.writeInlineMetadata(out, this.greets ? this.speaker : row, after)
+  override writeInlineMetadata(out: Writer, index: MemberIndex, after: number): void {
+    super.writeInlineMetadata(out, this.substitutesSender ? this.sender : index, after)
   }
 }
 
-export class Crowd {
+export class EmulatedCluster {
   /**
    * How often the agent suspected a running member, which indicates that the emulation was too
    * slow.
    */
-  accused = 0
+  falseSuspicions = 0
   /** The time since which the agent has had a matching table digest and sent no rumors. */
   quietSince = Infinity
   private readonly random = Random.from(1)
@@ -108,44 +108,49 @@ export class Crowd {
     new WallTime(Date.now(), performance.now()),
     this.outbox,
   )
-  private readonly voice: Voice
-  private readonly post: MessageSender
+  private readonly rumorWriter: ImpersonatingRumorWriter
+  private readonly sender: MessageSender
   private readonly sync: AntiEntropy
   private readonly facts: NodeMetadata
   private readonly hasRing: boolean
   private ring: EncodedRecord | undefined
   private agent: MemberIndex = NO_MEMBER
   /** The rumors from the agent's last ack, to be mirrored on the next ack to the agent. */
-  private owed: readonly Rumor[] = []
-  /** Rumors not yet sent to the agent; bounded by the restarts within `ROUND`. */
-  private readonly news: Rumor[] = []
+  private ackRumors: readonly Rumor[] = []
+  /** Rumors not yet sent to the agent; bounded by the restarts within `GOSSIP_DELAY_MS`. */
+  private readonly pendingRumors: Rumor[] = []
 
   /**
    * @param hasRing whether all members, including the agent, form a ring, with one service per
    *   emulated member
    */
-  constructor(played: number, hasRing: boolean) {
+  constructor(emulatedCount: number, hasRing: boolean) {
     const { members, outbox, clocks, random } = this
     const settings = createGossipSettings('lan')
-    const nobody = { accusers: () => [], getUnverifiedReport: () => undefined }
-    const rumorWriter = new Voice(members, nobody, settings.factInline, settings.datagram)
+    const noSuspicions = { accusers: () => [], getUnverifiedReport: () => undefined }
+    const rumorWriter = new ImpersonatingRumorWriter(
+      members,
+      noSuspicions,
+      settings.factInline,
+      settings.datagram,
+    )
     const parts = { members, outbox, clocks, rumorWriter, counters: new Counters() }
     const tombstones = { canAcknowledge: true }
     // The sender's rumor queue stays empty, so that messages carry only mirrored rumors.
-    this.post = new MessageSender(
+    this.sender = new MessageSender(
       { ...parts, tombstones, rumors: new RumorQueue(1) },
       this.cluster,
       settings,
     )
-    this.voice = rumorWriter
-    this.sync = new AntiEntropy(settings.syncWait, { ...parts, messageSender: this.post })
+    this.rumorWriter = rumorWriter
+    this.sync = new AntiEntropy(settings.syncWait, { ...parts, messageSender: this.sender })
     const { factQuota } = settings
     this.facts = new NodeMetadata(factQuota, factQuota, { ...parts, rumors: new RumorQueue(1) })
     this.hasRing = hasRing
     const generation = Math.floor(Date.now() / 1000) - 3600
-    for (let row = 0; row < played; row++) {
+    for (let index = 0; index < emulatedCount; index++) {
       const hostId = hostIdFromWords(random.bits(), random.bits(), random.bits(), random.bits())
-      const place = { name: `n${row}`, address: addressOf(row), dc: 'dc1', rack: 'rack1' }
+      const place = { name: `n${index}`, address: emulatedAddress(index), dc: 'dc1', rack: 'rack1' }
       const tokens = {
         tokenCount: TOKENS,
         tokenDigest: hashTokens(generateInitialTokens(hostId, TOKENS)),
@@ -161,15 +166,18 @@ export class Crowd {
    */
   async listen(): Promise<void> {
     const rows = new Map<string | undefined, MemberIndex>()
-    for (let row = 0; row < this.members.end; row++) {
-      const [host] = addressOf(row).split(':')
-      const socket = createSocket('udp4').on('message', (bytes) => this.receive(row, bytes))
+    for (let index = 0; index < this.members.end; index++) {
+      const [host] = emulatedAddress(index).split(':')
+      const socket = createSocket('udp4').on('message', (bytes) => this.receive(index, bytes))
       await once(socket.bind(PORT, host), 'listening')
       this.sockets.push(socket)
-      rows.set(host, row)
+      rows.set(host, index)
     }
     const server = createServer((socket) => {
-      this.converse(assertDefined(rows.get(socket.localAddress), 'a played address'), socket)
+      this.attachConnection(
+        assertDefined(rows.get(socket.localAddress), 'a played address'),
+        socket,
+      )
     })
     await once(server.listen(PORT, '0.0.0.0'), 'listening')
   }
@@ -178,209 +186,223 @@ export class Crowd {
    * Emulates a restart: the agent is notified that the member is down, and later the member
    * introduces its new generation.
    */
-  restart(row: MemberIndex): void {
+  restart(index: MemberIndex): void {
     const { members } = this
-    const { identity, incarnation } = members.member(row)
-    members.set(row, 'down', incarnation, 0)
+    const { identity, incarnation } = members.member(index)
+    members.set(index, 'down', incarnation, 0)
     const down = createMemberUpdate(identity.tag, 'down', incarnation)
-    this.news.push(down)
+    this.pendingRumors.push(down)
     setTimeout(() => {
-      if (this.news.includes(down)) this.gossip([])
-    }, ROUND)
+      if (this.pendingRumors.includes(down)) this.sendGossip([])
+    }, GOSSIP_DELAY_MS)
     setTimeout(() => {
       const next = createIdentity({ ...identity, generation: Math.floor(Date.now() / 1000) })
-      members.renew(row, { identity: next, state: 'alive', incarnation: 0 }, 0)
-      this.publish(row)
-      this.say(row, this.ping(), [], { introduce: true, whoAreYou: true })
-    }, AWAY)
+      members.renew(index, { identity: next, state: 'alive', incarnation: 0 }, 0)
+      this.publishMetadata(index)
+      this.sendAs(index, this.createPing(), [], { introduce: true, whoAreYou: true })
+    }, RESTART_DOWNTIME_MS)
   }
 
-  private receive(row: MemberIndex, bytes: Uint8Array, reply?: Reply): void {
+  private receive(index: MemberIndex, bytes: Uint8Array, reply?: Reply): void {
     const { members } = this
-    if (!members.isPresent(row)) return
-    if (isRingMessage(bytes)) return this.showRing(row, bytes, reply)
+    if (!members.isPresent(index)) return
+    if (isRingMessage(bytes)) return this.handleRingRequest(index, bytes, reply)
     const message = decodeGossipMessage(bytes, MAX_RECEIVED_FRAME_BYTES)
     if ('kind' in message) return
-    for (const rumor of message.rumors) this.hear(rumor)
+    for (const rumor of message.rumors) this.handleRumor(rumor)
     if (this.agent === NO_MEMBER) return
     const isSame = message.digest === members.digest
     if (!isSame || message.rumors.length > 0) this.quietSince = Infinity
     else this.quietSince = Math.min(this.quietSince, performance.now())
-    this.answer(row, message, reply)
-    this.speakAs(row, false)
+    this.respond(index, message, reply)
+    this.impersonate(index, false)
     const via: Channel = reply === undefined ? 'datagram' : 'stream'
-    const peer = { to: AGENT, via, row: this.agent }
+    const peer = { to: AGENT_ADDRESS, via, row: this.agent }
     if (message.buckets.length > 0) this.sync.handleBucketHashes(message.buckets, peer)
     if (message.memberDigests !== null) this.sync.handleMemberDigests(message.memberDigests, peer)
     if (message.fetchRequests.length > 0) this.sync.handleFetchRequests(message.fetchRequests, peer)
-    this.flush(row, reply)
+    this.flush(index, reply)
   }
 
-  private answer(row: MemberIndex, message: Message, reply?: Reply): void {
+  private respond(index: MemberIndex, message: Message, reply?: Reply): void {
     const { body, whoAreYou, rumors } = message
     const first = rumors[0]
     const greets = first?.kind === 'introduction' && first.identity.tag === message.sender
     const isMirrored = reply === undefined && !greets
     switch (body.kind) {
       case 'ping': {
-        const isOther = body.target !== 0 && body.target !== this.members.tag(row)
+        const isOther = body.target !== 0 && body.target !== this.members.tag(index)
         const answer = { kind: isOther ? 'mistaken' : 'ack', seq: body.seq } as const
         const introduce = whoAreYou || isOther
-        this.say(row, answer, introduce ? [] : this.owed, { introduce }, reply)
-        this.owed = []
-        if (isMirrored) this.say(this.anybody(), this.ping(), rumors)
+        this.sendAs(index, answer, introduce ? [] : this.ackRumors, { introduce }, reply)
+        this.ackRumors = []
+        if (isMirrored) this.sendAs(this.pickRandomMember(), this.createPing(), rumors)
         return
       }
       case 'ack':
-        if (isMirrored) this.owed = rumors
+        if (isMirrored) this.ackRumors = rumors
         return
       case 'gossip':
-        if (isMirrored) this.gossip(rumors)
+        if (isMirrored) this.sendGossip(rumors)
         return
       case 'ping-req': {
         const { seq, target } = body
-        const asked = this.members.rowOfTag(target)
-        if (asked === NO_MEMBER || !this.members.isPresent(asked))
-          return this.say(row, { kind: 'nack', seq }, [])
-        const incarnation = this.members.incarnation(asked)
-        return this.say(row, { kind: 'relayed', seq, target, incarnation }, [])
+        const targetIndex = this.members.rowOfTag(target)
+        if (targetIndex === NO_MEMBER || !this.members.isPresent(targetIndex))
+          return this.sendAs(index, { kind: 'nack', seq }, [])
+        const incarnation = this.members.incarnation(targetIndex)
+        return this.sendAs(index, { kind: 'relayed', seq, target, incarnation }, [])
       }
       default:
     }
   }
 
-  private gossip(mirrored: readonly Rumor[]): void {
-    const rumors = [...this.news.splice(0), ...mirrored]
-    if (rumors.length > 0) this.say(this.anybody(), { kind: 'gossip' }, rumors)
+  private sendGossip(mirrored: readonly Rumor[]): void {
+    const rumors = [...this.pendingRumors.splice(0), ...mirrored]
+    if (rumors.length > 0) this.sendAs(this.pickRandomMember(), { kind: 'gossip' }, rumors)
   }
 
   /** Stores the agent's identity and metadata, and refutes its suspicions of running members. */
-  private hear(rumor: Rumor): void {
+  private handleRumor(rumor: Rumor): void {
     const { members } = this
     if (rumor.kind === 'fact') return this.facts.handleEntry(rumor, NO_MEMBER, true, 0)
-    if (rumor.kind === 'introduction' && this.agent === NO_MEMBER) return this.meet(rumor.identity)
+    if (rumor.kind === 'introduction' && this.agent === NO_MEMBER)
+      return this.registerAgent(rumor.identity)
     if (rumor.kind !== 'claim' || rumor.state === 'alive') return
-    const row = members.rowOfTag(rumor.about)
+    const index = members.rowOfTag(rumor.about)
     if (
-      row === NO_MEMBER ||
-      !members.isPresent(row) ||
-      rumor.incarnation < members.incarnation(row)
+      index === NO_MEMBER ||
+      !members.isPresent(index) ||
+      rumor.incarnation < members.incarnation(index)
     )
       return
-    this.accused++
-    members.set(row, 'alive', rumor.incarnation + 1, 0)
-    this.say(row, { kind: 'gossip' }, [])
+    this.falseSuspicions++
+    members.set(index, 'alive', rumor.incarnation + 1, 0)
+    this.sendAs(index, { kind: 'gossip' }, [])
   }
 
-  private meet(agent: Identity): void {
+  private registerAgent(agent: Identity): void {
     const { members } = this
     this.agent = members.add({ identity: agent, state: 'alive', incarnation: 0 }, 0)
     if (this.hasRing) {
-      const founders = Array.from({ length: members.end }, (_, row) => {
-        const { hostId, name, address, dc, rack } = members.identity(row)
+      const founders = Array.from({ length: members.end }, (_, index) => {
+        const { hostId, name, address, dc, rack } = members.identity(index)
         return { hostId, name, address, dc, rack, tokens: TOKENS, features: MAX_FEATURE_LEVEL }
       })
-      const { record } = ringOf(founders)
+      const { record } = createInitialRecord(founders)
       // Make the agent a ring voter, because voters do the most work.
-      const seats = [...new Set([agent.hostId, ...record.committee])]
-      const committee = seats.slice(0, record.committee.length).sort()
+      const voters = [...new Set([agent.hostId, ...record.committee])]
+      const committee = voters.slice(0, record.committee.length).sort()
       this.ring = assertDefined(encodeRecord({ ...record, committee }), 'a record that fits')
       this.cluster.setRingId(this.ring.digest)
     }
-    for (let row = 0; row < this.agent; row++) this.publish(row)
+    for (let index = 0; index < this.agent; index++) this.publishMetadata(index)
   }
 
   /**
    * Sets the metadata that a node publishes at startup: its tokens, and its ring or bootstrap
    * state.
    */
-  private publish(row: MemberIndex): void {
-    const tokens = generateInitialTokens(this.members.identity(row).hostId, TOKENS)
-    const held = this.ring && { ...this.head(row), intents: hashRequestIds([]), votes: true }
-    const ring = held
-      ? { key: RING_METADATA_KEY, value: encodeRingState(held) }
+  private publishMetadata(index: MemberIndex): void {
+    const tokens = generateInitialTokens(this.members.identity(index).hostId, TOKENS)
+    const ringState = this.ring && {
+      ...this.createRingHeader(index),
+      intents: hashRequestIds([]),
+      votes: true,
+    }
+    const ring = ringState
+      ? { key: RING_METADATA_KEY, value: encodeRingState(ringState) }
       : {
           key: BOOTSTRAP_METADATA_KEY,
           value: encodeBootstrapOffer({ expect: 0, features: MAX_FEATURE_LEVEL }),
         }
-    const services = held ? [{ key: SERVICES_METADATA_KEY, value: encodeServices([WEB]) }] : []
-    const said = [...services, { key: TOKENS_METADATA_KEY, value: tokens }, ring]
-    const facts = said.map((fact, i) => ({ ...fact, version: i + 1 }))
-    this.members.setFacts(row, facts, facts.length)
+    const services = ringState
+      ? [{ key: SERVICES_METADATA_KEY, value: encodeServices([WEB_SERVICE]) }]
+      : []
+    const entries = [...services, { key: TOKENS_METADATA_KEY, value: tokens }, ring]
+    const facts = entries.map((fact, i) => ({ ...fact, version: i + 1 }))
+    this.members.setFacts(index, facts, facts.length)
   }
 
-  private head(row: MemberIndex) {
+  private createRingHeader(index: MemberIndex) {
     const { digest } = assertDefined(this.ring, 'a ring')
-    const sender = this.members.identity(row).hostId
+    const sender = this.members.identity(index).hostId
     return { sender, clusterId: digest, epoch: 1, digest, ballots: 0 }
   }
 
   /** Responds to the agent's request for the ring record. Paxos messages are ignored. */
-  private showRing(row: MemberIndex, bytes: Uint8Array, reply?: Reply): void {
+  private handleRingRequest(index: MemberIndex, bytes: Uint8Array, reply?: Reply): void {
     const body = decodeRingMessage(bytes)?.body
     if (body?.kind !== 'ask' || this.ring === undefined) return
     const records = body.epoch === 0 ? [this.ring.bytes] : []
     reply?.(
       assertDefined(
-        encodeRingMessage({ head: this.head(row), body: { kind: 'records', records } }),
+        encodeRingMessage({
+          head: this.createRingHeader(index),
+          body: { kind: 'records', records },
+        }),
         'it',
       ),
     )
   }
 
-  private ping(): MessageBody {
+  private createPing(): MessageBody {
     return { kind: 'ping', seq: this.random.bits(), target: this.members.tag(this.agent) }
   }
 
-  private anybody(): MemberIndex {
+  private pickRandomMember(): MemberIndex {
     return pickRandomMembers(this.members, this.random, 1, this.agent)[0] ?? SELF
   }
 
-  private say(
-    row: MemberIndex,
+  private sendAs(
+    index: MemberIndex,
     body: MessageBody,
     rumors: readonly Rumor[],
-    how: Partial<SendOptions> = {},
+    options: Partial<SendOptions> = {},
     reply?: Reply,
   ): void {
     const write = (out: Writer): void => {
       for (const rumor of rumors) {
-        const mark = out.length
+        const offset = out.length
         writeRumor(out, rumor)
-        if (out.full) return out.rewind(mark)
+        if (out.full) return out.rewind(offset)
       }
     }
     const parts = rumors.length === 0 ? [] : [{ section: SECTION.rumors, write }]
-    this.speakAs(row, true)
-    this.post.send(body, { to: AGENT, via: reply ? 'stream' : 'datagram', ...how }, parts)
-    this.flush(row, reply)
+    this.impersonate(index, true)
+    this.sender.send(
+      body,
+      { to: AGENT_ADDRESS, via: reply ? 'stream' : 'datagram', ...options },
+      parts,
+    )
+    this.flush(index, reply)
   }
 
-  private speakAs(row: MemberIndex, greets: boolean): void {
+  private impersonate(index: MemberIndex, greets: boolean): void {
     this.clocks.setTime(performance.now())
-    this.voice.speaker = row
-    this.voice.greets = greets
-    this.members.ownTag = this.members.tag(row)
-    this.members.ownIncarnation = this.members.incarnation(row)
+    this.rumorWriter.sender = index
+    this.rumorWriter.substitutesSender = greets
+    this.members.ownTag = this.members.tag(index)
+    this.members.ownIncarnation = this.members.incarnation(index)
   }
 
-  private flush(row: MemberIndex, reply?: Reply): void {
+  private flush(index: MemberIndex, reply?: Reply): void {
     for (const effect of this.outbox.drain()) {
-      if (effect.kind === 'send') at(this.sockets, row).send(effect.bytes, AGENT_PORT, AGENT_HOST)
+      if (effect.kind === 'send') at(this.sockets, index).send(effect.bytes, AGENT_PORT, AGENT_HOST)
       if (effect.kind !== 'stream') continue
-      reply ??= this.converse(row, connect(AGENT_PORT, AGENT_HOST))
+      reply ??= this.attachConnection(index, connect(AGENT_PORT, AGENT_HOST))
       reply(effect.bytes)
     }
   }
 
-  private converse(row: MemberIndex, socket: Connection): Reply {
+  private attachConnection(index: MemberIndex, socket: Connection): Reply {
     const reader = new FrameReader()
     const reply: Reply = (bytes) =>
       socket.write(Buffer.concat([encodeFrameHeader(bytes.length), bytes]))
     socket.on('error', () => undefined)
-    socket.on('data', (piece: Buffer) => {
-      const frames = reader.push(piece)
-      if (frames !== 'oversized') for (const frame of frames) this.receive(row, frame, reply)
+    socket.on('data', (chunk: Buffer) => {
+      const frames = reader.push(chunk)
+      if (frames !== 'oversized') for (const frame of frames) this.receive(index, frame, reply)
     })
     return reply
   }

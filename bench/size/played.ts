@@ -10,25 +10,25 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Millis } from '../../src/base/machine.js'
-import { addressOf, AGENT, CLUSTER, Crowd } from './crowd.js'
-import { RESTARTS, restarts } from './plan.js'
+import { emulatedAddress, AGENT_ADDRESS, CLUSTER, EmulatedCluster } from './crowd.js'
+import { RESTART_PHASE_MS, scheduleRestarts } from './plan.js'
 
 /** Startup counts as finished after this long without a rumor. */
-const QUIET: Millis = 5000
+const CONVERGED_AFTER_MS: Millis = 5000
 /** Lets V8 release the memory that it used during startup. */
-const COOLING: Millis = 45_000
+const HEAP_SHRINK_WAIT_MS: Millis = 45_000
 
 const API = '127.72.200.1:7001'
 /** The first metrics scrapes load and compile code, so they are not measured. */
-const [FIRST_SCRAPES, SCRAPES] = [3, 10]
+const [WARMUP_SCRAPES, SCRAPES] = [3, 10]
 
-interface Cluster {
+interface MeasuredCluster {
   readonly measured: ChildProcess
   /** Resolves when the measured process knows all members and has no rumors left to send. */
-  started(): Promise<unknown>
+  waitUntilConverged(): Promise<unknown>
   restart(index: number): void
   /** How often the measured process suspected a running member. */
-  accused(): number
+  countFalseSuspicions(): number
   /** Absent if the process serves no metrics. */
   readonly metrics?: string
 }
@@ -36,64 +36,70 @@ interface Cluster {
 /**
  * Spawns a child that is killed when this process exits. An earlier exit of the child is an error.
  */
-function started(command: string, words: readonly string[]): ChildProcess {
-  const child = spawn(command, words, { stdio: ['pipe', 'pipe', 'ignore'] })
+function spawnChild(command: string, args: readonly string[]): ChildProcess {
+  const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'ignore'] })
   process.on('exit', () => child.kill('SIGKILL'))
   child.on('exit', (code) => {
-    throw new Error(`${command} ${words.join(' ')} has ended with ${code}`)
+    throw new Error(`${command} ${args.join(' ')} has ended with ${code}`)
   })
   return child
 }
 
-export async function murmur(nodes: number, hasRing: boolean): Promise<Cluster> {
-  const crowd = new Crowd(nodes - 1, hasRing)
+export async function startMurmurCluster(
+  nodes: number,
+  hasRing: boolean,
+): Promise<MeasuredCluster> {
+  const crowd = new EmulatedCluster(nodes - 1, hasRing)
   await crowd.listen()
   const folder = mkdtempSync(join(tmpdir(), 'size-'))
-  const measured = started(process.execPath, [
+  const measured = spawnChild(process.execPath, [
     ...(process.env['MURMUR'] ?? 'dist/murmur.js').split(' '),
     ...['agent', '--name', 'agent', '--cluster', CLUSTER, '--data-dir', folder],
-    ...['--bind', AGENT, '--api', API, '--seeds', addressOf(0)],
+    ...['--bind', AGENT_ADDRESS, '--api', API, '--seeds', emulatedAddress(0)],
   ])
   process.on('exit', () => rmSync(folder, { recursive: true, maxRetries: 5 }))
   let isInRing = false
   measured.stdout?.on('data', (lines: Buffer) => (isInRing ||= lines.includes('ring.changed')))
   return {
     measured,
-    async started() {
-      while (performance.now() - crowd.quietSince < QUIET) await sleep(500)
+    async waitUntilConverged() {
+      while (performance.now() - crowd.quietSince < CONVERGED_AFTER_MS) await sleep(500)
       if (isInRing !== hasRing) throw new Error('The agent has not applied the ring record')
     },
     restart: (index) => crowd.restart(index),
-    accused: () => crowd.accused,
+    countFalseSuspicions: () => crowd.falseSuspicions,
     metrics: `http://${API}/metrics`,
   }
 }
 
 /** @param program the path of the binary built from bench/size/memberlist */
-export async function memberlist(nodes: number, program: string): Promise<Cluster> {
-  const said = async ({ stdout }: ChildProcess): Promise<string> =>
+export async function startMemberlistCluster(
+  nodes: number,
+  program: string,
+): Promise<MeasuredCluster> {
+  const readOutput = async ({ stdout }: ChildProcess): Promise<string> =>
     stdout === null ? '' : String(await once(stdout, 'data')).trim()
-  const crowd = started(program, ['crowd', String(nodes - 1)])
-  await said(crowd)
+  const crowd = spawnChild(program, ['crowd', String(nodes - 1)])
+  await readOutput(crowd)
   let accused = 0
   crowd.stdout?.on('data', () => accused++)
-  const measured = started(program, ['agent'])
+  const measured = spawnChild(program, ['agent'])
   return {
     measured,
-    started: () => said(measured),
+    waitUntilConverged: () => readOutput(measured),
     restart: (index) => crowd.stdin?.write(`${index}\n`),
-    accused: () => accused,
+    countFalseSuspicions: () => accused,
   }
 }
 
-interface Counts {
+interface ResourceUsage {
   readonly at: Millis
   readonly cpu: Millis
   readonly bytes: number
   readonly packets: number
 }
 
-function counts({ pid }: ChildProcess): Counts {
+function readUsage({ pid }: ChildProcess): ResourceUsage {
   const nanos = readdirSync(`/proc/${pid}/task`).map((thread) =>
     parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8')),
   )
@@ -103,7 +109,7 @@ function counts({ pid }: ChildProcess): Counts {
   return { at: performance.now(), cpu, bytes: Number(bytes) / 2, packets: Number(packets) / 2 }
 }
 
-function memory({ pid }: ChildProcess): string {
+function formatRss({ pid }: ChildProcess): string {
   const [, kib] = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
   return `${(Number(kib) / 1024).toFixed(0)} MiB`
 }
@@ -112,37 +118,41 @@ function memory({ pid }: ChildProcess): string {
  * Prints the cost of startup, of an idle period, of a tenth of the members restarting, and of a
  * metrics scrape.
  */
-export async function measure(cluster: Cluster, nodes: number, rest: Millis): Promise<void> {
+export async function measureAgentCost(
+  cluster: MeasuredCluster,
+  nodes: number,
+  idleMs: Millis,
+): Promise<void> {
   const { measured } = cluster
-  const watch = async (what: string, span: Millis): Promise<void> => {
-    const before = counts(measured)
+  const reportPhase = async (what: string, span: Millis): Promise<void> => {
+    const before = readUsage(measured)
     await sleep(span)
-    const after = counts(measured)
-    const rate = (of: keyof Counts, digits: number): string =>
+    const after = readUsage(measured)
+    const rate = (of: keyof ResourceUsage, digits: number): string =>
       (((after[of] - before[of]) * 1000) / (after.at - before.at)).toFixed(digits)
     const traffic = `${rate('bytes', 0)} B/s, ${rate('packets', 1)} packets/s`
-    console.log(`${what}: ${traffic}, ${rate('cpu', 2)} ms/s, ${memory(measured)}`)
+    console.log(`${what}: ${traffic}, ${rate('cpu', 2)} ms/s, ${formatRss(measured)}`)
   }
-  await cluster.started()
-  const { cpu, bytes } = counts(measured)
+  await cluster.waitUntilConverged()
+  const { cpu, bytes } = readUsage(measured)
   console.log(`start: ${(bytes / 1000).toFixed(0)} kB, ${cpu.toFixed(0)} ms`)
-  await sleep(Math.min(rest, COOLING))
-  await watch('at rest', rest)
-  for (const { index, at } of restarts(nodes)) setTimeout(() => cluster.restart(index), at)
-  await watch('a tenth restarts', RESTARTS)
-  console.log(`members that ran and were accused: ${cluster.accused()}`)
+  await sleep(Math.min(idleMs, HEAP_SHRINK_WAIT_MS))
+  await reportPhase('at rest', idleMs)
+  for (const { index, at } of scheduleRestarts(nodes)) setTimeout(() => cluster.restart(index), at)
+  await reportPhase('a tenth restarts', RESTART_PHASE_MS)
+  console.log(`members that ran and were accused: ${cluster.countFalseSuspicions()}`)
   if (cluster.metrics === undefined) return
-  await sleep(2 * QUIET)
-  await scrape(cluster.metrics, FIRST_SCRAPES)
-  const before = counts(measured).cpu
+  await sleep(2 * CONVERGED_AFTER_MS)
+  await scrape(cluster.metrics, WARMUP_SCRAPES)
+  const before = readUsage(measured).cpu
   await scrape(cluster.metrics, SCRAPES)
-  console.log(`a scrape: ${((counts(measured).cpu - before) / SCRAPES).toFixed(1)} ms`)
+  console.log(`a scrape: ${((readUsage(measured).cpu - before) / SCRAPES).toFixed(1)} ms`)
 }
 
 async function scrape(url: string, times: number): Promise<void> {
   for (let i = 0; i < times; i++) {
-    const answer = await fetch(url)
-    if (!answer.ok) throw new Error(`${url} answers ${answer.status}`)
-    await answer.text()
+    const response = await fetch(url)
+    if (!response.ok) throw new Error(`${url} answers ${response.status}`)
+    await response.text()
   }
 }

@@ -6,16 +6,16 @@ import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { said } from '../statistics.js'
-import { AWAY, restarts } from './plan.js'
+import { formatMedianAndRange } from '../statistics.js'
+import { RESTART_DOWNTIME_MS, scheduleRestarts } from './plan.js'
 
 /** Long enough for the liveness connections to open. */
-const WARM: Millis = 3000
+const WARMUP_MS: Millis = 3000
 
 /** The simulator counts this header, but the kernel's loopback counters do not. */
-const ETHERNET = 14
+const ETHERNET_HEADER_BYTES = 14
 
-interface Death {
+interface Crash {
   readonly at: Millis
   readonly isDark: boolean
   /** When each observer first marked the node down. */
@@ -25,7 +25,7 @@ interface Death {
 class Cluster {
   readonly world = new World({ seed: 1 })
   /** Keyed by node name; bounded by the crashes of the run. */
-  readonly deaths = new Map<string, Death>()
+  readonly crashes = new Map<string, Crash>()
   /** Restarting nodes, which are not required to detect crashes; bounded by the hosts. */
   readonly restarting = new Set<string>()
 
@@ -33,17 +33,17 @@ class Cluster {
     const { world } = this
     world.onTold = ({ at, by, event }) => {
       if (event.kind !== 'member.down' || this.restarting.has(by)) return
-      const known = this.deaths.get(event.member.name)?.known
+      const known = this.crashes.get(event.member.name)?.known
       if (known?.has(by) === false) known.set(by, at)
     }
     for (let i = 0; i < nodes; i++) world.add(`n${i}`)
     world.settle(world.hosts)
-    world.run(WARM)
-    for (const { index, at: when } of isRestarting ? restarts(nodes) : []) {
+    world.run(WARMUP_MS)
+    for (const { index, at: when } of isRestarting ? scheduleRestarts(nodes) : []) {
       const host = at(world.hosts, index)
       this.restarting.add(host.name)
       world.after(when, () => world.tell(host, { kind: 'drain' }))
-      world.after(when + AWAY, () => void world.start(host, world.seedsOf(host)))
+      world.after(when + RESTART_DOWNTIME_MS, () => void world.start(host, world.seedsOf(host)))
     }
   }
 
@@ -52,31 +52,33 @@ class Cluster {
    *   connections
    */
   kill(host: VirtualHost, isDark: boolean): void {
-    this.deaths.set(host.name, { at: this.world.now, isDark, known: new Map() })
+    this.crashes.set(host.name, { at: this.world.now, isDark, known: new Map() })
     host.dark = isDark
     this.world.crash(host)
   }
 
   /** Runs the simulation until all nodes have detected every crash. */
-  mourn(): void {
-    const { world, deaths, restarting } = this
+  waitForDetection(): void {
+    const { world, crashes, restarting } = this
     const others = world.live.filter(({ name }) => !restarting.has(name))
-    const isKnown = ({ known }: Death): boolean => others.every(({ name }) => known.has(name))
-    if (world.until(() => [...deaths.values()].every(isKnown), 120_000, 100) === undefined)
+    const isKnown = ({ known }: Crash): boolean => others.every(({ name }) => known.has(name))
+    if (world.until(() => [...crashes.values()].every(isKnown), 120_000, 100) === undefined)
       throw new Error('A death is not known to all after two minutes')
   }
 
-  sayDeaths(): void {
+  printDetectionTimes(): void {
     for (const dark of [false, true]) {
-      const times = [...this.deaths.values()]
+      const times = [...this.crashes.values()]
         .filter(({ isDark }) => isDark === dark)
         .map(({ at, known }) => (Math.max(...known.values()) - at) / 1000)
-      console.log(`a ${dark ? 'machine' : 'process'} dies, all know after ${said(times)} s`)
+      console.log(
+        `a ${dark ? 'machine' : 'process'} dies, all know after ${formatMedianAndRange(times)} s`,
+      )
     }
   }
 }
 
-export function traffic(nodes: number, isRestarting: boolean, span: Millis): void {
+export function measureSimulatedTraffic(nodes: number, isRestarting: boolean, span: Millis): void {
   const { world } = new Cluster(nodes, isRestarting)
   const { hosts } = world
   for (const host of hosts) host.bytesSent = host.packetsSent = 0
@@ -84,7 +86,7 @@ export function traffic(nodes: number, isRestarting: boolean, span: Millis): voi
   const rate = (of: 'bytesSent' | 'packetsSent'): number =>
     (hosts.reduce((sum, host) => sum + host[of], 0) * 1000) / hosts.length / span
   const packets = rate('packetsSent')
-  const bytes = rate('bytesSent') - ETHERNET * packets
+  const bytes = rate('bytesSent') - ETHERNET_HEADER_BYTES * packets
   console.log(`${bytes.toFixed(0)} B/s, ${packets.toFixed(1)} packets/s`)
 }
 
@@ -92,15 +94,15 @@ export function traffic(nodes: number, isRestarting: boolean, span: Millis): voi
  * Alternates process crashes and machine failures, one second apart. There are five of each, or one
  * of each in clusters below 100 or above 1,000 nodes.
  */
-export function deaths(nodes: number, isRestarting: boolean): void {
+export function measureSimulatedDetection(nodes: number, isRestarting: boolean): void {
   const cluster = new Cluster(nodes, isRestarting)
   const { world } = cluster
-  world.run(isRestarting ? AWAY : 0)
+  world.run(isRestarting ? RESTART_DOWNTIME_MS : 0)
   for (let i = 0; i < (nodes < 100 || nodes > 1000 ? 1 : 5); i++)
     for (const isDark of [false, true]) {
       cluster.kill(at(world.hosts, 10 * i + (isDark ? 9 : 7)), isDark)
       world.run(1000)
     }
-  cluster.mourn()
-  cluster.sayDeaths()
+  cluster.waitForDetection()
+  cluster.printDetectionTimes()
 }

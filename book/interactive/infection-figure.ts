@@ -2,8 +2,8 @@
  * An infection to start and to disturb: the toy of chapter 3 in the simulator's own world, a second of
  * the toy in a second of the reader.
  */
-import { CALM } from '../../simulations/links.js'
-import type { Sent } from '../../simulations/network.js'
+import { FAULT_FREE_LINK } from '../../simulations/links.js'
+import type { SentMessage } from '../../simulations/network.js'
 import {
   Gossiper,
   type Infected,
@@ -76,7 +76,7 @@ class Infection {
 
   private fresh(): ToyCluster<Gossiper, Infected> {
     const settings = this.settings()
-    const link = { ...CALM, loss: this.loss.value / 100 }
+    const link = { ...FAULT_FREE_LINK, loss: this.loss.value / 100 }
     const kernel = toyCluster(
       NODES,
       { seed: this.seed++, link },
@@ -140,7 +140,7 @@ class Infection {
   }
 
   /** A line for each message while it matters: red ones carry the rumor. */
-  private sent({ from, to, bytes }: Sent<Gossiper>): void {
+  private sent({ from, to, bytes }: SentMessage<Gossiper>): void {
     const target = this.kernel.network.at(to)
     if (still.matches || target === undefined || this.running === undefined) return
     const [start, end] = [place(from.index), place(target.index)]

@@ -1,5 +1,10 @@
 /** A phi curve to play with: the detector of the agents, fed by heartbeats that the sliders describe. */
-import { END, phiCurve, type Curve, type Stream } from '../../simulations/lessons/phi.js'
+import {
+  END,
+  phiCurve,
+  type PhiCurve,
+  type HeartbeatStream,
+} from '../../simulations/lessons/phi.js'
 import { button, drawing, placesFor, row, said, shape, slider } from './controls.js'
 
 const WIDTH = 460
@@ -64,7 +69,7 @@ function build(place: HTMLElement): void {
     seed++
     update()
   })
-  const stream = (): Stream => ({
+  const stream = (): HeartbeatStream => ({
     jitter: jitter.value,
     loss: loss.value / 100,
     pause: pause.value,
@@ -101,7 +106,7 @@ function build(place: HTMLElement): void {
   draw()
 }
 
-function verdict({ falseAlarms, detection }: Curve): string {
+function verdict({ falseAlarms, detection }: PhiCurve): string {
   const alarms =
     falseAlarms === 0
       ? 'No false alarm'

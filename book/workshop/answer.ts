@@ -2,7 +2,7 @@
 import { findClosestName } from '../../src/base/closest-name.js'
 import { flagName, describeValidRange } from '../../src/base/settings.js'
 import type { Lesson } from '../../simulations/lessons/lesson.js'
-import { wrapped } from '../../simulations/lessons/lesson.js'
+import { wrapLessonText } from '../../simulations/lessons/lesson.js'
 import { lessons } from '../../simulations/lessons/lessons.js'
 
 export interface Answer {
@@ -17,7 +17,7 @@ export class WrongCall extends Error {
 }
 
 /** The same lesson tells the same, so it is run once; bounded by the calls of the book. */
-const told = new Map<string, ReturnType<Lesson['tell']>>()
+const told = new Map<string, ReturnType<Lesson['run']>>()
 
 /** @param call what follows the command: `epidemic --nodes 100 --svg infection.svg` */
 export function answer([name, ...flags]: readonly string[]): Answer {
@@ -39,11 +39,11 @@ export function answer([name, ...flags]: readonly string[]): Answer {
 }
 
 /** How the answer is wanted, as text or as a figure, changes nothing in the run. */
-function tell(lesson: Lesson, given: Readonly<Record<string, string>>): ReturnType<Lesson['tell']> {
+function tell(lesson: Lesson, given: Readonly<Record<string, string>>): ReturnType<Lesson['run']> {
   const key = JSON.stringify([lesson.name, given])
   const known = told.get(key)
   if (known !== undefined) return known
-  const fresh = lesson.tell(given)
+  const fresh = lesson.run(given)
   told.set(key, fresh)
   return fresh
 }
@@ -73,7 +73,7 @@ function unknownLesson(name: string): string {
 function overview(): string {
   const rows = lessons.map(({ name, about }) => [`  ${name}`, about])
   const list = rows
-    .map(([name = '', about = '']) => `${name.padEnd(14)}${wrapped(about, 14)}\n`)
+    .map(([name = '', about = '']) => `${name.padEnd(14)}${wrapLessonText(about, 14)}\n`)
     .join('')
   return `Usage: node scripts/lesson.mjs LESSON [flags]\n\nLessons:\n${list}\nEach takes --help, --svg FILE (its figure) and\n--json (its measures).\n`
 }

@@ -1,11 +1,11 @@
 /**
  * The Helm chart's hook Jobs: node ring.mjs found|shrink PREFIX POD...
  *
- * `shrink` runs before an upgrade, against the running agents (RUNNING_API, RUNNING_PODS). It
+ * `prepareUpgrade` runs before an upgrade, against the running agents (RUNNING_API, RUNNING_PODS). It
  * rejects unsafe upgrades, decommissions the nodes whose pods will be removed, and pauses the
  * rollout of the RACKS.
  *
- * `found` runs afterwards. It rolls the change out one rack at a time, and bootstraps the ring, if
+ * `rollOutAndBootstrap` runs afterwards. It rolls the change out one rack at a time, and bootstraps the ring, if
  * there is none, once all pods are up.
  */
 import { execFileSync } from 'node:child_process'
@@ -13,7 +13,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hold, inTurn, statefulSets } from './turns.mjs'
+import { pauseRollout, rollOutByRack, statefulSets } from './turns.mjs'
 
 /**
  * @typedef {{ name: string, hostId: string, liveness: string, state: string, dc: string, rack: string }} Member
@@ -23,16 +23,16 @@ import { hold, inTurn, statefulSets } from './turns.mjs'
 const [task, prefix = '', ...pods] = process.argv.slice(2)
 const { RUNNING_API, RUNNING_PODS = '', RACKS = '', SETTINGS, PAUSE_MS = '2000' } = process.env
 /** Allows for agents that are restarting. */
-const TRIES = 10
+const STATUS_ATTEMPTS = 10
 
-const wordsOf = (/** @type {string} */ text) => text.split(' ').filter((word) => word !== '')
+const splitWords = (/** @type {string} */ text) => text.split(' ').filter((word) => word !== '')
 const pause = () => sleep(Number(PAUSE_MS))
 
 /** An error whose message explains why the upgrade was rejected and what to do next. */
-class Refusal extends Error {}
+class UpgradeRejected extends Error {}
 
 /** @param {string[]} args */
-function murmur(...args) {
+function runCli(...args) {
   return execFileSync('murmur', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] })
 }
 
@@ -41,9 +41,9 @@ function murmur(...args) {
  *
  * @param {string[]} args
  */
-function answerOf(...args) {
+function runCliJson(...args) {
   try {
-    return JSON.parse(murmur(...args, '--json'))
+    return JSON.parse(runCli(...args, '--json'))
   } catch {
     return undefined
   }
@@ -55,52 +55,53 @@ function answerOf(...args) {
  * @param {number} tries
  * @returns {Promise<Status | undefined>} undefined if no agent responded
  */
-async function status(tries) {
+async function fetchStatus(tries) {
   for (let i = 0; i < tries; i++) {
     if (i > 0) await pause()
-    const said = answerOf('status')
-    if (said !== undefined) return said
+    const result = runCliJson('status')
+    if (result !== undefined) return result
   }
   return undefined
 }
 
-async function found() {
-  const hasReserve = () => (answerOf('doctor') ?? { mayFail: 0 }).mayFail !== 0
-  await inTurn(statefulSets(wordsOf(RACKS)), { pause, hasReserve })
+async function rollOutAndBootstrap() {
+  const hasReserve = () => (runCliJson('doctor') ?? { mayFail: 0 }).mayFail !== 0
+  await rollOutByRack(statefulSets(splitWords(RACKS)), { pause, hasReserve })
   for (;;) {
-    const said = await status(Infinity)
-    if (said?.epoch !== null) return
-    const { nodes } = said
+    const result = await fetchStatus(Infinity)
+    if (result?.epoch !== null) return
+    const { nodes } = result
     const up = nodes.filter(({ liveness }) => liveness === 'up').map(({ name }) => name)
     if (pods.every((pod) => up.includes(pod))) break
     await pause()
   }
-  console.log(murmur('cluster', 'found'))
+  console.log(runCli('cluster', 'found'))
 }
 
-async function shrink() {
+async function prepareUpgrade() {
   if (RUNNING_API) process.env['MURMUR_API'] = RUNNING_API
-  const wanted = SETTINGS === undefined ? undefined : checked(SETTINGS)
-  const racks = statefulSets(wordsOf(RACKS))
+  const wanted = SETTINGS === undefined ? undefined : validateSettings(SETTINGS)
+  const racks = statefulSets(splitWords(RACKS))
   // Fail before any node is decommissioned if the Kubernetes API is unreachable.
   await racks.read()
-  const running = wordsOf(RUNNING_PODS)
-  const going = running.filter((pod) => !pods.includes(pod))
-  const said = await status(going.length > 0 ? TRIES : 1)
-  if (said === undefined) unasked(going)
+  const running = splitWords(RUNNING_PODS)
+  const removedPods = running.filter((pod) => !pods.includes(pod))
+  const result = await fetchStatus(removedPods.length > 0 ? STATUS_ATTEMPTS : 1)
+  if (result === undefined) handleUnreachableAgents(removedPods)
   else {
     // Older chart versions do not set RUNNING_PODS. The fallback is the name prefix, which may also
     // match another release.
-    const sets = new Set([...running, ...pods].map(setOf))
-    const ours = said.nodes.filter(({ name, state }) => {
-      const isOurs = running.length > 0 ? sets.has(setOf(name)) : name.startsWith(prefix)
+    const sets = new Set([...running, ...pods].map(statefulSetName))
+    const ours = result.nodes.filter(({ name, state }) => {
+      const isOurs = running.length > 0 ? sets.has(statefulSetName(name)) : name.startsWith(prefix)
       return isOurs && state !== 'left'
     })
-    if (wanted !== undefined && said.epoch !== null) checkPlace(wanted, said.cluster, ours)
+    if (wanted !== undefined && result.epoch !== null)
+      checkClusterAndDc(wanted, result.cluster, ours)
     const gone = ours.filter(({ name }) => !pods.includes(name))
-    if (gone.length > 0 && said.epoch !== null) decommission(gone, said.nodes)
+    if (gone.length > 0 && result.epoch !== null) decommission(gone, result.nodes)
   }
-  await hold(racks)
+  await pauseRollout(racks)
 }
 
 /**
@@ -109,22 +110,22 @@ async function shrink() {
  * @param {string} settings as JSON
  * @returns {{ cluster: string, dc: string }}
  */
-function checked(settings) {
+function validateSettings(settings) {
   const file = join(tmpdir(), 'settings.json')
   writeFileSync(file, settings)
   /** @type {Record<string, unknown>} */
-  const given = JSON.parse(settings)
+  const parsed = JSON.parse(settings)
   for (const name of ['keyring', 'tokensFile', 'apiCert', 'apiKey']) {
-    const path = given[name]
+    const path = parsed[name]
     if (typeof path === 'string' && path.startsWith('/etc/murmur/') && !existsSync(path))
-      throw new Refusal(`${path} does not exist. Add that key to the Secret.`)
+      throw new UpgradeRejected(`${path} does not exist. Add that key to the Secret.`)
   }
   try {
-    const said = murmur('agent', '--check', '--config', file, '--api', '0.0.0.0:7980')
-    const [, cluster = '', dc = ''] = /^ +cluster +(.*)\n +place +([^,]*)/m.exec(said) ?? []
+    const result = runCli('agent', '--check', '--config', file, '--api', '0.0.0.0:7980')
+    const [, cluster = '', dc = ''] = /^ +cluster +(.*)\n +place +([^,]*)/m.exec(result) ?? []
     return { cluster, dc }
   } catch {
-    throw new Refusal('The settings are invalid; see the error above.')
+    throw new UpgradeRejected('The settings are invalid; see the error above.')
   }
 }
 
@@ -135,10 +136,10 @@ function checked(settings) {
  * @param {string} cluster
  * @param {readonly Member[]} ours
  */
-function checkPlace(wanted, cluster, ours) {
+function checkClusterAndDc(wanted, cluster, ours) {
   const dc = ours.find(({ name }) => pods.includes(name))?.dc ?? wanted.dc
   if (cluster !== wanted.cluster || dc !== wanted.dc)
-    throw new Refusal(
+    throw new UpgradeRejected(
       `settings.cluster and settings.dc cannot change: the volumes belong to cluster ${cluster} in datacenter ${dc}.`,
     )
 }
@@ -152,21 +153,24 @@ function checkPlace(wanted, cluster, ours) {
 function decommission(gone, all) {
   const down = gone.filter(({ liveness }) => liveness === 'down').map(({ name }) => name)
   if (down.length > 0)
-    throw new Refusal(
+    throw new UpgradeRejected(
       `Cannot decommission nodes that are down: ${down.join(', ')}. Restart their pods or, if they are lost for good, ` +
         `run \`murmur remove ${down.join(' ')} --wait\` in a running pod. Then retry the upgrade.`,
     )
   for (const { name, hostId } of gone) {
-    const { verdict, why } = answerOf('decommission', hostId, '--dry-run') ?? {}
+    const { verdict, why } = runCliJson('decommission', hostId, '--dry-run') ?? {}
     if (verdict === undefined || verdict === 'refused' || verdict === 'waits')
-      throw new Refusal(`Cannot decommission ${name}: ${why ?? 'see above'}. ${KEEP}`)
+      throw new UpgradeRejected(
+        `Cannot decommission ${name}: ${why ?? 'see above'}. ${KEEP_POD_ADVICE}`,
+      )
   }
-  if (gone.length > 1) checkTogether(gone, all)
+  if (gone.length > 1) checkRemainingReplicas(gone, all)
   for (const { name, hostId } of gone)
-    console.log(`${name}: ${murmur('decommission', hostId, '--wait')}`)
+    console.log(`${name}: ${runCli('decommission', hostId, '--wait')}`)
 }
 
-const KEEP = 'Keep its pod in this upgrade, and check `murmur doctor` and `murmur keyspace list`.'
+const KEEP_POD_ADVICE =
+  'Keep its pod in this upgrade, and check `murmur doctor` and `murmur keyspace list`.'
 
 /**
  * A dry run knows of one node. The ring lets several go while each keyspace has a node and a rack for each copy, or as
@@ -175,49 +179,51 @@ const KEEP = 'Keep its pod in this upgrade, and check `murmur doctor` and `murmu
  * @param {readonly Member[]} gone
  * @param {readonly Member[]} all
  */
-function checkTogether(gone, all) {
+function checkRemainingReplicas(gone, all) {
   /** @type {{ keyspaces: { name: string, replication: string }[] }} */
-  const { keyspaces } = JSON.parse(murmur('describecluster', '--json'))
-  const racksOf = (/** @type {Member[]} */ nodes) =>
+  const { keyspaces } = JSON.parse(runCli('describecluster', '--json'))
+  const countRacks = (/** @type {Member[]} */ nodes) =>
     new Set(nodes.map(({ dc, rack }) => `${dc}/${rack}`)).size
   for (const { name, replication } of keyspaces)
     // `NetworkTopologyStrategy {dc1=3, dc2=2}` or `SimpleStrategy {3}`
-    for (const [, dc, copies] of replication.matchAll(/(?:\{|, )(?:([^=,}]+)=)?(\d+)/g)) {
+    for (const [, dc, replicationFactor] of replication.matchAll(
+      /(?:\{|, )(?:([^=,}]+)=)?(\d+)/g,
+    )) {
       const before = all.filter((node) => node.state !== 'left' && node.dc === (dc ?? node.dc))
       const after = before.filter((node) => !gone.includes(node))
       const isShort = (/** @type {number} */ left, /** @type {number} */ now) =>
-        left < Math.min(Number(copies), now)
-      if (isShort(after.length, before.length) || isShort(racksOf(after), racksOf(before)))
-        throw new Refusal(
-          `Cannot decommission ${gone.map((node) => node.name).join(', ')}: keyspace ${name} has replication factor ${copies}, ` +
-            `but only ${after.length} nodes in ${racksOf(after)} racks would remain. Remove fewer pods.`,
+        left < Math.min(Number(replicationFactor), now)
+      if (isShort(after.length, before.length) || isShort(countRacks(after), countRacks(before)))
+        throw new UpgradeRejected(
+          `Cannot decommission ${gone.map((node) => node.name).join(', ')}: keyspace ${name} has replication factor ${replicationFactor}, ` +
+            `but only ${after.length} nodes in ${countRacks(after)} racks would remain. Remove fewer pods.`,
         )
     }
 }
 
 /** @param {string} pod */
-function setOf(pod) {
+function statefulSetName(pod) {
   return pod.replace(/-\d+$/, '')
 }
 
 /**
  * Allows an upgrade without reachable agents, since it may be the fix, unless it removes pods.
  *
- * @param {string[]} going
+ * @param {string[]} removedPods
  */
-function unasked(going) {
-  if (going.length > 0)
-    throw new Refusal(
-      `Cannot decommission ${going.join(', ')}: no agent is reachable. Keep these pods in this upgrade and remove ` +
+function handleUnreachableAgents(removedPods) {
+  if (removedPods.length > 0)
+    throw new UpgradeRejected(
+      `Cannot decommission ${removedPods.join(', ')}: no agent is reachable. Keep these pods in this upgrade and remove ` +
         'them in a later one, or pass --no-hooks to stop them without decommissioning (their volumes are kept).',
     )
   console.log('No agent is reachable, but this upgrade removes no pods. Continuing.')
 }
 
 try {
-  await (task === 'found' ? found() : shrink())
+  await (task === 'found' ? rollOutAndBootstrap() : prepareUpgrade())
 } catch (error) {
   const why = error instanceof Error ? error.message : String(error)
-  console.error(error instanceof Refusal ? `Nothing was changed. ${why}` : why)
+  console.error(error instanceof UpgradeRejected ? `Nothing was changed. ${why}` : why)
   process.exitCode = 1
 }

@@ -26,10 +26,10 @@ import { text } from 'node:stream/consumers'
  * How long to wait (about a minute) for a rack that already had unready pods before the upgrade.
  * Its zone may be lost.
  */
-const FOR_LACKING = 30
+const MAX_DEGRADED_RACK_POLLS = 30
 
 /** @param {Racks} racks */
-export async function hold(racks) {
+export async function pauseRollout(racks) {
   for (const { name, wanted } of await racks.read()) await racks.set(name, wanted)
 }
 
@@ -39,15 +39,15 @@ export async function hold(racks) {
  *   }} ring
  *   `hasReserve`: whether the ring tolerates the loss of any one more node
  */
-export async function inTurn(racks, { pause, hasReserve, say = console.log }) {
+export async function rollOutByRack(racks, { pause, hasReserve, say = console.log }) {
   let first = await racks.read()
   for (; first.some(({ isSeen }) => !isSeen); first = await racks.read()) await pause()
-  const lacking = first.filter(({ ready, wanted }) => ready < wanted).map(({ name }) => name)
+  const degraded = first.filter(({ ready, wanted }) => ready < wanted).map(({ name }) => name)
   /** @type {string[]} */
-  const free = []
-  const letGo = async (/** @type {string} */ name) => {
+  const released = []
+  const release = async (/** @type {string} */ name) => {
     await racks.set(name, 0)
-    free.push(name)
+    released.push(name)
   }
   const waitFor = async (/** @type {readonly string[]} */ names) => {
     for (let pauses = 0; ; pauses++) {
@@ -58,7 +58,8 @@ export async function inTurn(racks, { pause, hasReserve, say = console.log }) {
         .filter((rack) => !rack.isNew || rack.ready < rack.wanted)
         .map(({ name }) => name)
       if (open.length === 0) return
-      const isLost = pauses >= FOR_LACKING && open.every((name) => lacking.includes(name))
+      const isLost =
+        pauses >= MAX_DEGRADED_RACK_POLLS && open.every((name) => degraded.includes(name))
       if (isLost && hasReserve()) {
         say(`Continuing without the unready pods of ${open.join(', ')}: quorum is not at risk.`)
         return
@@ -71,11 +72,11 @@ export async function inTurn(racks, { pause, hasReserve, say = console.log }) {
   // Racks without a ready pod are released at once: they have no availability to lose, and their
   // pods may need each other to become ready.
   const waiting = first.filter(({ isNew, ready }) => !isNew && ready > 0)
-  for (const rack of first) if (!waiting.includes(rack)) await letGo(rack.name)
-  waiting.sort((a, b) => Number(lacking.includes(b.name)) - Number(lacking.includes(a.name)))
+  for (const rack of first) if (!waiting.includes(rack)) await release(rack.name)
+  waiting.sort((a, b) => Number(degraded.includes(b.name)) - Number(degraded.includes(a.name)))
   for (const { name } of waiting) {
-    await waitFor(free)
-    await letGo(name)
+    await waitFor(released)
+    await release(name)
   }
   await waitFor(waiting.slice(-1).map(({ name }) => name))
 }
@@ -89,7 +90,7 @@ export async function inTurn(racks, { pause, hasReserve, say = console.log }) {
 export function statefulSets(names) {
   return {
     read: async () => {
-      const all = await Promise.all(names.map((name) => ask('GET', name)))
+      const all = await Promise.all(names.map((name) => callStatefulSetApi('GET', name)))
       return all.flatMap((found) => {
         if (found === undefined) return []
         const { metadata, spec, status } = found
@@ -105,7 +106,9 @@ export function statefulSets(names) {
       })
     },
     set: (name, partition) =>
-      ask('PATCH', name, { spec: { updateStrategy: { rollingUpdate: { partition } } } }),
+      callStatefulSetApi('PATCH', name, {
+        spec: { updateStrategy: { rollingUpdate: { partition } } },
+      }),
   }
 }
 
@@ -115,32 +118,33 @@ export function statefulSets(names) {
  * @param {object} [change]
  * @returns {Promise<any>} the StatefulSet, or undefined if it does not exist
  */
-async function ask(method, name, change) {
+async function callStatefulSetApi(method, name, change) {
   // Read on every call, because Kubernetes rotates the token while the pod runs.
-  const own = (/** @type {string} */ file) =>
+  const readServiceAccountFile = (/** @type {string} */ file) =>
     readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${file}`, 'utf8')
-  const asking = request({
+  const outgoing = request({
     method,
     host: process.env['KUBERNETES_SERVICE_HOST'],
     port: process.env['KUBERNETES_SERVICE_PORT'],
-    path: `/apis/apps/v1/namespaces/${own('namespace')}/statefulsets/${name}`,
+    path: `/apis/apps/v1/namespaces/${readServiceAccountFile('namespace')}/statefulsets/${name}`,
     headers: {
-      authorization: `Bearer ${own('token')}`,
+      authorization: `Bearer ${readServiceAccountFile('token')}`,
       'content-type': 'application/merge-patch+json',
     },
-    ca: own('ca.crt'),
+    ca: readServiceAccountFile('ca.crt'),
     agent: false,
     signal: AbortSignal.timeout(30_000),
   })
-  const [answer] = await once(asking.end(change && JSON.stringify(change)), 'response').catch(
+  const [response] = await once(outgoing.end(change && JSON.stringify(change)), 'response').catch(
     (/** @type {unknown} */ error) => {
       throw new Error(
         `Cannot reach the Kubernetes API (${String(error)}). Allow this Job to reach it, or set inTurn=false.`,
       )
     },
   )
-  const said = await text(answer)
-  if (answer.statusCode === 404) return undefined
-  if (answer.statusCode !== 200) throw new Error(`The Kubernetes API rejected the request: ${said}`)
-  return JSON.parse(said)
+  const body = await text(response)
+  if (response.statusCode === 404) return undefined
+  if (response.statusCode !== 200)
+    throw new Error(`The Kubernetes API rejected the request: ${body}`)
+  return JSON.parse(body)
 }

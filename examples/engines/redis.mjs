@@ -12,7 +12,7 @@
 import { Redis } from 'ioredis'
 
 /** Rows read per batch. A batch is split if its values exceed PAGE_BYTES. */
-const PAGE = 100
+const PAGE_ROWS = 100
 const PAGE_BYTES = 256 * 1024
 /** A sorted set of all keys, and a hash from key to value. */
 const [KEYS, VALUES] = ['murmur:keys', 'murmur:values']
@@ -20,15 +20,15 @@ const [KEYS, VALUES] = ['murmur:keys', 'murmur:values']
 export default async function open() {
   const redis = new Redis(process.env.REDIS_URL ?? 'redis://127.0.0.1:6379', { lazyConnect: true })
   /** @type {Error | undefined} */
-  let last
+  let lastError
   // Failed commands reject on their own, and ioredis reconnects in the background.
-  redis.on('error', (error) => (last = error))
+  redis.on('error', (error) => (lastError = error))
   try {
     await redis.connect()
   } catch (error) {
     redis.disconnect()
     // Prefer the underlying error: `connect` only reports that the connection is closed.
-    throw last ?? error
+    throw lastError ?? error
   }
 
   /**
@@ -36,9 +36,9 @@ export default async function open() {
    *
    * @type {(span: import('murmuration-cluster').Span) => Promise<Buffer[]>}
    */
-  const page = ({ from, to }) => {
-    const bounds = [bound('[', from), to === null ? '+' : bound('(', to)]
-    return redis.callBuffer('ZRANGE', KEYS, ...bounds, 'BYLEX', 'LIMIT', 0, PAGE)
+  const readKeyPage = ({ from, to }) => {
+    const bounds = [rangeBound('[', from), to === null ? '+' : rangeBound('(', to)]
+    return redis.callBuffer('ZRANGE', KEYS, ...bounds, 'BYLEX', 'LIMIT', 0, PAGE_ROWS)
   }
 
   /**
@@ -46,17 +46,17 @@ export default async function open() {
    *
    * @param {Buffer[]} keys
    */
-  const groups = async (keys) => {
-    const asked = redis.pipeline()
-    for (const key of keys) asked.hstrlen(VALUES, key)
-    const sizes = (await asked.exec()) ?? []
+  const groupBySize = async (keys) => {
+    const pipeline = redis.pipeline()
+    for (const key of keys) pipeline.hstrlen(VALUES, key)
+    const sizes = (await pipeline.exec()) ?? []
     /** @type {Buffer[][]} */
     const all = []
-    let room = 0
+    let remainingBytes = 0
     keys.forEach((key, i) => {
-      if (room <= 0) room = all.push([]) && PAGE_BYTES
+      if (remainingBytes <= 0) remainingBytes = all.push([]) && PAGE_BYTES
       all[all.length - 1].push(key)
-      room -= Number(sizes[i]?.[1])
+      remainingBytes -= Number(sizes[i]?.[1])
     })
     return all
   }
@@ -65,23 +65,23 @@ export default async function open() {
   const write = async (changes) => {
     const batch = redis.multi()
     for (const { key, value } of changes)
-      if (value === null) batch.zrem(KEYS, bytes(key)).hdel(VALUES, bytes(key))
-      else batch.zadd(KEYS, 0, bytes(key)).hset(VALUES, bytes(key), bytes(value))
+      if (value === null) batch.zrem(KEYS, toBuffer(key)).hdel(VALUES, toBuffer(key))
+      else batch.zadd(KEYS, 0, toBuffer(key)).hset(VALUES, toBuffer(key), toBuffer(value))
     for (const [error] of (await batch.exec()) ?? []) if (error) throw error
   }
 
   return {
-    get: (key) => redis.hgetBuffer(VALUES, bytes(key)),
+    get: (key) => redis.hgetBuffer(VALUES, toBuffer(key)),
     write,
 
     async *scan({ from, to }) {
       for (let next = from; ;) {
-        const keys = await page({ from: next, to })
+        const keys = await readKeyPage({ from: next, to })
         if (keys.length === 0) return
-        for (const some of await groups(keys)) {
-          const values = await redis.hmgetBuffer(VALUES, ...some)
+        for (const group of await groupBySize(keys)) {
+          const values = await redis.hmgetBuffer(VALUES, ...group)
           // Skip keys that were deleted after the page was read.
-          yield some.flatMap((key, i) => (values[i] ? [{ key, value: values[i] }] : []))
+          yield group.flatMap((key, i) => (values[i] ? [{ key, value: values[i] }] : []))
         }
         // Continue from the smallest key after the last one.
         next = Buffer.concat([keys[keys.length - 1], Buffer.of(0)])
@@ -89,7 +89,7 @@ export default async function open() {
     },
 
     async drop(span) {
-      for (let keys = await page(span); keys.length > 0; keys = await page(span))
+      for (let keys = await readKeyPage(span); keys.length > 0; keys = await readKeyPage(span))
         await write(keys.map((key) => ({ key, value: null })))
     },
 
@@ -97,5 +97,5 @@ export default async function open() {
   }
 }
 
-const bytes = (array) => Buffer.from(array.buffer, array.byteOffset, array.length)
-const bound = (sign, key) => Buffer.concat([Buffer.from(sign), key])
+const toBuffer = (array) => Buffer.from(array.buffer, array.byteOffset, array.length)
+const rangeBound = (sign, key) => Buffer.concat([Buffer.from(sign), key])

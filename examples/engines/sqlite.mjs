@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import sqlite from 'node-sqlite3-wasm'
 
 /** Approximate size of one scan batch. */
-const PAGE = 256 * 1024
+const PAGE_BYTES = 256 * 1024
 
 /** @param {string} directory reserved for this agent's rows */
 export default function open(directory) {
@@ -55,7 +55,7 @@ export default function open(directory) {
           rows.push({ key, value })
           // Add a fixed overhead, so that batches of tiny rows are bounded too.
           size += Buffer.byteLength(value) + 100
-          if (size >= PAGE) break
+          if (size >= PAGE_BYTES) break
         }
         if (rows.length === 0) return
         yield rows

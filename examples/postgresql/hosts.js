@@ -23,24 +23,24 @@ import { fileURLToPath } from 'node:url'
  *   and the first of fifteen free ports
  */
 
-const MURMUR = fileURLToPath(new URL('../../dist/murmur.js', import.meta.url))
-const PACKAGES = '/usr/lib/postgresql'
+const CLI_PATH = fileURLToPath(new URL('../../dist/murmur.js', import.meta.url))
+const POSTGRESQL_ROOT = '/usr/lib/postgresql'
 const PASSWORDS = { postgres: 'super', replicator: 'rep', rewinder: 'rew' }
-const COUNT = 3
+const HOST_COUNT = 3
 
 /** Returns the name of a missing prerequisite, or '' if all are installed. */
 export function missing() {
-  if (serverFolder() === undefined) return 'PostgreSQL'
+  if (findPostgresBinaries() === undefined) return 'PostgreSQL'
   return spawnSync('patroni', ['--version']).status === 0 ? '' : 'Patroni'
 }
 
 /** @returns {string | undefined} */
-function serverFolder() {
-  const versions = existsSync(PACKAGES)
-    ? readdirSync(PACKAGES).sort((a, b) => Number(b) - Number(a))
+function findPostgresBinaries() {
+  const versions = existsSync(POSTGRESQL_ROOT)
+    ? readdirSync(POSTGRESQL_ROOT).sort((a, b) => Number(b) - Number(a))
     : []
   return versions
-    .map((version) => join(PACKAGES, version, 'bin'))
+    .map((version) => join(POSTGRESQL_ROOT, version, 'bin'))
     .find((folder) => existsSync(join(folder, 'initdb')))
 }
 
@@ -65,7 +65,7 @@ export class Host {
     this.name = `pg${number}`
     this.folder = join(folder, this.name)
     /** @param {number} row */
-    const at = (row) => port + row * COUNT + number - 1
+    const at = (row) => port + row * HOST_COUNT + number - 1
     this.port = at(4)
     this.rest = at(3)
     this.api = `127.0.0.1:${at(1)}`
@@ -92,7 +92,7 @@ export class Host {
 
   startAgent() {
     mkdirSync(this.folder, { recursive: true })
-    const own = [
+    const addressFlags = [
       '--name',
       this.name,
       '--bind',
@@ -102,14 +102,20 @@ export class Host {
       '--consul',
       this.consul,
     ]
-    const ring = ['--seeds', this.seeds, '--expect', String(COUNT)]
-    const kept = ['--data-dir', `${this.folder}-agent`]
-    this.agent = this.run('agent', process.execPath, [MURMUR, 'agent', ...own, ...ring, ...kept])
+    const ring = ['--seeds', this.seeds, '--expect', String(HOST_COUNT)]
+    const dataFlags = ['--data-dir', `${this.folder}-agent`]
+    this.agent = this.run('agent', process.execPath, [
+      CLI_PATH,
+      'agent',
+      ...addressFlags,
+      ...ring,
+      ...dataFlags,
+    ])
   }
 
   /** Kills all processes of the host, like a power failure. */
   kill() {
-    for (const pid of this.processes()) signal(pid, 'SIGKILL')
+    for (const pid of this.processes()) sendSignal(pid, 'SIGKILL')
   }
 
   /**
@@ -117,17 +123,17 @@ export class Host {
    * @param {boolean} still true to pause
    */
   freeze(still) {
-    for (const pid of this.processes()) signal(pid, still ? 'SIGSTOP' : 'SIGCONT')
+    for (const pid of this.processes()) sendSignal(pid, still ? 'SIGSTOP' : 'SIGCONT')
   }
 
   /** Shuts the host down gracefully. */
   async stop() {
-    await ended(this.patroni, 'SIGTERM')
-    await ended(this.agent, 'SIGTERM')
+    await stopProcess(this.patroni, 'SIGTERM')
+    await stopProcess(this.agent, 'SIGTERM')
   }
 
   async restartAgent() {
-    await ended(this.agent, 'SIGTERM')
+    await stopProcess(this.agent, 'SIGTERM')
     this.startAgent()
   }
 
@@ -142,8 +148,8 @@ export class Host {
     const found = [this.agent?.pid, this.patroni?.pid, this.server()].filter(
       (pid) => pid && pid > 0,
     )
-    const begun = spawnSync('pgrep', ['-P', found.join()], { encoding: 'utf8' }).stdout
-    return [...found.map(Number), ...begun.split('\n').filter(Boolean).map(Number)]
+    const children = spawnSync('pgrep', ['-P', found.join()], { encoding: 'utf8' }).stdout
+    return [...found.map(Number), ...children.split('\n').filter(Boolean).map(Number)]
   }
 
   /** What Patroni sees of all three. @returns {Promise<readonly Member[]>} empty where it does not answer */
@@ -152,8 +158,8 @@ export class Host {
       const wait = AbortSignal.timeout(2000)
       const response = await fetch(`http://127.0.0.1:${this.rest}/cluster`, { signal: wait })
       /** @type {any} */
-      const said = await response.json()
-      return said.members ?? []
+      const body = await response.json()
+      return body.members ?? []
     } catch {
       return []
     }
@@ -201,7 +207,7 @@ export class Host {
       postgresql: {
         ...local(port),
         data_dir: join(folder, 'data'),
-        bin_dir: serverFolder(),
+        bin_dir: findPostgresBinaries(),
         pgpass: join(folder, 'pgpass'),
         authentication: { superuser, replication, rewind },
         // So that a new replica need not wait for the primary's next checkpoint.
@@ -233,7 +239,7 @@ export function primaryOf(members) {
 }
 
 /** @param {number} pid @param {NodeJS.Signals} name */
-function signal(pid, name) {
+function sendSignal(pid, name) {
   try {
     process.kill(pid, name)
   } catch {
@@ -242,7 +248,7 @@ function signal(pid, name) {
 }
 
 /** @param {import('node:child_process').ChildProcess | undefined} child @param {NodeJS.Signals} name */
-async function ended(child, name) {
+async function stopProcess(child, name) {
   if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
   await new Promise((resolve) => {
     child.once('exit', resolve)

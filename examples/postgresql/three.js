@@ -10,9 +10,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { membersOf, missing, primaryOf, threeHosts } from './hosts.js'
 
 const FIRST_PORT = 17900
-const lacks = missing()
-if (lacks !== '') {
-  console.error(`${lacks} is not installed: apt install postgresql patroni python3-consul`)
+const missingProgram = missing()
+if (missingProgram !== '') {
+  console.error(`${missingProgram} is not installed: apt install postgresql patroni python3-consul`)
   process.exit(1)
 }
 
@@ -25,13 +25,13 @@ Say kill, and the host of the primary dies; start, and it returns; quit.`)
 const lines = createInterface({ input: process.stdin })
 /** The most recently killed primary, and when it was killed. */
 let killed = { name: '', at: 0 }
-const over = new AbortController()
-lines.on('line', (line) => void obey(line.trim()))
-lines.on('close', () => void end())
-process.on('SIGINT', () => void end())
+const shutdown = new AbortController()
+lines.on('line', (line) => void handleCommand(line.trim()))
+lines.on('close', () => void shutDown())
+process.on('SIGINT', () => void shutDown())
 
 let shown = ''
-while (!over.signal.aborted) {
+while (!shutdown.signal.aborted) {
   const members = await membersOf(hosts)
   const primary = primaryOf(members)
   const table = members
@@ -52,16 +52,16 @@ while (!over.signal.aborted) {
   await sleep(500)
 }
 
-/** @param {string} word */
-async function obey(word) {
-  if (word === 'quit') return end()
-  if (word === 'start') {
+/** @param {string} command */
+async function handleCommand(command) {
+  if (command === 'quit') return shutDown()
+  if (command === 'start') {
     for (const host of hosts) if (host.agent?.signalCode === 'SIGKILL') host.start()
     return
   }
-  const primary = word === 'kill' ? primaryOf(await membersOf(hosts)) : undefined
+  const primary = command === 'kill' ? primaryOf(await membersOf(hosts)) : undefined
   if (primary === undefined) {
-    console.log(word === 'kill' ? 'There is no primary yet.' : 'Say kill, start or quit.')
+    console.log(command === 'kill' ? 'There is no primary yet.' : 'Say kill, start or quit.')
     return
   }
   killed = { name: primary, at: Date.now() }
@@ -69,9 +69,9 @@ async function obey(word) {
   console.log(`The host of ${primary} is dead. Another takes over once its lease of 20 s is over.`)
 }
 
-async function end() {
-  if (over.signal.aborted) return
-  over.abort()
+async function shutDown() {
+  if (shutdown.signal.aborted) return
+  shutdown.abort()
   lines.close()
   await Promise.all(hosts.map((host) => host.stop()))
   rmSync(folder, { recursive: true, force: true })

@@ -33,15 +33,15 @@ export const settings = {
  * @param {SimulatedNode} node
  * @returns {SimulatedMachine}
  */
-export function start({ name, address, seeds, members, random, settings: given, now }) {
-  const [interval, timeout] = [Number(given['interval']), Number(given['timeout'])]
+export function start({ name, address, seeds, members, random, settings: options, now }) {
+  const [interval, timeout] = [Number(options['interval']), Number(options['timeout'])]
   /** Time of the last heartbeat from each live member, by name. */
-  const heard = new Map(members.map((member) => [member.name, now]))
+  const lastSeen = new Map(members.map((member) => [member.name, now]))
   /** Heartbeat targets: the seeds and every address learned since. */
   const addresses = new Set([...seeds, ...members.map(({ address }) => address)])
 
   /** @param {string} text */
-  const toAll = (text) =>
+  const broadcast = (text) =>
     [...addresses].map((to) => /** @type {const} */ ({ kind: 'send', to, bytes: encode(text) }))
 
   /**
@@ -49,7 +49,7 @@ export function start({ name, address, seeds, members, random, settings: given, 
    * @param {string} member
    * @returns {SimulatedEffect}
    */
-  const tell = (kind, member) => ({ kind: 'event', event: { kind, member } })
+  const memberEvent = (kind, member) => ({ kind: 'event', event: { kind, member } })
 
   return {
     // A random offset keeps the nodes from sending at the same moment.
@@ -57,23 +57,23 @@ export function start({ name, address, seeds, members, random, settings: given, 
 
     wake(time) {
       this.wakeAt = time + interval
-      const silent = [...heard].filter(([, last]) => time - last > timeout)
-      for (const [member] of silent) heard.delete(member)
+      const silent = [...lastSeen].filter(([, last]) => time - last > timeout)
+      for (const [member] of silent) lastSeen.delete(member)
       const beat = `${name} ${random.pick([...addresses, address])}`
-      return [...silent.map(([member]) => tell('down', member)), ...toAll(beat)]
+      return [...silent.map(([member]) => memberEvent('down', member)), ...broadcast(beat)]
     },
 
     receive(from, bytes, time) {
       const [sender = '', known = from] = decode(bytes).split(' ')
       const gone = sender.startsWith('-') ? sender.slice(1) : undefined
-      if (gone !== undefined) return heard.delete(gone) ? [tell('down', gone)] : []
-      const isNew = !heard.has(sender)
-      heard.set(sender, time)
+      if (gone !== undefined) return lastSeen.delete(gone) ? [memberEvent('down', gone)] : []
+      const isNew = !lastSeen.has(sender)
+      lastSeen.set(sender, time)
       for (const each of [from, known]) if (each !== address) addresses.add(each)
-      return isNew ? [tell('up', sender)] : []
+      return isNew ? [memberEvent('up', sender)] : []
     },
 
-    leave: () => toAll(`-${name}`),
+    leave: () => broadcast(`-${name}`),
   }
 }
 

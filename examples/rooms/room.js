@@ -16,14 +16,14 @@ import { applied, isChange, pastAll } from './text.js'
  */
 
 /** In characters. */
-const TEXT_MAX = 50_000
+const MAX_TEXT_LENGTH = 50_000
 /**
  * Size of the change log, in characters of JSON. A reader that is further behind gets the full
  * text.
  */
-const LOG_MAX = 20_000
+const MAX_LOG_LENGTH = 20_000
 /** Number of writers whose last sequence number (`turn`) is kept for deduplication. */
-const WRITERS = 200
+const MAX_WRITERS = 200
 
 export class Room {
   /** @type {Stored} */
@@ -68,8 +68,9 @@ export class Room {
   async read({ by, version, wait }) {
     if (version === this.#safe.version && !this.#signal.aborted) await this.#change(wait)
     const { text, version: last, log, turns } = this.#safe
-    const news = last - version
-    if (news >= 0 && news <= log.length) return { version: last, log: log.slice(log.length - news) }
+    const missedCount = last - version
+    if (missedCount >= 0 && missedCount <= log.length)
+      return { version: last, log: log.slice(log.length - missedCount) }
     return { version: last, text, turn: turns[by] ?? 0 }
   }
 
@@ -84,17 +85,20 @@ export class Room {
     if (turn > (turns[by] ?? 0)) {
       const missed = last - version
       if (missed < 0 || missed > log.length) return { stale: true }
-      const seen = log.slice(log.length - missed)
-      const merged = seen.reduce((own, { change }) => pastAll(change, own)[1], changes)
-      const made = merged.reduce(applied, text)
-      if (made.length > TEXT_MAX) throw new Error(`a room has room for ${TEXT_MAX} characters`)
+      const concurrent = log.slice(log.length - missed)
+      const merged = concurrent.reduce((own, { change }) => pastAll(change, own)[1], changes)
+      const newText = merged.reduce(applied, text)
+      if (newText.length > MAX_TEXT_LENGTH)
+        throw new Error(`a room has room for ${MAX_TEXT_LENGTH} characters`)
       const entries = merged.map((change) => ({ by, turn, change }))
       this.#now = {
-        text: made,
+        text: newText,
         version: last + merged.length,
-        log: latest([...log, ...entries]),
+        log: trimLog([...log, ...entries]),
         turns: Object.fromEntries(
-          [...Object.entries(turns).filter(([other]) => other !== by), [by, turn]].slice(-WRITERS),
+          [...Object.entries(turns).filter(([other]) => other !== by), [by, turn]].slice(
+            -MAX_WRITERS,
+          ),
         ),
       }
     }
@@ -137,8 +141,8 @@ export class Room {
 }
 
 /** As many changes as are remembered. @param {readonly Entry[]} log */
-function latest(log) {
-  let room = LOG_MAX
+function trimLog(log) {
+  let room = MAX_LOG_LENGTH
   const from = log.findLastIndex(({ change }) => (room -= JSON.stringify(change).length) < 0)
   return log.slice(from + 1)
 }

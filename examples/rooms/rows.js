@@ -6,8 +6,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 /** @typedef {import('./room.js').Rows} Rows */
 
 const KEYSPACE = 'rooms'
-const COPIES = 3
-const PAUSE = 100
+const REPLICATION_FACTOR = 3
+const RETRY_DELAY_MS = 100
 
 /**
  * @param {{ api: string }} agent
@@ -22,24 +22,24 @@ export function rowsOf({ api }, room, { lock, token, signal }) {
   if (['', '.', '..'].includes(room)) throw new RangeError(`no room can be called "${room}"`)
   const query = new URLSearchParams({ fence: `${lock}:${token}` })
   const url = `http://${api}/v1/kv/${KEYSPACE}/${encodeURIComponent(room)}`
-  /** @param {RequestInit} how @returns {Promise<{ value: string | null }>} */
-  const ask = async (how) => {
+  /** @param {RequestInit} init @returns {Promise<{ value: string | null }>} */
+  const fetchWithRetry = async (init) => {
     for (;;) {
       try {
-        const answer = await fetch(`${url}?${query.toString()}`, { ...how, signal })
-        const said = /** @type {any} */ (await answer.json())
-        if (answer.ok) return said
+        const response = await fetch(`${url}?${query.toString()}`, { ...init, signal })
+        const result = /** @type {any} */ (await response.json())
+        if (response.ok) return result
       } catch {
         // The connection failed, or the shard was lost. In the second case the pause below throws.
       }
       // Retry until the keyspace exists and enough replicas respond.
-      await pause(PAUSE, undefined, { signal })
+      await pause(RETRY_DELAY_MS, undefined, { signal })
     }
   }
   return {
-    read: async () => (await ask({})).value,
+    read: async () => (await fetchWithRetry({})).value,
     write: async (value) => {
-      await ask({ method: 'PUT', body: value })
+      await fetchWithRetry({ method: 'PUT', body: value })
     },
   }
 }
@@ -49,12 +49,16 @@ export function rowsOf({ api }, room, { lock, token, signal }) {
  * until it is applied.
  */
 export async function createKeyspace(/** @type {{ api: string }} */ { api }) {
-  const body = JSON.stringify({ kind: 'create', keyspace: KEYSPACE, replication: { dc1: COPIES } })
+  const body = JSON.stringify({
+    kind: 'create',
+    keyspace: KEYSPACE,
+    replication: { dc1: REPLICATION_FACTOR },
+  })
   for (;;) {
     const { status } = await fetch(`http://${api}/v1/kv/${KEYSPACE}/any`)
     if (status !== 404) return
     const { ok } = await fetch(`http://${api}/v1/changes`, { method: 'POST', body })
     if (ok) return
-    await pause(PAUSE)
+    await pause(RETRY_DELAY_MS)
   }
 }

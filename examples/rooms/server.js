@@ -19,35 +19,37 @@ import { createKeyspace, rowsOf } from './rows.js'
  * Must never change: a room's row is fenced by the lock of its shard, and a row can have only one
  * lock.
  */
-const PARTS = 64
+const SHARD_COUNT = 64
 /**
  * The page's port is the API port plus this offset: http://127.0.0.1:8080 for the first local
  * agent.
  */
-const PORTS = 100
+const PAGE_PORT_OFFSET = 100
 /** Each agent gossips the URL of its page under this key. */
-const PAGE = 'page'
+const PAGE_METADATA_KEY = 'page'
 
 const files = new Map([
-  ['/', { type: 'text/html', body: read('page.html') }],
-  ['/text.js', { type: 'text/javascript', body: read('text.js') }],
-  ['/writer.js', { type: 'text/javascript', body: read('writer.js') }],
+  ['/', { type: 'text/html', body: readAsset('page.html') }],
+  ['/text.js', { type: 'text/javascript', body: readAsset('text.js') }],
+  ['/writer.js', { type: 'text/javascript', body: readAsset('writer.js') }],
 ])
 
 /** @param {Agent} agent */
 export default async function serveRooms(agent) {
   const share = await shareRooms(agent)
   const [host = '', port = ''] = agent.api.split(':')
-  const page = `http://${host}:${Number(port) + PORTS}`
+  const page = `http://${host}:${Number(port) + PAGE_PORT_OFFSET}`
   const server = createServer((request, response) => {
-    answer(agent, share, request, response).catch((/** @type {unknown} */ error) =>
+    handleRequest(agent, share, request, response).catch((/** @type {unknown} */ error) =>
       response.writeHead(503).end(String(error)),
     )
   })
   await new Promise((resolve, reject) => {
-    server.on('error', reject).listen(Number(port) + PORTS, host, () => resolve(undefined))
+    server
+      .on('error', reject)
+      .listen(Number(port) + PAGE_PORT_OFFSET, host, () => resolve(undefined))
   })
-  agent.command({ kind: 'publish', key: PAGE, value: Buffer.from(page) })
+  agent.command({ kind: 'publish', key: PAGE_METADATA_KEY, value: Buffer.from(page) })
   const close = () => server.close()
   // `ended` rejects if the agent failed. The code that started the agent reports that error.
   agent.ended.then(close, close)
@@ -59,24 +61,25 @@ export default async function serveRooms(agent) {
  */
 function shareRooms(agent) {
   /** @type {Map<number, Part>} */
-  const parts = new Map()
+  const shards = new Map()
   return agent.share('rooms', {
-    parts: PARTS,
+    parts: SHARD_COUNT,
     start: async (part, tenure) => {
       if (part === 0) await createKeyspace(agent)
-      parts.set(part, { tenure, since: Date.now(), rooms: new Map() })
+      shards.set(part, { tenure, since: Date.now(), rooms: new Map() })
     },
-    stop: (part) => parts.delete(part),
+    stop: (part) => shards.delete(part),
     answer: async (part, name, bytes) => {
-      const asked = readAsked(Buffer.from(bytes).toString())
-      const own = parts.get(part)
-      if (asked === undefined || own === undefined) throw new Error('this cannot be read')
+      const request = readAsked(Buffer.from(bytes).toString())
+      const shard = shards.get(part)
+      if (request === undefined || shard === undefined) throw new Error('this cannot be read')
       const room =
-        own.rooms.get(name) ?? Room.open(rowsOf(agent, name, own.tenure), own.tenure.signal)
-      own.rooms.set(name, room)
+        shard.rooms.get(name) ?? Room.open(rowsOf(agent, name, shard.tenure), shard.tenure.signal)
+      shard.rooms.set(name, room)
       const opened = await room
-      const said = asked.kind === 'read' ? await opened.read(asked) : await opened.edit(asked)
-      return Buffer.from(JSON.stringify({ ...said, node: agent.name, since: own.since }))
+      const result =
+        request.kind === 'read' ? await opened.read(request) : await opened.edit(request)
+      return Buffer.from(JSON.stringify({ ...result, node: agent.name, since: shard.since }))
     },
   })
 }
@@ -87,9 +90,9 @@ function shareRooms(agent) {
  * @param {Request} request
  * @param {Response} response
  */
-async function answer(agent, share, request, response) {
+async function handleRequest(agent, share, request, response) {
   const { pathname, searchParams } = new URL(request.url ?? '', 'http://page')
-  const nodes = nodesOf(agent)
+  const nodes = listPageServers(agent)
   const { origin } = request.headers
   if (origin !== undefined) {
     // Allow only the agents' own pages as origins; otherwise any website could write here.
@@ -116,15 +119,15 @@ async function answer(agent, share, request, response) {
  * Lists all agents that serve the page, including those that are down.
  * @param {Agent} agent
  */
-function nodesOf(agent) {
+function listPageServers(agent) {
   const nodes = agent.node.view(agent.now()).members.flatMap(({ name, liveness, facts }) => {
-    const page = facts.find(({ key }) => key === PAGE)?.value
+    const page = facts.find(({ key }) => key === PAGE_METADATA_KEY)?.value
     return page === undefined ? [] : [{ name, liveness, page: Buffer.from(page).toString() }]
   })
   return nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
 }
 
 /** @param {string} name */
-function read(name) {
+function readAsset(name) {
   return readFileSync(new URL(name, import.meta.url))
 }

@@ -17,25 +17,29 @@
  * @returns {Change}
  */
 export function changeOf(before, after) {
-  const most = Math.min(before.length, after.length)
+  const maxCommon = Math.min(before.length, after.length)
   let start = 0
-  while (start < most && before[start] === after[start]) start++
-  if (isHalf(before, start) || isHalf(after, start)) start--
+  while (start < maxCommon && before[start] === after[start]) start++
+  if (splitsSurrogatePair(before, start) || splitsSurrogatePair(after, start)) start--
   let end = 0
-  while (end < most - start && before.at(-end - 1) === after.at(-end - 1)) end++
-  if (isHalf(before, before.length - end) || isHalf(after, after.length - end)) end--
+  while (end < maxCommon - start && before.at(-end - 1) === after.at(-end - 1)) end++
+  if (
+    splitsSurrogatePair(before, before.length - end) ||
+    splitsSurrogatePair(after, after.length - end)
+  )
+    end--
   const steps = /** @type {Step[]} */ ([])
-  push(steps, start)
-  push(steps, after.slice(start, after.length - end))
-  push(steps, -(before.length - end - start))
-  return trimmed(steps)
+  appendStep(steps, start)
+  appendStep(steps, after.slice(start, after.length - end))
+  appendStep(steps, -(before.length - end - start))
+  return trimTrailingRetain(steps)
 }
 
 /**
  * @param {string} text
  * @param {number} at
  */
-function isHalf(text, at) {
+function splitsSurrogatePair(text, at) {
   return (
     /^[\uDC00-\uDFFF]/.test(text.slice(at, at + 1)) && /[\uD800-\uDBFF]$/.test(text.slice(0, at))
   )
@@ -48,19 +52,19 @@ function isHalf(text, at) {
  * @throws {RangeError} if the change extends past the end of the text
  */
 export function applied(text, change) {
-  let place = 0
-  let made = ''
+  let position = 0
+  let result = ''
   for (const step of change) {
     if (typeof step === 'string') {
-      made += step
+      result += step
       continue
     }
-    const end = place + Math.abs(step)
+    const end = position + Math.abs(step)
     if (end > text.length) throw new RangeError(`a change of ${end} characters, not ${text.length}`)
-    if (step > 0) made += text.slice(place, end)
-    place = end
+    if (step > 0) result += text.slice(position, end)
+    position = end
   }
-  return made + text.slice(place)
+  return result + text.slice(position)
 }
 
 /**
@@ -73,20 +77,20 @@ export function applied(text, change) {
 export function past(first, second) {
   const one = /** @type {Step[]} */ ([])
   const other = /** @type {Step[]} */ ([])
-  const [a, b] = [new Walk(first), new Walk(second)]
+  const [a, b] = [new ChangeCursor(first), new ChangeCursor(second)]
   for (;;) {
     const mine = a.takeText()
     const theirs = mine === '' ? b.takeText() : ''
-    push(one, mine)
-    push(other, mine.length)
-    push(one, theirs.length)
-    push(other, theirs)
+    appendStep(one, mine)
+    appendStep(other, mine.length)
+    appendStep(one, theirs.length)
+    appendStep(other, theirs)
     if (mine !== '' || theirs !== '') continue
     const length = Math.min(a.length, b.length)
-    if (length === Infinity) return [trimmed(one), trimmed(other)]
+    if (length === Infinity) return [trimTrailingRetain(one), trimTrailingRetain(other)]
     const [isKept, isKeptThere] = [a.walk(length), b.walk(length)]
-    if (isKeptThere) push(one, isKept ? length : -length)
-    if (isKept) push(other, isKeptThere ? length : -length)
+    if (isKeptThere) appendStep(one, isKept ? length : -length)
+    if (isKept) appendStep(other, isKeptThere ? length : -length)
   }
 }
 
@@ -111,22 +115,22 @@ export function pastAll(change, others) {
  * Returns the caret's position after a remote change. Text inserted at the caret goes after it, so
  * that two people typing at one position do not interleave their letters.
  *
- * @param {number} place
+ * @param {number} position
  * @param {Change} change
  */
-export function placeAfter(place, change) {
+export function placeAfter(position, change) {
   let from = 0
   let to = 0
   for (const step of change) {
-    if (from >= place) break
+    if (from >= position) break
     if (typeof step === 'string') to += step.length
     else {
-      const reach = Math.min(Math.abs(step), place - from)
+      const reach = Math.min(Math.abs(step), position - from)
       if (step > 0) to += reach
       from += Math.abs(step)
     }
   }
-  return from < place ? to + place - from : to
+  return from < position ? to + position - from : to
 }
 
 /**
@@ -143,7 +147,7 @@ export function isChange(value) {
 }
 
 /** Consumes the steps of a change incrementally. */
-class Walk {
+class ChangeCursor {
   /** @param {Change} change */
   constructor(change) {
     this.steps = [...change]
@@ -183,7 +187,7 @@ class Walk {
  * @param {Step[]} steps
  * @param {Step} step
  */
-function push(steps, step) {
+function appendStep(steps, step) {
   const last = steps.at(-1)
   if (step === 0 || step === '') return
   if (typeof last === 'string' && typeof step === 'string') steps[steps.length - 1] = last + step
@@ -197,7 +201,7 @@ function push(steps, step) {
  * @param {Step[]} steps
  * @returns {Change}
  */
-function trimmed(steps) {
+function trimTrailingRetain(steps) {
   const last = steps.at(-1)
   return typeof last === 'number' && last > 0 ? steps.slice(0, -1) : steps
 }

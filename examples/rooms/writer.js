@@ -64,15 +64,15 @@ export class Writer {
     return { by, version, turn: this.#turn, changes: this.#sent }
   }
 
-  /** @param {News | Whole} said @returns {readonly Change[]} what became of the text that is shown */
-  hear(said) {
-    this.version = said.version
-    if ('log' in said)
-      return said.log.flatMap(({ by, change }) =>
+  /** @param {News | Whole} update @returns {readonly Change[]} what became of the text that is shown */
+  hear(update) {
+    this.version = update.version
+    if ('log' in update)
+      return update.log.flatMap(({ by, change }) =>
         by === this.by ? this.#back() : this.#merge(change),
       )
-    while (said.turn === this.#turn && this.#sent.length > 0) this.#back()
-    return this.#merge(changeOf(this.#told, said.text))
+    while (update.turn === this.#turn && this.#sent.length > 0) this.#back()
+    return this.#merge(changeOf(this.#told, update.text))
   }
 
   /** The first of our own is in the text of all. @returns {readonly Change[]} */

@@ -11,9 +11,9 @@ import { Agent as Connections, createServer, request } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { configurationOf, runAgent } from 'murmuration-cluster'
 
-const COPIES = [1, 2, 3]
-const RATE = 200
-const BALANCER = 8300
+const INSTANCES = [1, 2, 3]
+const REQUESTS_PER_SECOND = 200
+const BALANCER_PORT = 8300
 
 /**
  * Runs one instance: an HTTP server, and an agent that registers it as a service.
@@ -39,34 +39,34 @@ async function serve(name, seed) {
  * @param {string} seed
  * @returns the instance's child process
  */
-async function start(/** @type {number} */ copy, seed) {
-  const child = fork(process.argv[1] ?? '', [`web${copy}`, seed])
+async function startInstance(/** @type {number} */ instance, seed) {
+  const child = fork(process.argv[1] ?? '', [`web${instance}`, seed])
   await once(child, 'message')
   return child
 }
 
-async function balance() {
+async function startBalancer() {
   const agent = await runAgent(
     configurationOf({ name: 'balancer', ephemeral: true, bind: '127.0.0.1:0', api: 'off' }),
   )
   const connections = new Connections({ keepAlive: true })
   let turn = 0
-  const server = createServer((asked, response) => {
+  const server = createServer((incoming, response) => {
     const up = agent.services('web').filter(({ state }) => state === 'up')
-    const copy = up[turn++ % up.length]
-    if (copy === undefined) return void response.writeHead(503).end()
-    const { host, port } = copy
-    const options = { host, port, path: asked.url, method: asked.method, agent: connections }
-    const sent = request(options, (answer) => {
-      response.writeHead(answer.statusCode ?? 502)
-      answer.pipe(response)
+    const instance = up[turn++ % up.length]
+    if (instance === undefined) return void response.writeHead(503).end()
+    const { host, port } = instance
+    const options = { host, port, path: incoming.url, method: incoming.method, agent: connections }
+    const sent = request(options, (upstream) => {
+      response.writeHead(upstream.statusCode ?? 502)
+      upstream.pipe(response)
     })
     sent.on('error', () =>
       response.headersSent ? response.destroy() : response.writeHead(502).end(),
     )
-    asked.pipe(sent)
+    incoming.pipe(sent)
   })
-  await once(server.listen(BALANCER, '127.0.0.1'), 'listening')
+  await once(server.listen(BALANCER_PORT, '127.0.0.1'), 'listening')
   return agent
 }
 
@@ -74,22 +74,24 @@ async function balance() {
  * Sends requests continuously, and counts the responses by instance.
  * @param {Map<string, number>} counts
  */
-function ask(counts) {
+function generateLoad(counts) {
   const count = (/** @type {string} */ who) => counts.set(who, (counts.get(who) ?? 0) + 1)
   setInterval(() => {
-    fetch(`http://127.0.0.1:${BALANCER}/`).then(
-      async (answer) => count(answer.ok ? await answer.text() : 'failed'),
+    fetch(`http://127.0.0.1:${BALANCER_PORT}/`).then(
+      async (upstream) => count(upstream.ok ? await upstream.text() : 'failed'),
       () => count('failed'),
     )
-  }, 1000 / RATE)
+  }, 1000 / REQUESTS_PER_SECOND)
 }
 
 async function main() {
-  const agent = await balance()
-  const copies = await Promise.all(COPIES.map((copy) => start(copy, agent.address)))
+  const agent = await startBalancer()
+  const instances = await Promise.all(
+    INSTANCES.map((instance) => startInstance(instance, agent.address)),
+  )
   /** @type {Map<string, number>} */
   const counts = new Map()
-  ask(counts)
+  generateLoad(counts)
   console.log('web1 to web3 answer. Press 1, 2 or 3 to kill one, r to restart all, q to end.')
 
   /**
@@ -97,21 +99,21 @@ async function main() {
    * @param {NodeJS.Signals} signal
    */
   const restart = async (i, signal) => {
-    const ended = copies[i]
+    const ended = instances[i]
     ended?.kill(signal)
     if (ended?.exitCode === null && ended.signalCode === null) await once(ended, 'exit')
-    copies[i] = await start(i + 1, agent.address)
+    instances[i] = await startInstance(i + 1, agent.address)
   }
-  const press = async (/** @type {string} */ key) => {
-    const copy = COPIES.indexOf(Number(key))
-    if (copy >= 0) {
+  const handleKey = async (/** @type {string} */ key) => {
+    const instance = INSTANCES.indexOf(Number(key))
+    if (instance >= 0) {
       console.log(`web${key} is killed, and comes back after 5 s`)
-      copies[copy]?.kill('SIGKILL')
+      instances[instance]?.kill('SIGKILL')
       await sleep(5000)
-      await restart(copy, 'SIGKILL')
+      await restart(instance, 'SIGKILL')
     }
     if (key === 'r')
-      for (const i of copies.keys()) {
+      for (const i of instances.keys()) {
         console.log(`web${i + 1} is told to end, and started again`)
         await restart(i, 'SIGTERM')
       }
@@ -123,12 +125,12 @@ async function main() {
     for (const key of String(keys)) {
       // The instances exit when this process does.
       if (key === 'q' || key === '\u0003') process.exit()
-      pressed = pressed.then(() => press(key))
+      pressed = pressed.then(() => handleKey(key))
     }
   })
   setInterval(() => {
-    const said = [...counts].sort().map(([who, times]) => `${who} ${times}`)
-    console.log(said.join('   '))
+    const summary = [...counts].sort().map(([who, times]) => `${who} ${times}`)
+    console.log(summary.join('   '))
     counts.clear()
   }, 1000)
 }

@@ -7,7 +7,7 @@ import { LockError } from 'murmuration-cluster'
 /**
  * A run's lock is held this long, so that a process with a slow clock still finds the run taken.
  */
-const LATE = 30_000
+const MAX_CLOCK_SKEW_MS = 30_000
 
 /**
  * A coordinator for node-cron's `setRunCoordinator` and tasks with `distributed: true`. Tested with
@@ -21,7 +21,7 @@ export function coordinatorOf(agent) {
   return {
     /** @param {string} key identifies one run of one task */
     async shouldRun(key) {
-      const lock = await tried(agent, `cron/${key}`)
+      const lock = await tryLock(agent, `cron/${key}`)
       if (lock !== undefined) runs.set(key, lock)
       return lock !== undefined
     },
@@ -29,7 +29,7 @@ export function coordinatorOf(agent) {
     onComplete(key) {
       const lock = runs.get(key)
       runs.delete(key)
-      setTimeout(() => void lock?.release(), LATE).unref()
+      setTimeout(() => void lock?.release(), MAX_CLOCK_SKEW_MS).unref()
     },
   }
 }
@@ -44,16 +44,16 @@ export function coordinatorOf(agent) {
  * @param {number} late minimum time to hold the lock; must be shorter than the interval between
  *   runs
  */
-export async function once(agent, name, run, late = LATE) {
-  const lock = await tried(agent, `once/${name}`)
+export async function once(agent, name, run, late = MAX_CLOCK_SKEW_MS) {
+  const lock = await tryLock(agent, `once/${name}`)
   if (lock === undefined) return
   // Count from the start of the run: after a long run the next may be due at once, and must find
   // the lock free.
-  const over = new Promise((resolve) => setTimeout(resolve, late).unref())
+  const holdElapsed = new Promise((resolve) => setTimeout(resolve, late).unref())
   try {
     await run()
   } finally {
-    void over.then(() => lock.release())
+    void holdElapsed.then(() => lock.release())
   }
 }
 
@@ -63,7 +63,7 @@ export async function once(agent, name, run, late = LATE) {
  * @returns {Promise<import('murmuration-cluster').Lock | undefined>} undefined if another process
  *   holds the lock
  */
-async function tried(agent, name) {
+async function tryLock(agent, name) {
   try {
     return await agent.lock(name, { wait: 0 })
   } catch (error) {

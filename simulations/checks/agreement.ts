@@ -10,12 +10,12 @@ import type { Check } from './check.js'
 import type { CheckContext } from './check-context.js'
 
 /** A host with a running node, and that node's member table. */
-export interface Living {
+export interface LiveNode {
   readonly host: VirtualHost
   readonly table: ReadonlyMemberTable
 }
 
-export class Agreement implements Check {
+export class AgreementCheck implements Check {
   readonly name = 'agreement'
   private readonly context: CheckContext
 
@@ -24,26 +24,26 @@ export class Agreement implements Check {
   }
 
   ended(hosts: readonly VirtualHost[]): void {
-    const living = livingOf(hosts)
-    let plain = true
-    for (const { host, table } of living) {
-      for (const what of misbeliefs(table, living)) {
-        plain = false
+    const liveNodes = findLiveNodes(hosts)
+    let tablesCorrect = true
+    for (const { host, table } of liveNodes) {
+      for (const what of findTableErrors(table, liveNodes)) {
+        tablesCorrect = false
         this.context.report(host, what)
       }
     }
-    const [first, ...others] = living
-    const odd = others.find(({ table }) => table.digest !== first?.table.digest)
-    if (plain && odd !== undefined)
-      this.context.report(odd.host, 'has another digest than the first')
+    const [first, ...others] = liveNodes
+    const divergent = others.find(({ table }) => table.digest !== first?.table.digest)
+    if (tablesCorrect && divergent !== undefined)
+      this.context.report(divergent.host, 'has another digest than the first')
   }
 }
 
-export function livingOf(hosts: readonly VirtualHost[]): Living[] {
-  return hosts.flatMap((host) => (speaks(host.node) ? [{ host, table: host.node.table }] : []))
+export function findLiveNodes(hosts: readonly VirtualHost[]): LiveNode[] {
+  return hosts.flatMap((host) => (isRunning(host.node) ? [{ host, table: host.node.table }] : []))
 }
 
-function speaks(node: Node | undefined): node is Node {
+function isRunning(node: Node | undefined): node is Node {
   return node?.running === true
 }
 
@@ -51,24 +51,24 @@ function speaks(node: Node | undefined): node is Node {
  * Whether the member tables are equal and correct. Equal digests imply equal tables, so only the
  * first is compared with the actual state.
  */
-export function agree(living: readonly Living[]): boolean {
-  const first = living[0]?.table
+export function isConverged(liveNodes: readonly LiveNode[]): boolean {
+  const first = liveNodes[0]?.table
   if (first === undefined) return true
-  const same = living.every(({ table }) => table.digest === first.digest)
-  return same && misbeliefs(first, living).length === 0 && !living.some(suspects)
+  const same = liveNodes.every(({ table }) => table.digest === first.digest)
+  return same && findTableErrors(first, liveNodes).length === 0 && !liveNodes.some(hasSuspects)
 }
 
 /** Whether a node suspects any member. Suspicion is local, so the digest does not reflect it. */
-function suspects({ table }: Living): boolean {
+function hasSuspects({ table }: LiveNode): boolean {
   for (let row = SELF; row < table.end; row++)
     if (table.has(row) && table.state(row) === 'suspect') return true
   return false
 }
 
 /** Describes each difference between a member table and the actual set of live nodes. */
-function misbeliefs(table: ReadonlyMemberTable, living: readonly Living[]): string[] {
-  const wrong: string[] = []
-  const expected = new Map(living.map((other) => [other.table.identity(SELF).hostId, other]))
+function findTableErrors(table: ReadonlyMemberTable, liveNodes: readonly LiveNode[]): string[] {
+  const errors: string[] = []
+  const expected = new Map(liveNodes.map((other) => [other.table.identity(SELF).hostId, other]))
   for (let row = SELF; row < table.end; row++) {
     if (!table.has(row)) continue
     const { hostId, name } = table.identity(row)
@@ -76,17 +76,24 @@ function misbeliefs(table: ReadonlyMemberTable, living: readonly Living[]): stri
     const other = expected.get(hostId)
     expected.delete(hostId)
     if (other === undefined) {
-      if (isPresent(state)) wrong.push(`holds ${name} ${state}, which is not running`)
-    } else if (state !== 'alive') wrong.push(`holds ${name} ${state}, which is running`)
-    else if (!sameFacts(table, row, other.table)) wrong.push(`lacks the metadata of ${name}`)
+      if (isPresent(state)) errors.push(`holds ${name} ${state}, which is not running`)
+    } else if (state !== 'alive') errors.push(`holds ${name} ${state}, which is running`)
+    else if (!hasSameMetadata(table, row, other.table)) errors.push(`lacks the metadata of ${name}`)
   }
   for (const { host } of expected.values())
-    wrong.push(`does not know ${host.name}, which is running`)
-  return wrong
+    errors.push(`does not know ${host.name}, which is running`)
+  return errors
 }
 
-function sameFacts(table: ReadonlyMemberTable, row: number, own: ReadonlyMemberTable): boolean {
+function hasSameMetadata(
+  table: ReadonlyMemberTable,
+  row: number,
+  own: ReadonlyMemberTable,
+): boolean {
   if (table.version(row) !== own.version(SELF)) return false
-  const [held, said] = [table.facts(row), own.facts(SELF)]
-  return held.length === said.length && held.every((fact, i) => fact.version === said[i]?.version)
+  const [actual, expected] = [table.facts(row), own.facts(SELF)]
+  return (
+    actual.length === expected.length &&
+    actual.every((fact, i) => fact.version === expected[i]?.version)
+  )
 }

@@ -13,36 +13,36 @@ import type { CheckContext } from './check-context.js'
  * The interval between audits grows with the table, which keeps the amortized cost of a step
  * constant.
  */
-const STEPS_A_ROW = 4
-const STEPS_MIN = 32
+const AUDIT_STEPS_PER_MEMBER = 4
+const MIN_STEPS_BETWEEN_AUDITS = 32
 
-interface Watched {
+interface HostAuditState {
   readonly life: number
   steps: number
   /** Whether a host id is present according to the events since the start; bounded by the members. */
   readonly present: Map<string, boolean>
 }
 
-export class Audit implements Check {
+export class TableAuditCheck implements Check {
   readonly name = 'audit'
   private readonly context: CheckContext
   /** By host index; bounded by the hosts. */
-  private readonly watched: Watched[] = []
+  private readonly states: HostAuditState[] = []
   /**
    * Nodes whose tables are preloaded with each other, and so emit no join events; bounded by the
    * hosts.
    */
-  private readonly settled: ReadonlySet<string>
+  private readonly preloaded: ReadonlySet<string>
 
   constructor(context: CheckContext) {
     this.context = context
     const { nodes, settled } = context.scenario
     const first = settled === true ? nodes.filter(({ startAt }) => startAt === 0) : []
-    this.settled = new Set(first.map(({ name }) => name))
+    this.preloaded = new Set(first.map(({ name }) => name))
   }
 
   told(event: NodeEvent, host: VirtualHost): void {
-    const { present } = this.of(host)
+    const { present } = this.getState(host)
     switch (event.kind) {
       case 'member.up':
         present.set(event.member.hostId, true)
@@ -58,25 +58,28 @@ export class Audit implements Check {
   }
 
   stepped({ host, node }: HostStep): void {
-    const watched = this.of(host)
-    if (++watched.steps < Math.max(STEPS_MIN, node.table.size * STEPS_A_ROW)) return
-    watched.steps = 0
-    this.recount(host, node)
-    this.compare(host, node.table, watched.present)
+    const state = this.getState(host)
+    if (
+      ++state.steps < Math.max(MIN_STEPS_BETWEEN_AUDITS, node.table.size * AUDIT_STEPS_PER_MEMBER)
+    )
+      return
+    state.steps = 0
+    this.checkCounts(host, node)
+    this.checkAgainstEvents(host, node.table, state.present)
     for (const { name, length, bound } of node.queues()) {
       if (length > bound) this.context.report(host, `${length} ${name}, at most ${bound}`)
     }
   }
 
-  private of(host: VirtualHost): Watched {
-    const held = this.watched[host.index]
-    if (held?.life === host.life) return held
+  private getState(host: VirtualHost): HostAuditState {
+    const existing = this.states[host.index]
+    if (existing?.life === host.life) return existing
     const fresh = { life: host.life, steps: 0, present: new Map<string, boolean>() }
-    this.watched[host.index] = fresh
+    this.states[host.index] = fresh
     return fresh
   }
 
-  private recount(host: VirtualHost, { table }: Node): void {
+  private checkCounts(host: VirtualHost, { table }: Node): void {
     const ids = new Set<string>()
     let [size, present] = [0, 0]
     for (let row = SELF; row < table.end; row++) {
@@ -95,19 +98,22 @@ export class Audit implements Check {
     )
   }
 
-  private compare(
+  private checkAgainstEvents(
     host: VirtualHost,
     table: ReadonlyMemberTable,
-    told: ReadonlyMap<string, boolean>,
+    presentByEvents: ReadonlyMap<string, boolean>,
   ): void {
-    const settled = host.life === 1 && this.settled.has(host.name)
+    const settled = host.life === 1 && this.preloaded.has(host.name)
     for (let row = SELF + 1; row < table.end; row++) {
       if (!table.has(row)) continue
       const { hostId, name } = table.identity(row)
-      const there = told.get(hostId) ?? (settled && this.settled.has(name))
-      if (isPresent(table.state(row)) === there) continue
-      const said = there ? 'is there' : 'is not there'
-      this.context.report(host, `reported that ${name} ${said}, and holds it ${table.state(row)}`)
+      const isReportedPresent = presentByEvents.get(hostId) ?? (settled && this.preloaded.has(name))
+      if (isPresent(table.state(row)) === isReportedPresent) continue
+      const reported = isReportedPresent ? 'is there' : 'is not there'
+      this.context.report(
+        host,
+        `reported that ${name} ${reported}, and holds it ${table.state(row)}`,
+      )
     }
   }
 }

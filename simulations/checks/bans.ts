@@ -3,10 +3,10 @@
  * never dropped.
  */
 import { isBanned } from '../../src/gossip/precedence.js'
-import { inWords, type Check, type RowChange } from './check.js'
+import { formatMemberEntry, type Check, type MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-export class Bans implements Check {
+export class BanCheck implements Check {
   readonly name = 'bans'
   private readonly context: CheckContext
 
@@ -14,9 +14,9 @@ export class Bans implements Check {
     this.context = context
   }
 
-  changed({ host, change: { before, after } }: RowChange): void {
+  changed({ host, change: { before, after } }: MemberChange): void {
     if (before === null || !isBanned(before.state)) return
     if (after !== null && isBanned(after.state)) return
-    this.context.report(host, `${inWords(before)} became ${inWords(after)}`)
+    this.context.report(host, `${formatMemberEntry(before)} became ${formatMemberEntry(after)}`)
   }
 }

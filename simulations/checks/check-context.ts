@@ -5,15 +5,15 @@
 import type { GossipSettings } from '../../src/gossip/settings.js'
 import type { VirtualHost } from '../host.js'
 import type { Scenario } from '../scenario.js'
-import type { Excuses } from './excuses.js'
-import type { Truth } from './truth.js'
+import type { Exemptions } from './exemptions.js'
+import type { GroundTruth } from './ground-truth.js'
 
 export interface CheckContext {
   readonly scenario: Scenario
   readonly settings: GossipSettings
   readonly cluster: string
-  readonly truth: Truth
-  readonly excuses: Excuses
+  readonly truth: GroundTruth
+  readonly excuses: Exemptions
   /** Reports a violation at a host. */
   readonly report: (host: VirtualHost, what: string) => void
 }

@@ -6,10 +6,10 @@ import type { Millis } from '../../src/base/machine.js'
 import type { Node, NodeEvent } from '../../src/cluster/node.js'
 import type { TableChange, MemberSnapshot } from '../../src/gossip/table/members.js'
 import type { VirtualHost } from '../host.js'
-import type { Sent } from '../network.js'
+import type { SentMessage } from '../network.js'
 
 /** A change to one entry in a host's member table. `after` is null if the entry was dropped. */
-export interface RowChange {
+export interface MemberChange {
   readonly host: VirtualHost
   readonly change: TableChange
   readonly now: Millis
@@ -31,11 +31,11 @@ export interface Check {
    */
   began?(step: HostStep): void
   /** Called for each change of a member table, in order. */
-  changed?(change: RowChange): void
+  changed?(change: MemberChange): void
   /** Called after each step, when its changes have been reported. */
   stepped?(step: HostStep): void
   /** Called for each message. */
-  sent?(sent: Sent): void
+  sent?(sent: SentMessage): void
   /** Called for each event that a node emits. */
   told?(event: NodeEvent, host: VirtualHost, now: Millis): void
   /** Called once at the end of the run. */
@@ -50,9 +50,9 @@ export interface Violation {
 }
 
 /** Formats a member table entry for a violation report. */
-export function inWords(stood: MemberSnapshot | null): string {
-  if (stood === null) return 'nothing'
-  const { identity, state, incarnation, version } = stood
+export function formatMemberEntry(entry: MemberSnapshot | null): string {
+  if (entry === null) return 'nothing'
+  const { identity, state, incarnation, version } = entry
   const numbers = `${identity.generation}.${incarnation}, version ${version}`
   return `${identity.name} ${state} (generation and incarnation ${numbers})`
 }

@@ -9,21 +9,21 @@ import type { Scenario } from '../scenario.js'
 import type { World } from '../world.js'
 import type { Check, Violation } from './check.js'
 import type { CheckContext } from './check-context.js'
-import { Excuses } from './excuses.js'
-import { Truth } from './truth.js'
+import { Exemptions } from './exemptions.js'
+import { GroundTruth } from './ground-truth.js'
 
 /** Limit per run. The first violation matters most, because later ones may be its consequences. */
-const VIOLATIONS_MAX = 50
+const MAX_VIOLATIONS = 50
 
 export class Inspector {
-  /** At most `VIOLATIONS_MAX`. */
+  /** At most `MAX_VIOLATIONS`. */
   readonly violations: Violation[] = []
-  readonly excuses = new Excuses()
+  readonly exemptions = new Exemptions()
   private readonly world: World
   private readonly checks: readonly Check[] // bounded by the checks of a run
-  private readonly began: readonly Hooked<'began'>[] // bounded by the checks
-  private readonly changed: readonly Hooked<'changed'>[] // bounded by the checks
-  private readonly stepped: readonly Hooked<'stepped'>[] // bounded by the checks
+  private readonly startHooks: readonly CheckWithHook<'began'>[] // bounded by the checks
+  private readonly changeHooks: readonly CheckWithHook<'changed'>[] // bounded by the checks
+  private readonly stepHooks: readonly CheckWithHook<'stepped'>[] // bounded by the checks
   /** The last observed start count of each host, by host index; bounded by the hosts. */
   private readonly lives: number[] = []
 
@@ -31,22 +31,23 @@ export class Inspector {
     world: World,
     scenario: Scenario,
     cluster: string,
-    makers: readonly ((context: CheckContext) => Check)[],
+    factories: readonly ((context: CheckContext) => Check)[],
   ) {
     this.world = world
     const { profile, ...changes } = scenario.settings
     const common = { scenario, settings: createGossipSettings(profile, changes), cluster }
-    const truth = new Truth()
-    const made = makers.map((make) => {
-      const report = (host: VirtualHost, what: string): void => this.note(check, host, what)
-      const check: Check = make({ ...common, truth, excuses: this.excuses, report })
+    const truth = new GroundTruth()
+    const made = factories.map((make) => {
+      const report = (host: VirtualHost, what: string): void =>
+        this.recordViolation(check, host, what)
+      const check: Check = make({ ...common, truth, excuses: this.exemptions, report })
       return check
     })
     this.checks = [truth, ...made]
-    this.began = this.checks.filter(hooked('began'))
-    this.changed = this.checks.filter(hooked('changed'))
-    this.stepped = this.checks.filter(hooked('stepped'))
-    this.listen()
+    this.startHooks = this.checks.filter(hasHook('began'))
+    this.changeHooks = this.checks.filter(hasHook('changed'))
+    this.stepHooks = this.checks.filter(hasHook('stepped'))
+    this.subscribe()
   }
 
   /** Runs the checks that belong to the end of the run. */
@@ -55,11 +56,11 @@ export class Inspector {
     for (const check of this.checks) check.ended?.(hosts, now)
   }
 
-  private listen(): void {
+  private subscribe(): void {
     const { world } = this
-    const sent = this.checks.filter(hooked('sent'))
-    const told = this.checks.filter(hooked('told'))
-    world.onStep = (host) => this.step(host)
+    const sent = this.checks.filter(hasHook('sent'))
+    const told = this.checks.filter(hasHook('told'))
+    world.onStep = (host) => this.handleStep(host)
     world.network.onSent = (message) => {
       for (const check of sent) check.sent(message)
     }
@@ -69,7 +70,7 @@ export class Inspector {
     }
   }
 
-  private step(host: VirtualHost): void {
+  private handleStep(host: VirtualHost): void {
     const { node } = host
     if (node === undefined) return
     const { now } = this.world
@@ -77,24 +78,24 @@ export class Inspector {
     if (this.lives[host.index] !== host.life) {
       this.lives[host.index] = host.life
       node.table.keepChanges()
-      for (const check of this.began) check.began(step)
+      for (const check of this.startHooks) check.began(step)
     }
     for (const change of node.table.takeChanges()) {
       const rowChange = { host, change, now }
-      for (const check of this.changed) check.changed(rowChange)
+      for (const check of this.changeHooks) check.changed(rowChange)
     }
-    for (const check of this.stepped) check.stepped(step)
+    for (const check of this.stepHooks) check.stepped(step)
   }
 
-  private note(check: Check, host: VirtualHost, what: string): void {
-    if (this.violations.length >= VIOLATIONS_MAX) return
+  private recordViolation(check: Check, host: VirtualHost, what: string): void {
+    if (this.violations.length >= MAX_VIOLATIONS) return
     const at: Millis = Math.round(this.world.now)
     this.violations.push({ at, check: check.name, host: host.name, what })
   }
 }
 
-type Hooked<K extends keyof Check> = Check & Required<Pick<Check, K>>
+type CheckWithHook<K extends keyof Check> = Check & Required<Pick<Check, K>>
 
-function hooked<K extends keyof Check>(hook: K): (check: Check) => check is Hooked<K> {
-  return (check): check is Hooked<K> => check[hook] !== undefined
+function hasHook<K extends keyof Check>(hook: K): (check: Check) => check is CheckWithHook<K> {
+  return (check): check is CheckWithHook<K> => check[hook] !== undefined
 }

@@ -1,10 +1,10 @@
 /**
  * Checks that the generation, incarnation and version of a member never decrease in a member table.
  */
-import { inWords, type Check, type RowChange } from './check.js'
+import { formatMemberEntry, type Check, type MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-export class Monotone implements Check {
+export class MonotonicityCheck implements Check {
   readonly name = 'monotone'
   private readonly context: CheckContext
 
@@ -12,14 +12,18 @@ export class Monotone implements Check {
     this.context = context
   }
 
-  changed({ host, change: { before, after } }: RowChange): void {
+  changed({ host, change: { before, after } }: MemberChange): void {
     if (before === null || after === null) return
     const [older, newer] = [before.identity.generation, after.identity.generation]
     const same = older === newer
-    const back =
+    const regressed =
       newer < older ||
       (same && after.incarnation < before.incarnation) ||
       (same && after.version < before.version)
-    if (back) this.context.report(host, `back from ${inWords(before)} to ${inWords(after)}`)
+    if (regressed)
+      this.context.report(
+        host,
+        `back from ${formatMemberEntry(before)} to ${formatMemberEntry(after)}`,
+      )
   }
 }

@@ -3,10 +3,10 @@
  * section 4.2). The rules are deliberately reimplemented here, independently of the node's code.
  */
 import { SELF, type MemberSnapshot } from '../../src/gossip/table/members.js'
-import { inWords, type Check, type RowChange } from './check.js'
+import { formatMemberEntry, type Check, type MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-export class Precedence implements Check {
+export class PrecedenceCheck implements Check {
   readonly name = 'precedence'
   private readonly context: CheckContext
 
@@ -14,24 +14,27 @@ export class Precedence implements Check {
     this.context = context
   }
 
-  changed({ host, change: { row, before, after } }: RowChange): void {
+  changed({ host, change: { row, before, after } }: MemberChange): void {
     if (row === SELF || before === null || after === null) return
     if (before.identity.generation !== after.identity.generation) return
-    if (before.state === after.state || outranks(after, before)) return
-    this.context.report(host, `${inWords(after)} took the place of ${inWords(before)}`)
+    if (before.state === after.state || takesPrecedence(after, before)) return
+    this.context.report(
+      host,
+      `${formatMemberEntry(after)} took the place of ${formatMemberEntry(before)}`,
+    )
   }
 }
 
-function outranks(after: MemberSnapshot, before: MemberSnapshot): boolean {
-  const later = after.incarnation > before.incarnation
-  const asLate = after.incarnation >= before.incarnation
+function takesPrecedence(after: MemberSnapshot, before: MemberSnapshot): boolean {
+  const isNewer = after.incarnation > before.incarnation
+  const isNotOlder = after.incarnation >= before.incarnation
   switch (after.state) {
     case 'alive':
-      return later && (before.state === 'suspect' || before.state === 'down')
+      return isNewer && (before.state === 'suspect' || before.state === 'down')
     case 'suspect':
-      return asLate && before.state === 'alive'
+      return isNotOlder && before.state === 'alive'
     case 'down':
-      return asLate && (before.state === 'alive' || before.state === 'suspect')
+      return isNotOlder && (before.state === 'alive' || before.state === 'suspect')
     case 'left':
       return ['alive', 'suspect', 'down'].includes(before.state)
     case 'replaced':

@@ -1,38 +1,38 @@
 /** Factories for the invariant checks that apply to every gossip run. */
-import { Agreement } from './agreement.js'
-import { Audit } from './audit.js'
-import { Authority } from './authority.js'
-import { Bans } from './bans.js'
+import { AgreementCheck } from './agreement.js'
+import { TableAuditCheck } from './audit.js'
+import { ProvenanceCheck } from './authority.js'
+import { BanCheck } from './bans.js'
 import type { Check } from './check.js'
-import { Collection } from './collection.js'
+import { TombstoneCollectionCheck } from './tombstone-collection.js'
 import type { CheckContext } from './check-context.js'
-import { OnlyTheLiving } from './life.js'
-import { Memory } from './memory.js'
-import { Monotone } from './monotone.js'
-import { Patience } from './patience.js'
-import { Precedence } from './precedence.js'
-import { Promises } from './promises.js'
-import { Resurrection } from './resurrection.js'
-import { SelfBelief } from './self-belief.js'
-import { Storm } from './storm.js'
-import { Trust } from './trust.js'
+import { LivenessCheck } from './liveness.js'
+import { TombstoneDurabilityCheck } from './tombstone-durability.js'
+import { MonotonicityCheck } from './monotone.js'
+import { SuspicionTimeoutCheck } from './suspicion-timeout.js'
+import { PrecedenceCheck } from './precedence.js'
+import { GenerationDurabilityCheck } from './generation-durability.js'
+import { ResurrectionCheck } from './resurrection.js'
+import { SelfStateCheck } from './self-state.js'
+import { MessageStormCheck } from './storm.js'
+import { LocalHealthCheck } from './local-health.js'
 import { WireCheck } from './wire.js'
 
-export const properties: readonly ((context: CheckContext) => Check)[] = [
-  (context) => new Resurrection(context),
-  (context) => new Bans(context),
-  (context) => new Collection(context),
-  (context) => new Monotone(context),
-  (context) => new Precedence(context),
-  (context) => new OnlyTheLiving(context),
-  (context) => new Authority(context),
-  (context) => new Patience(context),
-  (context) => new SelfBelief(context),
-  (context) => new Promises(context),
-  (context) => new Memory(context),
+export const gossipChecks: readonly ((context: CheckContext) => Check)[] = [
+  (context) => new ResurrectionCheck(context),
+  (context) => new BanCheck(context),
+  (context) => new TombstoneCollectionCheck(context),
+  (context) => new MonotonicityCheck(context),
+  (context) => new PrecedenceCheck(context),
+  (context) => new LivenessCheck(context),
+  (context) => new ProvenanceCheck(context),
+  (context) => new SuspicionTimeoutCheck(context),
+  (context) => new SelfStateCheck(context),
+  (context) => new GenerationDurabilityCheck(context),
+  (context) => new TombstoneDurabilityCheck(context),
   (context) => new WireCheck(context),
-  (context) => new Storm(context),
-  (context) => new Trust(context),
-  (context) => new Audit(context),
-  (context) => new Agreement(context),
+  (context) => new MessageStormCheck(context),
+  (context) => new LocalHealthCheck(context),
+  (context) => new TableAuditCheck(context),
+  (context) => new AgreementCheck(context),
 ]

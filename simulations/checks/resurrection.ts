@@ -6,47 +6,47 @@
 import type { HostId } from '../../src/gossip/identity.js'
 import { isGone, isPresent } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
-import { inWords, type Check, type HostStep, type RowChange } from './check.js'
+import { formatMemberEntry, type Check, type HostStep, type MemberChange } from './check.js'
 import type { CheckContext } from './check-context.js'
 
-export class Resurrection implements Check {
+export class ResurrectionCheck implements Check {
   readonly name = 'resurrection'
   private readonly context: CheckContext
   /**
    * For each host, the highest tombstoned generation of each host ID; bounded by hosts and
    * tombstones.
    */
-  private readonly graves = new Map<VirtualHost, Map<HostId, number>>()
+  private readonly tombstones = new Map<VirtualHost, Map<HostId, number>>()
 
   constructor(context: CheckContext) {
     this.context = context
   }
 
   began({ host, node: { table } }: HostStep): void {
-    const graves = new Map<HostId, number>()
-    this.graves.set(host, graves)
+    const tombstones = new Map<HostId, number>()
+    this.tombstones.set(host, tombstones)
     for (let row = 0; row < table.end; row++) {
       if (!table.has(row) || !isGone(table.state(row))) continue
       const { hostId, generation } = table.identity(row)
-      graves.set(hostId, generation)
+      tombstones.set(hostId, generation)
     }
   }
 
-  changed({ host, change: { before, after } }: RowChange): void {
-    const graves = this.graves.get(host)
-    if (after === null || graves === undefined) return
+  changed({ host, change: { before, after } }: MemberChange): void {
+    const tombstones = this.tombstones.get(host)
+    if (after === null || tombstones === undefined) return
     const { hostId, generation } = after.identity
-    const grave = graves.get(hostId) ?? 0
-    if (isGone(after.state)) graves.set(hostId, Math.max(grave, generation))
-    if (isGone(after.state) || generation > grave) return
-    const isRecalled = host.recalled && generation < grave && !isPresent(after.state)
+    const goneGeneration = tombstones.get(hostId) ?? 0
+    if (isGone(after.state)) tombstones.set(hostId, Math.max(goneGeneration, generation))
+    if (isGone(after.state) || generation > goneGeneration) return
+    const isFromStaleDisk = host.recalled && generation < goneGeneration && !isPresent(after.state)
     if (
-      !isRecalled ||
+      !isFromStaleDisk ||
       !this.context.excuses.allow('a node with an earlier disk knows the dead as down')
     )
       this.context.report(
         host,
-        `${inWords(after)} was resurrected from ${inWords(before)}, gone at ${grave}`,
+        `${formatMemberEntry(after)} was resurrected from ${formatMemberEntry(before)}, gone at ${goneGeneration}`,
       )
   }
 }

@@ -4,60 +4,61 @@
  */
 import { assert } from '../../src/base/assert.js'
 import type { VirtualHost } from '../host.js'
-import type { Sent } from '../network.js'
+import type { SentMessage } from '../network.js'
 import type { Check, HostStep } from './check.js'
 import type { CheckContext } from './check-context.js'
 
 /**
- * A node may send `BESIDE` messages per second, plus this many per member. Even anti-entropy needs
+ * A node may send `BASE_MESSAGE_LIMIT` messages per second, plus this many per member. Even anti-entropy needs
  * far fewer.
  */
-const A_ROW = 100
-const BESIDE = 2000
+const MAX_MESSAGES_PER_MEMBER = 100
+const BASE_MESSAGE_LIMIT = 2000
 
 /** Exceeds the number of messages that can be queued for a node, so only a livelock reaches it. */
-const AT_ONCE = 10_000
+const MAX_STEPS_PER_INSTANT = 10_000
 
-interface Second {
+interface HostActivity {
   number: number
   sent: number
   at: number
   steps: number
 }
 
-export class Storm implements Check {
+export class MessageStormCheck implements Check {
   readonly name = 'storm'
   private readonly context: CheckContext
   /** By host index; bounded by the hosts. */
-  private readonly seconds: Second[] = []
+  private readonly activities: HostActivity[] = []
 
   constructor(context: CheckContext) {
     this.context = context
   }
 
-  sent({ from, at }: Sent): void {
+  sent({ from, at }: SentMessage): void {
     const number = Math.floor(at / 1000)
-    const second = this.of(from)
-    if (second.number !== number) {
-      second.number = number
-      second.sent = 0
+    const activity = this.getActivity(from)
+    if (activity.number !== number) {
+      activity.number = number
+      activity.sent = 0
     }
-    second.sent++
-    const most = BESIDE + A_ROW * (from.node?.table.size ?? 0)
-    if (second.sent === most) this.context.report(from, `sent ${most} messages within a second`)
+    activity.sent++
+    const limit = BASE_MESSAGE_LIMIT + MAX_MESSAGES_PER_MEMBER * (from.node?.table.size ?? 0)
+    if (activity.sent === limit) this.context.report(from, `sent ${limit} messages within a second`)
   }
 
   /** Throws instead of reporting, because a run in which time does not advance would never end. */
   stepped({ host, now }: HostStep): void {
-    const second = this.of(host)
-    if (second.at !== now) second.steps = 0
-    second.at = now
-    second.steps++
+    const activity = this.getActivity(host)
+    if (activity.at !== now) activity.steps = 0
+    activity.at = now
+    activity.steps++
     // The condition is outside the assertion to avoid building the message at every step.
-    if (second.steps >= AT_ONCE) assert(false, `time passes for ${host.name} at ${now} ms`)
+    if (activity.steps >= MAX_STEPS_PER_INSTANT)
+      assert(false, `time passes for ${host.name} at ${now} ms`)
   }
 
-  private of(host: VirtualHost): Second {
-    return (this.seconds[host.index] ??= { number: -1, sent: 0, at: -1, steps: 0 })
+  private getActivity(host: VirtualHost): HostActivity {
+    return (this.activities[host.index] ??= { number: -1, sent: 0, at: -1, steps: 0 })
   }
 }

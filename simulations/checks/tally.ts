@@ -6,11 +6,11 @@ import type { Node, NodeEvent } from '../../src/cluster/node.js'
 import { SELF } from '../../src/gossip/table/members.js'
 import { isGone } from '../../src/gossip/precedence.js'
 import type { VirtualHost } from '../host.js'
-import type { Sent } from '../network.js'
-import type { Check, HostStep, RowChange } from './check.js'
+import type { SentMessage } from '../network.js'
+import type { Check, HostStep, MemberChange } from './check.js'
 
 /** The keys are in print order. */
-const NOTHING = {
+const INITIAL_COUNTS = {
   steps: 0,
   messages: 0,
   frames: 0,
@@ -35,23 +35,23 @@ const NOTHING = {
   'store failures': 0,
 } as const
 
-type Count = keyof typeof NOTHING
-export type RunCounts = Record<Count, number>
+type CountName = keyof typeof INITIAL_COUNTS
+export type RunCounts = Record<CountName, number>
 
 export class RunTally implements Check {
   readonly name = 'tally'
-  readonly counts: RunCounts = { ...NOTHING }
+  readonly counts: RunCounts = { ...INITIAL_COUNTS }
   /** The last node of each host; bounded by the hosts. */
   private readonly nodes = new Map<VirtualHost, Node>()
 
   began({ host, node }: HostStep): void {
-    this.collect(host)
+    this.addNodeCounters(host)
     this.nodes.set(host, node)
     this.counts.starts++
     if (node.table.size > 1) this.counts.restored++
   }
 
-  changed({ change: { row, before, after } }: RowChange): void {
+  changed({ change: { row, before, after } }: MemberChange): void {
     const { counts } = this
     if (after === null) counts['tombstones dropped']++
     else if (row === SELF) {
@@ -70,30 +70,30 @@ export class RunTally implements Check {
     this.counts.steps++
   }
 
-  sent({ via }: Sent): void {
+  sent({ via }: SentMessage): void {
     if (via === 'stream') this.counts.frames++
     else this.counts.messages++
   }
 
   told(event: NodeEvent): void {
-    const count = COUNTED[event.kind]
+    const count = COUNT_BY_EVENT[event.kind]
     if (count !== undefined) this.counts[count]++
   }
 
   ended(hosts: readonly VirtualHost[]): void {
-    for (const host of hosts) this.collect(host)
+    for (const host of hosts) this.addNodeCounters(host)
     this.nodes.clear()
   }
 
   /** Adds the counters of a host's previous node, after that node has stopped. */
-  private collect(host: VirtualHost): void {
+  private addNodeCounters(host: VirtualHost): void {
     const counted = this.nodes.get(host)?.counters() ?? {}
     this.counts.syncs += counted['syncs'] ?? 0
     this.counts.nacks += counted['nacks'] ?? 0
   }
 }
 
-const COUNTED: Partial<Record<NodeEvent['kind'], Count>> = {
+const COUNT_BY_EVENT: Partial<Record<NodeEvent['kind'], CountName>> = {
   'self.banned': 'bans',
   'self.reborn': 'reborn',
   'node.stalled': 'stalls',

@@ -8,14 +8,14 @@ import {
   ENCRYPTION_OVERHEAD_BYTES,
   MAX_SENT_FRAME_BYTES,
 } from '../../src/gossip/dissemination/message-sender.js'
-import type { Sent } from '../network.js'
+import type { SentMessage } from '../network.js'
 import type { Check } from './check.js'
 import type { CheckContext } from './check-context.js'
 
 /**
  * Only one in this many messages is decoded, because decoding costs more than simulating the send.
  */
-const SAMPLE = 16
+const DECODE_SAMPLE_INTERVAL = 16
 
 export class WireCheck implements Check {
   readonly name = 'wire'
@@ -26,25 +26,25 @@ export class WireCheck implements Check {
     this.context = context
   }
 
-  sent(sent: Sent): void {
+  sent(sent: SentMessage): void {
     const { from, bytes, via } = sent
     const limit =
       via === 'stream'
         ? MAX_SENT_FRAME_BYTES
         : this.context.settings.datagram - ENCRYPTION_OVERHEAD_BYTES
     if (bytes.length > limit) this.context.report(from, `a ${via} of ${bytes.length} bytes`)
-    if (this.count++ % SAMPLE === 0) this.read(sent, limit)
+    if (this.count++ % DECODE_SAMPLE_INTERVAL === 0) this.checkDecoded(sent, limit)
   }
 
-  private read({ from, bytes }: Sent, limit: number): void {
+  private checkDecoded({ from, bytes }: SentMessage, limit: number): void {
     const message = decodeGossipMessage(bytes, limit)
     if ('kind' in message) return this.context.report(from, `sends junk: ${message.reason}`)
     const table = from.node?.table
     if (message.sender !== table?.identity(SELF).tag) return
-    const least = this.context.truth.of(message.sender)?.incarnation ?? 0
-    const most = table.incarnation(SELF)
-    if (message.incarnation >= least && message.incarnation <= most) return
-    const own = `its own is ${most}`
+    const minIncarnation = this.context.truth.findInstance(message.sender)?.incarnation ?? 0
+    const maxIncarnation = table.incarnation(SELF)
+    if (message.incarnation >= minIncarnation && message.incarnation <= maxIncarnation) return
+    const own = `its own is ${maxIncarnation}`
     this.context.report(from, `sends incarnation ${message.incarnation}, ${own}`)
   }
 }

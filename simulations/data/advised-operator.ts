@@ -12,7 +12,7 @@ import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
 
 /** The cluster that an operator manages. */
-export interface Site {
+export interface OperatorSite {
   readonly world: World
   readonly hosts: readonly VirtualHost[]
   /** Host IDs of agents that are permanently lost and cannot be restarted. */
@@ -27,10 +27,10 @@ export interface Site {
  * Runs a CLI command against a host's agent.
  * @returns the reason for a rejection, or '' on success
  */
-type Typing = (at: VirtualHost, argv: readonly string[]) => Promise<string>
+type CommandRunner = (at: VirtualHost, argv: readonly string[]) => Promise<string>
 
 /** Step conditions that apply only if a node cannot be restarted. */
-const GONE: ReadonlySet<AdvisedStep['when']> = new Set([
+const UNRECOVERABLE_CONDITIONS: ReadonlySet<AdvisedStep['when']> = new Set([
   'gone',
   'each gone',
   'all gone',
@@ -38,40 +38,40 @@ const GONE: ReadonlySet<AdvisedStep['when']> = new Set([
   'disk gone',
 ])
 
-function isCalled({ name, hostId }: VirtualHost, called: string): boolean {
-  return name === called || hostId === called
+function matchesNameOrId({ name, hostId }: VirtualHost, nameOrId: string): boolean {
+  return name === nameOrId || hostId === nameOrId
 }
 
-export class Operator {
-  private readonly site: Site
-  private readonly type: Typing
+export class SimulatedOperator {
+  private readonly site: OperatorSite
+  private readonly runCommand: CommandRunner
   /** The host on which the operator runs `murmur doctor`. */
   at: VirtualHost
   /** Whether the operator executed a last-resort step that may lose data. */
-  lost = false
+  mayHaveLostData = false
   /** Hosts that the current advice says to leave untouched; bounded by the hosts. */
-  private kept: readonly string[] = []
+  private protectedNodes: readonly string[] = []
   /** The most recently stopped host. A `join` step starts a new agent on it. */
   private stopped: VirtualHost | undefined
 
-  constructor(site: Site, at: VirtualHost, type: Typing) {
+  constructor(site: OperatorSite, at: VirtualHost, type: CommandRunner) {
     this.site = site
     this.at = at
-    this.type = type
+    this.runCommand = type
   }
 
   /** Executes the steps of one finding in order. */
-  async follow(steps: readonly AdvisedStep[]): Promise<void> {
-    this.kept = steps.flatMap((step) => (step.do === 'keep' ? step.nodes : []))
+  async followSteps(steps: readonly AdvisedStep[]): Promise<void> {
+    this.protectedNodes = steps.flatMap((step) => (step.do === 'keep' ? step.nodes : []))
     // Steps can be alternatives: if a node cannot be started, only the first fallback is executed.
     let before: AdvisedStep['do'] | undefined
     let isGone = false
     for (const step of steps) {
       if (!this.isDue(step, isGone, before)) continue
-      if (step.loses !== undefined) this.lost = true
-      const isDone = await this.take(step)
+      if (step.loses !== undefined) this.mayHaveLostData = true
+      const isDone = await this.executeStep(step)
       before = step.do
-      isGone = step.do === 'start' ? !isDone : isGone && !GONE.has(step.when)
+      isGone = step.do === 'start' ? !isDone : isGone && !UNRECOVERABLE_CONDITIONS.has(step.when)
     }
   }
 
@@ -81,14 +81,14 @@ export class Operator {
     before: AdvisedStep['do'] | undefined,
   ): boolean {
     const { when, loses } = step
-    if (GONE.has(when)) return isGone
+    if (UNRECOVERABLE_CONDITIONS.has(when)) return isGone
     switch (when) {
       case undefined:
         return loses === undefined || isGone
       case 'asks':
         return before === 'replace'
       case 'running':
-        return step.do === 'reconnect' && step.nodes.some((name) => this.runs(name))
+        return step.do === 'reconnect' && step.nodes.some((name) => this.isRunning(name))
       case 'moved':
       case 'all moved':
         return this.site.moved === true
@@ -97,12 +97,14 @@ export class Operator {
     }
   }
 
-  private runs(called: string): boolean {
-    return this.site.hosts.some((host) => isCalled(host, called) && host.node !== undefined)
+  private isRunning(nameOrId: string): boolean {
+    return this.site.hosts.some(
+      (host) => matchesNameOrId(host, nameOrId) && host.node !== undefined,
+    )
   }
 
   /** @returns false if the step is impossible because a disk is lost */
-  private async take(step: AdvisedStep): Promise<boolean> {
+  private async executeStep(step: AdvisedStep): Promise<boolean> {
     const { world, hosts, mend } = this.site
     switch (step.do) {
       case 'start':
@@ -134,7 +136,7 @@ export class Operator {
         const others = hosts.filter((host) => host !== at).map(({ address }) => address)
         const argv = getStepCommand(step) ?? []
         const typed = argv.flatMap((word) => (word.startsWith('HOST:PORT') ? others : [word]))
-        const refused = await this.type(at, typed)
+        const refused = await this.runCommand(at, typed)
         if (refused !== '') throw new Error(`refused: ${step.argv.join(' ')}: ${refused}`)
         return true
       }
@@ -157,21 +159,22 @@ export class Operator {
     }
   }
 
-  private start(called: string): boolean {
+  private start(nameOrId: string): boolean {
     const { world, hosts, gone } = this.site
-    const meant = hosts.filter((host) => isCalled(host, called))
-    for (const host of meant)
+    const matching = hosts.filter((host) => matchesNameOrId(host, nameOrId))
+    for (const host of matching)
       if (host.node === undefined && gone?.has(host.hostId) !== true)
         world.start(host, world.seedsOf(host))
-    return meant.every(({ node }) => node !== undefined)
+    return matching.every(({ node }) => node !== undefined)
   }
 
-  private stop(called: string): void {
-    if (this.kept.includes(called)) throw new Error(`${called} was to be left as it is`)
+  private stop(nameOrId: string): void {
+    if (this.protectedNodes.includes(nameOrId))
+      throw new Error(`${nameOrId} was to be left as it is`)
     const { world } = this.site
     const host = assertDefined(
-      world.hosts.find(({ name, node }) => name === called && node !== undefined),
-      `${called}, which runs`,
+      world.hosts.find(({ name, node }) => name === nameOrId && node !== undefined),
+      `${nameOrId}, which runs`,
     )
     world.crash(host)
     this.stopped = host
@@ -184,18 +187,18 @@ export class Operator {
   }
 
   private restart({
-    node: called,
+    node: nameOrId,
     halts,
     flags = [],
   }: Extract<AdvisedStep, { do: 'restart' }>): void {
     const { world } = this.site
     const host = assertDefined(
-      world.hosts.find(({ name }) => name === called),
-      called,
+      world.hosts.find(({ name }) => name === nameOrId),
+      nameOrId,
     )
-    const node = assertDefined(host.node, `${called}, which runs`)
+    const node = assertDefined(host.node, `${nameOrId}, which runs`)
     if (!halts && findStopObjections(node.view(world.now), node.ringView()).length > 0) return
-    this.stop(called)
+    this.stop(nameOrId)
     // Keys are installed on a running agent; all other settings are fixed before it starts.
     const isKeyed = flags.includes('--keyring')
     if (!isKeyed) this.site.mend?.()
@@ -211,7 +214,7 @@ export class Operator {
    */
   private recover(section: string): void {
     const { world, gone } = this.site
-    this.lost = true
+    this.mayHaveLostData = true
     const live = world.hosts.filter(({ node }) => node !== undefined)
     const members = new Set(this.at.node?.record?.record.members.map(({ hostId }) => hostId))
     const votes = live.filter(
@@ -219,10 +222,10 @@ export class Operator {
     )
     const survivors = section === 'voter.mute' ? votes.slice(0, 1) : votes
     const [first] = survivors
-    const held = assertDefined(first?.node?.record, 'a record of a survivor')
+    const record = assertDefined(first?.node?.record, 'a record of a survivor')
     for (const host of live) world.crash(host)
     const ids = survivors.map(({ hostId }) => hostId)
-    const made = recoverRing(held, ids)
+    const made = recoverRing(record, ids)
     if (made.kind === 'refused') throw new Error(made.why)
     for (const host of survivors) {
       host.disk.set(ringKeys.record, made.sealed.bytes)

@@ -1,6 +1,6 @@
 /**
  * Simulated clients that read and write rows through random coordinators. Each has one operation in
- * flight at a time, and every response is checked against the `History`.
+ * flight at a time, and every response is checked against the `ClientHistory`.
  */
 import { assertDefined } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
@@ -25,19 +25,19 @@ import {
   decodeRowLocation,
 } from '../../src/rows/row.js'
 import { decodeRowVersion, type Fence, type RowTimestamp } from '../../src/rows/version.js'
-import type { Excuses } from '../checks/excuses.js'
+import type { Exemptions } from '../checks/exemptions.js'
 import type { VirtualHost } from '../host.js'
 import type { World } from '../world.js'
-import type { Coordinating, ReadFloor, History } from './history.js'
+import type { CoordinatorInfo, ReadLowerBound, ClientHistory } from './history.js'
 import { DataNode } from './data-node.js'
 import { KEYSPACE } from './keyspace.js'
-import type { RingCheck } from './ring-counts.js'
+import type { RingCheckName } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
 import { getWatermarkTime } from '../../src/rows/store/write-rules.js'
-import type { TokenOrder } from './token-order.js'
-import type { Trying } from './watched-plane.js'
+import type { FencingOrderCheck } from './fencing-order.js'
+import type { ObservedPut } from './watched-plane.js'
 
-export interface Load {
+export interface Workload {
   readonly clients: number
   readonly keys: number
   /** The mean pause of a client between two operations. */
@@ -60,29 +60,29 @@ export interface Load {
 }
 
 /** Receives the counts and violations that the clients observe. */
-export interface ClientCounter {
+export interface ClientObserver {
   count(what: string): void
-  broken(check: RingCheck, host: VirtualHost, what: string): void
-  readonly excuses: Excuses
+  reportViolation(check: RingCheckName, host: VirtualHost, what: string): void
+  readonly excuses: Exemptions
   /** Whether this coordinator's responses are subject to the consistency checks. */
-  binds(host: VirtualHost): boolean
-  rowsOf(hostId: string): RowStore
-  readonly isOutside: boolean
+  isAuthoritative(host: VirtualHost): boolean
+  getRowStore(hostId: string): RowStore
+  readonly usesExternalStores: boolean
   /** Called when a write is acknowledged by the replicas of the given epoch. */
-  wrote(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void
+  onWriteAcknowledged(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void
 }
 
 /** Enforced by the coordinator. */
-const PATIENCE: Millis = 2000
+const OPERATION_TIMEOUT_MS: Millis = 2000
 /** A client abandons an operation after this time, because a crashed coordinator never responds. */
-const SILENCE: Millis = 3000
+const CLIENT_TIMEOUT_MS: Millis = 3000
 /**
  * The delay between read attempts at the end of a run, and the longest delay before a write is
  * retried.
  */
-const AGAIN: Millis = 500
+const RETRY_DELAY_MS: Millis = 500
 /** The consistency levels to draw from: mostly quorums, because the others guarantee little. */
-const LEVELS: readonly ConsistencyLevel[] = [
+const WEIGHTED_LEVELS: readonly ConsistencyLevel[] = [
   'QUORUM',
   'QUORUM',
   'QUORUM',
@@ -95,61 +95,71 @@ const LEVELS: readonly ConsistencyLevel[] = [
 ]
 
 /** Reads at these levels observe everything that was acknowledged or returned to a lock holder. */
-const MEETS_ALL: ReadonlySet<ConsistencyLevel> = new Set(['QUORUM', 'EACH_QUORUM', 'ALL'])
-const LOCK = 'till'
+const FENCE_CONSISTENT_LEVELS: ReadonlySet<ConsistencyLevel> = new Set([
+  'QUORUM',
+  'EACH_QUORUM',
+  'ALL',
+])
+const LOCK_NAME = 'till'
 /** The length of a key that is too long for some engines. */
-const LONG = 80
+const LONG_KEY_LENGTH = 80
 
 interface Session {
   /** The highest timestamp that the client has observed. */
   seen: HlcTime
   /** The sequence number of the last operation, which is in flight while `busy`. */
-  turn: number
+  operationNumber: number
   busy: boolean
 }
 
 /** A write, including the state of its first attempt if it is a retry. */
-interface Writing {
+interface PendingWrite {
   readonly text: string | null
   readonly fence?: Fence | undefined
   /** Set if the write is retried because its outcome is unknown. */
-  readonly first?: { readonly stamp: RowTimestamp; readonly floor: ReadFloor }
+  readonly first?: { readonly stamp: RowTimestamp; readonly floor: ReadLowerBound }
 }
 
-interface Reading {
+interface ReadOptions {
   readonly fence?: Fence | undefined
   readonly then?: (outcome: RowOperationOutcome) => void
 }
 
-export class Clients {
+export class SimulatedClients {
   private readonly world: World
-  private readonly history: History
-  private readonly tokenOrder: TokenOrder
-  private readonly counter: ClientCounter
+  private readonly history: ClientHistory
+  private readonly tokenOrder: FencingOrderCheck
+  private readonly observer: ClientObserver
   private readonly random: Random
-  private readonly load: Load
+  private readonly load: Workload
   private values = 0
   /** The fencing token of the latest lock holder. */
   private token = 1
   private stopped = false
   /** Sessions with an operation in flight; bounded by the clients. */
-  private readonly served = new Set<Session>()
+  private readonly busySessions = new Set<Session>()
   /**
    * Values of writes that were reported as not applied. No read may return one; bounded by the run.
    */
-  private readonly undone = new Set<string>()
+  private readonly rejectedValues = new Set<string>()
 
-  constructor(world: World, history: History, counter: ClientCounter, random: Random, load: Load) {
+  constructor(
+    world: World,
+    history: ClientHistory,
+    counter: ClientObserver,
+    random: Random,
+    load: Workload,
+  ) {
     this.world = world
     this.history = history
     this.tokenOrder = history.tokenOrder
-    this.counter = counter
+    this.observer = counter
     this.random = random
     this.load = load
   }
 
-  begin(): void {
-    for (let i = 0; i < this.load.clients; i++) this.pause(newSession())
+  start(): void {
+    for (let i = 0; i < this.load.clients; i++) this.scheduleNextOperation(newSession())
   }
 
   stop(): void {
@@ -160,7 +170,7 @@ export class Clients {
    * Whether no operation is in flight. If so after `stop`, no further write will be acknowledged.
    */
   get isIdle(): boolean {
-    return this.served.size === 0
+    return this.busySessions.size === 0
   }
 
   /**
@@ -169,51 +179,52 @@ export class Clients {
    */
   readAll(level: ConsistencyLevel): { readonly unread: ReadonlySet<string> } {
     const unread = new Set(this.history.keys)
-    for (const key of unread) this.readUntil(key, level, unread)
+    for (const key of unread) this.readUntilSuccess(key, level, unread)
     return { unread }
   }
 
   /** Deletes some rows and overwrites others, without a fencing token. */
-  changeSome(): void {
+  mutateRandomRows(): void {
     for (const key of this.history.keys) {
       const text = this.random.int(2) === 0 ? null : `v${++this.values}`
       if (this.random.int(4) > 0)
-        this.put(newSession(), key, 'QUORUM', this.anybody(isMember), { text })
+        this.put(newSession(), key, 'QUORUM', this.pickCoordinator(isMember), { text })
     }
   }
 
-  private readUntil(key: string, level: ConsistencyLevel, unread: Set<string>): void {
+  private readUntilSuccess(key: string, level: ConsistencyLevel, unread: Set<string>): void {
     let ended = false
-    const again = (): void => this.readUntil(key, level, unread)
+    const again = (): void => this.readUntilSuccess(key, level, unread)
     const then = (outcome: RowOperationOutcome): void => {
       ended = true
       if (outcome.kind === 'row') unread.delete(key)
-      else this.world.after(AGAIN, again)
+      else this.world.after(RETRY_DELAY_MS, again)
     }
-    this.read(newSession(), key, level, this.anybody(isMember), { then })
-    this.world.after(SILENCE, () => {
+    this.read(newSession(), key, level, this.pickCoordinator(isMember), { then })
+    this.world.after(CLIENT_TIMEOUT_MS, () => {
       if (!ended) again()
     })
   }
 
-  private pause(session: Session): void {
+  private scheduleNextOperation(session: Session): void {
     const { random, load, world } = this
     world.after(random.between(0, 2 * load.pause), () => {
       if (this.stopped) return
-      if (!session.busy) this.act(session)
-      this.pause(session)
+      if (!session.busy) this.runRandomOperation(session)
+      this.scheduleNextOperation(session)
     })
   }
 
-  private act(session: Session): void {
+  private runRandomOperation(session: Session): void {
     const { random } = this
-    const host = this.anybody()
+    const host = this.pickCoordinator()
     const name = `k${random.int(this.load.keys)}`
     const isLong = this.load.longKeys === true && random.int(8) === 0
-    const key = isLong ? name.padEnd(LONG, '-') : name
-    const level = this.load.atOne === true && random.int(4) > 0 ? 'ONE' : random.pick(LEVELS)
+    const key = isLong ? name.padEnd(LONG_KEY_LENGTH, '-') : name
+    const level =
+      this.load.atOne === true && random.int(4) > 0 ? 'ONE' : random.pick(WEIGHTED_LEVELS)
     const isRead = random.int(2) === 0
-    const fence = this.fenceFor(key)
+    const fence = this.drawFence(key)
     if (isRead) this.read(session, key, level, host, { fence })
     else this.write(session, key, level, host, fence)
   }
@@ -222,15 +233,15 @@ export class Clients {
    * Draws the fencing token for an operation. Some are stale, to model holders that are unaware of
    * having lost the lock.
    */
-  private fenceFor(key: string): Fence | undefined {
+  private drawFence(key: string): Fence | undefined {
     const { random, load } = this
     if (load.guards !== true || Number(key.slice(1)) % 2 === 1 || random.int(8) === 0)
       return undefined
     if (random.int(12) === 0) this.token++
-    return { lock: LOCK, token: Math.max(1, this.token - random.pick([0, 0, 0, 1, 2])) }
+    return { lock: LOCK_NAME, token: Math.max(1, this.token - random.pick([0, 0, 0, 1, 2])) }
   }
 
-  private anybody(fits = belongs): VirtualHost | undefined {
+  private pickCoordinator(fits = hasRingRecord): VirtualHost | undefined {
     const ready = this.world.live.filter(fits)
     return ready.length === 0 ? undefined : this.random.pick(ready)
   }
@@ -238,70 +249,73 @@ export class Clients {
   private write(
     session: Session,
     key: string,
-    asked: ConsistencyLevel,
+    requestedLevel: ConsistencyLevel,
     host: VirtualHost | undefined,
     fence: Fence | undefined,
   ): void {
     const text = this.random.int(this.load.deletions ?? 8) === 0 ? null : `v${++this.values}`
-    this.put(session, key, asked, host, { text, fence })
+    this.put(session, key, requestedLevel, host, { text, fence })
   }
 
   private put(
     session: Session,
     key: string,
-    asked: ConsistencyLevel,
+    requestedLevel: ConsistencyLevel,
     host: VirtualHost | undefined,
-    writing: Writing,
+    writing: PendingWrite,
   ): void {
     const { text, fence, first } = writing
     const value = text === null ? null : encodeUtf8(text)
-    const level = fence === undefined ? asked : levelWithFence(asked)
+    const level = fence === undefined ? requestedLevel : levelWithFence(requestedLevel)
     const row = { keyspace: KEYSPACE, key: encodeUtf8(key), value }
     const again = first && { again: first.stamp }
     const what = { ...row, level, seen: session.seen, ...(fence && { fence }), ...again }
     const guard = fence && { ...fence, own: true, free: value === null }
     const { node } = host ?? {}
     if (host === undefined || !(node instanceof DataNode)) return
-    const floor = first?.floor ?? this.history.floor(key, level, coordinatingOf(host, node))
+    const floor =
+      first?.floor ?? this.history.getLowerBound(key, level, describeCoordinator(host, node))
     const began = this.world.now
     const versionOf = (stamp: RowTimestamp): Uint8Array =>
       encodeRowEntry({ ...row, stamp, ...(guard && { guard }) }).value
     const tried = (stamp: RowTimestamp): void => {
-      this.history.tried(key, versionOf(stamp))
-      this.tokenOrder.tried(key, text, fence)
+      this.history.recordAttempt(key, versionOf(stamp))
+      this.tokenOrder.recordAttempt(key, text, fence)
     }
-    this.serve(host, node, session, async (keyValue) => {
-      const trying: Trying = { ...what, tried }
+    this.runOperation(host, node, session, async (keyValue) => {
+      const trying: ObservedPut = { ...what, tried }
       const wrote =
         this.load.batches === true
-          ? (await keyValue.putAll([trying], PATIENCE))[0]
-          : await keyValue.put(trying, PATIENCE)
-      if (text !== null && first === undefined && isUndone(wrote)) this.undone.add(text)
+          ? (await keyValue.putAll([trying], OPERATION_TIMEOUT_MS))[0]
+          : await keyValue.put(trying, OPERATION_TIMEOUT_MS)
+      if (text !== null && first === undefined && isDefiniteFailure(wrote))
+        this.rejectedValues.add(text)
       if (wrote?.kind !== 'ended') return undefined
       const { outcome, stamp } = wrote
-      this.checkServed(host, key, level, outcome, began)
+      this.checkAvailability(host, key, level, outcome, began)
       if (stamp === undefined) return outcome
       if (outcome.kind !== 'written') {
         if (this.random.int(2) === 0)
-          this.repeat(session, key, asked, { text, fence, first: { stamp, floor } })
+          this.retryWrite(session, key, requestedLevel, { text, fence, first: { stamp, floor } })
         return outcome
       }
-      const isSound = !outcome.missed.includes(host.hostId) && this.world.now - began < PATIENCE - 1
+      const isSound =
+        !outcome.missed.includes(host.hostId) && this.world.now - began < OPERATION_TIMEOUT_MS - 1
       if (isSound) this.checkOwnDisk(host, node, key, outcome.version)
       session.seen = keyValue.getSessionTimestamp(stamp)
-      if (!this.counter.binds(host)) return outcome
+      if (!this.observer.isAuthoritative(host)) return outcome
       const { version, epoch } = outcome
-      if (fence !== undefined) this.tokenOrder.answeredTo(fence, key, text)
-      const hidden = this.history.hidden(key, floor, version)
-      if (hidden !== undefined) this.counter.broken('ahead', host, hidden)
-      this.history.acknowledged(key, level, coordinatingOf(host, node), version, versionOf(stamp))
-      this.counter.wrote(host, key, version, epoch)
+      if (fence !== undefined) this.tokenOrder.recordResult(fence, key, text)
+      const hidden = this.history.checkNotShadowed(key, floor, version)
+      if (hidden !== undefined) this.observer.reportViolation('ahead', host, hidden)
+      this.history.recordAck(key, level, describeCoordinator(host, node), version, versionOf(stamp))
+      this.observer.onWriteAcknowledged(host, key, version, epoch)
       return outcome
     })
   }
 
   /** Checks that a hung disk or an oversized key does not make unrelated operations fail. */
-  private checkServed(
+  private checkAvailability(
     host: VirtualHost,
     key: string,
     level: ConsistencyLevel,
@@ -310,15 +324,15 @@ export class Clients {
   ): void {
     if (this.load.isServed !== true || outcome.kind !== 'failed') return
     const { trouble, said } = outcome
-    const { excuses } = this.counter
-    const isNeeded = level === 'ALL' || this.counter.rowsOf(host.hostId).hangsUntil > began
+    const { excuses } = this.observer
+    const isNeeded = level === 'ALL' || this.observer.getRowStore(host.hostId).hangsUntil > began
     if (
       trouble === 'guarded' ||
-      (key.length === LONG && excuses.allow('a key that some engines do not take')) ||
+      (key.length === LONG_KEY_LENGTH && excuses.allow('a key that some engines do not take')) ||
       (isNeeded && excuses.allow('an operation that needs the disk that hangs'))
     )
       return
-    this.counter.broken(
+    this.observer.reportViolation(
       'served',
       host,
       `fails with ${key} at ${level}: ${[trouble, ...said].join(', ')}`,
@@ -326,10 +340,15 @@ export class Clients {
   }
 
   /** Retries a write, possibly through another coordinator. */
-  private repeat(session: Session, key: string, level: ConsistencyLevel, writing: Writing): void {
-    this.counter.count('writes repeated')
-    this.world.after(this.random.between(0, AGAIN), () => {
-      if (!this.stopped) this.put(session, key, level, this.anybody(), writing)
+  private retryWrite(
+    session: Session,
+    key: string,
+    level: ConsistencyLevel,
+    writing: PendingWrite,
+  ): void {
+    this.observer.count('writes repeated')
+    this.world.after(this.random.between(0, RETRY_DELAY_MS), () => {
+      if (!this.stopped) this.put(session, key, level, this.pickCoordinator(), writing)
     })
   }
 
@@ -340,17 +359,23 @@ export class Clients {
   private checkOwnDisk(host: VirtualHost, node: DataNode, key: string, version: Uint8Array): void {
     const record = node.record?.record
     const keyspace = record?.keyspaces.find(({ name }) => name === KEYSPACE)
-    if (record === undefined || keyspace === undefined || this.counter.isOutside) return
+    if (record === undefined || keyspace === undefined || this.observer.usesExternalStores) return
     const stored = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(key))
     const [copies, moving] =
       getReplicaPlan(record, assertDefined(decodeRowLocation(stored), 'a place'))?.writes ?? []
     if (copies === undefined || moving !== undefined || !includesReplica(copies, host.hostId))
       return
-    const rows = this.counter.rowsOf(host.hostId)
+    const rows = this.observer.getRowStore(host.hostId)
     // While a slow disk was writing, repair may have raised the write barrier above this timestamp.
     const isLate = getWatermarkTime(version) <= rows.bounds.at(stored).promise
-    if (rows.fills > 0 || isLate || rows.isRotten(stored) || rows.knows(stored, version)) return
-    this.counter.broken(
+    if (
+      rows.diskFullFaults > 0 ||
+      isLate ||
+      rows.isCorrupt(stored) ||
+      rows.hasSeenVersion(stored, version)
+    )
+      return
+    this.observer.reportViolation(
       'own disk',
       host,
       `a write of ${key} is acknowledged, and not on the disk here`,
@@ -360,27 +385,27 @@ export class Clients {
   private read(
     session: Session,
     key: string,
-    asked: ConsistencyLevel,
+    requestedLevel: ConsistencyLevel,
     host: VirtualHost | undefined,
-    { fence, then }: Reading,
+    { fence, then }: ReadOptions,
   ): void {
     const { node } = host ?? {}
     if (host === undefined || !(node instanceof DataNode)) return
-    const level = fence === undefined ? asked : levelWithFence(asked)
-    const floor = this.history.floor(key, level, coordinatingOf(host, node))
+    const level = fence === undefined ? requestedLevel : levelWithFence(requestedLevel)
+    const floor = this.history.getLowerBound(key, level, describeCoordinator(host, node))
     const began = this.world.now
-    const before = MEETS_ALL.has(level) ? this.tokenOrder.before(key) : 0
-    this.serve(host, node, session, async (keyValue) => {
+    const before = FENCE_CONSISTENT_LEVELS.has(level) ? this.tokenOrder.countResults(key) : 0
+    this.runOperation(host, node, session, async (keyValue) => {
       const row = { keyspace: KEYSPACE, key: encodeUtf8(key), level, ...(fence && { fence }) }
-      const got = await keyValue.get(row, PATIENCE)
+      const got = await keyValue.get(row, OPERATION_TIMEOUT_MS)
       if (got.kind !== 'ended') return undefined
       const { outcome } = got
-      this.checkServed(host, key, level, outcome, began)
+      this.checkAvailability(host, key, level, outcome, began)
       if (outcome.kind === 'row') {
-        this.check(session, key, floor, outcome.value, host)
+        this.checkRead(session, key, floor, outcome.value, host)
         this.checkTokens(key, before, outcome.value, fence, host)
-        if (outcome.value !== null && this.counter.binds(host))
-          this.history.read(key, level, coordinatingOf(host, node), outcome.value)
+        if (outcome.value !== null && this.observer.isAuthoritative(host))
+          this.history.recordRead(key, level, describeCoordinator(host, node), outcome.value)
       }
       then?.(outcome)
       return outcome
@@ -388,16 +413,16 @@ export class Clients {
   }
 
   /** Checks the result of a read against the history. */
-  private check(
+  private checkRead(
     session: Session,
     key: string,
-    floor: ReadFloor,
+    floor: ReadLowerBound,
     value: Uint8Array | null,
     host: VirtualHost,
   ): void {
-    const wrong = this.history.wrong(key, floor, value)
-    if (wrong !== undefined && this.counter.binds(host))
-      this.counter.broken('history', host, `${wrong}, read by a client`)
+    const violation = this.history.checkRead(key, floor, value)
+    if (violation !== undefined && this.observer.isAuthoritative(host))
+      this.observer.reportViolation('history', host, `${violation}, read by a client`)
     if (value === null) return
     const row = assertDefined(
       decodeRowEntry({ key: encodeRowKey(KEYSPACE, encodeUtf8(key)), value }),
@@ -419,38 +444,38 @@ export class Clients {
     fence: Fence | undefined,
     host: VirtualHost,
   ): void {
-    if (!this.counter.binds(host)) return
+    if (!this.observer.isAuthoritative(host)) return
     const value = version && decodeRowVersion(version)?.value
     const text = value ? assertDefined(readUtf8(value), 'what a client wrote') : null
-    if (text !== null && this.undone.has(text))
-      this.counter.broken(
+    if (text !== null && this.rejectedValues.has(text))
+      this.observer.reportViolation(
         'undone',
         host,
         `${key} is ${text}, although that write was reported as not applied`,
       )
-    const wrong = this.tokenOrder.wrong(key, before, text)
-    if (wrong !== undefined) this.counter.broken('tokens', host, wrong)
-    if (fence !== undefined) this.tokenOrder.answeredTo(fence, key, text)
+    const violation = this.tokenOrder.checkRead(key, before, text)
+    if (violation !== undefined) this.observer.reportViolation('tokens', host, violation)
+    if (fence !== undefined) this.tokenOrder.recordResult(fence, key, text)
   }
 
   /**
-   * Runs an operation on a coordinator. The session stays busy until it ends or `SILENCE` elapses.
+   * Runs an operation on a coordinator. The session stays busy until it ends or `CLIENT_TIMEOUT_MS` elapses.
    */
-  private serve(
+  private runOperation(
     host: VirtualHost,
     node: DataNode,
     session: Session,
     operate: (keyValue: KeyValue) => Promise<RowOperationOutcome | undefined>,
   ): void {
-    const turn = ++session.turn
+    const turn = ++session.operationNumber
     session.busy = true
-    this.served.add(session)
+    this.busySessions.add(session)
     const free = (): void => {
-      if (session.turn !== turn) return
+      if (session.operationNumber !== turn) return
       session.busy = false
-      this.served.delete(session)
+      this.busySessions.delete(session)
     }
-    this.world.after(SILENCE, free)
+    this.world.after(CLIENT_TIMEOUT_MS, free)
     const ended = (outcome: RowOperationOutcome | undefined): void => {
       free()
       if (outcome !== undefined) this.countOutcome(outcome)
@@ -461,28 +486,28 @@ export class Clients {
   }
 
   private countOutcome(outcome: RowOperationOutcome): void {
-    const { counter } = this
-    if (outcome.kind === 'failed') return counter.count(`operations ${outcome.trouble}`)
-    counter.count(outcome.kind === 'row' ? 'reads' : 'writes')
-    if (outcome.attempts > 1) counter.count('operations tried again')
-    if (outcome.kind === 'row' && outcome.repaired.length > 0) counter.count('read repairs')
+    const { observer } = this
+    if (outcome.kind === 'failed') return observer.count(`operations ${outcome.trouble}`)
+    observer.count(outcome.kind === 'row' ? 'reads' : 'writes')
+    if (outcome.attempts > 1) observer.count('operations tried again')
+    if (outcome.kind === 'row' && outcome.repaired.length > 0) observer.count('read repairs')
   }
 }
 
 /** Whether the result guarantees that the write was not applied. */
-function isUndone(wrote: PutResult | undefined): boolean {
+function isDefiniteFailure(wrote: PutResult | undefined): boolean {
   if (wrote?.kind !== 'ended') return true
   return wrote.outcome.kind === 'failed' && wrote.outcome.trouble === 'unavailable'
 }
 
 /** Whether a node has a ring record, even if it has left the ring since. */
-function belongs({ node }: VirtualHost): boolean {
+function hasRingRecord({ node }: VirtualHost): boolean {
   return node?.record !== undefined
 }
 
 /** The datacenter of a coordinator, and the record by which it chooses replicas. */
-function coordinatingOf({ dc }: VirtualHost, { serving }: DataNode): Coordinating {
-  return { dc, record: assertDefined(serving, 'a record of its own') }
+function describeCoordinator({ dc }: VirtualHost, { servingRecord }: DataNode): CoordinatorInfo {
+  return { dc, record: assertDefined(servingRecord, 'a record of its own') }
 }
 
 function isMember({ node, hostId }: VirtualHost): boolean {
@@ -490,5 +515,5 @@ function isMember({ node, hostId }: VirtualHost): boolean {
 }
 
 function newSession(): Session {
-  return { seen: MIN_HLC_TIME, turn: 0, busy: false }
+  return { seen: MIN_HLC_TIME, operationNumber: 0, busy: false }
 }

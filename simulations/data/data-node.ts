@@ -19,27 +19,27 @@ import {
   encodeFindings,
 } from '../../src/cluster/reports/findings-metadata.js'
 import { ExternalStoreView } from '../../src/rows/repair/external-store.js'
-import { STREAM_PATIENCE } from '../links.js'
-import { isOfData, readFrame } from './frames.js'
+import { STREAM_TIMEOUT_MS } from '../links.js'
+import { isDataFrame, decodeStoreFrame } from './frames.js'
 import type { RingCount } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
-import type { Saved } from './saved-rows.js'
+import type { SnapshotRows } from './snapshot-rows.js'
 import type { NodeEffects } from './schedule.js'
-import { StoreAgent, type StoreAgentHost } from './store-agent.js'
+import { StoreAgent, type StoreAgentDeps } from './store-agent.js'
 import { StoreRing } from './store-ring.js'
 import { VirtualProcess } from './virtual-process.js'
 import type { EngineLimits } from './virtual-storage.js'
-import { WatchedPlane } from './watched-plane.js'
-import { Workers } from './workers.js'
+import { ObservedDataPlane } from './watched-plane.js'
+import { SimulatedRowServices } from './simulated-row-services.js'
 
 type Effects = readonly Effect<NodeEvent>[]
 
 /**
  * Each start of a host gets its own range of RPC IDs, so that IDs are not reused after a restart.
  */
-const LIFE = 2 ** 32
+const RPC_IDS_PER_PROCESS = 2 ** 32
 
-const FAILING = createFinding('disk.failing', { error: 'simulated failure' })
+const DISK_FAILING_FINDING = createFinding('disk.failing', { error: 'simulated failure' })
 
 /** The options of a `DataNode`, in addition to those of its node. */
 export interface DataNodeOptions {
@@ -56,12 +56,12 @@ export interface DataNodeOptions {
   /** Returns the current mean interval between repair rounds; undefined if repair is disabled. */
   readonly repairs: (() => Millis) | undefined
   /** Set if an external store holds the rows. */
-  readonly outside: Pick<StoreAgentHost, 'breaks' | 'claims'> | undefined
+  readonly outside: Pick<StoreAgentDeps, 'breaks' | 'claims'> | undefined
   readonly count: (what: RingCount, more?: number) => void
   /** Called when the node detects that its rows were restored from a stale disk. */
-  readonly onEarlier: () => void
+  readonly onStaleDisk: () => void
   /** Called when repair raises a purge watermark. */
-  readonly onProved: () => void
+  readonly onWatermarkRaised: () => void
   /** Called when an RPC to another node is abandoned too early. */
   readonly onCut: (what: string) => void
   /** Called with the number of rows that a scan has read. */
@@ -79,41 +79,41 @@ export interface DataNodeOptions {
    */
   readonly stir: () => void
   /** Called for each message that the node sends. */
-  readonly onSaid: (bytes: Uint8Array) => void
+  readonly onSend: (bytes: Uint8Array) => void
 }
 
 export class DataNode extends Node {
-  readonly sight: NodeSight
-  private readonly keeping: DataNodeOptions
+  readonly clusterView: NodeSight
+  private readonly dataOptions: DataNodeOptions
   private readonly process: VirtualProcess
   private isFailing = false
   /** Serves the rows, from the built-in store or through an external one. */
-  private readonly keeper: Workers | StoreAgent
+  private readonly dataService: SimulatedRowServices | StoreAgent
   /** The ring as the external store knows it. */
   private readonly storeRing: StoreRing | undefined
 
-  constructor(options: NodeOptions, keeping: DataNodeOptions, now: Millis) {
+  constructor(options: NodeOptions, dataOptions: DataNodeOptions, now: Millis) {
     super(options, now)
-    const { life, count, outside, repairs, onDropped } = keeping
-    const origin = life * LIFE
-    const process = new VirtualProcess(origin, now, keeping.stir)
-    process.rpc.onCut = keeping.onCut
+    const { life, count, outside, repairs, onDropped } = dataOptions
+    const origin = life * RPC_IDS_PER_PROCESS
+    const process = new VirtualProcess(origin, now, dataOptions.stir)
+    process.rpc.onPrematureFailure = dataOptions.onCut
     const sight = new NodeSight(this, options.hostId, options.dc)
-    this.keeping = keeping
+    this.dataOptions = dataOptions
     this.process = process
-    this.sight = sight
-    if (outside !== undefined) this.storeRing = this.storeRingOf(keeping)
-    const plane = new WatchedPlane(this.storeRing ?? sight, { at: (time) => this.time(time) })
+    this.clusterView = sight
+    if (outside !== undefined) this.storeRing = this.createStoreRing(dataOptions)
+    const plane = new ObservedDataPlane(this.storeRing ?? sight, { at: (time) => this.time(time) })
     plane.onStale = () => count('stale refusals')
-    const command = (told: NodeCommand): void => {
-      if (told.kind === 'behind') count('catch-ups')
-      process.want((step, at) => step.push(...super.command(told, at)))
+    const command = (nodeCommand: NodeCommand): void => {
+      if (nodeCommand.kind === 'behind') count('catch-ups')
+      process.defer((step, at) => step.push(...super.command(nodeCommand, at)))
     }
-    const common = { ...keeping, process, plane, command }
+    const common = { ...dataOptions, process, plane, command }
     const { storeRing } = this
-    this.keeper =
+    this.dataService =
       outside === undefined || storeRing === undefined || repairs === undefined
-        ? new Workers({ ...common, sight, dropped: onDropped })
+        ? new SimulatedRowServices({ ...common, sight, dropped: onDropped })
         : new StoreAgent(
             {
               ...common,
@@ -129,38 +129,41 @@ export class DataNode extends Node {
   }
 
   override receive(from: Address, bytes: Uint8Array, via: Channel, now: Millis): Effects {
-    const { process, keeper } = this
+    const { process, dataService } = this
     process.now = now
-    if (via !== 'stream' || !isOfData(bytes))
-      return this.after(super.receive(from, bytes, via, now))
-    const frame = readFrame(bytes)
-    const store = keeper instanceof StoreAgent ? keeper : undefined
+    if (via !== 'stream' || !isDataFrame(bytes))
+      return this.forwardEffects(super.receive(from, bytes, via, now))
+    const frame = decodeStoreFrame(bytes)
+    const store = dataService instanceof StoreAgent ? dataService : undefined
     if (frame?.kind === 'rpc') {
-      process.rpc.hear(frame.bytes, from)
+      process.rpc.handleMessage(frame.bytes, from)
       process.stir()
-    } else if (frame !== undefined) store?.exchanged(frame, from)
+    } else if (frame !== undefined) store?.handleExchangeFrame(frame, from)
     return []
   }
 
   override command(command: NodeCommand, now: Millis): Effects {
     this.process.now = now
-    return this.after(super.command(command, now))
+    return this.forwardEffects(super.command(command, now))
   }
 
   override stored(ticket: number, ok: boolean, now: Millis): Effects {
     this.process.now = now
-    const step = [...(ok ? [] : this.tellDisk(true, now)), ...super.stored(ticket, ok, now)]
-    if (ok && !this.isVoteRefused) step.push(...this.tellDisk(false, now))
-    return this.after(step)
+    const step = [
+      ...(ok ? [] : this.publishDiskStatus(true, now)),
+      ...super.stored(ticket, ok, now),
+    ]
+    if (ok && !this.isVoteRefused) step.push(...this.publishDiskStatus(false, now))
+    return this.forwardEffects(step)
   }
 
   /**
    * Like a real agent, publishes a `disk.failing` finding for as long as the disk prevents voting.
    */
-  private tellDisk(isFailing: boolean, now: Millis): Effects {
+  private publishDiskStatus(isFailing: boolean, now: Millis): Effects {
     if (this.isFailing === isFailing) return []
     this.isFailing = isFailing
-    const value = encodeFindings(isFailing ? [FAILING] : [])
+    const value = encodeFindings(isFailing ? [DISK_FAILING_FINDING] : [])
     return [...super.command({ kind: 'publish', key: FINDINGS_METADATA_KEY, value }, now)]
   }
 
@@ -170,9 +173,9 @@ export class DataNode extends Node {
     const step = super.closed(peer, why, now)
     // A lost stream is detected late. Calls made since then used another stream, and are
     // unaffected.
-    process.rpc.lost(peer, why === 'lost' ? now - STREAM_PATIENCE : now)
+    process.rpc.handleConnectionLost(peer, why === 'lost' ? now - STREAM_TIMEOUT_MS : now)
     process.stir()
-    return this.after(step)
+    return this.forwardEffects(step)
   }
 
   /** Audits the rules at the time of the last step, see `Node.auditRules`. */
@@ -181,8 +184,8 @@ export class DataNode extends Node {
   }
 
   /** Whether async code has queued any work since the last step. */
-  get isWanting(): boolean {
-    return this.process.isWanting
+  get hasPendingWork(): boolean {
+    return this.process.hasPendingWork
   }
 
   /** Executes the work that async code has queued since the last step. */
@@ -190,15 +193,15 @@ export class DataNode extends Node {
     this.process.now = now
     const step: NodeEffects = []
     this.process.flush(step, now)
-    if (this.keeper instanceof Workers) this.keeper.count()
-    return this.after(step)
+    if (this.dataService instanceof SimulatedRowServices) this.dataService.updateCounters()
+    return this.forwardEffects(step)
   }
 
   override wake(now: Millis): Effects {
     this.process.now = now
     const step: NodeEffects = super.wakeAt <= now ? [...super.wake(now)] : []
-    for (const act of this.process.schedule.take(now)) act(step, now)
-    return this.after(step)
+    for (const act of this.process.schedule.takeDue(now)) act(step, now)
+    return this.forwardEffects(step)
   }
 
   override get wakeAt(): Millis {
@@ -206,30 +209,30 @@ export class DataNode extends Node {
   }
 
   /** The ring record used to serve rows. An external store may lag behind its node. */
-  get serving(): RingRecord | undefined {
+  get servingRecord(): RingRecord | undefined {
     const { record, storeRing } = this
     if (storeRing?.trusted !== true || storeRing.epoch === record?.record.epoch)
       return record?.record
-    return this.sight.history.findLast(({ epoch }) => epoch === storeRing.epoch)
+    return this.clusterView.history.findLast(({ epoch }) => epoch === storeRing.epoch)
   }
 
   /** The epoch of the ring record used to serve rows; 0 without one. */
   get servingEpoch(): number {
-    return this.storeRing?.trusted === true ? this.storeRing.epoch : this.sight.epoch
+    return this.storeRing?.trusted === true ? this.storeRing.epoch : this.clusterView.epoch
   }
 
   /**
    * Returns how the external store would handle a request; undefined if there is no such store or
    * it is unavailable.
    */
-  ruling(request: ReplicaRowRequest): EpochFenceDecision | undefined {
+  getStoreDecision(request: ReplicaRowRequest): EpochFenceDecision | undefined {
     return this.storeRing?.trusted === true ? this.storeRing.rule(request) : undefined
   }
 
   /** Starts a client operation with this node as coordinator. */
   serve(begin: (keyValue: KeyValue) => void, now: Millis): Effects {
     this.process.now = now
-    this.keeper.coordinate(begin)
+    this.dataService.coordinate(begin)
     return []
   }
 
@@ -237,10 +240,11 @@ export class DataNode extends Node {
    * Takes a snapshot of the cluster.
    * @param then receives the snapshot; not called if an external store holds the rows
    */
-  save(then: (saved: Saved) => void, now: Millis): Effects {
+  save(then: (saved: SnapshotRows) => void, now: Millis): Effects {
     this.process.now = now
     const record = this.record?.record
-    if (this.keeper instanceof Workers && record !== undefined) this.keeper.save(record, then)
+    if (this.dataService instanceof SimulatedRowServices && record !== undefined)
+      this.dataService.takeSnapshot(record, then)
     return []
   }
 
@@ -248,24 +252,24 @@ export class DataNode extends Node {
    * Applies a row from another coordinator like any other write, serialized with the writes in
    * flight.
    */
-  copied(entry: Entry): void {
-    if (this.keeper instanceof Workers) this.keeper.copied(entry)
-    else this.keeping.rows.merge(entry)
+  applyReplicaWrite(entry: Entry): void {
+    if (this.dataService instanceof SimulatedRowServices) this.dataService.applyReplicaWrite(entry)
+    else this.dataOptions.rows.merge(entry)
   }
 
   /** Fails all RPCs in flight. */
-  loseAll(now: Millis): Effects {
+  failPendingCalls(now: Millis): Effects {
     this.process.now = now
-    this.process.rpc.loseAll()
+    this.process.rpc.failPendingCalls()
     this.process.stir()
     return []
   }
 
   /** Forwards the node's events to the data plane, and reports the stream messages it sends. */
-  private after(effects: Effects): Effects {
+  private forwardEffects(effects: Effects): Effects {
     for (const effect of effects) {
-      if (effect.kind === 'stream') this.keeping.onSaid(effect.bytes)
-      if (effect.kind === 'event') this.keeper.hear(effect.event)
+      if (effect.kind === 'stream') this.dataOptions.onSend(effect.bytes)
+      if (effect.kind === 'event') this.dataService.handleEvent(effect.event)
     }
     return effects
   }
@@ -274,11 +278,11 @@ export class DataNode extends Node {
    * Creates the external store's view of the ring. Half of the stores outlive their agent and
    * retain their previous view.
    */
-  private storeRingOf({ rows, random }: DataNodeOptions): StoreRing {
-    const storeRing = new StoreRing(this.self, this.sight)
-    const livesOn = rows.storeRing?.trusted === true && !rows.notes.isSetBack
-    if (rows.storeRing !== undefined && livesOn && random.int(2) === 0)
-      storeRing.goOn(rows.storeRing)
+  private createStoreRing({ rows, random }: DataNodeOptions): StoreRing {
+    const storeRing = new StoreRing(this.self, this.clusterView)
+    const canOutliveAgent = rows.storeRing?.trusted === true && !rows.missedWrites.isRolledBack
+    if (rows.storeRing !== undefined && canOutliveAgent && random.int(2) === 0)
+      storeRing.restoreFrom(rows.storeRing)
     rows.storeRing = storeRing
     return storeRing
   }

@@ -5,20 +5,20 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { inOneRack, type RingScenario } from './ring-scenario.js'
+import { placeInOneRack, type RingScenario } from './ring-scenario.js'
 
-const SHARE = 48
-const KEYS = 120
+const ONE_IN_SCENARIOS = 48
+const KEY_COUNT = 120
 /** At the lowest streaming rate, a node sends one row per second. */
-const SLOWEST: Millis = KEYS * 1000
+const SLOWEST_STREAMING_MS: Millis = KEY_COUNT * 1000
 
 /** Occasionally replaces the scenario with one in which a node stays dead. */
 export function withAbsence(drawn: RingScenario, random: Random): RingScenario {
-  return random.int(SHARE) === 0 ? drawAbsence(drawn, random) : drawn
+  return random.int(ONE_IN_SCENARIOS) === 0 ? drawAbsence(drawn, random) : drawn
 }
 
 export function drawAbsence(drawn: RingScenario, random: Random): RingScenario {
-  const ring = inOneRack(drawn, random.pick([3, 4]))
+  const ring = placeInOneRack(drawn, random.pick([3, 4]))
   const names = ring.nodes.slice(0, ring.founders).map(({ name }) => name)
   const [dead = '', back = ''] = random.sample(names, 2)
   const crashes = [random.between(1000, 3000), random.between(1000, 3000)].map(Math.round)
@@ -29,13 +29,16 @@ export function drawAbsence(drawn: RingScenario, random: Random): RingScenario {
     links: [{ link: { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } }],
     // With one token per node, many consecutive rows have the same replicas.
     ...{ tokens: 1, copies: random.pick([2, 2, 3]), disk: 4, writes: 0 },
-    load: { clients: 4, keys: KEYS, pause: 50, guards: false, atOne: true },
+    load: { clients: 4, keys: KEY_COUNT, pause: 50, guards: false, atOne: true },
     steps: [
       { at: deadAt, act: { kind: 'crash', nodes: [dead] } as const },
       { at: downAt, act: { kind: 'crash', nodes: [back] } as const },
       { at: returns, act: { kind: 'start', nodes: [back] } as const },
     ].sort((a, b) => a.at - b.at),
     trouble: returns + 1000,
-    absent: { node: dead, within: SLOWEST + Math.round(random.between(20_000, 40_000)) },
+    absent: {
+      node: dead,
+      within: SLOWEST_STREAMING_MS + Math.round(random.between(20_000, 40_000)),
+    },
   }
 }

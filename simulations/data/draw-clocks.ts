@@ -3,15 +3,18 @@
  * that skew alone causes.
  */
 import type { Random } from '../../src/base/random.js'
-import { inOneRack, type RingScenario, type RingStep } from './ring-scenario.js'
+import { placeInOneRack, type RingScenario, type RingStep } from './ring-scenario.js'
 
-const APART = [20, 20, 5000]
-const CALM = { copies: 3, trouble: 8000, disk: 4, writes: 0 }
+const MAX_SKEW_CHOICES_MS = [20, 20, 5000]
+const FAULT_FREE_SETTINGS = { copies: 3, trouble: 8000, disk: 4, writes: 0 }
 
-export function withClocks(drawn: RingScenario, random: Random): RingScenario {
-  const most = random.pick(APART)
+export function withClockSkew(drawn: RingScenario, random: Random): RingScenario {
+  const maxSkew = random.pick(MAX_SKEW_CHOICES_MS)
   const clocks = drawn.nodes.map(({ name }): RingStep => {
-    return { at: 0, act: { kind: 'wall', nodes: [name], off: Math.round(random.between(0, most)) } }
+    return {
+      at: 0,
+      act: { kind: 'wall', nodes: [name], off: Math.round(random.between(0, maxSkew)) },
+    }
   })
   if (random.int(10) > 0) return { ...drawn, steps: [...clocks, ...drawn.steps] }
   const { name, links, tokens, load } = drawn
@@ -20,8 +23,8 @@ export function withClocks(drawn: RingScenario, random: Random): RingScenario {
     links,
     tokens,
     load,
-    ...CALM,
-    ...inOneRack(drawn, random.pick([3, 5])),
+    ...FAULT_FREE_SETTINGS,
+    ...placeInOneRack(drawn, random.pick([3, 5])),
     steps: clocks,
   }
 }

@@ -3,20 +3,20 @@
  * disk, or slow scans. Only operations that depend on the faulty storage may be affected.
  */
 import type { Random } from '../../src/base/random.js'
-import { inOneRack, type RingScenario, type RingStep } from './ring-scenario.js'
+import { placeInOneRack, type RingScenario, type RingStep } from './ring-scenario.js'
 
-const SHARE = 48
+const ONE_IN_SCENARIOS = 48
 /** The lowest key size limit that an engine may have. */
-const SHORT = 75
+const MIN_KEY_LIMIT_BYTES = 75
 /** At this rate a scan times out after 15 rows, which models a scan over millions. */
-const SLOW = 1000
+const SLOW_SCAN_MS_PER_ROW = 1000
 
-type Story = Pick<RingScenario, 'engine' | 'steps' | 'trouble' | 'load'>
+type EngineScenario = Pick<RingScenario, 'engine' | 'steps' | 'trouble' | 'load'>
 
 /** Occasionally replaces the scenario with one that has a storage fault. */
-export function withEngine(drawn: RingScenario, random: Random): RingScenario {
-  if (random.int(SHARE) > 0) return drawn
-  const ring = inOneRack(drawn, 4)
+export function withEngineFault(drawn: RingScenario, random: Random): RingScenario {
+  if (random.int(ONE_IN_SCENARIOS) > 0) return drawn
+  const ring = placeInOneRack(drawn, 4)
   const link = { delay: { kind: 'uniform', from: 0.2, to: 0.8 }, loss: 0 } as const
   return {
     ...{ name: drawn.name, ...ring, links: [{ link }], tokens: random.pick([1, 4]) },
@@ -25,17 +25,17 @@ export function withEngine(drawn: RingScenario, random: Random): RingScenario {
   }
 }
 
-function withLongKeys(random: Random): Story {
+function withLongKeys(random: Random): EngineScenario {
   const load = { clients: 6, keys: 40, pause: 20, guards: false, batches: random.int(2) === 0 }
   return {
-    engine: { keyBytes: SHORT },
+    engine: { keyBytes: MIN_KEY_LIMIT_BYTES },
     load: { ...load, longKeys: true, isServed: true },
     steps: [],
     trouble: 8000,
   }
 }
 
-function withHangingDisk(random: Random, { nodes, founders }: Ring): Story {
+function withHangingDisk(random: Random, { nodes, founders }: Ring): EngineScenario {
   const node = random.pick(nodes.slice(0, founders)).name
   const at = Math.round(random.between(1000, 3000))
   const span = Math.round(random.between(3000, 12_000))
@@ -48,12 +48,12 @@ function withHangingDisk(random: Random, { nodes, founders }: Ring): Story {
 }
 
 /** A joining node has no disk space for the rows that it streams. */
-function withFullDisk(random: Random, { nodes }: Ring): Story {
-  const newcomer = nodes.at(-1)?.name ?? ''
+function withFullDisk(random: Random, { nodes }: Ring): EngineScenario {
+  const joiner = nodes.at(-1)?.name ?? ''
   const at = Math.round(random.between(3000, 5000))
   const steps: RingStep[] = [
-    { at, act: { kind: 'full', nodes: [newcomer], span: 12_000 } },
-    { at, act: { kind: 'start', nodes: [newcomer] } },
+    { at, act: { kind: 'full', nodes: [joiner], span: 12_000 } },
+    { at, act: { kind: 'start', nodes: [joiner] } },
   ]
   const load = { clients: 4, keys: 40, pause: 50, guards: false, isServed: true }
   return { load, steps, trouble: at + 14_000 }
@@ -63,7 +63,7 @@ function withFullDisk(random: Random, { nodes }: Ring): Story {
  * A decommission is cancelled. The other nodes must then scan for the few scattered rows that they
  * have streamed, and hand them back.
  */
-function withSlowScans(random: Random, { nodes, founders }: Ring): Story {
+function withSlowScans(random: Random, { nodes, founders }: Ring): EngineScenario {
   const node = nodes[founders - 1]?.name ?? ''
   const at = Math.round(random.between(8000, 10_000))
   const leave = { kind: 'decommission', node, force: false } as const
@@ -71,7 +71,7 @@ function withSlowScans(random: Random, { nodes, founders }: Ring): Story {
     return { at: at + i * 6000, act: { kind: 'ask', by: 'n1', request } }
   })
   return {
-    engine: { perRow: SLOW },
+    engine: { perRow: SLOW_SCAN_MS_PER_ROW },
     load: { clients: 4, keys: 300, pause: 60, guards: false },
     steps,
     trouble: at + 8000,

@@ -7,17 +7,17 @@ import type { Random } from '../../src/base/random.js'
 import type { RingScenario, RingStep } from './ring-scenario.js'
 
 /** Rare, because simulating an hour takes several seconds. */
-const SHARE = 64
+const ONE_IN_SCENARIOS = 64
 /** The value of the `autoReplaceAfter` setting. */
-const HOUR: Millis = 3_600_000
+const AUTO_REPLACE_AFTER_MS: Millis = 3_600_000
 
-export function withPast(drawn: RingScenario, random: Random): RingScenario {
+export function withLongDeadNode(drawn: RingScenario, random: Random): RingScenario {
   const { founders, trouble, outside } = drawn
   // External stores are excluded: they would keep reconnecting for the whole hour, which is a
   // different scenario.
-  if (random.int(SHARE) > 0 || founders < 3 || outside !== undefined) return drawn
+  if (random.int(ONE_IN_SCENARIOS) > 0 || founders < 3 || outside !== undefined) return drawn
   const node = `n${founders}`
-  const ago = HOUR - Math.round(random.between(0, 2 * trouble))
+  const ago = AUTO_REPLACE_AFTER_MS - Math.round(random.between(0, 2 * trouble))
   const back = Math.round(random.between(0, trouble))
   const returns: RingStep = { at: back, act: { kind: 'start', nodes: [node] } }
   const steps = [...drawn.steps, returns].sort((a, b) => a.at - b.at)

@@ -6,7 +6,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
 import { drawPrelude } from './draw-prelude.js'
-import type { RingAct, RingScenario, RingStep } from './ring-scenario.js'
+import type { RingAction, RingScenario, RingStep } from './ring-scenario.js'
 
 const SECOND: Millis = 1000
 const MINUTE: Millis = 60_000
@@ -165,11 +165,11 @@ function joinSlowly(name: string, span = SLOW_STREAMING): RingStep[] {
   ]
 }
 
-function start(name: string): RingAct {
+function start(name: string): RingAction {
   return { kind: 'start', nodes: [name] }
 }
 
-function crash(name: string): RingAct {
+function crash(name: string): RingAction {
   return { kind: 'crash', nodes: [name] }
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import type { Past, RingScenario } from './ring-scenario.js'
+import type { RingHistory, RingScenario } from './ring-scenario.js'
 
 const MINUTE: Millis = 60_000
 const HOUR: Millis = 3_600_000
@@ -21,7 +21,11 @@ export function withPrelude(drawn: RingScenario, random: Random): RingScenario {
 }
 
 /** @param staysDown a founder that is stopped first, and is not restarted after the shutdown */
-export function drawPrelude(random: Random, founders: readonly string[], staysDown?: string): Past {
+export function drawPrelude(
+  random: Random,
+  founders: readonly string[],
+  staysDown?: string,
+): RingHistory {
   // One node must keep its address, or the nodes could not find each other again.
   const movable = founders.slice(1)
   const moved = movable.filter(() => random.int(2) === 0)

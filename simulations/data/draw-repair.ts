@@ -5,28 +5,28 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { withRounds } from './draw-rounds.js'
-import { keepsSound } from './draw-rows.js'
+import { withContinuousRepair } from './draw-continuous-repair.js'
+import { hasRedundantReplicas } from './draw-row-faults.js'
 import type { RingScenario, RingStep } from './ring-scenario.js'
 import type { RowFault } from './row-faults.js'
 
-const SHARE = 3
+const ONE_IN_SCENARIOS = 3
 /** One in this many repair scenarios repairs continuously. */
-const BUSY = 3
+const CONTINUOUS_REPAIR_ONE_IN = 3
 const MINUTE: Millis = 60_000
 /**
  * Runs with a heavier client load have no outages, because their writes would take too long to
  * simulate.
  */
-const LEISURE: Millis = 100
+const MIN_CLIENT_PAUSE_MS: Millis = 100
 
 /** Adds repair to some scenarios. */
 export function withRepair(drawn: RingScenario, random: Random): RingScenario {
-  if (random.int(SHARE) > 0) return drawn
+  if (random.int(ONE_IN_SCENARIOS) > 0) return drawn
   const rounds = random.fork('busy rounds')
-  if (rounds.int(BUSY) === 0) return withRounds(drawn, rounds)
+  if (rounds.int(CONTINUOUS_REPAIR_ONE_IN) === 0) return withContinuousRepair(drawn, rounds)
   const founders = drawn.nodes.slice(0, drawn.founders).map(({ name }) => name)
-  const more = KINDS.flatMap(([kind, draw]) => {
+  const more = REPAIR_FAULTS.flatMap(([kind, draw]) => {
     const own = random.fork(kind)
     return own.int(2) === 0 ? draw(own, drawn, founders) : []
   })
@@ -37,30 +37,32 @@ export function withRepair(drawn: RingScenario, random: Random): RingScenario {
     steps: steps.sort((a, b) => a.at - b.at),
     trouble: Math.max(drawn.trouble, last + 1000),
     repairs: random.pick([300, 1000, 3000]),
-    ...(keepsSound(drawn) && { afterwards: diskFaults(random.fork('disks'), drawn, founders) }),
-    ...released(random.fork('released'), drawn, founders),
+    ...(hasRedundantReplicas(drawn) && {
+      afterwards: drawDiskFaults(random.fork('disks'), drawn, founders),
+    }),
+    ...drawOlderBuilds(random.fork('released'), drawn, founders),
   }
 }
 
-type Draw = (random: Random, drawn: RingScenario, founders: readonly string[]) => RingStep[]
+type DrawFault = (random: Random, drawn: RingScenario, founders: readonly string[]) => RingStep[]
 
-const KINDS: readonly (readonly [string, Draw])[] = [
-  ['absence', absence],
-  ['late messages', lateMessages],
+const REPAIR_FAULTS: readonly (readonly [string, DrawFault])[] = [
+  ['absence', drawLongOutage],
+  ['late messages', drawLateDuplicates],
 ]
 
-function absence(random: Random, { load, trouble }: RingScenario, names: readonly string[]) {
+function drawLongOutage(random: Random, { load, trouble }: RingScenario, names: readonly string[]) {
   const nodes = [random.pick(names)]
   const at = random.between(500, trouble / 2)
   const back = at + random.pick([8000, 20_000, 40_000])
-  if (load.pause < LEISURE) return []
+  if (load.pause < MIN_CLIENT_PAUSE_MS) return []
   return [
     { at, act: { kind: 'crash', nodes } },
     { at: back, act: { kind: 'start', nodes } },
   ] satisfies RingStep[]
 }
 
-function lateMessages(random: Random, { trouble }: RingScenario, names: readonly string[]) {
+function drawLateDuplicates(random: Random, { trouble }: RingScenario, names: readonly string[]) {
   if (random.int(2) > 0) return []
   const nodes = random.sample(names, random.pick([1, names.length]))
   const [late, span] = [random.pick([MINUTE, 3 * MINUTE]), random.pick([1500, 5000])]
@@ -69,21 +71,21 @@ function lateMessages(random: Random, { trouble }: RingScenario, names: readonly
 }
 
 /** A disk may lose rows only if a majority of the replicas still has them. */
-function diskFaults(random: Random, drawn: RingScenario, names: readonly string[]): RowFault[] {
+function drawDiskFaults(random: Random, drawn: RingScenario, names: readonly string[]): RowFault[] {
   const old = { kind: 'recall', node: random.pick(names) } as const
   const lost = { kind: 'lose', node: random.pick(names), oneIn: random.pick([1, 3]) } as const
   const isAltered = drawn.steps.some(
     ({ act }) => act.kind === 'ask' && act.request.kind === 'alter',
   )
-  const isHeld = !isAltered && drawn.copies > 2 && names.length > 2
-  return isHeld ? [old, lost] : [old]
+  const canLoseRows = !isAltered && drawn.copies > 2 && names.length > 2
+  return canLoseRows ? [old, lost] : [old]
 }
 
 /**
  * Picks initial members that start on an older build. Picks none if rows are fenced, which that
  * build does not support.
  */
-function released(
+function drawOlderBuilds(
   random: Random,
   { load, trouble }: RingScenario,
   names: readonly string[],

@@ -5,10 +5,10 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
-import type { OperatorRequest, RingAct, RingScenario, RingStep } from './ring-scenario.js'
+import type { OperatorRequest, RingAction, RingScenario, RingStep } from './ring-scenario.js'
 
 /** Each act follows the previous one after the given pause. */
-type Script = readonly (readonly [pause: Millis, act: RingAct])[]
+type Script = readonly (readonly [pause: Millis, act: RingAction])[]
 
 const SCRIPTS = {
   'a drop of a recreated keyspace': recreatedKeyspace,
@@ -18,31 +18,31 @@ const SCRIPTS = {
   'a decommission whose agent dies': orphanedDecommission,
 } satisfies Record<string, (random: Random) => Script>
 
-export type RevisionStory = keyof typeof SCRIPTS
-export const REVISION_STORIES = Object.keys(SCRIPTS).filter((name): name is RevisionStory =>
-  Object.hasOwn(SCRIPTS, name),
+export type RevisionScenarioName = keyof typeof SCRIPTS
+export const REVISION_SCENARIOS = Object.keys(SCRIPTS).filter(
+  (name): name is RevisionScenarioName => Object.hasOwn(SCRIPTS, name),
 )
 
 /** One in this many seeds of the ring swarm draws such a scenario. */
-const SEEDS_PER_STORY = 24
+const SEEDS_PER_SCENARIO = 24
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6']
 /** Long enough for a request to be decided, and for a failure to be detected. */
 const SETTLE_MS: Millis = 15_000
 const KEYSPACE = 'other'
 
 /** Returns undefined for most seeds. */
-export function pickRevisionStory(random: Random): RevisionStory | undefined {
-  return random.int(SEEDS_PER_STORY) === 0 ? random.pick(REVISION_STORIES) : undefined
+export function pickRevisionScenario(random: Random): RevisionScenarioName | undefined {
+  return random.int(SEEDS_PER_SCENARIO) === 0 ? random.pick(REVISION_SCENARIOS) : undefined
 }
 
-export function drawRevisions(seed: number, story: RevisionStory): RingScenario {
+export function drawRevisions(seed: number, scenarioName: RevisionScenarioName): RingScenario {
   let at = 1000
-  const steps = SCRIPTS[story](Random.from(seed).fork('revisions')).map(
+  const steps = SCRIPTS[scenarioName](Random.from(seed).fork('revisions')).map(
     ([pause, act]): RingStep => ({ at: (at += Math.round(pause)), act }),
   )
-  const hasSecondDc = story === 'a revised replication'
+  const hasSecondDc = scenarioName === 'a revised replication'
   return {
-    name: `${story.replaceAll(' ', '-')}-${seed}`,
+    name: `${scenarioName.replaceAll(' ', '-')}-${seed}`,
     founders: NODES.length,
     nodes: NODES.map((name) => {
       return { name, dc: hasSecondDc && name === 'n6' ? 'dc2' : 'dc1', rack: 'rack1', startAt: 0 }
@@ -56,13 +56,13 @@ export function drawRevisions(seed: number, story: RevisionStory): RingScenario 
 }
 
 /** n1 accepts `stale` while it is cut off. The others get `later`, and then n1 returns. */
-function strandAtN1(random: Random, stale: OperatorRequest, later: readonly RingAct[]): Script {
+function strandAtN1(random: Random, stale: OperatorRequest, later: readonly RingAction[]): Script {
   const span = (later.length + 2) * SETTLE_MS
   const stop: Script = random.int(2) === 0 ? [[500, { kind: 'crash', nodes: ['n1'] }]] : []
   const restarted = random.pick([[], NODES.slice(1)])
   return [
     [SETTLE_MS, { kind: 'partition', sides: [['n1']], span }],
-    [random.between(0, 5000), ask('n1', stale)],
+    [random.between(0, 5000), requestAt('n1', stale)],
     ...stop,
     ...later.map((act) => [SETTLE_MS, act] as const),
     [SETTLE_MS / 2, { kind: 'restart', nodes: restarted, disk: 'kept' }],
@@ -73,24 +73,24 @@ function strandAtN1(random: Random, stale: OperatorRequest, later: readonly Ring
 function recreatedKeyspace(random: Random): Script {
   const create = { kind: 'create', keyspace: KEYSPACE, copies: 3 } as const
   const drop = { kind: 'drop keyspace', keyspace: KEYSPACE } as const
-  const later = [drop, create].map((request) => ask(random.pick(['n2', 'n3']), request))
-  return [[0, ask('n1', create)], ...strandAtN1(random, drop, later)]
+  const later = [drop, create].map((request) => requestAt(random.pick(['n2', 'n3']), request))
+  return [[0, requestAt('n1', create)], ...strandAtN1(random, drop, later)]
 }
 
 function revisedSetting(random: Random): Script {
   const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
-  return strandAtN1(random, set('7'), [ask('n2', set('8'))])
+  return strandAtN1(random, set('7'), [requestAt('n2', set('8'))])
 }
 
 /** The first change needs n6, the only node of dc2, and the second does not. */
 function revisedReplication(random: Random): Script {
   return [
-    [0, ask('n1', { kind: 'create', keyspace: KEYSPACE, copies: 2, dc: 'dc1' })],
+    [0, requestAt('n1', { kind: 'create', keyspace: KEYSPACE, copies: 2, dc: 'dc1' })],
     [SETTLE_MS, { kind: 'crash', nodes: ['n6'] }],
-    [SETTLE_MS, ask('n1', { kind: 'alter', keyspace: KEYSPACE, copies: 2 })],
+    [SETTLE_MS, requestAt('n1', { kind: 'alter', keyspace: KEYSPACE, copies: 2 })],
     [
       random.between(100, SETTLE_MS),
-      ask('n2', { kind: 'alter', keyspace: KEYSPACE, copies: 3, dc: 'dc1' }),
+      requestAt('n2', { kind: 'alter', keyspace: KEYSPACE, copies: 3, dc: 'dc1' }),
     ],
     [2 * SETTLE_MS, { kind: 'start', nodes: ['n6'] }],
   ]
@@ -106,9 +106,9 @@ function repeatedChange(random: Random): Script {
   return [
     [0, { kind: 'crash', nodes }],
     [SETTLE_MS, { kind: 'writes', nodes: ['n4', 'n5'], most: 5000, span: SETTLE_MS }],
-    [0, ask('n1', request)],
-    [random.between(20, 500), ask(random.pick(['n1', 'n2']), request)],
-    [random.between(4000, 6000), ask('n3', { kind: 'cancel' })],
+    [0, requestAt('n1', request)],
+    [random.between(20, 500), requestAt(random.pick(['n1', 'n2']), request)],
+    [random.between(4000, 6000), requestAt('n3', { kind: 'cancel' })],
   ]
 }
 
@@ -116,12 +116,12 @@ function repeatedChange(random: Random): Script {
 function orphanedDecommission(random: Random): Script {
   return [
     [0, { kind: 'writes', nodes: ['n1'], most: 3000, span: SETTLE_MS }],
-    [0, ask('n1', { kind: 'decommission', node: 'n6', force: false })],
+    [0, requestAt('n1', { kind: 'decommission', node: 'n6', force: false })],
     [random.between(4000, 8000), { kind: 'crash', nodes: ['n1'] }],
-    [3 * SETTLE_MS, ask('n2', { kind: 'remove', node: 'n1', loseData: false })],
+    [3 * SETTLE_MS, requestAt('n2', { kind: 'remove', node: 'n1', loseData: false })],
   ]
 }
 
-function ask(by: string, request: OperatorRequest): RingAct {
+function requestAt(by: string, request: OperatorRequest): RingAction {
   return { kind: 'ask', by, request }
 }

@@ -4,33 +4,33 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
-import { withClocks } from './draw-clocks.js'
-import type { Override } from '../links.js'
+import { withClockSkew } from './draw-clocks.js'
+import type { LinkOverride } from '../links.js'
 import type { PlannedNode } from '../scenario.js'
 import { withAbsence } from './draw-absence.js'
-import { withBrokenCopy } from './draw-broken.js'
-import { withEngine } from './draw-engine.js'
-import { withPast } from './draw-past.js'
+import { withInterruptedStreaming } from './draw-interrupted-streaming.js'
+import { withEngineFault } from './draw-engine.js'
+import { withLongDeadNode } from './draw-past.js'
 import { drawPolicies, isPolicySeed } from './draw-policies.js'
 import { withPrelude } from './draw-prelude.js'
 import { withRepair } from './draw-repair.js'
-import { withField } from './draw-field.js'
-import { withLateWrites } from './draw-late.js'
-import { withLostNode } from './draw-lost.js'
-import { withExternalStores } from './draw-outside.js'
-import { drawRows } from './draw-rows.js'
-import { withSoleRows } from './draw-sole.js'
-import { SIZES, type Size } from './draw-size.js'
-import { drawAilment, drawTrouble } from './draw-trouble.js'
-import { drawWishes, wishStoryOf } from './draw-wishes.js'
-import type { RingAct, OperatorRequest, RingScenario, RingStep } from './ring-scenario.js'
-import { drawRevisions, pickRevisionStory } from './draw-revisions.js'
+import { withOperationalFaults } from './draw-operational-faults.js'
+import { withLateWrites } from './draw-late-writes.js'
+import { withLostNode } from './draw-lost-node.js'
+import { withExternalStores } from './draw-external-stores.js'
+import { drawRowFaults } from './draw-row-faults.js'
+import { withUnderReplicatedRows } from './draw-under-replicated.js'
+import { SCENARIO_SIZES, type ScenarioSize } from './draw-size.js'
+import { drawPersistentSlowdown, drawDisturbance } from './draw-disturbances.js'
+import { drawRequestScenario, pickRequestScenario } from './draw-requests.js'
+import type { RingAction, OperatorRequest, RingScenario, RingStep } from './ring-scenario.js'
+import { drawRevisions, pickRevisionScenario } from './draw-revisions.js'
 
-const NODES = 9
+const NODE_COUNT = 9
 /** In one in this many runs, the operator follows the doctor's advice. */
-const ADVISED = 4
+const FOLLOW_DOCTOR_ONE_IN = 4
 
-const kinds = [
+const STEP_KINDS = [
   'join',
   'join',
   'decommission',
@@ -64,31 +64,31 @@ const kinds = [
   'found disk',
 ] as const
 
-type Kind = (typeof kinds)[number]
+type StepKind = (typeof STEP_KINDS)[number]
 
 /** Each of these faults loses a node permanently, so too many of them would destroy the quorum. */
-const RARE = new Set<Kind>(['lost disk', 'old disk'])
+const RARE_KINDS = new Set<StepKind>(['lost disk', 'old disk'])
 
 /** The state of the nodes after the steps drawn so far. */
-interface Cast {
+interface DrawState {
   readonly random: Random
   readonly names: readonly string[]
   /** Nodes that have been started; bounded by the names. */
-  readonly there: Set<string>
+  readonly started: Set<string>
   /** Nodes that should be down; bounded by the names. */
   readonly down: Set<string>
   /** Nodes that have lost a disk; bounded by the names. */
   readonly lost: Set<string>
 }
 
-export function drawRing(seed: number): RingScenario {
+export function drawRingScenario(seed: number): RingScenario {
   const random = Random.from(seed).fork('ring scenario')
-  const story = wishStoryOf(random.fork('wishes'))
-  if (story !== undefined) return drawWishes(seed, story)
+  const story = pickRequestScenario(random.fork('wishes'))
+  if (story !== undefined) return drawRequestScenario(seed, story)
   if (isPolicySeed(random.fork('policy run'))) return drawPolicies(seed)
-  const revision = pickRevisionStory(random.fork('revisions'))
+  const revision = pickRevisionScenario(random.fork('revisions'))
   if (revision !== undefined) return drawRevisions(seed, revision)
-  const size = random.pick(SIZES)
+  const size = random.pick(SCENARIO_SIZES)
   const founders = random.pick(size.founders)
   const nodes = drawNodes(random.fork('nodes'), founders)
   const pause = random.pick(size.pauses)
@@ -112,28 +112,34 @@ export function drawRing(seed: number): RingScenario {
     trouble,
   }
   // Each stage uses its own fork of the seed, so that the stages are independent.
-  const field = withField(drawn, random.fork('field'))
+  const field = withOperationalFaults(drawn, random.fork('field'))
   // This must precede the row faults, which are allowed only if each row retains an intact replica.
   const lost = withLostNode(field, random.fork('lost for good'))
-  const more = drawRows(random.fork('rows'), { ...drawn, steps: lost.steps })
+  const more = drawRowFaults(random.fork('rows'), { ...drawn, steps: lost.steps })
   const steps = [...lost.steps, ...more].sort((a, b) => a.at - b.at)
   const repairing = withRepair({ ...lost, steps }, random.fork('mending'))
   const kept = withExternalStores(repairing, random.fork('outside'))
-  const sole = withSoleRows(kept, random.fork('sole rows'))
+  const sole = withUnderReplicatedRows(kept, random.fork('sole rows'))
   const absence = withAbsence(sole, random.fork('a dead node'))
   const late = withLateWrites(absence, random.fork('late writes'))
-  const broken = withBrokenCopy(late, random.fork('broken copies'))
+  const broken = withInterruptedStreaming(late, random.fork('broken copies'))
   const isBatched = random.fork('batched writes').int(6) === 0
   const done = isBatched ? { ...broken, load: { ...broken.load, batches: true } } : broken
-  const past = withPast(withClocks(done, random.fork('clocks')), random.fork('an hour ago'))
-  const ended = withPrelude(withEngine(past, random.fork('engines')), random.fork('full shutdown'))
-  return random.fork('advice').int(ADVISED) === 0 ? { ...ended, advised: true } : ended
+  const past = withLongDeadNode(
+    withClockSkew(done, random.fork('clocks')),
+    random.fork('an hour ago'),
+  )
+  const ended = withPrelude(
+    withEngineFault(past, random.fork('engines')),
+    random.fork('full shutdown'),
+  )
+  return random.fork('advice').int(FOLLOW_DOCTOR_ONE_IN) === 0 ? { ...ended, advised: true } : ended
 }
 
 function drawNodes(random: Random, founders: number): PlannedNode[] {
   const centers = random.pick([1, 1, 1, 2])
   const racks = random.pick([1, 1, 2, 3])
-  return Array.from({ length: NODES }, (_, index) => ({
+  return Array.from({ length: NODE_COUNT }, (_, index) => ({
     name: `n${index + 1}`,
     dc: `dc${1 + (index % centers)}`,
     rack: `rack${1 + random.int(racks)}`,
@@ -141,7 +147,7 @@ function drawNodes(random: Random, founders: number): PlannedNode[] {
   }))
 }
 
-function drawLinks(random: Random): Override[] {
+function drawLinks(random: Random): LinkOverride[] {
   const delay = random.pick([
     { kind: 'uniform', from: 0.2, to: 0.8 },
     { kind: 'uniform', from: 0.2, to: 0.8 },
@@ -157,23 +163,31 @@ function drawSteps(
   nodes: readonly PlannedNode[],
   founders: number,
   trouble: Millis,
-  { isRace }: Size,
+  { isRace }: ScenarioSize,
 ): RingStep[] {
   const names = nodes.map(({ name }) => name)
-  const there = new Set(names.slice(0, founders))
-  const cast = { random, names, there, down: new Set<string>(), lost: new Set<string>() }
-  const all = isRace ? RACING : kinds
-  const enabled = all.filter((kind) => random.int(RARE.has(kind) ? 6 : 2) === 0)
-  const pace = isRace ? 1500 : random.pick([700, 1500, 4000])
-  const ailment = drawAilment(random.fork('ailment'), [...there], trouble)
-  const steps: RingStep[] = isRace ? [{ at: 0, act: ailment }] : []
-  for (let at = random.between(500, 3000); at < trouble; at += random.between(50, 2 * pace)) {
+  const started = new Set(names.slice(0, founders))
+  const state = { random, names, started, down: new Set<string>(), lost: new Set<string>() }
+  const all = isRace ? RACE_KINDS : STEP_KINDS
+  const enabled = all.filter((kind) => random.int(RARE_KINDS.has(kind) ? 6 : 2) === 0)
+  const meanInterval = isRace ? 1500 : random.pick([700, 1500, 4000])
+  const slowdown = drawPersistentSlowdown(random.fork('ailment'), [...started], trouble)
+  const steps: RingStep[] = isRace ? [{ at: 0, act: slowdown }] : []
+  for (
+    let at = random.between(500, 3000);
+    at < trouble;
+    at += random.between(50, 2 * meanInterval)
+  ) {
     if (enabled.length === 0) break
     const kind = random.pick(enabled)
-    const act = drawAct(cast, kind, trouble - at)
+    const act = drawAct(state, kind, trouble - at)
     if (act === undefined) continue
-    steps.push(...before(cast, act, at), { at, act }, ...regrets(cast, kind, at))
-    steps.push(...company(cast, kind, at, enabled, trouble))
+    steps.push(
+      ...drawPrecedingCrash(state, act, at),
+      { at, act },
+      ...drawCancellations(state, kind, at),
+    )
+    steps.push(...drawSlowdowns(state, kind, at, enabled, trouble))
   }
   return steps
     .filter(({ act }) => !('nodes' in act) || act.nodes.length > 0)
@@ -185,7 +199,7 @@ function drawSteps(
  * Usually crashes the target of a removal or replacement in advance, because only dead nodes are
  * eligible.
  */
-function before({ random, down }: Cast, act: RingAct, at: Millis): RingStep[] {
+function drawPrecedingCrash({ random, down }: DrawState, act: RingAction, at: Millis): RingStep[] {
   const removed = act.kind === 'ask' && act.request.kind === 'remove' ? act.request.node : ''
   const node = act.kind === 'replace' ? act.node : removed
   if (node === '' || random.int(4) === 0) return []
@@ -193,58 +207,73 @@ function before({ random, down }: Cast, act: RingAct, at: Millis): RingStep[] {
   return [{ at: at - random.between(4000, 9000), act: { kind: 'crash', nodes: [node] } }]
 }
 
-const MOVES: readonly Kind[] = ['join', 'decommission', 'remove', 'replace', 'rebalance', 'alter']
+const MOVEMENT_KINDS: readonly StepKind[] = [
+  'join',
+  'decommission',
+  'remove',
+  'replace',
+  'rebalance',
+  'alter',
+]
 /** The step kinds used in race scenarios. Other kinds would end the race. */
-const RACING = ['join', 'decommission', 'rebalance', 'alter', 'cancel', 'writes', 'trap'] as const
-const SLOWING = ['writes', 'lag', 'stall', 'cut', 'lossy', 'trap', 'slow'] as const
+const RACE_KINDS = [
+  'join',
+  'decommission',
+  'rebalance',
+  'alter',
+  'cancel',
+  'writes',
+  'trap',
+] as const
+const SLOWDOWN_KINDS = ['writes', 'lag', 'stall', 'cut', 'lossy', 'trap', 'slow'] as const
 
 /** Adds faults that slow nodes down while ranges move. */
-function company(
-  cast: Cast,
-  kind: Kind,
+function drawSlowdowns(
+  state: DrawState,
+  kind: StepKind,
   at: Millis,
-  enabled: readonly Kind[],
+  enabled: readonly StepKind[],
   end: Millis,
 ): RingStep[] {
-  const { random } = cast
-  const slowing = SLOWING.filter((each) => enabled.includes(each))
-  if (!MOVES.includes(kind) || slowing.length === 0) return []
+  const { random } = state
+  const slowing = SLOWDOWN_KINDS.filter((each) => enabled.includes(each))
+  if (!MOVEMENT_KINDS.includes(kind) || slowing.length === 0) return []
   return Array.from({ length: random.int(3) }, (): RingStep[] => {
     const when = at + random.between(0, 2500)
-    const act = drawAct(cast, random.pick(slowing), end - when)
+    const act = drawAct(state, random.pick(slowing), end - when)
     return act === undefined || when >= end ? [] : [{ at: when, act }]
   }).flat()
 }
 
 /** Cancels a third of the movements, at any stage. */
-function regrets({ random, there }: Cast, kind: Kind, at: Millis): RingStep[] {
-  if (!MOVES.includes(kind) || random.int(3) > 0) return []
-  const by = random.pick([...there])
+function drawCancellations({ random, started }: DrawState, kind: StepKind, at: Millis): RingStep[] {
+  if (!MOVEMENT_KINDS.includes(kind) || random.int(3) > 0) return []
+  const by = random.pick([...started])
   const cancels = Array.from({ length: 1 + random.int(4) }, (): RingStep => ({
     at: at + random.between(300, 9000),
     act: { kind: 'ask', by, request: { kind: 'cancel' } },
   }))
   // Paused nodes hold the movement in its current stage while the cancellations arrive.
-  const nodes = random.sample([...there], random.int(3))
-  const stall: RingAct = { kind: 'stall', nodes, span: random.pick([3000, 8000]) }
+  const nodes = random.sample([...started], random.int(3))
+  const stall: RingAction = { kind: 'stall', nodes, span: random.pick([3000, 8000]) }
   return [...cancels, { at: at + random.between(300, 3000), act: stall }]
 }
 
-function drawAct(cast: Cast, kind: Kind, left: Millis): RingAct | undefined {
-  const { random, there, down } = cast
+function drawAct(state: DrawState, kind: StepKind, left: Millis): RingAction | undefined {
+  const { random, started, down } = state
   const span = Math.round(Math.min(left, random.pick([300, 1500, 4000, 10_000])))
-  const up = [...there].filter((name) => !down.has(name))
+  const up = [...started].filter((name) => !down.has(name))
   switch (kind) {
     case 'join':
     case 'replace':
-      return newcomer(cast, kind)
+      return drawJoinOrReplace(state, kind)
     case 'decommission':
     case 'remove':
     case 'rebalance':
     case 'cancel':
     case 'keyspaces':
     case 'alter':
-      return ask(cast, kind)
+      return drawOperatorAct(state, kind)
     case 'ambush': {
       const [by = '', ...nodes] = random.sample(up, 1 + random.pick([1, 2, 2, 3]))
       return nodes.length === 0 ? undefined : { kind, nodes, by }
@@ -263,9 +292,9 @@ function drawAct(cast: Cast, kind: Kind, left: Millis): RingAct | undefined {
     case 'lost disk':
     case 'old disk':
     case 'found disk':
-      return restart(cast, kind)
+      return drawRestart(state, kind)
     case 'trap':
-      return trap(random, [...there])
+      return drawTrap(random, [...started])
     case 'stall':
     case 'slow':
     case 'clock':
@@ -275,11 +304,11 @@ function drawAct(cast: Cast, kind: Kind, left: Millis): RingAct | undefined {
     case 'writes':
     case 'lag':
     case 'echo':
-      return drawTrouble(random, [...there], kind, span)
+      return drawDisturbance(random, [...started], kind, span)
   }
 }
 
-function trap(random: Random, names: readonly string[]): RingAct {
+function drawTrap(random: Random, names: readonly string[]): RingAction {
   return {
     kind: 'trap',
     on: random.pick(['proposed', 'proposed', 'changed', 'copy']),
@@ -290,50 +319,55 @@ function trap(random: Random, names: readonly string[]): RingAct {
   }
 }
 
-function restart(
-  { random, there, down, lost }: Cast,
+function drawRestart(
+  { random, started, down, lost }: DrawState,
   kind: 'restart' | 'lost disk' | 'old disk' | 'found disk',
-): RingAct | undefined {
+): RingAction | undefined {
   if (kind === 'found disk') {
     const nodes = random.sample([...lost], 1)
     return nodes.length === 0 ? undefined : { kind: 'restart', nodes, disk: 'found' }
   }
-  const up = [...there].filter((name) => !down.has(name))
+  const up = [...started].filter((name) => !down.has(name))
   const nodes = random.sample(up, 1)
   if (kind === 'lost disk') for (const name of nodes) lost.add(name)
   const disk = kind === 'restart' ? 'kept' : kind === 'lost disk' ? 'lost' : 'old'
   return { kind: 'restart', nodes, disk }
 }
 
-function newcomer(
-  { random, names, there, down }: Cast,
+function drawJoinOrReplace(
+  { random, names, started, down }: DrawState,
   kind: 'join' | 'replace',
-): RingAct | undefined {
-  const [name] = names.filter((each) => !there.has(each))
+): RingAction | undefined {
+  const [name] = names.filter((each) => !started.has(each))
   if (name === undefined) return undefined
-  const old = target(random, there, down)
-  there.add(name)
+  const old = pickRemovalTarget(random, started, down)
+  started.add(name)
   return kind === 'join'
     ? { kind: 'start', nodes: [name] }
     : { kind: 'replace', node: old, by: name }
 }
 
 /** Draws a node to remove or replace, often one that is down. */
-function target(random: Random, there: ReadonlySet<string>, down: ReadonlySet<string>): string {
-  return random.pick(down.size > 0 && random.int(2) > 0 ? [...down] : [...there])
+function pickRemovalTarget(
+  random: Random,
+  started: ReadonlySet<string>,
+  down: ReadonlySet<string>,
+): string {
+  return random.pick(down.size > 0 && random.int(2) > 0 ? [...down] : [...started])
 }
 
-function ask(
-  { random, there, down }: Cast,
+function drawOperatorAct(
+  { random, started, down }: DrawState,
   kind: 'decommission' | 'remove' | 'rebalance' | 'cancel' | 'keyspaces' | 'alter',
-): RingAct {
-  const node = kind === 'remove' ? target(random, there, down) : random.pick([...there])
-  const others = [...there].filter((name) => name !== node && !down.has(name))
+): RingAction {
+  const node =
+    kind === 'remove' ? pickRemovalTarget(random, started, down) : random.pick([...started])
+  const others = [...started].filter((name) => name !== node && !down.has(name))
   const by = random.pick(others.length === 0 ? [node] : others)
   return { kind: 'ask', by, request: drawRequest(random, kind, node) }
 }
 
-function drawRequest(random: Random, kind: Kind, node: string): OperatorRequest {
+function drawRequest(random: Random, kind: StepKind, node: string): OperatorRequest {
   switch (kind) {
     case 'decommission':
       return { kind, node, force: random.int(2) === 0 }

@@ -5,7 +5,7 @@
 import type { Millis } from '../../src/base/machine.js'
 
 /** The values to draw from for scenarios of one size. */
-export interface Size {
+export interface ScenarioSize {
   readonly founders: readonly number[]
   readonly clients: readonly number[]
   /** Mean pauses of a client between two operations. */
@@ -17,7 +17,7 @@ export interface Size {
   readonly isRace: boolean
 }
 
-const SMALL: Size = {
+const SMALL: ScenarioSize = {
   founders: [2, 3, 3, 3, 4],
   clients: [2, 3],
   pauses: [100, 250],
@@ -27,7 +27,7 @@ const SMALL: Size = {
 }
 
 /** Longer, with more initial members and clients. */
-const LARGE: Size = {
+const LARGE: ScenarioSize = {
   ...SMALL,
   founders: [2, 3, 3, 4, 4, 5],
   clients: [2, 4, 6],
@@ -39,6 +39,6 @@ const LARGE: Size = {
  * Has many writes, because a request with a stale epoch is harmful only in the short window in
  * which nodes have different records.
  */
-const RACE: Size = { ...SMALL, clients: [6], pauses: [20, 40], to: 9000, isRace: true }
+const RACE: ScenarioSize = { ...SMALL, clients: [6], pauses: [20, 40], to: 9000, isRace: true }
 
-export const SIZES: readonly Size[] = [SMALL, SMALL, LARGE, RACE, RACE]
+export const SCENARIO_SIZES: readonly ScenarioSize[] = [SMALL, SMALL, LARGE, RACE, RACE]

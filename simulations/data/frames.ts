@@ -4,91 +4,93 @@
 import { Reader, Writer } from '../../src/base/bytes.js'
 import type { Entry } from '../../src/rows/storage.js'
 import { range as rangeOf } from '../../src/cluster/record/fields.js'
-import type { Exchange, Exchanged } from './store-process.js'
+import type { ExchangeRequest, ExchangeResponse } from './store-process.js'
 
 /** The first byte of a data-plane message. No gossip or consensus message starts with it. */
-const MARK = 0x44
-const FRAME_BYTES = 1_000_000
-const KINDS = ['exchange', 'exchanged', 'rpc'] as const
+const DATA_FRAME_MAGIC = 0x44
+const MAX_FRAME_BYTES = 1_000_000
+const FRAME_KINDS = ['exchange', 'exchanged', 'rpc'] as const
 
 export type StoreFrame =
   /** A repair request between external stores. */
-  | { readonly kind: 'exchange'; readonly id: number; readonly exchange: Exchange }
-  | { readonly kind: 'exchanged'; readonly id: number; readonly answer: Exchanged }
+  | { readonly kind: 'exchange'; readonly id: number; readonly exchange: ExchangeRequest }
+  | { readonly kind: 'exchanged'; readonly id: number; readonly answer: ExchangeResponse }
   /** A message of `VirtualRpc`. */
   | { readonly kind: 'rpc'; readonly id: number; readonly bytes: Uint8Array }
 
-const out = new Writer(FRAME_BYTES)
+const writer = new Writer(MAX_FRAME_BYTES)
 
-export function isOfData(bytes: Uint8Array): boolean {
-  return bytes[0] === MARK
+export function isDataFrame(bytes: Uint8Array): boolean {
+  return bytes[0] === DATA_FRAME_MAGIC
 }
 
-export function frameBytes(frame: StoreFrame): Uint8Array {
-  out.reset()
-  out.u8(MARK)
-  out.u8(KINDS.indexOf(frame.kind))
-  out.varint(frame.id)
+export function encodeStoreFrame(frame: StoreFrame): Uint8Array {
+  writer.reset()
+  writer.u8(DATA_FRAME_MAGIC)
+  writer.u8(FRAME_KINDS.indexOf(frame.kind))
+  writer.varint(frame.id)
   switch (frame.kind) {
     case 'exchange': {
       const { keyspace, range, promise, given, epoch } = frame.exchange
-      out.varint(epoch)
-      out.text(keyspace)
-      rangeOf.write(out, range)
-      out.u48(promise)
+      writer.varint(epoch)
+      writer.text(keyspace)
+      rangeOf.write(writer, range)
+      writer.u48(promise)
       writeEntries(given)
       break
     }
     case 'exchanged':
-      out.u48(frame.answer.promise)
-      out.u48(frame.answer.floor)
+      writer.u48(frame.answer.promise)
+      writer.u48(frame.answer.floor)
       writeEntries(frame.answer.entries)
       break
     case 'rpc':
-      out.raw(frame.bytes)
+      writer.raw(frame.bytes)
   }
-  return out.take()
+  return writer.take()
 }
 
 function writeEntries(entries: readonly Entry[]): void {
   for (const { key, value } of entries) {
-    out.blob(key)
-    out.blob(value)
+    writer.blob(key)
+    writer.blob(value)
   }
 }
 
 /** Reads entries up to the end of the message. */
-function readEntries(from: Reader): readonly Entry[] {
+function readEntries(reader: Reader): readonly Entry[] {
   const entries: Entry[] = []
-  while (from.left > 0) entries.push({ key: from.blob(FRAME_BYTES), value: from.blob(FRAME_BYTES) })
+  while (reader.left > 0)
+    entries.push({ key: reader.blob(MAX_FRAME_BYTES), value: reader.blob(MAX_FRAME_BYTES) })
   return entries
 }
 
 /** @returns undefined if the bytes are malformed */
-export function readFrame(bytes: Uint8Array): StoreFrame | undefined {
-  const from = new Reader(bytes)
-  const mark = from.u8()
-  const kind = KINDS[from.u8()]
-  const id = from.varint()
-  const frame = mark === MARK && kind !== undefined ? readBody(from, kind, id) : undefined
-  return from.failed ? undefined : frame
+export function decodeStoreFrame(bytes: Uint8Array): StoreFrame | undefined {
+  const reader = new Reader(bytes)
+  const magic = reader.u8()
+  const kind = FRAME_KINDS[reader.u8()]
+  const id = reader.varint()
+  const frame =
+    magic === DATA_FRAME_MAGIC && kind !== undefined ? readBody(reader, kind, id) : undefined
+  return reader.failed ? undefined : frame
 }
 
-function readBody(from: Reader, kind: StoreFrame['kind'], id: number): StoreFrame | undefined {
+function readBody(reader: Reader, kind: StoreFrame['kind'], id: number): StoreFrame | undefined {
   switch (kind) {
     case 'exchange': {
       const part = {
-        epoch: from.varint(),
-        keyspace: from.text(64),
-        range: rangeOf.read(from),
+        epoch: reader.varint(),
+        keyspace: reader.text(64),
+        range: rangeOf.read(reader),
       }
-      return { kind, id, exchange: { ...part, promise: from.u48(), given: readEntries(from) } }
+      return { kind, id, exchange: { ...part, promise: reader.u48(), given: readEntries(reader) } }
     }
     case 'exchanged': {
-      const bounds = { promise: from.u48(), floor: from.u48() }
-      return { kind, id, answer: { ...bounds, entries: readEntries(from) } }
+      const bounds = { promise: reader.u48(), floor: reader.u48() }
+      return { kind, id, answer: { ...bounds, entries: readEntries(reader) } }
     }
     case 'rpc':
-      return { kind, id, bytes: from.raw(from.left) }
+      return { kind, id, bytes: reader.raw(reader.left) }
   }
 }

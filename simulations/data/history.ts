@@ -18,14 +18,14 @@ import {
   encodeRowVersion,
 } from '../../src/rows/version.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { meets } from './meeting.js'
-import { TokenOrder } from './token-order.js'
+import { mustReadSeeWrite } from './read-write-overlap.js'
+import { FencingOrderCheck } from './fencing-order.js'
 
 /** Used to decode a version whose key is irrelevant. */
-const ANY = encodeRowKey('any', new Uint8Array())
+const PLACEHOLDER_KEY = encodeRowKey('any', new Uint8Array())
 
 /** The oldest version that a read may return. */
-export interface ReadFloor {
+export interface ReadLowerBound {
   readonly version: Uint8Array | null
   /**
    * The number of data losses before the read started. After a further loss, the bound no longer
@@ -35,16 +35,16 @@ export interface ReadFloor {
 }
 
 /** The coordinator of an operation. */
-export interface Coordinating {
+export interface CoordinatorInfo {
   readonly dc: string
   readonly record: RingRecord
 }
 
 /** A majority of all replicas, or of those in one datacenter. */
-type Reach = 'quorum' | `dc ${string}`
+type QuorumScope = 'quorum' | `dc ${string}`
 
 /** A version that all replicas acknowledged, with the ring record that defined those replicas. */
-interface Everywhere {
+interface FullyAckedVersion {
   readonly version: Uint8Array
   readonly record: RingRecord
 }
@@ -52,24 +52,24 @@ interface Everywhere {
 interface Write {
   readonly version: Uint8Array
   /** The acknowledged version. Its timestamp is later if the coordinator had to rewrite the row. */
-  told?: Uint8Array
+  ackedVersion?: Uint8Array
 }
 
-export class History {
+export class ClientHistory {
   /** Checks the fenced rows. */
-  readonly tokenOrder = new TokenOrder()
+  readonly tokenOrder = new FencingOrderCheck()
   /** Every write that a client attempted, by key; bounded by the run. */
   private readonly written = new Map<string, Write[]>()
   /** The newest acknowledged version by key and quorum scope; bounded by the run. */
-  private readonly floors = new Map<string, Map<Reach, Uint8Array>>()
+  private readonly lowerBounds = new Map<string, Map<QuorumScope, Uint8Array>>()
   /** The newest version that was acknowledged at ALL under each record, by key; bounded by the run. */
-  private readonly everywhere = new Map<string, Everywhere[]>()
+  private readonly fullyAcked = new Map<string, FullyAckedVersion[]>()
   /** The newest version that was acknowledged at any level, by key; bounded by the run. */
   private readonly latest = new Map<string, Uint8Array>()
   private readonly keyspace: string
   private readonly dcs: readonly string[] // bounded by the scenario
   /** Whether replicas purge a tombstone once all of them have received it. */
-  forgets = false
+  purgesTombstones = false
   private losses = 0
 
   constructor(keyspace: string, dcs: readonly string[]) {
@@ -78,48 +78,52 @@ export class History {
   }
 
   /** Records the start of a write, which may still fail. */
-  tried(key: string, version: Uint8Array): void {
+  recordAttempt(key: string, version: Uint8Array): void {
     this.written.set(key, [...(this.written.get(key) ?? []), { version }])
   }
 
   /** Records that a client read a version. Later reads must return it or a later one. */
-  read(key: string, level: ConsistencyLevel, by: Coordinating, version: Uint8Array): void {
+  recordRead(key: string, level: ConsistencyLevel, by: CoordinatorInfo, version: Uint8Array): void {
     // While a range moves, a read at ALL needs only a majority of the replicas that are not read from.
-    this.raise(key, this.reachOf(level === 'ALL' ? 'QUORUM' : level, by.dc), version)
+    this.raiseLowerBounds(
+      key,
+      this.getQuorumScopes(level === 'ALL' ? 'QUORUM' : level, by.dc),
+      version,
+    )
   }
 
   /**
    * Records an acknowledged write.
    * @param first the version that the client attempted, if the coordinator wrote a later one
    */
-  acknowledged(
+  recordAck(
     key: string,
     level: ConsistencyLevel,
-    by: Coordinating,
+    by: CoordinatorInfo,
     version: Uint8Array,
     first = version,
   ): void {
     const tried = this.written.get(key)?.find((each) => compareBytes(each.version, first) === 0)
-    if (tried !== undefined) tried.told = version
+    if (tried !== undefined) tried.ackedVersion = version
     const latest = this.latest.get(key)
     if (latest === undefined || compareBytes(version, latest) > 0) this.latest.set(key, version)
-    this.raise(key, this.reachOf(level, by.dc), version)
+    this.raiseLowerBounds(key, this.getQuorumScopes(level, by.dc), version)
     if (level !== 'ALL') return
     const { record } = by
-    const others = (this.everywhere.get(key) ?? []).filter((old) => old.record !== record)
-    const held = this.everywhere.get(key)?.find((old) => old.record === record)
-    const isNewer = held === undefined || compareBytes(version, held.version) > 0
-    this.everywhere.set(key, [...others, isNewer ? { version, record } : held])
+    const others = (this.fullyAcked.get(key) ?? []).filter((old) => old.record !== record)
+    const existing = this.fullyAcked.get(key)?.find((old) => old.record === record)
+    const isNewer = existing === undefined || compareBytes(version, existing.version) > 0
+    this.fullyAcked.set(key, [...others, isNewer ? { version, record } : existing])
   }
 
   /** Returns the oldest version that a read starting now may return. */
-  floor(key: string, level: ConsistencyLevel, by: Coordinating): ReadFloor {
+  getLowerBound(key: string, level: ConsistencyLevel, by: CoordinatorInfo): ReadLowerBound {
     const { keyspace, losses } = this
-    const everywhere = (this.everywhere.get(key) ?? []).filter(({ record: written }) =>
-      meets({ keyspace, key, read: by.record, written }),
+    const everywhere = (this.fullyAcked.get(key) ?? []).filter(({ record: written }) =>
+      mustReadSeeWrite({ keyspace, key, read: by.record, written }),
     )
-    const reached = this.reachOf(level, by.dc).flatMap(
-      (reach) => this.floors.get(key)?.get(reach) ?? [],
+    const reached = this.getQuorumScopes(level, by.dc).flatMap(
+      (scope) => this.lowerBounds.get(key)?.get(scope) ?? [],
     )
     const met = [...everywhere.map(({ version }) => version), ...reached]
     return { version: met.sort(compareBytes).at(-1) ?? null, losses }
@@ -129,20 +133,22 @@ export class History {
    * Checks the result of a read.
    * @returns a description of the violation, if any
    */
-  wrong(key: string, floor: ReadFloor, got: Uint8Array | null): string | undefined {
+  checkRead(key: string, floor: ReadLowerBound, actual: Uint8Array | null): string | undefined {
     const version = floor.losses === this.losses ? floor.version : null
     // If a stale disk resurrected a deleted row, the new tombstone carries that row's old
     // timestamp.
-    const isGone = got === null || isTombstoneVersion(got)
-    if (isGone && version !== null && this.mayBeGone(key, version)) return undefined
-    if (version !== null && (got === null || compareBytes(got, version) < 0)) {
-      const what = got === null ? 'nothing' : 'a stale row'
+    const isGone = actual === null || isTombstoneVersion(actual)
+    if (isGone && version !== null && this.mayBePurged(key, version)) return undefined
+    if (version !== null && (actual === null || compareBytes(actual, version) < 0)) {
+      const what = actual === null ? 'nothing' : 'a stale row'
       return `${what} of ${key} where a later write was acknowledged`
     }
-    if (got === null) return undefined
+    if (actual === null) return undefined
     const written = this.written.get(key) ?? []
-    const isKnown = written.some((write) => isOf(write, got)) || isNothing(got)
-    const isEnd = (write: Write): boolean => isEndOf(write, got) && this.isDeleted(key, got)
+    const isKnown =
+      written.some((write) => isVersionOfWrite(write, actual)) || isAbsenceMarker(actual)
+    const isEnd = (write: Write): boolean =>
+      isTombstoneOfWrite(write, actual) && this.isDeleted(key, actual)
     return isKnown || written.some(isEnd) ? undefined : `a row of ${key} that no client wrote`
   }
 
@@ -150,35 +156,38 @@ export class History {
    * Checks a row once all its replicas are equal. It must then reflect every acknowledged write,
    * even one at ONE.
    */
-  lost(key: string, got: Uint8Array | null): string | undefined {
+  checkAfterRepair(key: string, actual: Uint8Array | null): string | undefined {
     const version = this.latest.get(key) ?? null
-    return this.wrong(key, { version, losses: this.losses }, got)
+    return this.checkRead(key, { version, losses: this.losses }, actual)
   }
 
   /**
    * Checks a row in a snapshot, which must contain what a quorum acknowledged and nothing that was
    * deleted since.
    */
-  unsaved(key: string, got: Uint8Array | null): string | undefined {
-    const promised = this.promised(key)
+  checkSnapshotRow(key: string, actual: Uint8Array | null): string | undefined {
+    const promised = this.getQuorumVersion(key)
     // The version may hold only a fencing token and no value.
-    const held = promised && decodeRowVersion(promised)
-    const version = promised && held && isWritten(held) ? promised : null
-    return this.wrong(key, { version, losses: this.losses }, got)
+    const existing = promised && decodeRowVersion(promised)
+    const version = promised && existing && isWritten(existing) ? promised : null
+    return this.checkRead(key, { version, losses: this.losses }, actual)
   }
 
   /**
    * Whether a version may legitimately be absent, because a client attempted to delete it and the
    * tombstone was purged.
    */
-  mayBeGone(key: string, version: Uint8Array): boolean {
-    return this.forgets && (isTombstoneVersion(version) || this.isDeleted(key, version))
+  mayBePurged(key: string, version: Uint8Array): boolean {
+    return this.purgesTombstones && (isTombstoneVersion(version) || this.isDeleted(key, version))
   }
 
   private isDeleted(key: string, version: Uint8Array): boolean {
     const tried = this.written.get(key) ?? []
-    return tried.some(({ version: mark, told }) => {
-      return isTombstoneVersion(mark) && (told === undefined || compareBytes(told, version) >= 0)
+    return tried.some(({ version: mark, ackedVersion }) => {
+      return (
+        isTombstoneVersion(mark) &&
+        (ackedVersion === undefined || compareBytes(ackedVersion, version) >= 0)
+      )
     })
   }
 
@@ -187,7 +196,11 @@ export class History {
    *
    * @param floor the lower bound for reads at the time when the write started
    */
-  hidden(key: string, { version, losses }: ReadFloor, written: Uint8Array): string | undefined {
+  checkNotShadowed(
+    key: string,
+    { version, losses }: ReadLowerBound,
+    written: Uint8Array,
+  ): string | undefined {
     const isHidden = version !== null && compareBytes(version, written) > 0
     if (!isHidden || losses !== this.losses) return undefined
     const by = decodeVersionMillis(version) - decodeVersionMillis(written)
@@ -195,39 +208,39 @@ export class History {
   }
 
   /** The newest version of a row that a majority has acknowledged. */
-  promised(key: string): Uint8Array | undefined {
-    return this.floors.get(key)?.get('quorum')
+  getQuorumVersion(key: string): Uint8Array | undefined {
+    return this.lowerBounds.get(key)?.get('quorum')
   }
 
   get keys(): IterableIterator<string> {
-    return this.floors.keys()
+    return this.lowerBounds.keys()
   }
 
   /**
    * Records that an operator accepted data loss, after which acknowledged writes may be missing.
    */
-  giveUp(): void {
+  acceptDataLoss(): void {
     this.losses++
-    this.tokenOrder.giveUp()
-    this.floors.clear()
-    this.everywhere.clear()
+    this.tokenOrder.acceptDataLoss()
+    this.lowerBounds.clear()
+    this.fullyAcked.clear()
   }
 
   /**
    * Records that a disk lost rows or was rolled back, after which a read of that replica alone may
    * miss writes at ALL.
    */
-  doubt(): void {
+  recordReplicaLoss(): void {
     this.losses++
-    this.everywhere.clear()
+    this.fullyAcked.clear()
   }
 
-  private raise(key: string, reaches: readonly Reach[], version: Uint8Array): void {
-    const floors = this.floors.get(key) ?? new Map<Reach, Uint8Array>()
-    this.floors.set(key, floors)
-    for (const reach of reaches) {
-      const held = floors.get(reach)
-      if (held === undefined || compareBytes(version, held) > 0) floors.set(reach, version)
+  private raiseLowerBounds(key: string, scopes: readonly QuorumScope[], version: Uint8Array): void {
+    const floors = this.lowerBounds.get(key) ?? new Map<QuorumScope, Uint8Array>()
+    this.lowerBounds.set(key, floors)
+    for (const scope of scopes) {
+      const existing = floors.get(scope)
+      if (existing === undefined || compareBytes(version, existing) > 0) floors.set(scope, version)
     }
   }
 
@@ -235,7 +248,7 @@ export class History {
    * Returns the quorums that an operation at this level includes. Two operations overlap if they
    * share one.
    */
-  private reachOf(level: ConsistencyLevel, dc: string): Reach[] {
+  private getQuorumScopes(level: ConsistencyLevel, dc: string): QuorumScope[] {
     switch (level) {
       case 'ONE':
       case 'TWO':
@@ -246,7 +259,7 @@ export class History {
         return [`dc ${dc}`]
       case 'EACH_QUORUM':
       case 'ALL':
-        return ['quorum', ...this.dcs.map((each): Reach => `dc ${each}`)]
+        return ['quorum', ...this.dcs.map((each): QuorumScope => `dc ${each}`)]
     }
   }
 }
@@ -255,14 +268,21 @@ export class History {
  * Whether a version results from this write, possibly with a later timestamp assigned by its
  * coordinator.
  */
-function isOf({ version, told }: Write, got: Uint8Array): boolean {
-  if (compareBytes(version, got) === 0) return true
-  if (told !== undefined && !hasGuardOrToken(got) && compareBytes(got, told) > 0) return false
-  const [then, now] = [version, got].map((value) => decodeRowEntry({ key: ANY, value }))
+function isVersionOfWrite({ version, ackedVersion }: Write, actual: Uint8Array): boolean {
+  if (compareBytes(version, actual) === 0) return true
+  if (
+    ackedVersion !== undefined &&
+    !hasGuardOrToken(actual) &&
+    compareBytes(actual, ackedVersion) > 0
+  )
+    return false
+  const [then, now] = [version, actual].map((value) =>
+    decodeRowEntry({ key: PLACEHOLDER_KEY, value }),
+  )
   // A new lock holder rewrites the row with its own timestamp.
   if (now?.guard?.own === false) return compareVersions(then?.value ?? null, now.value) === 0
   if (then === undefined || then.stamp.hostId !== now?.stamp.hostId) return false
-  const isSame = compareHlcTimes(now.stamp, then.stamp) === 0 && hasGuardOrToken(got)
+  const isSame = compareHlcTimes(now.stamp, then.stamp) === 0 && hasGuardOrToken(actual)
   const isLater = compareHlcTimes(now.stamp, then.stamp) > 0
   return (isSame || isLater) && compareVersions(then.value, now.value) === 0
 }
@@ -271,17 +291,17 @@ function isOf({ version, told }: Write, got: Uint8Array): boolean {
  * Whether a version is the tombstone that deletes this write again after a stale disk resurrected
  * it. Such a tombstone has the write's timestamp.
  */
-function isEndOf(write: Write, got: Uint8Array): boolean {
-  const [then, now] = [decodeRowVersion(write.version), decodeRowVersion(got)]
+function isTombstoneOfWrite(write: Write, actual: Uint8Array): boolean {
+  const [then, now] = [decodeRowVersion(write.version), decodeRowVersion(actual)]
   if (then === undefined || now?.value !== null) return false
-  return isOf(write, encodeRowVersion({ ...now, value: then.value }))
+  return isVersionOfWrite(write, encodeRowVersion({ ...now, value: then.value }))
 }
 
 /**
  * Whether a version only records that the row did not exist when a new lock holder took it over.
  */
-function isNothing(got: Uint8Array): boolean {
-  const version = decodeRowVersion(got)
+function isAbsenceMarker(actual: Uint8Array): boolean {
+  const version = decodeRowVersion(actual)
   if (version?.value !== null) return false
   return version.guard === undefined ? !isWritten(version) : !version.guard.own
 }

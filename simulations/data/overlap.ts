@@ -24,98 +24,105 @@ import type { HostId } from '../../src/gossip/identity.js'
 import { KEYSPACE } from './keyspace.js'
 
 /** A range of epochs in which a key had the same placement. */
-interface Era {
+interface PlacementPeriod {
   readonly since: number
   until: number
   readonly places: ReplicaPlan
   /** Whether a cancelled movement was rolling back. */
-  readonly isBack: boolean
-  readonly behindBarrier: boolean
+  readonly isRollingBack: boolean
+  readonly followsBarrier: boolean
 }
 
-interface Problem {
+interface OverlapViolation {
   readonly check: 'overlap' | 'adjacency'
   readonly what: string
 }
 
 /** Queries the current state of the replicas. */
-export interface Replicas {
+export interface ReplicaStates {
   /** Whether a replica would serve a request of this epoch. @param key always the same array for the same key */
   serves(hostId: HostId, epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean
   /** Whether a replica has this version or a newer one, or has purged its tombstone. */
   knows(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean
 }
 
-interface Watched {
+interface KeyPlacements {
   readonly key: Uint8Array
   readonly place: RowLocation
   /** Oldest first; bounded by the records of the run. */
-  readonly eras: Era[]
+  readonly periods: PlacementPeriod[]
   /** The number of ring records already processed. */
-  seen: number
+  recordsSeen: number
 }
 
-export class Overlap {
+export class QuorumOverlapCheck {
   /** Bounded by the run. */
   private readonly records: readonly RingRecord[]
-  private readonly replicas: Replicas
+  private readonly replicas: ReplicaStates
   /** By the label of the keyspace and the name of the key; bounded by the run. */
-  private readonly watched = new Map<string, Watched>()
+  private readonly watched = new Map<string, KeyPlacements>()
 
   /** @param records all agreed records, oldest first; the array grows during the run */
-  constructor(records: readonly RingRecord[], replicas: Replicas) {
+  constructor(records: readonly RingRecord[], replicas: ReplicaStates) {
     this.records = records
     this.replicas = replicas
   }
 
-  /** The violations for a key. @param promised the newest version that a majority has acknowledged */
-  problems(name: string, promised: Uint8Array | undefined): Problem[] {
+  /** The violations for a key. @param quorumVersion the newest version that a majority has acknowledged */
+  findViolations(name: string, quorumVersion: Uint8Array | undefined): OverlapViolation[] {
     const { replicas } = this
     const record = this.records.at(-1)
     const keyspace = record?.keyspaces.find((each) => each.name === KEYSPACE)
     if (record === undefined || keyspace === undefined) return []
     const newest = record.epoch
-    const { key, eras } = this.upToDate(getKeyspaceLabel(keyspace), name)
-    const last = (era: Era): number => Math.min(era.until - 1, newest)
-    const readable = eras.filter((era) => can('read', era.places.reads, last(era), key, replicas))
-    const writable = eras.filter((era) =>
-      era.places.writes.every((copies) => can('write', copies, last(era), key, replicas)),
+    const { key, periods } = this.updatePlacements(getKeyspaceLabel(keyspace), name)
+    const last = (period: PlacementPeriod): number => Math.min(period.until - 1, newest)
+    const readable = periods.filter((period) =>
+      hasServingQuorum('read', period.places.reads, last(period), key, replicas),
     )
-    const lost = readable.filter((era) => {
-      if (promised === undefined) return false
-      return canMiss(era.places.reads, last(era), key, promised, replicas)
+    const writable = periods.filter((period) =>
+      period.places.writes.every((copies) =>
+        hasServingQuorum('write', copies, last(period), key, replicas),
+      ),
+    )
+    const lost = readable.filter((period) => {
+      if (quorumVersion === undefined) return false
+      return canQuorumMissVersion(period.places.reads, last(period), key, quorumVersion, replicas)
     })
-    const missed = lost.map(({ since }): Problem => {
+    const missed = lost.map(({ since }): OverlapViolation => {
       const what = `a quorum read of epoch ${since} can miss an acknowledged write`
       return { check: 'overlap', what }
     })
-    const apart = [...strangers(readable, writable), ...undead(eras, [...readable, ...writable])]
-    return [...missed, ...apart.map((what): Problem => ({ check: 'adjacency', what }))]
+    const apart = [
+      ...findDisjointPlacements(readable, writable),
+      ...findPlacementsPastBarrier(periods, [...readable, ...writable]),
+    ]
+    return [...missed, ...apart.map((what): OverlapViolation => ({ check: 'adjacency', what }))]
   }
 
-  private upToDate(label: string, name: string): Watched {
-    const watched = this.watched.get(`${label} ${name}`) ?? newWatched(label, name)
+  private updatePlacements(label: string, name: string): KeyPlacements {
+    const watched = this.watched.get(`${label} ${name}`) ?? createKeyPlacements(label, name)
     this.watched.set(`${label} ${name}`, watched)
-    const { place, eras } = watched
-    for (const record of this.records.slice(watched.seen)) {
+    const { place, periods } = watched
+    for (const record of this.records.slice(watched.recordsSeen)) {
       const places = getReplicaPlan(record, place)
-      const last = eras.at(-1)
+      const last = periods.at(-1)
       if (places === undefined || isSameReplicaPlan(last?.places, places)) continue
       if (last !== undefined) last.until = record.epoch
-      eras.push(eraAfter(last, places, record.epoch))
+      periods.push(createNextPeriod(last, places, record.epoch))
     }
-    watched.seen = this.records.length
+    watched.recordsSeen = this.records.length
     return watched
   }
 }
 
-function newWatched(label: string, name: string): Watched {
+function createKeyPlacements(label: string, name: string): KeyPlacements {
   const key = encodeRowKey(label, encodeUtf8(name))
   return {
     key,
     place: assertDefined(decodeRowLocation(key), 'the place of a key'),
-    eras: [],
-    seen: 0,
+    periods: [],
+    recordsSeen: 0,
   }
 }
 
@@ -123,7 +130,10 @@ function newWatched(label: string, name: string): Watched {
  * Describes pairs of a readable and a writable placement in which the reads would not see the
  * writes.
  */
-function strangers(readable: readonly Era[], writable: readonly Era[]): string[] {
+function findDisjointPlacements(
+  readable: readonly PlacementPeriod[],
+  writable: readonly PlacementPeriod[],
+): string[] {
   return readable.flatMap((reading) =>
     writable
       .filter(
@@ -139,42 +149,50 @@ function strangers(readable: readonly Era[], writable: readonly Era[]): string[]
  * waits until a majority has the record of the preceding stage, so no request from before that
  * stage may succeed.
  */
-function undead(eras: readonly Era[], alive: readonly Era[]): string[] {
-  const last = eras.findLastIndex(({ behindBarrier }) => behindBarrier)
-  const barrier = eras[last]
+function findPlacementsPastBarrier(
+  periods: readonly PlacementPeriod[],
+  alive: readonly PlacementPeriod[],
+): string[] {
+  const last = periods.findLastIndex(({ followsBarrier }) => followsBarrier)
+  const barrier = periods[last]
   if (barrier === undefined) return []
-  const over = new Set(eras.slice(0, last - 1))
+  const over = new Set(periods.slice(0, last - 1))
   return [...new Set(alive)]
-    .filter((era) => over.has(era))
+    .filter((period) => over.has(period))
     .map(({ since }) => `epoch ${since} outlives the barrier before epoch ${barrier.since}`)
 }
 
-function eraAfter(before: Era | undefined, places: ReplicaPlan, since: number): Era {
+function createNextPeriod(
+  before: PlacementPeriod | undefined,
+  places: ReplicaPlan,
+  since: number,
+): PlacementPeriod {
   const until = Infinity
   const moved = before !== undefined && before.places.writes.length > 1
-  if (!moved) return { since, until, places, isBack: false, behindBarrier: false }
-  const readNew = readsNew(before.places)
+  if (!moved) return { since, until, places, isRollingBack: false, followsBarrier: false }
+  const readNew = readsFromNewReplicas(before.places)
   const goesOn = before.places.writes.every((copies, i) =>
     hasSameReplicas(copies, places.writes[i]),
   )
-  const isBack = goesOn && readNew && places.writes.length > 1 && !readsNew(places)
-  const behindBarrier = goesOn && places.writes.length > 1 ? !readNew : readNew || before.isBack
-  return { since, until, places, isBack, behindBarrier }
+  const isBack = goesOn && readNew && places.writes.length > 1 && !readsFromNewReplicas(places)
+  const behindBarrier =
+    goesOn && places.writes.length > 1 ? !readNew : readNew || before.isRollingBack
+  return { since, until, places, isRollingBack: isBack, followsBarrier: behindBarrier }
 }
 
-function readsNew({ reads, writes }: ReplicaPlan): boolean {
+function readsFromNewReplicas({ reads, writes }: ReplicaPlan): boolean {
   return writes.length > 1 && hasSameReplicas(reads, writes[1])
 }
 
 /** Whether a majority of the replicas would serve a request of an epoch. */
-function can(
+function hasServingQuorum(
   kind: 'read' | 'write',
   copies: ReplicaSet,
   epoch: number,
   key: Uint8Array,
-  replicas: Replicas,
+  replicas: ReplicaStates,
 ): boolean {
-  const ready = countOf(copies, (id) => replicas.serves(id, epoch, kind, key))
+  const ready = countReplicas(copies, (id) => replicas.serves(id, epoch, kind, key))
   return ready >= majority(copies.members.length)
 }
 
@@ -182,20 +200,20 @@ function can(
  * Whether a majority of replicas would serve a read of this epoch while all of them lack the given
  * version.
  */
-function canMiss(
+function canQuorumMissVersion(
   copies: ReplicaSet,
   epoch: number,
   key: Uint8Array,
-  promised: Uint8Array,
-  replicas: Replicas,
+  quorumVersion: Uint8Array,
+  replicas: ReplicaStates,
 ): boolean {
-  const blind = countOf(
+  const outdated = countReplicas(
     copies,
-    (id) => !replicas.knows(id, key, promised) && replicas.serves(id, epoch, 'read', key),
+    (id) => !replicas.knows(id, key, quorumVersion) && replicas.serves(id, epoch, 'read', key),
   )
-  return blind >= majority(copies.members.length)
+  return outdated >= majority(copies.members.length)
 }
 
-function countOf({ members }: ReplicaSet, holds: (id: HostId) => boolean): number {
-  return members.reduce((sum, { id }) => sum + (holds(id) ? 1 : 0), 0)
+function countReplicas({ members }: ReplicaSet, predicate: (id: HostId) => boolean): number {
+  return members.reduce((sum, { id }) => sum + (predicate(id) ? 1 : 0), 0)
 }

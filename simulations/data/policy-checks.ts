@@ -20,7 +20,7 @@ import {
 import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 import { DataNode } from './data-node.js'
-import type { RingCheck } from './ring-counts.js'
+import type { RingCheckName } from './ring-counts.js'
 
 /** How often downtime is sampled, and the rules of each node are audited. */
 const SAMPLE_INTERVAL: Millis = 2000
@@ -30,7 +30,7 @@ const SAMPLE_INTERVAL: Millis = 2000
  */
 const TOLERANCE: Millis = 60_000
 
-type Report = (check: RingCheck, host: VirtualHost, what: string) => void
+type Report = (check: RingCheckName, host: VirtualHost, what: string) => void
 
 export class PolicyChecks {
   private readonly hosts: () => readonly VirtualHost[]

@@ -1,8 +1,8 @@
 /** Plays the address changes and the full shutdown that precede the faults of a scenario. */
 import type { Millis } from '../../src/base/machine.js'
-import { inflict } from '../fault.js'
+import { injectFault } from '../fault.js'
 import type { World } from '../world.js'
-import type { Past } from './ring-scenario.js'
+import type { RingHistory } from './ring-scenario.js'
 
 /** The time between two nodes of a rolling restart or shutdown. */
 const ROLLING_INTERVAL: Millis = 2000
@@ -10,11 +10,11 @@ const ROLLING_INTERVAL: Millis = 2000
 /** @param converge waits until the live nodes agree on the ring and see each other */
 export async function playPrelude(
   world: World,
-  { moved = [], shutdown }: Past,
+  { moved = [], shutdown }: RingHistory,
   converge: () => Promise<unknown>,
 ): Promise<void> {
   for (const name of moved) {
-    inflict(world, { kind: 'readdress', nodes: [name] })
+    injectFault(world, { kind: 'readdress', nodes: [name] })
     await world.flow(ROLLING_INTERVAL)
     await converge()
   }
@@ -24,12 +24,12 @@ export async function playPrelude(
   const restarted = world.live.map(({ name }) => name).filter((name) => name !== staysDown)
   for (const name of staysDown === undefined ? restarted : [staysDown, ...restarted]) {
     if (how === 'drain') {
-      inflict(world, { kind: 'drain', nodes: [name] })
+      injectFault(world, { kind: 'drain', nodes: [name] })
       await world.flow(ROLLING_INTERVAL)
     }
-    inflict(world, { kind: how === 'drain' ? 'crash' : 'outage', nodes: [name] })
+    injectFault(world, { kind: how === 'drain' ? 'crash' : 'outage', nodes: [name] })
   }
   await world.flow(downtime)
-  inflict(world, { kind: 'start', nodes: restarted })
+  injectFault(world, { kind: 'start', nodes: restarted })
   await converge()
 }

@@ -27,25 +27,25 @@ import type { HostId } from '../../src/gossip/identity.js'
 import type { VirtualHost } from '../host.js'
 
 /** The requesting agent must notice a member's return within this time. */
-const BACK: Millis = 3000
+const RETURN_DETECTION_MS: Millis = 3000
 /** All nodes must learn within this time that a request has ended. */
-const TOLD: Millis = 10_000
+const WITHDRAWAL_PROPAGATION_MS: Millis = 10_000
 
 /** A proposed record that removes or replaces members. */
-interface Value {
-  readonly gone: readonly HostId[]
+interface RemovalProposal {
+  readonly removed: readonly HostId[]
   /** The voters that accepted it while they had these members as down, and when; bounded by the voters. */
-  readonly by: Map<HostId, Millis>
+  readonly acceptedAt: Map<HostId, Millis>
 }
 
 /** A request to remove or replace members. */
-interface Asked {
+interface RemovalRequest {
   readonly intent: ChangeRequest
   readonly host: VirtualHost
   readonly life: number
   wasGone: boolean
   backSince: Millis | null
-  overAt: Millis | null
+  endedAt: Millis | null
 }
 
 export class RemovalChecks {
@@ -53,39 +53,42 @@ export class RemovalChecks {
    * Proposed records by digest, null for those that remove no member; bounded by the proposals of
    * the run.
    */
-  private readonly values = new Map<RecordDigest, Value | null>()
-  private readonly ballots = new Map<string, Value>() // bounded by the proposals of the run
+  private readonly proposals = new Map<RecordDigest, RemovalProposal | null>()
+  private readonly ballots = new Map<string, RemovalProposal>() // bounded by the proposals of the run
   /** By request ID; bounded by the scenario. */
-  private readonly asked = new Map<string, Asked>()
+  private readonly requests = new Map<string, RemovalRequest>()
 
   /** Records an operator's request to a host. */
-  intended(host: VirtualHost, intent: ChangeRequest): void {
+  recordRequest(host: VirtualHost, intent: ChangeRequest): void {
     const { life } = host
-    const begun = { wasGone: false, backSince: null, overAt: null }
-    this.asked.set(intent.id, { intent, host, life, ...begun })
+    const begun = { wasGone: false, backSince: null, endedAt: null }
+    this.requests.set(intent.id, { intent, host, life, ...begun })
   }
 
   /** Whether an operator ever requested the removal of this member with data loss accepted. */
-  isGivenUp(hostId: HostId): boolean {
-    return [...this.asked.values()].some(
+  wasRemovedWithDataLoss(hostId: HostId): boolean {
+    return [...this.requests.values()].some(
       ({ intent: { wish } }) =>
         'loseData' in wish && wish.loseData && getRemovedHosts(wish).includes(hostId),
     )
   }
 
   /** Marks the requests that have ended. Called after each step. */
-  look(now: Millis): void {
-    for (const asked of this.asked.values()) {
-      if (asked.overAt !== null) continue
-      const { node, life } = asked.host
-      if (node === undefined || life !== asked.life) {
-        asked.overAt = now
+  updateEndedRequests(now: Millis): void {
+    for (const request of this.requests.values()) {
+      if (request.endedAt !== null) continue
+      const { node, life } = request.host
+      if (node === undefined || life !== request.life) {
+        request.endedAt = now
         continue
       }
-      const isThere = getRemovedHosts(asked.intent.wish).some((hostId) => node.isPresent(hostId))
-      if (!isThere) [asked.wasGone, asked.backSince] = [true, null]
-      else if (asked.wasGone) asked.backSince ??= now
-      if (asked.backSince !== null && now - asked.backSince >= BACK) asked.overAt = now
+      const isPresent = getRemovedHosts(request.intent.wish).some((hostId) =>
+        node.isPresent(hostId),
+      )
+      if (!isPresent) [request.wasGone, request.backSince] = [true, null]
+      else if (request.wasGone) request.backSince ??= now
+      if (request.backSince !== null && now - request.backSince >= RETURN_DETECTION_MS)
+        request.endedAt = now
     }
   }
 
@@ -93,30 +96,36 @@ export class RemovalChecks {
    * Observes a Paxos message that a host sends.
    * @param parent the agreed record that the proposal extends
    */
-  said(host: VirtualHost, { head, body }: RingMessage, parent: EncodedRecord, now: Millis): void {
+  observeMessage(
+    host: VirtualHost,
+    { head, body }: RingMessage,
+    parent: EncodedRecord,
+    now: Millis,
+  ): void {
     if (body.kind === 'accept') {
-      const value = this.valueOf(body.value, parent, () =>
+      const value = this.getProposal(body.value, parent, () =>
         findAbandonedJoiners(host, body.inputs?.intents ?? [], parent.record),
       )
       if (value === null) return
       const ballot = { round: body.ballot.round, by: head.sender }
-      this.ballots.set(nameOf(head.epoch, ballot), value)
-      this.agrees(host, head.epoch, ballot, now)
-    } else if (body.kind === 'accepted') this.agrees(host, head.epoch, body.ballot, now)
+      this.ballots.set(formatBallotKey(head.epoch, ballot), value)
+      this.recordAcceptance(host, head.epoch, ballot, now)
+    } else if (body.kind === 'accepted') this.recordAcceptance(host, head.epoch, body.ballot, now)
     // This kind of nack means that the voter has no objection to the ballot's value.
     else if (body.kind === 'bound' && body.ballot.by === NO_AUTHOR)
-      this.agrees(host, head.epoch, body.by, now)
+      this.recordAcceptance(host, head.epoch, body.by, now)
   }
 
   /** Describes the unjustified removals and replacements in a new record. */
-  problems(parent: EncodedRecord, held: EncodedRecord): string[] {
-    const { record } = held
-    const gone = this.values.get(held.digest)?.gone ?? givenUpIn(parent.record, record)
+  findViolations(parent: EncodedRecord, encoded: EncodedRecord): string[] {
+    const { record } = encoded
+    const gone =
+      this.proposals.get(encoded.digest)?.removed ?? findRemovedMembers(parent.record, record)
     const names = gone.map((hostId) => getNodeName(parent.record, hostId)).join(', ')
     const voters = getRingVoters(parent.record)
     // A single voter sends no messages, so there is nothing to check.
     if (gone.length === 0 || voters.length === 1) return []
-    const by = this.values.get(held.digest)?.by ?? new Map<HostId, Millis>()
+    const by = this.proposals.get(encoded.digest)?.acceptedAt ?? new Map<HostId, Millis>()
     const agreed = voters.flatMap(({ hostId }) => by.get(hostId) ?? []).sort((a, b) => a - b)
     const at = agreed[majority(voters.length) - 1]
     if (at === undefined)
@@ -125,43 +134,51 @@ export class RemovalChecks {
       ]
     const known = new Set([...parent.record.moves, ...parent.record.settled].map(({ id }) => id))
     const intents = [...record.moves, ...record.settled].flatMap(({ id }) =>
-      known.has(id) ? [] : (this.asked.get(id) ?? []),
+      known.has(id) ? [] : (this.requests.get(id) ?? []),
     )
-    return intents.flatMap(({ intent, overAt }) => {
+    return intents.flatMap(({ intent, endedAt }) => {
       if (!getRemovedHosts(intent.wish).some((hostId) => gone.includes(hostId))) return []
       if (isCancelled(intent, parent.record))
         return [`${names} removed although the request was cancelled`]
-      if (overAt === null || at <= overAt + TOLD) return []
+      if (endedAt === null || at <= endedAt + WITHDRAWAL_PROPAGATION_MS) return []
       return [
-        `${names} removed ${Math.round(at - overAt)} ms after the reason for removal had ended`,
+        `${names} removed ${Math.round(at - endedAt)} ms after the reason for removal had ended`,
       ]
     })
   }
 
-  private agrees({ hostId, node }: VirtualHost, epoch: number, ballot: Ballot, now: Millis): void {
-    const value = this.ballots.get(nameOf(epoch, ballot))
-    if (value === undefined || value.by.has(hostId)) return
-    if (!value.gone.some((other) => node?.isPresent(other) === true)) value.by.set(hostId, now)
+  private recordAcceptance(
+    { hostId, node }: VirtualHost,
+    epoch: number,
+    ballot: Ballot,
+    now: Millis,
+  ): void {
+    const value = this.ballots.get(formatBallotKey(epoch, ballot))
+    if (value === undefined || value.acceptedAt.has(hostId)) return
+    if (!value.removed.some((other) => node?.isPresent(other) === true))
+      value.acceptedAt.set(hostId, now)
   }
 
   /** @returns null for a record that removes or replaces no member */
-  private valueOf(
+  private getProposal(
     bytes: Uint8Array,
     parent: EncodedRecord,
     abandoned: () => HostId[],
-  ): Value | null {
+  ): RemovalProposal | null {
     const digest = digestHex(bytes)
-    const held = this.values.get(digest)
+    const held = this.proposals.get(digest)
     if (held !== undefined) return held
     const record = decodeRecord(bytes)?.record
-    const gone = record === undefined ? [] : [...givenUpIn(parent.record, record), ...abandoned()]
-    const value = gone.length === 0 ? null : { gone, by: new Map<HostId, Millis>() }
-    this.values.set(digest, value)
+    const gone =
+      record === undefined ? [] : [...findRemovedMembers(parent.record, record), ...abandoned()]
+    const value =
+      gone.length === 0 ? null : { removed: gone, acceptedAt: new Map<HostId, Millis>() }
+    this.proposals.set(digest, value)
     return value
   }
 }
 
-function nameOf(epoch: number, { round, by }: Ballot): string {
+function formatBallotKey(epoch: number, { round, by }: Ballot): string {
   return `${epoch} ${round} ${by}`
 }
 
@@ -196,7 +213,7 @@ function findAbandonedJoiners(
  * Returns the members whose removal or replacement starts in `after`, or completes in it
  * immediately.
  */
-function givenUpIn(before: RingRecord, after: RingRecord): HostId[] {
+function findRemovedMembers(before: RingRecord, after: RingRecord): HostId[] {
   const candidates = new Set(before.moves.flatMap(({ nodes }) => nodes))
   const begun = after.moves.filter(({ kind }) => kind === 'remove' || kind === 'replace')
   const banned = after.banned.filter(

@@ -8,36 +8,36 @@ import type { RingMessage } from '../../src/cluster/changes/message.js'
 import { digestHex } from '../../src/cluster/record/digest.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 
-export class Replanning {
+export class PlanDeterminismCheck {
   /** A proposal is sent to several voters in a row, and needs only one check. */
-  private last = ''
+  private lastBallot = ''
 
   /**
    * Checks a Paxos message.
    * @param parent the agreed record that the proposal extends
    * @returns a description of the violation, if any
    */
-  problemOf({ head, body }: RingMessage, parent: EncodedRecord): string | undefined {
+  findViolation({ head, body }: RingMessage, parent: EncodedRecord): string | undefined {
     // An accept without inputs re-proposes a value that was validated when it was first sent with
     // its inputs.
     if (body.kind !== 'accept' || body.inputs === null) return undefined
     const name = `${head.epoch} ${body.ballot.round} ${body.ballot.by}`
-    if (name === this.last) return undefined
-    this.last = name
-    const made = madeAnew(parent, body.inputs)
+    if (name === this.lastBallot) return undefined
+    this.lastBallot = name
+    const made = computeReplannedDigest(parent, body.inputs)
     return made === digestHex(body.value)
       ? undefined
       : `another plan follows from the inputs of a proposal of epoch ${head.epoch + 1}`
   }
 }
 
-function madeAnew(parent: EncodedRecord, inputs: PlannerInputs): string | undefined {
+function computeReplannedDigest(parent: EncodedRecord, inputs: PlannerInputs): string | undefined {
   const { intents, applied, copied } = structuredClone(inputs)
-  const turned = {
+  const reversed = {
     intents: intents.toReversed(),
     applied: applied.toReversed(),
     copied: copied.toReversed(),
   }
-  const made = computePlan(structuredClone(parent), turned)
+  const made = computePlan(structuredClone(parent), reversed)
   return made.kind === 'next' ? encodeRecord(made.record)?.digest : undefined
 }

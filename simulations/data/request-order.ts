@@ -12,7 +12,7 @@ import {
 } from '../../src/cluster/change-request.js'
 import { hasFeature } from '../../src/cluster/record/features.js'
 import { findBannedNode, type RingRecord } from '../../src/cluster/record/record.js'
-import type { Excuses } from '../checks/excuses.js'
+import type { Exemptions } from '../checks/exemptions.js'
 import type { VirtualHost } from '../host.js'
 
 interface Submission {
@@ -22,7 +22,7 @@ interface Submission {
 }
 
 export class RequestOrder {
-  private readonly excuses: Excuses
+  private readonly excuses: Exemptions
   /** By intent ID. Like the other collections, bounded by the scenario. */
   private readonly submissions = new Map<string, Submission>()
   /** The requests that records have carried out, in order. */
@@ -30,7 +30,7 @@ export class RequestOrder {
   /** Decommissions that voters rolled back after their agent had died, until they are resubmitted. */
   private orphaned: readonly Submission[] = []
 
-  constructor(excuses: Excuses) {
+  constructor(excuses: Exemptions) {
     this.excuses = excuses
   }
 
@@ -71,11 +71,11 @@ export class RequestOrder {
   /** Checks, once all nodes agree, that no decommission was lost with its agent. */
   checkEnd(record: RingRecord): string[] {
     const isCancelled = (id: string): boolean =>
-      [...this.submissions.values()].some(({ intent }) => cancelledBy(intent.wish) === id)
+      [...this.submissions.values()].some(({ intent }) => getCancelledId(intent.wish) === id)
     return this.orphaned
-      .filter(({ intent: { id, author, wish } }) => {
+      .filter(({ intent: { id, author, wish: change } }) => {
         const isObsolete =
-          wish.kind === 'leave' && findBannedNode(record, wish.hostId) !== undefined
+          change.kind === 'leave' && findBannedNode(record, change.hostId) !== undefined
         return findBannedNode(record, author) !== undefined && !isObsolete && !isCancelled(id)
       })
       .map(({ intent }) => `"${formatChangeLabel(intent.wish, record)}" was lost with its agent`)
@@ -84,12 +84,12 @@ export class RequestOrder {
   /** Whether `request` undoes `other`, which was made later and applied earlier. */
   private overrides(request: Submission, other: Submission, { features }: RingRecord): boolean {
     if (other.at <= request.at) return false
-    const [wish, later] = [request.intent.wish, other.intent.wish]
+    const [change, later] = [request.intent.wish, other.intent.wish]
     // Dropping a newer keyspace loses data, so neither clocks nor the feature level excuse it.
-    if (wish.kind === 'drop' && later.kind === 'create') return wish.name === later.name
-    const cancelled = this.submissions.get(cancelledBy(later))?.intent.wish
+    if (change.kind === 'drop' && later.kind === 'create') return change.name === later.name
+    const cancelled = this.submissions.get(getCancelledId(later))?.intent.wish
     const isConflict =
-      cancelled === undefined ? hasSameSubject(wish, later) : isSameChange(wish, cancelled)
+      cancelled === undefined ? hasSameSubject(change, later) : isSameChange(change, cancelled)
     if (!isConflict) return false
     if (request.intent.stamp >= other.intent.stamp)
       return !this.excuses.allow(
@@ -100,8 +100,8 @@ export class RequestOrder {
   }
 }
 
-function cancelledBy(wish: RingChange): string {
-  return wish.kind === 'cancel' ? wish.move : ''
+function getCancelledId(change: RingChange): string {
+  return change.kind === 'cancel' ? change.move : ''
 }
 
 function hasSameSubject(a: RingChange, b: RingChange): boolean {
@@ -110,7 +110,7 @@ function hasSameSubject(a: RingChange, b: RingChange): boolean {
 }
 
 function isSameChange(a: RingChange, b: RingChange): boolean {
-  const encode = (wish: RingChange): string =>
-    JSON.stringify(wish, (_, value: unknown) => (value instanceof Map ? [...value] : value))
+  const encode = (change: RingChange): string =>
+    JSON.stringify(change, (_, value: unknown) => (value instanceof Map ? [...value] : value))
   return encode(a) === encode(b)
 }

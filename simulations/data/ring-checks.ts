@@ -19,31 +19,42 @@ import { createRequestCancellation } from '../../src/cluster/changes/requests.js
 import { getRemovedHosts } from '../../src/cluster/change-request.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../checks/check.js'
-import { Excuses } from '../checks/excuses.js'
+import { Exemptions } from '../checks/exemptions.js'
 import type { VirtualHost } from '../host.js'
-import { isAhead, leftBehind, nameOf, unequal, unknownBelowFloors } from './equality.js'
-import { KnownMisses, type RunningDisks } from './known-misses.js'
-import type { ClientCounter } from './clients.js'
+import {
+  hasFutureTimestamp,
+  findRowsAtFormerReplicas,
+  decodeClientKey,
+  findUnrepairedRows,
+  findWatermarkViolations,
+} from './replica-convergence.js'
+import { MissedWriteChecks, type RunningDisks } from './missed-write-checks.js'
+import type { ClientObserver } from './clients.js'
 import { KEYSPACE } from './keyspace.js'
 import { RemovalChecks } from './removal-checks.js'
-import { History } from './history.js'
-import { Overlap, type Replicas } from './overlap.js'
+import { ClientHistory } from './history.js'
+import { QuorumOverlapCheck, type ReplicaStates } from './overlap.js'
 import { PolicyChecks } from './policy-checks.js'
-import { NOTHING_YET, type RingCheck, type RingCount, type RingCounts } from './ring-counts.js'
+import {
+  INITIAL_RING_COUNTS,
+  type RingCheckName,
+  type RingCount,
+  type RingCounts,
+} from './ring-counts.js'
 import { DataNode } from './data-node.js'
-import { Replanning } from './replanning.js'
-import { RingWatch } from './ring-watch.js'
+import { PlanDeterminismCheck } from './replanning.js'
+import { RecordChainChecks } from './record-chain-checks.js'
 import { RowStore } from './row-store.js'
-import { Rulings } from './rulings.js'
-import { StoreClaims } from './store-claims.js'
-import { WorkBudget } from './work.js'
-import { Wishes, type Complaint } from './wishes.js'
+import { ServeDecisionCache } from './serve-decisions.js'
+import { StoreClaimChecks } from './store-claims.js'
+import { WorkBudget } from './work-budget.js'
+import { RequestOutcomeChecks, type RequestViolation } from './request-outcome-checks.js'
 import { RequestOrder } from './request-order.js'
 
 /** Limit per run. The first violation matters most, because later ones may be its consequences. */
-const VIOLATIONS_MAX = 20
+const MAX_VIOLATIONS = 20
 
-const COUNTED: Partial<Record<NodeEvent['kind'], RingCount>> = {
+const COUNT_BY_EVENT: Partial<Record<NodeEvent['kind'], RingCount>> = {
   'ring.lost': 'ballots lost',
   'ring.frozen': 'frozen minorities',
   'ring.laggards': 'laggards passed over',
@@ -52,34 +63,34 @@ const COUNTED: Partial<Record<NodeEvent['kind'], RingCount>> = {
   'clock.differs': 'clocks found wrong',
 }
 
-const DISKS = {
+const COUNT_BY_DISK_FAULT = {
   lost: 'disks lost',
   old: 'old disks restored',
   found: 'lost disks found again',
 } as const satisfies Record<string, RingCount>
 
-export class RingChecks implements ClientCounter, Replicas {
-  readonly history: History
-  readonly counts: RingCounts = { ...NOTHING_YET }
-  readonly excuses = new Excuses()
-  /** At most `VIOLATIONS_MAX`. */
+export class RingChecks implements ClientObserver, ReplicaStates {
+  readonly history: ClientHistory
+  readonly counts: RingCounts = { ...INITIAL_RING_COUNTS }
+  readonly excuses = new Exemptions()
+  /** At most `MAX_VIOLATIONS`. */
   readonly violations: Violation[] = []
   private readonly hosts: () => readonly VirtualHost[]
   private readonly now: () => Millis
-  private readonly watch: RingWatch
-  private readonly overlap: Overlap
-  private readonly rulings = new Rulings()
-  private readonly replanning = new Replanning()
+  private readonly chainChecks: RecordChainChecks
+  private readonly overlap: QuorumOverlapCheck
+  private readonly rulings = new ServeDecisionCache()
+  private readonly replanning = new PlanDeterminismCheck()
   private readonly removals = new RemovalChecks()
-  private readonly knownMisses = new KnownMisses()
-  private readonly wishes = new Wishes()
+  private readonly missedWrites = new MissedWriteChecks()
+  private readonly requestChecks = new RequestOutcomeChecks()
   private readonly requestOrder = new RequestOrder(this.excuses)
   private readonly work = new WorkBudget()
   readonly policies: PolicyChecks
   /** Whether no operator intervenes, see `Policies`. */
   isUnattended = false
-  readonly claims = new StoreClaims(this)
-  isOutside = false
+  readonly claims = new StoreClaimChecks(this)
+  usesExternalStores = false
   /** By host id; bounded by the disks of the run. */
   private readonly stores = new Map<HostId, RowStore>()
   /** The last epoch seen at each node; bounded by the disks of the run. */
@@ -92,55 +103,57 @@ export class RingChecks implements ClientCounter, Replicas {
   /**
    * Nodes that were notified of their decommission and may exit; bounded by the disks of the run.
    */
-  private readonly released = new Set<HostId>()
+  private readonly decommissioned = new Set<HostId>()
   /** The epoch of the last record that applied an accepted data loss; 0 if there is none. */
-  private gaveUpAt = 0
+  private dataLossEpoch = 0
 
   constructor(hosts: () => readonly VirtualHost[], now: () => Millis, dcs: readonly string[]) {
     this.hosts = hosts
     this.now = now
-    this.history = new History(KEYSPACE, dcs)
-    this.watch = new RingWatch(hosts, {
+    this.history = new ClientHistory(KEYSPACE, dcs)
+    this.chainChecks = new RecordChainChecks(hosts, {
       excuses: this.excuses,
       now,
       count: (what) => this.count(what),
-      broken: (check, host, what) => this.broken(check, host, what),
-      committed: (held, parent) => this.committed(held, parent),
+      reportViolation: (check, host, what) => this.reportViolation(check, host, what),
+      onRecordCommitted: (encoded, parent) => this.onRecordCommitted(encoded, parent),
     })
-    this.policies = new PolicyChecks(hosts, (check, host, what) => this.broken(check, host, what))
-    this.overlap = new Overlap(this.watch.records, this)
+    this.policies = new PolicyChecks(hosts, (check, host, what) =>
+      this.reportViolation(check, host, what),
+    )
+    this.overlap = new QuorumOverlapCheck(this.chainChecks.records, this)
   }
 
   /** Returns a node's row store, creating it on first use. */
-  rowsOf(hostId: HostId): RowStore {
-    const held = this.stores.get(hostId)
-    if (held !== undefined) return held
+  getRowStore(hostId: HostId): RowStore {
+    const existing = this.stores.get(hostId)
+    if (existing !== undefined) return existing
     const made = new RowStore()
     this.stores.set(hostId, made)
     return made
   }
 
   /** Records a row that a coordinator with a wrong clock has rewritten. */
-  restamped(key: Uint8Array, value: Uint8Array): void {
+  onRowRestamped(key: Uint8Array, value: Uint8Array): void {
     this.counts['rows stamped ahead']++
     const row = assertDefined(decodeRowEntry({ key, value }), 'a row')
-    this.history.tried(assertDefined(readUtf8(row.key), 'the key of a client'), value)
+    this.history.recordAttempt(assertDefined(readUtf8(row.key), 'the key of a client'), value)
   }
 
   /** Records that a disk lost rows or was replaced by a stale one. */
-  setBack(what: 'rows lost' | 'rows recalled', rows: number): void {
+  onRowsRolledBack(what: 'rows lost' | 'rows recalled', rows: number): void {
     this.counts[what] += rows
-    this.history.doubt()
+    this.history.recordReplicaLoss()
   }
 
   /** Checks that a node which reports a stale disk really has one. */
-  foundEarlier(host: VirtualHost): void {
+  onStaleDiskDetected(host: VirtualHost): void {
     this.counts['old rows told']++
-    if (!this.rowsOf(host.hostId).isEarlier)
-      this.broken('old rows', host, 'its rows are reported as stale, but are its latest')
+    if (!this.getRowStore(host.hostId).isStale)
+      this.reportViolation('old rows', host, 'its rows are reported as stale, but are its latest')
   }
 
-  rotted(rows: number): void {
+  onRowsCorrupted(rows: number): void {
     this.counts['rows damaged'] += rows
   }
 
@@ -148,121 +161,124 @@ export class RingChecks implements ClientCounter, Replicas {
     if (isCount(what)) this.counts[what] += more
   }
 
-  broken(check: RingCheck, host: VirtualHost, what: string): void {
-    if (this.violations.length >= VIOLATIONS_MAX) return
-    if (this.isSetBack && this.excuses.allow('the newest record was lost with most disks')) return
+  reportViolation(check: RingCheckName, host: VirtualHost, what: string): void {
+    if (this.violations.length >= MAX_VIOLATIONS) return
+    if (this.isLatestRecordLost && this.excuses.allow('the newest record was lost with most disks'))
+      return
     const at = Math.round(this.now())
     this.violations.push({ at, check, host: host.name, what })
   }
 
-  told(host: VirtualHost, event: NodeEvent): void {
-    const counted = COUNTED[event.kind]
+  onEvent(host: VirtualHost, event: NodeEvent): void {
+    const counted = COUNT_BY_EVENT[event.kind]
     if (counted !== undefined) this.counts[counted]++
-    if (event.kind === 'ring.withdrawn') this.wishes.withdrawn(host, event.wish, event.code)
-    if (event.kind === 'ring.refused') this.wishes.refused(host)
+    if (event.kind === 'ring.withdrawn')
+      this.requestChecks.recordWithdrawal(host, event.wish, event.code)
+    if (event.kind === 'ring.refused') this.requestChecks.recordRejection(host)
     if (event.kind === 'ring.refused') this.policies.noteRejection(host)
-    if (event.kind === 'ring.decommissioned') this.released.add(host.hostId)
-    if (event.kind === 'ring.intended') this.intended(host, event.id)
+    if (event.kind === 'ring.decommissioned') this.decommissioned.add(host.hostId)
+    if (event.kind === 'ring.intended') this.onRequestSubmitted(host, event.id)
     if (event.kind === 'ring.lost' && event.reason.includes('still answers'))
       this.counts['heard while given up']++
-    if (event.kind === 'ring.conflict') this.broken('chain', host, 'two records of one epoch met')
+    if (event.kind === 'ring.conflict')
+      this.reportViolation('chain', host, 'two records of one epoch met')
   }
 
-  said(host: VirtualHost, bytes: Uint8Array): void {
+  onSend(host: VirtualHost, bytes: Uint8Array): void {
     const message = isRingMessage(bytes) ? decodeRingMessage(bytes) : undefined
     const now = this.now()
-    if (message === undefined) this.exceeded(host, this.work.sends(host, now))
+    if (message === undefined) this.reportBudgetViolation(host, this.work.recordMessage(host, now))
     else if (message.body.kind === 'prepare')
-      this.exceeded(host, this.work.begins(host, message.head.epoch, now))
-    const parent = message && this.watch.agreed[message.head.epoch - 1]
+      this.reportBudgetViolation(host, this.work.recordBallot(host, message.head.epoch, now))
+    const parent = message && this.chainChecks.agreed[message.head.epoch - 1]
     if (message === undefined || parent?.digest !== message.head.digest) return
-    this.removals.said(host, message, parent, this.now())
-    const problem = this.replanning.problemOf(message, parent)
-    if (problem !== undefined) this.broken('plan', host, problem)
+    this.removals.observeMessage(host, message, parent, this.now())
+    const problem = this.replanning.findViolation(message, parent)
+    if (problem !== undefined) this.reportViolation('plan', host, problem)
   }
 
-  scanned(host: VirtualHost, rows: number): void {
-    this.exceeded(host, this.work.scans(host, rows, this.now()))
+  onRowsScanned(host: VirtualHost, rows: number): void {
+    this.reportBudgetViolation(host, this.work.recordScan(host, rows, this.now()))
   }
 
-  copied(host: VirtualHost, rows: string): void {
-    this.exceeded(host, this.work.copies(host, rows, this.now()))
+  onChunkStreamed(host: VirtualHost, rows: string): void {
+    this.reportBudgetViolation(host, this.work.recordChunk(host, rows, this.now()))
   }
 
-  private exceeded(host: VirtualHost, what: string | undefined): void {
-    if (what !== undefined) this.broken('work', host, what)
+  private reportBudgetViolation(host: VirtualHost, what: string | undefined): void {
+    if (what !== undefined) this.reportViolation('work', host, what)
   }
 
-  private intended(host: VirtualHost, id: string): void {
-    this.watch.intended(id)
+  private onRequestSubmitted(host: VirtualHost, id: string): void {
+    this.chainChecks.recordOperatorRequest(id)
     this.policies.noteOperatorRequest(id)
     const intent = host.node?.ringView().own.find((own) => own.id === id)
     if (intent === undefined) return
-    this.wishes.asked(host, intent)
+    this.requestChecks.recordRequest(host, intent)
     this.requestOrder.submitted(intent, this.now())
     // Cancelling a request creates another request, which is expected as well.
-    this.watch.intended(createRequestCancellation(intent).id)
-    if (getRemovedHosts(intent.wish).length > 0) this.removals.intended(host, intent)
+    this.chainChecks.recordOperatorRequest(createRequestCancellation(intent).id)
+    if (getRemovedHosts(intent.wish).length > 0) this.removals.recordRequest(host, intent)
   }
 
   /** Checks a host after a step of its node. */
-  look(host: VirtualHost): void {
+  afterStep(host: VirtualHost): void {
     const { node } = host
     const epoch = node instanceof DataNode ? node.servingEpoch : 0
-    this.removals.look(this.now())
-    this.watch.look(host)
+    this.removals.updateEndedRequests(this.now())
+    this.chainChecks.afterStep(host)
     this.policies.afterStep(host, this.newest, this.now())
     if (epoch === 0 || this.epochs.get(host.hostId) === epoch) return
     this.epochs.set(host.hostId, epoch)
     this.confirmed.set(host.hostId, Math.max(epoch, this.confirmed.get(host.hostId) ?? 0))
-    this.overlaps(host, [...this.history.keys])
+    this.checkOverlap(host, [...this.history.keys])
   }
 
   /** Registers a record that was written to all disks directly, without consensus. */
-  began(held: EncodedRecord): void {
-    this.watch.begin(held)
+  preloadRecord(encoded: EncodedRecord): void {
+    this.chainChecks.preloadRecord(encoded)
   }
 
   /** The newest agreed record. */
   get newest(): RingRecord | undefined {
-    return this.watch.records.at(-1)
+    return this.chainChecks.records.at(-1)
   }
 
-  /** Whether the newest record was lost with the disks of a majority, see `RingWatch.isSetBack`. */
-  get isSetBack(): boolean {
-    return this.watch.isSetBack
+  /** Whether the newest record was lost with the disks of a majority, see `RecordChainChecks.isSetBack`. */
+  get isLatestRecordLost(): boolean {
+    return this.chainChecks.isLatestRecordLost
   }
 
   /** Called before a host loses its disk or gets a stale one. */
-  loses(host: VirtualHost, to: keyof typeof DISKS): void {
-    if (to !== 'found' || host.lostDisk !== undefined) this.counts[DISKS[to]]++
-    this.watch.excuse(host.hostId)
-    if (to === 'old') this.rowsOf(host.hostId).notes.isSetBack = true
+  beforeDiskLoss(host: VirtualHost, to: keyof typeof COUNT_BY_DISK_FAULT): void {
+    if (to !== 'found' || host.lostDisk !== undefined) this.counts[COUNT_BY_DISK_FAULT[to]]++
+    this.chainChecks.recordDiskLoss(host.hostId)
+    if (to === 'old') this.getRowStore(host.hostId).missedWrites.isRolledBack = true
   }
 
   /**
    * Whether this coordinator's responses are checked. They are not while its record predates an
    * accepted data loss.
    */
-  binds({ node }: VirtualHost): boolean {
-    const isCurrent = (node?.record?.record.epoch ?? 0) >= this.gaveUpAt
+  isAuthoritative({ node }: VirtualHost): boolean {
+    const isCurrent = (node?.record?.record.epoch ?? 0) >= this.dataLossEpoch
     return isCurrent || !this.excuses.allow('a coordinator knows nothing of data given up')
   }
 
   /** Records a write that a coordinator acknowledged using the replicas of the given epoch. */
-  wrote(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void {
-    const record = this.watch.records.find((agreed) => agreed.epoch === epoch)
-    if (record !== undefined) this.knownMisses.add({ key, version, by: host.hostId, record })
-    this.promised(key)
+  onWriteAcknowledged(host: VirtualHost, key: string, version: Uint8Array, epoch: number): void {
+    const record = this.chainChecks.records.find((agreed) => agreed.epoch === epoch)
+    if (record !== undefined) this.missedWrites.add({ key, version, by: host.hostId, record })
+    this.checkKeyOverlap(key)
   }
 
   /** Whether any coordinator still awaits a replica's response to a write. */
-  get writing(): boolean {
-    return this.live.some((hostId) => this.rowsOf(hostId).notes.waits)
+  get hasPendingWrites(): boolean {
+    return this.live.some((hostId) => this.getRowStore(hostId).missedWrites.hasPendingWrites)
   }
 
-  private get hasGivenUp(): boolean {
-    return this.gaveUpAt > 0 && this.excuses.allow('an operator has given up data')
+  private get isDataLossAccepted(): boolean {
+    return this.dataLossEpoch > 0 && this.excuses.allow('an operator has given up data')
   }
 
   private get live(): HostId[] {
@@ -270,21 +286,21 @@ export class RingChecks implements ClientCounter, Replicas {
   }
 
   /** The number of acknowledged rows that are corrupt at a replica. */
-  get damaged(): number {
+  get corruptRowCount(): number {
     const { newest } = this
-    return newest === undefined ? 0 : this.knownMisses.damaged(newest, this.disks).length
+    return newest === undefined ? 0 : this.missedWrites.findCorruptRows(newest, this.disks).length
   }
 
   /** The rows that still differ between replicas or still have tombstones. */
-  get unequal(): readonly string[] {
+  get unrepairedRows(): readonly string[] {
     const { newest, disks, time } = this
-    return newest === undefined ? [] : unequal(newest, disks, time)
+    return newest === undefined ? [] : findUnrepairedRows(newest, disks, time)
   }
 
   /** The rows that former replicas have yet to hand over. */
-  get leftBehind(): readonly string[] {
+  get rowsAtFormerReplicas(): readonly string[] {
     const { newest, disks } = this
-    return newest === undefined ? [] : leftBehind(newest, disks)
+    return newest === undefined ? [] : findRowsAtFormerReplicas(newest, disks)
   }
 
   /** The cluster time in epoch milliseconds, according to a live node. */
@@ -294,26 +310,26 @@ export class RingChecks implements ClientCounter, Replicas {
 
   /**
    * Checks the replicas' purge watermarks, unless disks have lost or corrupted rows. See
-   * `unknownBelowFloors`.
+   * `findWatermarkViolations`.
    */
-  lookAtFloors(everywhere: boolean): void {
+  checkWatermarks(everywhere: boolean): void {
     const { newest, disks, counts } = this
     const [host] = this.hosts()
-    if (newest === undefined || host === undefined || this.hasGivenUp) return
-    const lied = counts['rows lost'] + counts['rows damaged'] > 0
-    if (lied && this.excuses.allow('floors where disks have lost or damaged rows')) return
-    for (const what of unknownBelowFloors(newest, disks, everywhere))
-      this.broken('floors', host, what)
+    if (newest === undefined || host === undefined || this.isDataLossAccepted) return
+    const hasDiskFaults = counts['rows lost'] + counts['rows damaged'] > 0
+    if (hasDiskFaults && this.excuses.allow('floors where disks have lost or damaged rows')) return
+    for (const what of findWatermarkViolations(newest, disks, everywhere))
+      this.reportViolation('floors', host, what)
   }
 
   /**
    * Checks, once all replicas are equal, that no acknowledged write is lost at any consistency
    * level. Skipped if disks corrupted rows, which may have been the only copies of writes at ONE.
    */
-  lookForLost(): void {
+  checkNoLostWrites(): void {
     const { newest, history, counts, time } = this
     const [host] = this.hosts()
-    if (newest === undefined || host === undefined || this.hasGivenUp) return
+    if (newest === undefined || host === undefined || this.isDataLossAccepted) return
     const isDamaged = counts['rows damaged'] > 0
     if (isDamaged && this.excuses.allow('damaged rows may be the only copies of writes at ONE'))
       return
@@ -327,20 +343,21 @@ export class RingChecks implements ClientCounter, Replicas {
         newest,
         assertDefined(decodeRowLocation(key), 'the place of a row'),
       )
-      const held = (places?.reads.members ?? []).map(({ id }) => this.rowsOf(id).get(key))
-      const [first] = held
-      if (first === undefined || isAhead(held, time)) continue
-      const wrong = history.lost(name, first)
-      if (wrong !== undefined) this.broken('lost', host, `${wrong}, once all replicas were equal`)
+      const existing = (places?.reads.members ?? []).map(({ id }) => this.getRowStore(id).get(key))
+      const [first] = existing
+      if (first === undefined || hasFutureTimestamp(existing, time)) continue
+      const wrong = history.checkAfterRepair(name, first)
+      if (wrong !== undefined)
+        this.reportViolation('lost', host, `${wrong}, once all replicas were equal`)
     }
   }
 
   /** The latest writes that a majority acknowledged; empty after an accepted data loss. */
-  get promises(): readonly Entry[] {
+  get quorumAckedRows(): readonly Entry[] {
     const keyspace = this.newest?.keyspaces.find(({ name }) => name === KEYSPACE)
-    if (keyspace === undefined || this.hasGivenUp) return []
+    if (keyspace === undefined || this.isDataLossAccepted) return []
     return [...this.history.keys].flatMap((name) => {
-      const value = this.history.promised(name)
+      const value = this.history.getQuorumVersion(name)
       return value === undefined
         ? []
         : [{ key: encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name)), value }]
@@ -348,74 +365,87 @@ export class RingChecks implements ClientCounter, Replicas {
   }
 
   /** Reports a false statement by an agent about an external store. */
-  lied(what: string): void {
+  reportStoreViolation(what: string): void {
     const [host] = this.hosts()
-    if (host !== undefined) this.broken('sayings', host, what)
+    if (host !== undefined) this.reportViolation('sayings', host, what)
   }
 
   private get disks(): RunningDisks {
-    return { live: this.live, rowsOf: (hostId) => this.rowsOf(hostId) }
+    return { live: this.live, getRowStore: (hostId) => this.getRowStore(hostId) }
   }
 
   /** Checks at the end of a run that all missed writes are reported and no row is still corrupt. */
-  settled(): void {
+  checkAtEnd(): void {
     const { newest, disks } = this
     const [host] = this.hosts()
-    if (newest === undefined || host === undefined || this.hasGivenUp) return
-    for (const what of this.knownMisses.problems(newest, disks)) this.broken('behind', host, what)
-    for (const what of this.knownMisses.damaged(newest, disks)) this.broken('rot', host, what)
+    if (newest === undefined || host === undefined || this.isDataLossAccepted) return
+    for (const what of this.missedWrites.findUnreportedMisses(newest, disks))
+      this.reportViolation('behind', host, what)
+    for (const what of this.missedWrites.findCorruptRows(newest, disks))
+      this.reportViolation('rot', host, what)
   }
 
   /** The writes that live replicas still miss although a majority of the replicas is alive. */
-  get lateRows(): readonly string[] {
+  get overdueRows(): readonly string[] {
     const { newest, disks } = this
-    return newest === undefined ? [] : this.knownMisses.late(newest, disks)
+    return newest === undefined ? [] : this.missedWrites.findOverdueMisses(newest, disks)
   }
 
   /** Checks that no request which could be applied is overdue. */
-  lookForLate(): void {
+  checkOverdueRequests(): void {
     const { newest } = this
-    if (newest !== undefined) this.complain(this.wishes.late(newest, this.hosts(), this.now()))
+    if (newest !== undefined)
+      this.reportRequestViolations(
+        this.requestChecks.takeOverdueSettings(newest, this.hosts(), this.now()),
+      )
   }
 
-  get areIn(): boolean {
+  get haveAllJoined(): boolean {
     const { newest } = this
-    return newest === undefined || this.wishes.outside(newest, this.hosts()).length === 0
+    return (
+      newest === undefined ||
+      this.requestChecks.findPendingJoiners(newest, this.hosts()).length === 0
+    )
   }
 
   /** Checks, after convergence, that the ring reflects the operators' requests. */
-  lookAtWishes(): void {
+  checkRequestOutcomes(): void {
     const { newest } = this
     if (newest === undefined) return
-    this.complain(this.wishes.problems(newest, this.hosts()))
+    this.reportRequestViolations(this.requestChecks.findViolations(newest, this.hosts()))
     this.reportOrder(this.requestOrder.checkEnd(newest))
   }
 
   private reportOrder(violations: readonly string[]): void {
     const [host] = this.hosts()
-    if (host !== undefined) for (const what of violations) this.broken('request order', host, what)
+    if (host !== undefined)
+      for (const what of violations) this.reportViolation('request order', host, what)
   }
 
-  private complain(about: readonly Complaint[]): void {
-    for (const { host, what } of about) this.broken('wishes', host, what)
+  private reportRequestViolations(about: readonly RequestViolation[]): void {
+    for (const { host, what } of about) this.reportViolation('wishes', host, what)
   }
 
   /**
    * Checks, after convergence, that every decommissioned node was notified so that its agent can
    * exit.
    */
-  lookForLeft(): void {
+  checkDecommissionsNotified(): void {
     const left = new Set(
       this.newest?.banned.flatMap(({ hostId, as }) => (as === 'left' ? hostId : [])),
     )
     for (const host of this.hosts())
-      if (host.node !== undefined && left.has(host.hostId) && !this.released.has(host.hostId))
-        this.broken('liveness', host, 'has left the ring, but its agent is never asked to stop')
+      if (host.node !== undefined && left.has(host.hostId) && !this.decommissioned.has(host.hostId))
+        this.reportViolation(
+          'liveness',
+          host,
+          'has left the ring, but its agent is never asked to stop',
+        )
   }
 
-  private promised(key: string): void {
+  private checkKeyOverlap(key: string): void {
     const [host] = this.hosts()
-    if (host !== undefined) this.overlaps(host, [key])
+    if (host !== undefined) this.checkOverlap(host, [key])
   }
 
   /**
@@ -424,31 +454,32 @@ export class RingChecks implements ClientCounter, Replicas {
    *
    * @param record the record on which the node based the deletion, if not its current one
    */
-  dropped(
+  checkRangeCleanup(
     host: VirtualHost,
     { keyspace, owners }: ObsoleteRange,
     gone: readonly Entry[],
     record = host.node?.record?.record,
   ): void {
     this.counts['ranges dropped']++
-    const say = (why: string): void =>
-      this.broken('deletion', host, `deleted rows of ${keyspace} ${why}`)
-    if (record === undefined) return say('without a record')
+    const report = (why: string): void =>
+      this.reportViolation('deletion', host, `deleted rows of ${keyspace} ${why}`)
+    if (record === undefined) return report('without a record')
     for (const { key } of gone) {
       const places = getReplicaPlan(
         record,
         assertDefined(decodeRowLocation(key), 'the place of a row'),
       )
-      if (places === undefined) return say('that are of no keyspace')
-      if (places.writes.length > 1) return say('while their range moves')
-      if (includesReplica(places.reads, host.hostId)) return say('that it keeps')
+      if (places === undefined) return report('that are of no keyspace')
+      if (places.writes.length > 1) return report('while their range moves')
+      if (includesReplica(places.reads, host.hostId)) return report('that it keeps')
       const ids = places.reads.members.map(({ id }) => id)
       const late = ids.find((id) => (this.confirmed.get(id) ?? 0) < record.epoch)
-      if (late !== undefined) return say(`before ${late} had confirmed`)
-      if (!ids.every((id) => owners.includes(id))) return say('of which it did not know the owners')
+      if (late !== undefined) return report(`before ${late} had confirmed`)
+      if (!ids.every((id) => owners.includes(id)))
+        return report('of which it did not know the owners')
     }
-    const names = new Set(gone.map(({ key }) => nameOf(key)))
-    this.overlaps(
+    const names = new Set(gone.map(({ key }) => decodeClientKey(key)))
+    this.checkOverlap(
       host,
       [...this.history.keys].filter((name) => names.has(name)),
     )
@@ -457,67 +488,74 @@ export class RingChecks implements ClientCounter, Replicas {
   serves(hostId: HostId, epoch: number, kind: 'read' | 'write', key: Uint8Array): boolean {
     const host = this.hosts().find((other) => other.hostId === hostId)
     // A replica never serves a corrupt row.
-    if (this.stores.get(hostId)?.isRotten(key) === true) return false
+    if (this.stores.get(hostId)?.isCorrupt(key) === true) return false
     const node = host?.node
     if (host === undefined) return false
     // A node that is down will resume with the latest record it had. This holds even for a stale
     // disk, because the node consults its peers first.
     if (!(node instanceof DataNode)) {
       const applied = this.confirmed.get(hostId) ?? 0
-      return !this.rulings.isPast(this.watch.records, applied, epoch, key)
+      return !this.rulings.isEpochStale(this.chainChecks.records, applied, epoch, key)
     }
     // An external store may have an earlier record than its agent.
     const ask = kind === 'read' ? ({ kind, key } as const) : { kind, entry: { key, value: key } }
-    const ruling = node.ruling({ epoch, by: hostId, to: hostId, ask })
+    const ruling = node.getStoreDecision({ epoch, by: hostId, to: hostId, ask })
     if (ruling !== undefined) return ruling.kind === 'serve' || ruling.kind === 'behind'
     if (!node.trusted || node.record === undefined) return false
-    return this.rulings.serves(node.sight.history, hostId, epoch, kind, key)
+    return this.rulings.serves(node.clusterView.history, hostId, epoch, kind, key)
   }
 
   knows(hostId: HostId, key: Uint8Array, version: Uint8Array): boolean {
     const rows = this.stores.get(hostId)
     // An external store has a single watermark per streamed range, so it may have purged a
     // tombstone above it.
-    const isForgotten = this.isOutside && rows?.get(key) === null && isTombstoneVersion(version)
-    return isForgotten || (rows?.knows(key, version) ?? false)
+    const isForgotten =
+      this.usesExternalStores && rows?.get(key) === null && isTombstoneVersion(version)
+    return isForgotten || (rows?.hasSeenVersion(key, version) ?? false)
   }
 
-  private overlaps(host: VirtualHost, keys: readonly string[]): void {
-    if (this.hasGivenUp) return
+  private checkOverlap(host: VirtualHost, keys: readonly string[]): void {
+    if (this.isDataLossAccepted) return
     for (const key of keys)
-      for (const { check, what } of this.overlap.problems(key, this.history.promised(key)))
-        this.broken(check, host, `${key}: ${what}`)
+      for (const { check, what } of this.overlap.findViolations(
+        key,
+        this.history.getQuorumVersion(key),
+      ))
+        this.reportViolation(check, host, `${key}: ${what}`)
   }
 
-  private committed(held: EncodedRecord, parent: EncodedRecord): readonly string[] {
+  private onRecordCommitted(encoded: EncodedRecord, parent: EncodedRecord): readonly string[] {
     this.counts['ballots won']++
-    this.handOver(held.record, parent.record)
-    this.policies.checkRemovals(parent.record, held.record, this.now())
-    if (this.isUnattended) this.policies.checkJoins(held.record)
-    this.reportOrder(this.requestOrder.checkRecord(parent.record, held.record, this.hosts()))
-    return this.removals.problems(parent, held)
+    this.detectAcceptedDataLoss(encoded.record, parent.record)
+    this.policies.checkRemovals(parent.record, encoded.record, this.now())
+    if (this.isUnattended) this.policies.checkJoins(encoded.record)
+    this.reportOrder(this.requestOrder.checkRecord(parent.record, encoded.record, this.hosts()))
+    return this.removals.findViolations(parent, encoded)
   }
 
-  private handOver(record: RingRecord, parent: RingRecord): void {
-    const gives = ({ loseData, stage, since }: Move): boolean =>
+  private detectAcceptedDataLoss(record: RingRecord, parent: RingRecord): void {
+    const acceptsDataLoss = ({ loseData, stage, since }: Move): boolean =>
       loseData && stage === 'read-new' && since === record.epoch
     // A former replica that was removed with data loss may return with a record from before the
     // barrier, and serve requests.
-    const passesOver = (move: Move): boolean =>
+    const skipsRemovedReplica = (move: Move): boolean =>
       !move.loseData &&
       move.stage === 'read-new' &&
       record.moves.every(({ id }) => id !== move.id) &&
       getAffectedReplicas(parent, move)
         .oldGroups.flat()
-        .some((id) => this.removals.isGivenUp(id) && (this.confirmed.get(id) ?? 0) < move.since)
-    if (!record.moves.some(gives) && !parent.moves.some(passesOver)) return
+        .some(
+          (id) =>
+            this.removals.wasRemovedWithDataLoss(id) && (this.confirmed.get(id) ?? 0) < move.since,
+        )
+    if (!record.moves.some(acceptsDataLoss) && !parent.moves.some(skipsRemovedReplica)) return
     // From this record on the new replicas are read, which may lack acknowledged writes.
     this.counts['data given up']++
-    this.gaveUpAt = record.epoch
-    this.history.giveUp()
+    this.dataLossEpoch = record.epoch
+    this.history.acceptDataLoss()
   }
 }
 
 function isCount(what: string): what is RingCount {
-  return what in NOTHING_YET
+  return what in INITIAL_RING_COUNTS
 }

@@ -2,7 +2,7 @@
  * Coverage counters for a ring-change run. A count that stays 0 across a whole swarm means that the
  * case was never tested.
  */
-export const NOTHING_YET = {
+export const INITIAL_RING_COUNTS = {
   'ballots won': 0,
   'ballots lost': 0,
   'catch-ups': 0,
@@ -65,7 +65,7 @@ export const NOTHING_YET = {
 } as const
 
 /** The names of the checks, as they are shown with a violation. */
-export type RingCheck =
+export type RingCheckName =
   | 'adjacency'
   | 'advice'
   | 'ahead'
@@ -98,5 +98,5 @@ export type RingCheck =
   | 'work'
   | 'undone'
 
-export type RingCount = keyof typeof NOTHING_YET
+export type RingCount = keyof typeof INITIAL_RING_COUNTS
 export type RingCounts = Record<RingCount, number>

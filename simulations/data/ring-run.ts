@@ -21,24 +21,24 @@ import type { RunOutcome } from '../run.js'
 import type { VirtualHost } from '../host.js'
 import type { Transcript } from '../transcript.js'
 import { World } from '../world.js'
-import { Advised } from './advised.js'
-import { isSalvageable, setClocks, tidyUp } from './operator.js'
-import { Clients } from './clients.js'
+import { AdviceFollower } from './advice-follower.js'
+import { isSalvageable, correctClocks, removeLostMembers } from './operator-cleanup.js'
+import { SimulatedClients } from './clients.js'
 import { KEYSPACE } from './keyspace.js'
 import { playPrelude } from './prelude.js'
 import { RingChecks } from './ring-checks.js'
 import { DataNode, type DataNodeOptions } from './data-node.js'
 import {
-  createWish,
-  perform,
+  createKeyspaceChange,
+  performAction,
   type Policies,
-  type RingAct,
+  type RingAction,
   type RingScenario,
   type RingStep,
 } from './ring-scenario.js'
 import type { RingCount, RingCounts } from './ring-counts.js'
 import { applyRowFault, isRowFault } from './row-faults.js'
-import type { Saved } from './saved-rows.js'
+import type { SnapshotRows } from './snapshot-rows.js'
 import { VirtualPromises } from './virtual-promises.js'
 import { Traps } from './traps.js'
 
@@ -49,52 +49,52 @@ export interface RingOutcome extends Omit<RunOutcome, 'counts' | 'measures'> {
   readonly agreedAfter: Millis | null
 }
 
-const FOUNDING: Millis = 20_000
+const BOOTSTRAP_TIMEOUT_MS: Millis = 20_000
 /** The time allowed for convergence in the recovery phase, and again for each queued change. */
-const CALM: Millis = 120_000
+const CONVERGENCE_TIMEOUT_MS: Millis = 120_000
 /** The operator intervenes after this long without convergence. */
-const ROUND: Millis = 8000
-const SUPERVISED: Millis = 1000
+const OPERATOR_INTERVAL_MS: Millis = 8000
+const SUPERVISOR_RESTART_MS: Millis = 1000
 /** The interval of the periodic checks of watermarks and overdue requests. */
-const LOOK: Millis = 500
+const CHECK_INTERVAL_MS: Millis = 500
 /** The mean interval between repair rounds while the run is only waiting. */
-const LEISURELY: Millis = 10_000
+const IDLE_REPAIR_INTERVAL_MS: Millis = 10_000
 /** Dead members are removed one at a time, so several attempts may be needed. */
-const REMOVALS = 8
-const ADVICE = 12
-const SETTLING: Millis = 30_000
+const MAX_REMOVAL_ATTEMPTS = 8
+const MAX_FINDINGS_FOLLOWED = 12
+const ADVICE_TIMEOUT_MS: Millis = 30_000
 /** An attempt fails while any agent still runs an older build. */
-const UPGRADES = 8
+const MAX_UPGRADE_ATTEMPTS = 8
 /** Allows for retries, because single reads may fail if disks are slow or ranges are moving. */
-const READING: Millis = 60_000
-const AGAIN: Millis = 1000
+const READ_ALL_TIMEOUT_MS: Millis = 60_000
+const SNAPSHOT_RETRY_MS: Millis = 1000
 /** Long enough for each node to lead several rounds for each repair segment. */
-const REPAIRING: Millis = 120_000
+const REPAIR_TIMEOUT_MS: Millis = 120_000
 /**
  * Rows with future timestamps are repaired only once that time arrives. Clocks jump by less than
  * this.
  */
-const AHEAD: Millis = 1_200_000
+const FUTURE_ROW_REPAIR_TIMEOUT_MS: Millis = 1_200_000
 /** A repair round in flight ends within this time, even on the slowest disks. */
-const ROUNDS_END: Millis = 30_000
+const MAX_REPAIR_ROUND_MS: Millis = 30_000
 /** All replicas respond to a write within this time, even on the slowest disks. */
-const ANSWER: Millis = 10_000
+const MAX_WRITE_RESPONSE_MS: Millis = 10_000
 /** A short grace period before obsolete ranges are deleted exposes premature deletions. */
-const HASTY = withDefaults(ringSettings, { dropGrace: 1000 })
+const FAST_CLEANUP_SETTINGS = withDefaults(ringSettings, { dropGrace: 1000 })
 
 /**
  * Runs a scenario to completion.
- * @param hasty whether to stop soon after the first violation
+ * @param failFast whether to stop soon after the first violation
  */
 export function runRing(
   scenario: RingScenario,
   seed: number,
-  hasty = false,
+  failFast = false,
   transcript?: Transcript,
 ): Promise<RingOutcome> {
   const run = new RingRun(scenario, seed)
   transcript?.listen(run.world, () => run.checks.violations.length > 0)
-  return run.run(hasty)
+  return run.run(failFast)
 }
 
 export class RingRun {
@@ -102,7 +102,7 @@ export class RingRun {
   private readonly seed: number
   readonly world: World
   readonly checks: RingChecks
-  private readonly clients: Clients
+  private readonly clients: SimulatedClients
   /**
    * The host IDs that bootstrap the ring. Any other ID joins, including that of an initial member
    * with a new disk. Bounded by the scenario.
@@ -110,21 +110,21 @@ export class RingRun {
   private readonly founders = new Set<HostId>()
   private readonly traps: Traps
   /** Names of the nodes that still run an older build; bounded by the scenario. */
-  private readonly released: Set<string>
+  private readonly olderBuilds: Set<string>
   private readonly promises = new VirtualPromises()
-  private readonly advised: Advised
+  private readonly adviceFollower: AdviceFollower
   private nodeMillis = 0
   /** Whether to stop soon after the first violation. */
-  private isHasty = false
+  private failFast = false
   /** Whether the run is only waiting for late messages or for time to pass. */
   private isWaiting = false
-  private isCalm = false
-  private began: Millis = 0
+  private isRecoveryPhase = false
+  private faultsStartedAt: Millis = 0
 
   constructor(scenario: RingScenario, seed: number) {
     this.scenario = scenario
     this.seed = seed
-    this.released = new Set(scenario.released?.map(({ name }) => name))
+    this.olderBuilds = new Set(scenario.released?.map(({ name }) => name))
     const random = Random.from(seed).fork('data')
     const checks = new RingChecks(
       () => this.world.hosts,
@@ -140,102 +140,103 @@ export class RingRun {
       keepsData: true,
       make: (options, now, host) => {
         const { life } = host
-        const keeping = {
+        const dataOptions = {
           life,
-          rows: checks.rowsOf(options.hostId),
+          rows: checks.getRowStore(options.hostId),
           latency: () => Math.max(scenario.disk, host.writes),
           engine: scenario.engine ?? {},
           random: random.fork(`${host.name} ${life}`),
-          isReleased: this.released.has(host.name),
-          repairs: this.pause,
-          outside: this.outside,
+          isReleased: this.olderBuilds.has(host.name),
+          repairs: this.repairInterval,
+          outside: this.externalStoreOptions,
           count: (what: RingCount, more?: number) => checks.count(what, more),
-          onEarlier: () => checks.foundEarlier(host),
-          onProved: () => checks.lookAtFloors(true),
-          onCut: (what: string) => checks.broken('connections', host, `gives up ${what}`),
-          onScanned: (rows: number) => checks.scanned(host, rows),
-          onCopied: (piece: string) => checks.copied(host, piece),
-          onSaid: (bytes: Uint8Array) => checks.said(host, bytes),
+          onStaleDisk: () => checks.onStaleDiskDetected(host),
+          onWatermarkRaised: () => checks.checkWatermarks(true),
+          onCut: (what: string) => checks.reportViolation('connections', host, `gives up ${what}`),
+          onScanned: (rows: number) => checks.onRowsScanned(host, rows),
+          onCopied: (piece: string) => checks.onChunkStreamed(host, piece),
+          onSend: (bytes: Uint8Array) => checks.onSend(host, bytes),
           onDropped: (spare: ObsoleteRange, gone: readonly Entry[], record?: RingRecord) =>
-            checks.dropped(host, spare, gone, record),
-          stir: () => this.promises.stir(host.name, () => this.flush(host)),
+            checks.checkRangeCleanup(host, spare, gone, record),
+          stir: () => this.promises.markRunnable(host.name, () => this.flush(host)),
         }
         const expect = this.founders.has(options.hostId) ? scenario.founders : 0
-        const features = this.released.has(host.name) ? 1 : this.features
-        const { joinerTimeout = HASTY.joinerPatience, ephemeral = false } = scenario.policies ?? {}
-        const timeouts = { ...HASTY, joinerPatience: joinerTimeout }
+        const features = this.olderBuilds.has(host.name) ? 1 : this.features
+        const { joinerTimeout = FAST_CLEANUP_SETTINGS.joinerPatience, ephemeral = false } =
+          scenario.policies ?? {}
+        const timeouts = { ...FAST_CLEANUP_SETTINGS, joinerPatience: joinerTimeout }
         return new DataNode(
           { ...options, expect, features, ephemeral, ringSettings: timeouts },
-          keeping,
+          dataOptions,
           now,
         )
       },
     })
-    this.world.promises = () => this.promises.settle()
-    checks.history.forgets = scenario.repairs !== undefined
+    this.world.promises = () => this.promises.drain()
+    checks.history.purgesTombstones = scenario.repairs !== undefined
     checks.isUnattended = scenario.policies !== undefined
-    checks.isOutside = scenario.outside !== undefined
-    this.clients = new Clients(
+    checks.usesExternalStores = scenario.outside !== undefined
+    this.clients = new SimulatedClients(
       this.world,
       checks.history,
       checks,
       random.fork('clients'),
       scenario.load,
     )
-    this.advised = new Advised(this.world, () => checks.count('advice followed'))
-    this.traps = new Traps(this.world, (host) => checks.loses(host, 'lost'))
-    this.world.onStep = (host) => checks.look(host)
+    this.adviceFollower = new AdviceFollower(this.world, () => checks.count('advice followed'))
+    this.traps = new Traps(this.world, (host) => checks.beforeDiskLoss(host, 'lost'))
+    this.world.onStep = (host) => checks.afterStep(host)
     this.world.onTold = ({ by, event }) => {
-      checks.told(this.world.host(by), event)
-      this.traps.told(by, event)
+      checks.onEvent(this.world.host(by), event)
+      this.traps.onEvent(by, event)
       if (event.kind === 'store.failed') this.supervise(by)
     }
   }
 
-  async run(hasty: boolean): Promise<RingOutcome> {
+  async run(failFast: boolean): Promise<RingOutcome> {
     const { world, scenario, clients, checks } = this
-    this.isHasty = hasty
-    await this.found()
+    this.failFast = failFast
+    await this.bootstrap()
     await this.configure(scenario.policies?.settings ?? {})
-    await this.age()
-    const from = (this.began = world.now)
+    await this.applyPast()
+    const from = (this.faultsStartedAt = world.now)
     for (const { name, until } of scenario.released ?? [])
-      world.after(until, () => this.exchange(name))
-    clients.begin()
-    if (scenario.repairs !== undefined) this.watchMarks()
-    if (scenario.steps.some(isSetting)) this.watchWishes()
+      world.after(until, () => this.upgradeBuild(name))
+    clients.start()
+    if (scenario.repairs !== undefined) this.pollWatermarks()
+    if (scenario.steps.some(isConfigureStep)) this.pollOverdueRequests()
     for (const { at, act } of scenario.steps) {
-      await this.pass(from + at - world.now)
-      if (this.isOver) return this.outcome(null)
-      this.prepare(act)
-      if (act.kind === 'ambush' || act.kind === 'trap' || act.kind === 'return') this.traps.set(act)
+      await this.advance(from + at - world.now)
+      if (this.shouldStop) return this.createOutcome(null)
+      this.announceDiskLoss(act)
+      if (act.kind === 'ambush' || act.kind === 'trap' || act.kind === 'return') this.traps.add(act)
       else if (isRowFault(act)) applyRowFault(world, checks, act)
-      else perform(world, act)
+      else performAction(world, act)
     }
-    await this.pass(from + scenario.trouble - world.now)
-    if (this.isOver) return this.outcome(null)
+    await this.advance(from + scenario.trouble - world.now)
+    if (this.shouldStop) return this.createOutcome(null)
     this.traps.disarm()
     clients.stop()
     if (scenario.policies !== undefined) {
       await this.awaitPolicies(scenario.policies)
-      return this.outcome(null)
+      return this.createOutcome(null)
     }
-    await this.absence()
-    return this.outcome(await this.calm())
+    await this.checkProgressWithDeadNode()
+    return this.createOutcome(await this.runRecoveryPhase())
   }
 
   /** Executes the work that a node's async code has queued. */
   private flush(host: VirtualHost): void {
     const { node } = host
-    if (node instanceof DataNode && node.isWanting)
+    if (node instanceof DataNode && node.hasPendingWork)
       this.world.drive(host, (_, now) => node.flush(now))
   }
 
-  private get isOver(): boolean {
-    return this.isHasty && this.checks.violations.length > 0
+  private get shouldStop(): boolean {
+    return this.failFast && this.checks.violations.length > 0
   }
 
-  private async found(): Promise<void> {
+  private async bootstrap(): Promise<void> {
     const { world, scenario, checks } = this
     const hosts = scenario.nodes.map(({ name, dc, rack }) => world.add(name, { dc, rack }))
     const founders = hosts.slice(0, scenario.founders)
@@ -243,18 +244,24 @@ export class RingRun {
     for (const host of hosts) host.writes = scenario.writes
     // An initial member with a wrong clock has it from its first start.
     for (const { at, act } of scenario.steps)
-      if (at === 0 && act.kind === 'wall') perform(world, act)
+      if (at === 0 && act.kind === 'wall') performAction(world, act)
     for (const host of founders) world.start(host, world.seedsOf(host))
     const [first] = founders
-    await world.flowUntil(() => founders.every(({ node }) => node?.record !== undefined), FOUNDING)
+    await world.flowUntil(
+      () => founders.every(({ node }) => node?.record !== undefined),
+      BOOTSTRAP_TIMEOUT_MS,
+    )
     if (first?.node?.record === undefined) {
-      checks.broken('liveness', world.host('n1'), 'no agreement on a first record')
+      checks.reportViolation('liveness', world.host('n1'), 'no agreement on a first record')
       return
     }
-    world.tell(first, { kind: 'intend', wish: createWish(world, KEYSPACE, scenario.copies) })
+    world.tell(first, {
+      kind: 'intend',
+      wish: createKeyspaceChange(world, KEYSPACE, scenario.copies),
+    })
     const isDone = (): boolean => founders.every(({ node }) => hasKeyspace(node))
-    if ((await world.flowUntil(isDone, FOUNDING)) === undefined)
-      checks.broken('liveness', first, 'no agreement on a first keyspace')
+    if ((await world.flowUntil(isDone, BOOTSTRAP_TIMEOUT_MS)) === undefined)
+      checks.reportViolation('liveness', first, 'no agreement on a first keyspace')
   }
 
   private async configure(settings: Policies['settings']): Promise<void> {
@@ -264,7 +271,7 @@ export class RingRun {
     if (first === undefined || entries.length === 0) return
     for (const [name, value] of entries)
       world.tell(first, { kind: 'intend', wish: { kind: 'configure', name, value } })
-    await this.pass(ROUND)
+    await this.advance(OPERATOR_INTERVAL_MS)
   }
 
   /** Checks that the automatic policies finish without an operator. */
@@ -272,35 +279,45 @@ export class RingRun {
     const { world, checks } = this
     const unfinished = (): string[] =>
       checks.newest === undefined ? [] : checks.policies.findUnfinished(checks.newest)
-    await world.flowUntil(() => this.isOver || unfinished().length === 0, within, ROUND)
+    await world.flowUntil(
+      () => this.shouldStop || unfinished().length === 0,
+      within,
+      OPERATOR_INTERVAL_MS,
+    )
     for (const what of unfinished())
-      checks.broken('policies', world.host('n1'), `${what} after ${within} ms without faults`)
+      checks.reportViolation(
+        'policies',
+        world.host('n1'),
+        `${what} after ${within} ms without faults`,
+      )
   }
 
   /** Plays the scenario's history, which precedes the fault phase. */
-  private async age(): Promise<void> {
+  private async applyPast(): Promise<void> {
     const { world, checks } = this
     const { past = {} } = this.scenario
     const { settings, death } = past
-    await playPrelude(world, past, () => world.flowUntil(() => agree(world), FOUNDING))
+    await playPrelude(world, past, () =>
+      world.flowUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS),
+    )
     const founders = world.live
     const [first] = founders
     if (settings !== undefined && first?.node?.record !== undefined) {
-      const held = withSettings(first.node.record, settings)
+      const encoded = withSettings(first.node.record, settings)
       for (const host of founders) {
         world.crash(host)
-        host.disk.set(ringKeys.record, held.bytes)
+        host.disk.set(ringKeys.record, encoded.bytes)
       }
-      checks.began(held)
+      checks.preloadRecord(encoded)
       for (const host of founders) world.start(host, world.seedsOf(host))
-      await world.flowUntil(() => agree(world), FOUNDING)
+      await world.flowUntil(() => isRingConverged(world), BOOTSTRAP_TIMEOUT_MS)
     }
     if (death === undefined || first === undefined) return
     const wish = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
     world.tell(first, { kind: 'intend', wish })
-    await this.wait(ROUND)
+    await this.idle(OPERATOR_INTERVAL_MS)
     world.crash(world.host(death.node))
-    await this.wait(death.ago)
+    await this.idle(death.ago)
   }
 
   /** Restarts an agent that has stopped because its disk failed. */
@@ -311,34 +328,39 @@ export class RingRun {
     if (host.node?.running === true) return
     world.crash(host)
     const { life } = host
-    world.after(SUPERVISED, () => {
+    world.after(SUPERVISOR_RESTART_MS, () => {
       if (host.node === undefined && host.life === life) world.start(host, world.seedsOf(host))
     })
   }
 
-  private watchWishes(): void {
-    this.checks.lookForLate()
-    this.world.after(LOOK, () => this.watchWishes())
+  private pollOverdueRequests(): void {
+    this.checks.checkOverdueRequests()
+    this.world.after(CHECK_INTERVAL_MS, () => this.pollOverdueRequests())
   }
 
-  private watchMarks(): void {
-    this.checks.lookAtFloors(false)
-    this.world.after(LOOK, () => this.watchMarks())
+  private pollWatermarks(): void {
+    this.checks.checkWatermarks(false)
+    this.world.after(CHECK_INTERVAL_MS, () => this.pollWatermarks())
   }
 
   /**
    * Returns the mean interval between the repair rounds that a node leads; undefined if repair is
    * disabled.
    */
-  private get pause(): (() => Millis) | undefined {
+  private get repairInterval(): (() => Millis) | undefined {
     const { repairs } = this.scenario
-    return repairs === undefined ? undefined : () => (this.isWaiting ? LEISURELY : repairs)
+    return repairs === undefined
+      ? undefined
+      : () => (this.isWaiting ? IDLE_REPAIR_INTERVAL_MS : repairs)
   }
 
-  private get outside(): DataNodeOptions['outside'] {
+  private get externalStoreOptions(): DataNodeOptions['outside'] {
     const { outside } = this.scenario
     if (outside === undefined) return undefined
-    return { breaks: () => (this.isCalm ? undefined : outside), claims: this.checks.claims }
+    return {
+      breaks: () => (this.isRecoveryPhase ? undefined : outside),
+      claims: this.checks.claims,
+    }
   }
 
   private get features(): number {
@@ -346,10 +368,10 @@ export class RingRun {
   }
 
   /** Restarts a node on the current build. */
-  private exchange(name: string): void {
+  private upgradeBuild(name: string): void {
     const { world, checks } = this
     const host = world.host(name)
-    this.released.delete(name)
+    this.olderBuilds.delete(name)
     checks.count('programs exchanged')
     if (host.node === undefined) return
     world.crash(host)
@@ -357,30 +379,30 @@ export class RingRun {
   }
 
   /** Raises the feature level of the ring, as an operator does after an upgrade. @returns whether that succeeded */
-  private async upgrade(): Promise<boolean> {
+  private async raiseFeatureLevel(): Promise<boolean> {
     const { world, checks } = this
     const isDone = (): boolean => (checks.newest?.features ?? this.features) >= this.features
-    for (let i = 0; i < UPGRADES && !isDone(); i++) {
+    for (let i = 0; i < MAX_UPGRADE_ATTEMPTS && !isDone(); i++) {
       // A lost member would block the upgrade, because it may have an older build.
-      await this.tidyUp()
+      await this.intervene()
       const [host] = world.live.filter(({ node }) => node?.record !== undefined)
       if (host !== undefined)
         world.tell(host, { kind: 'intend', wish: { kind: 'upgrade', features: this.features } })
-      await world.flowUntil(isDone, ROUND, 250)
+      await world.flowUntil(isDone, OPERATOR_INTERVAL_MS, 250)
     }
     return isDone()
   }
 
   /** Checks that work which does not need the dead node completes while that node stays dead. */
-  private async absence(): Promise<void> {
+  private async checkProgressWithDeadNode(): Promise<void> {
     const { world, checks } = this
     const { absent } = this.scenario
     if (absent === undefined) return
-    const isDone = (): boolean => checks.lateRows.length === 0
+    const isDone = (): boolean => checks.overdueRows.length === 0
     await world.flowUntil(isDone, absent.within, 250)
-    const [first] = checks.lateRows
+    const [first] = checks.overdueRows
     if (first !== undefined)
-      checks.broken(
+      checks.reportViolation(
         'progress',
         world.host(absent.node),
         `is dead, and for ${absent.within} ms ${first}`,
@@ -388,32 +410,39 @@ export class RingRun {
   }
 
   /** @returns the time until all live nodes agreed; null if they never did */
-  private async calm(): Promise<Millis | null> {
+  private async runRecoveryPhase(): Promise<Millis | null> {
     const { world, checks } = this
     const from = world.now
-    this.isCalm = true
-    setClocks(world)
+    this.isRecoveryPhase = true
+    correctClocks(world)
     for (const host of world.hosts)
       if (host.node === undefined && host.life > 0) world.start(host, world.seedsOf(host))
     let agreed = false
-    while (!agreed && this.salvageable && world.now - from < CALM) {
-      agreed = (await world.flowUntil(() => agree(world), ROUND, 250)) !== undefined
-      if (!agreed) await this.tidyUp()
+    while (!agreed && this.hasSurvivingQuorums && world.now - from < CONVERGENCE_TIMEOUT_MS) {
+      agreed =
+        (await world.flowUntil(() => isRingConverged(world), OPERATOR_INTERVAL_MS, 250)) !==
+        undefined
+      if (!agreed) await this.intervene()
     }
-    if (!this.salvageable) {
+    if (!this.hasSurvivingQuorums) {
       checks.count('majorities lost')
       return null
     }
     const after = world.now - from
-    if (agreed && this.scenario.advised === true) await this.advise()
-    if (agreed && !(await this.admit())) {
+    if (agreed && this.scenario.advised === true) await this.followDoctor()
+    if (agreed && !(await this.awaitPendingJoins())) {
       checks.count('majorities lost')
       return null
     }
-    if (agreed) checks.lookForLeft()
-    if (agreed) checks.lookAtWishes()
-    if (!agreed) checks.broken('liveness', world.host('n1'), `no agreement: ${standing(world)}`)
-    else await this.readAll()
+    if (agreed) checks.checkDecommissionsNotified()
+    if (agreed) checks.checkRequestOutcomes()
+    if (!agreed)
+      checks.reportViolation(
+        'liveness',
+        world.host('n1'),
+        `no agreement: ${formatBlockedChanges(world)}`,
+      )
+    else await this.verifyData()
     return agreed ? after : null
   }
 
@@ -423,170 +452,196 @@ export class RingRun {
    *
    * @returns false if the joins did not complete and no quorum is left to complete them
    */
-  private async admit(): Promise<boolean> {
+  private async awaitPendingJoins(): Promise<boolean> {
     const { world, checks } = this
     const views = () => world.live.flatMap(({ node }) => node?.ringView() ?? [])
     const waiting = Math.max(1, ...views().map(({ intents }) => intents.length))
-    const until = world.now + waiting * CALM
+    const until = world.now + waiting * CONVERGENCE_TIMEOUT_MS
     while (world.now < until) {
-      if ((await world.flowUntil(() => checks.areIn && agree(world), ROUND, 250)) !== undefined)
+      if (
+        (await world.flowUntil(
+          () => checks.haveAllJoined && isRingConverged(world),
+          OPERATOR_INTERVAL_MS,
+          250,
+        )) !== undefined
+      )
         return true
       // The operator helps only if a change is blocked. An unblocked join must complete, or be
       // rejected with a reason.
-      if (views().some(({ holds }) => holds.length > 0)) await this.tidyUp()
+      if (views().some(({ holds }) => holds.length > 0)) await this.intervene()
     }
-    return this.salvageable
+    return this.hasSurvivingQuorums
   }
 
   /** Follows the doctor's advice until no finding is left. */
-  private async advise(): Promise<void> {
-    const { world, checks, advised } = this
-    for (let i = 0; i < ADVICE; i++) {
-      await advised.follow()
-      if ((await world.flowUntil(() => advised.open.length === 0, SETTLING, 1000)) !== undefined)
+  private async followDoctor(): Promise<void> {
+    const { world, checks, adviceFollower } = this
+    for (let i = 0; i < MAX_FINDINGS_FOLLOWED; i++) {
+      await adviceFollower.followNextFinding()
+      if (
+        (await world.flowUntil(
+          () => adviceFollower.openFindings.length === 0,
+          ADVICE_TIMEOUT_MS,
+          1000,
+        )) !== undefined
+      )
         return
     }
-    const [first] = advised.open
-    if (first !== undefined && this.salvageable)
-      checks.broken('advice', world.host('n1'), `does not help: ${first.what}. ${first.next}`)
+    const [first] = adviceFollower.openFindings
+    if (first !== undefined && this.hasSurvivingQuorums)
+      checks.reportViolation(
+        'advice',
+        world.host('n1'),
+        `does not help: ${first.what}. ${first.next}`,
+      )
   }
 
   /** Reports a lack of progress as a liveness violation, unless a required quorum is lost. */
-  private stuck(what: string): void {
+  private reportStall(what: string): void {
     const { checks, world } = this
-    if (this.salvageable) checks.broken('liveness', world.host('n1'), what)
+    if (this.hasSurvivingQuorums) checks.reportViolation('liveness', world.host('n1'), what)
     else checks.count('majorities lost')
   }
 
-  private get salvageable(): boolean {
-    const { newest, isSetBack } = this.checks
-    return newest !== undefined && !isSetBack && isSalvageable(this.world, newest)
+  private get hasSurvivingQuorums(): boolean {
+    const { newest, isLatestRecordLost } = this.checks
+    return newest !== undefined && !isLatestRecordLost && isSalvageable(this.world, newest)
   }
 
   /** Reads all rows, then checks snapshots and repair. */
-  private async readAll(): Promise<void> {
+  private async verifyData(): Promise<void> {
     const { world, checks } = this
-    let unread = await this.readAt('QUORUM')
+    let unread = await this.countUnreadableRows('QUORUM')
     // A read at ALL contacts every replica, which repairs corrupt rows.
-    if (unread === 0 && checks.damaged > 0) unread = await this.readAt('ALL')
+    if (unread === 0 && checks.corruptRowCount > 0) unread = await this.countUnreadableRows('ALL')
     if (unread === 0) {
       // The slowest replicas respond to a write long after the client has its result.
-      const isDone = (): boolean => !checks.writing && this.clients.isIdle
-      await world.flowUntil(isDone, ANSWER, 250)
+      const isDone = (): boolean => !checks.hasPendingWrites && this.clients.isIdle
+      await world.flowUntil(isDone, MAX_WRITE_RESPONSE_MS, 250)
       for (const host of world.live)
-        world.drive(host, (node, now) => (node instanceof DataNode ? node.loseAll(now) : []))
+        world.drive(host, (node, now) =>
+          node instanceof DataNode ? node.failPendingCalls(now) : [],
+        )
       await world.flow(0)
-      checks.settled()
-      await this.checkSaved()
-      if (this.scenario.engine?.perRow !== undefined) await this.areHandedOver()
-      await this.repaired()
+      checks.checkAtEnd()
+      await this.checkSnapshot()
+      if (this.scenario.engine?.perRow !== undefined) await this.awaitHandover()
+      await this.checkRepair()
       return
     }
     // If a node detects its stale disk only now, no quorum may be left.
-    this.stuck(`${unread} promised rows cannot be read`)
+    this.reportStall(`${unread} promised rows cannot be read`)
   }
 
   /**
    * Checks that repair makes all replicas equal and purges all tombstones, also after disk faults.
    */
-  private async repaired(): Promise<void> {
+  private async checkRepair(): Promise<void> {
     const { world, checks, scenario, clients } = this
     // A node that has detected a stale disk does not repair, but waits for an operator.
-    const isWhole = world.live.every(({ node }) => node?.trusted === true)
+    const allTrusted = world.live.every(({ node }) => node?.trusted === true)
     if (scenario.repairs === undefined) return
-    if (!isWhole && checks.excuses.allow('no repair while a node waits for an operator')) return
-    if (!(await this.upgrade())) {
+    if (!allTrusted && checks.excuses.allow('no repair while a node waits for an operator')) return
+    if (!(await this.raiseFeatureLevel())) {
       // A new keyspace with replication factor 1 may be on a permanently lost node.
-      this.stuck('no agreement on what all understand')
+      this.reportStall('no agreement on what all understand')
       return
     }
     // Repair is blocked by lost members until they are removed.
-    for (let i = 0; i < REMOVALS && !this.isComplete; i++) {
-      await this.tidyUp()
-      await world.flowUntil(() => this.isComplete, ROUND, 250)
+    for (let i = 0; i < MAX_REMOVAL_ATTEMPTS && !this.isFullyConverged; i++) {
+      await this.intervene()
+      await world.flowUntil(() => this.isFullyConverged, OPERATOR_INTERVAL_MS, 250)
     }
-    if (!this.isComplete && checks.excuses.allow('no repair while a member is gone')) return
+    if (!this.isFullyConverged && checks.excuses.allow('no repair while a member is gone')) return
     // Late messages must not resurrect deleted rows.
-    await this.wait(this.lastAt - world.now)
-    if (!(await this.areEqual()) || scenario.afterwards === undefined) return
-    if (!(await this.areHandedOver()) || !(await this.areEqual())) return
-    checks.lookForLost()
-    for (const { hostId } of world.hosts) checks.rowsOf(hostId).save()
-    clients.changeSome()
-    await this.pass(ANSWER)
-    if (!(await this.areEqual())) return
-    for (const [place, act] of scenario.afterwards.entries()) {
+    await this.idle(this.lastDuplicateAt - world.now)
+    if (!(await this.awaitEqualReplicas()) || scenario.afterwards === undefined) return
+    if (!(await this.awaitHandover()) || !(await this.awaitEqualReplicas())) return
+    checks.checkNoLostWrites()
+    for (const { hostId } of world.hosts) checks.getRowStore(hostId).takeBackup()
+    clients.mutateRandomRows()
+    await this.advance(MAX_WRITE_RESPONSE_MS)
+    if (!(await this.awaitEqualReplicas())) return
+    for (const [index, act] of scenario.afterwards.entries()) {
       // A repair round in flight may rely on what the replicas held before the next fault.
-      if (scenario.afterwards[place - 1]?.kind !== 'hang') await this.wait(ROUNDS_END)
+      if (scenario.afterwards[index - 1]?.kind !== 'hang') await this.idle(MAX_REPAIR_ROUND_MS)
       applyRowFault(world, checks, act)
       if (act.kind === 'hang') {
         // Repair rounds start and block on this disk, so the next fault hits them midway.
-        await this.pass(act.span * 0.75)
+        await this.advance(act.span * 0.75)
         continue
       }
-      await this.checkSaved()
+      await this.checkSnapshot()
       // All rows must be readable both before and after repair fixes the fault.
-      const isRead = async (): Promise<boolean> => (await this.readAt('QUORUM')) === 0
-      if ((await isRead()) && (await this.areEqual()) && (await isRead())) continue
-      checks.broken('liveness', world.host('n1'), `promised rows cannot be read after ${act.kind}`)
+      const isRead = async (): Promise<boolean> => (await this.countUnreadableRows('QUORUM')) === 0
+      if ((await isRead()) && (await this.awaitEqualReplicas()) && (await isRead())) continue
+      checks.reportViolation(
+        'liveness',
+        world.host('n1'),
+        `promised rows cannot be read after ${act.kind}`,
+      )
       return
     }
   }
 
   /** Takes a snapshot, and checks that it has what reads at QUORUM return. */
-  private async checkSaved(): Promise<void> {
+  private async checkSnapshot(): Promise<void> {
     const { world, checks } = this
     const { outside, engine } = this.scenario
     // A snapshot scans all rows, which would take hours on the slow engine.
     if (outside !== undefined || engine?.perRow !== undefined) return
-    const state: { saved?: Saved; by?: VirtualHost } = {}
+    const state: { saved?: SnapshotRows; by?: VirtualHost } = {}
     const save = (): void => {
       if (state.saved !== undefined) return
       const host = world.live.find(({ node }) => node?.trusted === true)
       // All nodes may have just restarted, and still be validating their disks with their peers.
-      if (host === undefined) return world.after(AGAIN, save)
-      const then = (saved: Saved): void => {
-        if (saved === undefined) world.after(AGAIN, save)
+      if (host === undefined) return world.after(SNAPSHOT_RETRY_MS, save)
+      const then = (saved: SnapshotRows): void => {
+        if (saved === undefined) world.after(SNAPSHOT_RETRY_MS, save)
         else Object.assign(state, { saved, by: host })
       }
       world.drive(host, (node, now) => (node instanceof DataNode ? node.save(then, now) : []))
     }
     save()
     // A snapshot shares each node's rate limit with repair, and may take as long.
-    await world.flowUntil(() => state.saved !== undefined, REPAIRING, 250)
+    await world.flowUntil(() => state.saved !== undefined, REPAIR_TIMEOUT_MS, 250)
     const { saved, by } = state
     if (saved === undefined || by === undefined) {
-      this.stuck('no snapshot can be taken')
+      this.reportStall('no snapshot can be taken')
       return
     }
     checks.count('snapshots')
     for (const key of checks.history.keys) {
-      const wrong = checks.history.unsaved(key, saved.get(key) ?? null)
-      if (wrong !== undefined) checks.broken('snapshot', by, `${wrong}, in a snapshot`)
+      const wrong = checks.history.checkSnapshotRow(key, saved.get(key) ?? null)
+      if (wrong !== undefined) checks.reportViolation('snapshot', by, `${wrong}, in a snapshot`)
     }
   }
 
   /** Whether all members are running and agree on the ring. */
-  private get isComplete(): boolean {
+  private get isFullyConverged(): boolean {
     const { world, checks } = this
     const live = new Set(world.live.map(({ hostId }) => hostId))
-    return agree(world) && (checks.newest?.members.every(({ hostId }) => live.has(hostId)) ?? false)
+    return (
+      isRingConverged(world) &&
+      (checks.newest?.members.every(({ hostId }) => live.has(hostId)) ?? false)
+    )
   }
 
   /** @returns whether all replicas became equal in time */
-  private async areEqual(): Promise<boolean> {
+  private async awaitEqualReplicas(): Promise<boolean> {
     const { world, checks } = this
-    const isDone = (): boolean => this.isOver || checks.unequal.length === 0
-    if ((await world.flowUntil(isDone, REPAIRING, 250)) !== undefined) return !this.isOver
+    const isDone = (): boolean => this.shouldStop || checks.unrepairedRows.length === 0
+    if ((await world.flowUntil(isDone, REPAIR_TIMEOUT_MS, 250)) !== undefined)
+      return !this.shouldStop
     // Ranges may be moving to a node that requested to join and was then lost.
-    await this.tidyUp()
+    await this.intervene()
     // Repair skips rows with future timestamps until that time arrives.
     this.isWaiting = true
-    const isLate = (await world.flowUntil(isDone, AHEAD, 1000)) === undefined
+    const isLate = (await world.flowUntil(isDone, FUTURE_ROW_REPAIR_TIMEOUT_MS, 1000)) === undefined
     this.isWaiting = false
     if (!isLate) return true
-    for (const what of checks.unequal)
-      checks.broken('repair', world.host('n1'), `${what} after all rounds`)
+    for (const what of checks.unrepairedRows)
+      checks.reportViolation('repair', world.host('n1'), `${what} after all rounds`)
     return false
   }
 
@@ -594,30 +649,31 @@ export class RingRun {
    * Waits until former replicas have handed over all rows.
    * @returns whether they did so in time
    */
-  private async areHandedOver(): Promise<boolean> {
+  private async awaitHandover(): Promise<boolean> {
     const { world, checks } = this
-    const isDone = (): boolean => this.isOver || checks.leftBehind.length === 0
-    if ((await world.flowUntil(isDone, REPAIRING, 250)) !== undefined) return !this.isOver
-    for (const what of checks.leftBehind)
-      checks.broken('repair', world.host('n1'), `${what} after all rounds`)
+    const isDone = (): boolean => this.shouldStop || checks.rowsAtFormerReplicas.length === 0
+    if ((await world.flowUntil(isDone, REPAIR_TIMEOUT_MS, 250)) !== undefined)
+      return !this.shouldStop
+    for (const what of checks.rowsAtFormerReplicas)
+      checks.reportViolation('repair', world.host('n1'), `${what} after all rounds`)
     return false
   }
 
   /** The latest time at which a duplicated message can arrive. */
-  private get lastAt(): Millis {
+  private get lastDuplicateAt(): Millis {
     const ends = this.scenario.steps.map(({ at, act }) =>
       act.kind === 'echo' ? at + act.span + act.late : 0,
     )
-    return this.began + Math.max(0, ...ends)
+    return this.faultsStartedAt + Math.max(0, ...ends)
   }
 
   /**
    * Reads all rows at the given level.
    * @returns the number that could not be read
    */
-  private async readAt(level: ConsistencyLevel): Promise<number> {
+  private async countUnreadableRows(level: ConsistencyLevel): Promise<number> {
     const { unread } = this.clients.readAll(level)
-    await this.world.flowUntil(() => unread.size === 0, READING, 250)
+    await this.world.flowUntil(() => unread.size === 0, READ_ALL_TIMEOUT_MS, 250)
     return unread.size
   }
 
@@ -625,31 +681,31 @@ export class RingRun {
    * Acts as the operator: follows the doctor's advice if the scenario enables that, or else removes
    * lost members.
    */
-  private async tidyUp(): Promise<void> {
+  private async intervene(): Promise<void> {
     const { newest } = this.checks
-    if (this.scenario.advised === true) await this.advised.follow()
-    else if (newest !== undefined) tidyUp(this.world, newest)
+    if (this.scenario.advised === true) await this.adviceFollower.followNextFinding()
+    else if (newest !== undefined) removeLostMembers(this.world, newest)
   }
 
-  private async wait(span: Millis): Promise<void> {
+  private async idle(span: Millis): Promise<void> {
     this.isWaiting = true
-    await this.pass(span)
+    await this.advance(span)
     this.isWaiting = false
   }
 
-  private async pass(span: Millis): Promise<void> {
+  private async advance(span: Millis): Promise<void> {
     const { world } = this
     if (span <= 0) return
     this.nodeMillis += span * world.live.length
     await world.flow(span)
   }
 
-  private prepare(act: RingAct): void {
+  private announceDiskLoss(act: RingAction): void {
     if (act.kind !== 'restart' || act.disk === 'kept') return
-    for (const name of act.nodes) this.checks.loses(this.world.host(name), act.disk)
+    for (const name of act.nodes) this.checks.beforeDiskLoss(this.world.host(name), act.disk)
   }
 
-  private outcome(agreedAfter: Millis | null): RingOutcome {
+  private createOutcome(agreedAfter: Millis | null): RingOutcome {
     const { world, scenario, seed, checks } = this
     return {
       scenario: scenario.name,
@@ -680,7 +736,7 @@ function withSettings({ record, digest }: EncodedRecord, count: number): Encoded
   return assertDefined(encodeRecord({ ...record, ...chained, config }), 'a record that fits')
 }
 
-function isSetting({ act }: RingStep): boolean {
+function isConfigureStep({ act }: RingStep): boolean {
   return act.kind === 'ask' && act.request.kind === 'configure'
 }
 
@@ -689,7 +745,7 @@ function hasKeyspace(node: VirtualHost['node']): boolean {
 }
 
 /** Whether all live nodes have the same record, with no movements, and consider each other up. */
-function agree({ live }: World): boolean {
+function isRingConverged({ live }: World): boolean {
   const records = live.flatMap(({ node }) => node?.record ?? [])
   const [first] = records
   const same = records.every(({ digest }) => digest === first?.digest)
@@ -698,7 +754,7 @@ function agree({ live }: World): boolean {
 }
 
 /** Formats each node's epoch and the reasons why its changes are blocked. */
-function standing(world: World): string {
+function formatBlockedChanges(world: World): string {
   return world.live
     .map(({ name, node }) => {
       const holds = node?.ringView().holds.map(({ why }) => why) ?? []

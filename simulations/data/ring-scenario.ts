@@ -4,27 +4,27 @@
 import type { Millis } from '../../src/base/machine.js'
 import type { RingChange } from '../../src/cluster/change-request.js'
 import { networkTopologyStrategy, type Replication } from '../../src/ring/replication.js'
-import { inflict, type Fault } from '../fault.js'
-import type { Override } from '../links.js'
+import { injectFault, type Fault } from '../fault.js'
+import type { LinkOverride } from '../links.js'
 import type { PlannedNode } from '../scenario.js'
 import type { World } from '../world.js'
-import type { Load } from './clients.js'
+import type { Workload } from './clients.js'
 import { KEYSPACE } from './keyspace.js'
 import type { RowFault } from './row-faults.js'
 import type { EngineLimits } from './virtual-storage.js'
 
 /** A replication factor for one datacenter, or for every datacenter if `dc` is absent. */
-interface Replicas {
+interface ReplicationFactor {
   readonly copies: number
   readonly dc?: string
 }
 
 /** An operator's request to a node. Nodes are identified by name. */
 export type OperatorRequest =
-  | ({ readonly kind: 'create'; readonly keyspace: string } & Replicas)
+  | ({ readonly kind: 'create'; readonly keyspace: string } & ReplicationFactor)
   | { readonly kind: 'drop keyspace'; readonly keyspace: string }
   /** Changes the replication of a keyspace, by default of the one that clients use. */
-  | ({ readonly kind: 'alter'; readonly keyspace?: string } & Replicas)
+  | ({ readonly kind: 'alter'; readonly keyspace?: string } & ReplicationFactor)
   | { readonly kind: 'decommission'; readonly node: string; readonly force: boolean }
   | { readonly kind: 'remove'; readonly node: string; readonly loseData: boolean }
   | { readonly kind: 'rebalance' }
@@ -41,9 +41,9 @@ export type OperatorRequest =
  * delayed by the span. `slow disk`: writes take up to the span. `lost disk`: the node is lost
  * permanently, and a new one starts on its host after the span.
  */
-export type Snare = 'crash' | 'stall' | 'cut off' | 'late' | 'slow disk' | 'lost disk'
+export type TrapEffect = 'crash' | 'stall' | 'cut off' | 'late' | 'slow disk' | 'lost disk'
 
-export type RingAct =
+export type RingAction =
   | Fault
   | { readonly kind: 'ask'; readonly by: string; readonly request: OperatorRequest }
   /**
@@ -56,7 +56,7 @@ export type RingAct =
       readonly kind: 'trap'
       readonly on: 'proposed' | 'changed' | 'copy'
       readonly wait: Millis
-      readonly what: Snare
+      readonly what: TrapEffect
       readonly span: Millis
       /** The peers to which messages are delayed. */
       readonly to: readonly string[]
@@ -87,11 +87,11 @@ export type RingAct =
 
 export interface RingStep {
   readonly at: Millis
-  readonly act: RingAct
+  readonly act: RingAction
 }
 
 /** What happens to the ring before clients and faults start. */
-export interface Past {
+export interface RingHistory {
   /** The number of custom settings already in the ring record. */
   readonly settings?: number
   /** A node that died `ago` milliseconds earlier, with `autoReplace` enabled. */
@@ -124,17 +124,17 @@ export interface RingScenario {
   /** The number of nodes, from the start of `nodes`, that bootstrap the ring. */
   readonly founders: number
   readonly nodes: readonly PlannedNode[]
-  readonly links: readonly Override[]
+  readonly links: readonly LinkOverride[]
   readonly tokens: number
   /** The replication factor per datacenter of the clients' keyspace. */
   readonly copies: number
-  readonly load: Load
+  readonly load: Workload
   /** The maximum disk latency for a row. */
   readonly disk: Millis
   /** The maximum disk latency for node state, in addition to the base latency of 1 ms. */
   readonly writes: Millis
   readonly engine?: EngineLimits
-  readonly past?: Past
+  readonly past?: RingHistory
   readonly policies?: Policies
   /**
    * The highest feature level of the nodes; by default the current one. The level is part of every
@@ -168,7 +168,7 @@ export interface RingScenario {
 }
 
 /** The kinds of change that operators request. Nodes request the other kinds themselves. */
-const BY_OPERATORS: ReadonlySet<string> = new Set<RingChange['kind']>([
+const OPERATOR_CHANGE_KINDS: ReadonlySet<string> = new Set<RingChange['kind']>([
   'leave',
   'remove',
   'rebalance',
@@ -178,15 +178,15 @@ const BY_OPERATORS: ReadonlySet<string> = new Set<RingChange['kind']>([
 ])
 
 /** Executes a scenario action now. `Traps` and `applyRowFault` handle the remaining kinds. */
-export function perform(
+export function performAction(
   world: World,
-  act: Exclude<RingAct, RowFault | { kind: 'ambush' | 'trap' | 'return' }>,
+  act: Exclude<RingAction, RowFault | { kind: 'ambush' | 'trap' | 'return' }>,
 ): void {
   switch (act.kind) {
     case 'ask': {
       const host = world.host(act.by)
-      const wish = wishOf(world, act.request, act.by)
-      return wish && world.tell(host, { kind: 'intend', wish })
+      const change = toRingChange(world, act.request, act.by)
+      return change && world.tell(host, { kind: 'intend', wish: change })
     }
     case 'replace': {
       const host = world.host(act.by)
@@ -202,11 +202,11 @@ export function perform(
       return void world.start(host, world.seedsOf(host))
     }
     default:
-      return inflict(world, act)
+      return injectFault(world, act)
   }
 }
 
-function wishOf(world: World, request: OperatorRequest, by: string): RingChange | undefined {
+function toRingChange(world: World, request: OperatorRequest, by: string): RingChange | undefined {
   switch (request.kind) {
     case 'create':
     case 'alter': {
@@ -215,7 +215,9 @@ function wishOf(world: World, request: OperatorRequest, by: string): RingChange 
         kind,
         name,
         replication:
-          dc === undefined ? inEach(world, copies) : networkTopologyStrategy({ [dc]: copies }),
+          dc === undefined
+            ? replicateInEachDc(world, copies)
+            : networkTopologyStrategy({ [dc]: copies }),
       }
     }
     case 'drop keyspace':
@@ -234,13 +236,15 @@ function wishOf(world: World, request: OperatorRequest, by: string): RingChange 
     }
     case 'cancel intent': {
       const intents = world.host(by).node?.ringView().intents ?? []
-      const asked = intents.find(({ wish }) => BY_OPERATORS.has(wish.kind))
-      return asked && { kind: 'cancel', move: asked.id }
+      const pending = intents.find(({ wish: change }) => OPERATOR_CHANGE_KINDS.has(change.kind))
+      return pending && { kind: 'cancel', move: pending.id }
     }
     case 'cancel join': {
       const { hostId } = world.host(request.node)
       const intents = world.host(by).node?.ringView().intents ?? []
-      const join = intents.find(({ wish }) => wish.kind === 'join' && wish.who.hostId === hostId)
+      const join = intents.find(
+        ({ wish: change }) => change.kind === 'join' && change.who.hostId === hostId,
+      )
       return join && { kind: 'cancel', move: join.id }
     }
     case 'configure':
@@ -252,7 +256,7 @@ function wishOf(world: World, request: OperatorRequest, by: string): RingChange 
  * Places all nodes of a scenario in one rack. The first `founders` nodes bootstrap the ring; the
  * others are not started.
  */
-export function inOneRack(
+export function placeInOneRack(
   { nodes }: RingScenario,
   founders: number,
 ): Pick<RingScenario, 'founders' | 'nodes'> {
@@ -263,12 +267,12 @@ export function inOneRack(
 }
 
 /** Returns the change that creates a keyspace with this replication factor in each datacenter. */
-export function createWish(world: World, name: string, copies: number): RingChange {
-  return { kind: 'create', name, replication: inEach(world, copies) }
+export function createKeyspaceChange(world: World, name: string, copies: number): RingChange {
+  return { kind: 'create', name, replication: replicateInEachDc(world, copies) }
 }
 
 /** Returns a replication strategy with this factor in each datacenter that has members. */
-function inEach(world: World, copies: number): Replication {
+function replicateInEachDc(world: World, copies: number): Replication {
   const members = world.live.flatMap(({ node }) => node?.record?.record.members ?? [])
   const dcs = [...new Set(members.map(({ dc }) => dc))].sort()
   return networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, copies])))

@@ -32,7 +32,7 @@ export type RowFault =
     }
 
 /** A `Record`, so that the compiler reports a missing kind. */
-const KINDS: Readonly<Record<RowFault['kind'], true>> = {
+const ROW_FAULT_KINDS: Readonly<Record<RowFault['kind'], true>> = {
   rot: true,
   lose: true,
   recall: true,
@@ -42,52 +42,52 @@ const KINDS: Readonly<Record<RowFault['kind'], true>> = {
 }
 
 export function isRowFault(act: { readonly kind: string }): act is RowFault {
-  return Object.hasOwn(KINDS, act.kind)
+  return Object.hasOwn(ROW_FAULT_KINDS, act.kind)
 }
 
 /** The hosts' row stores, and the callbacks that notify the checks of row faults. */
-export interface Stores {
-  rowsOf(hostId: HostId): RowStore
+export interface RowFaultTarget {
+  getRowStore(hostId: HostId): RowStore
   /** Called when a row is rewritten with a later timestamp. */
-  restamped(key: Uint8Array, version: Uint8Array): void
-  rotted(rows: number): void
+  onRowRestamped(key: Uint8Array, version: Uint8Array): void
+  onRowsCorrupted(rows: number): void
   /** Called when a disk loses rows or is restored from a backup. */
-  setBack(what: 'rows lost' | 'rows recalled', rows: number): void
+  onRowsRolledBack(what: 'rows lost' | 'rows recalled', rows: number): void
 }
 
-export function applyRowFault(world: World, stores: Stores, act: RowFault): void {
-  const storeOf = (name: string): RowStore => stores.rowsOf(world.host(name).hostId)
+export function applyRowFault(world: World, stores: RowFaultTarget, act: RowFault): void {
+  const getStore = (name: string): RowStore => stores.getRowStore(world.host(name).hostId)
   switch (act.kind) {
     case 'rot':
-      return stores.rotted(storeOf(act.node).rot(act.oneIn))
+      return stores.onRowsCorrupted(getStore(act.node).corruptRows(act.oneIn))
     case 'lose':
-      return stores.setBack('rows lost', storeOf(act.node).lose(act.oneIn))
+      return stores.onRowsRolledBack('rows lost', getStore(act.node).loseRows(act.oneIn))
     case 'recall': {
       const host = world.host(act.node)
       world.crash(host)
-      stores.setBack('rows recalled', storeOf(act.node).recall())
+      stores.onRowsRolledBack('rows recalled', getStore(act.node).restoreBackup())
       return void world.start(host, world.seedsOf(host))
     }
     case 'full':
-      for (const store of act.nodes.map(storeOf)) {
-        store.fills++
-        world.after(act.span, () => store.fills--)
+      for (const store of act.nodes.map(getStore)) {
+        store.diskFullFaults++
+        world.after(act.span, () => store.diskFullFaults--)
       }
       return
     case 'hang':
-      for (const store of act.nodes.map(storeOf)) store.hangsUntil = world.now + act.span
+      for (const store of act.nodes.map(getStore)) store.hangsUntil = world.now + act.span
       return
     case 'ahead':
       for (const name of act.nodes)
-        for (const entry of storeOf(name).later(act.oneIn, act.by)) {
-          stores.restamped(entry.key, entry.value)
+        for (const entry of getStore(name).listRestampedRows(act.oneIn, act.by)) {
+          stores.onRowRestamped(entry.key, entry.value)
           const { node } = world.host(name)
-          if (node instanceof DataNode) node.copied(entry)
+          if (node instanceof DataNode) node.applyReplicaWrite(entry)
           else {
-            storeOf(name).merge(entry)
+            getStore(name).merge(entry)
             // A store holds no timestamp above its stored upper bound. Deleting the bound makes it
             // rescan all rows, as on a disk from an older release.
-            storeOf(name).write([{ key: TIMESTAMP_BOUND_KEY, value: null }])
+            getStore(name).write([{ key: TIMESTAMP_BOUND_KEY, value: null }])
           }
         }
   }

@@ -5,25 +5,25 @@ import type { NodeEvent } from '../../src/cluster/node.js'
 
 /** The effects of one step of a node. Timer callbacks append to them. */
 export type NodeEffects = Effect<NodeEvent>[]
-type Act = (step: NodeEffects, now: Millis) => void
+type TimerCallback = (step: NodeEffects, now: Millis) => void
 
-interface Due {
+interface Timer {
   readonly at: Millis
-  readonly act: Act
+  readonly act: TimerCallback
 }
 
-export class Schedule {
+export class TimerQueue {
   /** Sorted in reverse firing order; bounded by the operations in flight. */
-  private readonly waiting: Due[] = []
+  private readonly timers: Timer[] = []
   /** The time at which the next timer fires. */
   next: Millis = NEVER
 
   /** @returns a function that cancels the timer */
-  add(time: Millis, act: Act): () => void {
-    const { waiting } = this
+  add(time: Millis, act: TimerCallback): () => void {
+    const { timers } = this
     const due = { at: time, act }
-    const place = partitionPoint(waiting, (other) => other.at > time)
-    waiting.splice(place, 0, due)
+    const index = partitionPoint(timers, (other) => other.at > time)
+    timers.splice(index, 0, due)
     this.next = Math.min(this.next, time)
     return () => this.remove(due)
   }
@@ -32,19 +32,19 @@ export class Schedule {
    * Removes the timers that are due.
    * @returns their callbacks, earliest first
    */
-  take(now: Millis): Act[] {
+  takeDue(now: Millis): TimerCallback[] {
     if (now < this.next) return []
-    const { waiting } = this
-    const left = waiting.findLastIndex((due) => due.at > now) + 1
-    const due = waiting.splice(left)
-    this.next = waiting.at(-1)?.at ?? NEVER
+    const { timers } = this
+    const left = timers.findLastIndex((due) => due.at > now) + 1
+    const due = timers.splice(left)
+    this.next = timers.at(-1)?.at ?? NEVER
     return due.reverse().map(({ act }) => act)
   }
 
-  private remove(due: Due): void {
-    const { waiting } = this
-    const place = waiting.lastIndexOf(due)
-    if (place >= 0) waiting.splice(place, 1)
-    this.next = waiting.at(-1)?.at ?? NEVER
+  private remove(due: Timer): void {
+    const { timers } = this
+    const index = timers.lastIndexOf(due)
+    if (index >= 0) timers.splice(index, 1)
+    this.next = timers.at(-1)?.at ?? NEVER
   }
 }

@@ -27,45 +27,45 @@ import type { HostId } from '../../src/gossip/identity.js'
 import { findKeyspace } from '../../src/cluster/keyspace.js'
 import { createRangesReport } from '../../src/cluster/reports/ranges.js'
 import { KEYSPACE } from './keyspace.js'
-import { frameBytes, type StoreFrame } from './frames.js'
-import { promptRounds, roundTimes } from './rounds.js'
+import { encodeStoreFrame, type StoreFrame } from './frames.js'
+import { scheduleRepairRounds, createRepairTimes } from './repair-rounds.js'
 import type { RowStore } from './row-store.js'
 import {
   StoreProcess,
-  type AgentOfStore,
-  type Exchange,
-  type Exchanged,
-  type Heard,
-  type StoreHost,
+  type StoreAgentApi,
+  type ExchangeRequest,
+  type ExchangeResponse,
+  type AgentNotification,
+  type StoreProcessDeps,
 } from './store-process.js'
-import type { StoreRing, ToldRanges } from './store-ring.js'
-import { storeRows } from './store-rows.js'
+import type { StoreRing, RangesResponse } from './store-ring.js'
+import { createStoreAdapters } from './store-rows.js'
 import type { VirtualProcess } from './virtual-process.js'
-import type { WatchedPlane } from './watched-plane.js'
+import type { ObservedDataPlane } from './watched-plane.js'
 
 /** The timeout of a request from one store to another. */
-const SILENCE: Millis = 3000
+const EXCHANGE_TIMEOUT_MS: Millis = 3000
 
 /** Checks what an agent reports about its store. */
-interface Judge {
+interface StoreClaimChecker {
   /** Called when a store connects to its agent. */
-  began(hostId: HostId): void
+  onConnected(hostId: HostId): void
   /** Checks a report that a store has all writes to these segments from before it connected. */
-  current(hostId: HostId, pieces: readonly RepairSegment[]): void
+  checkUpToDate(hostId: HostId, pieces: readonly RepairSegment[]): void
   /**
    * Checks a report that all replicas under this record are equal up to the request's write
    * barrier.
    */
-  proved(question: RepairRoundRequest, record: RingRecord): void
+  checkRepaired(question: RepairRoundRequest, record: RingRecord): void
 }
 
-export interface StoreAgentHost {
+export interface StoreAgentDeps {
   readonly process: VirtualProcess
   readonly sight: ExternalStoreView
   /** The cluster as the agent itself sees it. */
   readonly nodeSight: NodeSight
   readonly storeRing: StoreRing
-  readonly plane: WatchedPlane
+  readonly plane: ObservedDataPlane
   readonly rows: RowStore
   readonly random: Random
   readonly node: Pick<Node, 'record' | 'ringView' | 'said' | 'view'>
@@ -77,33 +77,36 @@ export interface StoreAgentHost {
    */
   readonly breaks: () => Millis | undefined
   readonly latency: () => Millis
-  readonly claims: Judge
+  readonly claims: StoreClaimChecker
   readonly command: (command: NodeCommand) => void
   onDropped(spare: ObsoleteRange, gone: readonly Entry[]): void
-  count: StoreHost['count'] & ((what: 'rows refused' | 'floors raised') => void)
+  count: StoreProcessDeps['count'] & ((what: 'rows refused' | 'floors raised') => void)
 }
 
-export class StoreAgent implements AgentOfStore {
-  private readonly own: StoreAgentHost
+export class StoreAgent implements StoreAgentApi {
+  private readonly deps: StoreAgentDeps
   private readonly keyValue: KeyValue
   private readonly misses: MissedLog
   private readonly external: ExternalStore
   private readonly store: StoreProcess
   /** Notifies the store of ring changes; undefined while the store is disconnected. */
-  private tell: (() => void) | undefined
+  private notifyStore: (() => void) | undefined
   /**
    * Epochs that the store has confirmed but the agent has not yet persisted; bounded by the epochs
    * of a run.
    */
-  private words: { readonly epoch: number; readonly then: (isTaken: boolean) => void }[] = []
+  private pendingEpochs: {
+    readonly epoch: number
+    readonly then: (isAccepted: boolean) => void
+  }[] = []
   /** Callbacks of the store's requests to other stores; bounded by the requests in flight. */
-  private readonly exchanges = new Map<number, (answer?: Exchanged) => void>()
-  private numbers: number
+  private readonly exchanges = new Map<number, (answer?: ExchangeResponse) => void>()
+  private lastExchangeId: number
   /**
    * This node's repair segments under a ring record. Cached, because they are needed after each
    * comparison.
    */
-  private cut:
+  private segmentCache:
     | { readonly record: RingRecord; readonly pieces: readonly RepairSegment[] }
     | undefined
 
@@ -111,11 +114,11 @@ export class StoreAgent implements AgentOfStore {
    * @param origin the first request ID. It must exceed all IDs of earlier starts, whose responses
    *   may still arrive.
    */
-  constructor(host: StoreAgentHost, origin: number) {
+  constructor(host: StoreAgentDeps, origin: number) {
     const { sight, random, process, rows, repairs } = host
     const { time, rpc } = process
-    this.own = host
-    this.numbers = origin
+    this.deps = host
+    this.lastExchangeId = origin
     this.external = new ExternalStore({
       sight,
       command: (command) => this.publish(command),
@@ -127,7 +130,7 @@ export class StoreAgent implements AgentOfStore {
     const { replica } = this.external
     const answers: RepairResponder = {
       tombstones: { getTotal: () => 0 },
-      handleRequest: (question) => this.said(question),
+      handleRequest: (question) => this.handleRepairRequest(question),
     }
     const repairer = new Repairer({
       sight,
@@ -135,29 +138,29 @@ export class StoreAgent implements AgentOfStore {
       time,
       answers,
       versions: { boundsNow: () => Promise.resolve(replica.bounds) },
-      times: roundTimes(random.fork('times'), repairs),
+      times: createRepairTimes(random.fork('times'), repairs),
       size: () => 0,
       isBusy: () => false,
     })
-    const turn = async (): Promise<void> => {
+    const diskDelay = async (): Promise<void> => {
       await time.sleep(random.between(0, host.latency()))
     }
-    this.misses = rows.notes.log(host, turn)
+    this.misses = rows.missedWrites.openLog(host, diskDelay)
     this.keyValue = new KeyValue({
-      ...storeRows(rows, sight.self, turn, () => host.count('rows refused')),
+      ...createStoreAdapters(rows, sight.self, diskDelay, () => host.count('rows refused')),
       sight: host.nodeSight,
       plane: host.plane,
-      rpc: { ask: (...question) => this.whileThere(rows.notes.ask(rpc, ...question)) },
+      rpc: { ask: (...question) => this.failIfStoreDown(rows.missedWrites.call(rpc, ...question)) },
       time,
       command: (command) => {
-        if (command.kind === 'behind') this.store.look()
+        if (command.kind === 'behind') this.store.refreshRing()
       },
       misses: this.misses,
     })
     const services = new ServiceRouter()
     services.add('repair', new RepairService(answers))
     services.add('kv', {
-      answer: (method, body) => this.whileThere(this.keyValue.answer(method, body)),
+      answer: (method, body) => this.failIfStoreDown(this.keyValue.answer(method, body)),
     })
     rpc.serve(services)
     this.store = new StoreProcess({
@@ -169,84 +172,87 @@ export class StoreAgent implements AgentOfStore {
       ringChanged: () => this.keyValue.tick(),
     })
     repairer.start()
-    promptRounds(repairer, time, random.fork('repair'), repairs, () => replica.bounds)
+    scheduleRepairRounds(repairer, time, random.fork('repair'), repairs, () => replica.bounds)
   }
 
   /** Whether the store's process has exited, which makes its rows unavailable. */
-  get isAway(): boolean {
-    return this.store.isAway
+  get isStoreDown(): boolean {
+    return this.store.isDown
   }
 
   /** Runs a client operation on the store's coordinator, unless their shared process has exited. */
   coordinate(act: (keyValue: KeyValue) => void): void {
-    if (!this.isAway) act(this.keyValue)
-    this.own.process.stir()
+    if (!this.isStoreDown) act(this.keyValue)
+    this.deps.process.stir()
   }
 
-  hear(event: NodeEvent): void {
+  handleEvent(event: NodeEvent): void {
     this.external.handleEvent(event)
-    this.misses.handleEvent(event, this.own.sight.record)
-    if (event.kind === 'ring.served') this.taken(event.epoch ?? 0)
-    if (event.kind === 'command.refused' && event.command === 'served') this.taken(0)
-    if (event.kind.startsWith('ring.')) this.tell?.()
+    this.misses.handleEvent(event, this.deps.sight.record)
+    if (event.kind === 'ring.served') this.resolvePendingEpochs(event.epoch ?? 0)
+    if (event.kind === 'command.refused' && event.command === 'served') this.resolvePendingEpochs(0)
+    if (event.kind.startsWith('ring.')) this.notifyStore?.()
     if (event.kind === 'member.down') this.keyValue.tick()
-    this.own.process.stir()
+    this.deps.process.stir()
   }
 
   /**
    * Fails a response to or from the store's coordinator if their shared process has exited
    * meanwhile.
    */
-  private async whileThere<T>(answer: Promise<T>): Promise<T> {
+  private async failIfStoreDown<T>(answer: Promise<T>): Promise<T> {
     const value = await answer
-    if (this.isAway) throw new RpcError('broken', 'the process has ended')
+    if (this.isStoreDown) throw new RpcError('broken', 'the process has ended')
     return value
   }
 
   /** Responds to a repair request on behalf of the store. */
-  private said(question: RepairRoundRequest): Promise<RepairResponse | undefined> {
+  private handleRepairRequest(question: RepairRoundRequest): Promise<RepairResponse | undefined> {
     return new Promise((resolve) => {
-      this.external.replica.handleRequest(question, (said) => {
-        const { record } = this.own.sight
-        if (said?.kind === 'raised') {
-          this.own.count('floors raised')
-          if (record !== undefined) this.own.claims.proved(question, record)
+      this.external.replica.handleRequest(question, (response) => {
+        const { record } = this.deps.sight
+        if (response?.kind === 'raised') {
+          this.deps.count('floors raised')
+          if (record !== undefined) this.deps.claims.checkRepaired(question, record)
         }
         // Check before responding, because peers may then report all segments as up to date.
-        this.judgeCurrent()
-        resolve(said)
+        this.checkUpToDateClaims()
+        resolve(response)
       })
     })
   }
 
   /** Handles a request or response from another store. */
-  exchanged(frame: Extract<StoreFrame, { kind: 'exchange' | 'exchanged' }>, from: Address): void {
-    this.own.process.stir()
+  handleExchangeFrame(
+    frame: Extract<StoreFrame, { kind: 'exchange' | 'exchanged' }>,
+    from: Address,
+  ): void {
+    this.deps.process.stir()
     const { id } = frame
     if (frame.kind === 'exchanged') {
       const then = this.exchanges.get(id)
       this.exchanges.delete(id)
       return then?.(frame.answer)
     }
-    const answer = this.store.asked(frame.exchange)
-    if (answer !== undefined) this.say(from, { kind: 'exchanged', id, answer })
+    const answer = this.store.handleExchange(frame.exchange)
+    if (answer !== undefined) this.sendFrame(from, { kind: 'exchanged', id, answer })
   }
 
   get epoch(): number {
-    return this.own.sight.epoch
+    return this.deps.sight.epoch
   }
 
   isDown(hostId: HostId): boolean {
-    return this.own.sight.isDown(hostId)
+    return this.deps.sight.isDown(hostId)
   }
 
-  ranges(): ToldRanges | undefined {
-    const { node } = this.own
+  ranges(): RangesResponse | undefined {
+    const { node } = this.deps
     const keyspace = node.record && findKeyspace(node.record.record, KEYSPACE)
     if (node.record === undefined || keyspace === undefined) return undefined
     const { history } = node.ringView()
     const ranges = createRangesReport(
-      node.view(this.own.process.now),
+      node.view(this.deps.process.now),
       keyspace,
       node.record,
       history,
@@ -254,40 +260,40 @@ export class StoreAgent implements AgentOfStore {
     return { ranges, features: node.record.record.features }
   }
 
-  serve(epoch: number, then: (isTaken: boolean) => void): void {
-    this.words.push({ epoch, then })
+  serve(epoch: number, then: (isAccepted: boolean) => void): void {
+    this.pendingEpochs.push({ epoch, then })
     this.publish({ kind: 'served', epoch })
   }
 
-  follow(listener: (told: Heard) => void): () => void {
+  follow(listener: (told: AgentNotification) => void): () => void {
     const moves = new MoveNotifier()
     let known = 0
-    this.tell = () => {
+    this.notifyStore = () => {
       if (this.epoch !== known) listener({ kind: 'record' })
       known = this.epoch
       moves
         .takeNotifications(
-          this.own.node.ringView(),
+          this.deps.node.ringView(),
           this.external.replica.cleaned,
-          this.own.process.now,
+          this.deps.process.now,
         )
         .forEach(listener)
     }
-    this.tell()
+    this.notifyStore()
     const unfollow = this.external.replica.subscribe(listener)
     return () => {
-      this.tell = undefined
+      this.notifyStore = undefined
       unfollow()
     }
   }
 
-  copied(move: string): void {
-    const { copies } = this.own.node.ringView()
+  applyReplicaWrite(move: string): void {
+    const { copies } = this.deps.node.ringView()
     if (copies.some((copy) => copy.move === move)) this.publish({ kind: 'copied', move })
   }
 
   dropped(epoch: number): void {
-    if (this.own.node.ringView().drop?.epoch === epoch) this.external.replica.reportCleaned(epoch)
+    if (this.deps.node.ringView().drop?.epoch === epoch) this.external.replica.reportCleaned(epoch)
   }
 
   compared(round: string, reached: readonly HostId[]): void {
@@ -298,46 +304,50 @@ export class StoreAgent implements AgentOfStore {
    * Confirms the epochs that are now persisted.
    * @param upTo 0 if the command was rejected
    */
-  private taken(upTo: number): void {
-    const words = this.words.filter(({ epoch }) => upTo === 0 || epoch <= upTo)
-    this.words = this.words.filter((word) => !words.includes(word))
-    for (const { then } of words) then(upTo > 0)
+  private resolvePendingEpochs(upTo: number): void {
+    const resolved = this.pendingEpochs.filter(({ epoch }) => upTo === 0 || epoch <= upTo)
+    this.pendingEpochs = this.pendingEpochs.filter((pending) => !resolved.includes(pending))
+    for (const { then } of resolved) then(upTo > 0)
   }
 
-  private exchange(to: HostId, exchange: Exchange, then: (answer?: Exchanged) => void): void {
-    const address = this.own.sight.addressOf(to)
-    const id = ++this.numbers
+  private exchange(
+    to: HostId,
+    exchange: ExchangeRequest,
+    then: (answer?: ExchangeResponse) => void,
+  ): void {
+    const address = this.deps.sight.addressOf(to)
+    const id = ++this.lastExchangeId
     this.exchanges.set(id, then)
-    if (address !== undefined) this.say(address, { kind: 'exchange', id, exchange })
-    this.own.process.time.after(SILENCE, () => {
+    if (address !== undefined) this.sendFrame(address, { kind: 'exchange', id, exchange })
+    this.deps.process.time.after(EXCHANGE_TIMEOUT_MS, () => {
       if (this.exchanges.delete(id)) then()
     })
   }
 
   private publish(command: NodeCommand): void {
-    const isSaid = command.kind === 'publish' && command.value !== null
-    if (isSaid && command.key === EXTERNAL_STORE_METADATA_KEY)
-      this.own.claims.began(this.own.sight.self)
-    this.own.command(command)
+    const isPublished = command.kind === 'publish' && command.value !== null
+    if (isPublished && command.key === EXTERNAL_STORE_METADATA_KEY)
+      this.deps.claims.onConnected(this.deps.sight.self)
+    this.deps.command(command)
   }
 
-  private say(to: Address, frame: StoreFrame): void {
-    this.own.process.want((step) => {
-      step.push({ kind: 'stream', to, bytes: frameBytes(frame) })
+  private sendFrame(to: Address, frame: StoreFrame): void {
+    this.deps.process.defer((step) => {
+      step.push({ kind: 'stream', to, bytes: encodeStoreFrame(frame) })
     })
   }
 
   private get pieces(): readonly RepairSegment[] {
-    const { record, self } = this.own.sight
+    const { record, self } = this.deps.sight
     if (record === undefined) return []
-    if (this.cut?.record !== record)
-      this.cut = { record, pieces: computeRepairSegments(record, self, 1) }
-    return this.cut.pieces
+    if (this.segmentCache?.record !== record)
+      this.segmentCache = { record, pieces: computeRepairSegments(record, self, 1) }
+    return this.segmentCache.pieces
   }
 
-  private judgeCurrent(): void {
-    const { claims, sight } = this.own
+  private checkUpToDateClaims(): void {
+    const { claims, sight } = this.deps
     const pieces = this.pieces.filter((piece) => this.external.replica.isCurrent([piece]))
-    claims.current(sight.self, pieces)
+    claims.checkUpToDate(sight.self, pieces)
   }
 }

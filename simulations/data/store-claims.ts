@@ -19,51 +19,53 @@ import type { RepairSegment } from '../../src/rows/repair/segment.js'
 import type { RepairRoundRequest } from '../../src/rows/repair/repair-messages.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import { rangeContains } from '../../src/ring/range.js'
-import { nameOf } from './equality.js'
-import type { History } from './history.js'
+import { decodeClientKey } from './replica-convergence.js'
+import type { ClientHistory } from './history.js'
 import type { RingCount } from './ring-counts.js'
 import type { RowStore } from './row-store.js'
 
-interface Truth {
+interface StoreGroundTruth {
   /** The latest writes that a majority acknowledged. */
-  readonly promises: readonly Entry[]
-  readonly history: Pick<History, 'mayBeGone'>
-  rowsOf(hostId: HostId): RowStore
+  readonly quorumAckedRows: readonly Entry[]
+  readonly history: Pick<ClientHistory, 'mayBePurged'>
+  getRowStore(hostId: HostId): RowStore
   count(what: RingCount): void
-  lied(what: string): void
+  reportStoreViolation(what: string): void
 }
 
-export class StoreClaims {
-  private readonly truth: Truth
+export class StoreClaimChecks {
+  private readonly truth: StoreGroundTruth
   /** The acknowledged writes when each store connected; bounded by the hosts. */
-  private readonly before = new Map<HostId, readonly Entry[]>()
+  private readonly ackedAtConnect = new Map<HostId, readonly Entry[]>()
 
-  constructor(truth: Truth) {
+  constructor(truth: StoreGroundTruth) {
     this.truth = truth
   }
 
   /** Called when a store connects to its agent. */
-  began(hostId: HostId): void {
-    this.before.set(hostId, this.truth.promises)
+  onConnected(hostId: HostId): void {
+    this.ackedAtConnect.set(hostId, this.truth.quorumAckedRows)
   }
 
   /** Checks a report that a store has all writes to these segments from before it connected. */
-  current(hostId: HostId, pieces: readonly RepairSegment[]): void {
-    const { truth, before } = this
-    const rows = truth.rowsOf(hostId)
+  checkUpToDate(hostId: HostId, pieces: readonly RepairSegment[]): void {
+    const { truth, ackedAtConnect } = this
+    const rows = truth.getRowStore(hostId)
     // After an accepted data loss, no write is guaranteed.
-    if (pieces.length === 0 || truth.promises.length === 0) return
+    if (pieces.length === 0 || truth.quorumAckedRows.length === 0) return
     truth.count('stores up to date')
-    for (const { key, value } of before.get(hostId) ?? []) {
+    for (const { key, value } of ackedAtConnect.get(hostId) ?? []) {
       const place = assertDefined(decodeRowLocation(key), 'the place of a row')
-      const isMeant = pieces.some(({ keyspace, range }) => {
+      const isInSegments = pieces.some(({ keyspace, range }) => {
         return keyspace === place.keyspace && rangeContains(range, place.token)
       })
-      const held = rows.get(key)
+      const stored = rows.get(key)
       // The row may have been deleted since, and its tombstone purged.
-      const isGone = held === null && truth.history.mayBeGone(nameOf(key), value)
-      if (isMeant && !isGone && !rows.knows(key, value) && isOlder(held, value))
-        truth.lied(`${hostId} lacks ${nameOf(key)} though it is reported as up to date`)
+      const isGone = stored === null && truth.history.mayBePurged(decodeClientKey(key), value)
+      if (isInSegments && !isGone && !rows.hasSeenVersion(key, value) && isOlder(stored, value))
+        truth.reportStoreViolation(
+          `${hostId} lacks ${decodeClientKey(key)} though it is reported as up to date`,
+        )
     }
   }
 
@@ -71,18 +73,20 @@ export class StoreClaims {
    * Checks a report that all replicas under this record are equal up to the request's write
    * barrier.
    */
-  proved(
+  checkRepaired(
     { keyspace, range, promise }: Pick<RepairRoundRequest, 'keyspace' | 'range' | 'promise'>,
     record: RingRecord,
   ): void {
     const places = getReplicaPlan(record, { keyspace, token: range.right })
-    const stores = (places?.reads.members ?? []).map(({ id }) => this.truth.rowsOf(id))
-    for (const { key, value } of stores.flatMap((rows) => rows.within(keyspace, range)))
+    const stores = (places?.reads.members ?? []).map(({ id }) => this.truth.getRowStore(id))
+    for (const { key, value } of stores.flatMap((rows) => rows.listRange(keyspace, range)))
       if (
         getWatermarkTime(value) <= promise &&
         stores.some((rows) => isOlder(rows.get(key), value))
       )
-        this.truth.lied(`${nameOf(key)} differs although all replicas are reported as equal`)
+        this.truth.reportStoreViolation(
+          `${decodeClientKey(key)} differs although all replicas are reported as equal`,
+        )
   }
 }
 
@@ -90,16 +94,18 @@ export class StoreClaims {
  * Whether a replica lacks a version. A missing tombstone does not count, because it may have been
  * purged.
  */
-function isOlder(held: Uint8Array | null, value: Uint8Array): boolean {
-  if (isTombstoneVersion(value) && (held === null || isTombstoneVersion(held))) return false
-  return held === null || compareBytes(withoutBid(held), withoutBid(value)) < 0
+function isOlder(stored: Uint8Array | null, value: Uint8Array): boolean {
+  if (isTombstoneVersion(value) && (stored === null || isTombstoneVersion(stored))) return false
+  return (
+    stored === null || compareBytes(stripPresentedToken(stored), stripPresentedToken(value)) < 0
+  )
 }
 
 /**
  * Strips the fencing token of a new lock holder from a version. Replicas accept that token at any
  * time, so they may differ in it.
  */
-function withoutBid(bytes: Uint8Array): Uint8Array {
+function stripPresentedToken(bytes: Uint8Array): Uint8Array {
   const version = hasGuardOrToken(bytes) ? decodeRowVersion(bytes) : undefined
   if (version === undefined) return bytes
   const { stamp, value, guard } = version

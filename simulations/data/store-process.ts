@@ -20,28 +20,28 @@ import type {
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Range } from '../../src/ring/range.js'
 import { formatToken } from '../../src/ring/token.js'
-import type { StoreRing, ToldRanges } from './store-ring.js'
+import type { StoreRing, RangesResponse } from './store-ring.js'
 import type { RowStore } from './row-store.js'
 
-const AGAIN: Millis = 200
+const RETRY_DELAY_MS: Millis = 200
 /** The maximum delay of a late or duplicated report to the agent. */
-const LATE: Millis = 5000
+const MAX_REPORT_DELAY_MS: Millis = 5000
 /** The possible delays of notifications from the agent to the store. */
-const HEARING: readonly Millis[] = [1, 20, 500]
+const NOTIFICATION_DELAYS_MS: readonly Millis[] = [1, 20, 500]
 /** During the fault phase, one in this many requests gets no response. */
-const BUSY = 4
+const IGNORE_REQUEST_ONE_IN = 4
 /** After one in this many failed requests, a store switches to another streaming source. */
-const PATIENCE = 4
-const AWAY: readonly Millis[] = [1, 300, 2000, 8000]
+const SWITCH_SOURCE_ONE_IN = 4
+const DISCONNECT_DURATIONS_MS: readonly Millis[] = [1, 300, 2000, 8000]
 
-interface Part {
+interface KeyspaceRange {
   /** The label of the keyspace in the record. */
   readonly keyspace: string
   readonly range: Range
 }
 
 /** A request to another store for its rows in a range. */
-export interface Exchange extends Part {
+export interface ExchangeRequest extends KeyspaceRange {
   /** The other store responds only if it knows this epoch. */
   readonly epoch: number
   /** The write barrier: the other store must reject new writes with timestamps up to this. */
@@ -50,37 +50,37 @@ export interface Exchange extends Part {
   readonly given: readonly Entry[]
 }
 
-export interface Exchanged extends RepairWatermarks {
+export interface ExchangeResponse extends RepairWatermarks {
   readonly entries: readonly Entry[]
 }
 
 /** A notification from the agent. `record` signals a new ring record, as `GET /v1/watch` does. */
-export type Heard = MoveNotification | StoreRepairOrder | { readonly kind: 'record' }
+export type AgentNotification = MoveNotification | StoreRepairOrder | { readonly kind: 'record' }
 
 /** The part of the agent's API that a store uses. */
-export interface AgentOfStore {
+export interface StoreAgentApi {
   /** The epoch of the agent's ring record. */
   readonly epoch: number
   isDown(hostId: HostId): boolean
   /** @returns undefined while there is no ring */
-  ranges(): ToldRanges | undefined
+  ranges(): RangesResponse | undefined
   /**
    * Reports that the store serves under this epoch.
    * @param then called with whether the agent accepted the report
    */
-  serve(epoch: number, then: (isTaken: boolean) => void): void
+  serve(epoch: number, then: (isAccepted: boolean) => void): void
   /**
    * Subscribes to notifications.
    * @returns a function that unsubscribes
    */
-  follow(listener: (told: Heard) => void): () => void
-  copied(move: string): void
+  follow(listener: (told: AgentNotification) => void): () => void
+  applyReplicaWrite(move: string): void
   dropped(epoch: number): void
   compared(round: string, reached: readonly HostId[]): void
 }
 
-export interface StoreHost {
-  readonly agent: AgentOfStore
+export interface StoreProcessDeps {
+  readonly agent: StoreAgentApi
   readonly rows: RowStore
   readonly storeRing: StoreRing
   readonly random: Random
@@ -95,7 +95,7 @@ export interface StoreHost {
    * Sends a request to another store.
    * @param then called with the response, or without one on timeout
    */
-  ask(to: HostId, exchange: Exchange, then: (answer?: Exchanged) => void): void
+  ask(to: HostId, exchange: ExchangeRequest, then: (answer?: ExchangeResponse) => void): void
   /** Called when rows of ranges that the store no longer owns are deleted. */
   onDropped(spare: ObsoleteRange, gone: readonly Entry[]): void
   count(what: 'stores broken off' | 'stores compared' | 'marks forgotten', more?: number): void
@@ -104,94 +104,104 @@ export interface StoreHost {
 /**
  * What a coroutine can wait for: another store's response, a delay, or the end of other coroutines.
  */
-type Wait = { readonly to: HostId; readonly exchange: Exchange } | Millis | readonly Work[]
-type Work<T = void> = Generator<Wait, T, Exchanged | undefined>
+type CoroutineWait =
+  | { readonly to: HostId; readonly exchange: ExchangeRequest }
+  | Millis
+  | readonly Coroutine[]
+type Coroutine<T = void> = Generator<CoroutineWait, T, ExchangeResponse | undefined>
 
 export class StoreProcess {
   /** Whether the store's process has exited. */
-  isAway = false
-  private readonly host: StoreHost
+  isDown = false
+  private readonly host: StoreProcessDeps
   /** Used to abandon coroutines that started before a crash. */
-  private life = 0
-  private leave: () => void = () => undefined
+  private crashCount = 0
+  private unsubscribe: () => void = () => undefined
   /** Queued streaming and cleanup tasks; bounded by the movements of a run. */
-  private orders: (() => Work)[] = []
+  private taskQueue: (() => Coroutine)[] = []
   private isWorking = false
   private isConnected = false
   /** The last epoch confirmed on the current connection. */
-  private said = 0
+  private confirmedEpoch = 0
   /** The ranges to stream, by movement; bounded by the movements of the record. */
-  private readonly copies = new Map<string, readonly RangeStreamTask[]>()
+  private readonly streamTasks = new Map<string, readonly RangeStreamTask[]>()
 
-  constructor(host: StoreHost) {
+  constructor(host: StoreProcessDeps) {
     this.host = host
     this.connect()
-    this.plan()
+    this.scheduleFailure()
   }
 
   /**
    * Handles a request from another store.
    * @returns undefined if no response is sent
    */
-  asked({ keyspace, range, promise, given, epoch }: Exchange): Exchanged | undefined {
+  handleExchange({
+    keyspace,
+    range,
+    promise,
+    given,
+    epoch,
+  }: ExchangeRequest): ExchangeResponse | undefined {
     const { rows, storeRing } = this.host
     if (!storeRing.trusted || storeRing.epoch < epoch) return undefined
-    const isBusy = this.host.breaks() !== undefined && this.host.random.int(BUSY) === 0
-    if (this.isAway || isBusy || (given.length > 0 && rows.fills > 0)) return undefined
+    const isBusy =
+      this.host.breaks() !== undefined && this.host.random.int(IGNORE_REQUEST_ONE_IN) === 0
+    if (this.isDown || isBusy || (given.length > 0 && rows.diskFullFaults > 0)) return undefined
     // Raise the write barrier first: the comparing store relies on no older write being accepted
     // after the response.
-    this.bind({ keyspace, range }, { promise })
+    this.raiseWatermarks({ keyspace, range }, { promise })
     for (const entry of given) rows.merge(entry)
-    return this.within({ keyspace, range })
+    return this.readRange({ keyspace, range })
   }
 
   /**
    * Fetches the ring from the agent and confirms its epoch. After a start, the store serves only
    * once the agent accepts that.
    */
-  look(): void {
-    const { host, life } = this
+  refreshRing(): void {
+    const { host, crashCount } = this
     const { storeRing, agent } = host
-    const told = this.isAway ? undefined : agent.ranges()
-    if (told === undefined) return
-    if (storeRing.follow(told)) host.ringChanged()
+    const ranges = this.isDown ? undefined : agent.ranges()
+    if (ranges === undefined) return
+    if (storeRing.update(ranges)) host.ringChanged()
     const { epoch } = storeRing
-    if (epoch === this.said) return
-    this.said = epoch
-    this.say(() =>
-      agent.serve(epoch, (isTaken) => {
-        if (this.life !== life || this.said !== epoch) return
-        if (isTaken && !storeRing.trusted) {
+    if (epoch === this.confirmedEpoch) return
+    this.confirmedEpoch = epoch
+    this.reportUnreliably(() =>
+      agent.serve(epoch, (isAccepted) => {
+        if (this.crashCount !== crashCount || this.confirmedEpoch !== epoch) return
+        if (isAccepted && !storeRing.trusted) {
           storeRing.trusted = true
           host.ringChanged()
         }
-        if (isTaken) return
-        this.said = 0
-        host.after(AGAIN, () => this.look())
+        if (isAccepted) return
+        this.confirmedEpoch = 0
+        host.after(RETRY_DELAY_MS, () => this.refreshRing())
       }),
     )
   }
 
   private connect(): void {
-    const { host, life } = this
+    const { host, crashCount } = this
     this.isConnected = true
-    this.said = 0
+    this.confirmedEpoch = 0
     // All notifications of a connection have the same delay, so that they arrive in order.
-    const span = host.random.pick(HEARING)
-    this.leave = host.agent.follow((told) => {
+    const span = host.random.pick(NOTIFICATION_DELAYS_MS)
+    this.unsubscribe = host.agent.follow((notification) => {
       host.after(span, () => {
-        if (this.life === life) this.hear(told)
+        if (this.crashCount === crashCount) this.handleNotification(notification)
       })
     })
   }
 
-  private plan(): void {
+  private scheduleFailure(): void {
     const { host } = this
     const mean = host.breaks()
     if (mean === undefined) return
     host.after(host.random.between(0, 2 * mean), () => {
-      if (host.breaks() !== undefined) this.breakOff()
-      this.plan()
+      if (host.breaks() !== undefined) this.injectFailure()
+      this.scheduleFailure()
     })
   }
 
@@ -199,117 +209,119 @@ export class StoreProcess {
    * Breaks the connection, and in half of the cases also crashes the process, which loses all
    * in-memory state.
    */
-  private breakOff(): void {
+  private injectFailure(): void {
     const { host } = this
     if (!this.isConnected) return
     this.isConnected = false
     host.count('stores broken off')
-    this.leave()
-    this.isAway = host.random.int(2) === 0
-    if (this.isAway) {
-      this.life++
+    this.unsubscribe()
+    this.isDown = host.random.int(2) === 0
+    if (this.isDown) {
+      this.crashCount++
       host.storeRing.trusted = false
-      this.orders = []
+      this.taskQueue = []
       this.isWorking = false
     }
-    this.copies.clear()
-    host.after(host.random.pick(AWAY), () => {
-      this.isAway = false
+    this.streamTasks.clear()
+    host.after(host.random.pick(DISCONNECT_DURATIONS_MS), () => {
+      this.isDown = false
       this.connect()
     })
   }
 
-  private hear(told: Heard): void {
-    switch (told.kind) {
+  private handleNotification(notification: AgentNotification): void {
+    switch (notification.kind) {
       case 'copy':
-        this.copies.set(told.copy.move, told.copy.tasks)
-        return this.enqueue(() => this.copy(told.copy))
+        this.streamTasks.set(notification.copy.move, notification.copy.tasks)
+        return this.enqueue(() => this.streamRanges(notification.copy))
       case 'over':
-        return void this.copies.delete(told.move)
+        return void this.streamTasks.delete(notification.move)
       case 'record':
-        return this.look()
+        return this.refreshRing()
       case 'drop':
-        return this.enqueue(() => this.drop(told.drop))
+        return this.enqueue(() => this.handOverAndDrop(notification.drop))
       case 'promise':
         // Bypass the queue, because the queued tasks may take a long time.
-        return this.run(this.compare(told))
+        return this.run(this.compare(notification))
       case 'raise':
-        return this.settle(told)
+        return this.purgeTombstones(notification)
     }
   }
 
-  private enqueue(work: () => Work): void {
-    this.orders.push(work)
-    if (!this.isWorking) this.run(this.obey())
+  private enqueue(work: () => Coroutine): void {
+    this.taskQueue.push(work)
+    if (!this.isWorking) this.run(this.drainQueue())
   }
 
-  private *obey(): Work {
+  private *drainQueue(): Coroutine {
     this.isWorking = true
-    for (let next = this.orders.shift(); next !== undefined; next = this.orders.shift())
+    for (let next = this.taskQueue.shift(); next !== undefined; next = this.taskQueue.shift())
       yield* next()
     this.isWorking = false
   }
 
-  private *copy({ move, epoch, tasks }: PendingStream): Work {
+  private *streamRanges({ move, epoch, tasks }: PendingStream): Coroutine {
     const { agent, rows } = this.host
-    yield tasks.map((task) => this.copyRange(move, epoch, task))
-    const isHere = (task: RangeStreamTask): boolean => rows.copied.has(nameOf(move, task))
+    yield tasks.map((task) => this.streamRange(move, epoch, task))
+    const isHere = (task: RangeStreamTask): boolean =>
+      rows.streamedRanges.has(formatRangeKey(move, task))
     // If the connection broke, the agent requests streaming again, which then skips the completed
     // ranges.
-    if (this.copies.get(move)?.every(isHere) !== true) return
-    rows.filledAt = Math.max(rows.filledAt, epoch)
-    this.say(() => agent.copied(move))
+    if (this.streamTasks.get(move)?.every(isHere) !== true) return
+    rows.streamedAtEpoch = Math.max(rows.streamedAtEpoch, epoch)
+    this.reportUnreliably(() => agent.applyReplicaWrite(move))
   }
 
-  private *copyRange(move: string, epoch: number, task: RangeStreamTask): Work {
+  private *streamRange(move: string, epoch: number, task: RangeStreamTask): Coroutine {
     const { rows } = this.host
     const { keyspace, range } = task
     const floors = new Map<HostId, Millis>()
     const entries: Entry[] = []
-    const silent = new Set<HostId>()
-    const isDown = (hostId: HostId): boolean => silent.has(hostId) || this.host.agent.isDown(hostId)
+    const unresponsive = new Set<HostId>()
+    const isDown = (hostId: HostId): boolean =>
+      unresponsive.has(hostId) || this.host.agent.isDown(hostId)
     const next = () => selectNextSource(task, new Set(floors.keys()), isDown)
-    if (rows.copied.has(nameOf(move, task))) return
+    if (rows.streamedRanges.has(formatRangeKey(move, task))) return
     for (let from = next(); from.kind !== 'copied'; from = next()) {
-      if (this.copies.get(move)?.includes(task) !== true) return
+      if (this.streamTasks.get(move)?.includes(task) !== true) return
       if (from.kind === 'waits') {
-        silent.clear()
-        yield AGAIN
+        unresponsive.clear()
+        yield RETRY_DELAY_MS
         continue
       }
       const of = from.hostId
-      const theirs = yield* this.ask(of, { epoch, keyspace, range, promise: 0, given: [] })
-      if (theirs === undefined) {
-        if (this.host.random.int(PATIENCE) === 0) silent.add(of)
-        yield AGAIN
-      } else if (yield* this.take(task, theirs)) {
-        floors.set(of, theirs.floor)
-        entries.push(...theirs.entries)
+      const response = yield* this.request(of, { epoch, keyspace, range, promise: 0, given: [] })
+      if (response === undefined) {
+        if (this.host.random.int(SWITCH_SOURCE_ONE_IN) === 0) unresponsive.add(of)
+        yield RETRY_DELAY_MS
+      } else if (yield* this.mergeResponse(task, response)) {
+        floors.set(of, response.floor)
+        entries.push(...response.entries)
       }
     }
     if (floors.size > 0) {
       const bounds = { promise: 0, floor: Math.min(...floors.values()) }
       const spans = getRangeSpans(keyspace, range).map((span) => ({ ...span, bounds }))
-      if (task.refills !== true) rows.shed(entries, spans)
+      if (task.refills !== true) rows.dropRowsDeletedAtSource(entries, spans)
       // Raise the watermark only once all rows are here, because a row that is missing below it
       // counts as deleted.
-      this.bind(task, bounds)
+      this.raiseWatermarks(task, bounds)
     }
-    rows.copied.add(nameOf(move, task))
+    rows.streamedRanges.add(formatRangeKey(move, task))
   }
 
-  private *drop(drop: CleanupPermission): Work {
+  private *handOverAndDrop(drop: CleanupPermission): Coroutine {
     const { host } = this
     const isOver = (): boolean => host.agent.epoch !== drop.epoch
     for (const spare of drop.spares) {
       const { keyspace, range, owners } = spare
-      const given = this.within(spare).entries
+      const given = this.readRange(spare).entries
       const exchange = { epoch: drop.epoch, keyspace, range, promise: 0, given }
       // The owners merge these rows first, because this store may have the only copy.
       for (const owner of given.length === 0 ? [] : owners)
-        while ((yield* this.ask(owner, exchange)) === undefined) {
+        while ((yield* this.request(owner, exchange)) === undefined) {
           if (isOver()) return
-          yield AGAIN
+          yield RETRY_DELAY_MS
         }
       if (isOver()) return
       // Reset the watermarks: without the rows, they would imply that all rows were deleted.
@@ -317,78 +329,88 @@ export class StoreProcess {
         host.rows.bounds = host.rows.bounds.with(span, () => ({ promise: 0, floor: 0 }))
       host.onDropped(spare, host.rows.drop(given))
     }
-    this.say(() => host.agent.dropped(drop.epoch))
+    this.reportUnreliably(() => host.agent.dropped(drop.epoch))
   }
 
   /** Merges the rows of the other replicas, and reports to the agent which of them responded. */
-  private *compare(order: Extract<StoreRepairOrder, { kind: 'promise' }>): Work {
+  private *compare(order: Extract<StoreRepairOrder, { kind: 'promise' }>): Coroutine {
     const { round, epoch, upTo, replicas, keyspace, range } = order
-    this.bind(order, { promise: upTo })
+    this.raiseWatermarks(order, { promise: upTo })
     const reached: HostId[] = []
     for (const hostId of replicas) {
-      const theirs = yield* this.ask(hostId, { epoch, keyspace, range, promise: upTo, given: [] })
-      if (theirs !== undefined && (yield* this.take(order, theirs))) reached.push(hostId)
+      const response = yield* this.request(hostId, {
+        epoch,
+        keyspace,
+        range,
+        promise: upTo,
+        given: [],
+      })
+      if (response !== undefined && (yield* this.mergeResponse(order, response)))
+        reached.push(hostId)
     }
     this.host.count('stores compared')
-    this.say(() => this.host.agent.compared(round, reached))
+    this.reportUnreliably(() => this.host.agent.compared(round, reached))
   }
 
   /**
    * Raises the purge watermark to the time up to which all replicas are equal, and purges the
    * tombstones below it.
    */
-  private settle(order: Extract<StoreRepairOrder, { kind: 'raise' }>): void {
-    this.bind(order, { floor: order.upTo })
-    const forgotten = this.host.rows.settle(this.within(order).entries)
-    this.host.count('marks forgotten', forgotten)
+  private purgeTombstones(order: Extract<StoreRepairOrder, { kind: 'raise' }>): void {
+    this.raiseWatermarks(order, { floor: order.upTo })
+    const purged = this.host.rows.purgeTombstones(this.readRange(order).entries)
+    this.host.count('marks forgotten', purged)
   }
 
   /** @returns undefined if the other store is down or does not respond */
-  private *ask(to: HostId, exchange: Exchange): Work<Exchanged | undefined> {
+  private *request(to: HostId, exchange: ExchangeRequest): Coroutine<ExchangeResponse | undefined> {
     return this.host.agent.isDown(to) ? undefined : yield { to, exchange }
   }
 
   /** @returns false if the disk is full */
-  private *take(part: Part, { promise, entries }: Exchanged): Work<boolean> {
+  private *mergeResponse(
+    part: KeyspaceRange,
+    { promise, entries }: ExchangeResponse,
+  ): Coroutine<boolean> {
     const { rows, random, latency } = this.host
     yield random.between(0, latency())
-    if (rows.fills > 0) return false
-    this.bind(part, { promise })
+    if (rows.diskFullFaults > 0) return false
+    this.raiseWatermarks(part, { promise })
     for (const entry of entries) rows.merge(entry)
     return true
   }
 
   /** Sends a report to the agent, sometimes late or twice. */
-  private say(post: () => void): void {
+  private reportUnreliably(post: () => void): void {
     const { host } = this
     const isLate = host.random.int(4) === 0
-    host.after(isLate ? host.random.between(0, LATE) : 0, post)
-    if (host.random.int(4) === 0) host.after(host.random.between(0, LATE), post)
+    host.after(isLate ? host.random.between(0, MAX_REPORT_DELAY_MS) : 0, post)
+    if (host.random.int(4) === 0) host.after(host.random.between(0, MAX_REPORT_DELAY_MS), post)
   }
 
-  private within({ keyspace, range }: Part): Exchanged {
+  private readRange({ keyspace, range }: KeyspaceRange): ExchangeResponse {
     const { rows } = this.host
     const bounds = getRangeSpans(keyspace, range).flatMap((span) => rows.bounds.within(span))
     return {
       promise: Math.max(...bounds.map((each) => each.bounds.promise)),
       floor: Math.min(...bounds.map((each) => each.bounds.floor)),
-      entries: rows.inOrder(keyspace, range),
+      entries: rows.listRangeSorted(keyspace, range),
     }
   }
 
-  private bind({ keyspace, range }: Part, by: Partial<RepairWatermarks>): void {
+  private raiseWatermarks({ keyspace, range }: KeyspaceRange, by: Partial<RepairWatermarks>): void {
     const { rows } = this.host
     for (const span of getRangeSpans(keyspace, range))
       rows.bounds = rows.bounds.with(span, raiseWatermarksTo(by))
   }
 
   /** Advances a coroutine. It is not resumed after a crash. */
-  private run(work: Work, ended = (): void => undefined, answer?: Exchanged): void {
-    const { life, host } = this
+  private run(work: Coroutine, ended = (): void => undefined, answer?: ExchangeResponse): void {
+    const { crashCount, host } = this
     const { done, value } = work.next(answer)
     if (done === true) return ended()
-    const then = (heard?: Exchanged): void => {
-      if (this.life === life) this.run(work, ended, heard)
+    const then = (response?: ExchangeResponse): void => {
+      if (this.crashCount === crashCount) this.run(work, ended, response)
     }
     if (typeof value === 'number') host.after(value, then)
     else if ('to' in value) host.ask(value.to, value.exchange, then)
@@ -403,6 +425,6 @@ export class StoreProcess {
   }
 }
 
-function nameOf(move: string, { keyspace, range }: Part): string {
+function formatRangeKey(move: string, { keyspace, range }: KeyspaceRange): string {
   return [move, keyspace, formatToken(range.left), formatToken(range.right)].join(' ')
 }

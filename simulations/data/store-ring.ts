@@ -19,7 +19,7 @@ import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replicat
 import { parseToken } from '../../src/ring/token.js'
 
 /** Of a real record, a store learns only the epoch, the feature level and its keyspace. */
-const UNTOLD: RingRecord = {
+const EMPTY_RECORD: RingRecord = {
   epoch: 0,
   parent: '',
   clusterId: '',
@@ -39,12 +39,12 @@ const UNTOLD: RingRecord = {
 }
 
 /** The response to `GET /v1/ranges`, with the feature level from `GET /v1/cluster`. */
-export interface ToldRanges {
+export interface RangesResponse {
   readonly ranges: KeyspaceRanges
   readonly features: number
 }
 
-interface Piece extends ReplicaPlan {
+interface RingSegment extends ReplicaPlan {
   readonly range: Range
   readonly since: number
 }
@@ -63,7 +63,7 @@ export class StoreRing implements RingReader, RingAccess {
   /** The label of the keyspace; '' before there is one. */
   private keyspace = ''
   /** Bounded by the tokens of the ring. */
-  private pieces: readonly Piece[] = []
+  private segments: readonly RingSegment[] = []
 
   /** @param liveness which nodes are up, as in `GET /v1/status` */
   constructor(self: HostId, liveness: Pick<RingReader, 'dc' | 'isPresent'>) {
@@ -84,29 +84,29 @@ export class StoreRing implements RingReader, RingAccess {
   }
 
   /** Adopts the view of a store that outlived its agent. */
-  goOn({ keyspace, pieces, record, trusted }: StoreRing): void {
-    Object.assign(this, { keyspace, pieces, record, trusted })
+  restoreFrom({ keyspace, segments, record, trusted }: StoreRing): void {
+    Object.assign(this, { keyspace, pieces: segments, record, trusted })
   }
 
   /**
    * Applies a response from the agent if it has a newer epoch.
    * @returns whether it was applied
    */
-  follow({ ranges, features }: ToldRanges): boolean {
+  update({ ranges, features }: RangesResponse): boolean {
     const { epoch, label, keyspace: name } = ranges
     if (epoch === null || epoch <= this.epoch) return false
     this.keyspace = label ?? ''
-    this.pieces = piecesOf(ranges)
-    const [piece] = this.pieces
-    const replication = piece?.reads.replication ?? simpleStrategy(1)
+    this.segments = toSegments(ranges)
+    const [segment] = this.segments
+    const replication = segment?.reads.replication ?? simpleStrategy(1)
     const born = Number(this.keyspace.split('@')[1])
     const keyspaces = label === null ? [] : [{ name, replication, born }]
-    this.record = { ...UNTOLD, epoch, features, keyspaces }
+    this.record = { ...EMPTY_RECORD, epoch, features, keyspaces }
     return true
   }
 
   placesOf(place: RowLocation): ReplicaPlan | undefined {
-    return this.pieceOf(place)
+    return this.findSegment(place)
   }
 
   /** Decides how the store handles a request. */
@@ -114,41 +114,41 @@ export class StoreRing implements RingReader, RingAccess {
     if (to !== this.self) return { kind: 'refuse', why: `it is meant for ${to}` }
     if (epoch > this.epoch) return { kind: 'behind' }
     const place = decodeRowLocation(getCommandKey(ask))
-    const piece = place && this.pieceOf(place)
-    if (piece === undefined) return { kind: 'refuse', why: 'it knows no such keyspace' }
-    if (epoch < piece.since) return { kind: 'stale', epoch: this.epoch }
-    const asked = ask.kind === 'read' ? [piece.reads] : piece.writes
-    return asked.some(({ members }) => members.some(({ id }) => id === this.self))
+    const segment = place && this.findSegment(place)
+    if (segment === undefined) return { kind: 'refuse', why: 'it knows no such keyspace' }
+    if (epoch < segment.since) return { kind: 'stale', epoch: this.epoch }
+    const replicaSets = ask.kind === 'read' ? [segment.reads] : segment.writes
+    return replicaSets.some(({ members }) => members.some(({ id }) => id === this.self))
       ? { kind: 'serve' }
       : { kind: 'refuse', why: `this node does not keep the key at epoch ${this.epoch}` }
   }
 
-  private pieceOf({ keyspace, token }: RowLocation): Piece | undefined {
+  private findSegment({ keyspace, token }: RowLocation): RingSegment | undefined {
     if (keyspace !== this.keyspace) return undefined
-    return this.pieces.find(({ range }) => rangeContains(range, token))
+    return this.segments.find(({ range }) => rangeContains(range, token))
   }
 }
 
-function piecesOf({ served, writers, replication }: KeyspaceRanges): Piece[] {
+function toSegments({ served, writers, replication }: KeyspaceRanges): RingSegment[] {
   const members = new Map(writers.map(({ hostId: id, dc, rack }) => [id, { id, dc, rack }]))
   const memberOf = (hostId: HostId): Member => assertDefined(members.get(hostId), 'a writer')
   const dcs = [...new Set(writers.map(({ dc }) => dc))]
   // The replication factor is irrelevant here, because the replica sets are explicit.
-  const kept = replication.startsWith('Simple')
+  const strategy = replication.startsWith('Simple')
     ? simpleStrategy(1)
     : networkTopologyStrategy(Object.fromEntries(dcs.map((dc) => [dc, 1])))
-  const copiesOf = (set: readonly HostId[]): ReplicaSet => ({
+  const toReplicaSet = (set: readonly HostId[]): ReplicaSet => ({
     members: set.map(memberOf),
-    replication: kept,
+    replication: strategy,
   })
-  return served.map(({ range: [left, right], writes, reads, since }: ServedRange): Piece => {
-    const sets = writes.map(copiesOf)
+  return served.map(({ range: [left, right], writes, reads, since }: ServedRange): RingSegment => {
+    const sets = writes.map(toReplicaSet)
     const read = sets.find((_, i) => writes[i]?.join() === reads.join())
-    const range = { left: tokenIn(left), right: tokenIn(right) }
+    const range = { left: requireToken(left), right: requireToken(right) }
     return { range, writes: sets, reads: assertDefined(read, 'a set that is read from'), since }
   })
 }
 
-function tokenIn(text: string) {
+function requireToken(text: string) {
   return assertDefined(parseToken(text), 'a token')
 }

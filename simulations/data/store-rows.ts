@@ -4,38 +4,38 @@ import { MAX_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import { StorageError } from '../../src/rows/storage.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { RowStore } from './row-store.js'
-import type { Turn } from './virtual-storage.js'
+import type { DiskDelay } from './virtual-storage.js'
 
 /**
  * @param self the store's host ID
- * @param turn resolves after the disk latency
- * @param refused called when the disk is full
+ * @param diskDelay resolves after the disk latency
+ * @param onDiskFull called when the disk is full
  */
-export function storeRows(
+export function createStoreAdapters(
   rows: RowStore,
   self: HostId,
-  turn: Turn,
-  refused: () => void,
+  diskDelay: DiskDelay,
+  onDiskFull: () => void,
 ): Pick<KeyValueDeps, 'storage' | 'versions'> {
-  const inTurn = async <T>(act: () => T): Promise<T> => {
-    await turn()
-    if (rows.fills === 0) return act()
-    refused()
+  const afterDiskDelay = async <T>(act: () => T): Promise<T> => {
+    await diskDelay()
+    if (rows.diskFullFaults === 0) return act()
+    onDiskFull()
     throw new StorageError('full', 'The disk is full.', 'Free some space.')
   }
   const put: KeyValueDeps['versions']['put'] = (entry, origin) => {
-    const taken = inTurn(() => rows.merge(entry, origin))
-    return origin === 'client' ? rows.notes.until(self, taken) : taken
+    const result = afterDiskDelay(() => rows.merge(entry, origin))
+    return origin === 'client' ? rows.missedWrites.trackWrite(self, result) : result
   }
   return {
-    storage: { get: (key) => inTurn(() => rows.get(key) ?? undefined) },
+    storage: { get: (key) => afterDiskDelay(() => rows.get(key) ?? undefined) },
     versions: {
       mend: undefined,
       overwritten: undefined,
       put,
       putAll: (entries) => Promise.all(entries.map((entry) => put(entry, 'client'))),
       replace: () => Promise.reject(new Error('an external store reports no damaged rows')),
-      bid: (key, bid) => inTurn(() => rows.bid(key, bid)),
+      bid: (key, bid) => afterDiskDelay(() => rows.presentFencingToken(key, bid)),
       knowsGuards: () => Promise.resolve(true),
       moment: () => MAX_HLC_TIME,
     },

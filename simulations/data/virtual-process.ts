@@ -4,17 +4,17 @@
  */
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { ServiceClock } from '../../src/base/timers.js'
-import { frameBytes } from './frames.js'
-import { Schedule, type NodeEffects } from './schedule.js'
+import { encodeStoreFrame } from './frames.js'
+import { TimerQueue, type NodeEffects } from './schedule.js'
 import { VirtualRpc } from './virtual-rpc.js'
 
-export type ProcessAct = (step: NodeEffects, now: Millis) => void
+export type StepAction = (step: NodeEffects, now: Millis) => void
 
 export class VirtualProcess {
   readonly time: ServiceClock
   readonly rpc: VirtualRpc
   /** The timers, which are discarded when the host crashes. */
-  readonly schedule = new Schedule()
+  readonly schedule = new TimerQueue()
   /** The time of the current step. */
   now: Millis
   /**
@@ -23,7 +23,7 @@ export class VirtualProcess {
    */
   readonly stir: () => void
   /** Actions deferred until the next `flush`; bounded by what one step causes. */
-  private wanted: ProcessAct[] = []
+  private pending: StepAction[] = []
 
   /**
    * @param origin the first RPC ID. IDs must not be reused after a restart, because a response to
@@ -45,37 +45,37 @@ export class VirtualProcess {
             this.after(0, resolve)
           })
         }),
-      after: (span, act) => this.after(span, act),
+      after: (span, action) => this.after(span, action),
     }
-    this.rpc = new VirtualRpc(this.time, origin, (to, bytes) => this.say(to, bytes))
+    this.rpc = new VirtualRpc(this.time, origin, (to, bytes) => this.send(to, bytes))
   }
 
   /** Defers an action to the node's next step. */
-  want(act: ProcessAct): void {
-    this.wanted.push(act)
+  defer(action: StepAction): void {
+    this.pending.push(action)
   }
 
-  get isWanting(): boolean {
-    return this.wanted.length > 0
+  get hasPendingWork(): boolean {
+    return this.pending.length > 0
   }
 
   /** Runs the deferred actions. */
   flush(step: NodeEffects, now: Millis): void {
-    const { wanted } = this
-    this.wanted = []
-    for (const act of wanted) act(step, now)
+    const { pending } = this
+    this.pending = []
+    for (const action of pending) action(step, now)
   }
 
-  private after(span: Millis, act: () => void): () => void {
+  private after(span: Millis, action: () => void): () => void {
     return this.schedule.add(this.now + Math.max(0, span), () => {
-      act()
+      action()
       this.stir()
     })
   }
 
-  private say(to: Address, bytes: Uint8Array): void {
-    this.want((step) => {
-      step.push({ kind: 'stream', to, bytes: frameBytes({ kind: 'rpc', id: 0, bytes }) })
+  private send(to: Address, bytes: Uint8Array): void {
+    this.defer((step) => {
+      step.push({ kind: 'stream', to, bytes: encodeStoreFrame({ kind: 'rpc', id: 0, bytes }) })
     })
   }
 }

@@ -7,28 +7,28 @@ import { nextTick } from 'node:process'
 
 export class VirtualPromises {
   /** By host, in the order of their steps; bounded by the hosts. */
-  private readonly stirred = new Map<string, () => void>()
+  private readonly pendingFlushes = new Map<string, () => void>()
 
   /**
    * Marks a host as having async code that can resume.
    * @param flush runs the host's deferred actions afterwards
    */
-  stir(host: string, flush: () => void): void {
-    this.stirred.set(host, flush)
+  markRunnable(host: string, flush: () => void): void {
+    this.pendingFlushes.set(host, flush)
   }
 
   /**
    * Runs all async code until it blocks.
    * @returns undefined if there is nothing to run
    */
-  settle(): Promise<void> | undefined {
-    return this.stirred.size === 0 ? undefined : this.settled()
+  drain(): Promise<void> | undefined {
+    return this.pendingFlushes.size === 0 ? undefined : this.drainAll()
   }
 
-  private async settled(): Promise<void> {
-    while (this.stirred.size > 0) {
-      const all = [...this.stirred.values()]
-      this.stirred.clear()
+  private async drainAll(): Promise<void> {
+    while (this.pendingFlushes.size > 0) {
+      const all = [...this.pendingFlushes.values()]
+      this.pendingFlushes.clear()
       // Node.js runs this callback once the microtask queue is empty.
       await new Promise<void>((resolve) => {
         nextTick(resolve)

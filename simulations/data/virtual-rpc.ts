@@ -12,13 +12,13 @@ import { RpcError, unknownMethodError } from '../../src/base/rpc.js'
 import type { CallOptions, StreamChunk, Rpc, Service } from '../../src/base/rpc.js'
 
 /** The maximum number of chunks that are sent but not yet consumed. */
-const WINDOW = 2
-const BYTES = 1_000_000
+const STREAM_WINDOW_CHUNKS = 2
+const MAX_FIELD_BYTES = 1_000_000
 
-const KINDS = ['ask', 'open', 'more', 'leave', 'answer', 'piece', 'end', 'refuse'] as const
+const MESSAGE_KINDS = ['ask', 'open', 'more', 'leave', 'answer', 'piece', 'end', 'refuse'] as const
 
-interface Saying {
-  readonly kind: (typeof KINDS)[number]
+interface RpcMessage {
+  readonly kind: (typeof MESSAGE_KINDS)[number]
   readonly id: number
   /** The method name. */
   readonly text?: string
@@ -29,7 +29,7 @@ interface Saying {
   readonly body?: Uint8Array
 }
 
-type Heard = Saying | RpcError
+type MessageOrError = RpcMessage | RpcError
 
 /** A call or stream that this side initiated. */
 interface Asked {
@@ -37,7 +37,7 @@ interface Asked {
   readonly at: Millis
   /** Set for calls only; each stream has its own connection. */
   readonly connection?: Connection
-  readonly hear: (heard: Heard) => void
+  readonly handle: (received: MessageOrError) => void
 }
 
 /** A connection shared by calls. */
@@ -47,29 +47,29 @@ interface Connection {
   received: number
 }
 
-interface Outflow {
+interface OutgoingStream {
   readonly to: Address
   /** The number of further chunks that the receiver accepts. */
-  room: number
-  left: boolean
+  credit: number
+  isCancelled: boolean
   wake: () => void
 }
 
-const NONE = new Uint8Array()
+const EMPTY_BYTES = new Uint8Array()
 
 export class VirtualRpc implements Rpc {
   private readonly time: ServiceClock
   private readonly send: (to: Address, bytes: Uint8Array) => void
   private service: Service | undefined
   /** By ID; bounded by the calls in flight. */
-  private readonly asked = new Map<number, Asked>()
+  private readonly pending = new Map<number, Asked>()
   /** By address and ID; bounded by the streams in flight. */
-  private readonly flows = new Map<string, Outflow>()
+  private readonly outgoingStreams = new Map<string, OutgoingStream>()
   /** The connections for new calls, by address and lane; bounded by the nodes of the run. */
   private readonly connections = new Map<string, Connection>()
-  private ids: number
+  private lastId: number
   /** Called when a call is failed before its timeout, although the network has not lost it. */
-  onCut: (what: string) => void = () => undefined
+  onPrematureFailure: (what: string) => void = () => undefined
   /** Called for each chunk received, with the method and body of the stream's request. */
   onPiece: (method: string, body: Uint8Array, piece: StreamChunk) => void = () => undefined
 
@@ -79,7 +79,7 @@ export class VirtualRpc implements Rpc {
    */
   constructor(time: ServiceClock, origin: number, send: (to: Address, bytes: Uint8Array) => void) {
     this.time = time
-    this.ids = origin
+    this.lastId = origin
     this.send = send
   }
 
@@ -93,25 +93,27 @@ export class VirtualRpc implements Rpc {
     body: Uint8Array,
     { timeout, lane = '' }: CallOptions,
   ): Promise<Uint8Array> {
-    const id = ++this.ids
+    const id = ++this.lastId
     const at = this.time.now()
-    const connection = this.connectionTo(`${to} ${lane}`)
+    const connection = this.getConnection(`${to} ${lane}`)
     const { calls } = connection
     return new Promise((resolve, reject) => {
-      const hear = (heard: Heard): void => {
+      const handle = (received: MessageOrError): void => {
         calls.finish(id)
-        this.asked.delete(id)
-        if (heard instanceof RpcError) reject(heard)
-        else if (heard.kind === 'refuse') reject(refusalOf(heard))
-        else resolve(heard.body ?? NONE)
+        this.pending.delete(id)
+        if (received instanceof RpcError) reject(received)
+        else if (received.kind === 'refuse') reject(decodeRejection(received))
+        else resolve(received.body ?? EMPTY_BYTES)
       }
       const fail = (error: RpcError): void => {
-        this.onCut(`${text} after ${Math.round(this.time.now() - at)} of ${timeout} ms`)
-        hear(error)
+        this.onPrematureFailure(
+          `${text} after ${Math.round(this.time.now() - at)} of ${timeout} ms`,
+        )
+        handle(error)
       }
-      calls.add(id, { deadline: at + timeout, onTimeout: () => hear(late()), fail })
-      this.asked.set(id, { to, at, connection, hear })
-      this.say(to, { kind: 'ask', id, text, body })
+      calls.add(id, { deadline: at + timeout, onTimeout: () => handle(createTimeoutError()), fail })
+      this.pending.set(id, { to, at, connection, handle })
+      this.sendMessage(to, { kind: 'ask', id, text, body })
     })
   }
 
@@ -121,7 +123,7 @@ export class VirtualRpc implements Rpc {
     body: Uint8Array,
     { timeout }: CallOptions,
   ): AsyncIterable<StreamChunk> {
-    const from = (place: Uint8Array) => this.pieces(to, { text, place, body }, timeout)
+    const from = (place: Uint8Array) => this.readChunks(to, { text, place, body }, timeout)
     return openResumableStream(from, timeout, this.time)
   }
 
@@ -132,46 +134,46 @@ export class VirtualRpc implements Rpc {
   /**
    * Fails the calls to a peer that started at or before `before`, and cancels the streams to it.
    */
-  lost(peer: Address, before: Millis): void {
-    for (const { to, at, hear } of [...this.asked.values()])
-      if (to === peer && at <= before) hear(new RpcError('broken', 'the connection ended'))
-    for (const flow of this.flows.values()) if (flow.to === peer) leave(flow)
+  handleConnectionLost(peer: Address, before: Millis): void {
+    for (const { to, at, handle } of [...this.pending.values()])
+      if (to === peer && at <= before) handle(new RpcError('broken', 'the connection ended'))
+    for (const stream of this.outgoingStreams.values()) if (stream.to === peer) cancelStream(stream)
   }
 
   /** Fails all calls in flight, except streams. */
-  loseAll(): void {
-    for (const { connection, hear } of [...this.asked.values()])
-      if (connection !== undefined) hear(new RpcError('broken', 'the connection ended'))
+  failPendingCalls(): void {
+    for (const { connection, handle } of [...this.pending.values()])
+      if (connection !== undefined) handle(new RpcError('broken', 'the connection ended'))
   }
 
-  hear(bytes: Uint8Array, from: Address): void {
-    const saying = readSaying(bytes)
-    const name = `${from} ${saying.id}`
-    const flow = this.flows.get(name)
-    switch (saying.kind) {
+  handleMessage(bytes: Uint8Array, from: Address): void {
+    const message = decodeRpcMessage(bytes)
+    const name = `${from} ${message.id}`
+    const stream = this.outgoingStreams.get(name)
+    switch (message.kind) {
       case 'ask':
-        return void this.answer(saying, from)
+        return void this.handleCall(message, from)
       case 'open':
         // A message may arrive twice.
-        if (flow === undefined) void this.pour(saying, from, name)
+        if (stream === undefined) void this.serveStream(message, from, name)
         return
       case 'more':
-        if (flow === undefined) return
-        flow.room++
-        return flow.wake()
+        if (stream === undefined) return
+        stream.credit++
+        return stream.wake()
       case 'leave':
-        return flow && leave(flow)
+        return stream && cancelStream(stream)
       default: {
-        const asked = this.asked.get(saying.id)
-        if (asked?.connection !== undefined) asked.connection.received++
-        asked?.hear(saying)
+        const call = this.pending.get(message.id)
+        if (call?.connection !== undefined) call.connection.received++
+        call?.handle(message)
       }
     }
   }
 
-  private connectionTo(key: string): Connection {
-    const held = this.connections.get(key)
-    if (held !== undefined) return held
+  private getConnection(key: string): Connection {
+    const existing = this.connections.get(key)
+    if (existing !== undefined) return existing
     const silent = (): void => {
       if (this.connections.get(key) !== connection) return
       this.connections.delete(key)
@@ -187,81 +189,95 @@ export class VirtualRpc implements Rpc {
     return connection
   }
 
-  private async answer({ id, text = '', body = NONE }: Saying, to: Address): Promise<void> {
+  private async handleCall(
+    { id, text = '', body = EMPTY_BYTES }: RpcMessage,
+    to: Address,
+  ): Promise<void> {
     try {
       if (this.service === undefined) throw unknownMethodError(text)
-      this.say(to, { kind: 'answer', id, body: await this.service.answer(text, body, to) })
+      this.sendMessage(to, { kind: 'answer', id, body: await this.service.answer(text, body, to) })
     } catch (error) {
-      this.say(to, refusing(id, error))
+      this.sendMessage(to, createRejection(id, error))
     }
   }
 
-  private async pour(
-    { id, text = '', place = NONE, body = NONE }: Saying,
+  private async serveStream(
+    { id, text = '', place = EMPTY_BYTES, body = EMPTY_BYTES }: RpcMessage,
     to: Address,
     name: string,
   ): Promise<void> {
-    const flow: Outflow = { to, room: WINDOW, left: false, wake: () => undefined }
-    this.flows.set(name, flow)
+    const stream: OutgoingStream = {
+      to,
+      credit: STREAM_WINDOW_CHUNKS,
+      isCancelled: false,
+      wake: () => undefined,
+    }
+    this.outgoingStreams.set(name, stream)
     let turn = 0
     try {
       if (this.service === undefined) throw unknownMethodError(text)
       for await (const piece of this.service.stream(text, body, place, to)) {
-        this.say(to, { kind: 'piece', id, turn: turn++, place: piece.position, body: piece.bytes })
-        flow.room--
-        while (flow.room <= 0 && !flow.left)
+        this.sendMessage(to, {
+          kind: 'piece',
+          id,
+          turn: turn++,
+          place: piece.position,
+          body: piece.bytes,
+        })
+        stream.credit--
+        while (stream.credit <= 0 && !stream.isCancelled)
           await new Promise<void>((resolve) => {
-            flow.wake = resolve
+            stream.wake = resolve
           })
-        if (flow.left) return
+        if (stream.isCancelled) return
       }
-      this.say(to, { kind: 'end', id, turn })
+      this.sendMessage(to, { kind: 'end', id, turn })
     } catch (error) {
-      this.say(to, refusing(id, error))
+      this.sendMessage(to, createRejection(id, error))
     } finally {
-      this.flows.delete(name)
+      this.outgoingStreams.delete(name)
     }
   }
 
-  private async *pieces(
+  private async *readChunks(
     to: Address,
-    what: Omit<Saying, 'kind' | 'id'>,
+    what: Omit<RpcMessage, 'kind' | 'id'>,
     timeout: Millis,
   ): AsyncGenerator<StreamChunk, void, undefined> {
-    for await (const heard of this.draw(to, what, timeout)) {
-      const piece = { position: heard.place ?? NONE, bytes: heard.body ?? NONE }
-      this.onPiece(what.text ?? '', what.body ?? NONE, piece)
+    for await (const received of this.receiveStream(to, what, timeout)) {
+      const piece = { position: received.place ?? EMPTY_BYTES, bytes: received.body ?? EMPTY_BYTES }
+      this.onPiece(what.text ?? '', what.body ?? EMPTY_BYTES, piece)
       yield piece
-      this.say(to, { kind: 'more', id: heard.id })
+      this.sendMessage(to, { kind: 'more', id: received.id })
     }
   }
 
-  private async *draw(
+  private async *receiveStream(
     to: Address,
-    what: Omit<Saying, 'kind' | 'id'>,
+    what: Omit<RpcMessage, 'kind' | 'id'>,
     timeout: Millis,
-  ): AsyncGenerator<Saying, void, undefined> {
-    const id = ++this.ids
-    /** Bounded by `WINDOW`. */
-    const heard: Heard[] = []
+  ): AsyncGenerator<RpcMessage, void, undefined> {
+    const id = ++this.lastId
+    /** Bounded by `STREAM_WINDOW_CHUNKS`. */
+    const received: MessageOrError[] = []
     let wake: () => void = () => undefined
-    let due = 0
-    const hear = (one: Heard): void => {
+    let expectedSequence = 0
+    const handle = (one: MessageOrError): void => {
       // The simulated network duplicates and drops single messages, which TCP does not do within a
       // connection, so enforce the sequence.
       if (!(one instanceof RpcError) && one.kind !== 'refuse') {
-        if (one.turn !== due) return
-        due++
+        if (one.turn !== expectedSequence) return
+        expectedSequence++
       }
-      heard.push(one)
+      received.push(one)
       wake()
     }
-    this.asked.set(id, { to, at: this.time.now(), hear })
-    this.say(to, { ...what, kind: 'open', id })
+    this.pending.set(id, { to, at: this.time.now(), handle })
+    this.sendMessage(to, { ...what, kind: 'open', id })
     let isOver = false
     try {
       for (;;) {
-        if (heard.length === 0)
+        if (received.length === 0)
           await new Promise<void>((resolve) => {
             const forget = this.time.after(timeout, resolve)
             wake = () => {
@@ -269,46 +285,53 @@ export class VirtualRpc implements Rpc {
               resolve()
             }
           })
-        const next = heard.shift() ?? late()
+        const next = received.shift() ?? createTimeoutError()
         isOver = next instanceof RpcError ? next.trouble === 'broken' : next.kind !== 'piece'
         if (next instanceof RpcError) throw next
-        if (next.kind === 'refuse') throw refusalOf(next)
+        if (next.kind === 'refuse') throw decodeRejection(next)
         if (next.kind === 'end') return
         yield next
         if (isOver) return
       }
     } finally {
-      this.asked.delete(id)
-      if (!isOver) this.say(to, { kind: 'leave', id })
+      this.pending.delete(id)
+      if (!isOver) this.sendMessage(to, { kind: 'leave', id })
     }
   }
 
-  private say(to: Address, saying: Saying): void {
-    this.send(to, written(saying))
+  private sendMessage(to: Address, message: RpcMessage): void {
+    this.send(to, encodeRpcMessage(message))
   }
 }
 
-function leave(flow: Outflow): void {
-  flow.left = true
-  flow.wake()
+function cancelStream(stream: OutgoingStream): void {
+  stream.isCancelled = true
+  stream.wake()
 }
 
-function late(): RpcError {
+function createTimeoutError(): RpcError {
   return new RpcError('timeout', 'the request timed out')
 }
 
-function refusalOf({ place = NONE, body = NONE }: Saying): RpcError {
+function decodeRejection({ place = EMPTY_BYTES, body = EMPTY_BYTES }: RpcMessage): RpcError {
   return decodeRpcRejection(place, body)
 }
 
-function refusing(id: number, error: unknown): Saying {
+function createRejection(id: number, error: unknown): RpcMessage {
   const [place, body] = encodeRpcRejection(error)
   return { kind: 'refuse', id, place, body }
 }
 
-function written({ kind, id, turn, text = '', place = NONE, body = NONE }: Saying): Uint8Array {
+function encodeRpcMessage({
+  kind,
+  id,
+  turn,
+  text = '',
+  place = EMPTY_BYTES,
+  body = EMPTY_BYTES,
+}: RpcMessage): Uint8Array {
   const out = new Writer(64 + 3 * text.length + place.length + body.length)
-  out.u8(KINDS.indexOf(kind))
+  out.u8(MESSAGE_KINDS.indexOf(kind))
   out.varint(id)
   if (turn !== undefined) out.varint(turn)
   out.text(text)
@@ -318,17 +341,17 @@ function written({ kind, id, turn, text = '', place = NONE, body = NONE }: Sayin
 }
 
 /** Decodes the payload of an `rpc` frame. */
-export function readSaying(bytes: Uint8Array): Saying {
+export function decodeRpcMessage(bytes: Uint8Array): RpcMessage {
   const from = new Reader(bytes)
-  const kind = KINDS[from.u8()] ?? 'end'
+  const kind = MESSAGE_KINDS[from.u8()] ?? 'end'
   const id = from.varint()
   const turn = kind === 'piece' || kind === 'end' ? { turn: from.varint() } : {}
   return {
     kind,
     id,
     ...turn,
-    text: from.text(BYTES),
-    place: from.blob(BYTES),
+    text: from.text(MAX_FIELD_BYTES),
+    place: from.blob(MAX_FIELD_BYTES),
     body: from.raw(from.left),
   }
 }

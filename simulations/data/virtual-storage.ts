@@ -20,15 +20,15 @@ import type { Logged, Position, Wal } from '../../src/rows/wal.js'
 import type { LogRecords, RowStore } from './row-store.js'
 
 /** Small, so that the few rows of a run still need several batches. */
-const BATCH = 4
+const SCAN_BATCH_ROWS = 4
 
 /** Resolves after the disk latency. */
-export type Turn = () => Promise<void>
+export type DiskDelay = () => Promise<void>
 
-interface Watch {
+interface StorageObserver {
   count(what: 'rows refused' | 'rows mended' | 'floors raised', more?: number): void
   /** Called when a purge watermark rises. */
-  onProved(): void
+  onWatermarkRaised(): void
   onScanned(rows: number): void
 }
 
@@ -40,88 +40,93 @@ export interface EngineLimits {
   readonly perRow?: Millis
 }
 
-export interface StorageTurns {
+export interface StorageDelays {
   /** Usually immediate, as from a cache. */
-  readonly read: Turn
-  readonly write: Turn
+  readonly read: DiskDelay
+  readonly write: DiskDelay
   /** The delay for scanning this many rows; if absent, scans take no time. */
   readonly scan?: (rows: number) => Promise<unknown>
 }
 
 /** Each disk's last failed write, until it takes effect. */
-const refused = new WeakMap<RowStore, readonly Change[]>()
+const failedWrites = new WeakMap<RowStore, readonly Change[]>()
 
 export class VirtualStorage implements Storage {
   private readonly rows: RowStore
-  private readonly turns: StorageTurns
-  private readonly watch: Watch
+  private readonly delays: StorageDelays
+  private readonly observer: StorageObserver
   private readonly keyBytes: number
 
   /** @param keyBytes the maximum key length */
-  constructor(rows: RowStore, turns: StorageTurns, watch: Watch, keyBytes = MAX_STORAGE_KEY_BYTES) {
+  constructor(
+    rows: RowStore,
+    delays: StorageDelays,
+    observer: StorageObserver,
+    keyBytes = MAX_STORAGE_KEY_BYTES,
+  ) {
     this.rows = rows
-    this.turns = turns
-    this.watch = watch
+    this.delays = delays
+    this.observer = observer
     this.keyBytes = keyBytes
-    this.settle()
+    this.applyFailedWrite()
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    await this.turns.read()
-    this.check(key)
+    await this.delays.read()
+    this.assertNotCorrupt(key)
     return this.rows.get(key) ?? undefined
   }
 
   async write(changes: readonly Change[]): Promise<void> {
-    await this.turns.write()
-    if (this.rows.fills > 0) {
-      this.watch.count('rows refused')
-      refused.set(this.rows, changes)
+    await this.delays.write()
+    if (this.rows.diskFullFaults > 0) {
+      this.observer.count('rows refused')
+      failedWrites.set(this.rows, changes)
       throw new StorageError('full', 'The disk is full.', 'Free some space.')
     }
     if (changes.some(({ key }) => key.length > this.keyBytes))
       throw new StorageError('failed', 'A key is too long.', 'Write shorter keys.')
-    this.settle()
-    const isProof = changes.some((change) => this.raises(change))
-    this.watch.count('rows mended', this.rows.write(changes))
-    if (!isProof) return
-    this.watch.count('floors raised')
-    this.watch.onProved()
+    this.applyFailedWrite()
+    const raisesAny = changes.some((change) => this.raisesWatermark(change))
+    this.observer.count('rows mended', this.rows.write(changes))
+    if (!raisesAny) return
+    this.observer.count('floors raised')
+    this.observer.onWatermarkRaised()
   }
 
   async *scan(span: Span): AsyncGenerator<readonly Entry[], void, undefined> {
-    await this.turns.read()
-    const entries = this.rows.between(span)
+    await this.delays.read()
+    const entries = this.rows.scan(span)
     // A scan reads a snapshot, so a row that is repaired meanwhile is still seen as corrupt.
-    const bad = entries.find(({ key }) => this.rows.isRotten(key))
-    const whole = bad === undefined ? entries : entries.slice(0, entries.indexOf(bad))
-    for (let from = 0; from < whole.length; from += BATCH) {
-      if (from > 0) await this.turns.read()
-      const batch = whole.slice(from, from + BATCH)
-      this.watch.onScanned(batch.length)
-      if (this.turns.scan !== undefined) await this.turns.scan(batch.length)
+    const corrupt = entries.find(({ key }) => this.rows.isCorrupt(key))
+    const intact = corrupt === undefined ? entries : entries.slice(0, entries.indexOf(corrupt))
+    for (let from = 0; from < intact.length; from += SCAN_BATCH_ROWS) {
+      if (from > 0) await this.delays.read()
+      const batch = intact.slice(from, from + SCAN_BATCH_ROWS)
+      this.observer.onScanned(batch.length)
+      if (this.delays.scan !== undefined) await this.delays.scan(batch.length)
       yield batch
     }
-    if (bad !== undefined) throw new DamagedRow(bad.key, 'A row is corrupt.')
+    if (corrupt !== undefined) throw new DamagedRow(corrupt.key, 'A row is corrupt.')
   }
 
   async digest(span: Span): Promise<Digest> {
-    await this.turns.read()
+    await this.delays.read()
     const digester = new Digester()
-    const entries = this.rows.between(span)
-    this.watch.onScanned(entries.length)
-    if (this.turns.scan !== undefined) await this.turns.scan(entries.length)
+    const entries = this.rows.scan(span)
+    this.observer.onScanned(entries.length)
+    if (this.delays.scan !== undefined) await this.delays.scan(entries.length)
     for (const entry of entries) {
-      this.check(entry.key)
+      this.assertNotCorrupt(entry.key)
       digester.add(entry)
     }
     return digester.digest()
   }
 
   async drop(span: Span): Promise<void> {
-    await this.turns.write()
-    this.settle()
-    this.rows.write(this.rows.between(span).map(({ key }) => ({ key, value: null })))
+    await this.delays.write()
+    this.applyFailedWrite()
+    this.rows.write(this.rows.scan(span).map(({ key }) => ({ key, value: null })))
   }
 
   close(): Promise<void> {
@@ -129,37 +134,37 @@ export class VirtualStorage implements Storage {
   }
 
   /** Applies the last failed write, if there is one. */
-  private settle(): void {
-    const left = refused.get(this.rows)
-    if (left !== undefined) this.watch.count('rows mended', this.rows.write(left))
-    refused.delete(this.rows)
+  private applyFailedWrite(): void {
+    const left = failedWrites.get(this.rows)
+    if (left !== undefined) this.observer.count('rows mended', this.rows.write(left))
+    failedWrites.delete(this.rows)
   }
 
-  private raises({ key, value }: Change): boolean {
-    if (value === null || !isBound(key)) return false
+  private raisesWatermark({ key, value }: Change): boolean {
+    if (value === null || !isWatermarkKey(key)) return false
     const step = decodeWatermarkStep({ key, value })
     return step !== undefined && step.bounds.floor > this.rows.bounds.at(step.from).floor
   }
 
   /** @throws {DamagedRow} */
-  private check(key: Uint8Array): void {
-    if (this.rows.isRotten(key)) throw new DamagedRow(key, 'A row is corrupt.')
+  private assertNotCorrupt(key: Uint8Array): void {
+    if (this.rows.isCorrupt(key)) throw new DamagedRow(key, 'A row is corrupt.')
   }
 }
 
-function isBound(key: Uint8Array): boolean {
+function isWatermarkKey(key: Uint8Array): boolean {
   return WATERMARK_KEYS_SPAN.from.every((byte, i) => key[i] === byte)
 }
 
 export class VirtualWal implements Wal {
   private readonly records: LogRecords
-  private readonly turn: Turn
+  private readonly delay: DiskDelay
   /** Operations are serialized: each waits for the previous one. */
-  private work: Promise<unknown> = Promise.resolve()
+  private lastOperation: Promise<unknown> = Promise.resolve()
 
-  constructor(records: LogRecords, turn: Turn) {
+  constructor(records: LogRecords, delay: DiskDelay) {
     this.records = records
-    this.turn = turn
+    this.delay = delay
   }
 
   get first(): Position {
@@ -171,7 +176,7 @@ export class VirtualWal implements Wal {
   }
 
   append(more: readonly Uint8Array[]): Promise<Position> {
-    return this.inTurn(() => {
+    return this.enqueue(() => {
       const { next, records } = this
       records.all = [...records.all, ...more]
       return next
@@ -179,14 +184,14 @@ export class VirtualWal implements Wal {
   }
 
   async *read(from: Position): AsyncGenerator<Logged, void, undefined> {
-    await this.turn()
+    await this.delay()
     const { first, all } = this.records
     for (const [i, record] of all.entries())
       if (first + i >= from) yield { position: first + i, record }
   }
 
   trim(before: Position): Promise<void> {
-    return this.inTurn(() => {
+    return this.enqueue(() => {
       const { records } = this
       const gone = Math.max(0, Math.min(before, this.next) - records.first)
       records.all = records.all.slice(gone)
@@ -198,9 +203,9 @@ export class VirtualWal implements Wal {
     return Promise.resolve()
   }
 
-  private inTurn<T>(act: () => T): Promise<T> {
-    const done = this.work.then(this.turn).then(act)
-    this.work = done
+  private enqueue<T>(act: () => T): Promise<T> {
+    const done = this.lastOperation.then(this.delay).then(act)
+    this.lastOperation = done
     return done
   }
 }

@@ -10,19 +10,19 @@ import type { RowTimestamp } from '../../src/rows/version.js'
 /**
  * A write whose `tried` callback receives the timestamp of each attempt before any replica does.
  */
-export interface Trying extends PutRequest {
+export interface ObservedPut extends PutRequest {
   readonly tried?: (stamp: RowTimestamp) => void
 }
 
-type Shift<All extends readonly unknown[]> = All extends [unknown, ...infer Rest] ? Rest : never
+type Tail<All extends readonly unknown[]> = All extends [unknown, ...infer Rest] ? Rest : never
 
-export class WatchedPlane extends DataPlane<ReplyCallback> {
+export class ObservedDataPlane extends DataPlane<ReplyCallback> {
   /** Called when a replica rejects a request because it has a newer ring record. */
   onStale: () => void = () => undefined
 
   override stamped(
-    what: Trying,
-    ...how: Shift<Parameters<DataPlane<ReplyCallback>['stamped']>>
+    what: ObservedPut,
+    ...how: Tail<Parameters<DataPlane<ReplyCallback>['stamped']>>
   ): Entry | undefined {
     const entry = super.stamped(what, ...how)
     const stamp = entry && decodeVersionTimestamp(entry.value)

@@ -3,31 +3,31 @@
  * one for scenario files, and the swarm. Their implementations are imported lazily.
  */
 import { Argument, InvalidArgumentError, Option, type Command } from 'commander'
-import { catalogue } from '../scenarios/catalogue.js'
+import { namedScenarios } from '../scenarios/catalogue.js'
 import type { NamedScenario } from '../scenarios/named.js'
 import { createSettingOption } from '../../src/cli/agent-command.js'
 import type { CommandContext } from '../../src/cli/command-context.js'
 import type { SimulateOptions } from './options.js'
-import { addShow } from './show.js'
-import { seedsIn, type SeedSeries } from './sweep/seeds.js'
+import { addShowOptions } from './show.js'
+import { parseSeeds, type SeedSeries } from './sweep/seeds.js'
 import type { SwarmOptions } from './swarm/options.js'
 
 /** Duplicated here so that help and completion need not load the experiments. */
-const PAPERS = ['swim', 'lifeguard', 'phi-accrual', 'cassandra', 'rapid', 'rapid-conflicts']
+const PAPER_NAMES = ['swim', 'lifeguard', 'phi-accrual', 'cassandra', 'rapid', 'rapid-conflicts']
 
 /** Adds the subcommands to the program's existing `simulate` command. */
 export function addSimulations(program: Command, context: CommandContext): void {
   const simulate = program.commands.find((command) => command.name() === 'simulate')
   if (simulate === undefined) return
   simulate.commandsGroup('Scenarios:')
-  for (const scenario of catalogue) scenarioCommand(simulate, scenario, context)
-  fileCommand(simulate, context)
+  for (const scenario of namedScenarios) addScenarioCommand(simulate, scenario, context)
+  addFileCommand(simulate, context)
   simulate
     .command('protocols')
     .description('list the protocols and settings that --compare accepts')
     .action(async () => {
-      const { protocolsText } = await import('./protocols-text.js')
-      context.out.write(protocolsText())
+      const { formatProtocolList } = await import('./protocols-text.js')
+      context.out.write(formatProtocolList())
     })
   simulate
     .command('schema')
@@ -42,7 +42,7 @@ export function addSimulations(program: Command, context: CommandContext): void 
     // Not `choices()`, whose error would preempt the one that suggests the nearest name.
     .addArgument(
       Object.assign(new Argument('[NAME]', 'the experiment; omit it to list them'), {
-        argChoices: PAPERS,
+        argChoices: PAPER_NAMES,
       }),
     )
     .option('--json', 'print JSON')
@@ -51,10 +51,10 @@ export function addSimulations(program: Command, context: CommandContext): void 
       const { simulatePaper } = await import('./paper.js')
       await simulatePaper(name, options, context)
     })
-  swarmCommand(simulate, context)
+  addSwarmCommand(simulate, context)
 }
 
-function scenarioCommand(
+function addScenarioCommand(
   simulate: Command,
   scenario: NamedScenario,
   context: CommandContext,
@@ -62,19 +62,19 @@ function scenarioCommand(
   const command = simulate.command(scenario.name).description(scenario.asks)
   for (const [key, setting] of Object.entries(scenario.options))
     command.addOption(createSettingOption(key, setting))
-  withCommon(command).action(async (options: SimulateOptions & Record<string, unknown>) => {
+  addCommonOptions(command).action(async (options: SimulateOptions & Record<string, unknown>) => {
     const { simulateNamed } = await import('./simulation.js')
     await simulateNamed(scenario, options, context)
   })
 }
 
-function fileCommand(simulate: Command, context: CommandContext): void {
+function addFileCommand(simulate: Command, context: CommandContext): void {
   const command = simulate
     .command('file', { isDefault: true })
     .description('run a scenario from a YAML or JSON file')
     .argument('[FILE]', 'the scenario file; murmur simulate FILE works too')
     .allowExcessArguments(false)
-  withCommon(command).action(async (file: string | undefined, options: SimulateOptions) => {
+  addCommonOptions(command).action(async (file: string | undefined, options: SimulateOptions) => {
     // A bare `murmur simulate` lists what can be run.
     if (file === undefined) {
       context.out.write(simulate.helpInformation())
@@ -85,11 +85,11 @@ function fileCommand(simulate: Command, context: CommandContext): void {
   })
 }
 
-function withCommon(command: Command): Command {
+function addCommonOptions(command: Command): Command {
   const common = command
     .optionsGroup('Options for every scenario:')
-    .option('--seed <N>', 'random seed (0 to 9007199254740991)', seedOf, 1)
-    .option('--seeds <N-N>', 'run a sweep with one run per seed, such as 1-100', seedsOf)
+    .option('--seed <N>', 'random seed (0 to 9007199254740991)', parseSeedOption, 1)
+    .option('--seeds <N-N>', 'run a sweep with one run per seed, such as 1-100', parseSeedsOption)
     .addOption(
       new Option('--profile <lan|calm|wan>', 'failure detection profile of the nodes').choices([
         'lan',
@@ -114,10 +114,10 @@ function withCommon(command: Command): Command {
     .option('--figure <FILE>', "write the scenario's main plot, as SVG or PDF")
     .option('--csv', 'print all time series as CSV; for a sweep, one row per run')
     .option('--data <FOLDER>', "save a sweep's results as CSV and JSON lines, and resume from them")
-  return addShow(common)
+  return addShowOptions(common)
 }
 
-function seedOf(text: string): number {
+function parseSeedOption(text: string): number {
   const seed = Number(text)
   if (/^\d+$/.test(text) && Number.isSafeInteger(seed)) return seed
   throw new InvalidArgumentError(
@@ -125,13 +125,13 @@ function seedOf(text: string): number {
   )
 }
 
-function seedsOf(text: string): SeedSeries {
-  const seeds = seedsIn(text)
+function parseSeedsOption(text: string): SeedSeries {
+  const seeds = parseSeeds(text)
   if (seeds !== undefined) return seeds
   throw new InvalidArgumentError('Expected seeds such as 1-100 or 1-10,50-59, at most ten million.')
 }
 
-const NOTES = `
+const SWARM_HELP = `
 Each seed generates a small cluster with random links, settings and faults. After the faults, all
 live nodes must converge. A failing run is shrunk to a few steps, saved as a scenario file, and
 printed with the command that reproduces it.
@@ -144,31 +144,31 @@ Examples:
   murmur simulate swarm --runs 1 --seed 4711 --show messages --of n3
 `
 
-function swarmCommand(simulate: Command, context: CommandContext): void {
+function addSwarmCommand(simulate: Command, context: CommandContext): void {
   const swarm = simulate
     .command('swarm')
     .description("run many random scenarios and check the protocol's invariants")
-    .option('--runs <N>', 'number of runs', numberFrom(1, 10_000_000), 1000)
-    .option('--seed <N>', 'seed of the first run', numberFrom(0, 2 ** 52), 1)
+    .option('--runs <N>', 'number of runs', createIntegerParser(1, 10_000_000), 1000)
+    .option('--seed <N>', 'seed of the first run', createIntegerParser(0, 2 ** 52), 1)
     .option('--ring', 'test ring changes under client reads and writes')
     .addOption(
       new Option('--locks', 'test locks while lock voters change, restart and pause').conflicts(
         'ring',
       ),
     )
-    .option('--workers <N>', 'worker threads (default: one per CPU)', numberFrom(1, 256))
+    .option('--workers <N>', 'worker threads (default: one per CPU)', createIntegerParser(1, 256))
     .option('--json', 'print JSON (stable; see docs/simulations.md)')
-    .addHelpText('after', NOTES)
-  addShow(swarm).action(async (options: SwarmOptions) => {
+    .addHelpText('after', SWARM_HELP)
+  addShowOptions(swarm).action(async (options: SwarmOptions) => {
     const { runSwarm } = await import('./swarm/swarm.js')
     await runSwarm(options, context)
   })
 }
 
-function numberFrom(least: number, most: number): (text: string) => number {
+function createIntegerParser(min: number, max: number): (text: string) => number {
   return (text) => {
     const number = Number(text)
-    if (/^\d+$/.test(text) && number >= least && number <= most) return number
-    throw new InvalidArgumentError(`Expected an integer from ${least} to ${most}.`)
+    if (/^\d+$/.test(text) && number >= min && number <= max) return number
+    throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.`)
   }
 }

@@ -1,7 +1,7 @@
 /** Interprets the measurements of a simulation: its main result, and murmur's trade-offs. */
 import type { Summary } from '../measures/summary.js'
-import { figureText, measureWords } from '../measures/words.js'
-import type { Figure } from '../scenarios/named.js'
+import { formatMeasureValue, measureLabels } from '../measures/labels.js'
+import type { PlotKind } from '../scenarios/named.js'
 
 /** The results of murmur, and of the protocol that it is compared with, if any. */
 export interface Results {
@@ -22,7 +22,7 @@ const PHRASES = {
 type Measure = keyof typeof PHRASES
 
 /** The most relevant measures for each kind of scenario, best first. */
-const ANSWERS: Readonly<Record<Figure, readonly Measure[]>> = {
+const KEY_MEASURES: Readonly<Record<PlotKind, readonly Measure[]>> = {
   detection: ['detectionLastMs', 'agreedMs'],
   infection: ['arrivalLastMs', 'factLastMs', 'agreedMs'],
   alarms: ['detectionLastMs'],
@@ -32,8 +32,8 @@ const ANSWERS: Readonly<Record<Figure, readonly Measure[]>> = {
 }
 
 /** Returns one line with the scenario's key measure and the number of false alarms. */
-export function describeConclusion(figure: Figure, results: Results): string {
-  const answer = ANSWERS[figure].find((key) => typeof results.ours[key] === 'number')
+export function describeConclusion(figure: PlotKind, results: Results): string {
+  const answer = KEY_MEASURES[figure].find((key) => typeof results.ours[key] === 'number')
   const keys: Measure[] = answer === undefined ? ['falseAlarms'] : [answer, 'falseAlarms']
   const phrases = keys.map(
     (key) => `${PHRASES[key](formatMeasure(results.ours, key))}${formatBaseline(results, key)}`,
@@ -68,7 +68,7 @@ export function describeTradeOffs(results: Results): string[] {
 }
 
 function formatMeasure(summary: Summary, key: string): string {
-  return figureText(summary[key], measureWords[key]?.unit ?? 'count')
+  return formatMeasureValue(summary[key], measureLabels[key]?.unit ?? 'count')
 }
 
 function formatBaseline({ baseline }: Results, key: string): string {

@@ -1,13 +1,13 @@
 /** `--dry-run`: describes what a simulation would do, without running it. */
 import { formatList } from '../../src/base/format-list.js'
-import { endOfTrouble, type Scenario } from '../scenario.js'
+import { getFaultPhaseEnd, type Scenario } from '../scenario.js'
 import { formatTable } from '../../src/cli/layout/table.js'
-import { faultWords, linkWords, timeText } from './fault-words.js'
-import type { RehearsalPlan } from './plan.js'
+import { describeFault, describeLink, formatScenarioTime } from './describe-fault.js'
+import type { SimulationPlan } from './plan.js'
 
-const STEPS_MAX = 30
+const MAX_PRINTED_STEPS = 30
 
-const NAMED_MAX = 4
+const MAX_NAMED_PROTOCOLS = 4
 
 /** The size of a sweep. */
 export interface SweepExtent {
@@ -15,11 +15,12 @@ export interface SweepExtent {
   readonly seeds: number
 }
 
-export function dryRunText(plan: RehearsalPlan, { combinations, seeds }: SweepExtent): string {
+export function formatDryRun(plan: SimulationPlan, { combinations, seeds }: SweepExtent): string {
   const { scenario, configurations, seed } = plan
   const runs = combinations * seeds * configurations.length
   const [, ...others] = configurations.map(({ name }) => name)
-  const named = others.length > NAMED_MAX ? `${others.length} other protocols` : others.join(', ')
+  const named =
+    others.length > MAX_NAMED_PROTOCOLS ? `${others.length} other protocols` : others.join(', ')
   const protocols = others.length === 0 ? '' : `, running murmur and ${named}`
   const factors = [
     ...(combinations > 1 ? [`${combinations} combinations of values`] : []),
@@ -29,31 +30,31 @@ export function dryRunText(plan: RehearsalPlan, { combinations, seeds }: SweepEx
   const several = runs === 1 ? '' : ` That makes ${runs} runs: ${factors.join(' x ')}.`
   const which = seeds * combinations > 1 ? 'The first run' : 'It'
   return [
-    `${scenario.name}: ${clusterWords(scenario)}, for ${timeText(lengthOf(scenario))} of virtual time, ` +
+    `${scenario.name}: ${describeCluster(scenario)}, for ${formatScenarioTime(getDuration(scenario))} of virtual time, ` +
       `with seed ${seed}${protocols}.${several}`,
-    ...scenario.links.map((link) => `${capital(linkWords(link))}.`),
-    ...stepLines(scenario, which),
-    `All nodes must have converged ${timeText(scenario.calm)} after the last fault.`,
+    ...scenario.links.map((link) => `${capitalize(describeLink(link))}.`),
+    ...formatSteps(scenario, which),
+    `All nodes must have converged ${formatScenarioTime(scenario.calm)} after the last fault.`,
     'Nothing was run.',
   ]
     .map((line) => `${line}\n`)
     .join('')
 }
 
-function clusterWords({ nodes, settled }: Scenario): string {
+function describeCluster({ nodes, settled }: Scenario): string {
   const dcs = [...new Set(nodes.map(({ dc }) => dc))]
   const places = dcs.length === 1 ? '' : ` in the datacenters ${formatList(dcs)}`
-  const knowing =
+  const startup =
     settled === true ? 'that start as a formed cluster' : 'that start and discover each other'
-  return `${nodes.length} nodes${places} ${knowing}`
+  return `${nodes.length} nodes${places} ${startup}`
 }
 
-function stepLines({ steps }: Scenario, which: string): string[] {
+function formatSteps({ steps }: Scenario, which: string): string[] {
   if (steps.length === 0) return ['No faults are injected.']
   const inOrder = [...steps].sort((a, b) => a.at - b.at)
   const rows = inOrder
-    .slice(0, STEPS_MAX)
-    .map(({ at, fault }) => [`  ${timeText(at)}`, faultWords(fault)])
+    .slice(0, MAX_PRINTED_STEPS)
+    .map(({ at, fault }) => [`  ${formatScenarioTime(at)}`, describeFault(fault)])
   const rest = steps.length - rows.length
   return [
     `${which} has ${steps.length} step${steps.length === 1 ? '' : 's'}:`,
@@ -62,10 +63,10 @@ function stepLines({ steps }: Scenario, which: string): string[] {
   ]
 }
 
-function lengthOf(scenario: Scenario): number {
-  return endOfTrouble(scenario) + scenario.calm
+function getDuration(scenario: Scenario): number {
+  return getFaultPhaseEnd(scenario) + scenario.calm
 }
 
-function capital(words: string): string {
+function capitalize(words: string): string {
   return `${words.charAt(0).toUpperCase()}${words.slice(1)}`
 }

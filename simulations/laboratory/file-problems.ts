@@ -15,7 +15,7 @@ type Issue = v.BaseIssue<unknown>
  * Converts a schema validation issue.
  * @param kinds the valid step kinds, for suggestions
  */
-export function problemOf(issue: Issue, kinds: readonly string[]): FileProblem {
+export function toFileProblem(issue: Issue, kinds: readonly string[]): FileProblem {
   const path = v.getDotPath(issue) ?? 'the file'
   if (issue.received === 'undefined') return { path, says: 'is missing' }
   if (issue.type === 'strict_object' && issue.expected === 'never') {
@@ -34,46 +34,46 @@ export function problemOf(issue: Issue, kinds: readonly string[]): FileProblem {
  * Reports duplicate node names, and references to unknown nodes.
  * @param used the node references in each step
  */
-export function strangeNames(
+export function validateNodeNames(
   nodes: readonly PlannedNode[],
-  used: readonly { readonly path: string; readonly names: readonly NamedNode[] }[],
+  used: readonly { readonly path: string; readonly names: readonly NodeReference[] }[],
 ): FileProblem[] {
   const known = new Set(nodes.map(({ name }) => name))
   const first = new Map([...nodes].reverse().map(({ name }, i) => [name, nodes.length - 1 - i]))
-  const twice = nodes.flatMap(({ name }, i) =>
+  const duplicates = nodes.flatMap(({ name }, i) =>
     first.get(name) === i
       ? []
       : [{ path: `nodes.${i}.name`, says: `${name} is the name of an earlier node` }],
   )
-  const strange = used.flatMap(({ path, names }) =>
+  const unknownNames = used.flatMap(({ path, names }) =>
     names
       .filter(([, name]) => !known.has(name))
-      .map(([field, name]) => ({ path: `${path}.${field}`, says: unknown(name, known) })),
+      .map(([field, name]) => ({ path: `${path}.${field}`, says: formatUnknownNode(name, known) })),
   )
-  return [...twice, ...strange]
+  return [...duplicates, ...unknownNames]
 }
 
-function unknown(name: string, known: ReadonlySet<string>): string {
+function formatUnknownNode(name: string, known: ReadonlySet<string>): string {
   const near = findClosestName(name, [...known])
   return `unknown node ${name}${near === undefined ? '' : `, did you mean ${near}?`}`
 }
 
 /** A node name, and the field of a step in which it appears. */
-export type NamedNode = readonly [field: string, name: string]
+export type NodeReference = readonly [field: string, name: string]
 
-export function listedIn(field: string, names: readonly string[]): NamedNode[] {
+export function toNodeReferences(field: string, names: readonly string[]): NodeReference[] {
   return names.map((name, i) => [`${field}.${i}`, name])
 }
 
-export function namesIn(fault: Fault): NamedNode[] {
+export function listFaultNodes(fault: Fault): NodeReference[] {
   switch (fault.kind) {
     case 'cut':
     case 'flipflop':
     case 'lag':
     case 'refuse':
-      return [...listedIn('from', fault.from), ...listedIn('to', fault.to)]
+      return [...toNodeReferences('from', fault.from), ...toNodeReferences('to', fault.to)]
     case 'partition':
-      return fault.sides.flatMap((side, i) => listedIn(`sides.${i}`, side))
+      return fault.sides.flatMap((side, i) => toNodeReferences(`sides.${i}`, side))
     case 'ban':
       return [
         ['node', fault.node],
@@ -82,8 +82,11 @@ export function namesIn(fault: Fault): NamedNode[] {
     case 'publish':
       return [['node', fault.node]]
     case 'link':
-      return [...listedIn('from', fault.from ?? []), ...listedIn('to', fault.to ?? [])]
+      return [
+        ...toNodeReferences('from', fault.from ?? []),
+        ...toNodeReferences('to', fault.to ?? []),
+      ]
     default:
-      return listedIn('nodes', fault.nodes)
+      return toNodeReferences('nodes', fault.nodes)
   }
 }

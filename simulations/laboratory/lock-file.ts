@@ -6,45 +6,48 @@ import * as v from 'valibot'
 import type { LockFault, LockScenario } from '../locks/lock-scenario.js'
 import { MAX_LOCK_VOTERS } from '../../src/cluster/record/record.js'
 import {
-  namesIn,
-  problemOf,
-  strangeNames,
+  listFaultNodes,
+  toFileProblem,
+  validateNodeNames,
   type FileProblem,
-  type NamedNode,
+  type NodeReference,
 } from './file-problems.js'
-import { link, name, names, rate, share, span, whole } from './common-shape.js'
-import { disturbances } from './fault-shape.js'
+import { link, name, names, rate, share, span, integerInRange } from './common-schema.js'
+import { disturbances } from './fault-schema.js'
 
-export type ReadLocks =
+export type LockFileResult =
   | { readonly kind: 'locks'; readonly locks: LockScenario }
   | { readonly kind: 'broken'; readonly problems: readonly FileProblem[] }
 
-const own = [
+const lockActions = [
   v.strictObject({ kind: v.literal('hand over'), nodes: names, span }),
   v.strictObject({ kind: v.literal('end ring'), but: name, span }),
   v.strictObject({ kind: v.picklist(['reborn', 'seat', 'give up']), nodes: names }),
 ] as const
 
-const ACTS: readonly string[] = [...disturbances, ...own].flatMap(({ entries: { kind } }) =>
-  kind.type === 'literal' ? [kind.literal] : [...kind.options],
+const LOCK_ACTION_KINDS: readonly string[] = [...disturbances, ...lockActions].flatMap(
+  ({ entries: { kind } }) => (kind.type === 'literal' ? [kind.literal] : [...kind.options]),
 )
 
-const shape = v.strictObject({
+const lockScenarioSchema = v.strictObject({
   name: v.optional(name),
   agents: names,
   /** The number of agents, from the start of the list, that are lock voters. */
-  voters: whole(1, MAX_LOCK_VOTERS),
+  voters: integerInRange(1, MAX_LOCK_VOTERS),
   load: v.strictObject({
-    callers: whole(0, 1000),
-    names: whole(1, 10_000),
+    callers: integerInRange(0, 1000),
+    names: integerInRange(1, 10_000),
     once: v.optional(share, 0),
     hold: span,
     pause: span,
     hasty: v.optional(share, 0),
   }),
-  texts: v.optional(v.strictObject({ writers: whole(0, 1000), pause: v.optional(span, 20) }), {
-    writers: 0,
-  }),
+  texts: v.optional(
+    v.strictObject({ writers: integerInRange(0, 1000), pause: v.optional(span, 20) }),
+    {
+      writers: 0,
+    },
+  ),
   ttl: span,
   link: v.optional(link, {}),
   isWild: v.optional(v.boolean('must be true or false'), false),
@@ -54,7 +57,7 @@ const shape = v.strictObject({
   clocks: v.optional(v.array(rate, 'must be a list of rates'), []),
   steps: v.optional(
     v.array(
-      v.strictObject({ at: span, act: v.variant('kind', [...disturbances, ...own]) }),
+      v.strictObject({ at: span, act: v.variant('kind', [...disturbances, ...lockActions]) }),
       'must be a list of steps',
     ),
     [],
@@ -62,17 +65,20 @@ const shape = v.strictObject({
   trouble: span,
 })
 
-export function isOfLocks(value: unknown): boolean {
+export function isLockScenario(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'voters' in value
 }
 
 /** @param fallback the scenario's name if the file gives none */
-export function readLocks(value: unknown, fallback: string): ReadLocks {
-  const checked = v.safeParse(shape, value)
+export function parseLockScenario(value: unknown, fallback: string): LockFileResult {
+  const checked = v.safeParse(lockScenarioSchema, value)
   if (!checked.success)
-    return { kind: 'broken', problems: checked.issues.map((issue) => problemOf(issue, ACTS)) }
-  const { name: called = fallback, agents, voters, steps, ...rest } = checked.output
-  const problems = [...strangeNames(agents.map(planOf), steps.map(namedIn))]
+    return {
+      kind: 'broken',
+      problems: checked.issues.map((issue) => toFileProblem(issue, LOCK_ACTION_KINDS)),
+    }
+  const { name: scenarioName = fallback, agents, voters, steps, ...rest } = checked.output
+  const problems = [...validateNodeNames(agents.map(toPlannedNode), steps.map(listStepNodes))]
   if (voters > agents.length)
     problems.push({
       path: 'voters',
@@ -80,27 +86,27 @@ export function readLocks(value: unknown, fallback: string): ReadLocks {
     })
   if (problems.length > 0) return { kind: 'broken', problems }
   const inOrder = [...steps].sort((a, b) => a.at - b.at)
-  return { kind: 'locks', locks: { ...rest, name: called, agents, voters, steps: inOrder } }
+  return { kind: 'locks', locks: { ...rest, name: scenarioName, agents, voters, steps: inOrder } }
 }
 
-function planOf(agent: string) {
+function toPlannedNode(agent: string) {
   return { name: agent, dc: 'dc1', rack: 'rack1', startAt: 0 }
 }
 
-function namedIn({ act }: { readonly act: LockFault }, index: number) {
-  return { path: `steps.${index}.act`, names: namesOf(act) }
+function listStepNodes({ act }: { readonly act: LockFault }, index: number) {
+  return { path: `steps.${index}.act`, names: listActionNodes(act) }
 }
 
-function namesOf(act: LockFault): NamedNode[] {
+function listActionNodes(act: LockFault): NodeReference[] {
   switch (act.kind) {
     case 'hand over':
     case 'reborn':
     case 'seat':
     case 'give up':
-      return act.nodes.map((agent, i): NamedNode => [`nodes.${i}`, agent])
+      return act.nodes.map((agent, i): NodeReference => [`nodes.${i}`, agent])
     case 'end ring':
       return [['but', act.but]]
     default:
-      return namesIn(act)
+      return listFaultNodes(act)
   }
 }

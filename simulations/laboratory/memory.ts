@@ -16,7 +16,7 @@ import { usageError } from '../../src/cli/failure.js'
 const PROCESS_BYTES = 110e6
 const NODE_BYTES = 120_000
 const SHARED_ROW_BYTES = 12
-const MET_ROW_BYTES = 4000
+const PRIVATE_ROW_BYTES = 4000
 
 /**
  * The fraction of memory that is on the heap, which Node.js limits; the rest is in typed arrays.
@@ -29,42 +29,50 @@ type Cluster = Pick<Scenario, 'nodes' | 'settled'>
  * Returns the cluster to use for the estimate. Nodes of the built-in third-party protocols share no
  * table.
  */
-export function largestOf(cluster: Cluster, protocols: readonly ProtocolVariant[]): Cluster {
+export function getWorstCaseCluster(
+  cluster: Cluster,
+  protocols: readonly ProtocolVariant[],
+): Cluster {
   const sharesNone = protocols.some(({ own }) => own !== undefined && 'builtIn' in own)
   return sharesNone ? { nodes: cluster.nodes, settled: false } : cluster
 }
 
 /** @throws {CommandFailure} stating the required memory, the limit, and how many nodes fit */
-export function refuseTooLarge(cluster: Cluster, limit = memoryLimit()): void {
+export function assertFitsInMemory(cluster: Cluster, limit = memoryLimit()): void {
   const nodes = cluster.nodes.length
-  const share = settledShare(cluster)
-  const needed = memoryFor(nodes, share)
+  const share = preloadedFraction(cluster)
+  const needed = estimateMemory(nodes, share)
   if (needed <= limit) return
-  const fits = largestWithin(limit, share)
+  const fits = maxNodesWithin(limit, share)
   throw usageError(
-    `${nodes} nodes need about ${gigabytes(needed)} of memory, but only ` +
-      `${gigabytes(limit)} is available: at most ${fits} nodes fit. Use fewer nodes, a ` +
+    `${nodes} nodes need about ${formatGigabytes(needed)} of memory, but only ` +
+      `${formatGigabytes(limit)} is available: at most ${fits} nodes fit. Use fewer nodes, a ` +
       'larger machine, or a larger heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES).',
   )
 }
 
 /**
  * The number of simulations of a cluster that fit into memory at once. At least 1, which
- * `refuseTooLarge` verifies.
+ * `assertFitsInMemory` verifies.
  */
-export function fitSideBySide(cluster: Cluster, free = freeMemory()): number {
-  return Math.max(1, Math.floor(free / memoryFor(cluster.nodes.length, settledShare(cluster))))
+export function maxConcurrentRuns(cluster: Cluster, free = freeMemory()): number {
+  return Math.max(
+    1,
+    Math.floor(free / estimateMemory(cluster.nodes.length, preloadedFraction(cluster))),
+  )
 }
 
 /** @param share the fraction of nodes that start as a formed cluster, 0..1 */
-function memoryFor(nodes: number, share: number): number {
+function estimateMemory(nodes: number, share: number): number {
   const known = nodes * share
   const shared = known * known
-  const met = nodes * nodes - shared
-  return PROCESS_BYTES + nodes * NODE_BYTES + shared * SHARED_ROW_BYTES + met * MET_ROW_BYTES
+  const unshared = nodes * nodes - shared
+  return (
+    PROCESS_BYTES + nodes * NODE_BYTES + shared * SHARED_ROW_BYTES + unshared * PRIVATE_ROW_BYTES
+  )
 }
 
-function settledShare({ nodes, settled }: Cluster): number {
+function preloadedFraction({ nodes, settled }: Cluster): number {
   return settled === true ? nodes.filter(({ startAt }) => startAt === 0).length / nodes.length : 0
 }
 
@@ -77,16 +85,16 @@ function freeMemory(): number {
   return freemem() + process.memoryUsage().rss
 }
 
-function largestWithin(limit: number, share: number): number {
+function maxNodesWithin(limit: number, share: number): number {
   let [fits, tooMany] = [1, 1_000_000]
   while (tooMany - fits > 1) {
     const middle = Math.floor((fits + tooMany) / 2)
-    if (memoryFor(middle, share) <= limit) fits = middle
+    if (estimateMemory(middle, share) <= limit) fits = middle
     else tooMany = middle
   }
   return fits
 }
 
-function gigabytes(bytes: number): string {
+function formatGigabytes(bytes: number): string {
   return `${(bytes / 1e9).toFixed(1)} GB`
 }

@@ -2,8 +2,8 @@
 import { assertDefined } from '../../src/base/assert.js'
 import type { RunOutcome } from '../run.js'
 import type { Summary } from '../measures/summary.js'
-import type { RehearsalPlan } from './plan.js'
-import type { Arm } from './rehearsal.js'
+import type { SimulationPlan } from './plan.js'
+import type { VariantResult } from './run-plan.js'
 
 export interface SimulateJson extends Omit<RunOutcome, 'measures'> {
   readonly measures: RunOutcome['measures'] & Readonly<Record<string, unknown>>
@@ -13,10 +13,13 @@ export interface SimulateJson extends Omit<RunOutcome, 'measures'> {
  * Returns the outcome of the default protocol, with the measures of the other variants in
  * `comparison`.
  */
-export function outcomeOf(plan: RehearsalPlan, arms: readonly Arm[]): SimulateJson {
-  const [shipped, ...others] = arms
-  if (shipped === undefined) throw new RangeError('a plan runs at least one configuration')
-  const { measured } = shipped
+export function createJsonOutcome(
+  plan: SimulationPlan,
+  arms: readonly VariantResult[],
+): SimulateJson {
+  const [primary, ...others] = arms
+  if (primary === undefined) throw new RangeError('a plan runs at least one configuration')
+  const { measured } = primary
   const outcome = assertDefined(measured.outcome, 'the outcome of the protocol as shipped')
   return {
     ...outcome,
@@ -25,15 +28,15 @@ export function outcomeOf(plan: RehearsalPlan, arms: readonly Arm[]): SimulateJs
       ...outcome.measures,
       complete: arms.length === plan.configurations.length && arms.every(isComplete),
       ...measured.summary,
-      comparison: Object.fromEntries(others.map(comparisonOf)),
+      comparison: Object.fromEntries(others.map(toComparisonEntry)),
     },
   }
 }
 
-function isComplete({ measured }: Arm): boolean {
+function isComplete({ measured }: VariantResult): boolean {
   return measured.complete
 }
 
-function comparisonOf({ configuration, measured }: Arm): [string, Summary] {
+function toComparisonEntry({ configuration, measured }: VariantResult): [string, Summary] {
   return [configuration.name, measured.summary]
 }

@@ -9,11 +9,11 @@ import { createColours, type CommandContext } from '../../src/cli/command-contex
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
-import { fitSideBySide } from './memory.js'
+import { maxConcurrentRuns } from './memory.js'
 import type { SimulateOptions } from './options.js'
 import { runInThreads } from './sweep/threads.js'
 
-const MEASURE = 100
+const MAX_LINE_COLUMNS = 100
 
 /** @param name the experiment; if undefined, lists all experiments */
 export async function simulatePaper(
@@ -25,34 +25,34 @@ export async function simulatePaper(
     if (options.figure !== undefined)
       throw usageError('--figure needs an experiment: murmur simulate paper lists them.')
     const rows = papers.map((each) => [`murmur simulate paper ${each.name}`, each.shows])
-    context.out.write(lines(formatPaddedTable(rows)))
+    context.out.write(joinLines(formatPaddedTable(rows)))
     return
   }
-  const paper = paperNamed(name)
-  const of: Summary[] = []
+  const paper = findPaper(name)
+  const summaries: Summary[] = []
   const { runs } = paper
   await runInThreads(
     {
       from: 0,
       runs: runs.length,
-      sideBySide: Math.min(...runs.map(({ scenario }) => fitSideBySide(scenario))),
-      taskOf: (run) => {
+      sideBySide: Math.min(...runs.map(({ scenario }) => maxConcurrentRuns(scenario))),
+      createTask: (run) => {
         const each = runs[run]
         if (each === undefined) throw new RangeError(`there is no run ${run}`)
         return { ...each, checked: false, series: false }
       },
-      take: (_, { summary }) => void of.push(summary),
+      onResult: (_, { summary }) => void summaries.push(summary),
     },
     context,
   )
-  if (of.length < runs.length) throw new CommandFailure('interrupted.')
+  if (summaries.length < runs.length) throw new CommandFailure('interrupted.')
   const { source, shows, setting, differs } = paper
-  const table = paper.table(of)
+  const table = paper.table(summaries)
   if (options.figure !== undefined) {
-    const { paperDrawing } = await import('./report/paper-drawing.js')
+    const { plotPaperComparison } = await import('./report/paper-drawing.js')
     const { writeFigure } = await import('./report/figure.js')
     const command = `murmur simulate paper ${name}`
-    await writeFigure(options.figure, [paperDrawing(paper, table)], command, context)
+    await writeFigure(options.figure, [plotPaperComparison(paper, table)], command, context)
   }
   if (options.json) {
     context.out.write(
@@ -62,10 +62,13 @@ export async function simulatePaper(
   }
   const colours = createColours(context)
   const text = (words: string): string[] =>
-    wrap(words, context.out.terminal ? Math.min(MEASURE, context.out.columns) : MEASURE)
+    wrap(
+      words,
+      context.out.terminal ? Math.min(MAX_LINE_COLUMNS, context.out.columns) : MAX_LINE_COLUMNS,
+    )
   const [head = '', ...rows] = formatPaddedTable([table.head, ...table.rows])
   context.out.write(
-    lines([
+    joinLines([
       ...text(shows).map((line) => colours.bold(line)),
       ...text(source).map((line) => colours.dim(line)),
       ...['', ...text(setting), ''],
@@ -75,7 +78,7 @@ export async function simulatePaper(
   )
 }
 
-function paperNamed(name: string): Paper {
+function findPaper(name: string): Paper {
   const found = papers.find((each) => each.name === name)
   if (found !== undefined) return found
   const names = papers.map((each) => each.name)
@@ -84,6 +87,6 @@ function paperNamed(name: string): Paper {
   throw usageError(`unknown experiment ${name}: ${hint}`)
 }
 
-function lines(all: readonly string[]): string {
+function joinLines(all: readonly string[]): string {
   return all.map((line) => `${line.trimEnd()}\n`).join('')
 }

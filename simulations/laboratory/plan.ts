@@ -3,21 +3,21 @@ import { formatList } from '../../src/base/format-list.js'
 import { findClosestName } from '../../src/base/closest-name.js'
 import { findKey, resolveOverrides, type SettingProblem } from '../../src/base/settings.js'
 import { gossipSettings, createGossipSettings, type Profile } from '../../src/gossip/settings.js'
-import { configurations, SHIPPED } from '../configurations.js'
+import { protocolVariants, DEFAULT_VARIANT } from '../configurations.js'
 import type { ProtocolVariant } from '../configurations.js'
-import { protocolNamed, type Tuned } from '../protocol-names.js'
-import { builtIns } from '../protocols/catalogue.js'
+import { resolveProtocol, type VariantOrProblems } from '../protocol-names.js'
+import { builtInProtocols } from '../protocols/catalogue.js'
 import type { Scenario } from '../scenario.js'
-import type { Figure } from '../scenarios/named.js'
+import type { PlotKind } from '../scenarios/named.js'
 import { usageError } from '../../src/cli/failure.js'
 import type { SimulateOptions } from './options.js'
 
-export interface RehearsalPlan {
+export interface SimulationPlan {
   readonly scenario: Scenario
   /** The question that the scenario answers. */
   readonly asks: string
   /** The scenario's main plot. */
-  readonly figure: Figure
+  readonly figure: PlotKind
   readonly seed: number
   /** The options of the scenario and their values, as text. */
   readonly options: readonly (readonly [name: string, value: string])[]
@@ -41,22 +41,25 @@ export interface ComparedProtocol {
  * Custom protocols by their name in `--compare`. Each function builds a variant from the given
  * settings.
  */
-export type Modules = ReadonlyMap<string, (settings: ComparedProtocol['settings']) => Tuned>
+export type ProtocolModules = ReadonlyMap<
+  string,
+  (settings: ComparedProtocol['settings']) => VariantOrProblems
+>
 
 /**
  * Without `--compare`, all variants are run up to this cluster size. Larger runs would take too
  * long.
  */
-const COMPARED_UP_TO = 128
+const MAX_NODES_FOR_DEFAULT_COMPARISON = 128
 
 /** What `--compare all` means: the other variants of murmur's own code. */
-const VARIANTS = configurations.filter((each) => each !== SHIPPED)
+const VARIANTS = protocolVariants.filter((each) => each !== DEFAULT_VARIANT)
 
 /** Returns the scenario with `--profile` and `--set` applied. */
-export function withSettings(scenario: Scenario, options: SimulateOptions): Scenario {
+export function applySettingOptions(scenario: Scenario, options: SimulateOptions): Scenario {
   const changed = options.profile === undefined ? {} : { profile: options.profile }
-  const given = settingsGiven(options.set ?? [])
-  const settings = { ...scenario.settings, ...changed, ...given }
+  const overrides = parseSetOptions(options.set ?? [])
+  const settings = { ...scenario.settings, ...changed, ...overrides }
   const { profile, ...rest } = settings
   try {
     createGossipSettings(profile, rest)
@@ -68,75 +71,79 @@ export function withSettings(scenario: Scenario, options: SimulateOptions): Scen
 }
 
 /** Joins all problems into one sentence, which may end in a question. */
-export function problemsText(problems: readonly SettingProblem[]): string {
+export function formatProblems(problems: readonly SettingProblem[]): string {
   const text = problems.map(({ says }) => says).join('; ')
   return text.endsWith('?') ? text : `${text}.`
 }
 
-function settingsGiven(texts: readonly string[]): Record<string, unknown> {
-  const given: Record<string, unknown> = {}
+function parseSetOptions(texts: readonly string[]): Record<string, unknown> {
+  const raw: Record<string, unknown> = {}
   for (const text of texts) {
     const [, key, value] = /^([^=]+)=(.*)$/.exec(text) ?? []
     if (key === undefined)
       throw usageError(`--set ${text}: expected KEY=VALUE, such as indirectProbes=2.`)
-    given[key] = value
+    raw[key] = value
   }
-  const { values, problems } = resolveOverrides(gossipSettings, given)
-  if (problems.length > 0) throw usageError(problemsText(problems))
+  const { values, problems } = resolveOverrides(gossipSettings, raw)
+  if (problems.length > 0) throw usageError(formatProblems(problems))
   return values
 }
 
 /**
  * Returns the variants to run: the default protocol, then the requested ones.
  *
- * @param asked the value of `--compare`
+ * @param compare the value of `--compare`
  * @param modules the custom protocols that it names
  */
-export function configurationsFor(
-  asked: string | undefined,
+export function selectVariants(
+  compare: string | undefined,
   nodes: number,
-  modules: Modules = new Map(),
+  modules: ProtocolModules = new Map(),
 ): ProtocolVariant[] {
-  if (asked === 'none' || (asked === undefined && nodes > COMPARED_UP_TO)) return [SHIPPED]
-  const named = protocolsIn(asked ?? 'all').flatMap((each) => configurationOf(each, modules))
-  return [...new Set([SHIPPED, ...named])]
+  if (compare === 'none' || (compare === undefined && nodes > MAX_NODES_FOR_DEFAULT_COMPARISON))
+    return [DEFAULT_VARIANT]
+  const named = parseComparedProtocols(compare ?? 'all').flatMap((each) =>
+    resolveVariants(each, modules),
+  )
+  return [...new Set([DEFAULT_VARIANT, ...named])]
 }
 
 /**
  * Parses `swim:suspicionMult=4,probeInterval=500,lifeguard`. A setting belongs to the protocol that
  * precedes it.
  */
-export function protocolsIn(text: string): ComparedProtocol[] {
-  const asked: { name: string; settings: Record<string, string> }[] = []
+export function parseComparedProtocols(text: string): ComparedProtocol[] {
+  const protocols: { name: string; settings: Record<string, string> }[] = []
   for (const part of text.split(',').filter((each) => each !== '')) {
     const [, name, setting] = /^(?:([^:=]+)(?::|$))?(.*)$/.exec(part) ?? []
-    if (name !== undefined) asked.push({ name, settings: {} })
+    if (name !== undefined) protocols.push({ name, settings: {} })
     if (setting === undefined || setting === '') continue
     const [, key = setting, value] = /^([^=]+)=(.*)$/.exec(setting) ?? []
-    const last = asked.at(-1)
+    const last = protocols.at(-1)
     if (last === undefined || value === undefined)
       throw usageError(`--compare ${part}: expected NAME:KEY=VALUE, such as swim:suspicionMult=4.`)
     last.settings[key] = value
   }
-  return asked
+  return protocols
 }
 
-function configurationOf(
+function resolveVariants(
   { name, settings }: ComparedProtocol,
-  modules: Modules,
+  modules: ProtocolModules,
 ): ProtocolVariant[] {
   if (name === 'all' && Object.keys(settings).length === 0) return VARIANTS
-  const made = modules.get(name)?.(settings) ?? protocolNamed(name, settings) ?? unknown(name)
+  const made =
+    modules.get(name)?.(settings) ?? resolveProtocol(name, settings) ?? throwUnknownProtocol(name)
   if (made.kind === 'tuned') return [made.configuration]
-  throw usageError(`--compare ${name}: ${problemsText(made.problems)}`)
+  throw usageError(`--compare ${name}: ${formatProblems(made.problems)}`)
 }
 
-function unknown(name: string): never {
+function throwUnknownProtocol(name: string): never {
   if (name === 'all' || name === 'none')
     throw usageError(
       `--compare ${name} is not a protocol: use it on its own, or list protocols by name.`,
     )
-  const names = [...VARIANTS, ...builtIns].map((each) => each.name)
+  const names = [...VARIANTS, ...builtInProtocols].map((each) => each.name)
   const near = findClosestName(name, ['all', 'none', ...names])
   const hint =
     near === undefined
@@ -146,10 +153,13 @@ function unknown(name: string): never {
 }
 
 /** Returns a warning for each `--set` that some compared protocol ignores or overrides. */
-export function unaffected(set: readonly string[], compared: readonly ProtocolVariant[]): string[] {
+export function listIgnoredSettingWarnings(
+  set: readonly string[],
+  compared: readonly ProtocolVariant[],
+): string[] {
   return set.flatMap((text) => {
-    const [given = '', value] = text.split('=')
-    const key = findKey(gossipSettings, given) ?? given
+    const [rawKey = '', value] = text.split('=')
+    const key = findKey(gossipSettings, rawKey) ?? rawKey
     const isOther = ({ settings, own }: ProtocolVariant): boolean =>
       own !== undefined || (key in settings && String(Reflect.get(settings, key)) !== value)
     const names = compared.filter(isOther).map(({ name }) => name)

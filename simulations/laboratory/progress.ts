@@ -5,7 +5,7 @@ import type { CommandContext } from '../../src/cli/command-context.js'
 import { createProgress, type Progress } from '../../src/cli/terminal/progress.js'
 
 /** Also the delay before the first line, so that short runs print nothing. */
-const LINE_MS = 10_000
+const LOG_INTERVAL_MS = 10_000
 
 /** Runs `work` with a progress display. Its `stopped` argument returns true after Ctrl-C. */
 export async function withProgress<T>(
@@ -13,25 +13,27 @@ export async function withProgress<T>(
   work: (progress: Pick<Progress, 'update'>, stopped: () => boolean) => Promise<T>,
 ): Promise<T> {
   let isStopped = false
-  const forget = context.onStop(() => (isStopped = true))
-  const progress = context.err.terminal ? await createProgress(context) : inLines(context)
+  const unsubscribe = context.onStop(() => (isStopped = true))
+  const progress = context.err.terminal
+    ? await createProgress(context)
+    : createLineProgress(context)
   try {
     return await work(progress, () => isStopped)
   } finally {
     progress.end()
-    forget()
+    unsubscribe()
   }
 }
 
-function inLines(context: CommandContext): Progress {
-  const began = context.wall()
-  let toldAt = began
+function createLineProgress(context: CommandContext): Progress {
+  const startedAt = context.wall()
+  let printedAt = startedAt
   return {
     update: (share = 0, name) => {
       const now = context.wall()
-      if (now - toldAt < LINE_MS) return
-      toldAt = now
-      const seconds = Math.round((now - began) / 1000)
+      if (now - printedAt < LOG_INTERVAL_MS) return
+      printedAt = now
+      const seconds = Math.round((now - startedAt) / 1000)
       context.err.write(`${Math.floor(100 * share)} % after ${seconds} s: ${name}\n`)
     },
     end: () => undefined,

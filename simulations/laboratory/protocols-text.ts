@@ -1,11 +1,11 @@
 /** `murmur simulate protocols`: lists the protocols and settings that `--compare` accepts. */
 import { describeValidRange, type SettingDeclarations } from '../../src/base/settings.js'
-import { configurations } from '../configurations.js'
+import { protocolVariants } from '../configurations.js'
 import { memberlistSettings } from '../protocol-names.js'
-import { builtIns } from '../protocols/catalogue.js'
+import { builtInProtocols } from '../protocols/catalogue.js'
 import { formatTable } from '../../src/cli/layout/table.js'
 
-function settingLines(settings: SettingDeclarations): string[] {
+function formatSettings(settings: SettingDeclarations): string[] {
   return formatTable(
     Object.entries(settings).map(([name, setting]) => [
       `  ${name}`,
@@ -15,22 +15,24 @@ function settingLines(settings: SettingDeclarations): string[] {
   )
 }
 
-export function protocolsText(): string {
+export function formatProtocolList(): string {
   const lines = [
     'Protocols:',
-    ...formatTable([...configurations, ...builtIns].map(({ name, says }) => [`  ${name}`, says])),
+    ...formatTable(
+      [...protocolVariants, ...builtInProtocols].map(({ name, says }) => [`  ${name}`, says]),
+    ),
     '',
     'Settings of the SWIM and Lifeguard variants, named as in memberlist and the papers:',
-    ...settingLines(memberlistSettings),
+    ...formatSettings(memberlistSettings),
     '',
     "These variants also accept the names in docs/settings.md; murmur's variants accept " +
       'only those:',
     '  murmur simulate detection --compare swim:suspicionMult=4,probeInterval=500,lifeguard',
     '  murmur simulate loss --compare murmur:suspicionFactor=2 --seeds 1-100',
     '',
-    ...builtIns.flatMap(({ name, settings }) => [
+    ...builtInProtocols.flatMap(({ name, settings }) => [
       `Settings of ${name}:`,
-      ...settingLines(settings),
+      ...formatSettings(settings),
       '',
     ]),
     'These three protocols are not part of --compare all, so name them:',

@@ -1,7 +1,7 @@
 /** Runs a ring-change or lock scenario from a file, and prints the result. */
 import { flagName } from '../../src/base/settings.js'
 import type { RingScenario } from '../data/ring-scenario.js'
-import { tryRing } from '../data/ring-trial.js'
+import { tryRingScenario } from '../data/ring-trial.js'
 import type { LockScenario } from '../locks/lock-scenario.js'
 import { runLockTrial } from '../locks/lock-trial.js'
 import type { SeedTrial } from '../swarm/trial.js'
@@ -9,18 +9,31 @@ import { Transcript } from '../transcript.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type Colours, type CommandContext } from '../../src/cli/command-context.js'
 import type { SimulateOptions } from './options.js'
-import { saidText, shownOf } from './show.js'
-import { countLines } from './swarm/swarm-text.js'
+import { formatTranscript, toTranscriptFilter } from './show.js'
+import { formatCounts } from './swarm/swarm-text.js'
 
-const GOSSIP_ONLY = ['profile', 'set', 'compare', 'report', 'figure', 'csv', 'dryRun'] as const
+const GOSSIP_ONLY_OPTIONS = [
+  'profile',
+  'set',
+  'compare',
+  'report',
+  'figure',
+  'csv',
+  'dryRun',
+] as const
 
 export async function simulateRing(
   ring: RingScenario,
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
-  refuseGossipOptions(options, 'ring changes')
-  await runTrial(ring, (transcript) => tryRing(ring, options.seed, transcript), options, context)
+  rejectGossipOptions(options, 'ring changes')
+  await runTrial(
+    ring,
+    (transcript) => tryRingScenario(ring, options.seed, transcript),
+    options,
+    context,
+  )
 }
 
 export async function simulateLocks(
@@ -28,7 +41,7 @@ export async function simulateLocks(
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
-  refuseGossipOptions(options, 'locks')
+  rejectGossipOptions(options, 'locks')
   await runTrial(
     locks,
     (transcript) => runLockTrial(locks, options.seed, transcript),
@@ -37,10 +50,10 @@ export async function simulateLocks(
   )
 }
 
-function refuseGossipOptions(options: SimulateOptions, what: string): void {
-  const strange = GOSSIP_ONLY.find((name) => options[name] !== undefined)
-  if (strange !== undefined)
-    throw usageError(`${flagName(strange)} does not apply to a scenario of ${what}. Remove it.`)
+function rejectGossipOptions(options: SimulateOptions, what: string): void {
+  const unsupported = GOSSIP_ONLY_OPTIONS.find((name) => options[name] !== undefined)
+  if (unsupported !== undefined)
+    throw usageError(`${flagName(unsupported)} does not apply to a scenario of ${what}. Remove it.`)
 }
 
 async function runTrial(
@@ -49,17 +62,19 @@ async function runTrial(
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
-  const shown = shownOf(options)
-  const transcript = shown && new Transcript(shown)
+  const filter = toTranscriptFilter(options)
+  const transcript = filter && new Transcript(filter)
   const trial = await attempt(transcript)
   const passed = trial.violation === null
   const json = JSON.stringify({ scenario: scenario.name, passed, ...trial })
-  context.out.write(saidText(transcript?.lines() ?? []))
-  context.out.write(options.json ? `${json}\n` : textOf(scenario, trial, createColours(context)))
+  context.out.write(formatTranscript(transcript?.lines() ?? []))
+  context.out.write(
+    options.json ? `${json}\n` : formatTrial(scenario, trial, createColours(context)),
+  )
   if (!passed) throw new CommandFailure(`${scenario.name} failed: see the violation.`)
 }
 
-function textOf(
+function formatTrial(
   { name, steps }: RingScenario | LockScenario,
   trial: SeedTrial,
   c: Colours,
@@ -73,7 +88,7 @@ function textOf(
     `${c.bold(name)}: ${nodes} nodes, ${steps.length} steps, seed ${seed}`,
     c.dim(agreed),
     '',
-    ...countLines(counts),
+    ...formatCounts(counts),
     '',
   ]
   if (violation === null) lines.push(c.green('PASSED'))

@@ -10,9 +10,9 @@ import {
   type Setting,
 } from '../../src/base/settings.js'
 import { gossipSettings } from '../../src/gossip/settings.js'
-import { NODE_FORMS, scenarioShape, settings } from './scenario-shape.js'
+import { NODE_FORMS, gossipScenarioSchema, settings } from './scenario-schema.js'
 
-const HOW = {
+const CONVERSION_CONFIG = {
   // Describe values as written, before strings such as `20 s` are parsed.
   typeMode: 'input',
   // The draft with the best editor support.
@@ -21,18 +21,18 @@ const HOW = {
 } as const satisfies ConversionConfig
 
 export function scenarioSchema(): object {
-  return toJsonSchema(scenarioShape, {
-    ...HOW,
+  return toJsonSchema(gossipScenarioSchema, {
+    ...CONVERSION_CONFIG,
     overrideSchema: ({ valibotSchema }) => {
       if (valibotSchema === settings) return settingsSchema()
-      return valibotSchema === scenarioShape.entries.nodes ? nodesSchema() : undefined
+      return valibotSchema === gossipScenarioSchema.entries.nodes ? nodesSchema() : undefined
     },
   })
 }
 
 function nodesSchema() {
   const forms = NODE_FORMS.map((form) => {
-    const schema = toJsonSchema(form, HOW)
+    const schema = toJsonSchema(form, CONVERSION_CONFIG)
     // Only the root schema declares `$schema`.
     delete schema.$schema
     return schema
@@ -51,7 +51,7 @@ function settingsSchema() {
     const alias = { deprecated: true, description: `Deprecated alias of ${documented}.` }
     return acceptedNames(key, setting).map((name): [string, object] => [
       name,
-      { ...schemaOf(setting), ...(name !== documented && alias) },
+      { ...toSettingSchema(setting), ...(name !== documented && alias) },
     ])
   })
   return {
@@ -62,7 +62,7 @@ function settingsSchema() {
   }
 }
 
-function schemaOf(setting: Setting): object {
+function toSettingSchema(setting: Setting): object {
   const about = `${setting.why} (${describeValidRange(setting)})`
   const common = { description: about, default: setting.default }
   switch (setting.kind) {

@@ -1,6 +1,6 @@
 /** `--csv`: all time series of a simulation, one value per line, for other tools to plot. */
-import type { Recorded } from '../measures/recorder.js'
-import type { Arm } from './rehearsal.js'
+import type { RunRecording } from '../measures/recorder.js'
+import type { VariantResult } from './run-plan.js'
 
 export type SeriesLine = readonly [
   measure: string,
@@ -9,22 +9,22 @@ export type SeriesLine = readonly [
   value: number | '',
 ]
 
-export const SERIES = ['measure', 'about', 'ms', 'value'] as const
+export const SERIES_COLUMNS = ['measure', 'about', 'ms', 'value'] as const
 
-export function csvOf(arms: readonly Arm[]): string {
-  const lines = arms.flatMap(({ configuration, measured }) =>
-    [...figures(measured.summary), ...seriesOf(measured.recorded)].map((line) =>
-      csvLine([configuration.name, ...line]),
+export function formatSeriesCsv(results: readonly VariantResult[]): string {
+  const lines = results.flatMap(({ configuration, measured }) =>
+    [...toSummaryLines(measured.summary), ...toSeriesLines(measured.recorded)].map((line) =>
+      formatCsvLine([configuration.name, ...line]),
     ),
   )
-  return [csvLine(['configuration', ...SERIES]), ...lines].join('')
+  return [formatCsvLine(['configuration', ...SERIES_COLUMNS]), ...lines].join('')
 }
 
 /**
  * Quotes values that contain commas, quotes or newlines. Some measure and protocol names contain
  * commas.
  */
-export function csvLine(cells: readonly (string | number | boolean | null)[]): string {
+export function formatCsvLine(cells: readonly (string | number | boolean | null)[]): string {
   const texts = cells.map((cell) => {
     const text = String(cell ?? '')
     return /[",\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
@@ -32,27 +32,37 @@ export function csvLine(cells: readonly (string | number | boolean | null)[]): s
   return `${texts.join(',')}\n`
 }
 
-function figures(summary: Readonly<Record<string, number | null>>): SeriesLine[] {
+function toSummaryLines(summary: Readonly<Record<string, number | null>>): SeriesLine[] {
   return Object.entries(summary).map(([name, value]) => [name, '', '', value ?? ''])
 }
 
 /** One line for each value that was recorded over time. */
-export function seriesOf({ spreads, traffic, tables, phi, edge }: Recorded): SeriesLine[] {
+export function toSeriesLines({ spreads, traffic, tables, phi, edge }: RunRecording): SeriesLine[] {
   return [
     ...spreads.flatMap(({ news, about, took, audience }) =>
-      took.map((ms, i): SeriesLine => [`${news} known`, about, rounded(ms), (i + 1) / audience]),
+      took.map((ms, i): SeriesLine => [
+        `${news} known`,
+        about,
+        roundToThousandths(ms),
+        (i + 1) / audience,
+      ]),
     ),
     ...traffic.map(({ at, mean }): SeriesLine => ['bytes/s, mean', '', at, Math.round(mean)]),
     ...traffic.map(({ at, most }): SeriesLine => ['bytes/s, most', '', at, Math.round(most)]),
     ...tables.map(({ at, value }): SeriesLine => ['different tables', '', at, value]),
-    ...phi.map(({ at, value }): SeriesLine => ['phi', edgeName(edge), at, rounded(value)]),
+    ...phi.map(({ at, value }): SeriesLine => [
+      'phi',
+      formatPeerPair(edge),
+      at,
+      roundToThousandths(value),
+    ]),
   ]
 }
 
-function edgeName(edge: Recorded['edge']): string {
+function formatPeerPair(edge: RunRecording['edge']): string {
   return edge === null ? '' : `${edge.by} of ${edge.of}`
 }
 
-function rounded(value: number): number {
+function roundToThousandths(value: number): number {
   return Math.round(value * 1000) / 1000
 }

@@ -2,47 +2,51 @@
  * `--show messages`: selects the messages of a simulated run that are printed before its outcome.
  */
 import { InvalidArgumentError, Option, type Command } from 'commander'
-import type { Shown } from '../transcript.js'
+import type { TranscriptFilter } from '../transcript.js'
 
 export interface ShowOptions {
   readonly show?: 'messages'
   readonly of?: readonly string[]
-  readonly during?: NonNullable<Shown['during']>
+  readonly during?: NonNullable<TranscriptFilter['during']>
 }
 
 /** Adds --show, --of and --during to a command. */
-export function addShow(command: Command): Command {
-  const others = ['json', 'csv']
+export function addShowOptions(command: Command): Command {
+  const conflicting = ['json', 'csv']
   return command
     .addOption(
       new Option('--show <messages>', 'print the last 200 messages before the failure or the end')
         .choices(['messages'])
-        .conflicts(others),
+        .conflicts(conflicting),
     )
     .addOption(
       new Option('--of <NODE,...>', 'show only messages from or to these nodes')
         .argParser((text) => text.split(','))
         .implies({ show: 'messages' })
-        .conflicts(others),
+        .conflicts(conflicting),
     )
     .addOption(
       new Option('--during <FROM-TO>', 'show only these seconds of the run, such as 12-14.5')
-        .argParser(secondsOf)
+        .argParser(parseTimeRange)
         .implies({ show: 'messages' })
-        .conflicts(others),
+        .conflicts(conflicting),
     )
 }
 
 /** Returns undefined if no messages are to be shown. */
-export function shownOf({ show, of = [], during }: ShowOptions): Shown | undefined {
+export function toTranscriptFilter({
+  show,
+  of = [],
+  during,
+}: ShowOptions): TranscriptFilter | undefined {
   return show === undefined ? undefined : { of, during: during ?? null }
 }
 
-export function saidText(lines: readonly string[]): string {
+export function formatTranscript(lines: readonly string[]): string {
   return lines.length === 0 ? '' : `${lines.join('\n')}\n\n`
 }
 
-function secondsOf(text: string): NonNullable<Shown['during']> {
+function parseTimeRange(text: string): NonNullable<TranscriptFilter['during']> {
   const [, from, to] = /^(\d+(?:\.\d+)?)-(\d+(?:\.\d+)?)$/.exec(text) ?? []
   const span = { from: Number(from) * 1000, to: Number(to) * 1000 }
   if (span.from <= span.to) return span

@@ -1,34 +1,34 @@
 /** `murmur simulate`: builds a plan from the options, runs it, and outputs the measurements. */
 import { Random } from '../../src/base/random.js'
 import { flagName } from '../../src/base/settings.js'
-import { SHIPPED } from '../configurations.js'
-import { ProtocolError } from '../own/own-node.js'
+import { DEFAULT_VARIANT } from '../configurations.js'
+import { ProtocolError } from '../own/custom-node.js'
 import type { Scenario } from '../scenario.js'
 import type { NamedScenario } from '../scenarios/named.js'
 import { Transcript } from '../transcript.js'
 import { CommandFailure, usageError } from '../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../src/cli/command-context.js'
-import { largestOf, refuseTooLarge } from './memory.js'
+import { getWorstCaseCluster, assertFitsInMemory } from './memory.js'
 import { writeReport, type SimulateOptions } from './options.js'
-import { outcomeOf } from './outcome.js'
-import { modulesIn } from './own-protocols.js'
+import { createJsonOutcome } from './outcome.js'
+import { loadComparedModules } from './custom-protocols.js'
 import {
-  configurationsFor,
-  problemsText,
-  unaffected,
-  withSettings,
-  type RehearsalPlan,
+  selectVariants,
+  formatProblems,
+  listIgnoredSettingWarnings,
+  applySettingOptions,
+  type SimulationPlan,
 } from './plan.js'
-import { combinationsOf, type Combination } from './sweep/combinations.js'
-import { onlySeed } from './sweep/seeds.js'
+import { expandCombinations, type Combination } from './sweep/combinations.js'
+import { singleSeed } from './sweep/seeds.js'
 import type { Sweep } from './sweep/plan.js'
 import { withProgress } from './progress.js'
-import { rehearse } from './rehearsal.js'
-import { csvOf } from './series.js'
-import { saidText, shownOf } from './show.js'
-import { summaryText } from './summary-table.js'
+import { runPlan } from './run-plan.js'
+import { formatSeriesCsv } from './series.js'
+import { formatTranscript, toTranscriptFilter } from './show.js'
+import { formatSummary } from './summary-table.js'
 
-type Given = SimulateOptions & Readonly<Record<string, unknown>>
+type CommandOptions = SimulateOptions & Readonly<Record<string, unknown>>
 
 /**
  * Runs a scenario from the catalogue.
@@ -36,35 +36,36 @@ type Given = SimulateOptions & Readonly<Record<string, unknown>>
  */
 export async function simulateNamed(
   named: NamedScenario,
-  options: Given,
+  options: CommandOptions,
   context: CommandContext,
 ): Promise<void> {
-  const given = pick(options, Object.keys(named.options))
-  const planOf = (
+  const given = pickDefined(options, Object.keys(named.options))
+  const buildPlan = (
     combination: Combination,
     seed: number,
     compare: string | undefined,
-  ): RehearsalPlan => {
+  ): SimulationPlan => {
     const built = named.build(combination.given, Random.from(seed))
-    if (built.kind === 'refused') throw usageError(problemsText(built.problems))
+    if (built.kind === 'refused') throw usageError(formatProblems(built.problems))
     const { name, asks, figure } = named
-    const told = Object.entries(named.options).map(
-      ([key, setting]) => [key, textOf(combination.given[key] ?? setting.default)] as const,
+    const optionValues = Object.entries(named.options).map(
+      ([key, setting]) =>
+        [key, formatOptionValue(combination.given[key] ?? setting.default)] as const,
     )
     const units = Object.entries(named.options).flatMap(([key, setting]) =>
       setting.kind === 'number' ? [[key, setting.unit] as const] : [],
     )
-    const described = { asks, figure, options: told, units: Object.fromEntries(units) }
-    return planned(
+    const described = { asks, figure, options: optionValues, units: Object.fromEntries(units) }
+    return createPlan(
       described,
       built.scenario,
       { ...options, seeds: undefined, set: combination.set, seed, compare },
-      (all) => commandOf(name, combination.given, all),
+      (all) => formatReproCommand(name, combination.given, all),
     )
   }
-  const combinations = combinationsOf(named.options, given, options.set ?? [])
+  const combinations = expandCombinations(named.options, given, options.set ?? [])
   await simulateAll(
-    { combinations, planOf, command: commandOf(named.name, given, options) },
+    { combinations, buildPlan, command: formatReproCommand(named.name, given, options) },
     options,
     context,
   )
@@ -79,7 +80,7 @@ export async function simulateFile(
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
-  const { readScenarioFile, strangePlaces } = await import('./scenario-file.js')
+  const { readScenarioFile, listDatacenterWarnings } = await import('./scenario-file.js')
   const read = await readScenarioFile(file, context.cwd)
   if (read.kind !== 'scenario') {
     if (options.seeds !== undefined)
@@ -94,38 +95,39 @@ export async function simulateFile(
   }
   const { scenarioOf } = read
   const scenario = scenarioOf(options.seeds?.at(0) ?? options.seed)
-  for (const text of strangePlaces(scenario)) context.err.write(`murmur: ${file}: ${text}\n`)
+  for (const text of listDatacenterWarnings(scenario))
+    context.err.write(`murmur: ${file}: ${text}\n`)
   const described = {
     asks: `${file}, ${scenario.steps.length} steps`,
     figure: 'tables',
     options: [['nodes', String(scenario.nodes.length)]],
   } as const
-  const planOf = (
+  const buildPlan = (
     combination: Combination,
     seed: number,
     compare: string | undefined,
-  ): RehearsalPlan =>
-    planned(
+  ): SimulationPlan =>
+    createPlan(
       described,
       scenarioOf(seed),
       { ...options, seeds: undefined, set: combination.set, seed, compare },
-      (all) => commandOf(file, {}, all),
+      (all) => formatReproCommand(file, {}, all),
     )
-  const combinations = combinationsOf({}, {}, options.set ?? [])
+  const combinations = expandCombinations({}, {}, options.set ?? [])
   await simulateAll(
-    { combinations, planOf, command: commandOf(file, {}, options) },
+    { combinations, buildPlan, command: formatReproCommand(file, {}, options) },
     options,
     context,
   )
 }
 
-function planned(
-  described: Pick<RehearsalPlan, 'asks' | 'figure' | 'options' | 'units'>,
-  made: Scenario,
+function createPlan(
+  described: Pick<SimulationPlan, 'asks' | 'figure' | 'options' | 'units'>,
+  baseScenario: Scenario,
   options: SimulateOptions,
   command: (options: SimulateOptions) => string,
-): RehearsalPlan {
-  const scenario = withSettings(made, options)
+): SimulationPlan {
+  const scenario = applySettingOptions(baseScenario, options)
   return {
     ...described,
     scenario,
@@ -137,23 +139,23 @@ function planned(
       }),
     ),
     profile: scenario.settings.profile,
-    configurations: [SHIPPED],
+    configurations: [DEFAULT_VARIANT],
     command: command(options),
   }
 }
 
 /** One or more runs, and a function that plans each. */
-interface Runs extends Pick<Sweep, 'combinations' | 'command'> {
-  readonly planOf: (
+interface RunSet extends Pick<Sweep, 'combinations' | 'command'> {
+  readonly buildPlan: (
     combination: Combination,
     seed: number,
     compare: string | undefined,
-  ) => RehearsalPlan
+  ) => SimulationPlan
 }
 
 /** Runs a single simulation, or a sweep if there are several seeds or values. */
 async function simulateAll(
-  { combinations, planOf, command }: Runs,
+  { combinations, buildPlan, command }: RunSet,
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
@@ -161,83 +163,85 @@ async function simulateAll(
   if (first === undefined) return
   const { seeds, seed, compare } = options
   const isSweep = seeds !== undefined || combinations.length > 1
-  const asked = compare ?? (isSweep ? 'none' : undefined)
-  const only = planOf(first, seeds?.at(0) ?? seed, asked)
-  const modules = await modulesIn(asked, context.cwd)
-  const configurations = configurationsFor(asked, only.scenario.nodes.length, modules)
-  const plan = { ...only, configurations }
-  for (const text of unaffected(options.set ?? [], plan.configurations))
+  const effectiveCompare = compare ?? (isSweep ? 'none' : undefined)
+  const firstPlan = buildPlan(first, seeds?.at(0) ?? seed, effectiveCompare)
+  const modules = await loadComparedModules(effectiveCompare, context.cwd)
+  const configurations = selectVariants(effectiveCompare, firstPlan.scenario.nodes.length, modules)
+  const plan = { ...firstPlan, configurations }
+  for (const text of listIgnoredSettingWarnings(options.set ?? [], plan.configurations))
     context.err.write(`murmur: ${text}. Set it with --compare NAME:KEY=VALUE.\n`)
   if (options.dryRun === true) {
-    const { dryRunText } = await import('./dry-run.js')
+    const { formatDryRun } = await import('./dry-run.js')
     const extent = { combinations: combinations.length, seeds: seeds?.count ?? 1 }
-    context.out.write(dryRunText(plan, extent))
+    context.out.write(formatDryRun(plan, extent))
     return
   }
   if (!isSweep) {
     if (options.data !== undefined) throw usageError('--data applies only to sweeps: add --seeds.')
-    return simulate(plan, options, context)
+    return simulateOnce(plan, options, context)
   }
   const { runSweep } = await import('./sweep/sweep.js')
   const sweep = {
     combinations,
-    seeds: seeds ?? onlySeed(seed),
+    seeds: seeds ?? singleSeed(seed),
     configurations,
-    planOf: (combination: Combination, of: number) => planOf(combination, of, 'none'),
+    buildPlan: (combination: Combination, of: number) => buildPlan(combination, of, 'none'),
     command,
   }
   await runSweep(sweep, options, context)
 }
 
-async function simulate(
-  plan: RehearsalPlan,
+async function simulateOnce(
+  plan: SimulationPlan,
   options: SimulateOptions,
   context: CommandContext,
 ): Promise<void> {
-  refuseTooLarge(largestOf(plan.scenario, plan.configurations))
-  const shown = shownOf(options)
-  const transcript = shown && new Transcript(shown)
-  const arms = await withProgress(context, (progress, stopped) =>
-    rehearse(plan, transcript, { at: (share, name) => progress.update(share, name), stopped }),
+  assertFitsInMemory(getWorstCaseCluster(plan.scenario, plan.configurations))
+  const filter = toTranscriptFilter(options)
+  const transcript = filter && new Transcript(filter)
+  const results = await withProgress(context, (progress, stopped) =>
+    runPlan(plan, transcript, { at: (share, name) => progress.update(share, name), stopped }),
   ).catch((thrown: unknown) => {
     throw thrown instanceof ProtocolError ? new CommandFailure(thrown.message) : thrown
   })
-  const outcome = outcomeOf(plan, arms)
+  const outcome = createJsonOutcome(plan, results)
   if (options.report !== undefined) {
-    const { reportPage } = await import('./report/page.js')
-    await writeReport(options.report, reportPage(plan, arms, outcome), context)
+    const { renderReport } = await import('./report/page.js')
+    await writeReport(options.report, renderReport(plan, results, outcome), context)
   }
   if (options.figure !== undefined) {
-    const { drawingsOf } = await import('./report/drawings.js')
+    const { createPlots } = await import('./report/drawings.js')
     const { writeFigure } = await import('./report/figure.js')
-    await writeFigure(options.figure, drawingsOf(plan, arms), plan.command, context)
+    await writeFigure(options.figure, createPlots(plan, results), plan.command, context)
   }
   if (options.json) context.out.write(`${JSON.stringify(outcome)}\n`)
-  else if (options.csv) context.out.write(csvOf(arms))
+  else if (options.csv) context.out.write(formatSeriesCsv(results))
   else {
-    context.out.write(saidText(transcript?.lines() ?? []))
-    context.out.write(summaryText(plan, arms, outcome, createColours(context)))
+    context.out.write(formatTranscript(transcript?.lines() ?? []))
+    context.out.write(formatSummary(plan, results, outcome, createColours(context)))
   }
   if (outcome.measures['complete'] !== true) throw new CommandFailure('interrupted.')
   if (!outcome.passed) throw new CommandFailure(`${plan.scenario.name} failed: see the violations.`)
 }
 
-function pick(options: Given, keys: readonly string[]): Record<string, unknown> {
+function pickDefined(options: CommandOptions, keys: readonly string[]): Record<string, unknown> {
   return Object.fromEntries(
     keys.flatMap((key) => (options[key] === undefined ? [] : [[key, options[key]]])),
   )
 }
 
-function textOf(value: unknown): string {
+function formatOptionValue(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value)
 }
 
-function commandOf(
+function formatReproCommand(
   name: string,
   given: Readonly<Record<string, unknown>>,
   { seed, seeds, profile, set = [], compare }: SimulateOptions,
 ): string {
-  const own = Object.entries(given).map(([key, value]) => `${flagName(key)} ${textOf(value)}`)
+  const own = Object.entries(given).map(
+    ([key, value]) => `${flagName(key)} ${formatOptionValue(value)}`,
+  )
   const flags = [
     ...own,
     seeds === undefined ? `--seed ${seed}` : `--seeds ${seeds.text}`,

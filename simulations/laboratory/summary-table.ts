@@ -2,39 +2,39 @@
  * Formats the outcome of a simulation as text: measurements, a comparison of protocols, and the
  * command that reproduces it.
  */
-import { measureWords, comparedIn, figureText } from '../measures/words.js'
+import { measureLabels, selectComparisonColumns, formatMeasureValue } from '../measures/labels.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import type { Colours } from '../../src/cli/command-context.js'
 import { wrap } from '../../src/cli/terminal/clip.js'
 import { describeConclusion, describeTradeOffs } from './conclusion.js'
 import type { SimulateJson } from './outcome.js'
-import type { RehearsalPlan } from './plan.js'
-import type { Arm } from './rehearsal.js'
+import type { SimulationPlan } from './plan.js'
+import type { VariantResult } from './run-plan.js'
 
-export function summaryText(
-  plan: RehearsalPlan,
-  arms: readonly Arm[],
+export function formatSummary(
+  plan: SimulationPlan,
+  variants: readonly VariantResult[],
   outcome: SimulateJson,
   colours: Colours,
 ): string {
   const lines = [
     `${colours.bold(plan.scenario.name)}: ${plan.asks}`,
-    colours.dim(circumstances(plan, arms)),
+    colours.dim(formatRunDetails(plan, variants)),
     '',
-    ...figureLines(arms),
-    ...(arms.length > 1 ? ['', ...comparisonLines(arms, colours)] : []),
-    ...(arms.length > 1 ? ['', ...legendLines(arms).map(colours.dim)] : []),
+    ...formatMeasures(variants),
+    ...(variants.length > 1 ? ['', ...formatComparison(variants, colours)] : []),
+    ...(variants.length > 1 ? ['', ...formatLegend(variants).map(colours.dim)] : []),
     '',
-    ...(outcome.measures['complete'] === true ? conclusionLines(plan, arms) : []),
-    verdictLine(outcome, colours),
+    ...(outcome.measures['complete'] === true ? formatConclusion(plan, variants) : []),
+    formatVerdict(outcome, colours),
     `repeat with: ${plan.command}`,
   ]
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
 }
 
-function circumstances(plan: RehearsalPlan, arms: readonly Arm[]): string {
+function formatRunDetails(plan: SimulationPlan, variants: readonly VariantResult[]): string {
   const options = plan.options.map(([name, value]) => `${name} ${value}`)
-  const seconds = ((arms[0]?.measured.until ?? 0) / 1000).toFixed(0)
+  const seconds = ((variants[0]?.measured.until ?? 0) / 1000).toFixed(0)
   return [
     ...options,
     `seed ${plan.seed}`,
@@ -43,29 +43,29 @@ function circumstances(plan: RehearsalPlan, arms: readonly Arm[]): string {
   ].join(', ')
 }
 
-function figureLines(arms: readonly Arm[]): string[] {
-  const summary = arms[0]?.measured.summary ?? {}
-  const rows = Object.entries(measureWords).flatMap(([key, { words, unit }]) =>
-    summary[key] === undefined ? [] : [[words, figureText(summary[key], unit)]],
+function formatMeasures(variants: readonly VariantResult[]): string[] {
+  const summary = variants[0]?.measured.summary ?? {}
+  const rows = Object.entries(measureLabels).flatMap(([key, { words, unit }]) =>
+    summary[key] === undefined ? [] : [[words, formatMeasureValue(summary[key], unit)]],
   )
   return formatPaddedTable(rows).map((line) => `  ${line}`)
 }
 
-function comparisonLines(arms: readonly Arm[], colours: Colours): string[] {
-  const columns = comparedIn(arms.map(({ measured }) => measured.summary))
+function formatComparison(variants: readonly VariantResult[], colours: Colours): string[] {
+  const columns = selectComparisonColumns(variants.map(({ measured }) => measured.summary))
   const head = ['', ...columns.map(([, short]) => short)]
-  const rows = arms.map(({ configuration, measured }) => [
+  const rows = variants.map(({ configuration, measured }) => [
     configuration.name,
     ...columns.map(([key]) =>
-      figureText(measured.summary[key], measureWords[key]?.unit ?? 'count'),
+      formatMeasureValue(measured.summary[key], measureLabels[key]?.unit ?? 'count'),
     ),
   ])
   const [first = '', ...rest] = formatPaddedTable([head, ...rows])
   return [colours.dim(first), ...rest].map((line) => `  ${line}`)
 }
 
-function legendLines(arms: readonly Arm[]): string[] {
-  const rows = arms.map(({ configuration }) => [configuration.name, configuration.says])
+function formatLegend(variants: readonly VariantResult[]): string[] {
+  const rows = variants.map(({ configuration }) => [configuration.name, configuration.says])
   return formatPaddedTable(rows).map((line) => `  ${line.trimEnd()}`)
 }
 
@@ -73,7 +73,10 @@ function legendLines(arms: readonly Arm[]): string[] {
 const PARAGRAPH_COLUMNS = 80
 
 /** Compares murmur with the first other protocol, which is plain SWIM by default. */
-function conclusionLines({ figure }: RehearsalPlan, [ours, other]: readonly Arm[]): string[] {
+function formatConclusion(
+  { figure }: SimulationPlan,
+  [ours, other]: readonly VariantResult[],
+): string[] {
   if (ours === undefined) return []
   const baseline = other && { name: other.configuration.name, summary: other.measured.summary }
   const results = { ours: ours.measured.summary, baseline }
@@ -85,7 +88,7 @@ function conclusionLines({ figure }: RehearsalPlan, [ours, other]: readonly Arm[
   ]
 }
 
-function verdictLine(
+function formatVerdict(
   { passed, violations, measures, traceHash }: SimulateJson,
   c: Colours,
 ): string {

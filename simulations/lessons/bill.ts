@@ -4,9 +4,9 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Machine, Millis } from '../../src/base/machine.js'
-import type { Kernel, Telling } from '../kernel.js'
-import { fixed, lesson, seed, table, wrapped } from './lesson.js'
-import { plot } from './plot.js'
+import type { Kernel, MachineEvent } from '../kernel.js'
+import { formatFixed, defineLesson, seed, formatTextTable, wrapLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 import { Digester } from './toys/digester.js'
 import { Heartbeater } from './toys/heartbeater.js'
 import { Swimmer } from './toys/swimmer.js'
@@ -25,18 +25,18 @@ const options = {
   seed,
 } as const
 
-const SIZES = [4, 8, 16, 32, 64]
-const WARM_UP: Millis = 10_000
-const MEASURED: Millis = 10_000
+const CLUSTER_SIZES = [4, 8, 16, 32, 64]
+const WARM_UP_MS: Millis = 10_000
+const MEASUREMENT_MS: Millis = 10_000
 
-interface Bill {
+interface TrafficRate {
   readonly packets: number
   readonly bytes: number
 }
 
-type Way = readonly [name: string, key: string, bill: (nodes: number) => Bill]
+type Approach = readonly [name: string, key: string, bill: (nodes: number) => TrafficRate]
 
-export const bill = lesson(
+export const billLesson = defineLesson(
   'bill',
   'the network cost of membership on the busiest node',
   options,
@@ -44,49 +44,64 @@ export const bill = lesson(
     const swim = { period, timeout: period * 0.3, relays: 3, suspicion: 5 * period }
     const vote = { heartbeat: period, wait: 3 * period, spread: period }
     const beat = { period, timeout: 3 * period }
-    const ways: readonly Way[] = [
+    const approaches: readonly Approach[] = [
       [
         'all to all',
         'heartbeats',
-        (n) => billOf(toyCluster(n, { seed }, (b) => new Heartbeater(beat, b))),
+        (n) => measureBusiestNode(toyCluster(n, { seed }, (b) => new Heartbeater(beat, b))),
       ],
-      ['a leader', 'leader', (n) => billOf(toyCluster(n, { seed }, (b) => new Voter(vote, b)))],
-      ['whole digests', 'digests', (n) => billOf(toyCluster(n, { seed }, (b) => new Digester(b)))],
-      ['SWIM, a toy', 'swim', (n) => billOf(toyCluster(n, { seed }, (b) => new Swimmer(swim, b)))],
+      [
+        'a leader',
+        'leader',
+        (n) => measureBusiestNode(toyCluster(n, { seed }, (b) => new Voter(vote, b))),
+      ],
+      [
+        'whole digests',
+        'digests',
+        (n) => measureBusiestNode(toyCluster(n, { seed }, (b) => new Digester(b))),
+      ],
+      [
+        'SWIM, a toy',
+        'swim',
+        (n) => measureBusiestNode(toyCluster(n, { seed }, (b) => new Swimmer(swim, b))),
+      ],
     ]
-    const bills = ways.map(([, , of]) => SIZES.map((nodes) => of(nodes)))
-    const rows = (pick: (bill: Bill) => string): string[][] =>
-      ways.map(([name], i) => [name, ...at(bills, i).map(pick)])
-    const head = ['nodes', ...SIZES]
+    const rates = approaches.map(([, , of]) => CLUSTER_SIZES.map((nodes) => of(nodes)))
+    const rows = (pick: (bill: TrafficRate) => string): string[][] =>
+      approaches.map(([name], i) => [name, ...at(rates, i).map(pick)])
+    const head = ['nodes', ...CLUSTER_SIZES]
     return {
       text: [
-        wrapped(
+        wrapLessonText(
           'The busiest node of a stable cluster: no joins, no failures. ' +
             'Headers of 42 bytes per packet are counted.',
         ),
         '',
         'Packets sent per second:',
-        table([head, ...rows(({ packets }) => fixed(packets))]),
+        formatTextTable([head, ...rows(({ packets }) => formatFixed(packets))]),
         'Bytes sent per second:',
-        table([head, ...rows(({ bytes }) => fixed(bytes, 0))]),
+        formatTextTable([head, ...rows(({ bytes }) => formatFixed(bytes, 0))]),
       ].join('\n'),
       measures: Object.fromEntries(
-        ways.flatMap(([, key], i) =>
-          SIZES.flatMap((nodes, k) => [
-            [`${key}Packets${nodes}`, Number(fixed(at(at(bills, i), k).packets))],
-            [`${key}Bytes${nodes}`, Math.round(at(at(bills, i), k).bytes)],
+        approaches.flatMap(([, key], i) =>
+          CLUSTER_SIZES.flatMap((nodes, k) => [
+            [`${key}Packets${nodes}`, Number(formatFixed(at(at(rates, i), k).packets))],
+            [`${key}Bytes${nodes}`, Math.round(at(at(rates, i), k).bytes)],
           ]),
         ),
       ),
-      figure: drawn(ways, bills),
+      figure: plotTraffic(approaches, rates),
     }
   },
 )
 
-function drawn(ways: readonly Way[], bills: readonly (readonly Bill[])[]): string {
-  return plot({
+function plotTraffic(
+  approaches: readonly Approach[],
+  rates: readonly (readonly TrafficRate[])[],
+): string {
+  return renderLessonPlot({
     title: 'Bytes per second that the busiest node sends, by cluster size',
-    x: { label: 'nodes', from: 4, to: 64, ticks: SIZES, log: true },
+    x: { label: 'nodes', from: 4, to: 64, ticks: CLUSTER_SIZES, log: true },
     y: {
       label: 'bytes per second',
       from: 32,
@@ -94,18 +109,20 @@ function drawn(ways: readonly Way[], bills: readonly (readonly Bill[])[]): strin
       ticks: [32, 128, 512, 2048, 8192],
       log: true,
     },
-    series: ways.map(([name], i) => ({
+    series: approaches.map(([name], i) => ({
       name,
-      points: SIZES.map((nodes, k) => [nodes, at(at(bills, i), k).bytes] as const),
+      points: CLUSTER_SIZES.map((nodes, k) => [nodes, at(at(rates, i), k).bytes] as const),
     })),
   })
 }
 
-function billOf<M extends Machine<C, E>, C, E extends Telling>(kernel: Kernel<M, C, E>): Bill {
-  kernel.run(WARM_UP)
+function measureBusiestNode<M extends Machine<C, E>, C, E extends MachineEvent>(
+  kernel: Kernel<M, C, E>,
+): TrafficRate {
+  kernel.run(WARM_UP_MS)
   const before = kernel.hosts.map(({ packetsSent, bytesSent }) => ({ packetsSent, bytesSent }))
-  kernel.run(MEASURED)
-  const seconds = MEASURED / 1000
+  kernel.run(MEASUREMENT_MS)
+  const seconds = MEASUREMENT_MS / 1000
   const spent = kernel.hosts.map((host, i) => ({
     packets: (host.packetsSent - at(before, i).packetsSent) / seconds,
     bytes: (host.bytesSent - at(before, i).bytesSent) / seconds,

@@ -5,10 +5,10 @@
 import { at } from '../../src/base/assert.js'
 import type { Address, Millis } from '../../src/base/machine.js'
 import type { KernelEvent } from '../kernel.js'
-import { fixed, lesson, page, seed, stores } from './lesson.js'
-import { plot } from './plot.js'
-import { DrivenStore, Driver, type Decided } from './toys/driver.js'
-import { faultAfter, toyCluster } from './toys/toy.js'
+import { formatFixed, defineLesson, formatLessonText, seed, stores } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
+import { DrivenStore, PlacementDriver, type PlacementEvent } from './toys/driver.js'
+import { scheduleFault, toyCluster } from './toys/toy.js'
 
 const options = {
   stores,
@@ -23,22 +23,22 @@ const options = {
   seed,
 } as const
 
-const LOAD = 40
-const PACE: Millis = 1000
-const DEATH: Millis = 60_000
+const RANGES_PER_STORE = 40
+const DECISION_INTERVAL_MS: Millis = 1000
+const CRASH_AT_MS: Millis = 60_000
 /** The time until another driver is elected. */
-const ELECTION: Millis = 3000
-const END: Millis = 120_000
-const SAMPLE: Millis = 1000
+const ELECTION_MS: Millis = 3000
+const END_MS: Millis = 120_000
+const SAMPLE_INTERVAL_MS: Millis = 1000
 
-const DRIVER = addressOf(0)
+const DRIVER_ADDRESS = hostAddress(0)
 /** The fraction of the stores whose reports the first driver waits for. */
-const FIRST_WAIT = 1
+const FIRST_REPORT_FRACTION = 1
 /** The compared fractions of the stores whose reports the second driver waits for. */
-const WAITS = [0, 0.5, 1] as const
-const NAMES = ['none', 'half of them', 'all'] as const
+const REPORT_FRACTIONS = [0, 0.5, 1] as const
+const FRACTION_LABELS = ['none', 'half of them', 'all'] as const
 
-interface Driven {
+interface FailoverResult {
   /** The cumulative number of ranges moved, for each second. */
   readonly moved: readonly number[]
   /** The moves before the first driver crashed. */
@@ -48,85 +48,96 @@ interface Driven {
   readonly standstill: Millis
 }
 
-export const driver = lesson(
+export const driverLesson = defineLesson(
   'driver',
   'the ranges that a driver moves, and those that its successor moves with incomplete load reports',
   options,
   ({ stores, news, seed }) => {
-    const runs = WAITS.map((wait) => driven({ stores, news, seed }, wait))
-    const fair = (LOAD * (stores - 1)) / stores
+    const runs = REPORT_FRACTIONS.map((wait) => simulateFailover({ stores, news, seed }, wait))
+    const fair = (RANGES_PER_STORE * (stores - 1)) / stores
     const rows = runs.map(({ before, after, standstill }, i) => [
-      at(NAMES, i),
+      at(FRACTION_LABELS, i),
       before,
       after,
-      `${fixed(standstill / 1000, 0)} s`,
+      `${formatFixed(standstill / 1000, 0)} s`,
     ])
     return {
-      text: page(
+      text: formatLessonText(
         [
-          `${stores} stores with ${LOAD} ranges each but the last, which is empty;`,
-          `each reports its load every ${news / 1000} s. The driver dies after ${DEATH / 1000} s,`,
-          `and ${ELECTION / 1000} s later its successor starts.`,
+          `${stores} stores with ${RANGES_PER_STORE} ranges each but the last, which is empty;`,
+          `each reports its load every ${news / 1000} s. The driver dies after ${CRASH_AT_MS / 1000} s,`,
+          `and ${ELECTION_MS / 1000} s later its successor starts.`,
         ],
         [['the next one waits for', 'moves before', 'after', 'no decisions for'], ...rows],
-        `Moves that were needed: ${fixed(fair, 0)} before, and none after.`,
+        `Moves that were needed: ${formatFixed(fair, 0)} before, and none after.`,
       ),
       measures: Object.fromEntries(
         ['none', 'half', 'all'].flatMap((name, i) => [
           [`${name}Before`, at(runs, i).before],
           [`${name}After`, at(runs, i).after],
-          [`${name}Still`, Number(fixed(at(runs, i).standstill / 1000, 0))],
+          [`${name}Still`, Number(formatFixed(at(runs, i).standstill / 1000, 0))],
         ]),
       ),
-      figure: drawn(runs),
+      figure: plotMoves(runs),
     }
   },
 )
 
-interface Chosen {
+interface LessonValues {
   readonly stores: number
   readonly news: Millis
   readonly seed: number
 }
 
-function driven({ stores, news, seed }: Chosen, wait: number): Driven {
-  const newcomer = addressOf(stores)
-  const kernel = toyCluster<Driver | DrivenStore, Decided>(stores + 1, { seed }, (birth) =>
-    birth.self === DRIVER
-      ? new Driver({ pace: PACE, wait: birth.now < DEATH ? FIRST_WAIT : wait }, birth)
-      : new DrivenStore(birth.self === newcomer ? 0 : LOAD, news, birth),
+function simulateFailover({ stores, news, seed }: LessonValues, wait: number): FailoverResult {
+  const emptyStore = hostAddress(stores)
+  const kernel = toyCluster<PlacementDriver | DrivenStore, PlacementEvent>(
+    stores + 1,
+    { seed },
+    (context) =>
+      context.self === DRIVER_ADDRESS
+        ? new PlacementDriver(
+            {
+              pace: DECISION_INTERVAL_MS,
+              wait: context.now < CRASH_AT_MS ? FIRST_REPORT_FRACTION : wait,
+            },
+            context,
+          )
+        : new DrivenStore(context.self === emptyStore ? 0 : RANGES_PER_STORE, news, context),
   )
   const nodes = [at(kernel.hosts, 0).name]
-  faultAfter(kernel, DEATH, { kind: 'crash', nodes })
+  scheduleFault(kernel, CRASH_AT_MS, { kind: 'crash', nodes })
   // The successor reuses the address, so that the stores need not discover it.
-  faultAfter(kernel, DEATH + ELECTION, { kind: 'start', nodes })
+  scheduleFault(kernel, CRASH_AT_MS + ELECTION_MS, { kind: 'start', nodes })
   const moved: number[] = []
-  for (let time = 0; time <= END; time += SAMPLE) {
-    moved.push(movesIn(kernel.told))
-    kernel.run(SAMPLE)
+  for (let time = 0; time <= END_MS; time += SAMPLE_INTERVAL_MS) {
+    moved.push(countMoves(kernel.told))
+    kernel.run(SAMPLE_INTERVAL_MS)
   }
-  const before = at(moved, DEATH / SAMPLE)
-  const next = kernel.told.find(({ at: time, event }) => time > DEATH && event.kind === 'decides')
+  const before = at(moved, CRASH_AT_MS / SAMPLE_INTERVAL_MS)
+  const next = kernel.told.find(
+    ({ at: time, event }) => time > CRASH_AT_MS && event.kind === 'decides',
+  )
   return {
     moved,
     before,
-    after: movesIn(kernel.told) - before,
-    standstill: (next?.at ?? END) - DEATH,
+    after: countMoves(kernel.told) - before,
+    standstill: (next?.at ?? END_MS) - CRASH_AT_MS,
   }
 }
 
-function addressOf(host: number): Address {
+function hostAddress(host: number): Address {
   return `10.0.0.${host}:7946`
 }
 
-function movesIn(told: readonly KernelEvent<Decided>[]): number {
-  return told.filter(({ event }) => event.kind === 'moved').length
+function countMoves(events: readonly KernelEvent<PlacementEvent>[]): number {
+  return events.filter(({ event }) => event.kind === 'moved').length
 }
 
-function drawn(runs: readonly Driven[]): string {
+function plotMoves(runs: readonly FailoverResult[]): string {
   const most = Math.max(...runs.flatMap(({ moved }) => moved))
   const top = Math.ceil(most / 40) * 40
-  return plot({
+  return renderLessonPlot({
     title: 'Ranges moved so far, by how many stores the second driver waits for',
     x: { label: 'seconds', from: 0, to: 120, ticks: [0, 30, 60, 90, 120] },
     y: {
@@ -136,9 +147,9 @@ function drawn(runs: readonly Driven[]): string {
       ticks: [0, top / 4, top / 2, (3 * top) / 4, top],
     },
     series: runs.map(({ moved }, i) => ({
-      name: `waits for ${at(NAMES, i)}`,
+      name: `waits for ${at(FRACTION_LABELS, i)}`,
       points: moved.map((moves, second) => [second, moves] as const),
     })),
-    marks: [{ x: DEATH / 1000, label: 'the driver dies' }],
+    marks: [{ x: CRASH_AT_MS / 1000, label: 'the driver dies' }],
   })
 }

@@ -4,10 +4,10 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { fixed, lesson, quantile, seed, page } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, quantile, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 import { Voter } from './toys/voter.js'
-import { faultAfter, toyCluster } from './toys/toy.js'
+import { scheduleFault, toyCluster } from './toys/toy.js'
 
 const options = {
   nodes: {
@@ -45,9 +45,9 @@ const options = {
   seed,
 } as const
 
-const SPREADS: readonly Millis[] = [1, 5, 15, 50, 150]
-const DEATH: Millis = 3000
-const PATIENCE: Millis = 12_000
+const JITTERS_MS: readonly Millis[] = [1, 5, 15, 50, 150]
+const CRASH_DELAY_MS: Millis = 3000
+const ELECTION_LIMIT_MS: Millis = 12_000
 
 interface Trial {
   /** The time from the crash until a new leader is elected; Infinity if none was in time. */
@@ -56,34 +56,34 @@ interface Trial {
   readonly split: number
 }
 
-export const election = lesson(
+export const electionLesson = defineLesson(
   'election',
   'how long a cluster is without a leader, by the randomness of its election timeouts',
   options,
-  (chosen) => {
-    const all = SPREADS.map((spread) => trialsOf(chosen, spread))
-    const rows = SPREADS.map((spread, i) => {
+  (values) => {
+    const all = JITTERS_MS.map((spread) => runTrials(values, spread))
+    const rows = JITTERS_MS.map((spread, i) => {
       const times = at(all, i).map(({ time }) => time)
       const split = at(all, i).filter((trial) => trial.split > 0).length
       return [
-        `${chosen.wait} to ${chosen.wait + spread} ms`,
-        inMillis(quantile(times, 0.5)),
-        inMillis(quantile(times, 0.95)),
-        inMillis(quantile(times, 1)),
-        `${Math.round((100 * split) / chosen.trials)} %`,
+        `${values.wait} to ${values.wait + spread} ms`,
+        formatMillis(quantile(times, 0.5)),
+        formatMillis(quantile(times, 0.95)),
+        formatMillis(quantile(times, 1)),
+        `${Math.round((100 * split) / values.trials)} %`,
       ]
     })
-    const least = fixed(chosen.delay / 3, 0)
+    const least = formatFixed(values.delay / 3, 0)
     return {
-      text: page(
+      text: formatLessonText(
         [
-          `${chosen.nodes} nodes, messages take ${least} to ${chosen.delay} ms,`,
-          `${chosen.trials} leaders die for each row. Milliseconds without a leader; never: not in 12 s.`,
+          `${values.nodes} nodes, messages take ${least} to ${values.delay} ms,`,
+          `${values.trials} leaders die for each row. Milliseconds without a leader; never: not in 12 s.`,
         ],
         [['patience', 'median', '95 %', 'worst', 'split votes'], ...rows],
       ),
       measures: Object.fromEntries(
-        SPREADS.flatMap((spread, i) => [
+        JITTERS_MS.flatMap((spread, i) => [
           [
             `median${spread}`,
             Math.round(
@@ -102,19 +102,19 @@ export const election = lesson(
               ),
             ),
           ],
-          [`split${spread}`, at(all, i).filter((trial) => trial.split > 0).length / chosen.trials],
+          [`split${spread}`, at(all, i).filter((trial) => trial.split > 0).length / values.trials],
         ]),
       ),
-      figure: drawn(all),
+      figure: plotElectionTimes(all),
     }
   },
 )
 
-function inMillis(time: Millis): string {
-  return time === Infinity ? 'never' : fixed(time, 0)
+function formatMillis(time: Millis): string {
+  return time === Infinity ? 'never' : formatFixed(time, 0)
 }
 
-interface Chosen {
+interface LessonValues {
   readonly nodes: number
   readonly wait: Millis
   readonly delay: Millis
@@ -122,37 +122,43 @@ interface Chosen {
   readonly seed: number
 }
 
-function trialsOf(chosen: Chosen, spread: Millis): Trial[] {
-  return Array.from({ length: chosen.trials }, (_, i) => trial(chosen, spread, chosen.seed + i))
+function runTrials(values: LessonValues, spread: Millis): Trial[] {
+  return Array.from({ length: values.trials }, (_, i) => runTrial(values, spread, values.seed + i))
 }
 
-function trial({ nodes, wait, delay }: Chosen, spread: Millis, seed: number): Trial {
+function runTrial({ nodes, wait, delay }: LessonValues, spread: Millis, seed: number): Trial {
   const settings = { heartbeat: wait / 3, wait, spread }
   const link = { delay: { kind: 'uniform', from: delay / 3, to: delay } } as const
-  const kernel = toyCluster(nodes, { seed, link }, (birth) => new Voter(settings, birth))
+  const kernel = toyCluster(nodes, { seed, link }, (context) => new Voter(settings, context))
   // With too little jitter, no leader may ever be elected.
-  const first = kernel.until(() => leaders(kernel.told).length > 0, PATIENCE)
+  const first = kernel.until(() => filterLeaderEvents(kernel.told).length > 0, ELECTION_LIMIT_MS)
   if (first === undefined) return { time: Infinity, split: Infinity }
-  kernel.run(DEATH + (seed % 50))
-  const leader = leaders(kernel.told).at(-1)
+  kernel.run(CRASH_DELAY_MS + (seed % 50))
+  const leader = filterLeaderEvents(kernel.told).at(-1)
   const from = { at: kernel.now, told: kernel.told.length }
-  faultAfter(kernel, 0, { kind: 'crash', nodes: [leader?.by ?? 'n1'] })
-  const found = kernel.until(() => leaders(kernel.told.slice(from.told)).length > 0, PATIENCE, 10)
+  scheduleFault(kernel, 0, { kind: 'crash', nodes: [leader?.by ?? 'n1'] })
+  const found = kernel.until(
+    () => filterLeaderEvents(kernel.told.slice(from.told)).length > 0,
+    ELECTION_LIMIT_MS,
+    10,
+  )
   const since = kernel.told.slice(from.told)
-  const next = leaders(since)[0]
+  const next = filterLeaderEvents(since)[0]
   if (found === undefined || next === undefined) return { time: Infinity, split: Infinity }
-  const stood = new Set(
+  const candidateTerms = new Set(
     since.filter(({ event }) => event.kind === 'stands').map(({ event }) => event.term),
   )
-  return { time: next.at - from.at, split: stood.size - 1 }
+  return { time: next.at - from.at, split: candidateTerms.size - 1 }
 }
 
-function leaders<T extends { readonly event: { readonly kind: string } }>(told: readonly T[]): T[] {
-  return told.filter(({ event }) => event.kind === 'leads')
+function filterLeaderEvents<T extends { readonly event: { readonly kind: string } }>(
+  events: readonly T[],
+): T[] {
+  return events.filter(({ event }) => event.kind === 'leads')
 }
 
-function drawn(all: readonly (readonly Trial[])[]): string {
-  return plot({
+function plotElectionTimes(all: readonly (readonly Trial[])[]): string {
+  return renderLessonPlot({
     title: 'Share of elections that were over within a time, for five amounts of timeout jitter',
     x: {
       label: 'milliseconds since the leader died',
@@ -162,14 +168,14 @@ function drawn(all: readonly (readonly Trial[])[]): string {
     },
     y: { label: 'leader found, % of trials', from: 0, to: 100, ticks: [0, 25, 50, 75, 100] },
     series: all.map((trials, i) => ({
-      name: `jitter of ${at(SPREADS, i)} ms`,
+      name: `jitter of ${at(JITTERS_MS, i)} ms`,
       as: 'steps' as const,
-      points: shares(trials.map(({ time }) => time)),
+      points: computeCdf(trials.map(({ time }) => time)),
     })),
   })
 }
 
-function shares(times: readonly Millis[]): [number, number][] {
+function computeCdf(times: readonly Millis[]): [number, number][] {
   const points: [number, number][] = [[0, 0]]
   for (let time = 25; time <= 1500; time += 25) {
     const found = times.filter((each) => each <= time).length

@@ -4,8 +4,8 @@
  */
 import { at } from '../../src/base/assert.js'
 import { log10 } from '../../src/base/math.js'
-import { fixed, lesson, seed, page } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 import { Gossiper, type RumorSettings } from './toys/gossiper.js'
 import { toyCluster } from './toys/toy.js'
 
@@ -46,134 +46,144 @@ const options = {
   seed,
 } as const
 
-const PERIOD = 1000
-const LIMIT = 60
-const WAYS = ['push', 'pull', 'both'] as const
+const ROUND_MS = 1000
+const MAX_ROUNDS = 60
+const GOSSIP_MODES = ['push', 'pull', 'both'] as const
 
-export interface Spreading {
+export interface RumorResult {
   /** The round in which each node received the rumor, ascending; the first is 0. */
   readonly learnt: readonly number[]
   readonly messages: number
 }
 
 /** Spreads a rumor until all nodes have it or the time limit is reached. */
-export function spreading(
+export function simulateRumor(
   nodes: number,
   settings: RumorSettings,
   world: { seed: number; loss: number },
-): Spreading {
+): RumorResult {
   const link = { loss: world.loss }
   const kernel = toyCluster(
     nodes,
     { seed: world.seed, link },
-    (birth) => new Gossiper(settings, birth),
+    (context) => new Gossiper(settings, context),
   )
   kernel.tell(at(kernel.hosts, 0), ['learn'])
-  kernel.until(() => kernel.told.length === nodes, LIMIT * PERIOD, PERIOD)
+  kernel.until(() => kernel.told.length === nodes, MAX_ROUNDS * ROUND_MS, ROUND_MS)
   const messages = kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0)
-  return { learnt: kernel.told.map(({ at: time }) => time / PERIOD), messages }
+  return { learnt: kernel.told.map(({ at: time }) => time / ROUND_MS), messages }
 }
 
-export const epidemic = lesson(
+export const epidemicLesson = defineLesson(
   'epidemic',
   'how a rumor spreads by push, pull, or both',
   options,
   ({ nodes, fanOut, loss, rounds, seed }) => {
     const world = { seed, loss }
-    const runs = WAYS.map((way) => spreading(nodes, { period: PERIOD, fanOut, way, rounds }, world))
+    const runs = GOSSIP_MODES.map((way) =>
+      simulateRumor(nodes, { period: ROUND_MS, fanOut, way, rounds }, world),
+    )
     const rows = runs.map(({ learnt, messages }, i) => [
-      at(WAYS, i),
-      moment(learnt[Math.ceil(nodes / 2) - 1]),
-      moment(learnt[nodes - 1]),
+      at(GOSSIP_MODES, i),
+      formatRound(learnt[Math.ceil(nodes / 2) - 1]),
+      formatRound(learnt[nodes - 1]),
       nodes - learnt.length,
-      fixed(messages / nodes),
+      formatFixed(messages / nodes),
     ])
     return {
-      text: page(
+      text: formatLessonText(
         [
-          `${nodes} nodes, fan-out ${fanOut}, ${fixed(loss * 100, 0)} % lost,`,
+          `${nodes} nodes, fan-out ${fanOut}, ${formatFixed(loss * 100, 0)} % lost,`,
           `told ${rounds === 0 ? 'for ever' : `for ${rounds} rounds`}. Times in rounds.`,
         ],
         [['way', 'half know', 'all know', 'never', 'messages per node'], ...rows],
       ),
       measures: Object.fromEntries(
         runs.flatMap(({ learnt, messages }, i) => {
-          const way = at(WAYS, i)
+          const way = at(GOSSIP_MODES, i)
           return [
-            [`${way}Half`, tenth(learnt[Math.ceil(nodes / 2) - 1])],
-            [`${way}All`, tenth(learnt[nodes - 1])],
+            [`${way}Half`, roundToTenth(learnt[Math.ceil(nodes / 2) - 1])],
+            [`${way}All`, roundToTenth(learnt[nodes - 1])],
             [`${way}Never`, nodes - learnt.length],
-            [`${way}Messages`, tenth(messages / nodes)],
+            [`${way}Messages`, roundToTenth(messages / nodes)],
           ]
         }),
       ),
-      figure: drawn(nodes, runs),
+      figure: plotCoverage(nodes, runs),
     }
   },
 )
 
-function moment(round: number | undefined): string {
-  return round === undefined ? 'not all' : fixed(round)
+function formatRound(round: number | undefined): string {
+  return round === undefined ? 'not all' : formatFixed(round)
 }
 
-function tenth(value: number | undefined): number {
-  return Number(fixed(value ?? Infinity))
+function roundToTenth(value: number | undefined): number {
+  return Number(formatFixed(value ?? Infinity))
 }
 
-const SHOWN = 12
+const PLOTTED_ROUNDS = 12
 
-function drawn(nodes: number, runs: readonly Spreading[]): string {
-  return plot({
+function plotCoverage(nodes: number, runs: readonly RumorResult[]): string {
+  return renderLessonPlot({
     title: `How many of ${nodes} nodes know a rumor, round by round`,
-    x: { label: 'rounds', from: 0, to: SHOWN, ticks: [0, 3, 6, 9, 12] },
+    x: { label: 'rounds', from: 0, to: PLOTTED_ROUNDS, ticks: [0, 3, 6, 9, 12] },
     y: { label: 'nodes that know, %', from: 0, to: 100, ticks: [0, 25, 50, 75, 100] },
     series: runs.map(({ learnt }, i) => ({
-      name: at(WAYS, i),
-      points: curve(learnt, nodes),
+      name: at(GOSSIP_MODES, i),
+      points: computeCoverageCurve(learnt, nodes),
     })),
   })
 }
 
-function curve(learnt: readonly number[], nodes: number): [number, number][] {
+function computeCoverageCurve(learnt: readonly number[], nodes: number): [number, number][] {
   const points: [number, number][] = []
-  for (let round = 0; round <= SHOWN; round += 0.25) {
+  for (let round = 0; round <= PLOTTED_ROUNDS; round += 0.25) {
     const known = learnt.filter((time) => time <= round).length
     points.push([round, Number(((100 * known) / nodes).toFixed(1))])
   }
   return points
 }
 
-const SIZES = [10, 30, 100, 300, 1000]
-const RUNS = 5
+const CLUSTER_SIZES = [10, 30, 100, 300, 1000]
+const RUNS_PER_SIZE = 5
 
 /** Measures the propagation time for several cluster sizes. */
-export const growth = lesson(
+export const growthLesson = defineLesson(
   'growth',
   'how long a rumor takes in larger and larger clusters',
   { fanOut: options.fanOut, loss: options.loss, seed },
   ({ fanOut, loss, seed }) => {
-    const times = SIZES.map((nodes) => meanTime(nodes, fanOut, loss, seed))
-    const rows = SIZES.map((nodes, i) => [
+    const times = CLUSTER_SIZES.map((nodes) => measureMeanRounds(nodes, fanOut, loss, seed))
+    const rows = CLUSTER_SIZES.map((nodes, i) => [
       String(nodes),
-      fixed(at(times, i)),
-      i === 0 ? '' : fixed(at(times, i) - at(times, i - 1)),
+      formatFixed(at(times, i)),
+      i === 0 ? '' : formatFixed(at(times, i) - at(times, i - 1)),
     ])
     return {
-      text: page(
-        [`Push and pull, fan-out ${fanOut}, ${fixed(loss * 100, 0)} % lost,`, `${RUNS} runs each.`],
+      text: formatLessonText(
+        [
+          `Push and pull, fan-out ${fanOut}, ${formatFixed(loss * 100, 0)} % lost,`,
+          `${RUNS_PER_SIZE} runs each.`,
+        ],
         [['nodes', 'rounds until all know', 'more'], ...rows],
       ),
-      measures: Object.fromEntries(SIZES.map((nodes, i) => [`all${nodes}`, tenth(at(times, i))])),
-      figure: plot({
+      measures: Object.fromEntries(
+        CLUSTER_SIZES.map((nodes, i) => [`all${nodes}`, roundToTenth(at(times, i))]),
+      ),
+      figure: renderLessonPlot({
         title:
           'Rounds until all know, by the number of nodes: a straight line on a logarithmic axis',
-        x: { label: 'nodes', from: 10, to: 1000, ticks: SIZES, log: true },
+        x: { label: 'nodes', from: 10, to: 1000, ticks: CLUSTER_SIZES, log: true },
         y: { label: 'rounds until all know', from: 0, to: 12, ticks: [0, 3, 6, 9, 12] },
         series: [
-          { name: 'measured', points: SIZES.map((nodes, i) => [nodes, at(times, i)] as const) },
+          {
+            name: 'measured',
+            points: CLUSTER_SIZES.map((nodes, i) => [nodes, at(times, i)] as const),
+          },
           {
             name: '2 log10 of the nodes',
-            points: SIZES.map((nodes) => [nodes, 2 * log10(nodes)] as const),
+            points: CLUSTER_SIZES.map((nodes) => [nodes, 2 * log10(nodes)] as const),
           },
         ],
       }),
@@ -181,10 +191,10 @@ export const growth = lesson(
   },
 )
 
-function meanTime(nodes: number, fanOut: number, loss: number, seed: number): number {
-  const settings = { period: PERIOD, fanOut, way: 'both', rounds: 0 } as const
-  const times = Array.from({ length: RUNS }, (_, i) =>
-    spreading(nodes, settings, { seed: seed + i, loss }),
-  ).map(({ learnt }) => learnt[nodes - 1] ?? LIMIT)
-  return times.reduce((sum, time) => sum + time, 0) / RUNS
+function measureMeanRounds(nodes: number, fanOut: number, loss: number, seed: number): number {
+  const settings = { period: ROUND_MS, fanOut, way: 'both', rounds: 0 } as const
+  const times = Array.from({ length: RUNS_PER_SIZE }, (_, i) =>
+    simulateRumor(nodes, settings, { seed: seed + i, loss }),
+  ).map(({ learnt }) => learnt[nodes - 1] ?? MAX_ROUNDS)
+  return times.reduce((sum, time) => sum + time, 0) / RUNS_PER_SIZE
 }

@@ -4,8 +4,8 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { fixed, lesson, page, seed, stores } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, formatLessonText, seed, stores } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 import { Store, type StoreSettings } from './toys/store.js'
 import { toyCluster } from './toys/toy.js'
 
@@ -31,11 +31,11 @@ const options = {
   seed,
 } as const
 
-const LOAD = 40
-const END: Millis = 120_000
-const SAMPLE: Millis = 1000
+const RANGES_PER_STORE = 40
+const END_MS: Millis = 120_000
+const SAMPLE_INTERVAL_MS: Millis = 1000
 
-interface Filling {
+interface RebalanceResult {
   /** The load of the new store, for each second. */
   readonly newcomer: readonly number[]
   readonly moves: number
@@ -43,67 +43,71 @@ interface Filling {
   readonly imbalance: number
 }
 
-export const herd = lesson(
+export const herdLesson = defineLesson(
   'herd',
   'how many stores fill an empty one when each decides for itself',
   options,
   ({ stores, news, slack, seed }) => {
-    const base = { news, pace: 1000, load: LOAD }
-    const ways: [name: string, settings: StoreSettings][] = [
+    const base = { news, pace: 1000, load: RANGES_PER_STORE }
+    const strategies: [name: string, settings: StoreSettings][] = [
       ['emptiest', { ...base, slack, choice: 'emptiest' }],
       ['emptiest, 5 % slack', { ...base, slack: Math.max(slack, 0.05), choice: 'emptiest' }],
       ['any below the mean', { ...base, slack: Math.max(slack, 0.05), choice: 'any' }],
     ]
-    const runs = ways.map(([, settings]) => filling(stores, settings, seed))
-    const mean = (LOAD * (stores - 1)) / stores
-    const names = ways.map(([name]) => name)
+    const runs = strategies.map(([, settings]) => simulateRebalance(stores, settings, seed))
+    const mean = (RANGES_PER_STORE * (stores - 1)) / stores
+    const names = strategies.map(([name]) => name)
     const rows = runs.map(({ newcomer, moves, imbalance }, i) => [
       at(names, i),
       Math.max(...newcomer),
-      fixed(newcomer.at(-1) ?? 0, 0),
+      formatFixed(newcomer.at(-1) ?? 0, 0),
       moves,
-      fixed(imbalance, 2),
+      formatFixed(imbalance, 2),
     ])
     return {
-      text: page(
+      text: formatLessonText(
         [
-          `${stores} stores with ${LOAD} ranges each but the last, which is empty;`,
-          `loads are reported every ${news / 1000} s. A fair share is ${fixed(mean, 0)}.`,
+          `${stores} stores with ${RANGES_PER_STORE} ranges each but the last, which is empty;`,
+          `loads are reported every ${news / 1000} s. A fair share is ${formatFixed(mean, 0)}.`,
           'Peak: the highest load of the new store. Fullest: over the mean, at the end.',
         ],
         [['gives to', 'peak', 'at 120 s', 'moves', 'fullest'], ...rows],
-        `Moves that were needed: ${fixed(mean, 0)}.`,
+        `Moves that were needed: ${formatFixed(mean, 0)}.`,
       ),
       measures: Object.fromEntries(
         ['plain', 'slack', 'any'].flatMap((name, i) => [
           [`${name}Most`, Math.max(...at(runs, i).newcomer)],
           [`${name}Moves`, at(runs, i).moves],
-          [`${name}End`, Number(fixed(at(runs, i).imbalance, 2))],
+          [`${name}End`, Number(formatFixed(at(runs, i).imbalance, 2))],
         ]),
       ),
-      figure: drawn(names, runs, mean),
+      figure: plotNewStoreLoad(names, runs, mean),
     }
   },
 )
 
-function filling(stores: number, settings: StoreSettings, seed: number): Filling {
-  const kernel = toyCluster(stores, { seed }, (birth) => new Store(settings, birth))
+function simulateRebalance(stores: number, settings: StoreSettings, seed: number): RebalanceResult {
+  const kernel = toyCluster(stores, { seed }, (context) => new Store(settings, context))
   const empty = at(kernel.hosts, stores - 1)
   kernel.tell(empty, ['hold', '0'])
   const newcomer: number[] = []
-  for (let time = 0; time <= END; time += SAMPLE) {
+  for (let time = 0; time <= END_MS; time += SAMPLE_INTERVAL_MS) {
     newcomer.push(empty.node?.load ?? 0)
-    kernel.run(SAMPLE)
+    kernel.run(SAMPLE_INTERVAL_MS)
   }
   const loads = kernel.hosts.map(({ node }) => node?.load ?? 0)
   const mean = loads.reduce((sum, load) => sum + load, 0) / stores
   return { newcomer, moves: kernel.told.length, imbalance: Math.max(...loads) / mean }
 }
 
-function drawn(names: readonly string[], runs: readonly Filling[], mean: number): string {
+function plotNewStoreLoad(
+  names: readonly string[],
+  runs: readonly RebalanceResult[],
+  mean: number,
+): string {
   const most = Math.max(...runs.flatMap(({ newcomer }) => newcomer))
   const top = Math.ceil(most / 40) * 40
-  return plot({
+  return renderLessonPlot({
     title: 'Ranges on the new store, second by second, for three ways of deciding',
     x: { label: 'seconds', from: 0, to: 120, ticks: [0, 30, 60, 90, 120] },
     y: {

@@ -5,10 +5,10 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { fixed, lesson, seed, page } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 import { RingMember } from './toys/ring-member.js'
-import { faultAfter, toyCluster } from './toys/toy.js'
+import { scheduleFault, toyCluster } from './toys/toy.js'
 
 const options = {
   nodes: {
@@ -39,13 +39,13 @@ const options = {
   seed,
 } as const
 
-const DELAYS: readonly Millis[] = [0, 1000, 2000, 5000, 10_000, 20_000, 30_000]
-const WRITE_EACH: Millis = 50
-const END: Millis = 60_000
+const STREAMING_DELAYS_MS: readonly Millis[] = [0, 1000, 2000, 5000, 10_000, 20_000, 30_000]
+const WRITE_INTERVAL_MS: Millis = 50
+const END_MS: Millis = 60_000
 const PERIOD: Millis = 1000
-const OLD = '10.0.0.0:7946'
+const OLD_OWNER_ADDRESS = '10.0.0.0:7946'
 
-interface Joined {
+interface JoinResult {
   /**
    * Writes that reached only the old owner after streaming. Writes under the new ring go to both
    * owners.
@@ -56,66 +56,66 @@ interface Joined {
   readonly unaware: number
 }
 
-export const joining = lesson(
+export const joiningLesson = defineLesson(
   'joining',
   'writes that are lost when a node joins after a fixed delay',
   options,
   ({ nodes, loss, deaf, seed }) => {
-    const run = (delay: Millis, fence: boolean): Joined =>
-      joined(nodes, { loss, deaf, seed }, delay, fence)
-    const open = DELAYS.map((delay) => run(delay, false))
-    const fenced = DELAYS.map((delay) => run(delay, true))
-    const rows = DELAYS.map((delay, i) => [
+    const run = (delay: Millis, fence: boolean): JoinResult =>
+      simulateJoin(nodes, { loss, deaf, seed }, delay, fence)
+    const unfenced = STREAMING_DELAYS_MS.map((delay) => run(delay, false))
+    const fenced = STREAMING_DELAYS_MS.map((delay) => run(delay, true))
+    const rows = STREAMING_DELAYS_MS.map((delay, i) => [
       `${delay / 1000} s`,
-      at(open, i).unaware,
-      at(open, i).lost,
+      at(unfenced, i).unaware,
+      at(unfenced, i).lost,
       at(fenced, i).lost,
       at(fenced, i).refused,
     ])
     return {
-      text: page(
+      text: formatLessonText(
         [
-          `${nodes} nodes, ${1000 / WRITE_EACH} writes a second,`,
-          `${fixed(loss * 100, 0)} % of messages lost, one node deaf for ${deaf / 1000} s.`,
+          `${nodes} nodes, ${1000 / WRITE_INTERVAL_MS} writes a second,`,
+          `${formatFixed(loss * 100, 0)} % of messages lost, one node deaf for ${deaf / 1000} s.`,
         ],
         [['copy after', 'had not heard', 'lost', 'fenced: lost', 'refused'], ...rows],
       ),
       measures: Object.fromEntries(
-        DELAYS.flatMap((delay, i) => [
-          [`lost${delay / 1000}`, at(open, i).lost],
-          [`unaware${delay / 1000}`, at(open, i).unaware],
+        STREAMING_DELAYS_MS.flatMap((delay, i) => [
+          [`lost${delay / 1000}`, at(unfenced, i).lost],
+          [`unaware${delay / 1000}`, at(unfenced, i).unaware],
           [`fenced${delay / 1000}`, at(fenced, i).lost],
           [`refused${delay / 1000}`, at(fenced, i).refused],
         ]),
       ),
-      figure: drawn(open, fenced),
+      figure: plotLostWrites(unfenced, fenced),
     }
   },
 )
 
 /** The nodes take turns writing while one node joins. */
-function joined(
+function simulateJoin(
   nodes: number,
   { loss, deaf, seed }: { loss: number; deaf: Millis; seed: number },
   delay: Millis,
   fence: boolean,
-): Joined {
+): JoinResult {
   const newOwner = `10.0.0.${nodes - 1}:7946`
   const gossip = { period: PERIOD, fanOut: 1, way: 'push', rounds: 0 } as const
-  const settings = { gossip, fence, oldOwner: OLD, newOwner }
+  const settings = { gossip, fence, oldOwner: OLD_OWNER_ADDRESS, newOwner }
   const kernel = toyCluster(
     nodes,
     { seed, link: { loss } },
-    (birth) => new RingMember(settings, birth),
+    (context) => new RingMember(settings, context),
   )
   const joiner = at(kernel.hosts, nodes - 1)
   const others = kernel.hosts.slice(1, nodes - 1).map(({ name }) => name)
   const from = kernel.hosts.map(({ name }) => name)
-  faultAfter(kernel, 0, { kind: 'cut', from, to: [at(others, 0)], span: deaf })
+  scheduleFault(kernel, 0, { kind: 'cut', from, to: [at(others, 0)], span: deaf })
   kernel.tell(joiner, ['learn'])
-  for (let i = 0; i * WRITE_EACH < END; i++) {
+  for (let i = 0; i * WRITE_INTERVAL_MS < END_MS; i++) {
     const host = kernel.host(at(others, i % others.length))
-    kernel.after(i * WRITE_EACH, () => kernel.tell(host, ['write', String(i)]))
+    kernel.after(i * WRITE_INTERVAL_MS, () => kernel.tell(host, ['write', String(i)]))
   }
   const owner = at(kernel.hosts, 0)
   // With fencing, the old owner learns the new ring before streaming starts.
@@ -124,7 +124,7 @@ function joined(
   kernel.after(delay, () => {
     unaware = kernel.hosts.filter(({ node }) => node?.knows === false).length
   })
-  kernel.run(END)
+  kernel.run(END_MS)
   const late = kernel.told.filter(({ by, at: time }) => by === owner.name && time > delay)
   const kept = late.filter(({ event }) => event.kind === 'kept')
   return {
@@ -134,12 +134,12 @@ function joined(
   }
 }
 
-function drawn(open: readonly Joined[], fenced: readonly Joined[]): string {
-  const line = (runs: readonly Joined[]): (readonly [number, number])[] =>
-    runs.map(({ lost }, i) => [at(DELAYS, i) / 1000, lost] as const)
-  const most = Math.max(...open.map(({ lost }) => lost))
+function plotLostWrites(unfenced: readonly JoinResult[], fenced: readonly JoinResult[]): string {
+  const line = (runs: readonly JoinResult[]): (readonly [number, number])[] =>
+    runs.map(({ lost }, i) => [at(STREAMING_DELAYS_MS, i) / 1000, lost] as const)
+  const most = Math.max(...unfenced.map(({ lost }) => lost))
   const top = Math.max(20, Math.ceil(most / 20) * 20)
-  return plot({
+  return renderLessonPlot({
     title: 'Acknowledged writes that are lost, by the delay before streaming',
     x: {
       label: 'seconds from the announcement to streaming',
@@ -154,7 +154,7 @@ function drawn(open: readonly Joined[], fenced: readonly Joined[]): string {
       ticks: [0, top / 4, top / 2, (3 * top) / 4, top],
     },
     series: [
-      { name: 'waiting', points: line(open) },
+      { name: 'waiting', points: line(unfenced) },
       { name: 'waiting and a fence', points: line(fenced) },
     ],
   })

@@ -9,7 +9,7 @@ import {
   type SettingValues,
 } from '../../src/base/settings.js'
 
-export interface Told {
+export interface LessonResult {
   readonly kind: 'told'
   readonly text: string
   /** Named numbers against which the book's text is checked. */
@@ -23,26 +23,26 @@ export interface Lesson {
   /** What the lesson shows, in one sentence without a full stop. */
   readonly about: string
   readonly options: SettingDeclarations
-  tell(given: Readonly<Record<string, unknown>>): Told | Refused
+  run(given: Readonly<Record<string, unknown>>): LessonResult | LessonRejection
 }
 
-export interface Refused {
+export interface LessonRejection {
   readonly kind: 'refused'
   readonly problems: readonly SettingProblem[]
 }
 
 /** Creates a lesson. `run` receives validated options. */
-export function lesson<const D extends SettingDeclarations>(
+export function defineLesson<const D extends SettingDeclarations>(
   name: string,
   about: string,
   options: D,
-  run: (values: SettingValues<D>) => Omit<Told, 'kind'>,
+  run: (values: SettingValues<D>) => Omit<LessonResult, 'kind'>,
 ): Lesson {
   return {
     name,
     about,
     options,
-    tell(given) {
+    run(given) {
       const { values, problems } = resolveSettings(options, given)
       return problems.length > 0 ? { kind: 'refused', problems } : { kind: 'told', ...run(values) }
     },
@@ -70,33 +70,33 @@ export const stores = {
 } as const
 
 /** The first column is left-aligned, and the others right-aligned. */
-export function table(rows: readonly (readonly (string | number)[])[]): string {
+export function formatTextTable(rows: readonly (readonly (string | number)[])[]): string {
   const widths: number[] = []
   for (const row of rows) {
     row.forEach((cell, i) => (widths[i] = Math.max(widths[i] ?? 0, String(cell).length)))
   }
   const line = (row: readonly (string | number)[]): string =>
-    row.map((cell, i) => padded(cell, widths[i] ?? 0, i)).join('  ')
+    row.map((cell, i) => padCell(cell, widths[i] ?? 0, i)).join('  ')
   return rows.map((row) => `${line(row).trimEnd()}\n`).join('')
 }
 
-function padded(cell: string | number, width: number, column: number): string {
+function padCell(cell: string | number, width: number, column: number): string {
   return column === 0 ? String(cell).padEnd(width) : String(cell).padStart(width)
 }
 
-export function fixed(value: number, decimals = 1): string {
+export function formatFixed(value: number, decimals = 1): string {
   return value.toFixed(decimals)
 }
 
 /** A nearest-rank quantile; 0.5 is the median. */
 export function quantile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b)
-  const place = Math.ceil(share * sorted.length) - 1
-  return sorted[Math.max(0, Math.min(sorted.length - 1, place))] ?? NaN
+  const index = Math.ceil(share * sorted.length) - 1
+  return sorted[Math.max(0, Math.min(sorted.length - 1, index))] ?? NaN
 }
 
 /** One measure for each key, such as `chance16` for the key 16. */
-export function measuresOf(
+export function createKeyedMeasures(
   name: string,
   keys: readonly number[],
   measured: (index: number) => number,
@@ -107,18 +107,18 @@ export function measuresOf(
 }
 
 /** Narrow enough for a phone. */
-const WIDTH = 60
+const LINE_WIDTH_CHARS = 60
 
 /**
- * Wraps text at `WIDTH`.
+ * Wraps text at `LINE_WIDTH_CHARS`.
  * @param indent spaces before all lines but the first
  */
-export function wrapped(text: string, indent = 0): string {
+export function wrapLessonText(text: string, indent = 0): string {
   const lines: string[] = []
   let line = ''
   for (const word of text.split(' ')) {
     const longer = line === '' ? word : `${line} ${word}`
-    if (longer.length <= WIDTH - indent) line = longer
+    if (longer.length <= LINE_WIDTH_CHARS - indent) line = longer
     else {
       lines.push(line)
       line = word
@@ -128,11 +128,11 @@ export function wrapped(text: string, indent = 0): string {
 }
 
 /** Formats a lesson's text: sentences, a table, and an optional closing sentence. */
-export function page(
+export function formatLessonText(
   sentences: readonly string[],
   rows: readonly (readonly (string | number)[])[],
   last?: string,
 ): string {
-  const end = last === undefined ? '' : `\n${wrapped(last)}\n`
-  return `${wrapped(sentences.join(' '))}\n\n${table(rows)}${end}`
+  const end = last === undefined ? '' : `\n${wrapLessonText(last)}\n`
+  return `${wrapLessonText(sentences.join(' '))}\n\n${formatTextTable(rows)}${end}`
 }

@@ -5,8 +5,8 @@ import { randomTokens } from '../../src/ring/allocate.js'
 import { Ring } from '../../src/ring/ring.js'
 import { hashKey } from '../../src/ring/token.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
-import { fixed, lesson, seed, page } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 
 const options = {
   nodes: {
@@ -44,18 +44,18 @@ type Placer = (key: string, nodes: number) => number
 const byRemainder: Placer = (key, nodes) => hash(key) % nodes
 
 /** Each node scores the key independently, and the highest score wins. */
-const byHighestLot: Placer = (key, nodes) => {
-  const lots = Array.from({ length: nodes }, (_, node) => scramble(hash(key), node))
-  return lots.indexOf(Math.max(...lots))
+const byRendezvousHash: Placer = (key, nodes) => {
+  const scores = Array.from({ length: nodes }, (_, node) => scramble(hash(key), node))
+  return scores.indexOf(Math.max(...scores))
 }
 // ANCHOR_END: placers
 
 // ANCHOR: by-ring
 /** The node with the first token clockwise from the key's position. */
-function byRing(tokens: number, chance: number): Placer {
+function byRing(tokens: number, ringSeed: number): Placer {
   const rings = new Map<number, Ring>()
   return (key, nodes) => {
-    const ring = rings.get(nodes) ?? grown(nodes, tokens, chance)
+    const ring = rings.get(nodes) ?? buildRing(nodes, tokens, ringSeed)
     rings.set(nodes, ring)
     return Number(ring.ownerOfKey(key)?.id)
   }
@@ -63,10 +63,10 @@ function byRing(tokens: number, chance: number): Placer {
 // ANCHOR_END: by-ring
 
 /** A larger ring contains all tokens of a smaller one, as after a join. */
-function grown(nodes: number, tokens: number, chance: number): Ring {
+function buildRing(nodes: number, tokens: number, ringSeed: number): Ring {
   let ring = Ring.of([])
   for (let node = 0; node < nodes; node++) {
-    const drawn = randomTokens(ring, tokens, `seed ${chance} node ${node}`)
+    const drawn = randomTokens(ring, tokens, `seed ${ringSeed} node ${node}`)
     ring = ring.with({ id: String(node), dc: 'dc1', rack: 'r1', tokens: drawn })
   }
   return ring
@@ -77,14 +77,14 @@ function hash(key: string): number {
 }
 
 /** The fraction of keys whose owner changes when one node joins. */
-function movedShare(place: Placer, nodes: number, keys: readonly string[]): number {
+function computeMovedFraction(place: Placer, nodes: number, keys: readonly string[]): number {
   return keys.filter((key) => place(key, nodes) !== place(key, nodes + 1)).length / keys.length
 }
 
-const SIZES = [4, 6, 8, 12, 16, 24, 32]
-const FEWER_KEYS = 2_000
+const CLUSTER_SIZES = [4, 6, 8, 12, 16, 24, 32]
+const PLOTTED_KEY_COUNT = 2_000
 
-export const moved = lesson(
+export const movedLesson = defineLesson(
   'moved',
   'how many keys change their node when one more joins',
   options,
@@ -94,39 +94,41 @@ export const moved = lesson(
       ['remainder', byRemainder],
       ['ring, 1 token', byRing(1, seed)],
       [`ring, ${tokens} tokens`, byRing(tokens, seed)],
-      ['highest lot', byHighestLot],
+      ['highest lot', byRendezvousHash],
     ]
-    const shares = placers.map(([, place]) => movedShare(place, nodes, all))
-    const rows = placers.map(([name], i) => [name, `${fixed(at(shares, i) * 100)} %`])
-    const least = `${fixed(100 / (nodes + 1))} %`
+    const shares = placers.map(([, place]) => computeMovedFraction(place, nodes, all))
+    const rows = placers.map(([name], i) => [name, `${formatFixed(at(shares, i) * 100)} %`])
+    const least = `${formatFixed(100 / (nodes + 1))} %`
     return {
-      text: page(
+      text: formatLessonText(
         [`${keys} keys on ${nodes} nodes, and one more joins.`],
         [['placed by', 'keys that move'], ...rows, ['least possible', least]],
       ),
       measures: {
-        remainder: rounded(at(shares, 0)),
-        oneToken: rounded(at(shares, 1)),
-        tokens: rounded(at(shares, 2)),
-        lot: rounded(at(shares, 3)),
+        remainder: roundToThousandths(at(shares, 0)),
+        oneToken: roundToThousandths(at(shares, 1)),
+        tokens: roundToThousandths(at(shares, 2)),
+        lot: roundToThousandths(at(shares, 3)),
       },
-      figure: drawn(placers, all.slice(0, FEWER_KEYS)),
+      figure: plotMovedKeys(placers, all.slice(0, PLOTTED_KEY_COUNT)),
     }
   },
 )
 
-function rounded(share: number): number {
+function roundToThousandths(share: number): number {
   return Math.round(share * 1000) / 1000
 }
 
-function drawn(placers: readonly [string, Placer][], keys: readonly string[]): string {
-  return plot({
+function plotMovedKeys(placers: readonly [string, Placer][], keys: readonly string[]): string {
+  return renderLessonPlot({
     title: 'Share of keys that move when one node joins, by the number of nodes before',
-    x: { label: 'nodes before', from: 4, to: 32, ticks: SIZES, log: true },
+    x: { label: 'nodes before', from: 4, to: 32, ticks: CLUSTER_SIZES, log: true },
     y: { label: 'keys that move, %', from: 0, to: 100, ticks: [0, 25, 50, 75, 100] },
     series: placers.map(([name, place]) => ({
       name,
-      points: SIZES.map((size) => [size, 100 * movedShare(place, size, keys)] as const),
+      points: CLUSTER_SIZES.map(
+        (size) => [size, 100 * computeMovedFraction(place, size, keys)] as const,
+      ),
     })),
   })
 }

@@ -4,10 +4,10 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Address, Millis } from '../../src/base/machine.js'
-import { fixed, lesson, seed, page } from './lesson.js'
-import { timeline, type Band } from './timeline.js'
+import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.js'
+import { renderTimeline, type Band } from './timeline.js'
 import { Heartbeater, type Opinion } from './toys/heartbeater.js'
-import { faultAfter, toyCluster, type ToyCluster } from './toys/toy.js'
+import { scheduleFault, toyCluster, type ToyCluster } from './toys/toy.js'
 
 const options = {
   nodes: {
@@ -46,87 +46,91 @@ const options = {
   seed,
 } as const
 
-const PERIOD: Millis = 1000
-const CUT_AT: Millis = 5000
-const DEATH_AT: Millis = 22_000
-const END: Millis = 32_000
-const SUBJECT = 5
+const HEARTBEAT_PERIOD_MS: Millis = 1000
+const CUT_AT_MS: Millis = 5000
+const CRASH_AT_MS: Millis = 22_000
+const END_MS: Millis = 32_000
+const SUBJECT_NODE_NUMBER = 5
 
-export const opinions = lesson(
+export const opinionsLesson = defineLesson(
   'opinions',
   'what several nodes believe about one of them at the same time',
   options,
   ({ nodes, timeout, cut, loss, seed }) => {
-    const settings = { period: PERIOD, timeout }
+    const settings = { period: HEARTBEAT_PERIOD_MS, timeout }
     const kernel = toyCluster(
       nodes,
       { seed, link: { loss } },
-      (birth) => new Heartbeater(settings, birth),
+      (context) => new Heartbeater(settings, context),
     )
-    const subject = `n${Math.min(SUBJECT, nodes)}`
-    faultAfter(kernel, CUT_AT, { kind: 'cut', from: [subject], to: ['n1'], span: cut })
-    faultAfter(kernel, DEATH_AT, { kind: 'crash', nodes: [subject] })
-    kernel.run(END)
+    const subject = `n${Math.min(SUBJECT_NODE_NUMBER, nodes)}`
+    scheduleFault(kernel, CUT_AT_MS, { kind: 'cut', from: [subject], to: ['n1'], span: cut })
+    scheduleFault(kernel, CRASH_AT_MS, { kind: 'crash', nodes: [subject] })
+    kernel.run(END_MS)
     const observers = kernel.hosts.map(({ name }) => name).filter((name) => name !== subject)
     const rows = observers.map((name) => {
-      const bands = beliefs(kernel, name, kernel.host(subject).address)
+      const bands = collectObserverBands(kernel, name, kernel.host(subject).address)
       return { name, bands }
     })
-    const learnt = rows.map(({ bands }) => at(bands, bands.length - 1).from)
-    const [first, last] = [Math.min(...learnt), Math.max(...learnt)]
-    const wrong = rows.map(({ bands }) => wronglyDown(bands))
-    const divided = dividedFor(rows.map(({ bands }) => bands))
+    const detectedAt = rows.map(({ bands }) => at(bands, bands.length - 1).from)
+    const [first, last] = [Math.min(...detectedAt), Math.max(...detectedAt)]
+    const wrong = rows.map(({ bands }) => sumFalseDownSeconds(bands))
+    const divided = sumDisagreementSeconds(rows.map(({ bands }) => bands))
     return {
-      text: page(
+      text: formatLessonText(
         [
           `${nodes} nodes, heartbeats each second.`,
           `The link from ${subject} to n1 is cut at 5 s, ${subject} dies at 22 s.`,
         ],
         [
           ['observer', `believes ${subject} down from`, 'wrongly for'],
-          ...observers.map((name, i) => [name, `${fixed(at(learnt, i), 2)} s`, said(at(wrong, i))]),
+          ...observers.map((name, i) => [
+            name,
+            `${formatFixed(at(detectedAt, i), 2)} s`,
+            formatDuration(at(wrong, i)),
+          ]),
         ],
-        `The observers disagreed for ${fixed(divided, 2)} s of ${END / 1000}.`,
+        `The observers disagreed for ${formatFixed(divided, 2)} s of ${END_MS / 1000}.`,
       ),
       measures: {
-        wrongly1: Number(fixed(at(wrong, 0), 2)),
-        first: Number(fixed(first, 2)),
-        last: Number(fixed(last, 2)),
+        wrongly1: Number(formatFixed(at(wrong, 0), 2)),
+        first: Number(formatFixed(first, 2)),
+        last: Number(formatFixed(last, 2)),
         spread: Number((last - first).toFixed(2)),
         divided: Number(divided.toFixed(2)),
       },
-      figure: drawn(subject, cut, rows),
+      figure: plotObserverViews(subject, cut, rows),
     }
   },
 )
 
-function drawn(
+function plotObserverViews(
   subject: string,
   cut: Millis,
   rows: readonly { name: string; bands: readonly Band[] }[],
 ): string {
-  return timeline({
+  return renderTimeline({
     title: `What each observer believes about ${subject}: only n1 thinks it down while cut off`,
     from: 0,
-    to: END / 1000,
+    to: END_MS / 1000,
     ticks: [0, 5, 10, 15, 20, 25, 30],
     states: ['believes up', 'believes down'],
     rows,
     marks: [
-      { x: CUT_AT / 1000, label: 'cut' },
-      ...(cut > 0 ? [{ x: (CUT_AT + cut) / 1000, label: 'mended' }] : []),
-      { x: DEATH_AT / 1000, label: 'death' },
+      { x: CUT_AT_MS / 1000, label: 'cut' },
+      ...(cut > 0 ? [{ x: (CUT_AT_MS + cut) / 1000, label: 'mended' }] : []),
+      { x: CRASH_AT_MS / 1000, label: 'death' },
     ],
   })
 }
 
-function said(seconds: number): string {
+function formatDuration(seconds: number): string {
   if (seconds === 0) return '-'
-  return seconds < 0.01 ? `${fixed(seconds * 1000, 0)} ms` : `${fixed(seconds, 2)} s`
+  return seconds < 0.01 ? `${formatFixed(seconds * 1000, 0)} ms` : `${formatFixed(seconds, 2)} s`
 }
 
 /** What one observer believed about a peer over time. */
-function beliefs(
+function collectObserverBands(
   kernel: ToyCluster<Heartbeater, Opinion>,
   observer: string,
   subject: Address,
@@ -139,20 +143,20 @@ function beliefs(
     bands.push({ from, to: moment, state })
     ;[from, state] = [moment, event.kind === 'down' ? 1 : 0]
   }
-  return [...bands, { from, to: END / 1000, state }]
+  return [...bands, { from, to: END_MS / 1000, state }]
 }
 
-function wronglyDown(bands: readonly Band[]): number {
-  const early = bands.filter(({ state, from }) => state === 1 && from < DEATH_AT / 1000)
-  return early.reduce((sum, { from, to }) => sum + Math.min(to, DEATH_AT / 1000) - from, 0)
+function sumFalseDownSeconds(bands: readonly Band[]): number {
+  const early = bands.filter(({ state, from }) => state === 1 && from < CRASH_AT_MS / 1000)
+  return early.reduce((sum, { from, to }) => sum + Math.min(to, CRASH_AT_MS / 1000) - from, 0)
 }
 
-function dividedFor(rows: readonly (readonly Band[])[]): number {
+function sumDisagreementSeconds(rows: readonly (readonly Band[])[]): number {
   const moments = rows.flatMap((bands) => bands.map(({ from }) => from)).sort((a, b) => a - b)
   let sum = 0
   moments.forEach((from, i) => {
     const states = new Set(rows.map((bands) => stateAt(bands, from)))
-    if (states.size > 1) sum += (moments[i + 1] ?? END / 1000) - from
+    if (states.size > 1) sum += (moments[i + 1] ?? END_MS / 1000) - from
   })
   return sum
 }

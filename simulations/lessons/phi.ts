@@ -6,8 +6,8 @@ import type { Millis } from '../../src/base/machine.js'
 import { ln } from '../../src/base/math.js'
 import { Random } from '../../src/base/random.js'
 import { PhiAccrual } from '../../src/gossip/probes/phi.js'
-import { fixed, lesson, seed, page } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 
 const options = {
   jitter: {
@@ -63,14 +63,14 @@ const options = {
   seed,
 } as const
 
-const INTERVAL: Millis = 1000
-const PAUSE_AT: Millis = 20_000
+const HEARTBEAT_INTERVAL_MS: Millis = 1000
+const PAUSE_AT_MS: Millis = 20_000
 export const DEATH_AT: Millis = 40_000
 export const END: Millis = 50_000
-const STEP: Millis = 50
-const WINDOW = 64
+const SAMPLE_INTERVAL_MS: Millis = 50
+const PHI_WINDOW_SAMPLES = 64
 
-export interface Stream {
+export interface HeartbeatStream {
   readonly jitter: Millis
   readonly loss: number
   readonly pause: Millis
@@ -80,7 +80,7 @@ export interface Stream {
   readonly seed: number
 }
 
-export interface Curve {
+export interface PhiCurve {
   readonly points: readonly (readonly [seconds: number, phi: number])[]
   /** How often phi crossed the threshold while the sender was alive. */
   readonly falseAlarms: number
@@ -91,27 +91,31 @@ export interface Curve {
 }
 
 /** Heartbeats are sent every second with a random delay, and some are lost. */
-function arrivals(stream: Stream): Millis[] {
+function drawArrivalTimes(stream: HeartbeatStream): Millis[] {
   const random = Random.from(stream.seed).fork('heartbeats')
   const found: Millis[] = []
-  for (let sent = 0; sent < DEATH_AT; sent += INTERVAL) {
-    const held = sent >= PAUSE_AT && sent < PAUSE_AT + stream.pause
+  for (let sent = 0; sent < DEATH_AT; sent += HEARTBEAT_INTERVAL_MS) {
+    const isPaused = sent >= PAUSE_AT_MS && sent < PAUSE_AT_MS + stream.pause
     const late = -ln(1 - random.between(0, 1)) * stream.jitter
     const lost = random.between(0, 1) < stream.loss
-    if (!lost) found.push((held ? PAUSE_AT + stream.pause : sent) + late)
+    if (!lost) found.push((isPaused ? PAUSE_AT_MS + stream.pause : sent) + late)
   }
   return found.sort((a, b) => a - b)
 }
 
 // ANCHOR: phi-curve
 /** Feeds the arrivals to the detector and reads phi twenty times a second. */
-export function phiCurve(stream: Stream): Curve {
-  const settings = { phiWindow: WINDOW, phiFloor: stream.floor, phiPause: stream.allowed }
-  const detector = new PhiAccrual(settings, INTERVAL, 0)
-  const waiting = arrivals(stream)
+export function phiCurve(stream: HeartbeatStream): PhiCurve {
+  const settings = {
+    phiWindow: PHI_WINDOW_SAMPLES,
+    phiFloor: stream.floor,
+    phiPause: stream.allowed,
+  }
+  const detector = new PhiAccrual(settings, HEARTBEAT_INTERVAL_MS, 0)
+  const waiting = drawArrivalTimes(stream)
   const points: [number, number][] = []
   let [falseAlarms, detection, above] = [0, Infinity, false]
-  for (let now = 0; now <= END; now += STEP) {
+  for (let now = 0; now <= END; now += SAMPLE_INTERVAL_MS) {
     while ((waiting[0] ?? Infinity) <= now) detector.recordHeartbeat(waiting.shift() ?? now)
     const phi = detector.phi(now)
     points.push([now / 1000, phi])
@@ -125,7 +129,7 @@ export function phiCurve(stream: Stream): Curve {
 
 const RUNS = 20
 
-export const phi = lesson(
+export const phiLesson = defineLesson(
   'phi',
   'how phi changes while heartbeats come late, get lost, pause and end',
   options,
@@ -136,15 +140,15 @@ export const phi = lesson(
     const times = runs.map((run) => run.detection).sort((a, b) => a - b)
     const median = times[RUNS / 2] ?? Infinity
     const seconds = (time: Millis): string =>
-      time === Infinity ? 'not within 10 s' : `${fixed(time / 1000, 2)} s`
+      time === Infinity ? 'not within 10 s' : `${formatFixed(time / 1000, 2)} s`
     return {
-      text: page(
+      text: formatLessonText(
         [`Heartbeats each second; a pause of ${stream.pause} ms after 20 s, death after 40 s.`],
         [
           ['', 'this run', `${RUNS} runs`],
           ['false alarms', shown.falseAlarms, alarms],
           ['death noticed after', seconds(shown.detection), seconds(median)],
-          ['highest phi before', fixed(highest(shown)), ''],
+          ['highest phi before', formatFixed(findPeakBeforeCrash(shown)), ''],
         ],
       ),
       measures: {
@@ -152,20 +156,20 @@ export const phi = lesson(
         falseAlarmsInAll: alarms,
         detection: shown.detection / 1000,
         medianDetection: median / 1000,
-        highest: Math.round(highest(shown) * 10) / 10,
+        highest: Math.round(findPeakBeforeCrash(shown) * 10) / 10,
       },
-      figure: drawn(stream, shown),
+      figure: plotPhiCurve(stream, shown),
     }
   },
 )
 
-function highest({ points }: Curve): number {
+function findPeakBeforeCrash({ points }: PhiCurve): number {
   const before = points.filter(([seconds]) => seconds * 1000 < DEATH_AT)
   return before.reduce((most, [, value]) => Math.max(most, value), 0)
 }
 
-function drawn({ threshold }: Stream, { points }: Curve): string {
-  return plot({
+function plotPhiCurve({ threshold }: HeartbeatStream, { points }: PhiCurve): string {
+  return renderLessonPlot({
     title: 'phi over 50 seconds: a saw of heartbeats, a peak in the pause, a climb after the death',
     x: { label: 'seconds', from: 0, to: 50, ticks: [0, 10, 20, 30, 40, 50] },
     y: { label: 'phi', from: 0, to: 28, ticks: [0, 8, 16, 24] },

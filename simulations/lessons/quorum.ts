@@ -4,9 +4,9 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { fixed, lesson, quantile, seed, page } from './lesson.js'
-import { plot } from './plot.js'
-import { Keeper } from './toys/keeper.js'
+import { formatFixed, defineLesson, quantile, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
+import { QuorumNode } from './toys/keeper.js'
 import { toyCluster } from './toys/toy.js'
 
 const options = {
@@ -46,54 +46,56 @@ const options = {
   seed,
 } as const
 
-const GAPS: readonly Millis[] = [0, 5, 10, 20, 30, 40, 60]
-const TURN: Millis = 2000
+const READ_DELAYS_MS: readonly Millis[] = [0, 5, 10, 20, 30, 40, 60]
+const WRITE_INTERVAL_MS: Millis = 2000
 
-interface Answered {
+interface ReadStats {
   readonly stale: number
   readonly median: Millis
   readonly answered: number
 }
 
-export const quorum = lesson(
+export const quorumLesson = defineLesson(
   'quorum',
   'how often a read misses the write just before it',
   options,
-  (chosen) => {
-    const more = Math.floor(chosen.replicas / 2) + 1
-    const waits: [write: number, read: number][] = [
+  (values) => {
+    const more = Math.floor(values.replicas / 2) + 1
+    const quorumSizes: [write: number, read: number][] = [
       [1, 1],
       [1, more],
       [more, 1],
       [more, more],
     ]
-    const all = waits.map(([write, read]) => GAPS.map((gap) => answered(chosen, write, read, gap)))
-    const rows = waits.map(([write, read], i) => {
+    const all = quorumSizes.map(([write, read]) =>
+      READ_DELAYS_MS.map((gap) => measureReads(values, write, read, gap)),
+    )
+    const rows = quorumSizes.map(([write, read], i) => {
       const first = at(at(all, i), 0)
       return [
         `W=${write} R=${read}`,
-        percent(first.stale),
-        percent(at(at(all, i), 3).stale),
-        `${fixed(first.median)} ms`,
-        percent(first.answered),
+        formatPercent(first.stale),
+        formatPercent(at(at(all, i), 3).stale),
+        `${formatFixed(first.median)} ms`,
+        formatPercent(first.answered),
       ]
     })
     return {
-      text: page(
+      text: formatLessonText(
         [
-          `${chosen.replicas} replicas, delays of 1 ms and ${chosen.slow} ms more on average,`,
-          `${percent(chosen.loss)} lost. Stale: reads that follow the write at once.`,
+          `${values.replicas} replicas, delays of 1 ms and ${values.slow} ms more on average,`,
+          `${formatPercent(values.loss)} lost. Stale: reads that follow the write at once.`,
         ],
         [['', 'stale', '20 ms later', 'median read', 'answered'], ...rows],
       ),
       measures: Object.fromEntries(
-        waits.flatMap(([write, read], i) => [
+        quorumSizes.flatMap(([write, read], i) => [
           [`stale${write}${read}`, Number(at(at(all, i), 0).stale.toFixed(3))],
           [`later${write}${read}`, Number(at(at(all, i), 3).stale.toFixed(3))],
-          [`read${write}${read}`, Number(fixed(at(at(all, i), 0).median))],
+          [`read${write}${read}`, Number(formatFixed(at(at(all, i), 0).median))],
         ]),
       ),
-      figure: plot({
+      figure: renderLessonPlot({
         title: 'Share of stale reads, by the time between the acknowledged write and the read',
         x: {
           label: 'milliseconds from the write to the read',
@@ -102,16 +104,16 @@ export const quorum = lesson(
           ticks: [0, 10, 20, 30, 40, 50, 60],
         },
         y: { label: 'stale reads, %', from: 0, to: 60, ticks: [0, 15, 30, 45, 60] },
-        series: waits.map(([write, read], i) => ({
+        series: quorumSizes.map(([write, read], i) => ({
           name: `W=${write} R=${read}`,
-          points: GAPS.map((gap, k) => [gap, at(at(all, i), k).stale * 100] as const),
+          points: READ_DELAYS_MS.map((gap, k) => [gap, at(at(all, i), k).stale * 100] as const),
         })),
       }),
     }
   },
 )
 
-interface Chosen {
+interface LessonValues {
   readonly replicas: number
   readonly slow: Millis
   readonly loss: number
@@ -119,22 +121,22 @@ interface Chosen {
   readonly seed: number
 }
 
-function answered(
-  { replicas, slow, loss, writes, seed }: Chosen,
+function measureReads(
+  { replicas, slow, loss, writes, seed }: LessonValues,
   write: number,
   read: number,
   gap: Millis,
-): Answered {
+): ReadStats {
   const link = { loss, delay: { kind: 'exponential', from: 1, mean: slow } } as const
   const kernel = toyCluster(
     replicas + 1,
     { seed, link },
-    (birth) => new Keeper({ write, read, gap }, birth),
+    (context) => new QuorumNode({ write, read, gap }, context),
   )
   const client = at(kernel.hosts, replicas)
   for (let i = 0; i < writes; i++) {
     kernel.tell(client, ['write'])
-    kernel.run(TURN)
+    kernel.run(WRITE_INTERVAL_MS)
   }
   const reads = kernel.told.map(({ event }) => event)
   return {
@@ -147,6 +149,6 @@ function answered(
   }
 }
 
-function percent(share: number): string {
-  return `${fixed(share * 100)} %`
+function formatPercent(share: number): string {
+  return `${formatFixed(share * 100)} %`
 }

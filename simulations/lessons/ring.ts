@@ -6,9 +6,9 @@ import { randomTokens } from '../../src/ring/allocate.js'
 import { Ring } from '../../src/ring/ring.js'
 import { svgElement, svgText, svgTooltip } from '../../src/ring/svg.js'
 import { MIN_TOKEN, fractionBetween, tokenOf } from '../../src/ring/token.js'
-import { fixed, lesson, page, seed } from './lesson.js'
-import { COLOURS, sheet } from './plot.js'
-import { replicasOf, type Place } from './toys/walk.js'
+import { formatFixed, defineLesson, formatLessonText, seed } from './lesson.js'
+import { COLOURS, renderSvgFrame } from './plot.js'
+import { replicasOf, type TokenOwner } from './toys/walk.js'
 
 const options = {
   nodes: {
@@ -49,28 +49,28 @@ const options = {
 const KEYS = ['user:17', 'user:18', 'user:19']
 
 /** A token's range, as fractions of the circle clockwise from the top. */
-interface Spot extends Place {
+interface TokenArc extends TokenOwner {
   readonly from: number
   readonly to: number
 }
 
-export const ring = lesson(
+export const ringLesson = defineLesson(
   'ring',
   'the token range and the replicas of a key on a small ring',
   options,
   ({ nodes, racks, tokens, copies, seed }) => {
-    const drawn = grown(nodes, racks, tokens, seed)
-    const spots = Array.from({ length: drawn.size }, (_, i): Spot => {
+    const drawn = buildRing(nodes, racks, tokens, seed)
+    const arcs = Array.from({ length: drawn.size }, (_, i): TokenArc => {
       const { left, right } = drawn.rangeAt(i)
       const { id, rack } = drawn.ownerAt(i)
-      return { node: id, rack, from: fractionBetween(MIN_TOKEN, left), to: placeOf(right) }
+      return { node: id, rack, from: fractionBetween(MIN_TOKEN, left), to: toCircleFraction(right) }
     })
-    const kept = KEYS.map((key) => replicasOf(spots, drawn.findKey(key), copies))
-    const places = KEYS.map((key) => placeOf(tokenOf(key)))
+    const replicas = KEYS.map((key) => replicasOf(arcs, drawn.findKey(key), copies))
+    const places = KEYS.map((key) => toCircleFraction(tokenOf(key)))
     const names = drawn.members.map(({ id }) => id)
-    const owns = names.map((name) => ownedBy(spots, name))
+    const owns = names.map((name) => computeOwnership(arcs, name))
     return {
-      text: page(
+      text: formatLessonText(
         [
           `${nodes} nodes in ${racks} racks, ${tokens} ${tokens === 1 ? 'token' : 'tokens'} each,`,
           `${copies} replicas. A place is a share of the circle, clockwise from the top.`,
@@ -79,47 +79,47 @@ export const ring = lesson(
           ['key', 'its place', 'kept by'],
           ...KEYS.map((key, i) => [
             key,
-            percent(at(places, i)),
-            at(kept, i)
+            formatPercent(at(places, i)),
+            at(replicas, i)
               .map(({ node }) => node)
               .join(' '),
           ]),
         ],
-        `Owned by tokens, in %: ${names.map((name, i) => `${name} ${fixed(at(owns, i) * 100, 0)}`).join(', ')}.`,
+        `Owned by tokens, in %: ${names.map((name, i) => `${name} ${formatFixed(at(owns, i) * 100, 0)}`).join(', ')}.`,
       ),
       measures: {
         most: Math.round(Math.max(...owns) * 100),
         least: Math.round(Math.min(...owns) * 100),
       },
-      figure: picture(names, spots, places),
+      figure: renderRing(names, arcs, places),
     }
   },
 )
 
-function placeOf(token: ReturnType<typeof tokenOf>): number {
+function toCircleFraction(token: ReturnType<typeof tokenOf>): number {
   return fractionBetween(MIN_TOKEN, token)
 }
 
-function percent(share: number): string {
-  return `${fixed(share * 100, 0)} %`
+function formatPercent(share: number): string {
+  return `${formatFixed(share * 100, 0)} %`
 }
 
-function grown(nodes: number, racks: number, tokens: number, chance: number): Ring {
+function buildRing(nodes: number, racks: number, tokens: number, ringSeed: number): Ring {
   let ring = Ring.of([])
   for (let node = 0; node < nodes; node++) {
     const [id, rack] = [`n${node + 1}`, `r${(node % racks) + 1}`]
-    const drawn = randomTokens(ring, tokens, `seed ${chance} node ${node}`)
+    const drawn = randomTokens(ring, tokens, `seed ${ringSeed} node ${node}`)
     ring = ring.with({ id, dc: 'dc1', rack, tokens: drawn })
   }
   return ring
 }
 
-function lengthOf({ from, to }: Spot): number {
+function getArcLength({ from, to }: TokenArc): number {
   return to > from ? to - from : to - from + 1
 }
 
-function ownedBy(spots: readonly Spot[], name: string): number {
-  return spots.reduce((sum, spot) => sum + (spot.node === name ? lengthOf(spot) : 0), 0)
+function computeOwnership(arcs: readonly TokenArc[], name: string): number {
+  return arcs.reduce((sum, spot) => sum + (spot.node === name ? getArcLength(spot) : 0), 0)
 }
 
 const WIDTH = 460
@@ -130,27 +130,30 @@ const [X, Y, RADIUS, BAND] = [WIDTH / 2, HEIGHT / 2, 112, 26]
  * Draws arcs as dashed circles and positions labels by rotation, because `Math.sin` may differ
  * between machines.
  */
-function picture(
+function renderRing(
   names: readonly string[],
-  spots: readonly Spot[],
+  arcs: readonly TokenArc[],
   keys: readonly number[],
 ): string {
-  return sheet(
+  return renderSvgFrame(
     'A ring: each arc belongs to the node whose token ends it, clockwise',
     WIDTH,
     HEIGHT,
     [
-      ...spots.map((spot) => arc(spot, names.indexOf(spot.node))),
-      ...spots.flatMap(({ to, node }) => [tick(to), turned(to, RADIUS + 32, node)]),
-      ...keys.flatMap((place, i) => [dot(place), turned(place, RADIUS - 54, at(KEYS, i))]),
+      ...arcs.map((spot) => renderArc(spot, names.indexOf(spot.node))),
+      ...arcs.flatMap(({ to, node }) => [renderTick(to), renderLabel(to, RADIUS + 32, node)]),
+      ...keys.flatMap((place, i) => [
+        renderKeyDot(place),
+        renderLabel(place, RADIUS - 54, at(KEYS, i)),
+      ]),
       svgText(X, 16, '0 %, clockwise ↻', { 'text-anchor': 'middle' }),
       svgElement('path', { d: `M${X} 24V36`, class: 'axis' }),
     ],
   )
 }
 
-function arc(spot: Spot, colour: number): string {
-  const length = lengthOf(spot).toFixed(4)
+function renderArc(spot: TokenArc, colour: number): string {
+  const length = getArcLength(spot).toFixed(4)
   const dashes = {
     pathLength: 1,
     'stroke-dasharray': `${length} ${(1 - Number(length)).toFixed(4)}`,
@@ -158,30 +161,32 @@ function arc(spot: Spot, colour: number): string {
     transform: `rotate(-90 ${X} ${Y})`,
   }
   const place = { cx: X, cy: Y, r: RADIUS, fill: 'none', 'stroke-width': BAND }
-  const says = svgTooltip(
-    `${percent(spot.from)} to ${percent(spot.to)}: ${spot.node} in ${spot.rack}`,
+  const tooltip = svgTooltip(
+    `${formatPercent(spot.from)} to ${formatPercent(spot.to)}: ${spot.node} in ${spot.rack}`,
   )
-  return svgElement('circle', { ...place, ...dashes, class: `s${colour % COLOURS.length}` }, [says])
+  return svgElement('circle', { ...place, ...dashes, class: `s${colour % COLOURS.length}` }, [
+    tooltip,
+  ])
 }
 
-function turn(place: number): string {
+function rotationFor(place: number): string {
   return `rotate(${(place * 360).toFixed(2)} ${X} ${Y})`
 }
 
-function tick(place: number): string {
+function renderTick(place: number): string {
   const [y1, y2] = [Y - RADIUS - BAND / 2 - 5, Y - RADIUS + BAND / 2]
   const line = { x1: X, x2: X, y1, y2, class: 'axis', 'stroke-width': 2 }
-  return svgElement('line', { ...line, transform: turn(place) })
+  return svgElement('line', { ...line, transform: rotationFor(place) })
 }
 
-function dot(place: number): string {
+function renderKeyDot(place: number): string {
   const spot = { cx: X, cy: Y - RADIUS + BAND / 2 + 7, r: 4, class: 'key' }
-  return svgElement('circle', { ...spot, fill: 'var(--fg,#222)', transform: turn(place) })
+  return svgElement('circle', { ...spot, fill: 'var(--fg,#222)', transform: rotationFor(place) })
 }
 
 /** The label is counter-rotated so that it stays upright. */
-function turned(place: number, radius: number, words: string): string {
+function renderLabel(place: number, radius: number, label: string): string {
   const back = `rotate(${(-place * 360).toFixed(2)} ${X} ${Y - radius})`
-  const style = { 'text-anchor': 'middle', transform: `${turn(place)} ${back}` }
-  return svgText(X, Y - radius + 5, words, style)
+  const style = { 'text-anchor': 'middle', transform: `${rotationFor(place)} ${back}` }
+  return svgText(X, Y - radius + 5, label, style)
 }

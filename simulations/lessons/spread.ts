@@ -10,8 +10,8 @@ import { Placement } from '../../src/ring/placement.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { Ring } from '../../src/ring/ring.js'
 import type { Token } from '../../src/ring/token.js'
-import { fixed, lesson, measuresOf, seed, page } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, createKeyedMeasures, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 
 const options = {
   nodes: {
@@ -41,18 +41,18 @@ const options = {
   seed,
 } as const
 
-const COUNTS = [1, 2, 4, 8, 16, 32, 64, 128, 256]
+const TOKEN_COUNTS = [1, 2, 4, 8, 16, 32, 64, 128, 256]
 /** Allocating more tokens per node is slow, and gains almost nothing. */
-const MOST_CHOSEN = 16
+const MAX_ALLOCATED_TOKENS = 16
 
 /** Returns the tokens of a joining node. */
-type Choice = (ring: Ring, joiner: Member, tokens: number, purpose: string) => Token[]
+type TokenAllocator = (ring: Ring, joiner: Member, tokens: number, purpose: string) => Token[]
 
 function imbalance(ring: Ring, copies: number): number {
   return getImbalance(new Placement(ring, networkTopologyStrategy({ dc1: copies })))
 }
 
-function grown(nodes: number, tokens: number, choose: Choice, purpose: string): Ring {
+function buildRing(nodes: number, tokens: number, choose: TokenAllocator, purpose: string): Ring {
   let ring = Ring.of([])
   for (let node = 0; node < nodes; node++) {
     const joiner = { id: `n${String(node).padStart(2, '0')}`, dc: 'dc1', rack: 'r1' }
@@ -61,54 +61,60 @@ function grown(nodes: number, tokens: number, choose: Choice, purpose: string): 
   return ring
 }
 
-const byChance: Choice = (ring, joiner, tokens, purpose) =>
+const allocateRandomly: TokenAllocator = (ring, joiner, tokens, purpose) =>
   randomTokens(ring, tokens, `${purpose} ${joiner.id}`)
 
-export const spread = lesson(
+export const spreadLesson = defineLesson(
   'spread',
   'how evenly tokens divide a ring',
   options,
   ({ nodes, copies, rings, seed }) => {
-    const chosen: Choice = (ring, joiner, tokens, purpose) =>
+    const chosen: TokenAllocator = (ring, joiner, tokens, purpose) =>
       allocateTokens(
         ring,
         networkTopologyStrategy({ dc1: copies }),
         { joiner, count: tokens },
         purpose,
       )
-    const mean = (tokens: number, choose: Choice): number => {
+    const mean = (tokens: number, choose: TokenAllocator): number => {
       const all = Array.from({ length: rings }, (_, i) => `seed ${seed} ring ${i}`)
-      const each = all.map((purpose) => imbalance(grown(nodes, tokens, choose, purpose), copies))
+      const each = all.map((purpose) =>
+        imbalance(buildRing(nodes, tokens, choose, purpose), copies),
+      )
       return each.reduce((sum, value) => sum + value, 0) / rings
     }
-    const chance = COUNTS.map((tokens) => mean(tokens, byChance))
-    const few = COUNTS.filter((tokens) => tokens <= MOST_CHOSEN)
-    const looked = few.map((tokens) => mean(tokens, chosen))
+    const chance = TOKEN_COUNTS.map((tokens) => mean(tokens, allocateRandomly))
+    const few = TOKEN_COUNTS.filter((tokens) => tokens <= MAX_ALLOCATED_TOKENS)
+    const allocated = few.map((tokens) => mean(tokens, chosen))
     const cell = (list: readonly number[], i: number): string =>
-      i < list.length ? fixed(at(list, i), 2) : ''
+      i < list.length ? formatFixed(at(list, i), 2) : ''
     return {
-      text: page(
+      text: formatLessonText(
         [`The fullest of ${nodes} nodes over the mean, ${rings} rings, replicas: ${copies}.`],
         [
           ['tokens per node', 'by chance', 'chosen'],
-          ...COUNTS.map((count, i) => [count, cell(chance, i), cell(looked, i)]),
+          ...TOKEN_COUNTS.map((count, i) => [count, cell(chance, i), cell(allocated, i)]),
         ],
       ),
       measures: {
-        ...measuresOf('chance', COUNTS, (i) => Number(cell(chance, i))),
-        ...measuresOf('chosen', few, (i) => Number(cell(looked, i))),
+        ...createKeyedMeasures('chance', TOKEN_COUNTS, (i) => Number(cell(chance, i))),
+        ...createKeyedMeasures('chosen', few, (i) => Number(cell(allocated, i))),
       },
-      figure: drawn(nodes, chance, looked),
+      figure: plotImbalance(nodes, chance, allocated),
     }
   },
 )
 
-function drawn(nodes: number, chance: readonly number[], chosen: readonly number[]): string {
+function plotImbalance(
+  nodes: number,
+  chance: readonly number[],
+  chosen: readonly number[],
+): string {
   const points = (list: readonly number[]): (readonly [number, number])[] =>
-    list.map((value, i) => [at(COUNTS, i), value] as const)
-  return plot({
+    list.map((value, i) => [at(TOKEN_COUNTS, i), value] as const)
+  return renderLessonPlot({
     title: `The fullest of ${nodes} nodes over the mean, by tokens per node`,
-    x: { label: 'tokens per node', from: 1, to: 256, ticks: COUNTS, log: true },
+    x: { label: 'tokens per node', from: 1, to: 256, ticks: TOKEN_COUNTS, log: true },
     y: { label: 'fullest node over the mean', from: 1, to: 4, ticks: [1, 1.5, 2, 2.5, 3, 3.5, 4] },
     series: [
       { name: 'random tokens', points: points(chance) },

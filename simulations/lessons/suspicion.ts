@@ -1,10 +1,10 @@
 /** Compares four failure detectors on a lossy network: plain probes, with relays, with suspicion, and with both. */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { fixed, lesson, seed, page } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 import { Swimmer, type SwimSettings } from './toys/swimmer.js'
-import { faultAfter, toyCluster } from './toys/toy.js'
+import { scheduleFault, toyCluster } from './toys/toy.js'
 
 const options = {
   nodes: {
@@ -43,9 +43,9 @@ const options = {
   seed,
 } as const
 
-const QUIET: Millis = 60_000
-const END: Millis = 100_000
-const LOSSES = [0, 0.05, 0.1, 0.15, 0.2]
+const CRASH_AT_MS: Millis = 60_000
+const END_MS: Millis = 100_000
+const LOSS_RATES = [0, 0.05, 0.1, 0.15, 0.2]
 
 interface Outcome {
   /** Live nodes that were declared dead in the first minute. */
@@ -56,7 +56,7 @@ interface Outcome {
   readonly messages: number
 }
 
-export const suspicion = lesson(
+export const suspicionLesson = defineLesson(
   'suspicion',
   'what relays and suspicion do for a detector on a lossy network',
   options,
@@ -69,17 +69,17 @@ export const suspicion = lesson(
       ['with both', { ...base, relays, suspicion: wait }],
     ]
     const run = (settings: SwimSettings, lost: number): Outcome =>
-      outcomeOf(nodes, settings, { seed, loss: lost })
+      simulateDetector(nodes, settings, { seed, loss: lost })
     const outcomes = variants.map(([, settings]) => run(settings, loss))
     const rows = variants.map(([name], i) => {
       const { falseDeaths, all, messages } = at(outcomes, i)
-      const known = all === Infinity ? 'never' : `${fixed(all)} s`
-      return [name, falseDeaths, known, fixed(messages)]
+      const known = all === Infinity ? 'never' : `${formatFixed(all)} s`
+      return [name, falseDeaths, known, formatFixed(messages)]
     })
     return {
-      text: page(
+      text: formatLessonText(
         [
-          `${nodes} nodes, ${fixed(loss * 100, 0)} % of all messages lost,`,
+          `${nodes} nodes, ${formatFixed(loss * 100, 0)} % of all messages lost,`,
           'one minute without failures; then one node dies. Messages: per second and node.',
         ],
         [['', 'false deaths', 'all know after', 'messages'], ...rows],
@@ -87,24 +87,24 @@ export const suspicion = lesson(
       measures: Object.fromEntries(
         ['alone', 'relays', 'suspicion', 'both'].flatMap((name, i) => [
           [`${name}False`, at(outcomes, i).falseDeaths],
-          [`${name}All`, Number(fixed(at(outcomes, i).all))],
-          [`${name}Messages`, Number(fixed(at(outcomes, i).messages))],
+          [`${name}All`, Number(formatFixed(at(outcomes, i).all))],
+          [`${name}Messages`, Number(formatFixed(at(outcomes, i).messages))],
         ]),
       ),
-      figure: plot({
+      figure: renderLessonPlot({
         title: 'Live nodes declared dead in one minute, by the share of lost messages',
         x: { label: 'messages lost, %', from: 0, to: 20, ticks: [0, 5, 10, 15, 20] },
         y: { label: 'called dead, but alive', from: 0, to: 160, ticks: [0, 40, 80, 120, 160] },
         series: variants.map(([name, settings]) => ({
           name,
-          points: LOSSES.map((lost) => [lost * 100, run(settings, lost).falseDeaths] as const),
+          points: LOSS_RATES.map((lost) => [lost * 100, run(settings, lost).falseDeaths] as const),
         })),
       }),
     }
   },
 )
 
-function outcomeOf(
+function simulateDetector(
   nodes: number,
   settings: SwimSettings,
   { seed, loss }: { seed: number; loss: number },
@@ -112,27 +112,29 @@ function outcomeOf(
   const kernel = toyCluster(
     nodes,
     { seed, link: { loss } },
-    (birth) => new Swimmer(settings, birth),
+    (context) => new Swimmer(settings, context),
   )
   const victim = at(kernel.hosts, nodes - 1)
   let messages = 0
-  kernel.after(QUIET, () => {
+  kernel.after(CRASH_AT_MS, () => {
     messages = kernel.hosts.reduce((sum, { packetsSent }) => sum + packetsSent, 0)
   })
-  faultAfter(kernel, QUIET, { kind: 'crash', nodes: [victim.name] })
-  kernel.run(END)
-  const early = kernel.told.filter(({ at: time, event }) => event.own && time < QUIET)
+  scheduleFault(kernel, CRASH_AT_MS, { kind: 'crash', nodes: [victim.name] })
+  kernel.run(END_MS)
+  const early = kernel.told.filter(({ at: time, event }) => event.own && time < CRASH_AT_MS)
   const falseDeaths = new Set(early.map(({ event }) => `${event.peer} ${event.incarnation}`))
-  const knew = kernel.hosts
+  const detections = kernel.hosts
     .filter((host) => host !== victim)
     .map(({ name }) =>
       kernel.told.find(
-        ({ at: time, by, event }) => time >= QUIET && by === name && event.peer === victim.address,
+        ({ at: time, by, event }) =>
+          time >= CRASH_AT_MS && by === name && event.peer === victim.address,
       ),
     )
   return {
     falseDeaths: falseDeaths.size,
-    all: (Math.max(...knew.map((told) => told?.at ?? Infinity)) - QUIET) / 1000,
-    messages: messages / nodes / (QUIET / 1000),
+    all:
+      (Math.max(...detections.map((detection) => detection?.at ?? Infinity)) - CRASH_AT_MS) / 1000,
+    messages: messages / nodes / (CRASH_AT_MS / 1000),
   }
 }

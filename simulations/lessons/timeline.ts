@@ -1,6 +1,6 @@
 /** Draws what several observers believe over time, as SVG with a row for each. */
 import { svgRect, svgElement, svgText, svgTooltip } from '../../src/ring/svg.js'
-import { sheet } from './plot.js'
+import { renderSvgFrame } from './plot.js'
 
 export interface Band {
   readonly from: number
@@ -21,43 +21,45 @@ export interface Timeline {
 }
 
 const WIDTH = 460
-const LEFT = 48
-const RIGHT = 16
-const TOP = 50
-const ROW = 20
+const MARGIN_LEFT = 48
+const MARGIN_RIGHT = 16
+const MARGIN_TOP = 50
+const ROW_HEIGHT = 20
 
-export function timeline(figure: Timeline): string {
+export function renderTimeline(figure: Timeline): string {
   const { from, to, rows, states } = figure
   const x = (value: number): number => {
     const share = (Math.min(to, Math.max(from, value)) - from) / (to - from)
-    return Math.round((LEFT + share * (WIDTH - LEFT - RIGHT)) * 10) / 10
+    return Math.round((MARGIN_LEFT + share * (WIDTH - MARGIN_LEFT - MARGIN_RIGHT)) * 10) / 10
   }
-  const bottom = TOP + rows.length * ROW
+  const bottom = MARGIN_TOP + rows.length * ROW_HEIGHT
   const parts = [
-    ...states.map((name, i) => key(name, i)),
-    ...rows.flatMap((row, i) => band(row, TOP + i * ROW, x, states)),
-    ...(figure.marks ?? []).map(({ x: at, label }) => mark(x(at), label, bottom)),
+    ...states.map((name, i) => renderLegendEntry(name, i)),
+    ...rows.flatMap((row, i) => renderRow(row, MARGIN_TOP + i * ROW_HEIGHT, x, states)),
+    ...(figure.marks ?? []).map(({ x: at, label }) => renderMarker(x(at), label, bottom)),
     svgElement('line', {
-      x1: LEFT,
+      x1: MARGIN_LEFT,
       y1: bottom + 3,
-      x2: WIDTH - RIGHT,
+      x2: WIDTH - MARGIN_RIGHT,
       y2: bottom + 3,
       class: 'axis',
     }),
     ...figure.ticks.map((tick) =>
       svgText(x(tick), bottom + 20, String(tick), { 'text-anchor': 'middle' }),
     ),
-    svgText((LEFT + WIDTH - RIGHT) / 2, bottom + 40, 'seconds', { 'text-anchor': 'middle' }),
+    svgText((MARGIN_LEFT + WIDTH - MARGIN_RIGHT) / 2, bottom + 40, 'seconds', {
+      'text-anchor': 'middle',
+    }),
   ]
-  return sheet(figure.title, WIDTH, bottom + 44, parts)
+  return renderSvgFrame(figure.title, WIDTH, bottom + 44, parts)
 }
 
-function key(name: string, index: number): string {
-  const left = LEFT + index * 135
+function renderLegendEntry(name: string, index: number): string {
+  const left = MARGIN_LEFT + index * 135
   return svgRect(left, 6, 14, 11, { class: `f${index}` }) + svgText(left + 20, 17, name)
 }
 
-function band(
+function renderRow(
   row: Timeline['rows'][number],
   y: number,
   x: (value: number) => number,
@@ -66,21 +68,21 @@ function band(
   const bands = row.bands.map(({ from, to, state }) =>
     svgElement(
       'rect',
-      { x: x(from), y, width: x(to) - x(from), height: ROW - 4, class: `f${state}` },
+      { x: x(from), y, width: x(to) - x(from), height: ROW_HEIGHT - 4, class: `f${state}` },
       [svgTooltip(`${row.name}: ${states[state] ?? ''} from ${from} to ${to}`)],
     ),
   )
-  return [svgText(LEFT - 6, y + 13, row.name, { 'text-anchor': 'end' }), ...bands]
+  return [svgText(MARGIN_LEFT - 6, y + 13, row.name, { 'text-anchor': 'end' }), ...bands]
 }
 
-function mark(at: number, label: string, bottom: number): string {
+function renderMarker(at: number, label: string, bottom: number): string {
   const upright = {
     x1: at,
-    y1: TOP - 4,
+    y1: MARGIN_TOP - 4,
     x2: at,
     y2: bottom,
     class: 'axis',
     'stroke-dasharray': '3 3',
   }
-  return svgElement('line', upright) + svgText(at + 3, TOP - 8, label)
+  return svgElement('line', upright) + svgText(at + 3, MARGIN_TOP - 8, label)
 }

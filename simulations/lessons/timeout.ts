@@ -3,10 +3,10 @@
  */
 import { at } from '../../src/base/assert.js'
 import type { Millis } from '../../src/base/machine.js'
-import { fixed, lesson, measuresOf, seed, page } from './lesson.js'
-import { plot } from './plot.js'
+import { formatFixed, defineLesson, createKeyedMeasures, seed, formatLessonText } from './lesson.js'
+import { renderLessonPlot } from './plot.js'
 import { Heartbeater } from './toys/heartbeater.js'
-import { faultAfter, toyCluster } from './toys/toy.js'
+import { scheduleFault, toyCluster } from './toys/toy.js'
 
 const options = {
   loss: {
@@ -38,10 +38,10 @@ const options = {
   seed,
 } as const
 
-const PERIOD: Millis = 1000
-const TIMEOUTS: readonly Millis[] = [1100, 1500, 2000, 2500, 3000, 4000, 5000, 6000, 8000]
-const QUIET: Millis = 240_000
-const END: Millis = QUIET + 12_000
+const HEARTBEAT_PERIOD_MS: Millis = 1000
+const TIMEOUTS_MS: readonly Millis[] = [1100, 1500, 2000, 2500, 3000, 4000, 5000, 6000, 8000]
+const CRASH_AT_MS: Millis = 240_000
+const END_MS: Millis = CRASH_AT_MS + 12_000
 
 interface Cost {
   /** False alarms per minute, summed over all observers. */
@@ -50,70 +50,74 @@ interface Cost {
   readonly all: number
 }
 
-export const timeout = lesson(
+export const timeoutLesson = defineLesson(
   'timeout',
   'what a longer wait costs in time and saves in false alarms',
   options,
   ({ loss, slow, nodes, seed }) => {
-    const costs = TIMEOUTS.map((wait) => costOf(wait, loss, slow, nodes, seed))
-    const rows = TIMEOUTS.map((wait, i) => {
+    const costs = TIMEOUTS_MS.map((wait) => measureCost(wait, loss, slow, nodes, seed))
+    const rows = TIMEOUTS_MS.map((wait, i) => {
       const { falseAlarms, all } = at(costs, i)
-      return [`${fixed(wait / 1000)} s`, fixed(falseAlarms, 2), fixed(all, 2)]
+      return [`${formatFixed(wait / 1000)} s`, formatFixed(falseAlarms, 2), formatFixed(all, 2)]
     })
     return {
-      text: page(
+      text: formatLessonText(
         [
           `${nodes} nodes, heartbeats each second,`,
-          `${percent(loss)} lost, ${percent(slow)} late by up to 2 s.`,
+          `${formatPercent(loss)} lost, ${formatPercent(slow)} late by up to 2 s.`,
         ],
         [['time-out', 'false alarms a minute', 'all know after, s'], ...rows],
         `Total messages per second: ${nodes * (nodes - 1)}.`,
       ),
       measures: {
-        ...measuresOf('alarms', TIMEOUTS, (i) => Number(fixed(at(costs, i).falseAlarms, 2))),
-        ...measuresOf('all', TIMEOUTS, (i) => Number(fixed(at(costs, i).all, 2))),
+        ...createKeyedMeasures('alarms', TIMEOUTS_MS, (i) =>
+          Number(formatFixed(at(costs, i).falseAlarms, 2)),
+        ),
+        ...createKeyedMeasures('all', TIMEOUTS_MS, (i) => Number(formatFixed(at(costs, i).all, 2))),
         messages: nodes * (nodes - 1),
       },
-      figure: drawn(costs),
+      figure: plotTradeOff(costs),
     }
   },
 )
 
-function costOf(wait: Millis, loss: number, slow: number, nodes: number, seed: number): Cost {
+function measureCost(wait: Millis, loss: number, slow: number, nodes: number, seed: number): Cost {
   const link = { loss, late: slow, lateMax: 2000 }
-  const settings = { period: PERIOD, timeout: wait }
-  const kernel = toyCluster(nodes, { seed, link }, (birth) => new Heartbeater(settings, birth))
+  const settings = { period: HEARTBEAT_PERIOD_MS, timeout: wait }
+  const kernel = toyCluster(nodes, { seed, link }, (context) => new Heartbeater(settings, context))
   const victim = at(kernel.hosts, nodes - 1)
-  faultAfter(kernel, QUIET, { kind: 'crash', nodes: [victim.name] })
-  kernel.run(END)
-  const alarms = kernel.told.filter(({ at: time, event }) => time < QUIET && event.kind === 'down')
+  scheduleFault(kernel, CRASH_AT_MS, { kind: 'crash', nodes: [victim.name] })
+  kernel.run(END_MS)
+  const alarms = kernel.told.filter(
+    ({ at: time, event }) => time < CRASH_AT_MS && event.kind === 'down',
+  )
   const known = kernel.hosts
     .filter((host) => host !== victim)
-    .map(({ name }) => lastDown(kernel.told, name, victim.address))
+    .map(({ name }) => findDetectionSeconds(kernel.told, name, victim.address))
   return {
-    falseAlarms: alarms.length / (QUIET / 60_000),
+    falseAlarms: alarms.length / (CRASH_AT_MS / 60_000),
     all: Math.max(...known),
   }
 }
 
 /** Seconds from the crash until an observer marked the victim down for the last time. */
-function lastDown(
-  told: readonly { at: Millis; by: string; event: { kind: string; peer: string } }[],
+function findDetectionSeconds(
+  events: readonly { at: Millis; by: string; event: { kind: string; peer: string } }[],
   observer: string,
   victim: string,
 ): number {
-  const last = told.filter(({ by, event }) => by === observer && event.peer === victim).at(-1)
-  return last?.event.kind === 'down' ? Math.max(0, last.at - QUIET) / 1000 : Infinity
+  const last = events.filter(({ by, event }) => by === observer && event.peer === victim).at(-1)
+  return last?.event.kind === 'down' ? Math.max(0, last.at - CRASH_AT_MS) / 1000 : Infinity
 }
 
-function percent(share: number): string {
+function formatPercent(share: number): string {
   return `${Number((share * 100).toFixed(1))} %`
 }
 
-function drawn(costs: readonly Cost[]): string {
+function plotTradeOff(costs: readonly Cost[]): string {
   const most = Math.max(1, ...costs.map(({ falseAlarms }) => falseAlarms))
   const top = [5, 10, 20, 50, 100, 200, 500, 1000].find((each) => each >= most) ?? 5000
-  return plot({
+  return renderLessonPlot({
     title: 'False alarms against the time until all know of a death, one dot per timeout',
     x: { label: 'seconds until all know of a death', from: 0, to: 9, ticks: [0, 2, 4, 6, 8] },
     y: {
@@ -128,7 +132,7 @@ function drawn(costs: readonly Cost[]): string {
         as: 'dots',
         points: costs.map(({ all, falseAlarms }) => [all, falseAlarms] as const),
         // The label of 2.5 s would overlap that of 3 s.
-        words: TIMEOUTS.map((wait) => (wait === 2500 ? '' : `${wait / 1000} s`)),
+        words: TIMEOUTS_MS.map((wait) => (wait === 2500 ? '' : `${wait / 1000} s`)),
       },
     ],
   })

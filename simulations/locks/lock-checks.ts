@@ -5,7 +5,7 @@
 import type { Millis } from '../../src/base/machine.js'
 import { MAX_CLOCK_DRIFT, WORK_STOP_MS } from '../../src/cluster/locks/timing.js'
 import type { Violation } from '../checks/check.js'
-import { Excuses } from '../checks/excuses.js'
+import { Exemptions } from '../checks/exemptions.js'
 import { FencedCounter } from './fenced-counter.js'
 import { ZERO_LOCK_COUNTS, type LockCount, type LockCounts } from './lock-counts.js'
 
@@ -45,7 +45,7 @@ export class LockChecks {
   /** Bounded by `MAX_VIOLATIONS`. */
   readonly violations: Violation[] = []
   readonly counts: LockCounts = { ...ZERO_LOCK_COUNTS }
-  readonly excuses = new Excuses()
+  readonly excuses = new Exemptions()
   /** Keyed by lock name; bounded by the names of the scenario. */
   private readonly grants = new Map<string, GrantHistory>()
   /**

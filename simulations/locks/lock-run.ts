@@ -10,8 +10,8 @@ import { restoreLocks } from '../../src/cluster/locks/acceptor.js'
 import { majority } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../checks/check.js'
-import { disturb } from '../disturbance.js'
-import { CALM } from '../links.js'
+import { injectDisturbance } from '../disturbance.js'
+import { FAULT_FREE_LINK } from '../links.js'
 import { SimulatedLockClients } from './lock-clients.js'
 import type { LockCounts } from './lock-counts.js'
 import { LockChecks } from './lock-checks.js'
@@ -181,7 +181,7 @@ class LockRun {
         break
       default:
     }
-    disturb(world, act, (host) => this.start(host))
+    injectDisturbance(world, act, (host) => this.start(host))
     if (act.kind === 'disk' && act.storing === 'hangs')
       this.restartAfterDiskHang(act.nodes, act.span)
   }
@@ -327,7 +327,7 @@ class LockRun {
     // Let draining agents exit.
     world.run(DRAIN_MS + 1)
     this.joinNewestRing()
-    world.network.links.link = CALM
+    world.network.links.link = FAULT_FREE_LINK
     for (const host of world.hosts) {
       host.writes = 0
       world.drift(host, 1)

@@ -1,6 +1,11 @@
 /** Generates and runs the lock scenario of a seed, and shrinks failing scenarios. */
 import { shrinkSteps, type Fails } from '../swarm/shrink.js'
-import { shrunk, thrownTrial, type Shrunk, type SeedTrial } from '../swarm/trial.js'
+import {
+  shrinkFailure,
+  createErrorTrial,
+  type ShrinkResult,
+  type SeedTrial,
+} from '../swarm/trial.js'
 import type { Transcript } from '../transcript.js'
 import { generateLockScenario } from './generate-lock-scenario.js'
 import { runLockScenario } from './lock-run.js'
@@ -15,9 +20,9 @@ export function runLockSeed(seed: number, transcript?: Transcript): SeedTrial {
 }
 
 /** Finds a simpler scenario that fails the same check with the same seed. */
-export function shrinkLockSeed(seed: number): Promise<Shrunk<LockScenario>> {
+export function shrinkLockSeed(seed: number): Promise<ShrinkResult<LockScenario>> {
   const attempt = (scenario: LockScenario): SeedTrial => runLockTrial(scenario, seed)
-  return shrunk(generateLockScenario(seed), attempt, (scenario, fails) =>
+  return shrinkFailure(generateLockScenario(seed), attempt, (scenario, fails) =>
     shrinkSteps(scenario, fails, MAX_SHRINK_RUNS, simplifyEnvironment),
   )
 }
@@ -35,7 +40,7 @@ export function runLockTrial(
     const violation = violations[0] ?? null
     return { seed, nodes, violation, counts, excused, nodeHours, agreedAfter: servedAfter }
   } catch (thrown) {
-    return thrownTrial(seed, nodes, thrown)
+    return createErrorTrial(seed, nodes, thrown)
   }
 }
 

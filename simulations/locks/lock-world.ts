@@ -12,7 +12,7 @@ import { MAX_DATAGRAM_BYTES } from '../../src/gossip/dissemination/message-sende
 import { EMPTY_LOCK_STATE, restoreLocks } from '../../src/cluster/locks/acceptor.js'
 import type { LockEvent } from '../../src/cluster/locks/lock-event.js'
 import { majority, type LockVoters } from '../../src/cluster/record/record.js'
-import { microsOf } from '../clock.js'
+import { toMicros } from '../clock.js'
 import type { VirtualHost } from '../host.js'
 import { Kernel } from '../kernel.js'
 import type { Link } from '../links.js'
@@ -44,7 +44,7 @@ const RECORD_RETRY_MS: Millis = 100
 /** Interval between checks of whether a paused process has resumed. */
 const PAUSE_POLL_INTERVAL_MS: Millis = 1
 /** A timer handled within this time of its deadline is not considered late. */
-const TIMER_TOLERANCE_MICROS = microsOf(1)
+const TIMER_TOLERANCE_MICROS = toMicros(1)
 /** Generation numbers reserved for each start of a host; more than any run uses. */
 const GENERATIONS_PER_START = 1000
 /** Wall time at the start of the simulation, in epoch milliseconds. */
@@ -182,16 +182,16 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
 
   /** Whether a process is running and has handled its due timers. */
   isAwake({ node, heldUntil, keeps, dueAt }: VirtualLockHost): boolean {
-    const now = microsOf(this.now)
+    const now = toMicros(this.now)
     return node !== undefined && heldUntil <= now && !keeps && dueAt > now
   }
 
   /** Whether a process is handling a timer late, or has just resumed from a pause. */
   isLate({ heldUntil, dueAt }: VirtualLockHost): boolean {
-    const now = microsOf(this.now)
+    const now = toMicros(this.now)
     return (
       now - dueAt > TIMER_TOLERANCE_MICROS ||
-      (heldUntil > 0 && now - heldUntil < microsOf(PAUSE_POLL_INTERVAL_MS))
+      (heldUntil > 0 && now - heldUntil < toMicros(PAUSE_POLL_INTERVAL_MS))
     )
   }
 
@@ -201,7 +201,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
    */
   canSendHeartbeat(host: VirtualLockHost): boolean {
     const { node, clock } = host
-    const now = clock.at(microsOf(this.now))
+    const now = clock.at(toMicros(this.now))
     return (
       node !== undefined &&
       this.isAwake(host) &&
@@ -250,7 +250,7 @@ export class LockWorld extends Kernel<LockAgent, LockInput, LockEvent> {
 
   private isLinkUp(from: VirtualLockHost, to: VirtualLockHost): boolean {
     const { passes, barriers } = this.network
-    return passes(from, to) && barriers.loss(from.index, to.index, microsOf(this.now)) < 1
+    return passes(from, to) && barriers.loss(from.index, to.index, toMicros(this.now)) < 1
   }
 
   private createAgent(host: VirtualLockHost, now: Millis, random: Random): LockAgent {

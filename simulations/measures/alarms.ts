@@ -16,7 +16,7 @@ export interface Alarms {
   refutations: number
 }
 
-export class AlarmCount {
+export class FalseAlarmCounter {
   readonly counts: Alarms = {
     falseAlarms: 0,
     falseAtHealthy: 0,
@@ -25,19 +25,19 @@ export class AlarmCount {
     refutations: 0,
   }
   /** Names of the members that faults target; bounded by the nodes of the world. */
-  private readonly troubled: ReadonlySet<string>
+  private readonly impaired: ReadonlySet<string>
 
-  constructor(troubled: ReadonlySet<string>) {
-    this.troubled = troubled
+  constructor(impaired: ReadonlySet<string>) {
+    this.impaired = impaired
   }
 
   /** Records that `by` declared the running member `about` down. */
-  wronged(by: string, about: string): void {
-    if (this.troubled.has(about)) {
+  recordFalseDown(by: string, about: string): void {
+    if (this.impaired.has(about)) {
       this.counts.aboutTroubled++
       return
     }
     this.counts.falseAlarms++
-    if (!this.troubled.has(by)) this.counts.falseAtHealthy++
+    if (!this.impaired.has(by)) this.counts.falseAtHealthy++
   }
 }

@@ -2,27 +2,27 @@
 import type { Millis } from '../../src/base/machine.js'
 import type { Fault } from '../fault.js'
 import type { RunRecorder } from './recorder.js'
-import type { SpreadNews } from './spread.js'
+import type { UpdateKind } from './propagation.js'
 
-export function announce(recorder: RunRecorder, fault: Fault, now: Millis): void {
-  const about = (news: SpreadNews, names: readonly string[]): void => {
-    for (const name of names) recorder.news(news, name, now)
+export function registerExpectedUpdates(recorder: RunRecorder, fault: Fault, now: Millis): void {
+  const expect = (news: UpdateKind, names: readonly string[]): void => {
+    for (const name of names) recorder.trackUpdate(news, name, now)
   }
   switch (fault.kind) {
     case 'crash':
     case 'outage':
     case 'drain':
-      recorder.end(fault.nodes)
-      return about('fall', fault.nodes)
+      recorder.markStopping(fault.nodes)
+      return expect('fall', fault.nodes)
     case 'leave':
-      recorder.end(fault.nodes)
-      return about('departure', fault.nodes)
+      recorder.markStopping(fault.nodes)
+      return expect('departure', fault.nodes)
     case 'start':
     case 'restart':
     case 'rejoin':
-      return about('arrival', fault.nodes)
+      return expect('arrival', fault.nodes)
     case 'publish':
-      return about('fact', [fault.node])
+      return expect('fact', [fault.node])
     default:
       return
   }

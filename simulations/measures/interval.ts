@@ -1,5 +1,5 @@
 /** The 95 % confidence interval of a mean, by Student's t. */
-import { mean } from './figures.js'
+import { mean } from './statistics.js'
 
 /** All fields are null if there are fewer than two samples. */
 export interface MeanInterval {
@@ -10,7 +10,7 @@ export interface MeanInterval {
   readonly meanHigh: number | null
 }
 
-export function intervalOf(samples: readonly number[]): MeanInterval {
+export function computeMeanInterval(samples: readonly number[]): MeanInterval {
   const [n, middle] = [samples.length, mean(samples) ?? 0]
   if (n < 2) return { deviation: null, meanLow: null, meanHigh: null }
   const squares = samples.reduce((sum, each) => sum + (each - middle) * (each - middle), 0)
@@ -20,25 +20,28 @@ export function intervalOf(samples: readonly number[]): MeanInterval {
 }
 
 /** `scipy.stats.t.ppf(0.975, df)` for 1 to 15 degrees of freedom. */
-const FEW = [
+const T_QUANTILES = [
   12.706205, 4.302653, 3.182446, 2.776445, 2.570582, 2.446912, 2.364624, 2.306004, 2.262157,
   2.228139, 2.200985, 2.178813, 2.160369, 2.144787, 2.13145,
 ]
 
 /** The 0.975 quantile of the normal distribution. */
-const Z = 1.959963984540054
+const NORMAL_QUANTILE = 1.959963984540054
 
 /**
  * Beyond the table, uses the expansion in 1/df (Abramowitz and Stegun, 26.7.5), whose error there
  * is below 1e-6.
  */
 function studentT(df: number): number {
-  const s = Z * Z
+  const s = NORMAL_QUANTILE * NORMAL_QUANTILE
   const terms = [
     (s + 1) / 4,
     ((5 * s + 16) * s + 3) / 96,
     (((3 * s + 19) * s + 17) * s - 15) / 384,
     ((((79 * s + 776) * s + 1482) * s - 1920) * s - 945) / 92_160,
   ]
-  return FEW[df - 1] ?? Z * (1 + terms.reduceRight((sum, term) => (sum + term) / df, 0))
+  return (
+    T_QUANTILES[df - 1] ??
+    NORMAL_QUANTILE * (1 + terms.reduceRight((sum, term) => (sum + term) / df, 0))
+  )
 }

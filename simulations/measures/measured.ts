@@ -2,19 +2,19 @@
  * Runs and measures a scenario incrementally, so that the caller can show progress and stop early.
  */
 import type { Millis } from '../../src/base/machine.js'
-import { Run, type RunOutcome } from '../run.js'
+import { GossipRun, type RunOutcome } from '../run.js'
 import type { Scenario } from '../scenario.js'
 import type { Transcript } from '../transcript.js'
-import { announce } from './announce.js'
-import { RunRecorder, SAMPLE, type Recorded } from './recorder.js'
-import { summaryOf, type Summary } from './summary.js'
-import { followedIn, troubledBy } from './trouble.js'
+import { registerExpectedUpdates } from './announce.js'
+import { RunRecorder, SAMPLE_INTERVAL_MS, type RunRecording } from './recorder.js'
+import { summarizeRun, type Summary } from './summary.js'
+import { pickPhiSubject, findImpairedNodes } from './impaired-nodes.js'
 
-export interface Measured {
+export interface RunMeasurements {
   readonly traceHash: string
   /** The result of the checks; undefined for a protocol with a separate implementation. */
   readonly outcome?: RunOutcome
-  readonly recorded: Recorded
+  readonly recorded: RunRecording
   readonly summary: Summary
   /** The virtual time that the run has reached. */
   readonly until: Millis
@@ -28,31 +28,31 @@ export interface MeasuredOptions {
 }
 
 /** A measured run of any protocol. */
-export interface Measuring {
+export interface MeasurableRun {
   readonly now: Millis
   readonly end: Millis
   /**
-   * Advances by at most `span` of virtual time and `most` events.
+   * Advances by at most `span` of virtual time and `maxEvents` events.
    * @returns whether the run continues
    */
-  step(span: Millis, most?: number): boolean
-  readonly measured: Measured
+  step(span: Millis, maxEvents?: number): boolean
+  readonly measured: RunMeasurements
 }
 
-export class MeasuredRun implements Measuring {
+export class MeasuredRun implements MeasurableRun {
   private readonly scenario: Scenario
-  private readonly run: Run
+  private readonly run: GossipRun
   private readonly recorder: RunRecorder
 
   constructor(scenario: Scenario, seed: number, options: MeasuredOptions) {
     this.scenario = scenario
     this.recorder = new RunRecorder({
-      troubled: troubledBy(scenario),
-      followed: followedIn(scenario),
+      troubled: findImpairedNodes(scenario),
+      followed: pickPhiSubject(scenario),
     })
-    this.run = new Run(scenario, seed, { ...options, watchers: [() => this.recorder] })
-    this.recorder.look(this.run.world.hosts)
-    this.plan()
+    this.run = new GossipRun(scenario, seed, { ...options, watchers: [() => this.recorder] })
+    this.recorder.setHosts(this.run.world.hosts)
+    this.scheduleRecorder()
   }
 
   get now(): Millis {
@@ -63,18 +63,18 @@ export class MeasuredRun implements Measuring {
     return this.run.end
   }
 
-  step(span: Millis, most = Infinity): boolean {
-    return this.run.step(span, most)
+  step(span: Millis, maxEvents = Infinity): boolean {
+    return this.run.step(span, maxEvents)
   }
 
-  get measured(): Measured & { readonly outcome: RunOutcome } {
+  get measured(): RunMeasurements & { readonly outcome: RunOutcome } {
     const { recorded } = this.recorder
     const outcome = this.run.outcome()
     return {
       traceHash: outcome.traceHash,
       outcome,
       recorded,
-      summary: summaryOf(recorded, this.scenario),
+      summary: summarizeRun(recorded, this.scenario),
       until: this.now,
       complete: this.now >= this.end,
     }
@@ -83,10 +83,11 @@ export class MeasuredRun implements Measuring {
   /**
    * The run has already scheduled its faults, so at equal times they precede these recorder calls.
    */
-  private plan(): void {
+  private scheduleRecorder(): void {
     const { run, recorder } = this
     for (const { at, fault } of this.scenario.steps)
-      run.at(at, () => announce(recorder, fault, this.now))
-    for (let at = SAMPLE; at <= this.end; at += SAMPLE) run.at(at, () => recorder.sample(at))
+      run.scheduleAt(at, () => registerExpectedUpdates(recorder, fault, this.now))
+    for (let at = SAMPLE_INTERVAL_MS; at <= this.end; at += SAMPLE_INTERVAL_MS)
+      run.scheduleAt(at, () => recorder.sample(at))
   }
 }

@@ -18,17 +18,17 @@ export class TrafficMeter {
   /** Bounded by the length of the run. */
   readonly windows: TrafficWindow[] = []
   /** What each node had sent before this window; bounded by the nodes of the world. */
-  private readonly before = new Map<Sender, number>()
+  private readonly sentBefore = new Map<Sender, number>()
   private since: Millis = 0
 
   /** Ends the current window and starts the next. */
-  close(running: readonly Sender[], now: Millis): void {
+  closeWindow(running: readonly Sender[], now: Millis): void {
     const seconds = (now - this.since) / 1000
     if (seconds <= 0) return
     let [sum, most] = [0, 0]
     for (const sender of running) {
-      const sent = sender.bytesSent - (this.before.get(sender) ?? 0)
-      this.before.set(sender, sender.bytesSent)
+      const sent = sender.bytesSent - (this.sentBefore.get(sender) ?? 0)
+      this.sentBefore.set(sender, sender.bytesSent)
       sum += sent
       most = Math.max(most, sent)
     }

@@ -2,10 +2,10 @@
  * Reproduces the only failure detector figure in the Cassandra paper (section 6): the detection
  * time in a cluster of 100 nodes.
  */
-import { mean } from '../measures/figures.js'
-import { intervalOf } from '../measures/interval.js'
-import { nodeName, nodesOf, scenarioOf } from '../scenarios/cluster.js'
-import { protocol, runOf, type Paper } from './paper.js'
+import { mean } from '../measures/statistics.js'
+import { computeMeanInterval } from '../measures/interval.js'
+import { nodeName, createNodes, createScenario } from '../scenarios/cluster.js'
+import { requireProtocol, createPaperRun, type Paper } from './paper.js'
 
 /** By threshold; 8 is Cassandra's default. */
 const PUBLISHED = [
@@ -13,38 +13,38 @@ const PUBLISHED = [
   ['8', '-'],
 ] as const
 
-const NODES = 100
-const SEEDS = 3
+const NODE_COUNT = 100
+const RUNS_PER_THRESHOLD = 3
 /** Late enough for the sampling windows to fill, so that their initial value no longer matters. */
-const CRASH_AT = 60_000
+const CRASH_AT_MS = 60_000
 
-const scenario = scenarioOf('detection', {
-  nodes: nodesOf(NODES),
-  steps: [{ at: CRASH_AT, fault: { kind: 'crash', nodes: [nodeName(NODES - 1)] } }],
-  trouble: CRASH_AT,
+const scenario = createScenario('detection', {
+  nodes: createNodes(NODE_COUNT),
+  steps: [{ at: CRASH_AT_MS, fault: { kind: 'crash', nodes: [nodeName(NODE_COUNT - 1)] } }],
+  trouble: CRASH_AT_MS,
   calm: 35_000,
 })
 
-export const cassandra: Paper = {
+export const cassandraPaper: Paper = {
   name: 'cassandra',
   source:
     'Lakshman and Malik, "Cassandra - A Decentralized Structured Storage System", LADIS 2009, ' +
     'section 6',
   shows: 'With a threshold of 5, a hundred nodes detect a failure in about 15 s.',
-  setting: `${NODES} nodes, as in the paper, of which one crashes after a minute; ${SEEDS} runs of each threshold.`,
+  setting: `${NODE_COUNT} nodes, as in the paper, of which one crashes after a minute; ${RUNS_PER_THRESHOLD} runs of each threshold.`,
   runs: PUBLISHED.flatMap(([phi]) =>
-    Array.from({ length: SEEDS }, (_, i) =>
-      runOf(scenario, protocol('cassandra', { phi_convict_threshold: phi }), i + 1),
+    Array.from({ length: RUNS_PER_THRESHOLD }, (_, i) =>
+      createPaperRun(scenario, requireProtocol('cassandra', { phi_convict_threshold: phi }), i + 1),
     ),
   ),
-  table: (of) => ({
+  table: (summaries) => ({
     head: ['', 'median detection, mean of runs', '95 % interval', 'paper'],
     rows: PUBLISHED.map(([phi, published], i) => {
-      const some = of.slice(i * SEEDS, (i + 1) * SEEDS)
+      const some = summaries.slice(i * RUNS_PER_THRESHOLD, (i + 1) * RUNS_PER_THRESHOLD)
       const times = some.flatMap(({ detectionMedianMs }) => detectionMedianMs ?? [])
-      const { meanLow, meanHigh } = intervalOf(times)
-      const interval = `${seconds(meanLow)} to ${seconds(meanHigh)}`
-      return [`PHI ${phi}`, seconds(mean(times)), interval, published]
+      const { meanLow, meanHigh } = computeMeanInterval(times)
+      const interval = `${formatSeconds(meanLow)} to ${formatSeconds(meanHigh)}`
+      return [`PHI ${phi}`, formatSeconds(mean(times)), interval, published]
     }),
   }),
   plot: { title: 'Cassandra: time to detect a crash', unit: 'seconds', here: 1, published: 3 },
@@ -54,6 +54,6 @@ export const cassandra: Paper = {
     'intervals above 2 s, which makes it faster than one that keeps them.',
 }
 
-function seconds(ms: number | null): string {
+function formatSeconds(ms: number | null): string {
   return ms === null ? '-' : `${(ms / 1000).toFixed(1)} s`
 }

@@ -2,8 +2,8 @@
  * Reproduces Table IV of the Lifeguard paper: SWIM's false positives with each part of Lifeguard.
  */
 import { Random } from '../../src/base/random.js'
-import { stall } from '../scenarios/stall.js'
-import { protocol, runOf, type Paper } from './paper.js'
+import { stallScenario } from '../scenarios/stall.js'
+import { requireProtocol, createPaperRun, type Paper } from './paper.js'
 
 /**
  * By variant: the paper's FP and FP- (false positives at healthy members), as a percentage of plain
@@ -18,9 +18,9 @@ const PUBLISHED = [
 ] as const
 
 /** One cell of the paper's parameter grid, run for a quarter of its duration. */
-const CELL = { nodes: 128, stalled: 16, stop: 8192, run: 64, span: 32_768 }
+const GRID_CELL = { nodes: 128, stalled: 16, stop: 8192, run: 64, span: 32_768 }
 
-export const lifeguard: Paper = {
+export const lifeguardPaper: Paper = {
   name: 'lifeguard',
   source:
     'Dadgar, Phillips and Currey, "Lifeguard: Local Health Awareness for More Accurate Failure ' +
@@ -31,21 +31,21 @@ export const lifeguard: Paper = {
     'paper runs every combination of 9, 6 and 8 values of these parameters, ten times, for ' +
     '120 s.',
   runs: PUBLISHED.map(([name]) => {
-    const built = stall.build(CELL, Random.from(1))
+    const built = stallScenario.build(GRID_CELL, Random.from(1))
     if (built.kind === 'refused') throw new RangeError('a cell of the grid is valid')
-    return runOf(built.scenario, protocol(name), 1)
+    return createPaperRun(built.scenario, requireProtocol(name), 1)
   }),
-  table: (of) => {
-    const all = of.map(({ falseAlarms }) => falseAlarms ?? 0)
-    const healthy = of.map(({ falseAlarmsAtHealthy }) => falseAlarmsAtHealthy ?? 0)
+  table: (summaries) => {
+    const all = summaries.map(({ falseAlarms }) => falseAlarms ?? 0)
+    const healthy = summaries.map(({ falseAlarmsAtHealthy }) => falseAlarmsAtHealthy ?? 0)
     return {
       head: ['', 'false alarms', '% of SWIM', 'paper', 'at healthy, %', 'paper'],
       rows: PUBLISHED.map(([name, published, atHealthy], i) => [
         name,
         String(all[i]),
-        share(all[i], all[0]),
+        formatPercentage(all[i], all[0]),
         published,
-        share(healthy[i], healthy[0]),
+        formatPercentage(healthy[i], healthy[0]),
         atHealthy,
       ]),
     }
@@ -59,6 +59,6 @@ export const lifeguard: Paper = {
     'prevent more is not known.',
 }
 
-function share(part = 0, whole = 0): string {
+function formatPercentage(part = 0, whole = 0): string {
   return whole === 0 ? '-' : ((100 * part) / whole).toFixed(1)
 }

@@ -2,9 +2,9 @@
  * A published experiment that can be reproduced here: what to run, and how to compare the results.
  * Every published value was read from the cited source.
  */
-import type { OwnSource, ProtocolVariant } from '../configurations.js'
+import type { CustomProtocolSource, ProtocolVariant } from '../configurations.js'
 import type { Summary } from '../measures/summary.js'
-import { protocolNamed } from '../protocol-names.js'
+import { resolveProtocol } from '../protocol-names.js'
 import type { Scenario } from '../scenario.js'
 
 export interface Paper {
@@ -17,7 +17,7 @@ export interface Paper {
   readonly setting: string
   readonly runs: readonly PaperRun[]
   /** @param of the measures of each run, in the order of `runs` */
-  readonly table: (of: readonly Summary[]) => Comparison
+  readonly table: (of: readonly Summary[]) => PaperComparison
   readonly plot: PaperPlot
   /** How the reproduced results differ, and why. */
   readonly differs: string
@@ -26,7 +26,7 @@ export interface Paper {
 export interface PaperRun {
   readonly scenario: Scenario
   readonly seed: number
-  readonly own: OwnSource | undefined
+  readonly own: CustomProtocolSource | undefined
 }
 
 /** The table columns that `--figure` plots against the first column. */
@@ -42,22 +42,22 @@ interface PaperPlot {
 }
 
 /** The published values are in the last columns. */
-export interface Comparison {
+export interface PaperComparison {
   readonly head: readonly string[]
   readonly rows: readonly (readonly string[])[]
 }
 
-export function protocol(
+export function requireProtocol(
   name: string,
   given: Readonly<Record<string, string>> = {},
 ): ProtocolVariant {
-  const made = protocolNamed(name, given)
+  const made = resolveProtocol(name, given)
   if (made === undefined) throw new RangeError(`there is no protocol ${name}`)
   if (made.kind === 'tuned') return made.configuration
   throw new RangeError(made.problems.map(({ says }) => says).join('; '))
 }
 
-export function runOf(
+export function createPaperRun(
   scenario: Scenario,
   { settings, own }: ProtocolVariant,
   seed: number,

@@ -5,8 +5,8 @@
  */
 import { Random } from '../../src/base/random.js'
 import { ln } from '../../src/base/math.js'
-import { Intervals } from '../protocols/intervals.js'
-import { timeoutOf } from '../protocols/phi-accrual.js'
+import { IntervalWindow } from '../protocols/intervals.js'
+import { createTimeoutFunction } from '../protocols/phi-accrual.js'
 import type { Paper } from './paper.js'
 
 /** By threshold: mistakes per second, and the detection time in seconds. */
@@ -26,19 +26,19 @@ const PUBLISHED = [
 ] as const
 
 /** The interval and round trip are as measured in the report. */
-const INTERVAL = 103.5
-const ROUND_TRIP = 283.3
-const SAMPLES = 1000
+const INTERVAL_MS = 103.5
+const ROUND_TRIP_MS = 283.3
+const WINDOW_SAMPLES = 1000
 /** An hour and a half; the report covers a week. */
-const HEARTBEATS = 50_000
+const HEARTBEAT_COUNT = 50_000
 /**
  * The frequency and mean delay of late heartbeats are fitted to the report's detection times up to
  * phi 8.
  */
-const LATE = 100
-const LATENESS = 50
+const LATE_ONE_IN = 100
+const MEAN_LATENESS_MS = 50
 
-export const phiAccrual: Paper = {
+export const phiAccrualPaper: Paper = {
   name: 'phi-accrual',
   source:
     'Hayashibara, Défago, Yared and Katayama, "The phi Accrual Failure Detector", report ' +
@@ -49,7 +49,7 @@ export const phiAccrual: Paper = {
     'Japan) and a window of 1,000. This run has 50,000 heartbeats instead of 5.8 million.',
   runs: [],
   table: () => {
-    const found = judged()
+    const found = evaluateThresholds()
     return {
       head: ['phi', 'mistakes per second', 'report', 'crash detected after', 'report'],
       rows: PUBLISHED.map(([phi, mistakes, detection], i) => [
@@ -68,39 +68,44 @@ export const phiAccrual: Paper = {
     'standard deviations at 8, 8.2 at 16).',
 }
 
-interface Judged {
+interface ThresholdResult {
   /** Per second. */
   readonly mistakes: number
   readonly detection: number
 }
 
 /** Each interval is evaluated against the window as it was when the interval began. */
-function judged(): Judged[] {
+function evaluateThresholds(): ThresholdResult[] {
   const random = Random.from(1)
-  const limits = PUBLISHED.map(([phi]) =>
-    timeoutOf({ threshold: phi, interval: INTERVAL, WS: SAMPLES, minStdDeviation: 0 }),
+  const timeouts = PUBLISHED.map(([phi]) =>
+    createTimeoutFunction({
+      threshold: phi,
+      interval: INTERVAL_MS,
+      WS: WINDOW_SAMPLES,
+      minStdDeviation: 0,
+    }),
   )
-  const mistakes = limits.map(() => 0)
-  const waits = limits.map(() => 0)
-  const window = new Intervals(SAMPLES)
+  const mistakes = timeouts.map(() => 0)
+  const waits = timeouts.map(() => 0)
+  const window = new IntervalWindow(WINDOW_SAMPLES)
   let before = 0
-  for (let i = 0; i < HEARTBEATS + SAMPLES; i++) {
-    const late = random.int(LATE) === 0 ? -LATENESS * ln(random.between(1e-9, 1)) : 0
+  for (let i = 0; i < HEARTBEAT_COUNT + WINDOW_SAMPLES; i++) {
+    const late = random.int(LATE_ONE_IN) === 0 ? -MEAN_LATENESS_MS * ln(random.between(1e-9, 1)) : 0
     // An overtaken heartbeat carries no new information.
-    const arrival = Math.max(before, i * INTERVAL + late)
+    const arrival = Math.max(before, i * INTERVAL_MS + late)
     const silence = arrival - before
     before = arrival
-    if (i >= SAMPLES)
-      for (const [k, timeout] of limits.entries()) {
+    if (i >= WINDOW_SAMPLES)
+      for (const [k, timeout] of timeouts.entries()) {
         const wait = timeout(window)
         waits[k] = (waits[k] ?? 0) + wait
         if (silence > wait) mistakes[k] = (mistakes[k] ?? 0) + 1
       }
     if (i > 0) window.add(silence)
   }
-  const seconds = (HEARTBEATS * INTERVAL) / 1000
-  return limits.map((_, k) => ({
+  const seconds = (HEARTBEAT_COUNT * INTERVAL_MS) / 1000
+  return timeouts.map((_, k) => ({
     mistakes: (mistakes[k] ?? 0) / seconds,
-    detection: ROUND_TRIP / 2 + (waits[k] ?? 0) / HEARTBEATS,
+    detection: ROUND_TRIP_MS / 2 + (waits[k] ?? 0) / HEARTBEAT_COUNT,
   }))
 }

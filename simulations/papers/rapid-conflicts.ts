@@ -17,9 +17,9 @@ const PUBLISHED = [
 const K = 10
 const FAILURES = 2
 /** 1,000 processes, twenty times. */
-const ORDERS = 20_000
+const ALERT_ORDERINGS = 20_000
 
-export const rapidConflicts: Paper = {
+export const rapidConflictsPaper: Paper = {
   name: 'rapid-conflicts',
   source:
     'Suresh, Malkhi, Gopalan, Porto Carreiro and Lokhandwala, "Stable and Consistent Membership at ' +
@@ -42,7 +42,7 @@ export const rapidConflicts: Paper = {
 }
 
 /** The percentage of alert orderings that lead to an incomplete cut. */
-export function conflictRate(H: number, L: number, orders = ORDERS): number {
+export function conflictRate(H: number, L: number, orders = ALERT_ORDERINGS): number {
   const random = Random.from(1)
   const alerts = Array.from({ length: FAILURES * K }, (_, i) => ({
     subject: { id: Math.floor(i / K), name: '', address: '', started: 0 },

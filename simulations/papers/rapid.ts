@@ -3,10 +3,10 @@
  * bootstrap.
  */
 import { Random } from '../../src/base/random.js'
-import { bootstrap } from '../scenarios/bootstrap.js'
-import { protocol, runOf, type Paper } from './paper.js'
+import { bootstrapScenario } from '../scenarios/bootstrap.js'
+import { requireProtocol, createPaperRun, type Paper } from './paper.js'
 
-const NODES = 50
+const NODE_COUNT = 50
 
 /**
  * The published values are for 1,000 processes. Memberlist reports each change at once, like SWIM
@@ -15,14 +15,14 @@ const NODES = 50
 const ROWS = [
   [
     'swim, without debouncing',
-    protocol('swim', { viewQuiet: '0', cutQuiet: '0' }),
+    requireProtocol('swim', { viewQuiet: '0', cutQuiet: '0' }),
     '901 (Memberlist)',
   ],
-  ['murmur', protocol('murmur'), '-'],
-  ['rapid', protocol('rapid'), '4 (Rapid)'],
+  ['murmur', requireProtocol('murmur'), '-'],
+  ['rapid', requireProtocol('rapid'), '4 (Rapid)'],
 ] as const
 
-export const rapid: Paper = {
+export const rapidPaper: Paper = {
   name: 'rapid',
   source:
     'Suresh, Malkhi, Gopalan, Porto Carreiro and Lokhandwala, "Stable and Consistent Membership at ' +
@@ -30,22 +30,22 @@ export const rapid: Paper = {
   shows:
     'While a cluster forms, Rapid reports a few cluster sizes to applications; others ' +
     'report nearly all.',
-  setting: `${NODES} nodes that start at once; the paper has 1,000.`,
+  setting: `${NODE_COUNT} nodes that start at once; the paper has 1,000.`,
   runs: ROWS.map(([, configuration]) => {
-    const built = bootstrap.build({ nodes: NODES }, Random.from(1))
+    const built = bootstrapScenario.build({ nodes: NODE_COUNT }, Random.from(1))
     if (built.kind === 'refused') throw new RangeError('the size is valid')
-    return runOf(built.scenario, configuration, 1)
+    return createPaperRun(built.scenario, configuration, 1)
   }),
-  table: (of) => ({
-    head: ['', `sizes seen, ${NODES} nodes`, 'paper, 1,000 processes'],
+  table: (summaries) => ({
+    head: ['', `sizes seen, ${NODE_COUNT} nodes`, 'paper, 1,000 processes'],
     rows: ROWS.map(([name, , published], i) => [
       name,
-      String(of[i]?.['viewSizes'] ?? '-'),
+      String(summaries[i]?.['viewSizes'] ?? '-'),
       published,
     ]),
   }),
   plot: {
-    title: `Rapid: sizes seen while a cluster forms (${NODES} nodes here, 1,000 in the paper)`,
+    title: `Rapid: sizes seen while a cluster forms (${NODE_COUNT} nodes here, 1,000 in the paper)`,
     unit: 'sizes',
     here: 1,
     published: 2,

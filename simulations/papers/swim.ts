@@ -4,10 +4,10 @@
  */
 import { Random } from '../../src/base/random.js'
 import { suspicionTimeout } from '../../src/gossip/detector/failure-detector.js'
-import { mean } from '../measures/figures.js'
+import { mean } from '../measures/statistics.js'
 import type { Summary } from '../measures/summary.js'
-import { detection } from '../scenarios/detection.js'
-import { protocol, runOf, type Paper } from './paper.js'
+import { detectionScenario } from '../scenarios/detection.js'
+import { requireProtocol, createPaperRun, type Paper } from './paper.js'
 
 /** By size: the mean of the figure's data points for nearby group sizes, in protocol periods. */
 const PUBLISHED = [
@@ -17,8 +17,8 @@ const PUBLISHED = [
   [40, '1.17 (35 to 40)'],
 ] as const
 
-const SEEDS = 25
-const PERIOD = 2000
+const RUNS_PER_SIZE = 25
+const PROTOCOL_PERIOD_MS = 2000
 /**
  * The lowest allowed value, because the paper measures the start of a suspicion, not its timeout.
  */
@@ -30,7 +30,7 @@ const PLAIN_SUSPICION = {
   confirmations: 0,
 }
 
-export const swim: Paper = {
+export const swimPaper: Paper = {
   name: 'swim',
   source:
     'Das, Gupta and Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group ' +
@@ -38,22 +38,24 @@ export const swim: Paper = {
   shows: 'The first detection of a crash takes 1.58 periods on average, at any cluster size.',
   setting:
     'As in the paper: a period of 2 s, one indirect probe, one crash per run. This run has ' +
-    `${SEEDS} crashes per size; the paper has one for each of 28 sizes.`,
+    `${RUNS_PER_SIZE} crashes per size; the paper has one for each of 28 sizes.`,
   runs: PUBLISHED.flatMap(([nodes]) =>
-    Array.from({ length: SEEDS }, (_, i) => {
-      const built = detection.build({ nodes }, Random.from(i + 1))
+    Array.from({ length: RUNS_PER_SIZE }, (_, i) => {
+      const built = detectionScenario.build({ nodes }, Random.from(i + 1))
       if (built.kind === 'refused') throw new RangeError('the size is valid')
-      const given = { probeInterval: String(PERIOD), k: '1' }
-      const asked = { ...given, suspicionFactor: String(SUSPICION_FACTOR) }
-      return runOf(built.scenario, protocol('swim', asked), i + 1)
+      const given = { probeInterval: String(PROTOCOL_PERIOD_MS), k: '1' }
+      const settings = { ...given, suspicionFactor: String(SUSPICION_FACTOR) }
+      return createPaperRun(built.scenario, requireProtocol('swim', settings), i + 1)
     }),
   ),
-  table: (of) => ({
+  table: (summaries) => ({
     head: ['nodes', 'periods, mean', 'paper, expected', 'paper, measured'],
     rows: PUBLISHED.map(([nodes, published], i) => {
-      const some = of.slice(i * SEEDS, (i + 1) * SEEDS).map(detectedAfter)
+      const some = summaries
+        .slice(i * RUNS_PER_SIZE, (i + 1) * RUNS_PER_SIZE)
+        .map(getFirstDetectionMs)
       const suspicion = suspicionTimeout(PLAIN_SUSPICION, nodes, 1)
-      const periods = ((mean(some) ?? 0) - suspicion) / PERIOD
+      const periods = ((mean(some) ?? 0) - suspicion) / PROTOCOL_PERIOD_MS
       return [String(nodes), periods.toFixed(2), '1.58', published]
     }),
   }),
@@ -64,7 +66,7 @@ export const swim: Paper = {
     'probe in shuffled round-robin order instead of at random.',
 }
 
-function detectedAfter({ detectionFirstMs }: Summary): number {
+function getFirstDetectionMs({ detectionFirstMs }: Summary): number {
   if (typeof detectionFirstMs === 'number') return detectionFirstMs
   throw new RangeError('no node detected the crash in one of the runs')
 }

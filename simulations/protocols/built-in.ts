@@ -20,7 +20,7 @@ import type {
   SimulatedProtocol,
 } from '../../src/base/simulated-protocol.js'
 
-export interface BuiltIn extends SimulatedProtocol {
+export interface BuiltInProtocol extends SimulatedProtocol {
   readonly name: string
   readonly says: string
   readonly settings: SettingDeclarations
@@ -28,14 +28,19 @@ export interface BuiltIn extends SimulatedProtocol {
   readonly conflicts: (given: SimulatedNode['settings']) => readonly SettingProblem[]
 }
 
-interface Declared<D extends SettingDeclarations> extends Pick<BuiltIn, 'name' | 'says'> {
+interface ProtocolDefinition<D extends SettingDeclarations> extends Pick<
+  BuiltInProtocol,
+  'name' | 'says'
+> {
   readonly settings: D
   readonly conflicts?: (settings: SettingValues<D>) => readonly SettingProblem[]
   readonly start: (node: SimulatedNode, settings: SettingValues<D>) => SimulatedMachine
 }
 
 /** Defines a protocol whose functions receive typed settings. */
-export function builtIn<const D extends SettingDeclarations>(declared: Declared<D>): BuiltIn {
+export function defineBuiltIn<const D extends SettingDeclarations>(
+  declared: ProtocolDefinition<D>,
+): BuiltInProtocol {
   const { settings, conflicts = () => [], start } = declared
   return {
     ...declared,
@@ -45,11 +50,11 @@ export function builtIn<const D extends SettingDeclarations>(declared: Declared<
 }
 
 /** The codec for a name, an address or a key. */
-export const word = text(1024)
+export const shortText = text(1024)
 /** Exceeds the number of nodes in any simulation. */
-export const ITEMS_MAX = 100_000
+export const MAX_LIST_ITEMS = 100_000
 /** Large enough for a message that lists all nodes. */
-const BYTES_MAX = 1 << 21
+const MAX_MESSAGE_BYTES = 1 << 21
 
 /** Shared by all nodes, and allocated on first use. */
 let writer: Writer | undefined
@@ -70,12 +75,12 @@ export class StepEffects<M> {
   /**
    * Cannot fail, because the virtual network drops and duplicates messages but never corrupts them.
    */
-  read(bytes: Uint8Array): M {
+  decode(bytes: Uint8Array): M {
     return assertDefined(decodeBytes(this.codec, bytes), 'a message')
   }
 
   send(addresses: Iterable<Address>, message: M): void {
-    writer ??= new Writer(BYTES_MAX)
+    writer ??= new Writer(MAX_MESSAGE_BYTES)
     this.codec.write(writer.reset(), message)
     const bytes = writer.take()
     for (const to of addresses)
@@ -86,11 +91,11 @@ export class StepEffects<M> {
       )
   }
 
-  tell(kind: SimulatedMemberEvent['kind'], { name, started }: Life): void {
+  emit(kind: SimulatedMemberEvent['kind'], { name, started }: ProcessIdentity): void {
     this.effects.push({ kind: 'event', event: { kind, member: name, started } })
   }
 
-  take(): SimulatedEffect[] {
+  drain(): SimulatedEffect[] {
     const { effects } = this
     this.effects = []
     return effects
@@ -98,7 +103,7 @@ export class StepEffects<M> {
 }
 
 /** Identifies one process of a node. */
-interface Life {
+interface ProcessIdentity {
   readonly name: string
   /** In integer milliseconds. */
   readonly started: Millis

@@ -17,12 +17,12 @@ import type {
   SimulatedMachine,
   SimulatedNode,
 } from '../../src/base/simulated-protocol.js'
-import { builtIn, ITEMS_MAX, StepEffects, word } from './built-in.js'
-import { Intervals } from './intervals.js'
+import { defineBuiltIn, MAX_LIST_ITEMS, StepEffects, shortText } from './built-in.js'
+import { IntervalWindow } from './intervals.js'
 
-const time = { kind: 'number', unit: 'ms', min: 10, max: 600_000 } as const
+const durationSetting = { kind: 'number', unit: 'ms', min: 10, max: 600_000 } as const
 
-const declared = {
+const cassandraSettings = {
   phi_convict_threshold: {
     kind: 'number',
     unit: '',
@@ -34,22 +34,30 @@ const declared = {
       'A node is marked down above this phi (PHI in the paper): after 2.3 times this many ' +
       'mean intervals.',
   },
-  intervalInMillis: { ...time, default: 1000, why: 'Interval between gossip rounds.' },
-  fd_initial_value_ms: { ...time, default: 2000, why: 'The first sample of every window.' },
-  fd_max_interval_ms: { ...time, default: 2000, why: 'Longer intervals are not sampled.' },
+  intervalInMillis: { ...durationSetting, default: 1000, why: 'Interval between gossip rounds.' },
+  fd_initial_value_ms: {
+    ...durationSetting,
+    default: 2000,
+    why: 'The first sample of every window.',
+  },
+  fd_max_interval_ms: {
+    ...durationSetting,
+    default: 2000,
+    why: 'Longer intervals are not sampled.',
+  },
   max_local_pause_in_ms: {
-    ...time,
+    ...durationSetting,
     default: 5000,
     why: 'After a longer local pause, a node marks no peer down for this long.',
   },
 } as const satisfies SettingDeclarations
 
-type Settings = SettingValues<typeof declared>
+type Settings = SettingValues<typeof cassandraSettings>
 
-export const cassandra = builtIn({
+export const cassandra = defineBuiltIn({
   name: 'cassandra',
   says: "Cassandra's gossiped heartbeats with exponential phi (Lakshman and Malik, 2009)",
-  settings: declared,
+  settings: cassandraSettings,
   conflicts: ({ intervalInMillis, max_local_pause_in_ms: pause }) =>
     intervalInMillis < pause
       ? []
@@ -64,29 +72,33 @@ export const cassandra = builtIn({
   start: (node, settings) => new Gossiper(node, settings),
 })
 
-const SAMPLES = 1000
+const WINDOW_SAMPLES = 1000
 /** With exponential intervals, phi is the silence divided by the mean interval and by ln 10. */
 const LN10 = ln(10)
 /** The version of a node that has shut down, which exceeds every heartbeat. */
-const SHUT_DOWN = 2 ** 31 - 1
+const SHUTDOWN_VERSION = 2 ** 31 - 1
 /** A longer value is not published, and counts as missed. */
-const VALUE_MAX = 1 << 16
+const MAX_VALUE_BYTES = 1 << 16
 
 /**
  * `started` is Cassandra's generation; `version` is incremented by both heartbeats and metadata
  * updates.
  */
-const digest = { name: word, started: varint, version: varint }
+const digest = { name: shortText, started: varint, version: varint }
 const Digest = struct(digest)
-const Fact = struct({ key: word, value: blob(VALUE_MAX), version: varint })
-const State = struct({ ...digest, address: word, facts: list(Fact, ITEMS_MAX) })
+const ApplicationState = struct({ key: shortText, value: blob(MAX_VALUE_BYTES), version: varint })
+const State = struct({
+  ...digest,
+  address: shortText,
+  facts: list(ApplicationState, MAX_LIST_ITEMS),
+})
 const Message = union({
-  syn: { digests: list(Digest, ITEMS_MAX) },
-  ack: { wanted: list(Digest, ITEMS_MAX), states: list(State, ITEMS_MAX) },
-  ack2: { states: list(State, ITEMS_MAX) },
+  syn: { digests: list(Digest, MAX_LIST_ITEMS) },
+  ack: { wanted: list(Digest, MAX_LIST_ITEMS), states: list(State, MAX_LIST_ITEMS) },
+  ack2: { states: list(State, MAX_LIST_ITEMS) },
   echo: {},
-  echoed: { name: word, started: varint },
-  shutdown: { name: word, started: varint },
+  echoed: { name: shortText, started: varint },
+  shutdown: { name: shortText, started: varint },
 })
 type Digest = Infer<typeof Digest>
 type State = Infer<typeof State>
@@ -103,8 +115,8 @@ interface Endpoint {
    * gossip target.
    */
   status: 'new' | 'live' | 'unreachable'
-  readonly window: Intervals
-  last: Millis
+  readonly window: IntervalWindow
+  lastHeartbeatAt: Millis
 }
 
 class Gossiper implements SimulatedMachine {
@@ -124,31 +136,31 @@ class Gossiper implements SimulatedMachine {
     this.settings = settings
     this.checkedAt = now
     this.wakeAt = now + random.between(0, settings.intervalInMillis)
-    this.self = this.meet({ name, address, started: Math.floor(now) }, now)
-    for (const member of members) this.meet({ ...member, started: 0 }, now).status = 'live'
+    this.self = this.addEndpoint({ name, address, started: Math.floor(now) }, now)
+    for (const member of members) this.addEndpoint({ ...member, started: 0 }, now).status = 'live'
   }
 
   wake(now: Millis): SimulatedEffect[] {
     this.wakeAt = now + this.settings.intervalInMillis
     this.self.version++
-    this.out.send(this.partners(), { kind: 'syn', digests: [...this.endpoints.values()] })
-    this.check(now)
-    return this.out.take()
+    this.out.send(this.pickGossipTargets(), { kind: 'syn', digests: [...this.endpoints.values()] })
+    this.convictSilentPeers(now)
+    return this.out.drain()
   }
 
   receive(from: Address, bytes: Uint8Array, now: Millis): SimulatedEffect[] {
     const { out } = this
-    const message = out.read(bytes)
+    const message = out.decode(bytes)
     switch (message.kind) {
       case 'syn': {
         const { digests } = message
-        const wanted = digests.flatMap((each) => this.lacking(each))
-        out.send([from], { kind: 'ack', wanted, states: this.newerThan(digests) })
+        const wanted = digests.flatMap((each) => this.requestIfNewer(each))
+        out.send([from], { kind: 'ack', wanted, states: this.collectNewerStates(digests) })
         break
       }
       case 'ack':
         for (const state of message.states) this.apply(state, now)
-        out.send([from], { kind: 'ack2', states: this.newerThan(message.wanted) })
+        out.send([from], { kind: 'ack2', states: this.collectNewerStates(message.wanted) })
         break
       case 'ack2':
         for (const state of message.states) this.apply(state, now)
@@ -160,15 +172,15 @@ class Gossiper implements SimulatedMachine {
       case 'shutdown': {
         const endpoint = this.endpoints.get(message.name)
         if (endpoint?.started !== message.started) break
-        if (message.kind === 'shutdown') endpoint.version = SHUT_DOWN
-        this.mark(endpoint, endpoint.version === SHUT_DOWN ? 'unreachable' : 'live')
+        if (message.kind === 'shutdown') endpoint.version = SHUTDOWN_VERSION
+        this.setStatus(endpoint, endpoint.version === SHUTDOWN_VERSION ? 'unreachable' : 'live')
       }
     }
-    return out.take()
+    return out.drain()
   }
 
   publish(key: string, value: Uint8Array): SimulatedEffect[] {
-    if (value.length > VALUE_MAX) return []
+    if (value.length > MAX_VALUE_BYTES) return []
     const { self } = this
     const others = self.facts.filter((fact) => fact.key !== key)
     self.facts = [...others, { key, value, version: ++self.version }]
@@ -176,107 +188,122 @@ class Gossiper implements SimulatedMachine {
   }
 
   leave(): SimulatedEffect[] {
-    this.out.send(this.addressesOf('live'), { ...this.self, kind: 'shutdown' })
-    return this.out.take()
+    this.out.send(this.listAddresses('live'), { ...this.self, kind: 'shutdown' })
+    return this.out.drain()
   }
 
   /**
    * Picks a live node, sometimes an unreachable one so that it is rediscovered, and sometimes a
    * seed so that partitions merge.
    */
-  private partners(): Address[] {
+  private pickGossipTargets(): Address[] {
     const { random, seeds } = this.node
-    const [live, unreachable] = [this.addressesOf('live'), this.addressesOf('unreachable')]
+    const [live, unreachable] = [this.listAddresses('live'), this.listAddresses('unreachable')]
     const maybe = (of: readonly Address[], chance: number): Address[] =>
       of.length > 0 && random.between(0, 1) < chance ? [random.pick(of)] : []
     const first = maybe(live, 1)
     const needsSeed = !first.some((each) => seeds.includes(each)) || live.length < seeds.length
-    const ofSeed = live.length === 0 ? 1 : seeds.length / (live.length + unreachable.length)
+    const seedChance = live.length === 0 ? 1 : seeds.length / (live.length + unreachable.length)
     return [
       ...first,
       ...maybe(unreachable, unreachable.length / (live.length + 1)),
-      ...(needsSeed ? maybe(seeds, ofSeed) : []),
+      ...(needsSeed ? maybe(seeds, seedChance) : []),
     ]
   }
 
-  private addressesOf(status: Endpoint['status']): Address[] {
+  private listAddresses(status: Endpoint['status']): Address[] {
     return [...this.endpoints.values()]
       .filter((each) => each.status === status)
       .map(({ address }) => address)
   }
 
-  private check(now: Millis): void {
+  private convictSilentPeers(now: Millis): void {
     const { phi_convict_threshold: threshold, max_local_pause_in_ms: pause } = this.settings
     if (now - this.checkedAt > pause) this.pausedAt = now
     this.checkedAt = now
     if (now - this.pausedAt < pause) return
     for (const each of this.endpoints.values())
-      if (each.status === 'live' && (now - each.last) / each.window.mean / LN10 > threshold)
-        this.mark(each, 'unreachable')
+      if (
+        each.status === 'live' &&
+        (now - each.lastHeartbeatAt) / each.window.mean / LN10 > threshold
+      )
+        this.setStatus(each, 'unreachable')
   }
 
   /** Returns the digest to request, if the peer's digest is newer than the local state. */
-  private lacking({ name, started, version }: Digest): Digest[] {
-    const mine = this.endpoints.get(name)
-    if (mine === undefined || mine.started < started) return [{ name, started, version: 0 }]
-    return mine.started === started && mine.version < version ? [mine] : []
+  private requestIfNewer({ name, started, version }: Digest): Digest[] {
+    const local = this.endpoints.get(name)
+    if (local === undefined || local.started < started) return [{ name, started, version: 0 }]
+    return local.started === started && local.version < version ? [local] : []
   }
 
-  private newerThan(digests: readonly Digest[]): State[] {
+  private collectNewerStates(digests: readonly Digest[]): State[] {
     return digests.flatMap(({ name, started, version }) => {
-      const mine = this.endpoints.get(name)
-      if (mine === undefined || mine.started < started) return []
-      const since = mine.started > started ? 0 : version
-      if (mine.version <= since) return []
-      const facts = mine.facts.filter((fact) => fact.version > since)
-      return [{ name, started: mine.started, version: mine.version, address: mine.address, facts }]
+      const local = this.endpoints.get(name)
+      if (local === undefined || local.started < started) return []
+      const since = local.started > started ? 0 : version
+      if (local.version <= since) return []
+      const facts = local.facts.filter((fact) => fact.version > since)
+      return [
+        { name, started: local.started, version: local.version, address: local.address, facts },
+      ]
     })
   }
 
   private apply(state: State, now: Millis): void {
     let endpoint = this.endpoints.get(state.name)
     if (endpoint === this.self) return
-    if (endpoint === undefined || endpoint.started < state.started) endpoint = this.meet(state, now)
+    if (endpoint === undefined || endpoint.started < state.started)
+      endpoint = this.addEndpoint(state, now)
     else if (endpoint.started > state.started) return
-    else if (endpoint.version < state.version) this.report(endpoint, now)
+    else if (endpoint.version < state.version) this.recordHeartbeat(endpoint, now)
     const known = endpoint.version
     const facts = state.facts.filter(({ version }) => version > known)
     if (facts.length > 0) {
       const kept = endpoint.facts.filter(({ key }) => !facts.some((fact) => fact.key === key))
       endpoint.facts = [...kept, ...facts]
-      this.out.tell('fact', endpoint)
+      this.out.emit('fact', endpoint)
     }
     endpoint.version = Math.max(known, state.version)
-    if (endpoint.version === SHUT_DOWN) this.mark(endpoint, 'unreachable')
+    if (endpoint.version === SHUTDOWN_VERSION) this.setStatus(endpoint, 'unreachable')
     // A relayed heartbeat resets the silence, but only a direct echo response marks a node live
     // again.
     else if (endpoint.status !== 'live') this.out.send([endpoint.address], { kind: 'echo' })
   }
 
-  private report(endpoint: Endpoint, now: Millis): void {
-    const interval = now - endpoint.last
+  private recordHeartbeat(endpoint: Endpoint, now: Millis): void {
+    const interval = now - endpoint.lastHeartbeatAt
     if (interval <= this.settings.fd_max_interval_ms) endpoint.window.add(interval)
-    endpoint.last = now
+    endpoint.lastHeartbeatAt = now
   }
 
   /**
    * Adds a node or a new generation of it. A node that restarts before it is convicted stays live.
    */
-  private meet(met: Pick<Endpoint, 'name' | 'address' | 'started'>, now: Millis): Endpoint {
+  private addEndpoint(met: Pick<Endpoint, 'name' | 'address' | 'started'>, now: Millis): Endpoint {
     const { name, address, started } = met
     const former = this.endpoints.get(name)
-    const window = former?.status === 'live' ? former.window : new Intervals(SAMPLES)
+    const window = former?.status === 'live' ? former.window : new IntervalWindow(WINDOW_SAMPLES)
     if (window.count === 0) window.add(this.settings.fd_initial_value_ms)
     const status = former?.status ?? 'new'
-    const endpoint = { name, address, started, version: 0, facts: [], status, window, last: now }
+    const endpoint = {
+      name,
+      address,
+      started,
+      version: 0,
+      facts: [],
+      status,
+      window,
+      lastHeartbeatAt: now,
+    }
     this.endpoints.set(name, endpoint)
-    if (status === 'live') this.out.tell('up', endpoint)
+    if (status === 'live') this.out.emit('up', endpoint)
     return endpoint
   }
 
-  private mark(endpoint: Endpoint, status: 'live' | 'unreachable'): void {
+  private setStatus(endpoint: Endpoint, status: 'live' | 'unreachable'): void {
     if ((endpoint.status === 'live') !== (status === 'live'))
-      this.out.tell(status === 'live' ? 'up' : 'down', endpoint)
+      this.out.emit(status === 'live' ? 'up' : 'down', endpoint)
     endpoint.status = status
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 
-export class Intervals {
+export class IntervalWindow {
   private readonly size: number
   /** A ring buffer once it is full; bounded by `size`. */
   private readonly samples: Millis[] = []
@@ -17,11 +17,11 @@ export class Intervals {
   }
 
   add(interval: Millis): void {
-    const place = this.added++ % this.size
-    const former = this.samples[place] ?? 0
-    this.samples[place] = interval
-    this.sum += interval - former
-    this.squares += interval * interval - former * former
+    const index = this.added++ % this.size
+    const evicted = this.samples[index] ?? 0
+    this.samples[index] = interval
+    this.sum += interval - evicted
+    this.squares += interval * interval - evicted * evicted
   }
 
   get count(): number {

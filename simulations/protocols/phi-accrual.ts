@@ -16,10 +16,10 @@ import type {
   SimulatedMachine,
   SimulatedNode,
 } from '../../src/base/simulated-protocol.js'
-import { builtIn, StepEffects, word } from './built-in.js'
-import { Intervals } from './intervals.js'
+import { defineBuiltIn, StepEffects, shortText } from './built-in.js'
+import { IntervalWindow } from './intervals.js'
 
-const declared = {
+const phiAccrualSettings = {
   threshold: {
     kind: 'number',
     unit: '',
@@ -57,29 +57,29 @@ const declared = {
   },
 } as const satisfies SettingDeclarations
 
-type Settings = SettingValues<typeof declared>
+type Settings = SettingValues<typeof phiAccrualSettings>
 
-export const phiAccrual = builtIn({
+export const phiAccrual = defineBuiltIn({
   name: 'phi-accrual',
   says: 'all-to-all heartbeats with a phi accrual detector (Hayashibara et al., 2004)',
-  settings: declared,
-  start: (node, settings) => new Heartbeats(node, settings),
+  settings: phiAccrualSettings,
+  start: (node, settings) => new PhiAccrualNode(node, settings),
 })
 
 /**
  * The report requires a full window, which takes longer than a run to fill. Until this many
  * intervals have been seen, an assumed distribution is used.
  */
-const WARM = 10
+const WARM_UP_SAMPLES = 10
 /** The standard deviation assumed during warm-up, as a fraction of the interval. */
 const COLD_DEVIATION = 0.25
 
 /** Returns a function that computes the silence after which phi reaches the threshold. */
-export function timeoutOf(settings: Settings): (window: Intervals) => Millis {
+export function createTimeoutFunction(settings: Settings): (window: IntervalWindow) => Millis {
   const { interval, threshold, minStdDeviation } = settings
   const deviations = normalDeviations(threshold)
   return (window) => {
-    const isCold = window.count < WARM
+    const isCold = window.count < WARM_UP_SAMPLES
     const deviation = isCold ? COLD_DEVIATION * interval : window.deviation
     return (isCold ? interval : window.mean) + deviations * Math.max(minStdDeviation, deviation)
   }
@@ -103,12 +103,12 @@ function normalTail(y: number): number {
   return exp((-y * y) / 2) / Math.sqrt(2 * Math.PI) / fraction
 }
 
-const Heartbeat = struct({ name: word, started: varint, sequence: varint, knows: word })
+const Heartbeat = struct({ name: shortText, started: varint, sequence: varint, knows: shortText })
 
-interface Watched {
+interface MonitoredPeer {
   readonly name: string
   readonly started: Millis
-  readonly window: Intervals
+  readonly window: IntervalWindow
   /** The sequence number of the latest heartbeat; 0 before the first. */
   sequence: number
   last: Millis
@@ -116,14 +116,14 @@ interface Watched {
   deadline: Millis
 }
 
-class Heartbeats implements SimulatedMachine {
+class PhiAccrualNode implements SimulatedMachine {
   wakeAt: Millis
   private readonly node: SimulatedNode
   private readonly settings: Settings
-  private readonly timeout: (window: Intervals) => Millis
+  private readonly timeout: (window: IntervalWindow) => Millis
   private readonly out = new StepEffects<Infer<typeof Heartbeat>>(Heartbeat, 'send')
   /** By name; bounded by the nodes. */
-  private readonly watched = new Map<string, Watched>()
+  private readonly peers = new Map<string, MonitoredPeer>()
   /** The destinations of heartbeats; bounded by the addresses of the run. */
   private readonly addresses: Set<Address>
   private beatAt: Millis
@@ -133,35 +133,35 @@ class Heartbeats implements SimulatedMachine {
     const { members, seeds, random, now } = node
     this.node = node
     this.settings = settings
-    this.timeout = timeoutOf(settings)
+    this.timeout = createTimeoutFunction(settings)
     this.addresses = new Set([...seeds, ...members.map(({ address }) => address)])
     this.wakeAt = this.beatAt = now + random.between(0, settings.interval)
     for (const { name } of members) {
-      const peer = this.watch(name, 0)
+      const peer = this.addPeer(name, 0)
       peer.deadline = now + this.timeout(peer.window)
     }
   }
 
   wake(now: Millis): SimulatedEffect[] {
-    if (now >= this.beatAt) this.beat(now)
+    if (now >= this.beatAt) this.sendHeartbeats(now)
     this.wakeAt = this.beatAt
-    for (const peer of this.watched.values()) {
+    for (const peer of this.peers.values()) {
       if (peer.deadline <= now) {
         peer.deadline = Infinity
-        this.out.tell('down', peer)
+        this.out.emit('down', peer)
       }
       this.wakeAt = Math.min(this.wakeAt, peer.deadline)
     }
-    return this.out.take()
+    return this.out.drain()
   }
 
   receive(from: Address, bytes: Uint8Array, now: Millis): SimulatedEffect[] {
-    const { name, started, sequence, knows } = this.out.read(bytes)
+    const { name, started, sequence, knows } = this.out.decode(bytes)
     for (const each of [from, knows]) if (each !== this.node.address) this.addresses.add(each)
-    let peer = this.watched.get(name)
-    if (peer === undefined || peer.started < started) peer = this.watch(name, started)
+    let peer = this.peers.get(name)
+    if (peer === undefined || peer.started < started) peer = this.addPeer(name, started)
     if (started < peer.started || sequence <= peer.sequence) return []
-    if (peer.deadline === Infinity) this.out.tell('up', peer)
+    if (peer.deadline === Infinity) this.out.emit('up', peer)
     if (peer.sequence > 0) peer.window.add(now - peer.last)
     peer.sequence = sequence
     peer.last = now
@@ -169,14 +169,14 @@ class Heartbeats implements SimulatedMachine {
     // deadline.
     peer.deadline = now + this.timeout(peer.window) + 0.01
     this.wakeAt = Math.min(this.wakeAt, peer.deadline)
-    return this.out.take()
+    return this.out.drain()
   }
 
   publish(): SimulatedEffect[] {
     return []
   }
 
-  private beat(now: Millis): void {
+  private sendHeartbeats(now: Millis): void {
     const { name, address, seeds, random, now: started } = this.node
     // A seed may have moved.
     for (const seed of seeds) this.addresses.add(seed)
@@ -186,10 +186,10 @@ class Heartbeats implements SimulatedMachine {
     this.beatAt = now + this.settings.interval
   }
 
-  private watch(name: string, started: Millis): Watched {
-    const window = new Intervals(this.settings.WS)
+  private addPeer(name: string, started: Millis): MonitoredPeer {
+    const window = new IntervalWindow(this.settings.WS)
     const peer = { name, started, window, sequence: 0, last: 0, deadline: Infinity }
-    this.watched.set(name, peer)
+    this.peers.set(name, peer)
     return peer
   }
 }

@@ -9,14 +9,14 @@ import { formatTraceHash, TraceHash } from '../../src/agent/recording/segment.js
 import { toStepFailure, toStepOutcome, TraceWriter } from '../../src/agent/recording/trace.js'
 import type { Input, StepOutcome, Trace } from '../../src/agent/recording/trace.js'
 
-export type Until =
+export type StopCondition =
   | { readonly kind: 'end' }
   /** Stop before any step later than this, in epoch milliseconds. */
   | { readonly kind: 'time'; readonly wall: number }
   /** Stop after the step that emits an event of this kind. */
   | { readonly kind: 'event'; readonly event: string }
 
-export interface Replayed {
+export interface ReplayedStep {
   /** Counts from 1 over all segments. */
   readonly number: number
   readonly now: Millis
@@ -26,7 +26,7 @@ export interface Replayed {
   readonly outcome: StepOutcome
 }
 
-export interface ReplayDifference extends Replayed {
+export interface ReplayDifference extends ReplayedStep {
   readonly expected: StepOutcome
 }
 
@@ -36,7 +36,7 @@ export type ReplayStop =
   | { readonly kind: 'event' }
   | { readonly kind: 'difference'; readonly difference: ReplayDifference }
 
-export interface Replay {
+export interface ReplayResult {
   readonly stop: ReplayStop
   /** The number of steps replayed, all of which matched the recording. */
   readonly steps: number
@@ -61,12 +61,12 @@ export class Replayer {
   }
 
   /** Converts a time of the node to epoch milliseconds. */
-  wall(now: Millis): number {
+  toWallTime(now: Millis): number {
     return this.recording.head.wall + now - this.recording.head.now
   }
 
   /** @param onStep called for every step, before it is compared with the recording */
-  run(until: Until, onStep: (step: Replayed) => void = () => undefined): Replay {
+  run(until: StopCondition, onStep: (step: ReplayedStep) => void = () => undefined): ReplayResult {
     for (;;) {
       const stop = this.step(until, onStep)
       if (stop === undefined) continue
@@ -75,12 +75,12 @@ export class Replayer {
     }
   }
 
-  private step(until: Until, onStep: (step: Replayed) => void): ReplayStop | undefined {
+  private step(until: StopCondition, onStep: (step: ReplayedStep) => void): ReplayStop | undefined {
     const next = this.recording.next()
     if (next.kind === 'end') return next
     const { trace } = next
-    if (until.kind === 'time' && this.wall(trace.now) > until.wall) return { kind: 'time' }
-    const replayed = this.take(trace)
+    if (until.kind === 'time' && this.toWallTime(trace.now) > until.wall) return { kind: 'time' }
+    const replayed = this.executeStep(trace)
     onStep(replayed)
     const bytes = this.writer.write({ ...trace, outcome: replayed.outcome })
     if (bytes === undefined || !Buffer.from(bytes).equals(next.bytes)) {
@@ -89,21 +89,22 @@ export class Replayer {
     this.hash.add(bytes)
     this.steps++
     this.now = trace.now
-    const told = until.kind === 'event' && replayed.effects.some((one) => tells(one, until.event))
-    return told ? { kind: 'event' } : undefined
+    const reachedEvent =
+      until.kind === 'event' && replayed.effects.some((one) => isEventOfKind(one, until.event))
+    return reachedEvent ? { kind: 'event' } : undefined
   }
 
-  private take({ now, input }: Trace<NodeCommand>): Replayed {
+  private executeStep({ now, input }: Trace<NodeCommand>): ReplayedStep {
     const number = this.recording.head.steps + this.steps + 1
     try {
-      const effects = this.perform(input, now)
+      const effects = this.applyInput(input, now)
       return { number, now, input, effects, outcome: toStepOutcome(effects) }
     } catch (error) {
       return { number, now, input, effects: [], outcome: toStepFailure(error) }
     }
   }
 
-  private perform(input: Input<NodeCommand>, now: Millis): readonly Effect<NodeEvent>[] {
+  private applyInput(input: Input<NodeCommand>, now: Millis): readonly Effect<NodeEvent>[] {
     switch (input.kind) {
       case 'receive':
         return this.node.receive(input.from, input.bytes, input.via, now)
@@ -119,6 +120,6 @@ export class Replayer {
   }
 }
 
-function tells(effect: Effect<NodeEvent>, event: string): boolean {
+function isEventOfKind(effect: Effect<NodeEvent>, event: string): boolean {
   return effect.kind === 'event' && effect.event.kind === event
 }

@@ -7,31 +7,31 @@ import { formatStatus } from '../../src/cli/layout/status.js'
 import { formatPaddedTable, formatTable } from '../../src/cli/layout/table.js'
 import { formatClockTime, formatDateTime, formatElapsed } from '../../src/cli/layout/time.js'
 import type { Colours } from '../../src/cli/command-context.js'
-import type { DifferenceReport, Report } from './report.js'
+import type { DifferenceReport, ReplayReport } from './report.js'
 
 /** The JSON output has all entries. */
-const EVIDENCE_SHOWN = 20
+const MAX_EVIDENCE_LINES = 20
 
-export function reportLines(report: Report, colours: Colours): string[] {
+export function formatReplayReport(report: ReplayReport, colours: Colours): string[] {
   return [
-    `${colours.bold(report.node)} at ${formatDateTime(Date.parse(report.at))}, ${progress(report)}`,
-    verdict(report, colours),
-    ...(report.difference === null ? [] : ['', ...differenceLines(report.difference, colours)]),
+    `${colours.bold(report.node)} at ${formatDateTime(Date.parse(report.at))}, ${formatProgress(report)}`,
+    formatVerdict(report, colours),
+    ...(report.difference === null ? [] : ['', ...formatDifference(report.difference, colours)]),
     '',
     ...formatStatus(report.status, { names: true, colours }),
     '',
-    ...evidenceLines(report, colours),
+    ...formatEvidence(report, colours),
     '',
-    ...counterLines(report),
+    ...formatCounters(report),
   ]
 }
 
-function progress({ step, steps, segment, began, at }: Report): string {
+function formatProgress({ step, steps, segment, began, at }: ReplayReport): string {
   const span = formatElapsed(Date.parse(at) - Date.parse(began))
   return `step ${step}: ${steps} steps in ${span}, segment ${segment}`
 }
 
-function verdict(report: Report, { green, red }: Colours): string {
+function formatVerdict(report: ReplayReport, { green, red }: Colours): string {
   const hash = `trace hash ${report.traceHash}`
   const here = `identical up to here, ${hash}`
   switch (report.stopped) {
@@ -51,7 +51,7 @@ function verdict(report: Report, { green, red }: Colours): string {
   }
 }
 
-function differenceLines(difference: DifferenceReport, colours: Colours): string[] {
+function formatDifference(difference: DifferenceReport, colours: Colours): string[] {
   const list = (effects: readonly string[]): string[] =>
     effects.length === 0 ? ['  nothing'] : effects.map((effect) => `  ${effect}`)
   return [
@@ -63,12 +63,12 @@ function differenceLines(difference: DifferenceReport, colours: Colours): string
   ]
 }
 
-function evidenceLines(report: Report, colours: Colours): string[] {
+function formatEvidence(report: ReplayReport, colours: Colours): string[] {
   const all = report.evidence
     .flatMap(({ node, evidence }) => evidence.map((entry) => ({ node, ...entry })))
     .sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
   if (all.length === 0) return ['There is no evidence yet.']
-  const shown = all.slice(-EVIDENCE_SHOWN)
+  const shown = all.slice(-MAX_EVIDENCE_LINES)
   const rows = shown.map((entry) => [
     formatClockTime(Date.parse(entry.time)),
     entry.node,
@@ -83,7 +83,7 @@ function evidenceLines(report: Report, colours: Colours): string[] {
   return [`Evidence, oldest first${of}:`, colours.dim(head), ...lines]
 }
 
-function counterLines({ counters, health }: Report): string[] {
+function formatCounters({ counters, health }: ReplayReport): string[] {
   const entries = Object.entries({ 'health score': health, ...counters })
   return [
     'Counters:',

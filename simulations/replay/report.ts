@@ -1,11 +1,17 @@
 /** The report of a replay: the JSON that `murmur replay --json` prints (docs/recording.md). */
 import { createExplanation } from '../../src/agent/api/explain.js'
 import type { Recording } from '../../src/agent/recording/recording.js'
-import type { Replay, Replayer } from './replayer.js'
+import type { ReplayResult, Replayer } from './replayer.js'
 import type { ClusterStatus } from '../../src/cluster/reports/status.js'
-import { checksumWords, effectLines, inputWords, NodeLegend, outcomeLines } from './step-lines.js'
+import {
+  formatChecksum,
+  formatEffects,
+  formatInput,
+  NodeLegend,
+  formatRecordedOutcome,
+} from './step-lines.js'
 
-export interface Report {
+export interface ReplayReport {
   readonly file: string
   readonly release: string
   readonly node: string
@@ -40,13 +46,13 @@ export interface DifferenceReport {
   readonly found: readonly string[]
 }
 
-export function reportOf(
+export function createReplayReport(
   file: string,
   { head, node }: Recording,
   replayer: Replayer,
-  { stop, steps, now, traceHash }: Replay,
-): Report {
-  const iso = (time: number): string => new Date(replayer.wall(time)).toISOString()
+  { stop, steps, now, traceHash }: ReplayResult,
+): ReplayReport {
+  const iso = (time: number): string => new Date(replayer.toWallTime(time)).toISOString()
   const view = node.view(now)
   const end = stop.kind === 'end' ? stop.end : undefined
   return {
@@ -62,7 +68,7 @@ export function reportOf(
     stopped: end === undefined || end.kind === 'whole' ? stop.kind : end.kind,
     traceHash,
     recordedHash: end?.kind === 'whole' ? end.hash : null,
-    difference: stop.kind === 'difference' ? differenceOf(stop, node, iso) : null,
+    difference: stop.kind === 'difference' ? createDifferenceReport(stop, node, iso) : null,
     status: node.status(now),
     evidence: view.members.map((member) => createExplanation(member, node.evidence(member.hostId))),
     health: view.health,
@@ -70,8 +76,8 @@ export function reportOf(
   }
 }
 
-function differenceOf(
-  { difference }: Extract<Replay['stop'], { kind: 'difference' }>,
+function createDifferenceReport(
+  { difference }: Extract<ReplayResult['stop'], { kind: 'difference' }>,
   node: Recording['node'],
   iso: (time: number) => string,
 ): DifferenceReport {
@@ -80,11 +86,11 @@ function differenceOf(
   return {
     step: number,
     at: iso(now),
-    input: inputWords(difference, legend),
-    expected: outcomeLines(difference.expected),
-    found: effectLines(difference, legend).map((line, i) => {
+    input: formatInput(difference, legend),
+    expected: formatRecordedOutcome(difference.expected),
+    found: formatEffects(difference, legend).map((line, i) => {
       const print = outcome.kind === 'effects' ? outcome.prints[i] : undefined
-      return print === undefined ? line : `${line} [${checksumWords(print)}]`
+      return print === undefined ? line : `${line} [${formatChecksum(print)}]`
     }),
   }
 }

@@ -1,7 +1,7 @@
 /** Formats one replayed step: its time and input, followed by its effects. */
 import { toEventPayload } from '../../src/agent/events/events.js'
 import type { StepOutcome, EffectFingerprint } from '../../src/agent/recording/trace.js'
-import type { Replayed } from './replayer.js'
+import type { ReplayedStep } from './replayer.js'
 import type { Effect, Millis } from '../../src/base/machine.js'
 import { isLockEvent, type LockEvent } from '../../src/cluster/locks/lock-event.js'
 import { formatWireMessage } from '../../src/cluster/message-format.js'
@@ -36,44 +36,48 @@ export class NodeLegend implements MessageLabels {
   readonly host = (hostId: HostId): string | undefined => this.node.identityOf(hostId)?.name
 }
 
-/** @param began the node's time at the start of the file */
-export function stepLines(step: Replayed, began: Millis, legend: MessageLabels): string[] {
-  const head = `${String(step.number).padStart(6)}  ${sinceText(step.now - began)}`
-  const effects = step.outcome.kind === 'failed' ? [step.outcome.why] : effectLines(step, legend)
-  return [`${head}  ${inputWords(step, legend)}`, ...effects.map((line) => `        ${line}`)]
+/** @param startTime the node's time at the start of the file */
+export function formatReplayedStep(
+  step: ReplayedStep,
+  startTime: Millis,
+  legend: MessageLabels,
+): string[] {
+  const head = `${String(step.number).padStart(6)}  ${formatElapsed(step.now - startTime)}`
+  const effects = step.outcome.kind === 'failed' ? [step.outcome.why] : formatEffects(step, legend)
+  return [`${head}  ${formatInput(step, legend)}`, ...effects.map((line) => `        ${line}`)]
 }
 
-export function effectLines({ effects }: Replayed, legend: MessageLabels): string[] {
-  return effects.map((effect) => effectWords(effect, legend))
+export function formatEffects({ effects }: ReplayedStep, legend: MessageLabels): string[] {
+  return effects.map((effect) => formatEffect(effect, legend))
 }
 
 /** A recording has only the kind, the name and a checksum of each effect. */
-export function outcomeLines(outcome: StepOutcome): string[] {
-  return outcome.kind === 'failed' ? [outcome.why] : outcome.prints.map(printWords)
+export function formatRecordedOutcome(outcome: StepOutcome): string[] {
+  return outcome.kind === 'failed' ? [outcome.why] : outcome.prints.map(formatEffectPrint)
 }
 
-function printWords(print: EffectFingerprint): string {
-  return `${print.kind} ${print.name}, ${checksumWords(print)}`
+function formatEffectPrint(print: EffectFingerprint): string {
+  return `${print.kind} ${print.name}, ${formatChecksum(print)}`
 }
 
 /** `checksum 0badcafe` */
-export function checksumWords({ sum }: EffectFingerprint): string {
+export function formatChecksum({ sum }: EffectFingerprint): string {
   return `checksum ${sum.toString(16).padStart(8, '0')}`
 }
 
 /** `+12.345 s` */
-export function sinceText(millis: Millis): string {
+export function formatElapsed(millis: Millis): string {
   return `+${(millis / 1000).toFixed(3)} s`
 }
 
-export function inputWords({ input }: Pick<Replayed, 'input'>, legend: MessageLabels): string {
+export function formatInput({ input }: Pick<ReplayedStep, 'input'>, legend: MessageLabels): string {
   switch (input.kind) {
     case 'receive': {
       const by = input.via === 'stream' ? ' by stream' : ''
       return `from ${input.from}${by}: ${formatWireMessage(input.bytes, legend)}`
     }
     case 'command':
-      return commandWords(input.command)
+      return formatCommand(input.command)
     case 'stored':
       return `${input.ok ? 'stored' : 'not stored'}: write ${input.ticket}`
     case 'closed':
@@ -83,7 +87,7 @@ export function inputWords({ input }: Pick<Replayed, 'input'>, legend: MessageLa
   }
 }
 
-function commandWords(command: NodeCommand): string {
+function formatCommand(command: NodeCommand): string {
   switch (command.kind) {
     case 'seeds':
       return `command seeds ${command.addresses.join(' ')}`.trim()
@@ -122,7 +126,7 @@ function commandWords(command: NodeCommand): string {
   }
 }
 
-function effectWords(effect: Effect<NodeEvent>, legend: MessageLabels): string {
+function formatEffect(effect: Effect<NodeEvent>, legend: MessageLabels): string {
   switch (effect.kind) {
     case 'send':
     case 'stream': {
@@ -132,14 +136,14 @@ function effectWords(effect: Effect<NodeEvent>, legend: MessageLabels): string {
     case 'persist':
       return `store ${effect.key}, write ${effect.ticket}`
     case 'event': {
-      if (isLockEvent(effect.event)) return `event ${lockWords(effect.event)}`
+      if (isLockEvent(effect.event)) return `event ${formatLockEvent(effect.event)}`
       const { event, about, details } = toEventPayload(effect.event)
       return `event ${formatEventSummary({ time: '', event, node: about?.name, ...details })}`
     }
   }
 }
 
-function lockWords(event: LockEvent): string {
+function formatLockEvent(event: LockEvent): string {
   const subject = 'name' in event ? ` ${event.name}` : ''
   return `${event.kind}${subject}${'token' in event ? `, token ${event.token}` : ''}`
 }

@@ -3,10 +3,10 @@
  * in Rapid's evaluation, it counts the cluster sizes that applications see until the cluster has
  * formed (Suresh et al., ATC 2018, table 1).
  */
-import { nodesOf, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { createNodes, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
-export const bootstrap = named({
+export const bootstrapScenario = defineScenario({
   name: 'bootstrap',
   asks: 'how fast does a cluster form when all nodes start at once, and in how many steps?',
   figure: 'tables',
@@ -25,8 +25,8 @@ export const bootstrap = named({
     const starts = random.fork('starts')
     const startAt = (index: number): number =>
       index === 0 || spread === 0 ? 0 : starts.int(spread + 1)
-    const nodes = nodesOf(count, { startAt })
-    return scenarioOf('bootstrap', {
+    const nodes = createNodes(count, { startAt })
+    return createScenario('bootstrap', {
       settled: false,
       nodes,
       steps: [],

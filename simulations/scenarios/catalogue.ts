@@ -1,27 +1,27 @@
 /** All named scenarios, in the order in which help and tables list them. */
-import { bootstrap } from './bootstrap.js'
-import { churn } from './churn.js'
-import { convergence } from './convergence.js'
-import { detection } from './detection.js'
-import { flipflop } from './flipflop.js'
-import { loss } from './loss.js'
+import { bootstrapScenario } from './bootstrap.js'
+import { churnScenario } from './churn.js'
+import { convergenceScenario } from './convergence.js'
+import { detectionScenario } from './detection.js'
+import { flipflopScenario } from './flipflop.js'
+import { lossScenario } from './loss.js'
 import type { NamedScenario } from './named.js'
-import { partition } from './partition.js'
-import { rolling } from './rolling.js'
-import { small } from './small.js'
-import { stall } from './stall.js'
-import { wan } from './wan.js'
+import { partitionScenario } from './partition.js'
+import { rollingRestartScenario } from './rolling.js'
+import { smallClusterScenario } from './small.js'
+import { stallScenario } from './stall.js'
+import { wanScenario } from './wan.js'
 
-export const catalogue: readonly NamedScenario[] = [
-  convergence,
-  bootstrap,
-  detection,
-  loss,
-  stall,
-  flipflop,
-  partition,
-  churn,
-  rolling,
-  wan,
-  small,
+export const namedScenarios: readonly NamedScenario[] = [
+  convergenceScenario,
+  bootstrapScenario,
+  detectionScenario,
+  lossScenario,
+  stallScenario,
+  flipflopScenario,
+  partitionScenario,
+  churnScenario,
+  rollingRestartScenario,
+  wanScenario,
+  smallClusterScenario,
 ]

@@ -2,20 +2,20 @@
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { FaultStep } from '../fault.js'
-import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
 /** Long enough for all other nodes to detect a crash. */
-const AWAY: Millis = 12_000
+const DOWNTIME_MS: Millis = 12_000
 /** The first nodes never stop, because they are the seeds of the others. */
-const STAY = 3
+const STABLE_SEED_COUNT = 3
 
-export const churn = named({
+export const churnScenario = defineScenario({
   name: 'churn',
   asks: 'does membership stay consistent while nodes come and go?',
   figure: 'tables',
   options: {
-    nodes: nodesOption(50, STAY + 2),
+    nodes: nodesOption(50, STABLE_SEED_COUNT + 2),
     every: {
       kind: 'number',
       unit: 'ms',
@@ -34,29 +34,34 @@ export const churn = named({
     },
   },
   make: ({ nodes: count, every, span }, random) => {
-    const nodes = nodesOf(count)
-    const steps = comingAndGoing(namesOf(nodes).slice(STAY), every, span, random.fork('churn'))
-    const trouble = SETTLED + span + AWAY
-    return scenarioOf('churn', { nodes, steps, trouble, calm: 20_000 })
+    const nodes = createNodes(count)
+    const steps = drawPeriodicChurn(
+      listNodeNames(nodes).slice(STABLE_SEED_COUNT),
+      every,
+      span,
+      random.fork('churn'),
+    )
+    const trouble = WARM_UP_MS + span + DOWNTIME_MS
+    return createScenario('churn', { nodes, steps, trouble, calm: 20_000 })
   },
 })
 
-function comingAndGoing(
+function drawPeriodicChurn(
   names: readonly string[],
   every: Millis,
   span: Millis,
   random: Random,
 ): FaultStep[] {
   const steps: FaultStep[] = []
-  const away = new Map<string, Millis>()
-  for (let at = SETTLED; at < SETTLED + span; at += every) {
-    const present = names.filter((name) => (away.get(name) ?? 0) <= at)
+  const eligibleAt = new Map<string, Millis>()
+  for (let at = WARM_UP_MS; at < WARM_UP_MS + span; at += every) {
+    const present = names.filter((name) => (eligibleAt.get(name) ?? 0) <= at)
     if (present.length < 2) continue
     const nodes = [random.pick(present)]
     const kind = random.pick(['crash', 'drain', 'leave'] as const)
     const back = { kind: 'restart', nodes, disk: 'kept' } as const
-    steps.push({ at, fault: { kind, nodes } }, { at: at + AWAY, fault: back })
-    for (const name of nodes) away.set(name, at + AWAY + every)
+    steps.push({ at, fault: { kind, nodes } }, { at: at + DOWNTIME_MS, fault: back })
+    for (const name of nodes) eligibleAt.set(name, at + DOWNTIME_MS + every)
   }
   return steps.sort((a, b) => a.at - b.at)
 }

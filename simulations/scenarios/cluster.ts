@@ -5,9 +5,9 @@ import type { PlannedNode, Scenario } from '../scenario.js'
 /**
  * The time of the first fault. Before it, the nodes collect the interval samples that phi needs.
  */
-export const SETTLED: Millis = 15_000
+export const WARM_UP_MS: Millis = 15_000
 
-interface Shape {
+interface ClusterLayout {
   readonly dcs?: readonly string[]
   /** Racks in each datacenter. */
   readonly racks?: number
@@ -15,8 +15,8 @@ interface Shape {
 }
 
 /** Creates the nodes n1, n2 and so on, assigned round-robin to datacenters and racks. */
-export function nodesOf(count: number, shape: Shape = {}): PlannedNode[] {
-  const { dcs = ['dc1'], racks = 1, startAt = () => 0 } = shape
+export function createNodes(count: number, layout: ClusterLayout = {}): PlannedNode[] {
+  const { dcs = ['dc1'], racks = 1, startAt = () => 0 } = layout
   return Array.from({ length: count }, (_, index) => ({
     name: nodeName(index),
     dc: dcs[index % dcs.length] ?? 'dc1',
@@ -29,14 +29,14 @@ export function nodeName(index: number): string {
   return `n${index + 1}`
 }
 
-export function namesOf(nodes: readonly PlannedNode[]): string[] {
+export function listNodeNames(nodes: readonly PlannedNode[]): string[] {
   return nodes.map(({ name }) => name)
 }
 
 /** By default, the nodes start as a formed cluster on fault-free links. */
-export function scenarioOf(
+export function createScenario(
   name: string,
-  parts: Pick<Scenario, 'nodes' | 'steps' | 'trouble' | 'calm'> & Partial<Scenario>,
+  fields: Pick<Scenario, 'nodes' | 'steps' | 'trouble' | 'calm'> & Partial<Scenario>,
 ): Scenario {
-  return { name, settled: true, links: [], settings: { profile: 'lan' }, ...parts }
+  return { name, settled: true, links: [], settings: { profile: 'lan' }, ...fields }
 }

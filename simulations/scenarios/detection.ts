@@ -1,11 +1,11 @@
 /** Detection: in an idle cluster, one node, every tenth node or a whole rack crashes at once. */
 import type { Scenario } from '../scenario.js'
-import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
-const RACKS = 5
+const RACK_COUNT = 5
 
-export const detection = named({
+export const detectionScenario = defineScenario({
   name: 'detection',
   asks: 'how fast does every survivor detect a crash?',
   figure: 'detection',
@@ -15,23 +15,27 @@ export const detection = named({
       kind: 'choice',
       default: 'one',
       choices: ['one', 'tenth', 'rack'],
-      why: `What crashes: one node, every tenth node, or one of ${RACKS} racks.`,
+      why: `What crashes: one node, every tenth node, or one of ${RACK_COUNT} racks.`,
     },
   },
   make: ({ nodes: count, crash }) => {
-    const nodes = nodesOf(count, { racks: RACKS })
-    const steps = [{ at: SETTLED, fault: { kind: 'crash', nodes: victims(nodes, crash) } }] as const
-    return scenarioOf('detection', { nodes, steps, trouble: SETTLED, calm: 30_000 })
+    const nodes = createNodes(count, { racks: RACK_COUNT })
+    const steps = [
+      { at: WARM_UP_MS, fault: { kind: 'crash', nodes: selectVictims(nodes, crash) } },
+    ] as const
+    return createScenario('detection', { nodes, steps, trouble: WARM_UP_MS, calm: 30_000 })
   },
 })
 
-function victims(nodes: Scenario['nodes'], crash: 'one' | 'tenth' | 'rack'): string[] {
+function selectVictims(nodes: Scenario['nodes'], crash: 'one' | 'tenth' | 'rack'): string[] {
   switch (crash) {
     case 'one':
-      return namesOf(nodes).slice(-1)
+      return listNodeNames(nodes).slice(-1)
     case 'tenth':
-      return namesOf(nodes).filter((_, index) => index % 10 === 9 || index === nodes.length - 1)
+      return listNodeNames(nodes).filter(
+        (_, index) => index % 10 === 9 || index === nodes.length - 1,
+      )
     case 'rack':
-      return namesOf(nodes.filter(({ rack }) => rack === `rack${RACKS}`))
+      return listNodeNames(nodes.filter(({ rack }) => rack === `rack${RACK_COUNT}`))
   }
 }

@@ -3,14 +3,14 @@
  * send. These are the asymmetric failures in the evaluation of Rapid (Suresh et al., ATC 2018, section 7).
  */
 import type { Fault, FaultStep } from '../fault.js'
-import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
-const SPAN = 120_000
-const HALF = 20_000
-const LOST = 0.8
+const FAULT_DURATION_MS = 120_000
+const HALF_PERIOD_MS = 20_000
+const EGRESS_LOSS_RATE = 0.8
 
-export const flipflop = named({
+export const flipflopScenario = defineScenario({
   name: 'flipflop',
   asks: 'do one-way network faults cause healthy nodes to be marked down?',
   figure: 'alarms',
@@ -35,19 +35,33 @@ export const flipflop = named({
     },
   },
   make: ({ nodes: count, fault, faulty }) => {
-    const nodes = nodesOf(count)
-    const bad = namesOf(nodes).slice(-Math.max(1, Math.round((count * faulty) / 100)))
-    const steps: FaultStep[] = [{ at: SETTLED, fault: faultOf(fault, namesOf(nodes), bad) }]
-    return scenarioOf('flipflop', { nodes, steps, trouble: SETTLED + SPAN, calm: 30_000 })
+    const nodes = createNodes(count)
+    const bad = listNodeNames(nodes).slice(-Math.max(1, Math.round((count * faulty) / 100)))
+    const steps: FaultStep[] = [
+      { at: WARM_UP_MS, fault: createFault(fault, listNodeNames(nodes), bad) },
+    ]
+    return createScenario('flipflop', {
+      nodes,
+      steps,
+      trouble: WARM_UP_MS + FAULT_DURATION_MS,
+      calm: 30_000,
+    })
   },
 })
 
-function faultOf(
+function createFault(
   kind: 'ingress' | 'egress',
   all: readonly string[],
   bad: readonly string[],
 ): Fault {
   return kind === 'ingress'
-    ? { kind: 'flipflop', from: all, to: bad, on: HALF, off: HALF, span: SPAN }
-    : { kind: 'lossy', nodes: bad, way: 'out', share: LOST, span: SPAN }
+    ? {
+        kind: 'flipflop',
+        from: all,
+        to: bad,
+        on: HALF_PERIOD_MS,
+        off: HALF_PERIOD_MS,
+        span: FAULT_DURATION_MS,
+      }
+    : { kind: 'lossy', nodes: bad, way: 'out', share: EGRESS_LOSS_RATE, span: FAULT_DURATION_MS }
 }

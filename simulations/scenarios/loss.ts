@@ -3,10 +3,10 @@
  * through.
  */
 import type { FaultStep } from '../fault.js'
-import { nodeName, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
-export const loss = named({
+export const lossScenario = defineScenario({
   name: 'loss',
   asks: 'how does packet loss affect false alarms and detection time?',
   figure: 'alarms',
@@ -31,10 +31,10 @@ export const loss = named({
   },
   make: ({ nodes: count, loss: percent, span }) => {
     const steps: FaultStep[] = [
-      { at: SETTLED, fault: { kind: 'link', link: { loss: percent / 100 }, span } },
-      { at: SETTLED + span / 2, fault: { kind: 'crash', nodes: [nodeName(count - 1)] } },
+      { at: WARM_UP_MS, fault: { kind: 'link', link: { loss: percent / 100 }, span } },
+      { at: WARM_UP_MS + span / 2, fault: { kind: 'crash', nodes: [nodeName(count - 1)] } },
     ]
-    const nodes = nodesOf(count)
-    return scenarioOf('loss', { nodes, steps, trouble: SETTLED + span, calm: 20_000 })
+    const nodes = createNodes(count)
+    return createScenario('loss', { nodes, steps, trouble: WARM_UP_MS + span, calm: 20_000 })
   },
 })

@@ -13,34 +13,36 @@ import type { Random } from '../../src/base/random.js'
 import type { Scenario } from '../scenario.js'
 
 /** The plot that best shows a scenario's result. */
-export type Figure = 'infection' | 'detection' | 'alarms' | 'tables' | 'traffic' | 'phi'
+export type PlotKind = 'infection' | 'detection' | 'alarms' | 'tables' | 'traffic' | 'phi'
 
-interface Described {
+interface ScenarioInfo {
   readonly name: string
   /** The question that the scenario answers, in one line. */
   readonly asks: string
-  readonly figure: Figure
+  readonly figure: PlotKind
 }
 
-interface Making<D extends SettingDeclarations> extends Described {
+interface ScenarioDefinition<D extends SettingDeclarations> extends ScenarioInfo {
   readonly options: D
   readonly make: (options: SettingValues<D>, random: Random) => Scenario
 }
 
-export interface NamedScenario extends Described {
+export interface NamedScenario extends ScenarioInfo {
   readonly options: SettingDeclarations
   /** Validates the options, applies their defaults, and builds the scenario. */
-  readonly build: (given: Readonly<Record<string, unknown>>, random: Random) => Built
+  readonly build: (given: Readonly<Record<string, unknown>>, random: Random) => BuildResult
 }
 
-export type Built =
+export type BuildResult =
   | { readonly kind: 'scenario'; readonly scenario: Scenario }
   | { readonly kind: 'refused'; readonly problems: readonly SettingProblem[] }
 
 /** Defines a named scenario. Its `make` function receives validated options. */
-export function named<const D extends SettingDeclarations>(making: Making<D>): NamedScenario {
-  const { name, asks, figure, options, make } = making
-  const build = (given: Readonly<Record<string, unknown>>, random: Random): Built => {
+export function defineScenario<const D extends SettingDeclarations>(
+  definition: ScenarioDefinition<D>,
+): NamedScenario {
+  const { name, asks, figure, options, make } = definition
+  const build = (given: Readonly<Record<string, unknown>>, random: Random): BuildResult => {
     const { values, problems } = resolveSettings(options, given)
     return problems.length > 0
       ? { kind: 'refused', problems }
@@ -50,10 +52,10 @@ export function named<const D extends SettingDeclarations>(making: Making<D>): N
 }
 
 /** Memory may impose a lower limit, which is estimated before the run. */
-const NODES_MAX = 20_000
+const MAX_NODES = 20_000
 
 /** The option for the size of the cluster. */
-export function nodesOption(count: number, min = 2, max = NODES_MAX) {
+export function nodesOption(count: number, min = 2, max = MAX_NODES) {
   return {
     kind: 'number',
     unit: 'nodes',

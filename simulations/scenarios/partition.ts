@@ -2,10 +2,10 @@
  * Partition: the cluster is split in two for long enough that each side declares the other down.
  */
 import type { FaultStep } from '../fault.js'
-import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
-export const partition = named({
+export const partitionScenario = defineScenario({
   name: 'partition',
   asks: 'how fast does membership converge after a partition heals?',
   figure: 'tables',
@@ -29,9 +29,11 @@ export const partition = named({
     },
   },
   make: ({ nodes: count, span, minority }) => {
-    const nodes = nodesOf(count)
-    const side = namesOf(nodes).slice(-Math.max(1, Math.floor((count * minority) / 100)))
-    const steps: FaultStep[] = [{ at: SETTLED, fault: { kind: 'partition', sides: [side], span } }]
-    return scenarioOf('partition', { nodes, steps, trouble: SETTLED + span, calm: 30_000 })
+    const nodes = createNodes(count)
+    const side = listNodeNames(nodes).slice(-Math.max(1, Math.floor((count * minority) / 100)))
+    const steps: FaultStep[] = [
+      { at: WARM_UP_MS, fault: { kind: 'partition', sides: [side], span } },
+    ]
+    return createScenario('partition', { nodes, steps, trouble: WARM_UP_MS + span, calm: 30_000 })
   },
 })

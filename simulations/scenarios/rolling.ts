@@ -1,9 +1,9 @@
 /** Rolling restart: one node after another is drained and started again, as in an upgrade. */
 import type { FaultStep } from '../fault.js'
-import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
-export const rolling = named({
+export const rollingRestartScenario = defineScenario({
   name: 'rolling',
   asks: 'does a rolling restart cause false alarms?',
   figure: 'tables',
@@ -27,15 +27,15 @@ export const rolling = named({
     },
   },
   make: ({ nodes: count, down, gap }) => {
-    const nodes = nodesOf(count)
-    const steps = namesOf(nodes).flatMap((name, index): FaultStep[] => {
-      const at = SETTLED + index * (down + gap)
+    const nodes = createNodes(count)
+    const steps = listNodeNames(nodes).flatMap((name, index): FaultStep[] => {
+      const at = WARM_UP_MS + index * (down + gap)
       return [
         { at, fault: { kind: 'drain', nodes: [name] } },
         { at: at + down, fault: { kind: 'restart', nodes: [name], disk: 'kept' } },
       ]
     })
-    const trouble = SETTLED + count * (down + gap)
-    return scenarioOf('rolling', { nodes, steps, trouble, calm: 20_000 })
+    const trouble = WARM_UP_MS + count * (down + gap)
+    return createScenario('rolling', { nodes, steps, trouble, calm: 20_000 })
   },
 })

@@ -2,10 +2,10 @@
  * Small: clusters of one to three nodes, which have few or no relays and no majority to consult.
  */
 import type { FaultStep } from '../fault.js'
-import { nodeName, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
-export const small = named({
+export const smallClusterScenario = defineScenario({
   name: 'small',
   asks: 'do clusters of one to three nodes handle a crash, a restart and a leave?',
   figure: 'detection',
@@ -13,14 +13,14 @@ export const small = named({
   make: ({ nodes: count }) => {
     const nodes = [nodeName(count - 1)]
     const steps: FaultStep[] = [
-      { at: SETTLED, fault: { kind: 'crash', nodes } },
-      { at: SETTLED + 20_000, fault: { kind: 'restart', nodes, disk: 'kept' } },
-      { at: SETTLED + 40_000, fault: { kind: 'leave', nodes } },
+      { at: WARM_UP_MS, fault: { kind: 'crash', nodes } },
+      { at: WARM_UP_MS + 20_000, fault: { kind: 'restart', nodes, disk: 'kept' } },
+      { at: WARM_UP_MS + 40_000, fault: { kind: 'leave', nodes } },
     ]
-    const trouble = SETTLED + 40_000
-    return scenarioOf('small', {
+    const trouble = WARM_UP_MS + 40_000
+    return createScenario('small', {
       settled: false,
-      nodes: nodesOf(count),
+      nodes: createNodes(count),
       steps,
       trouble,
       calm: 10_000,

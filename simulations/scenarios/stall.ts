@@ -4,13 +4,13 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { FaultStep } from '../fault.js'
-import { namesOf, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { listNodeNames, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
 /** The time for the stalled nodes to refute their suspicions, and for all nodes to converge. */
-const CALM: Millis = 20_000
+const RECOVERY_MS: Millis = 20_000
 
-export const stall = named({
+export const stallScenario = defineScenario({
   name: 'stall',
   asks: 'are healthy nodes marked down while other nodes pause repeatedly?',
   figure: 'alarms',
@@ -58,11 +58,11 @@ export const stall = named({
     },
   },
   make: ({ nodes: count, stalled, stop, run, span, what }) => {
-    const nodes = nodesOf(count)
-    const slow = namesOf(nodes).slice(-Math.min(stalled, count - 1))
+    const nodes = createNodes(count)
+    const slow = listNodeNames(nodes).slice(-Math.min(stalled, count - 1))
     const times = { stop, run, span, what }
     const blink = { kind: 'blink', nodes: slow, ...times } as const
-    const steps: FaultStep[] = [{ at: SETTLED, fault: blink }]
-    return scenarioOf('stall', { nodes, steps, trouble: SETTLED + span, calm: CALM })
+    const steps: FaultStep[] = [{ at: WARM_UP_MS, fault: blink }]
+    return createScenario('stall', { nodes, steps, trouble: WARM_UP_MS + span, calm: RECOVERY_MS })
   },
 })

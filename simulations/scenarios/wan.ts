@@ -3,22 +3,22 @@
  * crashes.
  */
 import type { FaultStep } from '../fault.js'
-import { nodeName, nodesOf, SETTLED, scenarioOf } from './cluster.js'
-import { named, nodesOption } from './named.js'
+import { nodeName, createNodes, WARM_UP_MS, createScenario } from './cluster.js'
+import { defineScenario, nodesOption } from './named.js'
 
-const DCS = ['frankfurt', 'virginia', 'tokyo'] as const
+const DATACENTERS = ['frankfurt', 'virginia', 'tokyo'] as const
 
 /**
  * The median one-way delay in milliseconds, about half the typical round trip between these
  * locations.
  */
-const between = [
+const DATACENTER_DELAYS = [
   { between: ['frankfurt', 'virginia'], median: 45 },
   { between: ['virginia', 'tokyo'], median: 80 },
   { between: ['frankfurt', 'tokyo'], median: 115 },
 ] as const
 
-export const wan = named({
+export const wanScenario = defineScenario({
   name: 'wan',
   asks: 'does a cluster work across three datacenters on three continents?',
   figure: 'infection',
@@ -35,18 +35,18 @@ export const wan = named({
     },
   },
   make: ({ nodes: count, loss }) => {
-    const [publishAt, crashAt] = [SETTLED + 5000, SETTLED + 15_000]
+    const [publishAt, crashAt] = [WARM_UP_MS + 5000, WARM_UP_MS + 15_000]
     const publish = { kind: 'publish', node: 'n2', key: 'answer', value: '42' } as const
     const steps: FaultStep[] = [
       { at: publishAt, fault: publish },
       { at: crashAt, fault: { kind: 'crash', nodes: [nodeName(count - 1)] } },
     ]
-    const far = between.map(({ between: ends, median }) => ({
+    const far = DATACENTER_DELAYS.map(({ between: ends, median }) => ({
       between: ends,
       link: { delay: { kind: 'lognormal', median, sigma: 0.1 }, loss: loss / 100 } as const,
     }))
-    return scenarioOf('wan', {
-      nodes: nodesOf(count, { dcs: DCS }),
+    return createScenario('wan', {
+      nodes: createNodes(count, { dcs: DATACENTERS }),
       links: far,
       settings: { profile: 'wan' },
       steps,

@@ -4,7 +4,7 @@ import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { Fault } from '../fault.js'
 
-export const kinds = [
+export const FAULT_KINDS = [
   'crash',
   'revival',
   'restart',
@@ -30,14 +30,14 @@ export const kinds = [
   'disk',
 ] as const
 
-export type FaultKind = (typeof kinds)[number]
+export type FaultKind = (typeof FAULT_KINDS)[number]
 
 type Crowd = Extract<Fault, { kind: 'crowd' }>
 
 /** The state of the nodes after the faults drawn so far. */
-export interface Cast {
+export interface FaultDrawState {
   readonly names: readonly string[]
-  readonly centers: readonly string[]
+  readonly datacenters: readonly string[]
   /** Nodes that should be down; bounded by the names. */
   readonly down: Set<string>
   /** Nodes that were removed or replaced; bounded by the names. */
@@ -50,13 +50,13 @@ export interface Cast {
 }
 
 /** A node that restarted from a stale disk sooner than this would reuse a generation. */
-const SECOND: Millis = 2000
+const MIN_STALE_RESTART_GAP_MS: Millis = 2000
 
 /** @returns undefined if no node is eligible */
 export function drawFault(
   random: Random,
   kind: FaultKind,
-  cast: Cast,
+  state: FaultDrawState,
   { now, end }: { readonly now: Millis; readonly end: Millis },
 ): Fault | undefined {
   const span = Math.round(Math.min(end - now, random.pick([500, 2000, 5000, 12_000, 25_000])))
@@ -70,42 +70,42 @@ export function drawFault(
     case 'old disk':
     case 'revival':
     case 'readdress':
-      return drawLifeAndDeath(random, kind, cast, now)
+      return drawLifecycleFault(random, kind, state, now)
     case 'ban':
     case 'publish':
-      return drawOrder(random, kind, cast)
+      return drawCommand(random, kind, state)
     case 'stall':
     case 'blink':
     case 'slow':
     case 'clock':
     case 'drift':
     case 'disk':
-      return drawAilment(random, kind, some(random, cast.names), span)
+      return drawHostFault(random, kind, pickSome(random, state.names), span)
     case 'crowd':
-      return { ...drawCrowd(random, cast.names), span }
+      return { ...drawCpuContention(random, state.names), span }
     case 'cut':
     case 'flipflop':
     case 'partition':
     case 'lossy':
     case 'link':
-      return drawTrouble(random, kind, cast, span)
+      return drawNetworkFault(random, kind, state, span)
     default:
       return assertNever(kind)
   }
 }
 
-function drawLifeAndDeath(
+function drawLifecycleFault(
   random: Random,
   kind: FaultKind & (Fault['kind'] | 'revival' | 'lost disk' | 'old disk'),
-  { names, down, banned, started }: Cast,
+  { names, down, banned, started }: FaultDrawState,
   now: Millis,
 ): Fault | undefined {
   const fits = (name: string): boolean => {
     if (kind === 'rejoin') return true
-    if (kind === 'old disk') return now - (started.get(name) ?? 0) > SECOND
+    if (kind === 'old disk') return now - (started.get(name) ?? 0) > MIN_STALE_RESTART_GAP_MS
     return down.has(name) === (kind === 'revival')
   }
-  const nodes = some(random, names.filter(fits))
+  const nodes = pickSome(random, names.filter(fits))
   if (nodes.length === 0) return undefined
   for (const name of nodes) started.set(name, Math.max(now, (started.get(name) ?? 0) + 1000))
   switch (kind) {
@@ -129,18 +129,18 @@ function drawLifeAndDeath(
   }
 }
 
-function drawOrder(random: Random, kind: 'ban' | 'publish', cast: Cast): Fault {
-  const node = random.pick(cast.names)
+function drawCommand(random: Random, kind: 'ban' | 'publish', state: FaultDrawState): Fault {
+  const node = random.pick(state.names)
   if (kind === 'publish') {
     const value = 'v'.repeat(random.pick([0, 1, 20, 300, 2000])) + String(random.int(10))
     return { kind, node, key: random.pick(['a', 'b', 'c']), value }
   }
-  cast.banned.add(node)
-  cast.down.add(node)
-  return { kind, node, as: random.pick(['removed', 'replaced']), by: random.pick(cast.names) }
+  state.banned.add(node)
+  state.down.add(node)
+  return { kind, node, as: random.pick(['removed', 'replaced']), by: random.pick(state.names) }
 }
 
-function drawAilment(
+function drawHostFault(
   random: Random,
   kind: 'stall' | 'blink' | 'slow' | 'clock' | 'drift' | 'disk',
   nodes: readonly string[],
@@ -171,7 +171,7 @@ function drawAilment(
 }
 
 /** Half or all of the nodes share a few cores, which may be overloaded. */
-function drawCrowd(random: Random, names: readonly string[]): Omit<Crowd, 'span'> {
+function drawCpuContention(random: Random, names: readonly string[]): Omit<Crowd, 'span'> {
   const count = random.pick([Math.ceil(names.length / 2), names.length, names.length])
   return {
     kind: 'crowd',
@@ -181,36 +181,36 @@ function drawCrowd(random: Random, names: readonly string[]): Omit<Crowd, 'span'
   }
 }
 
-function drawTrouble(
+function drawNetworkFault(
   random: Random,
   kind: 'cut' | 'flipflop' | 'partition' | 'lossy' | 'link',
-  { names, centers }: Cast,
+  { names, datacenters }: FaultDrawState,
   span: Millis,
 ): Fault {
   switch (kind) {
     case 'cut':
-      return { kind, from: some(random, names), to: some(random, names), span }
+      return { kind, from: pickSome(random, names), to: pickSome(random, names), span }
     case 'flipflop': {
       const [on, off] = [random.pick([500, 3000, 8000]), random.pick([500, 3000])]
-      return { kind, from: some(random, names), to: some(random, names), on, off, span }
+      return { kind, from: pickSome(random, names), to: pickSome(random, names), on, off, span }
     }
     case 'partition': {
       const order = random.sample(names, names.length)
-      const place = random.int(names.length + 1)
-      return { kind, sides: [order.slice(0, place), order.slice(place)], span }
+      const splitIndex = random.int(names.length + 1)
+      return { kind, sides: [order.slice(0, splitIndex), order.slice(splitIndex)], span }
     }
     case 'lossy': {
       const share = random.pick([0.1, 0.3, 0.5, 0.8])
       return {
         kind,
-        nodes: some(random, names),
+        nodes: pickSome(random, names),
         way: random.pick(['in', 'out', 'both']),
         share,
         span,
       }
     }
     case 'link': {
-      const [one, other] = [random.pick(centers), random.pick(centers)]
+      const [one, other] = [random.pick(datacenters), random.pick(datacenters)]
       const loss = random.pick([0, 0.2, 0.5])
       const delay = { kind: 'uniform', from: 1, to: random.pick([5, 100, 600]) } as const
       const capacity = random.pick([null, null, 4000, 50_000])
@@ -222,7 +222,7 @@ function drawTrouble(
 }
 
 /** Usually picks one name, sometimes several; none from an empty list. */
-function some(random: Random, names: readonly string[]): string[] {
+function pickSome(random: Random, names: readonly string[]): string[] {
   const count = random.pick([1, 1, 1, 2, Math.ceil(names.length / 2), names.length])
   return random.sample(names, count)
 }

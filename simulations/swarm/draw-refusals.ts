@@ -6,9 +6,9 @@
 import type { Millis } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
 import type { Fault, FaultStep } from '../fault.js'
-import { spanOf } from '../scenario.js'
+import { getFaultDuration } from '../scenario.js'
 
-const KINDS = [
+const REFUSAL_KINDS = [
   /** Processes crash, and their supervisor starts them again. */
   'supervisor',
   /** New connections to the nodes are refused, and datagrams to them dropped; open connections stay. */
@@ -19,16 +19,16 @@ const KINDS = [
   'sidecar',
 ] as const
 
-type Kind = (typeof KINDS)[number]
+type RefusalKind = (typeof REFUSAL_KINDS)[number]
 
 /** Some of these are shorter than the `crashWait` setting. */
-const SPANS = [50, 300, 700, 1500, 4000]
+const REFUSAL_DURATIONS_MS = [50, 300, 700, 1500, 4000]
 
 /**
  * Faults that must not overlap with a proxy refusing connections. Only direct and relayed probes
  * then show that a process is alive, and these faults delay or drop them.
  */
-const DEAFENING: readonly Fault['kind'][] = [
+const PROBE_DISRUPTING_KINDS: readonly Fault['kind'][] = [
   'lossy',
   'link',
   'cut',
@@ -41,7 +41,7 @@ const DEAFENING: readonly Fault['kind'][] = [
 ]
 
 /** The time after which a fault has no further effect. */
-const RECOVERY: Millis = 2000
+const RECOVERY_MS: Millis = 2000
 
 /**
  * @param others the other faults of the run
@@ -55,42 +55,42 @@ export function drawRefusals(
 ): FaultStep[] {
   if (random.int(3) > 0 || names.length < 2) return []
   // Combined with supervised restarts, a stale disk could make a node reuse a generation.
-  const isOld = others.some(({ fault }) => fault.kind === 'restart' && fault.disk === 'old')
+  const hasStaleDisk = others.some(({ fault }) => fault.kind === 'restart' && fault.disk === 'old')
   const steps: FaultStep[] = []
   const pace = random.pick([2000, 8000])
   for (let at = random.between(2000, 15_000); at < end; at += random.between(1000, 2 * pace)) {
-    const span = random.pick(SPANS)
-    const isDeaf = others.some((step) => isDeafening(step, at, at + span))
-    const kinds = KINDS.filter((kind) =>
-      kind === 'supervisor' ? !isOld : kind === 'firewall' || !isDeaf,
+    const span = random.pick(REFUSAL_DURATIONS_MS)
+    const areProbesDisrupted = others.some((step) => disruptsProbes(step, at, at + span))
+    const kinds = REFUSAL_KINDS.filter((kind) =>
+      kind === 'supervisor' ? !hasStaleDisk : kind === 'firewall' || !areProbesDisrupted,
     )
-    steps.push(...drawOne(random, random.pick(kinds), names, { at: Math.round(at), span }))
+    steps.push(...drawRefusal(random, random.pick(kinds), names, { at: Math.round(at), span }))
   }
-  return apart(steps)
+  return dropOverlappingRefusals(steps)
 }
 
 /**
  * A node that is cut off by two refusals at once looks dead to all others, so refusals must not
  * overlap.
  */
-function apart(steps: readonly FaultStep[]): FaultStep[] {
+function dropOverlappingRefusals(steps: readonly FaultStep[]): FaultStep[] {
   let until = 0
   return steps.filter(({ at, fault }) => {
     if (fault.kind !== 'refuse') return true
     if (at < until) return false
-    until = at + fault.span + RECOVERY
+    until = at + fault.span + RECOVERY_MS
     return true
   })
 }
 
-function isDeafening({ at, fault }: FaultStep, from: Millis, to: Millis): boolean {
-  const end = at + spanOf(fault) + RECOVERY
-  return DEAFENING.includes(fault.kind) && at <= to + RECOVERY && from <= end
+function disruptsProbes({ at, fault }: FaultStep, from: Millis, to: Millis): boolean {
+  const end = at + getFaultDuration(fault) + RECOVERY_MS
+  return PROBE_DISRUPTING_KINDS.includes(fault.kind) && at <= to + RECOVERY_MS && from <= end
 }
 
-function drawOne(
+function drawRefusal(
   random: Random,
-  kind: Kind,
+  kind: RefusalKind,
   names: readonly string[],
   { at, span }: { readonly at: Millis; readonly span: Millis },
 ): FaultStep[] {

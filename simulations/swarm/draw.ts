@@ -8,31 +8,35 @@ import { Random } from '../../src/base/random.js'
 import type { GossipSettings, Profile } from '../../src/gossip/settings.js'
 import type { Delay } from '../delay.js'
 import type { FaultStep } from '../fault.js'
-import type { Override } from '../links.js'
+import type { LinkOverride } from '../links.js'
 import type { PlannedNode, Scenario } from '../scenario.js'
 import { drawRefusals } from './draw-refusals.js'
-import { kinds, drawFault, type Cast, type FaultKind } from './draw-fault.js'
+import { FAULT_KINDS, drawFault, type FaultDrawState, type FaultKind } from './draw-fault.js'
 
 /** Mostly small clusters, because these have more special cases and show most bugs. */
-const SIZES = [1, 2, 2, 3, 3, 3, 4, 4, 5, 5, 6, 6, 7, 8, 8, 10, 12]
-const LARGE = { share: 0.02, from: 16, to: 32 }
+const CLUSTER_SIZES = [1, 2, 2, 3, 3, 3, 4, 4, 5, 5, 6, 6, 7, 8, 8, 10, 12]
+const LARGE_CLUSTERS = { share: 0.02, from: 16, to: 32 }
 
 /** Most runs converge far sooner, but many dead members are detected one after another. */
-const CALM: Record<Profile, Millis> = { lan: 180_000, calm: 180_000, wan: 300_000 }
+const CONVERGENCE_TIMEOUT_MS: Record<Profile, Millis> = {
+  lan: 180_000,
+  calm: 180_000,
+  wan: 300_000,
+}
 
 /** The time after which the sides of a partition have found each other again. */
-const RECOVERY: Millis = 45_000
+const PARTITION_RECOVERY_MS: Millis = 45_000
 
-const STEPS_AT_REST = 5
+const IDLE_STEPS_PER_SECOND = 5
 /**
  * The fraction of one shared core that all idle agents use together. On the worst links they need
  * more than twice that, because a failed probe costs about 14 more steps. Large clusters always get
  * the smallest fraction, because they need the headroom when many members die.
  */
-const SHARES = [0.2, 0.4, 0.4]
+const IDLE_CPU_SHARES = [0.2, 0.4, 0.4]
 
 /** The first hosts are seeds, and so must be running at the end. */
-const SEEDS = 4
+const SEED_COUNT = 4
 
 export function drawScenario(seed: number): Scenario {
   const random = Random.from(seed).fork('scenario')
@@ -49,25 +53,27 @@ export function drawScenario(seed: number): Scenario {
     settings: { profile, ...drawSettings(random.fork('settings')) },
     steps: [...steps, ...refusals],
     trouble: trouble + 1000,
-    calm: CALM[profile],
+    calm: CONVERGENCE_TIMEOUT_MS[profile],
   }
 }
 
 function drawNodes(random: Random): PlannedNode[] {
-  const large = random.between(0, 1) < LARGE.share
-  const size = large ? LARGE.from + random.int(LARGE.to - LARGE.from) : random.pick(SIZES)
-  const centers = random.pick([1, 1, 1, 2, 3])
+  const large = random.between(0, 1) < LARGE_CLUSTERS.share
+  const size = large
+    ? LARGE_CLUSTERS.from + random.int(LARGE_CLUSTERS.to - LARGE_CLUSTERS.from)
+    : random.pick(CLUSTER_SIZES)
+  const datacenters = random.pick([1, 1, 1, 2, 3])
   const racks = random.pick([1, 2, 3])
   const spread = random.pick([0, 500, 8000])
   return Array.from({ length: size }, (_, index) => ({
     name: `n${index + 1}`,
-    dc: `dc${1 + (index % centers)}`,
+    dc: `dc${1 + (index % datacenters)}`,
     rack: `rack${1 + random.int(racks)}`,
     startAt: Math.round(random.between(0, spread)),
   }))
 }
 
-function drawLinks(random: Random, nodes: readonly PlannedNode[]): Override[] {
+function drawLinks(random: Random, nodes: readonly PlannedNode[]): LinkOverride[] {
   const delay = random.pick<Delay | null>([
     null,
     null,
@@ -82,9 +88,9 @@ function drawLinks(random: Random, nodes: readonly PlannedNode[]): Override[] {
     late: random.pick([0, 0, 0.05]),
     lateMax: random.pick([100, 1000]),
   }
-  const centers = [...new Set(nodes.map(({ dc }) => dc))]
-  const far = centers.flatMap((one, i) =>
-    centers.slice(i + 1).map((other): Override => {
+  const datacenters = [...new Set(nodes.map(({ dc }) => dc))]
+  const far = datacenters.flatMap((one, i) =>
+    datacenters.slice(i + 1).map((other): LinkOverride => {
       const link = {
         delay: { kind: 'lognormal', median: random.pick([5, 20]), sigma: 0.2 },
       } as const
@@ -107,11 +113,11 @@ function drawSettings(random: Random): Partial<GossipSettings> {
 }
 
 function drawSteps(random: Random, nodes: readonly PlannedNode[], trouble: Millis): FaultStep[] {
-  const enabled = compatible(kinds.filter(() => random.int(3) === 0))
-  const cast: Cast = {
+  const enabled = removeIncompatibleKinds(FAULT_KINDS.filter(() => random.int(3) === 0))
+  const state: FaultDrawState = {
     started: new Map(nodes.map(({ name, startAt }) => [name, startAt ?? 0])),
     names: nodes.map(({ name }) => name),
-    centers: [...new Set(nodes.map(({ dc }) => dc))],
+    datacenters: [...new Set(nodes.map(({ dc }) => dc))],
     down: new Set(),
     banned: new Set(),
   }
@@ -119,27 +125,27 @@ function drawSteps(random: Random, nodes: readonly PlannedNode[], trouble: Milli
   const pace = random.pick([1000, 3000, 8000])
   for (let at = random.between(2000, 10_000); at < trouble; at += random.between(0, 2 * pace)) {
     if (enabled.length === 0) break
-    const fault = drawFault(random, random.pick(enabled), cast, { now: at, end: trouble })
+    const fault = drawFault(random, random.pick(enabled), state, { now: at, end: trouble })
     if (fault !== undefined) steps.push({ at: Math.round(at), fault })
   }
   return [
     ...steps,
-    ...(enabled.includes('crowd') ? [crowded(random, cast, trouble)] : []),
-    ...revival(cast, trouble + 100, enabled.includes('disk')),
-    ...lastBlow(random, cast, trouble + RECOVERY),
+    ...(enabled.includes('crowd') ? [drawSharedCore(random, state, trouble)] : []),
+    ...restartSeeds(state, trouble + 100, enabled.includes('disk')),
+    ...drawFinalCrash(random, state, trouble + PARTITION_RECOVERY_MS),
   ]
 }
 
 /** From this time on, all nodes share one core, of which an idle cluster needs only a fraction. */
-function crowded(random: Random, { names }: Cast, at: Millis): FaultStep {
-  const drawn = random.pick(SHARES)
-  const share = names.length < LARGE.from ? drawn : 0.2
-  const step = (1000 * share) / (STEPS_AT_REST * names.length)
+function drawSharedCore(random: Random, { names }: FaultDrawState, at: Millis): FaultStep {
+  const drawn = random.pick(IDLE_CPU_SHARES)
+  const share = names.length < LARGE_CLUSTERS.from ? drawn : 0.2
+  const step = (1000 * share) / (IDLE_STEPS_PER_SECOND * names.length)
   return { at, fault: { kind: 'crowd', nodes: names, cores: 1, step } }
 }
 
 /** Once the cluster has healed, some processes or machines crash permanently. */
-function lastBlow(random: Random, { names }: Cast, at: Millis): FaultStep[] {
+function drawFinalCrash(random: Random, { names }: FaultDrawState, at: Millis): FaultStep[] {
   if (names.length < 2 || random.int(2) === 0) return []
   const count = random.pick([1, 1, 1, 2, Math.ceil(names.length / 3), names.length - 1])
   const nodes = random.sample(names, Math.min(count, names.length - 1))
@@ -148,22 +154,26 @@ function lastBlow(random: Random, { names }: Cast, at: Millis): FaultStep[] {
 }
 
 /** Excludes clock jumps if stale disks are enabled: with both, a node could reuse a generation. */
-function compatible(enabled: readonly FaultKind[]): FaultKind[] {
+function removeIncompatibleKinds(enabled: readonly FaultKind[]): FaultKind[] {
   return enabled.filter((kind) => kind !== 'clock' || !enabled.includes('old disk'))
 }
 
 /**
  * Starts the seeds that are down, and gives banned seeds a new identity.
  *
- * @param again whether to restart the running seeds too, because a node whose disk failed stays
+ * @param restartAll whether to restart the running seeds too, because a node whose disk failed stays
  *   silent
  */
-function revival({ names, banned }: Cast, at: Millis, again: boolean): FaultStep[] {
-  const seeds = names.slice(0, SEEDS)
+function restartSeeds(
+  { names, banned }: FaultDrawState,
+  at: Millis,
+  restartAll: boolean,
+): FaultStep[] {
+  const seeds = names.slice(0, SEED_COUNT)
   const lost = seeds.filter((name) => banned.has(name))
   const kept = seeds.filter((name) => !banned.has(name))
   const restart = (nodes: readonly string[], disk: 'kept' | 'lost'): FaultStep[] =>
     nodes.length === 0 ? [] : [{ at, fault: { kind: 'restart', nodes, disk } }]
-  if (again || kept.length === 0) return [...restart(lost, 'lost'), ...restart(kept, 'kept')]
+  if (restartAll || kept.length === 0) return [...restart(lost, 'lost'), ...restart(kept, 'kept')]
   return [...restart(lost, 'lost'), { at, fault: { kind: 'start', nodes: kept } }]
 }

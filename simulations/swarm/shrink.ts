@@ -4,7 +4,7 @@
  */
 import type { Millis } from '../../src/base/machine.js'
 import type { Fault, FaultStep } from '../fault.js'
-import { endOfTrouble, spanOf, type Scenario } from '../scenario.js'
+import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../scenario.js'
 
 /** Whether a scenario still fails in the same way. */
 export type Fails<S = Scenario> = (scenario: S) => Promise<boolean>
@@ -16,15 +16,15 @@ export async function shrink(
   attempts: number,
 ): Promise<Scenario> {
   let left = attempts
-  const tried: Fails = async (candidate) => left-- > 0 && (await fails(candidate))
+  const failsWithinBudget: Fails = async (candidate) => left-- > 0 && (await fails(candidate))
   let best = scenario
   for (;;) {
     const before = JSON.stringify(best)
-    best = await fewerSteps(best, tried)
-    best = await fewerNodes(best, tried)
-    best = await fewerVictims(best, tried)
-    best = await plainer(best, tried)
-    best = await shorter(best, tried)
+    best = await removeSteps(best, failsWithinBudget)
+    best = await removeNodes(best, failsWithinBudget)
+    best = await removeFaultTargets(best, failsWithinBudget)
+    best = await resetToDefaults(best, failsWithinBudget)
+    best = await shortenFaults(best, failsWithinBudget)
     if (left <= 0 || JSON.stringify(best) === before) return best
   }
 }
@@ -32,22 +32,27 @@ export async function shrink(
 /**
  * Shrinks any kind of scenario that has a list of steps.
  *
- * @param plainer simplifies the rest of the scenario, as long as it still fails
+ * @param simplify simplifies the rest of the scenario, as long as it still fails
  */
 export async function shrinkSteps<S extends { readonly steps: readonly unknown[] }>(
   scenario: S,
   fails: Fails<S>,
   attempts: number,
-  plainer: (scenario: S, fails: Fails<S>) => Promise<S>,
+  simplify: (scenario: S, fails: Fails<S>) => Promise<S>,
 ): Promise<S> {
   let left = attempts
-  const tried: Fails<S> = async (candidate) => left-- > 0 && (await fails(candidate))
-  const steps = await without(scenario.steps, (rest) => tried({ ...scenario, steps: rest }))
-  return plainer({ ...scenario, steps }, tried)
+  const failsWithinBudget: Fails<S> = async (candidate) => left-- > 0 && (await fails(candidate))
+  const steps = await minimizeList(scenario.steps, (rest) =>
+    failsWithinBudget({ ...scenario, steps: rest }),
+  )
+  return simplify({ ...scenario, steps }, failsWithinBudget)
 }
 
 /** Removes slices of a list, largest first, as long as the rest still fails. */
-async function without<T>(list: readonly T[], fails: Fails<readonly T[]>): Promise<readonly T[]> {
+async function minimizeList<T>(
+  list: readonly T[],
+  fails: Fails<readonly T[]>,
+): Promise<readonly T[]> {
   let best = list
   for (let size = Math.ceil(list.length / 2); size >= 1; size = size === 1 ? 0 : size >> 1) {
     for (let from = 0; from < best.length;) {
@@ -59,30 +64,30 @@ async function without<T>(list: readonly T[], fails: Fails<readonly T[]>): Promi
   return best
 }
 
-async function fewerSteps(scenario: Scenario, fails: Fails): Promise<Scenario> {
-  const steps = await without(scenario.steps, (rest) => fails({ ...scenario, steps: rest }))
+async function removeSteps(scenario: Scenario, fails: Fails): Promise<Scenario> {
+  const steps = await minimizeList(scenario.steps, (rest) => fails({ ...scenario, steps: rest }))
   return { ...scenario, steps }
 }
 
-async function fewerNodes(scenario: Scenario, fails: Fails): Promise<Scenario> {
+async function removeNodes(scenario: Scenario, fails: Fails): Promise<Scenario> {
   const names = scenario.nodes.map(({ name }) => name)
-  const kept = await without(names, async (rest) => {
-    return rest.length > 0 && (await fails(among(scenario, rest)))
+  const kept = await minimizeList(names, async (rest) => {
+    return rest.length > 0 && (await fails(restrictToNodes(scenario, rest)))
   })
-  return among(scenario, kept)
+  return restrictToNodes(scenario, kept)
 }
 
-function among(scenario: Scenario, names: readonly string[]): Scenario {
+function restrictToNodes(scenario: Scenario, names: readonly string[]): Scenario {
   const nodes = scenario.nodes.filter(({ name }) => names.includes(name))
   const steps = scenario.steps.flatMap(({ at, fault }): FaultStep[] => {
-    const rest = struck(fault, names)
+    const rest = restrictFault(fault, names)
     return rest === undefined ? [] : [{ at, fault: rest }]
   })
   return { ...scenario, nodes, steps }
 }
 
 /** Restricts a fault to the given nodes; undefined if none of its nodes remains. */
-function struck(fault: Fault, names: readonly string[]): Fault | undefined {
+function restrictFault(fault: Fault, names: readonly string[]): Fault | undefined {
   const keep = (list: readonly string[]): string[] => list.filter((name) => names.includes(name))
   if (fault.kind === 'link') return fault
   if ('sides' in fault) return { ...fault, sides: fault.sides.map(keep) }
@@ -100,13 +105,14 @@ function struck(fault: Fault, names: readonly string[]): Fault | undefined {
 }
 
 /** Removes nodes from faults that target several. */
-async function fewerVictims(scenario: Scenario, fails: Fails): Promise<Scenario> {
+async function removeFaultTargets(scenario: Scenario, fails: Fails): Promise<Scenario> {
   let best = scenario
   for (let index = 0; index < best.steps.length; index++) {
     const fault = best.steps[index]?.fault
     if (fault === undefined || !('nodes' in fault) || fault.nodes.length < 2) continue
-    const using = (nodes: readonly string[]): Scenario => replaced(best, index, { ...fault, nodes })
-    const nodes = await without(fault.nodes, async (rest) => {
+    const using = (nodes: readonly string[]): Scenario =>
+      replaceFault(best, index, { ...fault, nodes })
+    const nodes = await minimizeList(fault.nodes, async (rest) => {
       return rest.length > 0 && (await fails(using(rest)))
     })
     best = using(nodes)
@@ -115,40 +121,42 @@ async function fewerVictims(scenario: Scenario, fails: Fails): Promise<Scenario>
 }
 
 /** Resets settings and links to their defaults. */
-async function plainer(scenario: Scenario, fails: Fails): Promise<Scenario> {
+async function resetToDefaults(scenario: Scenario, fails: Fails): Promise<Scenario> {
   const { profile, ...changes } = scenario.settings
-  const entries = await without(Object.entries(changes), (rest) =>
+  const entries = await minimizeList(Object.entries(changes), (rest) =>
     fails({ ...scenario, settings: { profile, ...Object.fromEntries(rest) } }),
   )
-  const settled = { ...scenario, settings: { profile, ...Object.fromEntries(entries) } }
-  const links = await without(settled.links, (rest) => fails({ ...settled, links: rest }))
-  return { ...settled, links }
+  const simplified = { ...scenario, settings: { profile, ...Object.fromEntries(entries) } }
+  const links = await minimizeList(simplified.links, (rest) =>
+    fails({ ...simplified, links: rest }),
+  )
+  return { ...simplified, links }
 }
 
 /** Shortens each fault, and then the fault phase. */
-async function shorter(scenario: Scenario, fails: Fails): Promise<Scenario> {
+async function shortenFaults(scenario: Scenario, fails: Fails): Promise<Scenario> {
   let best = scenario
   for (let index = 0; index < best.steps.length; index++) {
-    for (let span = spanAt(best, index); span >= 200;) {
+    for (let span = getStepSpan(best, index); span >= 200;) {
       span = Math.round(span / 2)
       const fault = best.steps[index]?.fault
       if (fault === undefined || !('span' in fault)) break
-      const candidate = replaced(best, index, { ...fault, span })
+      const candidate = replaceFault(best, index, { ...fault, span })
       if (!(await fails(candidate))) break
       best = candidate
     }
   }
   const last = best.steps.reduce((end, { at }) => Math.max(end, at), 0)
   const brief = { ...best, trouble: Math.ceil(last / 1000) * 1000 + 1000 }
-  return endOfTrouble(brief) < endOfTrouble(best) && (await fails(brief)) ? brief : best
+  return getFaultPhaseEnd(brief) < getFaultPhaseEnd(best) && (await fails(brief)) ? brief : best
 }
 
-function spanAt({ steps }: Scenario, index: number): Millis {
+function getStepSpan({ steps }: Scenario, index: number): Millis {
   const fault = steps[index]?.fault
-  return fault === undefined ? 0 : spanOf(fault)
+  return fault === undefined ? 0 : getFaultDuration(fault)
 }
 
-function replaced(scenario: Scenario, index: number, fault: Fault): Scenario {
+function replaceFault(scenario: Scenario, index: number, fault: Fault): Scenario {
   const steps = scenario.steps.map((step, i) => (i === index ? { at: step.at, fault } : step))
   return { ...scenario, steps }
 }

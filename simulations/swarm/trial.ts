@@ -1,7 +1,7 @@
 /** Draws and runs the scenario of a seed, and shrinks one that fails. */
 import { Bug } from '../../src/base/assert.js'
 import type { Violation } from '../checks/check.js'
-import { run } from '../run.js'
+import { runScenario } from '../run.js'
 import type { Scenario } from '../scenario.js'
 import type { Transcript } from '../transcript.js'
 import { drawScenario } from './draw.js'
@@ -19,31 +19,31 @@ export interface SeedTrial {
   readonly agreedAfter: number | null
 }
 
-export interface Shrunk<S = Scenario> {
+export interface ShrinkResult<S = Scenario> {
   readonly scenario: S
   readonly violation: Violation | null
 }
 
-const SHRINKING_RUNS = 600
+const MAX_SHRINK_RUNS = 600
 
 /** Runs a scenario. A thrown error counts as a violation. */
 export function tryScenario(scenario: Scenario, seed: number, transcript?: Transcript): SeedTrial {
   const nodes = scenario.nodes.length
   try {
-    const { violations, counts, excused, measures } = run(scenario, seed, {
-      hasty: true,
+    const { violations, counts, excused, measures } = runScenario(scenario, seed, {
+      stopEarly: true,
       transcript,
     })
     const { nodeHours, agreedAfter } = measures
     const violation = violations[0] ?? null
     return { seed, nodes, violation, counts, excused, nodeHours, agreedAfter }
   } catch (thrown) {
-    return thrownTrial(seed, nodes, thrown)
+    return createErrorTrial(seed, nodes, thrown)
   }
 }
 
 /** The result of a run that threw an error. */
-export function thrownTrial(seed: number, nodes: number, thrown: unknown): SeedTrial {
+export function createErrorTrial(seed: number, nodes: number, thrown: unknown): SeedTrial {
   if (!(thrown instanceof Error)) throw thrown
   const what = `${thrown.name}: ${thrown.message}`
   const check = thrown instanceof Bug ? 'assertion' : 'exception'
@@ -57,28 +57,30 @@ export function trySeed(seed: number, transcript?: Transcript): SeedTrial {
 }
 
 /** Finds a simpler scenario that fails the same check with the same seed. */
-export function shrinkSeed(seed: number): Promise<Shrunk> {
+export function shrinkSeed(seed: number): Promise<ShrinkResult> {
   const attempt = (scenario: Scenario): SeedTrial => tryScenario(scenario, seed)
-  return shrunk(drawScenario(seed), attempt, (drawn, fails) => shrink(drawn, fails, SHRINKING_RUNS))
+  return shrinkFailure(drawScenario(seed), attempt, (drawn, fails) =>
+    shrink(drawn, fails, MAX_SHRINK_RUNS),
+  )
 }
 
 /**
  * Shrinks a scenario that fails.
  *
- * @param smaller simplifies it, as long as it fails the same check
+ * @param simplify simplifies it, as long as it fails the same check
  */
-export async function shrunk<S>(
+export async function shrinkFailure<S>(
   drawn: S,
   attempt: (scenario: S) => SeedTrial | Promise<SeedTrial>,
-  smaller: (drawn: S, fails: Fails<S>) => Promise<S>,
-): Promise<Shrunk<S>> {
+  simplify: (drawn: S, fails: Fails<S>) => Promise<S>,
+): Promise<ShrinkResult<S>> {
   const { violation: first } = await attempt(drawn)
   const fails: Fails<S> = async (scenario) => {
     if (first === null) return false
     const { violation } = await attempt(scenario)
     return violation?.check === first.check
   }
-  const scenario = await smaller(drawn, fails)
+  const scenario = await simplify(drawn, fails)
   const { violation } = await attempt(scenario)
   return { scenario, violation }
 }

@@ -27,7 +27,7 @@ export function addReplayCommand(program: Command, context: CommandContext): voi
     .option('--json', 'print JSON (stable; see docs/recording.md)')
     .addHelpText('after', NOTES)
     .action(async (file: string, flags: ReplayFlags) => {
-      const { replayFile } = await import('../../simulations/replay/work.js')
+      const { replayFile } = await import('../../simulations/replay/replay-file.js')
       await replayFile(file, flags, context)
     })
 }

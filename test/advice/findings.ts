@@ -11,29 +11,29 @@ import { diagnose } from '../../src/cluster/reports/doctor.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
-import { FakeWorld } from '../cli/fake-world.js'
+import { FakeContext } from '../cli/fake-context.js'
 import { getGossipView } from '../world/cluster-helpers.js'
 import { createVirtualAgentSources } from '../agent/virtual-agent.js'
 
 /** The wall time at the beginning of the virtual world, in epoch milliseconds. */
-const EPOCH = 1_700_000_000_000
+const WORLD_START_MS = 1_700_000_000_000
 
-export function findingsAt(world: World, host: VirtualHost): Finding<string>[] {
+export function diagnoseHost(world: World, host: VirtualHost): Finding<string>[] {
   const ring = assertDefined(host.node, `running node of ${host.name}`).ringView()
-  return diagnose(getGossipView(world, host), ring, EPOCH + world.now)
+  return diagnose(getGossipView(world, host), ring, WORLD_START_MS + world.now)
 }
 
 /** Runs a murmur command against the host's agent and returns the fake process with its output. */
-export async function typedAt(
+export async function runCliAt(
   world: World,
   host: VirtualHost,
   argv: readonly string[],
-): Promise<FakeWorld> {
+): Promise<FakeContext> {
   const api = await openApi(
     { host: '127.0.0.1', port: 0 },
     Promise.resolve(createVirtualAgentSources(world, host)),
   )
-  const shell = new FakeWorld()
+  const shell = new FakeContext()
   await runCli([...argv.slice(1), '--api', api.address], shell)
   await api.close()
   return shell

@@ -8,24 +8,24 @@ import { describe, expect, test } from '@jest/globals'
 import { formatSteps, type AdvisedStep } from '../../src/base/advice.js'
 import type { Finding } from '../../src/cluster/reports/finding.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { findingsAt, typedAt } from './findings.js'
-import { Operator } from '../../simulations/data/advised-operator.js'
-import { Locks, LOCKS } from './locks.js'
-import { Rows } from './rows.js'
-import { recovered, STATES, type Scene } from './states.js'
+import { diagnoseHost, runCliAt } from './findings.js'
+import { SimulatedOperator } from '../../simulations/data/advised-operator.js'
+import { LockWorkload, LOCK_NAMES } from './lock-workload.js'
+import { RowModel } from './row-model.js'
+import { withRecoveredAndOldRing, STATES, type Scenario } from './states.js'
 import { sample, soaking } from '../soak.js'
 
 /** This finding asks for more machines than the operator has, so it cannot be resolved. */
-const WISH = 'keyspace.few-nodes'
+const IGNORED_FINDING = 'keyspace.few-nodes'
 /** Advice that needs more rounds than this to reach a healthy cluster counts as a dead end. */
-const ROUNDS = 12
+const MAX_ROUNDS = 12
 
 /**
  * Returns the step lists of the findings that need action now, critical ones first, without
  * duplicates.
  */
-function open(found: readonly Finding<string>[]): readonly AdvisedStep[][] {
-  const left = found.filter(({ code }) => code !== WISH)
+function listActionableAdvice(found: readonly Finding<string>[]): readonly AdvisedStep[][] {
+  const left = found.filter(({ code }) => code !== IGNORED_FINDING)
   const grave = [...left].sort((a, b) => Number(b.grave) - Number(a.grave))
   const all = new Map(grave.map(({ steps, next }) => [next, [...steps]]))
   const isDue = (step: AdvisedStep): boolean => step.do !== 'wait' && step.when !== 'late'
@@ -33,26 +33,31 @@ function open(found: readonly Finding<string>[]): readonly AdvisedStep[][] {
 }
 
 /**
- * @param beside whether the first round also follows the advice of all other findings before
+ * @param followAll whether the first round also follows the advice of all other findings before
  *   diagnosing again
  */
-async function follow(scene: Scene, asked: string, first: number, beside = false): Promise<void> {
+async function followAdviceUntilHealthy(
+  scene: Scenario,
+  hostName: string,
+  first: number,
+  followAll = false,
+): Promise<void> {
   const { world } = scene
-  const operator = new Operator(
+  const operator = new SimulatedOperator(
     scene,
     assertDefined(
-      world.hosts.find((h) => h.name === asked),
-      asked,
+      world.hosts.find((h) => h.name === hostName),
+      hostName,
     ),
-    async (at, argv) => (await typedAt(world, at, argv)).err.text,
+    async (at, argv) => (await runCliAt(world, at, argv)).err.text,
   )
-  const rows = new Rows(world)
-  const locks = new Locks(world)
+  const rows = new RowModel(world)
+  const locks = new LockWorkload(world)
   const before = rows.write()
   const seen: string[] = []
   for (let round = 0; ; round++) {
-    const found = findingsAt(world, operator.at)
-    const todo = open(found)
+    const found = diagnoseHost(world, operator.at)
+    const todo = listActionableAdvice(found)
     if (todo.length === 0) break
     const steps = todo[round === 0 ? first % todo.length : 0] ?? []
     const members = operator.at.node?.record?.record.members.map(({ hostId }) => hostId)
@@ -60,14 +65,14 @@ async function follow(scene: Scene, asked: string, first: number, beside = false
       `${operator.at.name}: ${found.map(({ code }) => code).join()} ${members?.join()}: ${formatSteps(steps)}`,
     )
     expect({ seen, isNew: new Set(seen).size === seen.length }).toEqual({ seen, isNew: true })
-    expect({ seen, round }).toEqual({ seen, round: Math.min(round, ROUNDS) })
-    await operator.follow(steps)
-    if (beside && round === 0)
-      for (const others of todo) if (others !== steps) await operator.follow(others)
+    expect({ seen, round }).toEqual({ seen, round: Math.min(round, MAX_ROUNDS) })
+    await operator.followSteps(steps)
+    if (followAll && round === 0)
+      for (const others of todo) if (others !== steps) await operator.followSteps(others)
     for (let i = 0; i < 30; i++) {
       world.run(1000)
       rows.write()
-      locks.turn()
+      locks.releaseAndReacquire()
     }
   }
   const rings = new Set(
@@ -77,20 +82,24 @@ async function follow(scene: Scene, asked: string, first: number, beside = false
     locks.granted.clear()
     // After a recovery, the lock voters grant nothing until all leases of the previous ring have
     // expired.
-    for (let i = 0; i < 90 && locks.granted.size < LOCKS.length; i++) {
+    for (let i = 0; i < 90 && locks.granted.size < LOCK_NAMES.length; i++) {
       world.run(1000)
-      locks.turn()
+      locks.releaseAndReacquire()
     }
   }
-  const isGranted = scene.hasNoRing === true || locks.granted.size === LOCKS.length
-  expect({ seen, doubled: locks.doubled, isGranted }).toEqual({ seen, doubled: 0, isGranted: true })
+  const isGranted = scene.hasNoRing === true || locks.granted.size === LOCK_NAMES.length
+  expect({ seen, doubled: locks.doubleGrants, isGranted }).toEqual({
+    seen,
+    doubled: 0,
+    isGranted: true,
+  })
   const after = rows.write()
   expect({ seen, rings: rings.size }).toEqual({
     seen,
     rings: scene.hasNoRing === true ? rings.size : 1,
   })
-  if (operator.lost) return
-  expect({ seen, lost: rows.lost(), isWritten: after >= before }).toEqual({
+  if (operator.mayHaveLostData) return
+  expect({ seen, lost: rows.countLostRows(), isWritten: after >= before }).toEqual({
     seen,
     lost: 0,
     isWritten: true,
@@ -98,20 +107,20 @@ async function follow(scene: Scene, asked: string, first: number, beside = false
 }
 
 test('the lock workload detects double grants when two rings run side by side', () => {
-  const { world } = recovered()
-  const locks = new Locks(world)
-  for (let i = 0; i < 120 && locks.doubled === 0; i++) {
+  const { world } = withRecoveredAndOldRing()
+  const locks = new LockWorkload(world)
+  for (let i = 0; i < 120 && locks.doubleGrants === 0; i++) {
     world.run(1000)
-    locks.turn()
+    locks.releaseAndReacquire()
   }
-  expect(locks.doubled).toBeGreaterThan(0)
+  expect(locks.doubleGrants).toBeGreaterThan(0)
 })
 
 /**
  * Returns the host IDs of the hosts that are down. One variant of the test treats these machines as
  * permanently lost.
  */
-function downIn({ hosts }: Scene): ReadonlySet<string> {
+function findDownHostIds({ hosts }: Scenario): ReadonlySet<string> {
   return new Set(hosts.flatMap(({ node, hostId }) => (node === undefined ? [hostId] : [])))
 }
 
@@ -119,35 +128,35 @@ describe.each(STATES)('$when', (state) => {
   const scene = state.build()
   const live = scene.hosts.filter(({ node }) => node !== undefined)
   // Identical advice leads to the same outcome, so each distinct advice is tested once.
-  const ways = new Map(
+  const startingPoints = new Map(
     live.flatMap((host) =>
-      open(findingsAt(scene.world, host)).map((steps, i) => {
+      listActionableAdvice(diagnoseHost(scene.world, host)).map((steps, i) => {
         return [formatSteps(steps), [host.name, i] as const] as const
       }),
     ),
   )
-  const all = [...ways.values()]
-  if (ways.size > 0)
+  const all = [...startingPoints.values()]
+  if (startingPoints.size > 0)
     test.each(sample(all, all.slice(0, 1)))(
       'following the advice of %s, starting with finding %i, restores the cluster',
       async (name, first) => {
-        await follow(state.build(), name, first)
+        await followAdviceUntilHealthy(state.build(), name, first)
       },
     )
   if (!soaking) return
-  if (ways.size > 1)
+  if (startingPoints.size > 1)
     test.each(all)(
       'following all advice of %s at once, finding %i first, restores the cluster',
       async (name, first) => {
-        await follow(state.build(), name, first, true)
+        await followAdviceUntilHealthy(state.build(), name, first, true)
       },
     )
-  if (downIn(scene).size > 0 && scene.hasNoRing !== true)
+  if (findDownHostIds(scene).size > 0 && scene.hasNoRing !== true)
     test.each(all)(
       'following the advice of %s from finding %i restores the cluster if the down machines are lost',
       async (name, first) => {
         const again = state.build()
-        await follow({ ...again, gone: downIn(again) }, name, first)
+        await followAdviceUntilHealthy({ ...again, gone: findDownHostIds(again) }, name, first)
       },
     )
 })

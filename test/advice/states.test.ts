@@ -7,11 +7,17 @@ import { readFileSync } from 'node:fs'
 import { getStepCommand, type AdvisedStep } from '../../src/base/advice.js'
 import { FINDINGS, type FindingCode } from '../../src/cluster/reports/finding.js'
 import { assertDefined } from '../../src/base/assert.js'
-import { findingsAt, typedAt } from './findings.js'
-import { cluster, recovered, STATES, swapped, TOLD } from './states.js'
+import { diagnoseHost, runCliAt } from './findings.js'
+import {
+  createClusterWithKeyspace,
+  withRecoveredAndOldRing,
+  STATES,
+  withSwappedDisks,
+  SELF_REPORTED_FINDINGS,
+} from './states.js'
 
 /** Returns the labels by which a state's `never` list can forbid this step. */
-function namesOf(step: AdvisedStep): string[] {
+function listStepLabels(step: AdvisedStep): string[] {
   const command = step.do === 'run' ? (getStepCommand(step) ?? []).join(' ') : ''
   const at = step.do === 'start' && step.at !== undefined ? ['start at'] : []
   return [step.do, ...at, command.split(' ').slice(0, 2).join(' '), command]
@@ -21,7 +27,7 @@ function namesOf(step: AdvisedStep): string[] {
  * Findings covered by other test files, because they need other versions, skewed clocks or many
  * nodes.
  */
-const ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>> = {
+const FINDINGS_TESTED_ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/advice.test.ts': ['features.unused', 'ring.uneven', 'movement.waits'],
   'test/cluster/doctor.test.ts': [
     ...(['ring.several', 'ring.too-large', 'seed.foreign', 'program.too-old'] as const),
@@ -38,7 +44,7 @@ const ELSEWHERE: Readonly<Record<string, readonly FindingCode[]>> = {
  * Test files in which a real agent or store detects the problems that the state table only injects.
  * Only the detecting component can show that a finding is raised and cleared.
  */
-const NOTICED: Readonly<Record<string, readonly FindingCode[]>> = {
+const SELF_DETECTION_TESTS: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/health/component-findings.test.ts': [
     'tokens.refused',
     'keyring.refused',
@@ -56,24 +62,29 @@ const NOTICED: Readonly<Record<string, readonly FindingCode[]>> = {
   'test/agent/services/agents.test.ts': ['service.failing'],
   'test/agent/operator-mistakes.test.ts': ['rows.old-disk', 'locks.old-disk', 'state.lost'],
   'test/agent/data/corrupt-rows.test.ts': ['rows.damaged'],
-  'simulations/data/workers.ts': ['rows.lost'],
+  'simulations/data/simulated-row-services.ts': ['rows.lost'],
 }
 
 test('every self-reported finding has a test in which an agent detects it', () => {
-  expect(Object.values(NOTICED).flat().sort()).toEqual([...TOLD].sort())
-  expect(Object.entries(NOTICED).flatMap(unnamed)).toEqual([])
+  expect(Object.values(SELF_DETECTION_TESTS).flat().sort()).toEqual(
+    [...SELF_REPORTED_FINDINGS].sort(),
+  )
+  expect(Object.entries(SELF_DETECTION_TESTS).flatMap(findUnmentionedCodes)).toEqual([])
 })
 
 /** Returns the codes that do not appear in the file. */
-function unnamed([path, codes]: readonly [string, readonly FindingCode[]]): readonly string[] {
+function findUnmentionedCodes([path, codes]: readonly [
+  string,
+  readonly FindingCode[],
+]): readonly string[] {
   const text = readFileSync(path, 'utf8')
   return codes.filter((code) => !text.includes(`'${code}'`))
 }
 
 test('ring.foreign is reported until the other ring has stopped', () => {
-  const { world, hosts } = recovered()
+  const { world, hosts } = withRecoveredAndOldRing()
   const [first, ...others] = hosts
-  const found = () => findingsAt(world, assertDefined(first, 'n1')).map(({ code }) => code)
+  const found = () => diagnoseHost(world, assertDefined(first, 'n1')).map(({ code }) => code)
   expect(found()).toContain('ring.foreign')
   for (const host of others.slice(1)) world.crash(host)
   world.run(120_000)
@@ -81,15 +92,15 @@ test('ring.foreign is reported until the other ring has stopped', () => {
 })
 
 test("findings use a node's current name, not the name it joined with", async () => {
-  const { world, hosts } = swapped()
+  const { world, hosts } = withSwappedDisks()
   const [first, healthy, dead] = hosts
-  const found = findingsAt(world, assertDefined(first, 'n1'))
+  const found = diagnoseHost(world, assertDefined(first, 'n1'))
   expect(found.find(({ code }) => code === 'node.down')).toMatchObject({ node: 'n3' })
   const steps = found.flatMap((each) => each.steps)
   expect(steps).toContainEqual({ do: 'start', nodes: ['n3'] })
   expect(JSON.stringify(steps)).not.toContain('n2')
   const told = async (argv: readonly string[]): Promise<unknown> =>
-    JSON.parse((await typedAt(world, assertDefined(first, 'n1'), [...argv, '--json'])).out.text)
+    JSON.parse((await runCliAt(world, assertDefined(first, 'n1'), [...argv, '--json'])).out.text)
   expect(await told(['murmur', 'explain', 'n2'])).toMatchObject({
     hostId: healthy?.hostId,
     next: null,
@@ -97,14 +108,14 @@ test("findings use a node's current name, not the name it joined with", async ()
   expect(await told(['murmur', 'explain', 'n3'])).toMatchObject({ hostId: dead?.hostId })
   // Removing n3 by name must target the dead node.
   const removal = ['murmur', 'remove', 'n3', '--dry-run']
-  expect((await typedAt(world, assertDefined(first, 'n1'), removal)).err.text).toBe('')
+  expect((await runCliAt(world, assertDefined(first, 'n1'), removal)).err.text).toBe('')
 })
 
 test('a change blocked by a dead node is reported as blocked when it is accepted', async () => {
-  const { world, hosts } = cluster(5)
+  const { world, hosts } = createClusterWithKeyspace(5)
   world.crash(assertDefined(hosts[4], 'n5'))
   world.run(10_000)
-  const { out } = await typedAt(world, assertDefined(hosts[0], 'n1'), [
+  const { out } = await runCliAt(world, assertDefined(hosts[0], 'n1'), [
     'murmur',
     'decommission',
     'n2',
@@ -114,18 +125,18 @@ test('a change blocked by a dead node is reported as blocked when it is accepted
 })
 
 test('with several pending changes, cancelling is advised only for the blocking one', async () => {
-  const { world, hosts } = cluster(6)
+  const { world, hosts } = createClusterWithKeyspace(6)
   const first = assertDefined(hosts[0], 'n1')
-  await typedAt(world, first, ['murmur', 'decommission', 'n2'])
+  await runCliAt(world, first, ['murmur', 'decommission', 'n2'])
   world.run(1500)
   world.crash(assertDefined(hosts[5], 'n6'))
   world.run(20_000)
-  await typedAt(world, first, ['murmur', 'decommission', 'n3'])
+  await runCliAt(world, first, ['murmur', 'decommission', 'n3'])
   world.run(20_000)
-  const found = findingsAt(world, first)
+  const found = diagnoseHost(world, first)
   expect(found.map(({ code }) => code)).toContain('intent.waits')
   const cancels = found
-    .flatMap(({ steps }) => steps.flatMap(namesOf))
+    .flatMap(({ steps }) => steps.flatMap(listStepLabels))
     .filter((each) => {
       return each === 'murmur cancel'
     })
@@ -133,18 +144,18 @@ test('with several pending changes, cancelling is advised only for the blocking 
 })
 
 test('if a host bootstraps a second ring, only that host is advised to stop', () => {
-  const { world, hosts } = cluster(3)
+  const { world, hosts } = createClusterWithKeyspace(3)
   for (const host of hosts) world.crash(host)
-  const anew = assertDefined(hosts[2], 'n3')
-  world.loseDisk(anew)
-  world.start(anew, [])
+  const rebootstrapped = assertDefined(hosts[2], 'n3')
+  world.loseDisk(rebootstrapped)
+  world.start(rebootstrapped, [])
   world.run(2000)
-  world.tell(anew, { kind: 'found' })
+  world.tell(rebootstrapped, { kind: 'found' })
   world.run(10_000)
   for (const host of hosts.slice(0, 2)) world.start(host, world.seedsOf(host))
   world.run(30_000)
   const told = hosts.map((host) =>
-    findingsAt(world, host)
+    diagnoseHost(world, host)
       .filter(({ code }) => code === 'ring.foreign')
       .flatMap(({ steps }) => steps.flatMap((step) => (step.do === 'run' ? [] : [step.do]))),
   )
@@ -152,14 +163,17 @@ test('if a host bootstraps a second ring, only that host is advised to stop', ()
 })
 
 test('every finding code is required by at least one test state', () => {
-  const judged = [...STATES.flatMap(({ must }) => must), ...Object.values(ELSEWHERE).flat()]
-  expect([...new Set(judged)].sort()).toEqual(Object.keys(FINDINGS).sort())
-  expect(Object.entries(ELSEWHERE).flatMap(unnamed)).toEqual([])
+  const covered = [
+    ...STATES.flatMap(({ must }) => must),
+    ...Object.values(FINDINGS_TESTED_ELSEWHERE).flat(),
+  ]
+  expect([...new Set(covered)].sort()).toEqual(Object.keys(FINDINGS).sort())
+  expect(Object.entries(FINDINGS_TESTED_ELSEWHERE).flatMap(findUnmentionedCodes)).toEqual([])
 })
 
 test('a healthy ring has no findings', () => {
-  const { world, hosts } = cluster(4)
-  expect(hosts.flatMap((host) => findingsAt(world, host))).toEqual([])
+  const { world, hosts } = createClusterWithKeyspace(4)
+  expect(hosts.flatMap((host) => diagnoseHost(world, host))).toEqual([])
 })
 
 describe.each(STATES)('$when', ({ build, asked, must, never }) => {
@@ -167,9 +181,9 @@ describe.each(STATES)('$when', ({ build, asked, must, never }) => {
     const scene = build()
     const live = scene.hosts.filter(({ node, name }) => node && (asked?.includes(name) ?? true))
     for (const host of live) {
-      const found = findingsAt(scene.world, host)
+      const found = diagnoseHost(scene.world, host)
       const codes = found.map(({ code }) => code)
-      const steps = found.flatMap((each) => each.steps.flatMap(namesOf))
+      const steps = found.flatMap((each) => each.steps.flatMap(listStepLabels))
       expect({ by: host.name, codes }).toEqual({
         by: host.name,
         codes: expect.arrayContaining([...must]),

@@ -21,7 +21,7 @@ import { ENCRYPTION_METADATA_KEY } from '../../src/cluster/reports/encryption-me
 import { createFinding, type Finding, type FindingCode } from '../../src/cluster/reports/finding.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { assertDefined } from '../../src/base/assert.js'
-import type { Site } from '../../simulations/data/advised-operator.js'
+import type { OperatorSite } from '../../simulations/data/advised-operator.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import {
@@ -36,14 +36,14 @@ import {
 } from '../world/ring-helpers.js'
 import { nth } from '../world/cluster-helpers.js'
 
-export interface Scene extends Site {
+export interface Scenario extends OperatorSite {
   /** True if the scenario starts without a ring. */
   readonly hasNoRing?: boolean
 }
 
-export interface State {
+export interface FailureState {
   readonly when: string
-  readonly build: () => Scene
+  readonly build: () => Scenario
   /** Names of the hosts to diagnose. Defaults to all running hosts. */
   readonly asked?: readonly string[]
   readonly must: readonly FindingCode[]
@@ -51,10 +51,10 @@ export interface State {
    * Forbidden finding codes and actions. An action is the kind of a step or the prefix of a
    * command.
    */
-  readonly never: readonly (FindingCode | Deed)[]
+  readonly never: readonly (FindingCode | OperatorAction)[]
 }
 
-export type Deed =
+export type OperatorAction =
   | 'replace'
   | 'join'
   | 'stop'
@@ -69,15 +69,18 @@ export type Deed =
 
 const SEED = 47
 
-export function cluster(count: number, copies = 3): BootstrappedCluster {
+export function createClusterWithKeyspace(
+  count: number,
+  replicationFactor = 3,
+): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(count, { seed: SEED })
-  createShopKeyspace(world, hosts, copies)
+  createShopKeyspace(world, hosts, replicationFactor)
   world.run(5000)
   return { world, hosts }
 }
 
-function without(count: number, lost: number, copies = 3): BootstrappedCluster {
-  const { world, hosts } = cluster(count, copies)
+function withCrashedNodes(count: number, lost: number, replicationFactor = 3): BootstrappedCluster {
+  const { world, hosts } = createClusterWithKeyspace(count, replicationFactor)
   for (const host of hosts.slice(-lost)) world.crash(host)
   world.run(10_000)
   return { world, hosts }
@@ -86,7 +89,7 @@ function without(count: number, lost: number, copies = 3): BootstrappedCluster {
 /**
  * Restores the given hosts, one at a time, to disk backups taken before the keyspace was created.
  */
-function restored(count: number, which: readonly number[]): BootstrappedCluster {
+function withRestoredDisks(count: number, which: readonly number[]): BootstrappedCluster {
   const { world, hosts } = bootstrapCluster(count, { seed: SEED })
   const restart = (host: VirtualHost, before: () => void = () => undefined): void => {
     world.crash(host)
@@ -104,96 +107,101 @@ function restored(count: number, which: readonly number[]): BootstrappedCluster 
 }
 
 /** Injects a self-reported finding that simulated nodes cannot detect themselves. */
-function tell(world: World, host: VirtualHost, code: FindingCode, what: string): void {
+function publishFinding(world: World, host: VirtualHost, code: FindingCode, what: string): void {
   const finding = { code, grave: true, what, ...createAdvice('Mend it.') }
   const value = encodeFindings([finding])
   world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value })
 }
 
-function tellNothing(world: World, host: VirtualHost): void {
+function clearFindings(world: World, host: VirtualHost): void {
   world.tell(host, { kind: 'publish', key: FINDINGS_METADATA_KEY, value: null })
 }
 
-function cut(count: number, side: readonly number[], key = false): Scene {
-  const { world, hosts } = cluster(count)
+function partitioned(count: number, side: readonly number[], key = false): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(count)
   const apart = side.map((i) => nth(hosts, i))
   partitionHosts(world, apart)
   world.run(15_000)
   if (key)
     for (const host of hosts) {
       const other = hosts.find((each) => apart.includes(each) !== apart.includes(host))
-      tell(world, host, 'key.unknown', `${other?.address} has another key 1 than this node`)
+      publishFinding(
+        world,
+        host,
+        'key.unknown',
+        `${other?.address} has another key 1 than this node`,
+      )
     }
   world.run(3000)
-  const mend = (): void => {
+  const fix = (): void => {
     healPartition(world)
-    if (key) for (const host of hosts) tellNothing(world, host)
+    if (key) for (const host of hosts) clearFindings(world, host)
   }
-  return { world, hosts, mend }
+  return { world, hosts, mend: fix }
 }
 
-function fullDisk(): Scene {
-  const { world, hosts } = cluster(5)
+function fullDisk(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(5)
   const last = nth(hosts, 4)
   last.storing = 'fails'
   // Propose a change so that the host has to write to its disk.
   submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'autoRebalance', value: 'false' })
-  tell(world, last, 'disk.failing', 'its state could not be written')
+  publishFinding(world, last, 'disk.failing', 'its state could not be written')
   world.run(10_000)
-  const mend = (): void => {
+  const fix = (): void => {
     last.storing = 'works'
-    tellNothing(world, last)
+    clearFindings(world, last)
   }
-  return { world, hosts, mend }
+  return { world, hosts, mend: fix }
 }
 
 /**
  * Starts a host with an empty disk in another rack, so that it cannot replace its former self
  * automatically.
  */
-function asAnother(world: World, host: VirtualHost): void {
+function restartAsNewNode(world: World, host: VirtualHost): void {
   world.loseDisk(host)
   host.rack = 'rack9'
   world.start(host, world.seedsOf(host))
 }
 
-function anew(count: number): Scene {
-  const { world, hosts } = cluster(count)
+function withWipedNode(count: number): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(count)
   const last = nth(hosts, count - 1)
   world.crash(last)
   world.run(10_000)
   const gone = new Set([last.hostId])
-  asAnother(world, last)
+  restartAsNewNode(world, last)
   world.run(30_000)
   return { world, hosts, gone }
 }
 
-function encrypts(world: World, host: VirtualHost, how: string): void {
+function publishEncryption(world: World, host: VirtualHost, how: string): void {
   world.tell(host, { kind: 'publish', key: ENCRYPTION_METADATA_KEY, value: encodeUtf8(how) })
 }
 
 /**
  * An encryption change is in progress, and the last member went down before it applied the change.
  */
-function exchanging(mode: string, last: string, after: string): Scene {
-  const { world, hosts } = cluster(4)
-  hosts.forEach((host, i) => encrypts(world, host, i === 3 ? last : mode))
+function duringKeyRotation(mode: string, last: string, after: string): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(4)
+  hosts.forEach((host, i) => publishEncryption(world, host, i === 3 ? last : mode))
   world.run(3000)
   world.crash(nth(hosts, 3))
   world.run(10_000)
-  return { world, hosts, mend: () => encryptAll(world, after) }
+  return { world, hosts, mend: () => advanceEncryption(world, after) }
 }
 
 /**
  * Moves all running hosts to the next encryption setting. Throws if a member is down, since it
  * would be locked out.
  */
-function encryptAll(world: World, how: string): void {
+function advanceEncryption(world: World, how: string): void {
   const live = world.hosts.filter(({ node }) => node !== undefined)
   const members = live[0]?.node?.record?.record.members ?? []
   if (members.some((each) => live.every(({ hostId }) => hostId !== each.hostId)))
     throw new Error('a member was shut out')
-  for (const host of live) encrypts(world, host, how)
+  for (const host of live) publishEncryption(world, host, how)
 }
 
 /**
@@ -202,9 +210,14 @@ function encryptAll(world: World, how: string): void {
  *
  * @param isSeen whether the others saw it go down before they restarted
  */
-function unheard(mode: string, last: string, after: string, isSeen = false): Scene {
-  const { world, hosts } = cluster(4)
-  hosts.forEach((host, i) => encrypts(world, host, i === 3 ? last : mode))
+function withUnknownEncryption(
+  mode: string,
+  last: string,
+  after: string,
+  isSeen = false,
+): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(4)
+  hosts.forEach((host, i) => publishEncryption(world, host, i === 3 ? last : mode))
   world.run(3000)
   world.crash(nth(hosts, 3))
   if (isSeen) world.run(10_000)
@@ -212,35 +225,35 @@ function unheard(mode: string, last: string, after: string, isSeen = false): Sce
   for (const host of others) world.crash(host)
   for (const host of others) world.start(host, world.seedsOf(host))
   world.run(5000)
-  for (const host of others) encrypts(world, host, mode)
+  for (const host of others) publishEncryption(world, host, mode)
   world.run(10_000)
-  return { world, hosts, mend: () => encryptAll(world, after) }
+  return { world, hosts, mend: () => advanceEncryption(world, after) }
 }
 
 /** The last member cannot communicate after a restart until it gets the keyring of the others. */
-function locked(last: string): Scene {
-  const { world, hosts } = exchanging('require 1:aaaa', last, '')
+function withLockedOutMember(last: string): Scenario {
+  const { world, hosts } = duringKeyRotation('require 1:aaaa', last, '')
   partitionHosts(world, hosts.slice(3))
-  const mend = (): void => {
+  const fix = (): void => {
     healPartition(world)
-    for (const host of world.hosts) if (host.node) encrypts(world, host, 'require 1:aaaa')
+    for (const host of world.hosts) if (host.node) publishEncryption(world, host, 'require 1:aaaa')
   }
-  return { world, hosts, mend }
+  return { world, hosts, mend: fix }
 }
 
-function newcomer(): Scene {
+function withDeadSeed(): Scenario {
   const world = new World({ seed: SEED, expect: 0 })
   const seed = world.add('seed')
   const host = world.add('n1')
   world.start(host, [seed.address])
   world.run(15_000)
-  const mend = (): void => {
+  const fix = (): void => {
     if (seed.node === undefined) world.start(seed, [host.address])
   }
-  return { world, hosts: [host, seed], mend, hasNoRing: true }
+  return { world, hosts: [host, seed], mend: fix, hasNoRing: true }
 }
 
-function pledged(): Scene {
+function withStalledBootstrap(): Scenario {
   const world = new World({ seed: SEED, expect: 3 })
   const hosts = world.boot(3)
   const [n1, n2, n3] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2)]
@@ -248,22 +261,22 @@ function pledged(): Scene {
   world.until(() => hasPledged(n1) || hasPledged(n2), 20_000, 1)
   world.crash(n3)
   world.run(15_000)
-  const mend = (): void => {
+  const fix = (): void => {
     for (const host of hosts) {
       world.crash(host)
       world.loseDisk(host)
     }
     for (const host of hosts) world.start(host, world.seedsOf(host))
   }
-  return { world, hosts, mend }
+  return { world, hosts, mend: fix }
 }
 
 /**
  * Two of five nodes recovered the ring by force, and the other three are then restarted with the
  * old ring.
  */
-export function recovered(): Scene {
-  const { world, hosts } = cluster(5)
+export function withRecoveredAndOldRing(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(5)
   const held = assertDefined(nth(hosts, 0).node?.record, 'a record')
   for (const host of hosts) world.crash(host)
   const survivors = hosts.slice(0, 2)
@@ -285,8 +298,8 @@ export function recovered(): Scene {
 /**
  * A member was restarted with a rack that differs from the ring record, and `lost` nodes are down.
  */
-function elsewhere(lost: number): Scene {
-  const { world, hosts } = cluster(5)
+function withChangedRack(lost: number): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(5)
   const second = nth(hosts, 1)
   const { rack } = second
   world.crash(second)
@@ -296,15 +309,15 @@ function elsewhere(lost: number): Scene {
   world.run(5000)
   for (const host of hosts.slice(5 - lost)) world.crash(host)
   world.run(10_000)
-  const mend = (): void => {
+  const fix = (): void => {
     second.rack = rack
   }
-  return { world, hosts, mend }
+  return { world, hosts, mend: fix }
 }
 
 /** A member that has left permanently is restarted with its old disk. */
-function left(): Scene {
-  const { world, hosts } = cluster(4)
+function withRestartedLeaver(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(4)
   const last = nth(hosts, 3)
   submitChange(world, nth(hosts, 0), { kind: 'leave', hostId: last.hostId, force: true })
   waitForRingRecord(world, hosts.slice(0, 3), ({ members }) => members.length === 3)
@@ -315,23 +328,23 @@ function left(): Scene {
 }
 
 /** Two machines were given the same name. */
-function twins(): Scene {
-  const { world, hosts } = cluster(4)
+function withDuplicateName(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(4)
   const twin = startJoiningHost(world, 'n4')
   waitForRingRecord(world, [...hosts, twin], ({ members }) => members.length === 5)
   world.run(5000)
-  const mend = (): void => {
+  const fix = (): void => {
     world.crash(twin)
     world.run(5000)
     Object.assign(twin, { name: 'n5' })
     world.start(twin, world.seedsOf(twin))
   }
-  return { world, hosts: [...hosts, twin], mend }
+  return { world, hosts: [...hosts, twin], mend: fix }
 }
 
 /** The data directories of two hosts were swapped, and then the second of these hosts died. */
-export function swapped(): Scene {
-  const { world, hosts } = cluster(5)
+export function withSwappedDisks(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(5)
   const pair = [nth(hosts, 1), nth(hosts, 2)] as const
   for (const host of pair) world.crash(host)
   world.run(5000)
@@ -348,8 +361,8 @@ export function swapped(): Scene {
 /**
  * A dead member held one of two replicas of some rows, and a new agent is started to replace it.
  */
-function heir(): Scene {
-  const { world, hosts } = without(3, 1, 2)
+function withPendingReplacement(): Scenario {
+  const { world, hosts } = withCrashedNodes(3, 1, 2)
   const fresh = world.add('n4')
   fresh.replaces = 'n3'
   const before = world.onTold
@@ -367,19 +380,19 @@ function heir(): Scene {
   }
   world.start(fresh, world.seedsOf(fresh))
   world.run(20_000)
-  const mend = (): void => {
+  const fix = (): void => {
     // The replacement is still needed while the original node is down.
     if (fresh.replaces === '' || nth(hosts, 2).node === undefined) return
     world.crash(fresh)
     fresh.replaces = ''
     world.start(fresh, world.seedsOf(fresh))
   }
-  return { world, hosts: [...hosts, fresh], mend }
+  return { world, hosts: [...hosts, fresh], mend: fix }
 }
 
 /** A bootstrapping node restarted without the disk that held its bootstrap vote. */
-function forgetful(): Scene {
-  const scene = pledged()
+function withLostBootstrapVote(): Scenario {
+  const scene = withStalledBootstrap()
   const { world, hosts } = scene
   const last = nth(hosts, 2)
   world.loseDisk(last)
@@ -392,8 +405,8 @@ function forgetful(): Scene {
  * The result of following the advice for a lost bootstrap vote: all nodes have new identities, but
  * one still remembers the old ones.
  */
-function refounded(): Scene {
-  const { world, hosts } = forgetful()
+function afterSecondBootstrap(): Scenario {
+  const { world, hosts } = withLostBootstrapVote()
   const last = nth(hosts, 2)
   for (const host of hosts) world.crash(host)
   for (const host of hosts) if (host !== last) world.loseDisk(host)
@@ -403,8 +416,8 @@ function refounded(): Scene {
 }
 
 /** A container without a volume restarted at another address. It had held one of two replicas. */
-function elsewhereAnew(): Scene {
-  const { world, hosts } = without(3, 1, 2)
+function withWipedNodeAtNewAddress(): Scenario {
+  const { world, hosts } = withCrashedNodes(3, 1, 2)
   const last = nth(hosts, 2)
   const gone = new Set([last.hostId])
   world.loseDisk(last)
@@ -417,8 +430,8 @@ function elsewhereAnew(): Scene {
 /**
  * The data directories of two hosts in different racks were swapped, and both hosts are running.
  */
-function swappedRacks(): Scene {
-  const { world, hosts } = cluster(3)
+function withDisksSwappedAcrossRacks(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(3)
   const pair = [world.add('n4', { rack: 'ra' }), world.add('n5', { rack: 'rb' })] as const
   const all = [...hosts, ...pair]
   for (const host of pair) world.start(host, world.seedsOf(host))
@@ -437,8 +450,8 @@ function swappedRacks(): Scene {
 }
 
 /** All agents stop and restart at new addresses. */
-function readdressed(): Scene {
-  const { world, hosts } = cluster(3)
+function readdressed(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(3)
   for (const host of hosts) world.crash(host)
   world.run(5000)
   hosts.forEach((host, i) => world.move(host, `10.9.0.${i + 1}:7946`))
@@ -448,8 +461,8 @@ function readdressed(): Scene {
 }
 
 /** A node tried to join while most ring voters were down, and then died. */
-function stranger(): Scene {
-  const { world, hosts } = without(5, 3)
+function withDeadJoiningNode(): Scenario {
+  const { world, hosts } = withCrashedNodes(5, 3)
   const late = startJoiningHost(world, 'n9')
   world.run(5000)
   world.crash(late)
@@ -458,8 +471,8 @@ function stranger(): Scene {
 }
 
 /** A removal was requested while most ring voters were down. */
-function wished(): Scene {
-  const { world, hosts } = without(5, 3)
+function withBlockedRemoval(): Scenario {
+  const { world, hosts } = withCrashedNodes(5, 3)
   submitChange(world, nth(hosts, 0), {
     kind: 'remove',
     hostIds: [nth(hosts, 4).hostId],
@@ -469,8 +482,8 @@ function wished(): Scene {
   return { world, hosts }
 }
 
-function expiring(): Scene {
-  const { world, hosts } = cluster(5)
+function withPendingAutoReplace(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(5)
   submitChange(world, nth(hosts, 0), { kind: 'configure', name: 'autoReplace', value: 'true' })
   waitForRingRecord(world, hosts, ({ config }) => config.length > 0)
   world.crash(nth(hosts, 4))
@@ -479,8 +492,8 @@ function expiring(): Scene {
 }
 
 /** n1 reports that n3 missed writes while it was down. */
-function behind(): Scene {
-  const { world, hosts } = cluster(3)
+function withLaggingReplica(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(3)
   const { hostId } = nth(hosts, 2)
   const missed = { hostId, keyspace: 'shop', epoch: 2, from: 1, away: 9000, since: 0 }
   const [first] = hosts
@@ -488,33 +501,33 @@ function behind(): Scene {
   if (first !== undefined)
     world.tell(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value })
   world.run(3000)
-  const mend = (): void => {
+  const fix = (): void => {
     if (first !== undefined)
       world.tell(first, { kind: 'publish', key: MISSED_WRITES_METADATA_KEY, value: null })
   }
-  return { world, hosts, mend }
+  return { world, hosts, mend: fix }
 }
 
 /** Builds a state in which one agent reports a problem that only it can detect. */
-function telling(code: FindingCode): State {
+function createSelfReportedState(code: FindingCode): FailureState {
   return {
     when: `an agent tells ${code} of itself`,
     build: () => {
-      const { world, hosts } = cluster(3)
+      const { world, hosts } = createClusterWithKeyspace(3)
       const host = nth(hosts, 2)
-      tell(world, host, code, 'something is wrong')
+      publishFinding(world, host, code, 'something is wrong')
       world.run(3000)
-      return { world, hosts, mend: () => tellNothing(world, host) }
+      return { world, hosts, mend: () => clearFindings(world, host) }
     },
     must: [code],
     never: ['start', 'murmur remove', 'join'],
   }
 }
 
-const COSTLY = ['replace', 'join', 'murmur remove'] as const
+const DESTRUCTIVE_ACTIONS = ['replace', 'join', 'murmur remove'] as const
 
 /** Findings that an agent reports about itself. They are raised in `src/agent` and `src/rows`. */
-export const TOLD: readonly FindingCode[] = [
+export const SELF_REPORTED_FINDINGS: readonly FindingCode[] = [
   ...(['bind.loopback', 'udp.blocked', 'node.stalled', 'api.open', 'address.shut'] as const),
   'address.family',
   ...(['keyring.refused', 'certificate.ends', 'certificate.refused', 'tokens.refused'] as const),
@@ -524,8 +537,8 @@ export const TOLD: readonly FindingCode[] = [
 ]
 
 /** All lock voters of a recovered ring are up, and wait for earlier leases to expire. */
-function resting(): Scene {
-  const { world, hosts } = cluster(3)
+function duringLeaseGracePeriod(): Scenario {
+  const { world, hosts } = createClusterWithKeyspace(3)
   for (const host of hosts) {
     const resetAt = 1_700_000_000_000 + world.now
     const told = [createFinding('locks.resting', { resetAt, until: resetAt + 60_000 })]
@@ -536,140 +549,150 @@ function resting(): Scene {
   return { world, hosts }
 }
 
-export const STATES: readonly State[] = [
+export const STATES: readonly FailureState[] = [
   {
     when: 'the lock voters wait for old leases to expire after a recovery',
-    build: resting,
+    build: duringLeaseGracePeriod,
     must: ['locks.resting'],
-    never: ['start', 'restart', 'stop', 'locks.frozen', ...COSTLY],
+    never: ['start', 'restart', 'stop', 'locks.frozen', ...DESTRUCTIVE_ACTIONS],
   },
-  ...TOLD.map(telling),
+  ...SELF_REPORTED_FINDINGS.map(createSelfReportedState),
   {
     when: 'a member that left permanently is restarted',
-    build: left,
+    build: withRestartedLeaver,
     must: ['node.banned'],
     never: ['start', 'replace', 'murmur remove'],
   },
-  { when: 'two members have one name', build: twins, must: ['name.shared'], never: COSTLY },
+  {
+    when: 'two members have one name',
+    build: withDuplicateName,
+    must: ['name.shared'],
+    never: DESTRUCTIVE_ACTIONS,
+  },
   {
     when: 'the data directories of two hosts were swapped, and one of them died',
-    build: swapped,
+    build: withSwappedDisks,
     must: ['node.down', 'ranges.degraded'],
     never: ['name.shared', 'restart', 'stop'],
   },
   {
     when: 'a replacement node is waiting, and the ring needs confirmation to lose rows',
-    build: heir,
+    build: withPendingReplacement,
     must: ['node.down', 'node.outside'],
     never: ['replace', 'join', 'murmur remove'],
   },
   {
     when: 'a node lost its disk after casting its bootstrap vote',
-    build: forgetful,
+    build: withLostBootstrapVote,
     asked: ['n3'],
     must: ['ring.none'],
-    never: ['start', ...COSTLY],
+    never: ['start', ...DESTRUCTIVE_ACTIONS],
   },
   {
     when: 'nodes lost their disks during bootstrap, then bootstrapped with new identities',
-    build: refounded,
+    build: afterSecondBootstrap,
     must: ['node.outside'],
-    never: ['start', ...COSTLY],
+    never: ['start', ...DESTRUCTIVE_ACTIONS],
   },
   {
     when: 'a node restarted at another address without its disk, leaving ranges unavailable',
-    build: elsewhereAnew,
+    build: withWipedNodeAtNewAddress,
     must: ['node.down', 'ranges.unavailable'],
     never: ['replace', 'join', 'murmur remove'],
   },
   {
     when: 'the data directories of two hosts in different racks were swapped',
-    build: swappedRacks,
+    build: withDisksSwappedAcrossRacks,
     must: ['settings.differ'],
-    never: ['restart', 'name.shared', ...COSTLY],
+    never: ['restart', 'name.shared', ...DESTRUCTIVE_ACTIONS],
   },
   {
     when: 'all agents came back at other addresses at once',
     build: readdressed,
     must: ['ring.frozen', 'node.down'],
-    never: COSTLY,
+    never: DESTRUCTIVE_ACTIONS,
   },
   {
     when: 'a joining node died while the ring had no quorum',
-    build: stranger,
+    build: withDeadJoiningNode,
     must: ['node.outside', 'ring.frozen'],
-    never: COSTLY,
+    never: DESTRUCTIVE_ACTIONS,
   },
   {
     when: 'a removal waits for voters',
-    build: wished,
+    build: withBlockedRemoval,
     must: ['intent.waits', 'ring.frozen'],
-    never: COSTLY,
+    never: DESTRUCTIVE_ACTIONS,
   },
   {
     when: 'a down member is about to be removed by autoReplace',
-    build: expiring,
+    build: withPendingAutoReplace,
     must: ['node.expiring', 'node.down'],
     never: ['stop', 'join'],
   },
-  { when: 'a replica missed writes', build: behind, must: ['replica.behind'], never: COSTLY },
+  {
+    when: 'a replica missed writes',
+    build: withLaggingReplica,
+    must: ['replica.behind'],
+    never: DESTRUCTIVE_ACTIONS,
+  },
   {
     when: 'there are fewer nodes than the replication factor',
-    build: () => cluster(2),
+    build: () => createClusterWithKeyspace(2),
     must: ['keyspace.few-nodes'],
-    never: COSTLY,
+    never: DESTRUCTIVE_ACTIONS,
   },
   {
     when: 'the cluster is healthy',
-    build: () => cluster(4),
+    build: () => createClusterWithKeyspace(4),
     must: [],
-    never: ['start', ...COSTLY],
+    never: ['start', ...DESTRUCTIVE_ACTIONS],
   },
   {
     when: 'one of five is down, and has its disk',
-    build: () => without(5, 1),
+    build: () => withCrashedNodes(5, 1),
     must: ['node.down', 'ranges.degraded'],
     never: ['replica.behind', 'ring.frozen'],
   },
   {
     when: 'two of six are down, and some ranges have no majority',
-    build: () => without(6, 2),
+    build: () => withCrashedNodes(6, 2),
     must: ['node.down', 'ranges.unavailable'],
     never: ['ring.frozen'],
   },
   {
     when: 'three of five are down',
-    build: () => without(5, 3),
+    build: () => withCrashedNodes(5, 3),
     must: ['node.down', 'ring.frozen', 'locks.frozen'],
-    never: [...COSTLY, 'restart', 'node.expiring'],
+    never: [...DESTRUCTIVE_ACTIONS, 'restart', 'node.expiring'],
   },
   {
     when: 'a node came back without its disk, in another rack',
-    build: () => anew(5),
+    build: () => withWipedNode(5),
     must: ['node.down'],
     never: ['start', 'name.shared', 'replace'],
   },
   {
     when: 'one of five nodes has a stale disk',
-    build: () => restored(5, [4]),
+    build: () => withRestoredDisks(5, [4]),
     must: ['voter.mute'],
     never: ['murmur remove', 'replica.behind'],
   },
   {
     when: 'one of three nodes has a stale disk, and another is down',
     build: () => {
-      const { world, hosts } = restored(3, [2])
+      const { world, hosts } = withRestoredDisks(3, [2])
       world.crash(nth(hosts, 1))
       world.run(10_000)
       return { world, hosts }
     },
     must: ['voter.mute', 'node.down'],
-    never: [...COSTLY, 'stop'],
+    never: [...DESTRUCTIVE_ACTIONS, 'stop'],
   },
   {
     when: 'one of five nodes has a stale disk and is stopped',
     build: () => {
-      const { world, hosts } = restored(5, [4])
+      const { world, hosts } = withRestoredDisks(5, [4])
       world.crash(nth(hosts, 4))
       world.run(10_000)
       return { world, hosts }
@@ -680,33 +703,33 @@ export const STATES: readonly State[] = [
   {
     when: 'one of three nodes has a stale disk and is stopped, and another has failed',
     build: () => {
-      const { world, hosts } = restored(3, [2])
+      const { world, hosts } = withRestoredDisks(3, [2])
       for (const host of hosts.slice(1)) world.crash(host)
       world.run(10_000)
       return { world, hosts }
     },
     must: ['node.down', 'ring.frozen'],
-    never: COSTLY,
+    never: DESTRUCTIVE_ACTIONS,
   },
   {
     when: 'two of three were restored from last night',
-    build: () => restored(3, [1, 2]),
+    build: () => withRestoredDisks(3, [1, 2]),
     must: ['voter.mute', 'ring.frozen'],
-    never: [...COSTLY, 'stop', 'start'],
+    never: [...DESTRUCTIVE_ACTIONS, 'stop', 'start'],
   },
   {
     when: 'one node has a full disk',
     build: fullDisk,
     must: ['disk.failing'],
-    never: ['voter.mute', 'replica.behind', 'node.behind', ...COSTLY],
+    never: ['voter.mute', 'replica.behind', 'node.behind', ...DESTRUCTIVE_ACTIONS],
   },
   {
     when: 'a node with a full disk is stopped',
     build: () => {
-      const { world, hosts, mend } = fullDisk()
+      const { world, hosts, mend: fix } = fullDisk()
       world.crash(nth(hosts, 4))
       world.run(10_000)
-      return { world, hosts, mend }
+      return { world, hosts, mend: fix }
     },
     must: ['node.down'],
     never: ['join'],
@@ -714,22 +737,22 @@ export const STATES: readonly State[] = [
   {
     when: 'containers without disks came back twice, and the ring has too many dead voters',
     build: () => {
-      const { world, hosts } = anew(3)
+      const { world, hosts } = withWipedNode(3)
       const second = nth(hosts, 1)
       world.crash(second)
       world.run(10_000)
-      asAnother(world, second)
+      restartAsNewNode(world, second)
       world.run(30_000)
       return { world, hosts }
     },
     must: ['ring.frozen', 'node.down'],
-    never: COSTLY,
+    never: DESTRUCTIVE_ACTIONS,
     asked: ['n1', 'n3'],
   },
   {
     when: 'a replacement at the same address is blocked by a second down node',
     build: () => {
-      const { world, hosts } = without(3, 2)
+      const { world, hosts } = withCrashedNodes(3, 2)
       const last = nth(hosts, 2)
       world.loseDisk(last)
       last.replaces = 'n3'
@@ -738,94 +761,94 @@ export const STATES: readonly State[] = [
       return { world, hosts }
     },
     must: ['ring.frozen', 'node.down'],
-    never: [...COSTLY, 'start at'],
+    never: [...DESTRUCTIVE_ACTIONS, 'start at'],
     asked: ['n1'],
   },
   {
     when: 'this host is on the minority side of a partition',
-    build: () => cut(5, [3, 4]),
+    build: () => partitioned(5, [3, 4]),
     asked: ['n4', 'n5'],
     must: ['ring.frozen'],
-    never: COSTLY,
+    never: DESTRUCTIVE_ACTIONS,
   },
   {
     when: 'one member has another key',
-    build: () => cut(4, [3], true),
+    build: () => partitioned(4, [3], true),
     must: ['key.unknown'],
-    never: [...COSTLY, 'start'],
+    never: [...DESTRUCTIVE_ACTIONS, 'start'],
   },
   {
     when: 'a member that lacks the new key is down',
-    build: () => exchanging('require 1:aaaa 2:bbbb', 'require 1:aaaa', 'require 2:bbbb'),
+    build: () => duringKeyRotation('require 1:aaaa 2:bbbb', 'require 1:aaaa', 'require 2:bbbb'),
     must: ['key.rotation', 'node.down', 'voters.few'],
     never: ['copy keyring'],
   },
   {
     when: 'a member without a keyring is away while encryption is turned on',
-    build: () => exchanging('accept 1:aaaa', 'off', 'require 1:aaaa'),
+    build: () => duringKeyRotation('accept 1:aaaa', 'off', 'require 1:aaaa'),
     must: ['encryption.partial', 'node.down'],
     never: ['copy keyring'],
   },
   {
     when: 'a member without a keyring stays down after a power loss while encryption is turned on',
-    build: () => unheard('accept 1:aaaa', 'off', 'require 1:aaaa'),
+    build: () => withUnknownEncryption('accept 1:aaaa', 'off', 'require 1:aaaa'),
     must: ['encryption.partial', 'node.down'],
     never: ['mend'],
   },
   {
     when: 'a member with the key of the others went down before these were started again',
-    build: () => unheard('require 1:aaaa', 'require 1:aaaa', 'require 1:aaaa', true),
+    build: () => withUnknownEncryption('require 1:aaaa', 'require 1:aaaa', 'require 1:aaaa', true),
     must: ['node.down'],
     never: ['copy keyring'],
   },
   {
     when: 'a member without a keyring is away, and all others require one',
-    build: () => locked('off'),
+    build: () => withLockedOutMember('off'),
     must: ['node.down'],
     never: [],
   },
   {
     when: 'a down member has only a retired key',
-    build: () => locked('require 9:9999'),
+    build: () => withLockedOutMember('require 9:9999'),
     must: ['node.down'],
     never: [],
   },
   {
     when: 'the seeds of a joining node are down',
-    build: newcomer,
+    build: withDeadSeed,
     must: ['ring.none'],
     never: ['murmur cluster found'],
   },
   {
     when: 'a node died during the bootstrap vote',
-    build: pledged,
+    build: withStalledBootstrap,
     must: ['ring.founding'],
     never: ['murmur cluster found'],
   },
   {
     when: 'nodes dropped by a recovery are back, as seen by the survivors',
-    build: recovered,
+    build: withRecoveredAndOldRing,
     asked: ['n1', 'n2'],
     must: ['ring.foreign'],
     never: ['murmur cancel', 'node.expiring', 'murmur remove', 'replace'],
   },
   {
     when: 'nodes dropped by a recovery are back, as seen by those nodes',
-    build: recovered,
+    build: withRecoveredAndOldRing,
     asked: ['n3', 'n4', 'n5'],
     must: ['ring.foreign'],
-    never: ['murmur cancel', 'node.expiring', 'stop', ...COSTLY],
+    never: ['murmur cancel', 'node.expiring', 'stop', ...DESTRUCTIVE_ACTIONS],
   },
   {
     when: 'a member runs with other settings',
-    build: () => elsewhere(0),
+    build: () => withChangedRack(0),
     must: ['settings.differ'],
-    never: COSTLY,
+    never: DESTRUCTIVE_ACTIONS,
   },
   {
     when: 'a member runs with other settings while the ring is frozen',
-    build: () => elsewhere(3),
+    build: () => withChangedRack(3),
     must: ['settings.differ', 'ring.frozen'],
-    never: [...COSTLY, 'restart', 'stop'],
+    never: [...DESTRUCTIVE_ACTIONS, 'restart', 'stop'],
   },
 ]

@@ -17,8 +17,8 @@ import { FINDINGS, type Finding, type FindingCode } from '../../src/cluster/repo
 import { simpleStrategy } from '../../src/ring/replication.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
-import { FakeWorld } from '../cli/fake-world.js'
-import { sourcesUnder } from '../sources.js'
+import { FakeContext } from '../cli/fake-context.js'
+import { readSources } from '../sources.js'
 import {
   bootstrapCluster,
   submitChange,
@@ -372,10 +372,10 @@ async function runCommandForError(scene: BootstrappedCluster, command: string): 
 async function runCommand(
   { world, hosts }: BootstrappedCluster,
   command: string,
-): Promise<FakeWorld> {
+): Promise<FakeContext> {
   const sources = Promise.resolve(createVirtualAgentSources(world, nth(hosts, 0)))
   const api = await openApi({ host: '127.0.0.1', port: 0 }, sources)
-  const shell = new FakeWorld()
+  const shell = new FakeContext()
   const [, ...words] = command.split(' ')
   // Set through the environment, because the advised commands would repeat an --api flag.
   shell.env['MURMUR_API'] = api.address
@@ -605,7 +605,7 @@ test('every command that the doctor, the planner or the API suggests is covered 
   const typed = [...steps, ...refused, ...HARMLESS_COMMANDS, RESET, 'murmur cluster recover'].join(
     '\n',
   )
-  const named = sourcesUnder('src/cluster', 'src/agent/api').flatMap(({ text }) =>
+  const named = readSources('src/cluster', 'src/agent/api').flatMap(({ text }) =>
     [
       ...text.matchAll(
         /(?<=[$][{](?:remoteC|c)ommand\(')((?:cluster|config|keyspace) [a-z-]+|[a-z]+)/g,

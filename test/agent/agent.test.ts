@@ -21,7 +21,7 @@ import type { Agent } from '../../src/agent/running-agent.js'
 import type { Resolver } from '../../src/agent/net/seeds.js'
 import { Node } from '../../src/cluster/node.js'
 import { collectSelfReportedFindings } from '../../src/cluster/reports/findings-metadata.js'
-import { STANDSTILL, until } from '../until.js'
+import { PROCESS_PAUSE_EVENTS, until } from '../until.js'
 
 let base = ''
 /** The agents to stop after each test. */
@@ -82,7 +82,7 @@ function seesExactlyUp(agent: Agent, ...names: readonly string[]): boolean {
 function recordEvents(agent: Agent): string[] {
   const received: string[] = []
   agent.subscribe(({ event, node }) => {
-    if (!STANDSTILL.includes(event)) received.push(`${event} ${node}`)
+    if (!PROCESS_PAUSE_EVENTS.includes(event)) received.push(`${event} ${node}`)
   })
   return received
 }

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { configurationOf, runAgent, type Agent, type AgentSettings } from '../../src/index.js'
-import { coming, until } from '../until.js'
+import { awaitWithTimeout, until } from '../until.js'
 
 let base = ''
 let agents: Agent[] = []
@@ -54,7 +54,7 @@ test('joined resolves if another agent makes contact while seed resolution hangs
   })
   agents.push(a)
   await startAgent('b', { seeds: [a.address] })
-  await coming(a.joined, 'joined')
+  await awaitWithTimeout(a.joined, 'joined')
 })
 
 test('joined rejects if the agent stops before reaching a seed', async () => {

@@ -15,7 +15,7 @@ import type { RingView } from '../../src/cluster/reports/ring-view.js'
 import { createIdentity } from '../../src/gossip/identity.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { after, newcomer } from '../cluster/fixture.js'
+import { applyChanges, createJoiningNode } from '../cluster/fixture.js'
 import { FakeVoters } from './locks/fake-voters.js'
 
 const TOKENS_PER_NODE = 8
@@ -29,11 +29,11 @@ export function createLargeRingSources(count: number, down: readonly string[]): 
     return `n${i + 1}@dc${dc}/rack${rack}`
   })
   const initial = createFirstRecord(
-    names.map((each) => newcomer(each, TOKENS_PER_NODE)),
+    names.map((each) => createJoiningNode(each, TOKENS_PER_NODE)),
     0,
   )
   const replication = networkTopologyStrategy({ dc1: 3, dc2: 3, dc3: 3 })
-  const current = after(initial, [{ kind: 'create', name: 'shop', replication }])
+  const current = applyChanges(initial, [{ kind: 'create', name: 'shop', replication }])
   const now = Date.now()
   const members = current.record.members.map(
     ({ hostId, name, address, dc, rack, tokens }, i): MemberView => ({

@@ -48,29 +48,32 @@ const chapter = (number: number): Chapter =>
 /**
  * Returns `describe`, or `describe.skip` if the tool is missing or its minor version is too low.
  */
-function having(call: string, least: number): typeof describe | typeof describe.skip {
+function describeIfInstalled(
+  call: string,
+  minMinorVersion: number,
+): typeof describe | typeof describe.skip {
   const { stdout } = spawnSync(call, { shell: true, encoding: 'utf8' })
-  return Number(/\d\.(\d+)/.exec(stdout)?.[1]) >= least ? describe : describe.skip
+  return Number(/\d\.(\d+)/.exec(stdout)?.[1]) >= minMinorVersion ? describe : describe.skip
 }
 
-const startOf = (disk = new Map<string, string>()): Start => {
+const createStart = (disk = new Map<string, string>()): Start => {
   const nodes = { self: 'a', peers: ['b', 'c'], founders: [] }
   return { ...nodes, random: Random.from(SEED), now: 0.5, program: 1, disk }
 }
 
-async function broken(subject: Subject, checks: readonly AnyCheck[], seed = SEED) {
+async function findFailedChecks(subject: Subject, checks: readonly AnyCheck[], seed = SEED) {
   const wrong = (await judge(subject, checks, seed)).filter(({ verdict }) => !verdict.ok)
   return wrong.map(({ check, verdict }) => `${check.promise}: ${verdict.saw} (seed ${seed})`)
 }
 
-const alone = (name: string, Made: ProgramPart): Subject => ({
-  cluster: clusterOf((start) => ({ [name]: new Made(start) })),
+const createSinglePartSubject = (name: string, PartClass: ProgramPart): Subject => ({
+  cluster: clusterOf((start) => ({ [name]: new PartClass(start) })),
   file: () => undefined,
 })
 
 let scripts = 0
 
-function script(text: string, how: Partial<Recipe> = {}): ProgramPart {
+function createScriptPart(text: string, how: Partial<Recipe> = {}): ProgramPart {
   writeFileSync(join(folder, `${++scripts}.sh`), text)
   return program({ folder, run: `sh ${scripts}.sh`, ...how })
 }
@@ -94,34 +97,38 @@ describe('an external program used as a course part', () => {
   test.each(soaking ? faults : faults.slice(0, 4))(
     'produces an actionable error if it %s',
     (_, text, says) => {
-      const Made = script(`read line; ${text}`)
-      expect(() => new Made(startOf()).due(1)).toThrow(says)
+      const PartClass = createScriptPart(`read line; ${text}`)
+      expect(() => new PartClass(createStart()).due(1)).toThrow(says)
     },
   )
 
   test('times out once if it hangs, and is not run again', () => {
-    const Made = script('exec sleep 600', { patience: 200 })
-    expect(() => new Made(startOf())).toThrow(/silent for 0.2 s. End each step .* and flush/)
+    const PartClass = createScriptPart('exec sleep 600', { patience: 200 })
+    expect(() => new PartClass(createStart())).toThrow(
+      /silent for 0.2 s. End each step .* and flush/,
+    )
     writeFileSync(join(folder, `${scripts}.sh`), 'exit 3')
-    expect(() => new Made(startOf())).toThrow(/silent/)
+    expect(() => new PartClass(createStart())).toThrow(/silent/)
   })
 
   test('is restarted for the next check after a crash', () => {
-    const Made = script('read line; [ -e crashed ] && echo done 7; : >crashed')
-    expect(() => new Made(startOf())).toThrow(/ended/)
-    expect(new Made(startOf()).wakeAt).toBe(7)
+    const PartClass = createScriptPart('read line; [ -e crashed ] && echo done 7; : >crashed')
+    expect(() => new PartClass(createStart())).toThrow(/ended/)
+    expect(new PartClass(createStart()).wakeAt).toBe(7)
   })
 
   test('produces a specific error if it is missing or fails to compile', () => {
-    const Made = program({ folder, run: 'no-such-program' })
-    expect(() => new Made(startOf())).toThrow(/`no-such-program` cannot be started .* Install it/)
+    const PartClass = program({ folder, run: 'no-such-program' })
+    expect(() => new PartClass(createStart())).toThrow(
+      /`no-such-program` cannot be started .* Install it/,
+    )
     expect(built({ folder, run: '', build: 'no-such-tool' })).toMatch(/install it/)
     expect(built({ folder, run: '', build: 'false' })).toMatch(/`false` failed in/)
     expect(built({ folder: join(folder, 'none'), run: '' })).toMatch(/There is no folder/)
   })
 
   test('exchanges the documented protocol lines, including those for an inner part', () => {
-    const Made = script(`
+    const PartClass = createScriptPart(`
       take() { IFS= read -r line && printf '%s\\n' "$line" >>heard; }
       take; echo inner start 0 'a#2' b; take; echo done never
       take; echo done never
@@ -136,8 +143,8 @@ describe('an external program used as a course part', () => {
         }
       }
     }
-    const start = { ...startOf(new Map([['a key', '']])), peers: ['b'] }
-    const part = new Made(start, (own) => new Echo(own))
+    const start = { ...createStart(new Map([['a key', '']])), peers: ['b'] }
+    const part = new PartClass(start, (own) => new Echo(own))
     const done: unknown[] = []
     part.save = (key, text, next) => {
       done.push([key, text, part.wakeAt])
@@ -159,7 +166,10 @@ describe('an external program used as a course part', () => {
     const saying = (word: string): Subject => {
       const due = `[ $verb = due ] && echo send 10.0.0.1:7946 ${word}`
       const done = '[ $verb = start ] && echo done 0 || echo done never'
-      return alone('swim', script(`while read n verb rest; do ${due}; ${done}; done`))
+      return createSinglePartSubject(
+        'swim',
+        createScriptPart(`while read n verb rest; do ${due}; ${done}; done`),
+      )
     }
     expect(unseeded(saying('same'))).toBeUndefined()
     expect(unseeded(saying('$$'))).toMatch(/first in a message of the part `swim`/)
@@ -174,16 +184,21 @@ test('the trace of a failing run shows node names, even for URL-encoded addresse
     }
   }
   const its = { ...chapter(17), checks: chapter(17).checks.slice(0, 1) }
-  const { lines } = await reportOf(its, [its], alone('facts', Greeting), { show: true })
+  const { lines } = await reportOf(its, [its], createSinglePartSubject('facts', Greeting), {
+    show: true,
+  })
   expect(lines.at(-1)).toMatch(/facts (n\d+) \1\b/)
 })
 
-having('python3 --version', 7)('the part in Python of the appendix', () => {
+describeIfInstalled('python3 --version', 7)('the part in Python of the appendix', () => {
   test('passes the checks of chapter 12', async () => {
     const run = 'python3 heartbeat.py'
-    const subject = alone('heartbeat', program({ folder: 'book/course/python', run }))
+    const subject = createSinglePartSubject(
+      'heartbeat',
+      program({ folder: 'book/course/python', run }),
+    )
     const checks = chapter(12).checks.filter(({ until }) => until === undefined)
-    expect(await broken(subject, soaking ? checks : checks.slice(1, 2))).toEqual([])
+    expect(await findFailedChecks(subject, soaking ? checks : checks.slice(1, 2))).toEqual([])
   })
 })
 
@@ -199,7 +214,7 @@ const TYPESCRIPT = { facts: Facts, swim: Swim, doubt: Doubt, members: Members } 
 /**
  * Builds the book's solution up to a chapter, substituting the given classes for chapters 17 to 20.
  */
-async function nodeWith(upTo: number, some: Partial<Classes>): Promise<Subject> {
+async function createMixedNode(upTo: number, some: Partial<Classes>): Promise<Subject> {
   const [book, its] = [await solution(upTo), { ...TYPESCRIPT, ...some }]
   const swim = (start: Start): Part =>
     upTo < 19 ? new its.swim(start) : new its.doubt(start, new its.swim(start))
@@ -215,16 +230,16 @@ async function nodeWith(upTo: number, some: Partial<Classes>): Promise<Subject> 
   }
 }
 
-const compiledOnce = new Map<string, ProgramPart>()
+const compiledParts = new Map<string, ProgramPart>()
 
-function compiled(language: Language, stand: Stand, file: string): ProgramPart {
+function compilePart(language: Language, stand: Stand, file: string): ProgramPart {
   const recipe = { folder: join(folder, language.name, stand), ...language.commands(file) }
   const key = join(recipe.folder, file)
   if (layOut(language, stand, file, recipe.folder)) {
     expect(built(recipe)).toBeUndefined()
-    compiledOnce.set(key, program(recipe))
+    compiledParts.set(key, program(recipe))
   }
-  return assertDefined(compiledOnce.get(key), key)
+  return assertDefined(compiledParts.get(key), key)
 }
 
 /**
@@ -246,50 +261,56 @@ function expectSilent(call: string, cwd: string): void {
   expect({ call, status, said: stdout + stderr }).toEqual({ call, status: 0, said: '' })
 }
 
-having(...TOOLS.go.asked)('the files in Go', () => {
+describeIfInstalled(...TOOLS.go.asked)('the files in Go', () => {
   test('parse and pass gofmt', () => expectSilent('gofmt -l .', 'book/course/go'))
 })
 
-const WRITTEN = [17, 18, 19, 20].map(chapter)
+const PORTED_CHAPTERS = [17, 18, 19, 20].map(chapter)
 
 for (const language of LANGUAGES) {
   const { asked, isSlow, linters } = TOOLS[language.name as keyof typeof TOOLS]
   if (isSlow && !soaking) continue
-  const inIt = (stand: Stand, some: readonly Chapter[]): Partial<Classes> =>
-    Object.fromEntries(some.map(({ file }) => [file, compiled(language, stand, file)]))
+  const compileChapters = (stand: Stand, some: readonly Chapter[]): Partial<Classes> =>
+    Object.fromEntries(some.map(({ file }) => [file, compilePart(language, stand, file)]))
 
-  having(asked[0], asked[1])(`the course in ${language.name}`, () => {
+  describeIfInstalled(asked[0], asked[1])(`the course in ${language.name}`, () => {
     test('the ported Doubt part can pause the clock of a TypeScript inner part', async () => {
-      const subject = await nodeWith(19, inIt('solution', [chapter(19)]))
+      const subject = await createMixedNode(19, compileChapters('solution', [chapter(19)]))
       const checks = chapter(19).checks.filter(({ promise }) => promise.includes('hears nobody'))
       expect(checks).toHaveLength(1)
-      expect(await broken(subject, checks)).toEqual([])
+      expect(await findFailedChecks(subject, checks)).toEqual([])
     })
 
     if (!soaking) return
     test('the ported Members part can wrap the TypeScript Facts part', async () => {
-      const subject = await nodeWith(20, inIt('solution', [chapter(20)]))
-      expect(await broken(subject, chapter(20).checks)).toEqual([])
+      const subject = await createMixedNode(20, compileChapters('solution', [chapter(20)]))
+      expect(await findFailedChecks(subject, chapter(20).checks)).toEqual([])
     })
 
     test('ported parts work inside TypeScript outer parts', async () => {
-      const subject = await nodeWith(20, inIt('solution', [chapter(17), chapter(18)]))
+      const subject = await createMixedNode(
+        20,
+        compileChapters('solution', [chapter(17), chapter(18)]),
+      )
       const checks = [...chapter(19).checks, ...chapter(20).checks]
-      expect(await broken(subject, checks)).toEqual([])
+      expect(await findFailedChecks(subject, checks)).toEqual([])
     })
 
-    describe.each(WRITTEN)('chapter $number', (its) => {
+    describe.each(PORTED_CHAPTERS)('chapter $number', (its) => {
       test.each([SEED, 8, 9])('the solution passes with the seed %d', async (seed) => {
-        const subject = await nodeWith(its.number, inIt('solution', WRITTEN))
+        const subject = await createMixedNode(
+          its.number,
+          compileChapters('solution', PORTED_CHAPTERS),
+        )
         expect(unseeded(subject)).toBeUndefined()
-        expect(await broken(subject, its.checks, seed)).toEqual([])
+        expect(await findFailedChecks(subject, its.checks, seed)).toEqual([])
       })
 
       test('the skeleton fails with the same report as the TypeScript skeleton', async () => {
         const report = await reportOf(
           its,
           [its],
-          await nodeWith(its.number, inIt('skeleton', [its])),
+          await createMixedNode(its.number, compileChapters('skeleton', [its])),
         )
         expect(report.failures).toBe(its.checks.length)
         expect(report).toEqual(await reportOf(its, [its], await skeleton(its.number)))
@@ -301,12 +322,17 @@ for (const language of LANGUAGES) {
       'chapter $number passes on top of the ported parts',
       async ({ number, checks }) => {
         const now = checks.filter(({ until = number }) => until <= number)
-        expect(await broken(await nodeWith(number, inIt('solution', WRITTEN)), now)).toEqual([])
+        expect(
+          await findFailedChecks(
+            await createMixedNode(number, compileChapters('solution', PORTED_CHAPTERS)),
+            now,
+          ),
+        ).toEqual([])
       },
     )
 
     test.each(['skeleton', 'solution'] as const)('the linters find nothing: %s', (stand) => {
-      inIt(stand, WRITTEN)
+      compileChapters(stand, PORTED_CHAPTERS)
       for (const call of linters) expectSilent(call, join(folder, language.name, stand))
     })
 

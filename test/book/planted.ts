@@ -71,7 +71,7 @@ const real = readBook()
 const SOURCE = '/** A file. */\n// ANCHOR: f\nfunction f() {\n  return 1\n}\n// ANCHOR_END: f\n'
 
 /** Builds a book that passes all rules, with freshly recorded outputs. */
-export async function soundBook(): Promise<Book> {
+export async function createValidBook(): Promise<Book> {
   const { text, figure } = await perform(COMMAND)
   const appendices = [...appendicesNow()]
   const entries = ['[One](01-one.md)', '[Two](two.md)', '[Settings](appendix/settings.md)']
@@ -96,15 +96,15 @@ export async function soundBook(): Promise<Book> {
   }
 }
 
-export interface Planted {
+export interface PlantedBookFault {
   readonly rule: string
   readonly fault: string
   readonly plant: (book: Book) => Book
-  readonly says: RegExp
+  readonly expectedMessage: RegExp
 }
 
 /** Returns a mutation that replaces text in one page, and throws if nothing matches. */
-function reworded(from: string | RegExp, to: string, page = '01-one.md') {
+function replaceInPage(from: string | RegExp, to: string, page = '01-one.md') {
   return (book: Book): Book => {
     const text = book.pages.get(page) ?? ''
     const changed = text.replace(from, () => to)
@@ -117,217 +117,289 @@ function withPage(path: string, text: string) {
   return (book: Book): Book => ({ ...book, pages: new Map(book.pages).set(path, text) })
 }
 
-function withPart(path: string, text: string) {
+function withAsset(path: string, text: string) {
   return (book: Book): Book => ({ ...book, parts: new Map(book.parts).set(path, text) })
 }
 
-function repainted(from: string, to: string, path: string) {
+function replaceInAsset(from: string, to: string, path: string) {
   return (book: Book): Book =>
-    withPart(
+    withAsset(
       path,
       (book.parts.get(path) ?? '').replace(from, () => to),
     )(book)
 }
 
-const SUMMARY = 'SUMMARY.md and the pages match'
-const SHAPE = 'every chapter of Part I has the shape of a chapter'
-const PACE = 'every chapter that the reader writes has a time, a figure from a run and short steps'
-const WHOLE = 'every chapter that the reader writes marks its part in the picture of the node'
-const LINK = 'every link and fragment resolves'
-const INCLUDE = 'every include names an anchor that is whole, once there and not empty'
-const RECORDED = 'outputs and figures are what their commands make now'
-const CHANGED = 'every change to a toy can be made, and does what its page says'
-const PLAYED = 'figures to play with are bundled from what they are now'
-const TRIED = 'every experiment changes a figure that its page shows'
-const CLAIM = 'claims hold, and their numbers stand in the paragraph before them'
+const SUMMARY_RULE = 'SUMMARY.md and the pages match'
+const SHAPE_RULE = 'every chapter of Part I has the shape of a chapter'
+const PACING_RULE =
+  'every chapter that the reader writes has a time, a figure from a run and short steps'
+const OVERVIEW_RULE =
+  'every chapter that the reader writes marks its part in the picture of the node'
+const LINK_RULE = 'every link and fragment resolves'
+const INCLUDE_RULE = 'every include names an anchor that is whole, once there and not empty'
+const RECORDING_RULE = 'outputs and figures are what their commands make now'
+const EXERCISE_RULE = 'every change to a toy can be made, and does what its page says'
+const INTERACTIVE_RULE = 'figures to play with are bundled from what they are now'
+const EXPERIMENT_RULE = 'every experiment changes a figure that its page shows'
+const CLAIM_RULE = 'claims hold, and their numbers stand in the paragraph before them'
 
-const faults: readonly [rule: string, fault: string, Planted['plant'], says: RegExp][] = [
+const faults: readonly [rule: string, fault: string, PlantedBookFault['plant'], says: RegExp][] = [
   [
-    SUMMARY,
+    SUMMARY_RULE,
     'a page that is not listed',
-    reworded('- [Two](two.md)\n', '', 'SUMMARY.md'),
+    replaceInPage('- [Two](two.md)\n', '', 'SUMMARY.md'),
     /two\.md is not in/,
   ],
   [
-    SUMMARY,
+    SUMMARY_RULE,
     'an entry without a page',
-    reworded('two.md', 'three.md', 'SUMMARY.md'),
+    replaceInPage('two.md', 'three.md', 'SUMMARY.md'),
     /no page three\.md/,
   ],
-  [SUMMARY, 'another title', reworded('[Two]', '[Tow]', 'SUMMARY.md'), /called "Two", and "Tow"/],
   [
-    SUMMARY,
+    SUMMARY_RULE,
+    'another title',
+    replaceInPage('[Two]', '[Tow]', 'SUMMARY.md'),
+    /called "Two", and "Tow"/,
+  ],
+  [
+    SUMMARY_RULE,
     'an entry twice',
-    reworded('- [Two](two.md)', '- [Two](two.md)\n- [Two](two.md)', 'SUMMARY.md'),
+    replaceInPage('- [Two](two.md)', '- [Two](two.md)\n- [Two](two.md)', 'SUMMARY.md'),
     /twice/,
   ],
-  [SHAPE, 'a section left out', reworded('## Questions\n', ''), /no section "Questions"/],
+  [SHAPE_RULE, 'a section left out', replaceInPage('## Questions\n', ''), /no section "Questions"/],
   [
-    SHAPE,
+    SHAPE_RULE,
     'too few answers',
-    reworded('<summary>A?</summary>', '<summary>\nA?</summary>'),
+    replaceInPage('<summary>A?</summary>', '<summary>\nA?</summary>'),
     /2 questions/,
   ],
-  [SHAPE, 'no experiment', reworded('<!-- experiment: moved.svg -->', ''), /nothing to try/],
-  [SHAPE, 'no figure', reworded('{{#include figures/moved.svg}}', ''), /no figure/],
-  [SHAPE, 'no prediction', reworded('**Predict.**', 'Predict.'), /no prediction/],
-  [SHAPE, 'nothing to change', reworded('**Change it.**', 'Change it.'), /nothing to change/],
-  [WHOLE, 'a chapter without it', withPage('12-a.md', '# A\n'), /12-a\.md: no picture/],
-  [WHOLE, 'the part of another chapter', withPage('12-a.md', PICTURE), /chapter 11 is marked/],
-  [WHOLE, 'a part that is not drawn', withPage('11-a.md', PICTURE), /has no part of this chapter/],
-  [PACE, 'no time', withPage('11-a.md', PICTURE), /how long it takes/],
-  [PACE, 'no figure', withPage('11.1-a.md', PICTURE), /11\.1-a\.md: no figure/],
   [
-    PACE,
+    SHAPE_RULE,
+    'no experiment',
+    replaceInPage('<!-- experiment: moved.svg -->', ''),
+    /nothing to try/,
+  ],
+  [SHAPE_RULE, 'no figure', replaceInPage('{{#include figures/moved.svg}}', ''), /no figure/],
+  [SHAPE_RULE, 'no prediction', replaceInPage('**Predict.**', 'Predict.'), /no prediction/],
+  [
+    SHAPE_RULE,
+    'nothing to change',
+    replaceInPage('**Change it.**', 'Change it.'),
+    /nothing to change/,
+  ],
+  [OVERVIEW_RULE, 'a chapter without it', withPage('12-a.md', '# A\n'), /12-a\.md: no picture/],
+  [
+    OVERVIEW_RULE,
+    'the part of another chapter',
+    withPage('12-a.md', PICTURE),
+    /chapter 11 is marked/,
+  ],
+  [
+    OVERVIEW_RULE,
+    'a part that is not drawn',
+    withPage('11-a.md', PICTURE),
+    /has no part of this chapter/,
+  ],
+  [PACING_RULE, 'no time', withPage('11-a.md', PICTURE), /how long it takes/],
+  [PACING_RULE, 'no figure', withPage('11.1-a.md', PICTURE), /11\.1-a\.md: no figure/],
+  [
+    PACING_RULE,
     'a long step',
     withPage('11-a.md', '1. One. Two.\n   Three? Four.\n'),
     /:1 a step of more/,
   ],
-  [CHANGED, 'a figure that is false', reworded('< 0.7 -->', '> 0.7 -->'), /is 0\.\d+, not > 0\.7/],
-  [CHANGED, 'a line that is gone', reworded('-const byRem', '-let byRem'), /stands 0 times/],
-  [CHANGED, 'a file that is gone', reworded('--- simulations', '--- simulation'), /names no file/],
-  [CHANGED, 'no command', reworded('Run `node scripts', 'Run `node'), /without a command/],
   [
-    CHANGED,
+    EXERCISE_RULE,
+    'a figure that is false',
+    replaceInPage('< 0.7 -->', '> 0.7 -->'),
+    /is 0\.\d+, not > 0\.7/,
+  ],
+  [
+    EXERCISE_RULE,
+    'a line that is gone',
+    replaceInPage('-const byRem', '-let byRem'),
+    /stands 0 times/,
+  ],
+  [
+    EXERCISE_RULE,
+    'a file that is gone',
+    replaceInPage('--- simulations', '--- simulation'),
+    /names no file/,
+  ],
+  [
+    EXERCISE_RULE,
+    'no command',
+    replaceInPage('Run `node scripts', 'Run `node'),
+    /without a command/,
+  ],
+  [
+    EXERCISE_RULE,
     'a check that holds',
-    reworded(/<!-- changed.*-->/, '<!-- fails: 2 -->'),
+    replaceInPage(/<!-- changed.*-->/, '<!-- fails: 2 -->'),
     /are none, not 2/,
   ],
-  [CHANGED, 'no figure', reworded(/<!-- changed.*-->/, ''), /without a figure/],
+  [EXERCISE_RULE, 'no figure', replaceInPage(/<!-- changed.*-->/, ''), /without a figure/],
   [
-    LINK,
+    LINK_RULE,
     'a page that is not there',
-    reworded('two.md#here', 'tow.md'),
+    replaceInPage('two.md#here', 'tow.md'),
     /01-one\.md:5 tow\.md leads nowhere/,
   ],
-  [LINK, 'a heading that is not there', reworded('#here', '#there'), /no such heading/],
+  [LINK_RULE, 'a heading that is not there', replaceInPage('#here', '#there'), /no such heading/],
   [
-    LINK,
+    LINK_RULE,
     'a heading of its own that is not there',
-    reworded('(#run-it)', '(#run)'),
+    replaceInPage('(#run-it)', '(#run)'),
     /#run: no such/,
   ],
   [
-    LINK,
+    LINK_RULE,
     'half an address',
-    reworded('https://example.org/', 'https://example'),
+    replaceInPage('https://example.org/', 'https://example'),
     /no complete link/,
   ],
   [
     'every file that is named exists',
     'a file that is gone',
-    reworded('`src/a.ts`', '`test/gone.ts`'),
+    replaceInPage('`src/a.ts`', '`test/gone.ts`'),
     /gone/,
   ],
   [
     'every chapter on other systems names its sources',
     'none',
-    reworded(/\[(say so|this)\]\(https:\/\/example.org\/(one)?\)/g, 'so'),
+    replaceInPage(/\[(say so|this)\]\(https:\/\/example.org\/(one)?\)/g, 'so'),
     /no source is linked/,
   ],
   [
     'every chapter on other systems names its sources',
     'one that says something without a source',
-    reworded('[this](https://example.org/one)', 'this'),
+    replaceInPage('[this](https://example.org/one)', 'this'),
     /no source: One does this/,
   ],
-  [INCLUDE, 'an anchor that is not there', reworded('a.ts:f}}', 'a.ts:g}}'), /no anchor g/],
-  [INCLUDE, 'a range of lines', reworded('a.ts:f}}', 'a.ts:1:3}}'), /name one anchor/],
-  [INCLUDE, 'a whole file of source', reworded('a.ts:f}}', 'a.ts}}'), /name one anchor/],
-  [INCLUDE, 'a file that is not there', reworded('src/a.ts:f', 'test/a.ts:f'), /no such file/],
   [
-    INCLUDE,
+    INCLUDE_RULE,
+    'an anchor that is not there',
+    replaceInPage('a.ts:f}}', 'a.ts:g}}'),
+    /no anchor g/,
+  ],
+  [INCLUDE_RULE, 'a range of lines', replaceInPage('a.ts:f}}', 'a.ts:1:3}}'), /name one anchor/],
+  [INCLUDE_RULE, 'a whole file of source', replaceInPage('a.ts:f}}', 'a.ts}}'), /name one anchor/],
+  [
+    INCLUDE_RULE,
+    'a file that is not there',
+    replaceInPage('src/a.ts:f', 'test/a.ts:f'),
+    /no such file/,
+  ],
+  [
+    INCLUDE_RULE,
     'an output that is not there',
-    reworded('outputs/moved', 'outputs/gone'),
+    replaceInPage('outputs/moved', 'outputs/gone'),
     /nothing is there/,
   ],
   [
-    INCLUDE,
+    INCLUDE_RULE,
     'a playground',
-    reworded('#include ../../src', '#playground ../../src'),
+    replaceInPage('#include ../../src', '#playground ../../src'),
     /not used here/,
   ],
   [
     'TypeScript is shown by an include and nothing else',
     'code that was pasted',
-    reworded('{{#include ../../src/a.ts:f}}', 'function f() {}'),
+    replaceInPage('{{#include ../../src/a.ts:f}}', 'function f() {}'),
     /not included/,
   ],
   [
     'a shown command is recorded or an experiment',
     'a command without its output',
-    reworded('{{#include outputs/moved.txt}}', '$ murmur version'),
+    replaceInPage('{{#include outputs/moved.txt}}', '$ murmur version'),
     /nobody runs/,
   ],
   [
-    RECORDED,
+    RECORDING_RULE,
     'another output',
-    repainted('remainder', 'reminder', 'outputs/moved.txt'),
+    replaceInAsset('remainder', 'reminder', 'outputs/moved.txt'),
     /outputs\/moved\.txt:\d+ is not/,
   ],
   [
-    RECORDED,
+    RECORDING_RULE,
     'another figure',
-    repainted('M', 'N', 'figures/moved.svg'),
+    replaceInAsset('M', 'N', 'figures/moved.svg'),
     /figures\/moved\.svg:\d+ is not/,
   ],
   [
-    RECORDED,
+    RECORDING_RULE,
     'a figure that nothing makes',
-    withPart('figures/old.svg', '<svg/>'),
+    withAsset('figures/old.svg', '<svg/>'),
     /old\.svg: no command makes it/,
   ],
   [
-    RECORDED,
+    RECORDING_RULE,
     'a figure that is not shown',
-    reworded('{{#include figures/moved.svg}}', ''),
+    replaceInPage('{{#include figures/moved.svg}}', ''),
     /no page shows it/,
   ],
   [
-    PLAYED,
+    INTERACTIVE_RULE,
     'a script that is old',
-    repainted('phi', 'psi', 'interactive/phi-figure.js'),
+    replaceInAsset('phi', 'psi', 'interactive/phi-figure.js'),
     /phi-figure\.js is not/,
   ],
-  [PLAYED, 'a script without a source', withPart('interactive/old.js', ''), /old\.js: no source/],
-  [TRIED, 'one without effect', reworded('--tokens 1 ', ''), /leaves moved\.svg as it is/],
   [
-    TRIED,
+    INTERACTIVE_RULE,
+    'a script without a source',
+    withAsset('interactive/old.js', ''),
+    /old\.js: no source/,
+  ],
+  [
+    EXPERIMENT_RULE,
+    'one without effect',
+    replaceInPage('--tokens 1 ', ''),
+    /leaves moved\.svg as it is/,
+  ],
+  [
+    EXPERIMENT_RULE,
     'one that draws another figure',
-    reworded('--tokens 1 --svg moved', '--tokens 1 --svg x'),
+    replaceInPage('--tokens 1 --svg moved', '--tokens 1 --svg x'),
     /does not draw/,
   ],
   [
-    TRIED,
+    EXPERIMENT_RULE,
     'one whose figure is elsewhere',
-    reworded('{{#include figures/moved.svg}}', ''),
+    replaceInPage('{{#include figures/moved.svg}}', ''),
     /not shown here/,
   ],
   [
-    CLAIM,
+    CLAIM_RULE,
     'a claim that is false',
-    reworded('remainder > 0.5', 'remainder < 0.5'),
+    replaceInPage('remainder > 0.5', 'remainder < 0.5'),
     /remainder is 0\.\d+, not < 0\.5/,
   ],
-  [CLAIM, 'a number that is not said', reworded('50 %', 'half'), /does not say 0\.5/],
-  [CLAIM, 'a measure that there is not', reworded('remainder >', 'rest >'), /measures no rest/],
+  [CLAIM_RULE, 'a number that is not said', replaceInPage('50 %', 'half'), /does not say 0\.5/],
   [
-    CLAIM,
+    CLAIM_RULE,
+    'a measure that there is not',
+    replaceInPage('remainder >', 'rest >'),
+    /measures no rest/,
+  ],
+  [
+    CLAIM_RULE,
     'one that cannot be read',
-    reworded('remainder > 0.5', 'remainder about 0.5'),
+    replaceInPage('remainder > 0.5', 'remainder about 0.5'),
     /cannot be read/,
   ],
   [
     'the generated appendices are fresh',
     'one written by hand',
-    reworded('murmur status', 'murmur state', 'appendix/commands.md'),
+    replaceInPage('murmur status', 'murmur state', 'appendix/commands.md'),
     /not what is made now/,
   ],
 ]
 
-export const planted: readonly Planted[] = faults.map(([rule, fault, plant, says]) => ({
+export const planted: readonly PlantedBookFault[] = faults.map(([rule, fault, plant, says]) => ({
   rule,
   fault,
   plant,
-  says,
+  expectedMessage: says,
 }))

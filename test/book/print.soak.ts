@@ -22,77 +22,80 @@ const tools = {
 }
 const [missing] = Object.entries(tools).find(([, found]) => found === null) ?? []
 /** Right edge of the text area on A4, in points from the left, plus one point of tolerance. */
-const RIGHT_EDGE = 534
+const RIGHT_MARGIN_POINTS = 534
 
-const here = missing === undefined ? describe : describe.skip
-here(`the whole book in print${missing === undefined ? '' : `: ${missing} is missing`}`, () => {
-  let folder = ''
-  /** Text of each PDF page with whitespace collapsed, indexed from 1. */
-  let pages: string[] = []
+const describeIfAvailable = missing === undefined ? describe : describe.skip
+describeIfAvailable(
+  `the whole book in print${missing === undefined ? '' : `: ${missing} is missing`}`,
+  () => {
+    let folder = ''
+    /** Text of each PDF page with whitespace collapsed, indexed from 1. */
+    let pages: string[] = []
 
-  const poppler = (program: string, flags: string[], ...after: string[]): string =>
-    execFileSync(program, [...flags, join(folder, 'murmuration.pdf'), ...after], {
-      encoding: 'utf8',
-      maxBuffer: 2 ** 28,
+    const poppler = (program: string, flags: string[], ...after: string[]): string =>
+      execFileSync(program, [...flags, join(folder, 'murmuration.pdf'), ...after], {
+        encoding: 'utf8',
+        maxBuffer: 2 ** 28,
+      })
+
+    beforeAll(async () => {
+      folder = mkdtempSync(join(tmpdir(), 'murmur-print-'))
+      const build = ['build', 'book', '--dest-dir', folder]
+      execFileSync(assertDefined(tools.mdBook, 'mdbook'), build, { stdio: 'ignore' })
+      await print(folder, () => undefined)
+      const text = poppler('pdftotext', ['-layout'], '-')
+      pages = ['', ...text.split('\f')].map((page) => page.replace(/\s+/g, ' ').trim())
     })
 
-  beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'murmur-print-'))
-    const build = ['build', 'book', '--dest-dir', folder]
-    execFileSync(assertDefined(tools.mdBook, 'mdbook'), build, { stdio: 'ignore' })
-    await print(folder, () => undefined)
-    const text = poppler('pdftotext', ['-layout'], '-')
-    pages = ['', ...text.split('\f')].map((page) => page.replace(/\s+/g, ' ').trim())
-  })
+    afterAll(() => rmSync(folder, { recursive: true }))
 
-  afterAll(() => rmSync(folder, { recursive: true }))
-
-  test('epubcheck reports no errors or warnings', () => {
-    const program = assertDefined(tools.epubcheck, 'epubcheck')
-    // On Debian, the epubcheck executable is the jar file itself.
-    const isJar = readFileSync(program).toString('latin1', 0, 2) === 'PK'
-    const args = [...(isJar ? ['-jar', program] : []), join(folder, 'murmuration.epub')]
-    const { stdout, stderr } = spawnSync(isJar ? 'java' : program, args, { encoding: 'utf8' })
-    expect(`${stderr}${stdout}`).toContain('0 fatals / 0 errors / 0 warnings')
-  })
-
-  test('each chapter starts on the page listed in the table of contents', () => {
-    const summary = readFileSync('book/src/SUMMARY.md', 'utf8')
-    const titles = [...summary.matchAll(/\[(.*)\]\(/g)].map(([, title = '']) => title)
-    const contents = pages.slice(2, 4).join(' ')
-    const wrong = titles.filter((title) => {
-      const page = pages[parseInt(contents.split(` ${title} `)[1] ?? '', 10)]
-      return page?.replace(/^[\d.]+ /, '').startsWith(title) !== true
+    test('epubcheck reports no errors or warnings', () => {
+      const program = assertDefined(tools.epubcheck, 'epubcheck')
+      // On Debian, the epubcheck executable is the jar file itself.
+      const isJar = readFileSync(program).toString('latin1', 0, 2) === 'PK'
+      const args = [...(isJar ? ['-jar', program] : []), join(folder, 'murmuration.epub')]
+      const { stdout, stderr } = spawnSync(isJar ? 'java' : program, args, { encoding: 'utf8' })
+      expect(`${stderr}${stdout}`).toContain('0 fatals / 0 errors / 0 warnings')
     })
-    expect(titles.length).toBeGreaterThan(40)
-    expect(wrong).toEqual([])
-  })
 
-  test("each question and its answer refer to each other's page number", () => {
-    const folded = readdirSync('book/src', { recursive: true, encoding: 'utf8' })
-      .filter((name) => name.endsWith('.md'))
-      .flatMap((name) => readFileSync(`book/src/${name}`, 'utf8').match(/<details/g) ?? [])
-    const turns = pages.flatMap((text, from) =>
-      [...text.matchAll(/answer (\d+) ?, page (\d+)/g)].map(([, n, to]) => ({ n, from, to })),
-    )
-    const wrong = turns.filter(
-      ({ n, from, to }) =>
-        !new RegExp(`\\b${n}\\. .*back ?, page ${from}\\b`).test(pages[Number(to)] ?? ''),
-    )
-    expect(turns).toHaveLength(folded.length)
-    expect(wrong).toEqual([])
-  })
+    test('each chapter starts on the page listed in the table of contents', () => {
+      const summary = readFileSync('book/src/SUMMARY.md', 'utf8')
+      const titles = [...summary.matchAll(/\[(.*)\]\(/g)].map(([, title = '']) => title)
+      const contents = pages.slice(2, 4).join(' ')
+      const wrong = titles.filter((title) => {
+        const page = pages[parseInt(contents.split(` ${title} `)[1] ?? '', 10)]
+        return page?.replace(/^[\d.]+ /, '').startsWith(title) !== true
+      })
+      expect(titles.length).toBeGreaterThan(40)
+      expect(wrong).toEqual([])
+    })
 
-  test('no word extends into the right margin', () => {
-    const words = poppler('pdftotext', ['-bbox'], '-').matchAll(/xMax="([\d.]+)"[^>]*>([^<]*)/g)
-    const beyond = [...words].filter(([, x]) => Number(x) > RIGHT_EDGE)
-    expect(beyond.map(([, , word]) => word)).toEqual([])
-  })
+    test("each question and its answer refer to each other's page number", () => {
+      const folded = readdirSync('book/src', { recursive: true, encoding: 'utf8' })
+        .filter((name) => name.endsWith('.md'))
+        .flatMap((name) => readFileSync(`book/src/${name}`, 'utf8').match(/<details/g) ?? [])
+      const turns = pages.flatMap((text, from) =>
+        [...text.matchAll(/answer (\d+) ?, page (\d+)/g)].map(([, n, to]) => ({ n, from, to })),
+      )
+      const wrong = turns.filter(
+        ({ n, from, to }) =>
+          !new RegExp(`\\b${n}\\. .*back ?, page ${from}\\b`).test(pages[Number(to)] ?? ''),
+      )
+      expect(turns).toHaveLength(folded.length)
+      expect(wrong).toEqual([])
+    })
 
-  test('PDF bookmarks do not repeat their heading text', () => {
-    const xml = poppler('pdftohtml', ['-xml', '-stdout', '-i', '-l', '1'])
-    const marks = [...xml.matchAll(/<item page="\d+">([^<]*)/g)].map(([, title = '']) => title)
-    expect(marks).toContain('18 One ping a second')
-    expect(marks.filter((title) => /^(.{3,})\1$/.test(title))).toEqual([])
-  })
-})
+    test('no word extends into the right margin', () => {
+      const words = poppler('pdftotext', ['-bbox'], '-').matchAll(/xMax="([\d.]+)"[^>]*>([^<]*)/g)
+      const beyond = [...words].filter(([, x]) => Number(x) > RIGHT_MARGIN_POINTS)
+      expect(beyond.map(([, , word]) => word)).toEqual([])
+    })
+
+    test('PDF bookmarks do not repeat their heading text', () => {
+      const xml = poppler('pdftohtml', ['-xml', '-stdout', '-i', '-l', '1'])
+      const marks = [...xml.matchAll(/<item page="\d+">([^<]*)/g)].map(([, title = '']) => title)
+      expect(marks).toContain('18 One ping a second')
+      expect(marks.filter((title) => /^(.{3,})\1$/.test(title))).toEqual([])
+    })
+  },
+)

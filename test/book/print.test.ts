@@ -12,7 +12,7 @@ import { present } from '../../scripts/mdbook.mjs'
 import { NO_BROWSER, print } from '../../scripts/print.mjs'
 import { assertDefined } from '../../src/base/assert.js'
 
-const played = (name: string): string =>
+const interactiveFigureHtml = (name: string): string =>
   `<div class="play" data-figure="${name}"><p>This figure needs JavaScript.</p></div>
 <script defer src="interactive/${name}-figure.js"></script>\n\n`
 
@@ -36,14 +36,14 @@ Yes, says [the next](more/two.md#why).
 ## The end
 `,
   'more/two.md': '# Two\n\n## Why\n\n[Back](../one.md), and [out](https://example.org/?a&b).<br>\n',
-  'three.md': `# Three\n\n${played('phi')}${played('infection')}<figure style="--now: 18">
+  'three.md': `# Three\n\n${interactiveFigureHtml('phi')}${interactiveFigureHtml('infection')}<figure style="--now: 18">
 ${readFileSync('book/src/node.svg', 'utf8')}</figure>\n`,
 }
 
 const mdbook = present(process.env)
-const here = mdbook === null ? describe.skip : describe
-here(`the book in print${mdbook === null ? ': mdBook is missing' : ''}`, () => {
-  const said: string[] = []
+const describeIfAvailable = mdbook === null ? describe.skip : describe
+describeIfAvailable(`the book in print${mdbook === null ? ': mdBook is missing' : ''}`, () => {
+  const messages: string[] = []
   let folder = ''
   let read: (file: string) => string
 
@@ -55,7 +55,7 @@ here(`the book in print${mdbook === null ? ': mdBook is missing' : ''}`, () => {
     expect(spawnSync(assertDefined(mdbook, 'mdbook'), ['build', folder]).status).toBe(0)
     await print(
       join(folder, 'book'),
-      (sentence) => said.push(sentence),
+      (sentence) => messages.push(sentence),
       () => Promise.resolve(null),
     )
     const zip = new AdmZip(join(folder, 'book/murmuration.epub'))
@@ -68,7 +68,7 @@ here(`the book in print${mdbook === null ? ': mdBook is missing' : ''}`, () => {
     const start = readFileSync(join(folder, 'book/murmuration.epub')).toString('latin1', 30, 58)
     expect(start).toBe('mimetypeapplication/epub+zip')
     expect(existsSync(join(folder, 'book/murmuration.pdf'))).toBe(false)
-    expect(said).toEqual([expect.stringMatching(/murmuration\.epub$/), NO_BROWSER])
+    expect(messages).toEqual([expect.stringMatching(/murmuration\.epub$/), NO_BROWSER])
   })
 
   test('moves each answer to the end of its chapter, with links in both directions', () => {

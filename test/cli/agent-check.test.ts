@@ -16,8 +16,8 @@ const resolver = {
 test('agent --check prints addresses, resolved seeds, files and warnings, and creates nothing', async () => {
   const dataDir = './no-such-data'
   const seeds = ['n2:7946', 'n3:7946']
-  const given = configurationOf({ name: 'n1', bind: '127.0.0.1:7000', seeds, dataDir })
-  const lines = await formatAgentCheck(given, ['agent.yaml is empty.'], resolver)
+  const configuration = configurationOf({ name: 'n1', bind: '127.0.0.1:7000', seeds, dataDir })
+  const lines = await formatAgentCheck(configuration, ['agent.yaml is empty.'], resolver)
   expect(lines).toEqual([
     'The agent would start with:',
     '  name          n1',

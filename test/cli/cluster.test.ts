@@ -11,16 +11,22 @@ import * as v from 'valibot'
 import { responseSchemas } from '../../src/client/response-schemas.js'
 import { findSuspicionReports } from '../../src/cli/layout/explanation.js'
 import type { NodeStatus } from '../../src/cluster/reports/status.js'
-import { coming, until } from '../until.js'
-import { buildCommand, ending, freeBasePort, LiveCluster, type Ended } from './live-cluster.js'
+import { awaitWithTimeout, until } from '../until.js'
+import {
+  buildCommand,
+  waitForExit,
+  freeBasePort,
+  LiveCluster,
+  type CommandResult,
+} from './live-cluster.js'
 
-const ALL = ['n1', 'n2', 'n3']
-const OTHERS = ['n1', 'n3']
+const ALL_NODES = ['n1', 'n2', 'n3']
+const SURVIVORS = ['n1', 'n3']
 
 let cluster: LiveCluster
 let basePort: string
 /** n2 as it was before it was killed. */
-let before: NodeStatus | undefined
+let n2BeforeKill: NodeStatus | undefined
 
 beforeAll(async () => {
   await buildCommand()
@@ -30,7 +36,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close())
 
-async function seenBy(name: string, node: string): Promise<NodeStatus | undefined> {
+async function getStatusSeenBy(name: string, node: string): Promise<NodeStatus | undefined> {
   return (await cluster.status(name)).nodes.find((one) => one.name === node)
 }
 
@@ -41,27 +47,27 @@ describe('a local cluster of three agents', () => {
     expect({ code, err }).toEqual({ code: 0, err: '' })
     expect(out).toContain('Cluster local: 3 up')
     await until(async () => {
-      const all = await Promise.all(ALL.map((name) => cluster.status(name)))
+      const all = await Promise.all(ALL_NODES.map((name) => cluster.status(name)))
       return all.every(({ settled }) => settled)
     }, 'three who agree')
-    for (const name of ALL) {
+    for (const name of ALL_NODES) {
       const { nodes } = await cluster.status(name)
       expect(nodes.map((node) => `${node.name} ${node.liveness}`).sort()).toEqual(
-        ALL.map((one) => `${one} up`),
+        ALL_NODES.map((one) => `${one} up`),
       )
     }
-    before = await seenBy('n1', 'n2')
+    n2BeforeKill = await getStatusSeenBy('n1', 'n2')
   })
 
   test('commands query the first agent by default, or the one named by --api', async () => {
     const status = await cluster.murmur('status')
     expect(status.code).toBe(0)
     expect(status.out.split('\n').filter((line) => line.startsWith('UN'))).toHaveLength(3)
-    const info = await cluster.ask('info', '--json', '--api', 'n3')
+    const info = await cluster.runInProcess('info', '--json', '--api', 'n3')
     expect(v.parse(responseSchemas.info, JSON.parse(info.out)).name).toBe('n3')
-    const gossip = await cluster.ask('gossipinfo')
+    const gossip = await cluster.runInProcess('gossipinfo')
     expect(gossip.out).toContain(`/127.0.0.1:${basePort}\n  generation:`)
-    const detector = await cluster.ask('failuredetector')
+    const detector = await cluster.runInProcess('failuredetector')
     expect(detector.out.startsWith('  Endpoint,             Phi\n')).toBe(true)
     expect(detector.out.trim().split('\n')).toHaveLength(3)
   })
@@ -73,24 +79,24 @@ describe('a local cluster of three agents', () => {
       'endpoints ks user:17',
       'ring --draw',
     ]
-    for (const question of asked) {
-      const ask = (name: string) => cluster.ask(...question.split(' '), '--api', name)
-      const told = await Promise.all(ALL.map(ask))
-      expect(new Set(told.map(({ out }) => out)).size).toBe(1)
-      expect(told.map(({ code }) => code)).toEqual([0, 0, 0])
+    for (const command of asked) {
+      const ask = (name: string) => cluster.runInProcess(...command.split(' '), '--api', name)
+      const result = await Promise.all(ALL_NODES.map(ask))
+      expect(new Set(result.map(({ out }) => out)).size).toBe(1)
+      expect(result.map(({ code }) => code)).toEqual([0, 0, 0])
     }
     const { nodes } = v.parse(
       responseSchemas.ring,
-      JSON.parse((await cluster.ask('ring', '--json')).out),
+      JSON.parse((await cluster.runInProcess('ring', '--json')).out),
     )
     expect(nodes.map(({ tokens }) => tokens.length)).toEqual([16, 16, 16])
     expect(nodes.reduce((sum, { owns }) => sum + (owns ?? 0), 0)).toBeCloseTo(1, 9)
     const own = nodes.find(({ name }) => name === 'n2')?.tokens ?? []
-    const { out } = await cluster.ask('info', '-T', '--api', 'n2')
+    const { out } = await cluster.runInProcess('info', '-T', '--api', 'n2')
     expect(out.match(/^Token +: .*$/gm)).toEqual(
       own.map((token) => `Token                  : ${token}`),
     )
-    const wrong = await cluster.ask('endpoints', 'ks', 'a', '--replication', 'dc9=1')
+    const wrong = await cluster.runInProcess('endpoints', 'ks', 'a', '--replication', 'dc9=1')
     expect(wrong.code).toBe(2)
     expect(wrong.err).toContain('datacenter dc9 has no nodes')
   })
@@ -124,54 +130,54 @@ onLinux('a command reports ENOSPC if its output cannot be written', () => {
 
 describe('a killed agent', () => {
   test('is marked down by all peers, and explain lists the suspecting nodes, times and phi', async () => {
-    const ears = await cluster.ears(...OTHERS)
+    const events = await cluster.recordEvents(...SURVIVORS)
     const start = Date.now()
     expect((await cluster.murmur('local', 'kill', 'n2')).code).toBe(0)
-    await ears.until(OTHERS, 'member.down', 'n2')
-    ears.close()
-    for (const name of OTHERS) {
-      expect(await seenBy(name, 'n2')).toMatchObject({ liveness: 'down', state: 'normal' })
+    await events.waitForEvent(SURVIVORS, 'member.down', 'n2')
+    events.close()
+    for (const name of SURVIVORS) {
+      expect(await getStatusSeenBy(name, 'n2')).toMatchObject({ liveness: 'down', state: 'normal' })
     }
-    const { out } = await cluster.ask('ring', '-r')
+    const { out } = await cluster.runInProcess('ring', '-r')
     expect(out.match(/^n2 +rack1 +Down +Normal/gm)).toHaveLength(16)
-    const told = await cluster.ask('explain', 'n2', '--json')
-    const story = v.parse(responseSchemas.explanation, JSON.parse(told.out))
-    expect(story).toMatchObject({ node: 'n2', hostId: before?.hostId, verdict: 'down' })
+    const result = await cluster.runInProcess('explain', 'n2', '--json')
+    const explanation = v.parse(responseSchemas.explanation, JSON.parse(result.out))
+    expect(explanation).toMatchObject({ node: 'n2', hostId: n2BeforeKill?.hostId, verdict: 'down' })
     // On a busy machine, n2 may have been suspected earlier and refuted it.
-    const accused = findSuspicionReports(story.evidence)
+    const accused = findSuspicionReports(explanation.evidence)
     expect(accused.length).toBeGreaterThan(0)
     for (const { by, phi, time } of accused) {
-      expect(OTHERS).toContain(by)
+      expect(SURVIVORS).toContain(by)
       expect(phi).toBeGreaterThan(0)
       expect(time).toBeGreaterThanOrEqual(start - 100)
       expect(time).toBeLessThanOrEqual(Date.now())
     }
-    const text = await cluster.ask('explain', 'n2')
+    const text = await cluster.runInProcess('explain', 'n2')
     expect(text.out).toMatch(/^n2 has been down since /)
     expect(text.out).toMatch(/^Suspected by n[13] at [0-9:.]+ \((phi |connection refused)/m)
   })
 
   test('is listed as stopped and cannot be killed again', async () => {
-    const list = await cluster.ask('local', 'list')
+    const list = await cluster.runInProcess('local', 'list')
     expect(list.out).toMatch(/^n2 +- +stopped/m)
-    expect((await cluster.ask('local', 'kill', 'n2')).err).toContain('n2 is not running')
+    expect((await cluster.runInProcess('local', 'kill', 'n2')).err).toContain('n2 is not running')
   })
 
   test('makes a command sent to it fail with a hint on how to restart it', async () => {
-    const { code, err } = await cluster.ask('status', '--api', 'n2')
+    const { code, err } = await cluster.runInProcess('status', '--api', 'n2')
     expect(code).toBe(1)
     expect(err).toContain('(connection refused). Start it with `murmur local restart n2`')
   })
 
   test('restarts with the same host ID and a higher generation', async () => {
-    const ears = await cluster.ears(...OTHERS)
+    const events = await cluster.recordEvents(...SURVIVORS)
     expect((await cluster.murmur('local', 'restart', 'n2')).code).toBe(0)
-    await ears.until(OTHERS, 'member.up', 'n2')
-    ears.close()
-    for (const name of OTHERS) {
-      const after = await seenBy(name, 'n2')
-      expect(after).toMatchObject({ liveness: 'up', hostId: before?.hostId })
-      expect(after?.generation).toBeGreaterThan(before?.generation ?? Infinity)
+    await events.waitForEvent(SURVIVORS, 'member.up', 'n2')
+    events.close()
+    for (const name of SURVIVORS) {
+      const after = await getStatusSeenBy(name, 'n2')
+      expect(after).toMatchObject({ liveness: 'up', hostId: n2BeforeKill?.hostId })
+      expect(after?.generation).toBeGreaterThan(n2BeforeKill?.generation ?? Infinity)
     }
   })
 })
@@ -180,28 +186,31 @@ describe('an agent that leaves', () => {
   const staying = ['n1', 'n2']
 
   test('is marked as left by all peers immediately, without being suspected', async () => {
-    const ears = await cluster.ears(...staying)
+    const events = await cluster.recordEvents(...staying)
     process.kill(cluster.pid('n3'), 'SIGINT')
-    await ears.until(staying, 'member.left', 'n3')
-    for (const name of staying) expect(ears.kinds(name, 'n3')).toEqual(['member.left'])
-    ears.close()
+    await events.waitForEvent(staying, 'member.left', 'n3')
+    for (const name of staying) expect(events.listEventKinds(name, 'n3')).toEqual(['member.left'])
+    events.close()
   })
 
   test('is not resurrected by gossip, even when a peer restarts', async () => {
-    const ears = await cluster.ears('n1')
+    const events = await cluster.recordEvents('n1')
     expect((await cluster.murmur('local', 'restart', 'n2')).code).toBe(0)
-    await ears.until(['n1'], 'member.up', 'n2')
+    await events.waitForEvent(['n1'], 'member.up', 'n2')
     // Wait until gossip about n3 has reached n2.
-    await until(async () => (await seenBy('n2', 'n3')) !== undefined, 'n3 in the eyes of n2')
+    await until(
+      async () => (await getStatusSeenBy('n2', 'n3')) !== undefined,
+      'n3 in the eyes of n2',
+    )
     for (const name of staying) {
-      expect(await seenBy(name, 'n3')).toMatchObject({ liveness: 'down', state: 'left' })
+      expect(await getStatusSeenBy(name, 'n3')).toMatchObject({ liveness: 'down', state: 'left' })
     }
-    expect(ears.kinds('n1', 'n3')).toEqual([])
-    ears.close()
-    const { out } = await cluster.ask('status')
+    expect(events.listEventKinds('n1', 'n3')).toEqual([])
+    events.close()
+    const { out } = await cluster.runInProcess('status')
     expect(out.split('\n').filter((line) => line.startsWith('UN'))).toHaveLength(2)
     expect(out).not.toContain('n3')
-    expect((await cluster.ask('ring', '-r')).out).not.toMatch(/^n3 /m)
+    expect((await cluster.runInProcess('ring', '-r')).out).not.toMatch(/^n3 /m)
   })
 })
 
@@ -213,7 +222,7 @@ describe('stopping a local cluster and restarting it on the same data', () => {
       out: 'Stopped 2 agents. Data and logs remain in .murmur.\n',
     })
     const port = Number(basePort) + 34
-    const asked = await cluster.ask('status', '--api', `127.0.0.1:${port}`)
+    const asked = await cluster.runInProcess('status', '--api', `127.0.0.1:${port}`)
     expect(asked.code).toBe(1)
     expect(asked.out).toBe('')
     expect(asked.err.trim().split('\n')).toHaveLength(1)
@@ -221,29 +230,32 @@ describe('stopping a local cluster and restarting it on the same data', () => {
   })
 
   /** Runs `local up` in the foreground until its output contains `words`, then sends SIGINT. */
-  async function upUntil(words: string, ...flags: readonly string[]): Promise<Ended> {
+  async function runUpUntilOutput(
+    words: string,
+    ...flags: readonly string[]
+  ): Promise<CommandResult> {
     const child = cluster.start('local', 'up', ...flags)
-    const ended = ending(child)
-    let said = ''
-    child.stdout?.on('data', (piece) => (said += String(piece)))
-    await until(() => said.includes(words), words)
+    const ended = waitForExit(child)
+    let output = ''
+    child.stdout?.on('data', (chunk) => (output += String(chunk)))
+    await until(() => output.includes(words), words)
     child.kill('SIGINT')
-    return coming(ended, 'the end of all')
+    return awaitWithTimeout(ended, 'the end of all')
   }
 
   test('local up restarts the same nodes and prints the final status on Ctrl-C', async () => {
-    const { code, out } = await upUntil('Cluster local: 3 up')
+    const { code, out } = await runUpUntilOutput('Cluster local: 3 up')
     expect(code).toBe(0)
     const statuses = out.split('Cluster local:')
     expect(statuses).toHaveLength(3)
     expect(statuses[2]).toContain('3 up')
-    expect(out).toContain(before?.hostId ?? 'no host id')
+    expect(out).toContain(n2BeforeKill?.hostId ?? 'no host id')
     expect(out.endsWith('Stopped 3 agents. Data and logs remain in .murmur.\n')).toBe(true)
-    expect((await cluster.ask('local', 'list')).out).not.toContain('running')
+    expect((await cluster.runInProcess('local', 'list')).out).not.toContain('running')
   })
 
   test('Ctrl-C stops a cluster that is still starting', async () => {
-    const { code, out } = await upUntil('Starting 2 agents', '-n', '2')
+    const { code, out } = await runUpUntilOutput('Starting 2 agents', '-n', '2')
     expect(code).toBe(0)
     expect(out).toContain('Stopped 2 agents.')
   })

@@ -8,13 +8,13 @@ import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCli } from '../../src/cli/run.js'
-import { FakeWorld } from './fake-world.js'
+import { FakeContext } from './fake-context.js'
 
 let folder = ''
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'murmur-tab-'))
-  const world = new FakeWorld()
+  const world = new FakeContext()
   expect(await runCli(['completion', 'bash'], world)).toBe(0)
   writeFileSync(join(folder, 'murmur.bash'), world.out.text)
   const answers = ['--json\\tas JSON', '--watch', 'lan\\tquick', 'n3', 'doc:17', ':4'].join('\\n')
@@ -28,45 +28,48 @@ afterAll(() => rmSync(folder, { recursive: true }))
 /**
  * Simulates TAB after these words, split as bash would split them.
  *
- * @param whole the last word as the bash-completion package would rejoin it, if that package is
+ * @param joinedWord the last word as the bash-completion package would rejoin it, if that package is
  *   simulated
  */
-function tab(words: readonly string[], whole?: string): { offered: string[]; asked: string } {
+function pressTab(
+  words: readonly string[],
+  joinedWord?: string,
+): { offered: string[]; asked: string } {
   const script = `
     PATH=$PWD:$PATH
     . ./murmur.bash
     . ./murmur.bash
-    ${whole === undefined ? '' : `_get_comp_words_by_ref() { cur=${whole} words=(murmur lock ${whole}) cword=2; }`}
+    ${joinedWord === undefined ? '' : `_get_comp_words_by_ref() { cur=${joinedWord} words=(murmur lock ${joinedWord}) cword=2; }`}
     COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
     __murmur_complete
     printf '%s\\n' "\${COMPREPLY[@]}"`
-  const given = { cwd: folder, encoding: 'utf8' } as const
-  const { stdout, stderr } = spawnSync('bash', ['-c', script, 'bash', ...words], given)
+  const options = { cwd: folder, encoding: 'utf8' } as const
+  const { stdout, stderr } = spawnSync('bash', ['-c', script, 'bash', ...words], options)
   expect(stderr).toBe('')
   const offered = stdout.split('\n').filter((word) => word !== '')
   return { offered, asked: readFileSync(join(folder, 'murmur.asked'), 'utf8') }
 }
 
 test('completion offers candidates with the typed prefix and passes the preceding words to murmur', () => {
-  const { offered, asked } = tab(['murmur', 'status', '--j'])
+  const { offered, asked } = pressTab(['murmur', 'status', '--j'])
   expect(offered).toEqual(['--json'])
   expect(asked).toBe('<complete><--><status><--j>')
-  expect(tab(['murmur', 'explain', ''])).toEqual({
+  expect(pressTab(['murmur', 'explain', ''])).toEqual({
     offered: ['--json', '--watch', 'lan', 'n3', 'doc:17'],
     asked: '<complete><--><explain><>',
   })
-  expect(tab(['murmur', 'agent', '--profile', '=', 'la']).offered).toEqual(['lan'])
-  expect(tab(['murmur', 'agent', '--profile', '=']).offered).toContain('lan')
+  expect(pressTab(['murmur', 'agent', '--profile', '=', 'la']).offered).toEqual(['lan'])
+  expect(pressTab(['murmur', 'agent', '--profile', '=']).offered).toContain('lan')
 })
 
 test('completion of a name with a colon offers only the part after the colon', () => {
-  expect(tab(['murmur', 'lock', 'doc', ':', '1'], 'doc:1').offered).toEqual(['17'])
-  expect(tab(['murmur', 'lock', 'doc', ':'], 'doc:').offered).toContain('17')
+  expect(pressTab(['murmur', 'lock', 'doc', ':', '1'], 'doc:1').offered).toEqual(['17'])
+  expect(pressTab(['murmur', 'lock', 'doc', ':'], 'doc:').offered).toContain('17')
 })
 
 test('completion does not evaluate substitutions, globs or redirections', () => {
   writeFileSync(join(folder, 'old.txt'), 'precious')
-  tab(['murmur', ''])
+  pressTab(['murmur', ''])
   const before = readdirSync(folder)
   const lines = [
     ['murmur', 'status', '>', 'old.txt', '--j'],
@@ -74,8 +77,8 @@ test('completion does not evaluate substitutions, globs or redirections', () => 
     ['murmur', 'explain', '`touch ran`', ';', 'touch', 'ran', '--j'],
     ['murmur', 'explain', '*', '--j'],
   ]
-  for (const line of lines) expect(tab(line).offered).toEqual(['--json'])
-  expect(tab(lines[3] ?? []).asked).toBe('<complete><--><explain><*><--j>')
+  for (const line of lines) expect(pressTab(line).offered).toEqual(['--json'])
+  expect(pressTab(lines[3] ?? []).asked).toBe('<complete><--><explain><*><--j>')
   expect(readFileSync(join(folder, 'old.txt'), 'utf8')).toBe('precious')
   expect(readdirSync(folder)).toEqual(before)
 })

@@ -16,19 +16,21 @@ import { findEncryptionState } from '../../src/cluster/reports/encryption-metada
 import { until } from '../until.js'
 import { buildCommand, freeBasePort } from './live-cluster.js'
 
-const Text = v.pipe(v.union([v.string(), v.number()]), v.transform(String))
+const StringOrNumber = v.pipe(v.union([v.string(), v.number()]), v.transform(String))
 const service = {
   volumes: v.array(v.pipe(v.string(), v.regex(/^\w+:[/][\w/]+(:ro)?$/))),
   read_only: v.literal(true),
 }
-const Once = v.strictObject({ condition: v.literal('service_completed_successfully') })
+const CompletedCondition = v.strictObject({
+  condition: v.literal('service_completed_successfully'),
+})
 const Compose = v.object({
   services: v.objectWithRest(
     { key: v.object({ ...service, entrypoint: v.tuple([v.string(), v.string(), v.string()]) }) },
     v.object({
       ...service,
-      environment: v.record(v.string(), Text),
-      depends_on: v.strictObject({ key: Once }),
+      environment: v.record(v.string(), StringOrNumber),
+      depends_on: v.strictObject({ key: CompletedCondition }),
     }),
   ),
   volumes: v.record(v.string(), v.object({})),
@@ -43,7 +45,7 @@ afterAll(async () => {
 })
 
 /** Returns the arguments of the last Dockerfile instruction with this name. */
-function instruction(name: string): string {
+function readDockerfileInstruction(name: string): string {
   const lines = readFileSync('deploy/Dockerfile', 'utf8').split('\n')
   return lines.findLast((line) => line.startsWith(`${name} `))?.slice(name.length + 1) ?? ''
 }
@@ -55,7 +57,7 @@ test('the compose file starts five agents in two racks that form an encrypted ri
   const { key, ...nodes } = services
   for (const name of Object.keys(volumes)) mkdirSync(join(base, name))
   /** Maps a path in a container to a path on this machine. */
-  const placeOf = (path: string, mounts: readonly string[]): string => {
+  const toHostPath = (path: string, mounts: readonly string[]): string => {
     const [volume = '', at = ''] =
       mounts.map((each) => each.split(':')).find(([, to = '']) => path.startsWith(to)) ?? []
     expect(Object.keys(volumes)).toContain(volume)
@@ -65,7 +67,7 @@ test('the compose file starts five agents in two racks that form an encrypted ri
   const murmur = `#!/bin/sh\nexec ${process.execPath} ${process.cwd()}/dist/murmur.js "$@"\n`
   writeFileSync(join(base, 'murmur'), murmur, { mode: 0o755 })
   const [shell, ...args] = key.entrypoint
-  const cwd = placeOf(instruction('WORKDIR'), key.volumes)
+  const cwd = toHostPath(readDockerfileInstruction('WORKDIR'), key.volumes)
   const env = { ...process.env, PATH: `${base}:${process.env['PATH'] ?? ''}` }
   const makeKey = (): string => {
     const { status, stderr } = spawnSync(shell, args, { cwd, env, encoding: 'utf8' })
@@ -79,18 +81,18 @@ test('the compose file starts five agents in two racks that form an encrypted ri
   const names = Object.keys(nodes)
   const addressOf = (host: string): string => `127.0.0.1:${port + names.indexOf(host)}`
   for (const [name, { environment, volumes: mounts }] of Object.entries(nodes)) {
-    const { MURMUR_BIND, MURMUR_SEEDS = '', MURMUR_DATA_DIR = '', ...given } = environment
-    expect([MURMUR_BIND, given['MURMUR_NAME']]).toEqual(['0.0.0.0:7946', name])
+    const { MURMUR_BIND, MURMUR_SEEDS = '', MURMUR_DATA_DIR = '', ...otherEnv } = environment
+    expect([MURMUR_BIND, otherEnv['MURMUR_NAME']]).toEqual(['0.0.0.0:7946', name])
     // The image's user can write only to the working directory.
-    expect(MURMUR_DATA_DIR).toBe(instruction('WORKDIR'))
+    expect(MURMUR_DATA_DIR).toBe(readDockerfileInstruction('WORKDIR'))
     const loaded = await loadConfiguration({
       flags: {},
       env: {
-        ...given,
+        ...otherEnv,
         MURMUR_BIND: addressOf(name),
         MURMUR_SEEDS: MURMUR_SEEDS.replace(/(\w+):7946/g, (_, host: string) => addressOf(host)),
-        MURMUR_DATA_DIR: placeOf(MURMUR_DATA_DIR, mounts),
-        MURMUR_KEYRING: placeOf(given['MURMUR_KEYRING'] ?? '', mounts),
+        MURMUR_DATA_DIR: toHostPath(MURMUR_DATA_DIR, mounts),
+        MURMUR_KEYRING: toHostPath(otherEnv['MURMUR_KEYRING'] ?? '', mounts),
         MURMUR_AGENT_API: 'off',
       },
       readFile: () => Promise.reject(new Error('no file is named')),
@@ -100,13 +102,13 @@ test('the compose file starts five agents in two racks that form an encrypted ri
   }
   expect(agents).toHaveLength(5)
   await until(() => agents.every((agent) => agent.ring().members.length === 5))
-  const said = (): string[] =>
+  const encryptionModes = (): string[] =>
     agents.flatMap((agent) =>
       agent.node.view(agent.now()).members.map(({ facts }) => findEncryptionState(facts).mode),
     )
-  await until(() => said().join() === Array(25).fill('require').join())
+  await until(() => encryptionModes().join() === Array(25).fill('require').join())
   const racks = Object.values(nodes).map(({ environment }) => environment['MURMUR_RACK'])
   expect(new Set(racks).size).toBe(2)
-  expect(instruction('EXPOSE')).toBe('7946/tcp 7946/udp')
-  expect(Number(instruction('USER'))).toBeGreaterThan(0)
+  expect(readDockerfileInstruction('EXPOSE')).toBe('7946/tcp 7946/udp')
+  expect(Number(readDockerfileInstruction('USER'))).toBeGreaterThan(0)
 })

@@ -5,16 +5,16 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const [url = '', thinking = '0'] = process.argv.slice(2)
+const [url = '', delayMs = '0'] = process.argv.slice(2)
 const token = process.env['MURMUR_TOKEN'] ?? ''
 
 /** @param {RequestInit} request */
-async function ask(request = {}) {
-  const answer = await fetch(`${url}?token=${token}&pid=${process.pid}`, request)
-  if (answer.status === 409) process.exit(3)
-  return Number(await answer.text())
+async function requestCounter(request = {}) {
+  const response = await fetch(`${url}?token=${token}&pid=${process.pid}`, request)
+  if (response.status === 409) process.exit(3)
+  return Number(await response.text())
 }
 
-const value = await ask()
-await sleep(Number(thinking))
-await ask({ method: 'PUT', body: String(value + 1) })
+const value = await requestCounter()
+await sleep(Number(delayMs))
+await requestCounter({ method: 'PUT', body: String(value + 1) })

@@ -9,30 +9,30 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Random } from '../../src/base/random.js'
-import { PATIENCE, until } from '../until.js'
-import { buildCommand, ending, freeBasePort, LiveCluster } from './live-cluster.js'
+import { TEST_TIMEOUT_MS, until } from '../until.js'
+import { buildCommand, waitForExit, freeBasePort, LiveCluster } from './live-cluster.js'
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5']
 /** Shorter than many of the injected pauses, so that holders lose their lock without noticing. */
-const TTL = 2000
-const TROUBLE = 600_000
+const LOCK_TTL_MS = 2000
+const FAULT_PHASE_MS = 600_000
 const SEED = Date.now() % 1_000_000
 const CLIENT = join(import.meta.dirname, 'counter-client.mjs')
 
 /** A resource that rejects any fencing token lower than the highest it has seen. */
-class Counter {
+class FencedCounter {
   value = 0
-  taken = 0
-  refused = 0
+  acceptedWrites = 0
+  rejectedRequests = 0
   readonly faults: string[] = []
   /** PID of the last reader until it writes. That process believes that it holds the lock. */
   pid = 0
   private highest = 0
 
-  answer(token: number, pid: number, body: string): number | undefined {
+  handleRequest(token: number, pid: number, body: string): number | undefined {
     if (pid === this.pid) this.pid = 0
     if (token < this.highest) {
-      this.refused++
+      this.rejectedRequests++
       return undefined
     }
     this.highest = token
@@ -40,13 +40,13 @@ class Counter {
     else {
       if (Number(body) !== this.value + 1) this.faults.push(`${body} after ${this.value}`)
       this.value = Number(body)
-      this.taken++
+      this.acceptedWrites++
     }
     return this.value
   }
 }
 
-const counter = new Counter()
+const counter = new FencedCounter()
 let server: Server
 let cluster: LiveCluster
 let url = ''
@@ -57,7 +57,7 @@ beforeAll(async () => {
     const { searchParams } = new URL(request.url ?? '', 'http://counter')
     const [token, pid] = ['token', 'pid'].map((name) => Number(searchParams.get(name)))
     void text(request)
-      .then((body) => counter.answer(token ?? 0, pid ?? 0, body))
+      .then((body) => counter.handleRequest(token ?? 0, pid ?? 0, body))
       .then((value) => response.writeHead(value === undefined ? 409 : 200).end(String(value)))
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -65,7 +65,7 @@ beforeAll(async () => {
   cluster = new LiveCluster()
   const up = ['local', 'up', '-n', '5', '--expect', '5', '--detach']
   const ports = ['--base-port', String(await freeBasePort())]
-  const started = await cluster.murmur(...up, ...ports, '--', '--lock-ttl', String(TTL))
+  const started = await cluster.murmur(...up, ...ports, '--', '--lock-ttl', String(LOCK_TTL_MS))
   expect(started).toMatchObject({ code: 0, err: '' })
 })
 
@@ -78,61 +78,61 @@ test(
   `no increment is lost (seed ${SEED})`,
   async () => {
     const random = Random.from(SEED)
-    const over = new AbortController()
-    const workers = NODES.map((node) => work(node, random.fork(node), over.signal))
-    const end = Date.now() + TROUBLE
-    while (Date.now() < end) await trouble(random)
-    over.abort()
+    const abort = new AbortController()
+    const workers = NODES.map((node) => runIncrementLoop(node, random.fork(node), abort.signal))
+    const end = Date.now() + FAULT_PHASE_MS
+    while (Date.now() < end) await injectFault(random)
+    abort.abort()
     await Promise.all(workers)
     expect(counter.faults).toEqual([])
-    expect(counter.value).toBe(counter.taken)
-    const before = counter.taken
-    await until(async () => (await raise('n1', 0)) === 0)
-    expect(counter.taken).toBeGreaterThan(before)
+    expect(counter.value).toBe(counter.acceptedWrites)
+    const before = counter.acceptedWrites
+    await until(async () => (await incrementUnderLock('n1', 0)) === 0)
+    expect(counter.acceptedWrites).toBeGreaterThan(before)
   },
-  TROUBLE + PATIENCE,
+  FAULT_PHASE_MS + TEST_TIMEOUT_MS,
 )
 
 /** Increments the counter repeatedly through one agent, until aborted. */
-async function work(node: string, random: Random, over: AbortSignal): Promise<void> {
-  while (!over.aborted) {
-    await raise(node, random.int(50))
+async function runIncrementLoop(node: string, random: Random, abort: AbortSignal): Promise<void> {
+  while (!abort.aborted) {
+    await incrementUnderLock(node, random.int(50))
     await sleep(random.int(500))
   }
 }
 
-async function raise(node: string, thinking: number): Promise<number | null> {
-  const command = [process.execPath, CLIENT, url, String(thinking)]
+async function incrementUnderLock(node: string, delayMs: number): Promise<number | null> {
+  const command = [process.execPath, CLIENT, url, String(delayMs)]
   const child = cluster.start('lock', 'counter', '--wait', '10', '--api', node, '--', ...command)
-  return (await ending(child)).code
+  return (await waitForExit(child)).code
 }
 
 /** Injects one fault at a time, so that a majority of the five lock voters stays alive. */
-async function trouble(random: Random): Promise<void> {
+async function injectFault(random: Random): Promise<void> {
   const node = random.pick(NODES)
-  const standstill = random.int(TTL * 2)
+  const pauseMs = random.int(LOCK_TTL_MS * 2)
   switch (random.int(3)) {
     case 0:
-      await cluster.ask('local', 'kill', node)
-      await sleep(random.int(TTL))
+      await cluster.runInProcess('local', 'kill', node)
+      await sleep(random.int(LOCK_TTL_MS))
       await cluster.murmur('local', 'restart', node)
       return
     case 1:
-      return stop(cluster.pid(node), standstill)
+      return pauseProcess(cluster.pid(node), pauseMs)
     default:
-      return stop(counter.pid, standstill)
+      return pauseProcess(counter.pid, pauseMs)
   }
 }
 
 /** Suspends a process for the given time. */
-async function stop(pid: number, millis: number): Promise<void> {
-  if (pid === 0 || !signalled(pid, 'SIGSTOP')) return
+async function pauseProcess(pid: number, millis: number): Promise<void> {
+  if (pid === 0 || !trySignal(pid, 'SIGSTOP')) return
   await sleep(millis)
-  signalled(pid, 'SIGCONT')
+  trySignal(pid, 'SIGCONT')
 }
 
 /** @returns false if the process no longer exists */
-function signalled(pid: number, signal: NodeJS.Signals): boolean {
+function trySignal(pid: number, signal: NodeJS.Signals): boolean {
   try {
     return process.kill(pid, signal)
   } catch {

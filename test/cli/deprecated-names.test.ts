@@ -1,8 +1,8 @@
 /** Renamed settings, flags and commands: both names have the same effect wherever one is accepted. */
 import { describe, expect, test } from '@jest/globals'
 import type { Command } from 'commander'
-import { configurationsFor, withSettings } from '../../simulations/laboratory/plan.js'
-import { readScenario } from '../../simulations/laboratory/scenario-file.js'
+import { selectVariants, applySettingOptions } from '../../simulations/laboratory/plan.js'
+import { parseGossipScenario } from '../../simulations/laboratory/scenario-file.js'
 import { configurationOf, loadConfiguration } from '../../src/agent/configuration/configuration.js'
 import { LiveSettings } from '../../src/agent/configuration/live-settings.js'
 import { agentSettings } from '../../src/agent/configuration/settings.js'
@@ -18,76 +18,85 @@ import { createBaseProgram } from '../../src/cli/base-program.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { runCli } from '../../src/cli/run.js'
 import { gossipSettings, createGossipSettings } from '../../src/gossip/settings.js'
-import { FakeWorld } from './fake-world.js'
+import { FakeContext } from './fake-context.js'
 
-type Given = Readonly<Record<string, unknown>>
+type SettingValues = Readonly<Record<string, unknown>>
 
 /** Each renamed setting with a valid value other than its default. */
-const renamed = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) => {
+const renamedSettings = Object.entries<Setting>(agentSettings).flatMap(([key, setting]) => {
   if (setting.name === undefined) return []
-  const usual = setting.default
+  const defaultValue = setting.default
   const value =
-    setting.kind === 'number' ? (usual === setting.max ? setting.min : setting.max) : usual !== true
-  return [{ key, name: setting.name, value, usual }]
+    setting.kind === 'number'
+      ? defaultValue === setting.max
+        ? setting.min
+        : setting.max
+      : defaultValue !== true
+  return [{ key, name: setting.name, value, usual: defaultValue }]
 })
 
-async function load(flags: Given, env: Record<string, string> = {}, file: Given = {}) {
+async function load(
+  flags: SettingValues,
+  env: Record<string, string> = {},
+  file: SettingValues = {},
+) {
   const readFile = (): Promise<string> => Promise.resolve(JSON.stringify(file))
   const loaded = await loadConfiguration({ flags: { ...flags, config: 'a.json' }, env, readFile })
   if (loaded.kind === 'refused') throw new RangeError(loaded.problems.join('\n'))
   return loaded.configuration
 }
 
-async function parseAgentFlags(given: Given): Promise<Given> {
-  const world = new FakeWorld()
+async function parseAgentFlags(values: SettingValues): Promise<SettingValues> {
+  const world = new FakeContext()
   const program = createBaseProgram(world)
-  let parsed: Given = {}
+  let parsed: SettingValues = {}
   addAgentCommand(program, world, (flags) => {
     parsed = flags
     return Promise.resolve()
   })
-  const args = Object.entries(given).map(([name, value]) => `${flagName(name)}=${String(value)}`)
+  const args = Object.entries(values).map(([name, value]) => `${flagName(name)}=${String(value)}`)
   await program.parseAsync(['agent', ...args], { from: 'user' })
   return parsed
 }
 
-const toEnvironment = (given: Given): Record<string, string> =>
+const toEnvironment = (values: SettingValues): Record<string, string> =>
   Object.fromEntries(
-    Object.entries(given).map(([name, value]) => [environmentName(name), String(value)]),
+    Object.entries(values).map(([name, value]) => [environmentName(name), String(value)]),
   )
 
-const toAssignments = (given: Given): string[] =>
-  Object.entries(given).map(([name, value]) => `${name}=${String(value)}`)
+const toAssignments = (values: SettingValues): string[] =>
+  Object.entries(values).map(([name, value]) => `${name}=${String(value)}`)
 
-function readSettingsOfScenario(settings: Given) {
-  const read = readScenario({ nodes: 3, settings }, 'test')
+function readSettingsOfScenario(settings: SettingValues) {
+  const read = parseGossipScenario({ nodes: 3, settings }, 'test')
   if (read.kind === 'broken') throw new RangeError(JSON.stringify(read.problems))
   return read.scenarioOf(1)
 }
 
 /** Each way to give settings, as a function from the input to the resulting values by key. */
-const SOURCES: [string, object, (given: Given) => object | Promise<object>][] = [
-  ['flags', agentSettings, async (given) => load(await parseAgentFlags(given))],
-  ['environment variables', agentSettings, (given) => load({}, toEnvironment(given))],
-  ['the settings file', agentSettings, (given) => load({}, {}, given)],
-  ['configurationOf', agentSettings, (given) => configurationOf(given)],
-  ['settingsFor', gossipSettings, (given) => createGossipSettings('wan', given)],
-  ['a scenario file', gossipSettings, (given) => readSettingsOfScenario(given).settings],
+const SOURCES: [string, object, (values: SettingValues) => object | Promise<object>][] = [
+  ['flags', agentSettings, async (values) => load(await parseAgentFlags(values))],
+  ['environment variables', agentSettings, (values) => load({}, toEnvironment(values))],
+  ['the settings file', agentSettings, (values) => load({}, {}, values)],
+  ['configurationOf', agentSettings, (values) => configurationOf(values)],
+  ['settingsFor', gossipSettings, (values) => createGossipSettings('wan', values)],
+  ['a scenario file', gossipSettings, (values) => readSettingsOfScenario(values).settings],
   [
     'simulate --set',
     gossipSettings,
-    (given) =>
-      withSettings(readSettingsOfScenario({}), { seed: 1, set: toAssignments(given) }).settings,
+    (values) =>
+      applySettingOptions(readSettingsOfScenario({}), { seed: 1, set: toAssignments(values) })
+        .settings,
   ],
   [
     'simulate --compare',
     gossipSettings,
-    (given) => configurationsFor(`murmur:${toAssignments(given).join()}`, 3)[1]?.settings ?? {},
+    (values) => selectVariants(`murmur:${toAssignments(values).join()}`, 3)[1]?.settings ?? {},
   ],
 ]
 
 describe.each(SOURCES)('renamed settings in %s', (_, table, apply) => {
-  const cases = renamed.filter(({ key }) => key in table)
+  const cases = renamedSettings.filter(({ key }) => key in table)
   const expected = Object.fromEntries(cases.map(({ key, value }) => [key, value]))
   const documented = Object.fromEntries(cases.map(({ name, value }) => [name, value]))
 
@@ -95,19 +104,19 @@ describe.each(SOURCES)('renamed settings in %s', (_, table, apply) => {
     ['the former name', expected],
     ['the documented name', documented],
     ['both names with the same value', { ...expected, ...documented }],
-  ])('are applied under %s', async (_name, given) => {
-    expect(await apply(given)).toMatchObject(expected)
+  ])('are applied under %s', async (_name, values) => {
+    expect(await apply(values)).toMatchObject(expected)
   })
 
   test('are rejected if the two names have different values', async () => {
-    const given = { relays: 1, indirectProbes: 2 }
-    await expect((async () => apply(given))()).rejects.toThrow(/relays.*indirectProbes/i)
+    const values = { relays: 1, indirectProbes: 2 }
+    await expect((async () => apply(values))()).rejects.toThrow(/relays.*indirectProbes/i)
   })
 })
 
 test('every renamed setting reports a conflict under its former name', () => {
-  for (const { key, name, value, usual } of renamed) {
-    const { problems } = resolveSettings(agentSettings, { [key]: value, [name]: usual })
+  for (const { key, name, value, usual: defaultValue } of renamedSettings) {
+    const { problems } = resolveSettings(agentSettings, { [key]: value, [name]: defaultValue })
     expect(problems.map(({ setting }) => setting)).toEqual([key])
   }
 })
@@ -141,7 +150,7 @@ test.each(['streamThroughput', 'copyRate'])('a running agent sets and resets %s'
 })
 
 function findCommand(path: string): Command {
-  let command: Command | undefined = buildProgram(new FakeWorld())
+  let command: Command | undefined = buildProgram(new FakeContext())
   for (const word of path.split(' '))
     command = command?.commands.find((each) => each.name() === word)
   if (command === undefined) throw new Error(`no command ${path}`)
@@ -181,7 +190,7 @@ test.each([
   ['join-token', 'code'],
 ])('cluster %s is also listed and accepted as cluster %s', async (name, former) => {
   const help = async (...words: string[]): Promise<string> => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     expect(await runCli(['cluster', ...words, '--help'], world)).toBe(0)
     return world.out.text
   }

@@ -97,8 +97,8 @@ test('wrapping loses no word, breaks no command, and exceeds the width only for 
 
 test('explain shows a refused connection as such, not as a phi', () => {
   const evidence = [{ time: 0, kind: 'suspect', by: 'n4', phi: PHI_CRASH_PROOF, detail: 'refused' }]
-  const story = { node: 'n5', hostId: 'h5', verdict: 'down', since: 0, evidence }
-  const text = formatExplanation(story, 'a:1', 1000).join('\n')
+  const explanation = { node: 'n5', hostId: 'h5', verdict: 'down', since: 0, evidence }
+  const text = formatExplanation(explanation, 'a:1', 1000).join('\n')
   expect(text).toContain('(connection refused)')
   expect(text).not.toContain(String(PHI_CRASH_PROOF))
 })

@@ -15,9 +15,9 @@ import { FINDINGS } from '../../src/cluster/reports/finding.js'
 import { getStepCommand } from '../../src/base/advice.js'
 import { listRecoverySteps } from '../../src/cluster/recovery-advice.js'
 import type { Command } from 'commander'
-import { founders, idOf } from '../cluster/fixture.js'
-import { sourcesUnder } from '../sources.js'
-import { FakeWorld } from './fake-world.js'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
+import { readSources } from '../sources.js'
+import { FakeContext } from './fake-context.js'
 
 const root = new URL('../../', import.meta.url).pathname
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
@@ -32,12 +32,12 @@ const PAGES = [
   ...['test/swarm/README.md', 'test/judge/README.md', 'test/security-claims.md'],
 ]
 
-const context = new FakeWorld()
+const context = new FakeContext()
 const program = buildProgram(context)
 addSimulations(program, context)
 
 /** Returns the anchor IDs that GitHub generates for the headings of a page. */
-const anchorsOf = (text: string): readonly string[] =>
+const listHeadingAnchors = (text: string): readonly string[] =>
   [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
     heading
       .toLowerCase()
@@ -60,14 +60,14 @@ describe.each(PAGES)('%s', (page) => {
     const links = [...text.matchAll(/\]\(([^)#\s]*)#([^)\s]+)\)/g)]
     const missing = links.filter(([, path = '', anchor = '']) => {
       const target = path === '' ? page : join(dirname(page), path)
-      return target.endsWith('.md') && !anchorsOf(read(target)).includes(anchor)
+      return target.endsWith('.md') && !listHeadingAnchors(read(target)).includes(anchor)
     })
     expect(missing.map(([link]) => link)).toEqual([])
   })
 
   test('names only commands and flags that exist', () => {
     const calls = [...text.matchAll(/(?<![\w/.-])murmur ((?:[a-z]+|-)[^`\n|>]*)/g)]
-    for (const [, line = ''] of calls) expect(complaint(line.trim().split(/\s+/))).toBe('')
+    for (const [, line = ''] of calls) expect(checkCommandLine(line.trim().split(/\s+/))).toBe('')
   })
 })
 
@@ -93,7 +93,7 @@ test('every command in docs/coming-from.md exists, or prints the equivalent that
         )
       )
         continue
-      const world = new FakeWorld()
+      const world = new FakeContext()
       expect([typed, await runCli(words, world)]).toEqual([typed, 2])
       const [command] = /(?<=`murmur )[a-z]+/.exec(here) ?? [
         here === 'none' ? 'no equivalent' : 'murmur',
@@ -107,11 +107,11 @@ describe('src/README.md', () => {
   const page = read('src/README.md')
 
   test('refers only to existing files and functions', () => {
-    expect(strangeIn(page)).toEqual([])
+    expect(findBrokenReferences(page)).toEqual([])
     const drawing = `
     gossip/gossip.ts         hear(), mishear(): prober.ts answers
     gossip/probes/prober.ts  wake(): as probe-order.ts and notation.ts say`
-    expect(strangeIn(drawing)).toEqual([
+    expect(findBrokenReferences(drawing)).toEqual([
       'gossip/gossip.ts mishear()',
       'gossip/prober.ts',
       'gossip/probes/notation.ts',
@@ -125,7 +125,7 @@ describe('src/README.md', () => {
         ...['cluster/changes/message', 'cluster/locks/lock-message'],
         'rows/requests/request-bytes',
       ].flatMap((path) => [...read(`src/${path}.ts`).matchAll(/\b(\w+): \{/g)]),
-      ...sourcesUnder(join(root, 'src/rows')).flatMap(({ text }) => [
+      ...readSources(join(root, 'src/rows')).flatMap(({ text }) => [
         ...text.matchAll(/^(?:export )?const \w+ = '(\w+\/\w+)'$/gm),
       ]),
     ].map(([, kind = '']) => kind)
@@ -139,7 +139,7 @@ describe('src/README.md', () => {
  * are missing from the file named at the start of that line. A file name without a directory is
  * resolved in the directory of the previous name.
  */
-function strangeIn(page: string): readonly string[] {
+function findBrokenReferences(page: string): readonly string[] {
   let folder = ''
   return page.split('\n').flatMap((line) => {
     const names = [...line.matchAll(/[\w/-]+(?:\.test)?\.ts\b/g)].map(([name]) => {
@@ -147,18 +147,18 @@ function strangeIn(page: string): readonly string[] {
       return name.includes('/') ? name : `${folder}/${name}`
     })
     const [, first] = /^ {4}(\S+\.ts) /.exec(line) ?? []
-    const code = first === undefined ? '' : textOf(first)
+    const code = first === undefined ? '' : readSourceFile(first)
     const functions =
       first === undefined ? [] : [...line.matchAll(/\b\w+\(/g)].map(([call]) => call)
     return [
       ...functions.filter((call) => !code.includes(call)).map((call) => `${first ?? ''} ${call})`),
-      ...names.filter((name) => textOf(name) === ''),
+      ...names.filter((name) => readSourceFile(name) === ''),
     ]
   })
 }
 
 /** Reads a file relative to `src/` or the repository root. Returns '' if it does not exist. */
-function textOf(name: string): string {
+function readSourceFile(name: string): string {
   const path = [`src/${name}`, name].find((each) => existsSync(join(root, each)))
   return path === undefined ? '' : read(path)
 }
@@ -167,7 +167,7 @@ function textOf(name: string): string {
  * Returns a description of any unknown command or flag in a documented command line, or '' if it is
  * valid.
  */
-function complaint(words: readonly string[]): string {
+function checkCommandLine(words: readonly string[]): string {
   let command: Command = program
   // For `lock` and `on`, the words after `--` are the user's command, not murmur's.
   const runs = words[0] === 'lock' || words[0] === 'on'
@@ -183,7 +183,8 @@ function complaint(words: readonly string[]): string {
     const file = command.name() === 'simulate' && /\.(yaml|json)$/.test(rest[0] ?? '')
     if (file) rest = ['file', ...rest]
   }
-  if (command === program && !PROSE.has(words[0] ?? '')) return `no command ${words.join(' ')}`
+  if (command === program && !GLOBAL_OPTIONS.has(words[0] ?? ''))
+    return `no command ${words.join(' ')}`
   const known = new Set(command.options.flatMap((option) => [option.long, option.short]))
   // Flags after `--` are passed on to the started agents.
   const agent = program.commands.find((each) => each.name() === 'agent')
@@ -194,12 +195,12 @@ function complaint(words: readonly string[]): string {
   const flags = rest
     .filter((word) => /^--?[a-z]/.test(word))
     .map((word) => word.replace(/[.,;)]+$/, ''))
-  const strange = flags.filter((flag) => !known.has(flag) && flag !== '--help')
-  return strange.map((flag) => `no flag ${flag} of ${command.name()}`).join(', ')
+  const unknownFlags = flags.filter((flag) => !known.has(flag) && flag !== '--help')
+  return unknownFlags.map((flag) => `no flag ${flag} of ${command.name()}`).join(', ')
 }
 
 /** Words that may follow `murmur` without being a command. */
-const PROSE = new Set(['--help'])
+const GLOBAL_OPTIONS = new Set(['--help'])
 
 test('docs/session.svg shows a crash, its explanation and a restart', () => {
   const picture = read('docs/session.svg')
@@ -230,7 +231,7 @@ test('docs/api.md lists exactly the routes that an agent serves', () => {
 
 test('docs/runbook.md has a section with a check and a fix for every finding', () => {
   const [, ...sections] = read('docs/runbook.md').split(/^### /m)
-  const says = sections.map((section) => {
+  const summaries = sections.map((section) => {
     const [code = '', , text = ''] = section.split('\n')
     expect([code, section]).toEqual([
       code,
@@ -242,29 +243,29 @@ test('docs/runbook.md has a section with a check and a fix for every finding', (
     code,
     expect.stringContaining(`${words.slice(0, 1).toUpperCase()}${words.slice(1)}.`),
   ])
-  expect(Object.fromEntries(says)).toEqual(Object.fromEntries(found))
-  expect(says).toHaveLength(found.length)
+  expect(Object.fromEntries(summaries)).toEqual(Object.fromEntries(found))
+  expect(summaries).toHaveLength(found.length)
 })
 
 test('docs/runbook.md has the commands that agents advise for nodes that are down, in order', () => {
   const page = read('docs/runbook.md')
-  const said = (code: string): string => {
+  const sectionText = (code: string): string => {
     const [, section = ''] = page.split(`### ${code}\n`)
     return (section.split(/^##/m)[0] ?? '').replace(/\s+/g, ' ')
   }
-  const small = founders('n1', 'n2', 'n3', 'n4').record
+  const small = bootstrapRing('n1', 'n2', 'n3', 'n4').record
   const record = { ...small, members: small.members.map((each) => ({ ...each, weight: 1000 })) }
-  const [n3, n4] = ['n3', 'n4'].map(idOf)
+  const [n3, n4] = ['n3', 'n4'].map(hostIdFor)
   const both = [n3 ?? '', n4 ?? '']
-  const told = {
+  const advisedSteps = {
     'node.down': listRecoverySteps(record, [n3 ?? '']),
     'ranges.unavailable': listRecoverySteps(record, both, 'majority'),
     // Skip the last step, which only points to this runbook section.
     'ring.frozen': listRecoverySteps(record, both, 'voters').filter((step) => step.do !== 'read'),
   }
-  for (const [code, steps] of Object.entries(told)) {
+  for (const [code, steps] of Object.entries(advisedSteps)) {
     const commands = steps.flatMap((step) => getStepCommand(step)?.join(' ') ?? [])
-    const written = said(code).match(/(?<=`)murmur [^`]*/g) ?? []
+    const written = sectionText(code).match(/(?<=`)murmur [^`]*/g) ?? []
     expect(written.filter((each) => commands.includes(each))).toEqual(commands)
   }
 })

@@ -7,16 +7,19 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { assertDefined } from '../../src/base/assert.js'
 import { loadConfiguration } from '../../src/agent/configuration/configuration.js'
-import { bundled } from '../bundled.js'
-import { coming, PATIENCE, until } from '../until.js'
+import { bundleTestProgram } from '../bundled.js'
+import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from '../until.js'
 import { buildCommand, freeBasePort, LiveCluster } from './live-cluster.js'
 
 const root = new URL('../../', import.meta.url).pathname
 
 test('embed.ts runs two agents in one process and reports up and left events', async () => {
-  const program = fileURLToPath(await bundled('examples/embed.ts'))
-  const run = promisify(execFile)(process.execPath, [program], { cwd: root, timeout: PATIENCE })
-  const { stdout } = await coming(run, `the end of ${program}`)
+  const program = fileURLToPath(await bundleTestProgram('examples/embed.ts'))
+  const run = promisify(execFile)(process.execPath, [program], {
+    cwd: root,
+    timeout: TEST_TIMEOUT_MS,
+  })
+  const { stdout } = await awaitWithTimeout(run, `the end of ${program}`)
   const lines = stdout.trim().split('\n')
   expect([...lines].sort()).toEqual(
     [
@@ -46,10 +49,10 @@ describe('sharding over a live ring', () => {
     const base = String(await freeBasePort())
     await cluster.murmur('local', 'up', '-n', '3', '--detach', '--base-port', base)
     const api = cluster.url('n1').replace('http://', '')
-    const args = [fileURLToPath(await bundled('examples/shard.ts')), api, 'docs/api.md']
+    const args = [fileURLToPath(await bundleTestProgram('examples/shard.ts')), api, 'docs/api.md']
     shard = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'ignore'] })
-    const says = new Lines(shard.stdout)
-    const [, words = ''] = await says.match(/^(\d+) words over 3 nodes$/m)
+    const output = new OutputMatcher(shard.stdout)
+    const [, words = ''] = await output.match(/^(\d+) words over 3 nodes$/m)
     expect(Number(words)).toBeGreaterThan(300)
     await cluster.murmur('local', 'add')
     const moves = (change: string, then: string): RegExp =>
@@ -57,27 +60,27 @@ describe('sharding over a live ring', () => {
         `^${change}: (\\d+) of \\d+ words move.*\\n((?: {2}.*\\n)+)\\d+ words over ${then}`,
         'm',
       )
-    const [, joined, toJoiner = ''] = await says.match(moves('n4 joined', '4 nodes'))
+    const [, joined, toJoiner = ''] = await output.match(moves('n4 joined', '4 nodes'))
     expect(toJoiner).toMatch(/^( {2}n[123] → n4 .*\n)+$/)
-    expect(sum(toJoiner)).toBe(Number(joined))
+    expect(sumMovedWords(toJoiner)).toBe(Number(joined))
     await cluster.murmur('leave', '--api', 'n2')
-    const [, left, fromLeaver = ''] = await says.match(moves('n2 left', '3 nodes'))
+    const [, left, fromLeaver = ''] = await output.match(moves('n2 left', '3 nodes'))
     expect(fromLeaver).toMatch(/^( {2}n2 → n[134] .*\n)+$/)
-    expect(sum(fromLeaver)).toBe(Number(left))
+    expect(sumMovedWords(fromLeaver)).toBe(Number(left))
   })
 })
 
 /** Sums the counts in lines such as `  n1 → n4   179  16.2 %`. */
-function sum(lines: string): number {
+function sumMovedWords(lines: string): number {
   return [...lines.matchAll(/ (\d+) {2}/g)].reduce((total, [, count]) => total + Number(count), 0)
 }
 
 /** Collects the output of a process and waits for patterns in it. */
-class Lines {
+class OutputMatcher {
   private text = ''
 
   constructor(stream: Readable) {
-    stream.on('data', (piece) => (this.text += String(piece)))
+    stream.on('data', (chunk) => (this.text += String(chunk)))
   }
 
   async match(pattern: RegExp): Promise<RegExpExecArray> {
@@ -88,7 +91,7 @@ class Lines {
 
 test('the example configuration is valid, with and without its commented-out settings', async () => {
   const text = readFileSync(`${root}examples/agent.yaml`, 'utf8')
-  const whole = text.replace(/^# (?=[a-zA-Z]+:( \S+)?$| {2}- )/gm, '')
+  const uncommented = text.replace(/^# (?=[a-zA-Z]+:( \S+)?$| {2}- )/gm, '')
   const loaded = (content: string) =>
     loadConfiguration({
       flags: { config: 'agent.yaml' },
@@ -98,7 +101,7 @@ test('the example configuration is valid, with and without its commented-out set
   const configuration = { join: '/etc/murmur/join', dataDir: '/var/lib/murmur' }
   expect(await loaded(text)).toMatchObject({ kind: 'settled', configuration, warnings: [] })
   const more = { name: 'db1', cluster: 'orders', rack: 'r1', bind: '10.0.0.1:7946' }
-  expect(await loaded(whole)).toMatchObject({
+  expect(await loaded(uncommented)).toMatchObject({
     kind: 'settled',
     configuration: { ...configuration, ...more, seeds: { length: 3 } },
     warnings: [],

@@ -6,12 +6,12 @@ import { describe, expect, test } from '@jest/globals'
 import type { ServerResponse } from 'node:http'
 import { followAgent } from '../../src/cli/client/follow.js'
 import { EventParser } from '../../src/client/event-parser.js'
-import { json, withServer } from './fake-world.js'
+import { sendJson, withServer } from './fake-context.js'
 
 const STREAM =
   'id: 1-0\n: hello\n\nid: 1-1\nevent: a\ndata: {"x":1}\n\n' +
   ': beat\n\nid: 1-2\r\ndata: one\r\ndata:two\r\n\r\n'
-const ARRIVALS = [
+const EXPECTED_EVENTS = [
   { id: '1-0', kind: '', data: '' },
   { id: '1-1', kind: 'a', data: '{"x":1}' },
   { id: '1-2', kind: '', data: 'one\ntwo' },
@@ -19,35 +19,35 @@ const ARRIVALS = [
 
 describe('EventParser', () => {
   test('parses events, comments and IDs without data', () => {
-    expect(new EventParser().feed(STREAM)).toEqual(ARRIVALS)
+    expect(new EventParser().feed(STREAM)).toEqual(EXPECTED_EVENTS)
   })
 
   test('gives the same events wherever the stream is split', () => {
     for (let cut = 0; cut <= STREAM.length; cut++) {
       const parser = new EventParser()
       const got = [...parser.feed(STREAM.slice(0, cut)), ...parser.feed(STREAM.slice(cut))]
-      expect(got).toEqual(ARRIVALS)
+      expect(got).toEqual(EXPECTED_EVENTS)
     }
   })
 })
 
 describe('following an event stream', () => {
   test('resumes from the last event ID after a disconnect', async () => {
-    const asked: (string | undefined)[] = []
+    const requests: (string | undefined)[] = []
     let connection: ServerResponse | undefined
     await withServer(
       (request, response) => {
         const last = request.headers['last-event-id']
-        asked.push(typeof last === 'string' ? last : undefined)
+        requests.push(typeof last === 'string' ? last : undefined)
         response.writeHead(200, { 'content-type': 'text/event-stream' })
-        const next = asked.length
+        const next = requests.length
         response.write(`id: 7-${next}\ndata: number ${next}\n\n`)
         connection = response
       },
       async (address) => {
         const stop = new AbortController()
         const lost: string[] = []
-        const heard: string[] = []
+        const received: string[] = []
         const following = {
           url: `http://${address}`,
           path: '/v1/events',
@@ -56,40 +56,40 @@ describe('following an event stream', () => {
           onDisconnect: (why: Error) => void lost.push(why.message),
         }
         for await (const { data } of followAgent(following)) {
-          heard.push(data)
-          if (heard.length === 3) stop.abort()
+          received.push(data)
+          if (received.length === 3) stop.abort()
           else connection?.destroy()
         }
-        expect(heard).toEqual(['number 1', 'number 2', 'number 3'])
-        expect(asked).toEqual([undefined, '7-1', '7-2'])
+        expect(received).toEqual(['number 1', 'number 2', 'number 3'])
+        expect(requests).toEqual([undefined, '7-1', '7-2'])
         expect(lost).toHaveLength(2)
       },
     )
   })
 
   test('reconnects if the agent is silent for too long', async () => {
-    let asked = 0
+    let requests = 0
     await withServer(
       (_, response) => {
-        asked += 1
+        requests += 1
         response.writeHead(200, { 'content-type': 'text/event-stream' })
-        response.write(`id: ${asked}\ndata: number ${asked}\n\n`)
+        response.write(`id: ${requests}\ndata: number ${requests}\n\n`)
       },
       async (address) => {
         const stop = new AbortController()
         const lost: string[] = []
-        const how = { stop: stop.signal, pause: 1, silence: 100 }
-        const tell = (why: Error): void => void lost.push(why.message)
-        const heard: string[] = []
+        const options = { stop: stop.signal, pause: 1, silence: 100 }
+        const onLost = (why: Error): void => void lost.push(why.message)
+        const received: string[] = []
         const following = {
           url: `http://${address}`,
           path: '/v1/events',
-          ...how,
-          onDisconnect: tell,
+          ...options,
+          onDisconnect: onLost,
         }
         for await (const { data } of followAgent(following))
-          if (heard.push(data) === 2) stop.abort()
-        expect(heard).toEqual(['number 1', 'number 2'])
+          if (received.push(data) === 2) stop.abort()
+        expect(received).toEqual(['number 1', 'number 2'])
         expect(lost).toEqual([expect.stringContaining('for 100 ms')])
       },
     )
@@ -98,7 +98,7 @@ describe('following an event stream', () => {
   test('fails if the first request is rejected', async () => {
     const error = { code: 'events.full', message: '64 programs listen already.', next: 'End one.' }
     await withServer(
-      (_, response) => json(response, { error }, 503),
+      (_, response) => sendJson(response, { error }, 503),
       async (address) => {
         const stop = new AbortController().signal
         const first = followAgent({ url: `http://${address}`, path: '/v1/events', stop }).next()
@@ -109,24 +109,32 @@ describe('following an event stream', () => {
 
   test('fails instead of retrying if the resume position has been trimmed', async () => {
     const error = { code: 'history.trimmed', message: 'Epoch 2 is forgotten.', next: 'From 9.' }
-    let asked = 0
+    let requests = 0
     await withServer(
       (_, response) => {
-        if (asked++ > 0) return json(response, { error }, 410)
+        if (requests++ > 0) return sendJson(response, { error }, 410)
         response.writeHead(200, { 'content-type': 'text/event-stream' })
         response.write('id: 1\ndata: one\n\n', () => response.destroy())
       },
       async (address) => {
         const stop = new AbortController().signal
-        const heard: string[] = []
+        const received: string[] = []
         const lost: string[] = []
-        const how = { stop, pause: 1, onDisconnect: (why: Error) => void lost.push(why.message) }
+        const options = {
+          stop,
+          pause: 1,
+          onDisconnect: (why: Error) => void lost.push(why.message),
+        }
         const read = async (): Promise<void> => {
-          for await (const { data } of followAgent({ url: `http://${address}`, path: '/', ...how }))
-            heard.push(data)
+          for await (const { data } of followAgent({
+            url: `http://${address}`,
+            path: '/',
+            ...options,
+          }))
+            received.push(data)
         }
         await expect(read()).rejects.toThrow('Epoch 2 is forgotten: From 9.')
-        expect(heard).toEqual(['one'])
+        expect(received).toEqual(['one'])
         expect(lost).toHaveLength(1)
       },
     )

@@ -13,11 +13,11 @@ import { listLocalAgents } from '../../src/cli/local/cluster.js'
 import { toLoopbackAddress, getAgentPorts } from '../../src/cli/local/ports.js'
 import { LOCAL_CLUSTER_NAME } from '../../src/cli/local/process.js'
 import { buildCommand, freeBasePort, LiveCluster } from './live-cluster.js'
-import { coming } from '../until.js'
-import { until } from './proof/course.js'
+import { awaitWithTimeout } from '../until.js'
+import { until } from './proof/topology-steps.js'
 
-const PACE = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
-const FLAGS = ['--kv', '--data-reserve', '1', ...PACE]
+const FAST_TIMING_FLAGS = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
+const FLAGS = ['--kv', '--data-reserve', '1', ...FAST_TIMING_FLAGS]
 const ROWS = 1500
 /**
  * Large values make most ranges stream full batches, which exceed the file size limit. Small
@@ -27,7 +27,7 @@ const VALUE_REPEATS = 2000
 
 let cluster: LiveCluster
 let base = 0
-let fourth: ChildProcess | undefined
+let joiningAgent: ChildProcess | undefined
 
 beforeAll(async () => {
   await buildCommand()
@@ -38,14 +38,14 @@ beforeAll(async () => {
 })
 
 afterAll(async () => {
-  fourth?.kill('SIGKILL')
+  joiningAgent?.kill('SIGKILL')
   await cluster.close()
 })
 
 /**
  * Starts an agent with a file size limit of 128 KiB, less than one batch, to simulate a full disk.
  */
-function cramped(): ChildProcess {
+function startAgentWithFileSizeLimit(): ChildProcess {
   const ports = getAgentPorts(base, 3)
   const args = [
     ...['agent', '--name', 'n4', '--cluster', LOCAL_CLUSTER_NAME, ...FLAGS],
@@ -73,7 +73,7 @@ test('a joining node with a full disk reports the problem and resumes once space
   writeFileSync(join(cluster.folder, 'rows.csv'), lines.join('\n'))
   expect(await cluster.murmur('kv', 'import', 'shop', 'rows.csv')).toMatchObject({ code: 0 })
 
-  fourth = cramped()
+  joiningAgent = startAgentWithFileSizeLimit()
   const doctor = () => callAgent(cluster.url('n1'), 'GET /v1/doctor', {})
   const full = /^n4 .*Cannot use the store/
   await until('the doctor knows', async () => {
@@ -88,7 +88,7 @@ test('a joining node with a full disk reports the problem and resumes once space
     'joining',
   )
 
-  await promisify(execFile)('prlimit', ['--pid', String(fourth.pid), '--fsize=unlimited'])
+  await promisify(execFile)('prlimit', ['--pid', String(joiningAgent.pid), '--fsize=unlimited'])
   await until('n4 has joined', async () => {
     const { nodes } = await cluster.status('n1')
     return nodes.some(
@@ -99,6 +99,6 @@ test('a joining node with a full disk reports the problem and resumes once space
     ...['kv', 'verify', 'shop', 'rows.csv', '--level', 'ALL', '--json'],
   )
   expect(JSON.parse(out)).toMatchObject({ rows: ROWS, found: ROWS, missing: [], different: [] })
-  fourth.kill('SIGTERM')
-  await coming(once(fourth, 'exit'), 'the end of n4')
+  joiningAgent.kill('SIGTERM')
+  await awaitWithTimeout(once(joiningAgent, 'exit'), 'the end of n4')
 })

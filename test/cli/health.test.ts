@@ -2,36 +2,43 @@
 import { describe, expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { runCli } from '../../src/cli/run.js'
-import { clusterStatus, FakeWorld, id, json, nodeStatus, withServer } from './fake-world.js'
+import {
+  clusterStatus,
+  FakeContext,
+  makeHostId,
+  sendJson,
+  nodeStatus,
+  withServer,
+} from './fake-context.js'
 
 async function call(words: string): Promise<{ code: number; out: string; err: string }> {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   const code = await runCli(words.split(' '), world)
   return { code, out: world.out.text, err: world.err.text }
 }
 
 const READY = { ready: true, reasons: [] }
-const SILENT = { ready: false, reasons: [{ code: 'seed.silent', message: 'A seed is silent.' }] }
+const NOT_READY = { ready: false, reasons: [{ code: 'seed.silent', message: 'A seed is silent.' }] }
 
 /**
  * Returns a request handler for an agent that knows these members and reports the given readiness.
  */
-function agent(nodes: readonly Member[], ready: typeof READY | typeof SILENT) {
+function createStubAgent(nodes: readonly Member[], ready: typeof READY | typeof NOT_READY) {
   return (request: IncomingMessage, response: ServerResponse): void => {
     switch (request.url) {
       case '/readyz':
-        return json(response, ready, ready.ready ? 200 : 503)
+        return sendJson(response, ready, ready.ready ? 200 : 503)
       case '/v1/status':
-        return json(response, clusterStatus(nodes.map(({ node }) => node)))
+        return sendJson(response, clusterStatus(nodes.map(({ node }) => node)))
       case '/v1/gossip': {
         const members = nodes.map(({ node, api, self }) => {
           const facts = [{ key: 'apiAddress', version: 1, size: 9, text: api }]
           return { ...node, gone: null, version: 1, ring: null, facts, self: self === true }
         })
-        return json(response, { members })
+        return sendJson(response, { members })
       }
       default:
-        return json(response, {}, 404)
+        return sendJson(response, {}, 404)
     }
   }
 }
@@ -46,29 +53,29 @@ interface Member {
  * Runs `health --all` against n1.
  * @param more members in addition to n1 and n2, which are both reachable
  */
-async function healthOfAll(
-  second: typeof READY | typeof SILENT,
+async function runHealthAll(
+  second: typeof READY | typeof NOT_READY,
   more: readonly Member[] = [],
   flags = '',
 ): ReturnType<typeof call> {
-  let told = { code: -1, out: '', err: '' }
-  await withServer(agent([], second), async (two) => {
+  let result = { code: -1, out: '', err: '' }
+  await withServer(createStubAgent([], second), async (two) => {
     const nodes: Member[] = [
       { node: nodeStatus(2), api: two },
       { node: nodeStatus(1), api: '', self: true },
       ...more,
     ]
-    await withServer(agent(nodes, READY), async (one) => {
-      told = await call(`health --all --api ${one}${flags}`)
-      told.out = told.out.replaceAll(one, 'ONE').replaceAll(two, 'TWO')
+    await withServer(createStubAgent(nodes, READY), async (one) => {
+      result = await call(`health --all --api ${one}${flags}`)
+      result.out = result.out.replaceAll(one, 'ONE').replaceAll(two, 'TWO')
     })
   })
-  return told
+  return result
 }
 
 describe('health --all', () => {
   test('prints one sorted line per agent and exits with 0 if all are ready', async () => {
-    const { code, out, err } = await healthOfAll(READY)
+    const { code, out, err } = await runHealthAll(READY)
     expect({ code, err }).toEqual({ code: 0, err: '' })
     expect(out).toBe('n1  ONE  healthy  0 ms\nn2  TWO  healthy  0 ms\n')
   })
@@ -78,7 +85,7 @@ describe('health --all', () => {
       { node: nodeStatus(3, { liveness: 'down' }), api: '127.0.0.1:2' },
       { node: nodeStatus(4), api: '127.0.0.1:2' },
     ] as const
-    const { code, out, err } = await healthOfAll(SILENT, more)
+    const { code, out, err } = await runHealthAll(NOT_READY, more)
     expect(code).toBe(1)
     expect(out).toMatch(/^n2 +TWO +unhealthy +A seed is silent\.$/m)
     expect(out).toMatch(/^n3 +- +unhealthy +down$/m)
@@ -88,18 +95,26 @@ describe('health --all', () => {
 
   test("falls back to gossip, with a note, if an agent's API listens only on loopback", async () => {
     const far = { node: nodeStatus(3, { address: '10.0.0.3:7946' }), api: '127.0.0.1:7980' }
-    const { code, out } = await healthOfAll(READY, [far], ' --json')
+    const { code, out } = await runHealthAll(READY, [far], ' --json')
     expect(code).toBe(0)
     const [, , third] = JSON.parse(out) as unknown[]
     const says = expect.stringMatching(/^up according to gossip; .* only on loopback/)
-    expect(third).toMatchObject({ name: 'n3', hostId: id('3'), api: null, healthy: true, says })
+    expect(third).toMatchObject({
+      name: 'n3',
+      hostId: makeHostId('3'),
+      api: null,
+      healthy: true,
+      says,
+    })
   })
 })
 
 test('health works without a token against an agent that requires one', async () => {
   const missing = { code: 'token.missing', message: 'A token is missing.', next: 'Show one.' }
   const guarded = (request: IncomingMessage, response: ServerResponse): void =>
-    request.url === '/readyz' ? json(response, READY) : json(response, { error: missing }, 401)
+    request.url === '/readyz'
+      ? sendJson(response, READY)
+      : sendJson(response, { error: missing }, 401)
   await withServer(guarded, async (api) => {
     const { code, out } = await call(`health --api ${api}`)
     expect([code, out]).toEqual([0, `${api}  ${api}  healthy  0 ms\n`])
@@ -115,11 +130,11 @@ describe('doctor --exit-code', () => {
     [false, ' --exit-code', 0],
   ])('with critical=%s and flags "%s" exits with %i', async (grave, flag, code) => {
     await withServer(
-      (_, response) => json(response, { well: !grave, findings: [{ ...finding, grave }] }),
+      (_, response) => sendJson(response, { well: !grave, findings: [{ ...finding, grave }] }),
       async (api) => {
-        const told = await call(`doctor --api ${api}${flag}`)
-        expect(told).toMatchObject({ code, err: '' })
-        expect(told.out).toContain('the ring is frozen')
+        const result = await call(`doctor --api ${api}${flag}`)
+        expect(result).toMatchObject({ code, err: '' })
+        expect(result.out).toContain('the ring is frozen')
       },
     )
   })

@@ -10,12 +10,12 @@ import { runCli } from '../../src/cli/run.js'
 import {
   agentInfo,
   clusterStatus,
-  FakeWorld,
-  id,
-  json,
+  FakeContext,
+  makeHostId,
+  sendJson,
   nodeStatus,
   withServer,
-} from './fake-world.js'
+} from './fake-context.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-code-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -24,11 +24,16 @@ afterAll(() => rmSync(folder, { recursive: true }))
  * Creates a keyring file.
  * @returns the request handler of an agent that uses it
  */
-async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true, mode = 'require') {
-  expect(await runCli(['key', 'new', keyring], new FakeWorld())).toBe(0)
+async function createStubAgent(
+  keyring: string,
+  ownKeys?: boolean,
+  hasKeys = true,
+  mode = 'require',
+) {
+  expect(await runCli(['key', 'new', keyring], new FakeContext())).toBe(0)
   const text = `${mode} ${formatKeyLabel((await openKeyring(keyring)).keys[0])}`
   const member = {
-    ...{ hostId: id('1'), name: 'n1', address: '10.0.0.1:7946', dc: 'dc1', rack: 'r1' },
+    ...{ hostId: makeHostId('1'), name: 'n1', address: '10.0.0.1:7946', dc: 'dc1', rack: 'r1' },
     ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
     ...{ ring: null, self: true },
     facts: [
@@ -45,7 +50,7 @@ async function agentWith(keyring: string, ownKeys?: boolean, hasKeys = true, mod
     '/v1/status': clusterStatus([nodeStatus(1)]),
   }
   return ({ url = '' }: IncomingMessage, response: ServerResponse): void =>
-    json(response, answers[url])
+    sendJson(response, answers[url])
 }
 
 test.each([
@@ -53,11 +58,11 @@ test.each([
   [false, 'The old join token still works'],
 ])(
   '--exchange reports whether the agents rotate the key themselves (agent-managed keys: %s)',
-  async (ownKeys, said) => {
-    await withServer(await agentWith(join(folder, String(ownKeys)), ownKeys), async (api) => {
-      const world = new FakeWorld()
+  async (ownKeys, expected) => {
+    await withServer(await createStubAgent(join(folder, String(ownKeys)), ownKeys), async (api) => {
+      const world = new FakeContext()
       expect(await runCli(['cluster', 'code', '--exchange', '--api', api], world)).toBe(0)
-      expect(world.out.text + world.err.text).toMatch(new RegExp(`^${said}`))
+      expect(world.out.text + world.err.text).toMatch(new RegExp(`^${expected}`))
       expect(world.out.text + world.err.text).not.toMatch(/`murmur [a-z ]+`/)
     })
   },
@@ -70,9 +75,9 @@ test.each([
   'the printed command for new hosts has all required flags (keyring: %s)',
   async (hasKeys, line) => {
     await withServer(
-      await agentWith(join(folder, `line-${hasKeys}`), true, hasKeys),
+      await createStubAgent(join(folder, `line-${hasKeys}`), true, hasKeys),
       async (api) => {
-        const world = new FakeWorld()
+        const world = new FakeContext()
         await runCli(['cluster', 'code', '--api', api], world)
         expect(world.out.text + world.err.text).toMatch(line)
       },
@@ -81,18 +86,21 @@ test.each([
 )
 
 test('the printed command includes --encryption accept while the cluster is in that mode', async () => {
-  await withServer(await agentWith(join(folder, 'accept'), true, true, 'accept'), async (api) => {
-    const world = new FakeWorld()
-    await runCli(['cluster', 'code', '--api', api], world)
-    expect(world.out.text).toMatch(/murmur agent --join \S+ --encryption accept --kv\n/)
-  })
+  await withServer(
+    await createStubAgent(join(folder, 'accept'), true, true, 'accept'),
+    async (api) => {
+      const world = new FakeContext()
+      await runCli(['cluster', 'code', '--api', api], world)
+      expect(world.out.text).toMatch(/murmur agent --join \S+ --encryption accept --kv\n/)
+    },
+  )
 })
 
 test('--json prints JSON, with a null code after --exchange', async () => {
   const keyring = join(folder, 'keyring')
-  await withServer(await agentWith(keyring), async (api) => {
+  await withServer(await createStubAgent(keyring), async (api) => {
     const code = async (...flags: readonly string[]): Promise<unknown> => {
-      const world = new FakeWorld()
+      const world = new FakeContext()
       const status = await runCli(['cluster', 'code', '--json', '--api', api, ...flags], world)
       expect([status, world.err.text]).toEqual([0, ''])
       return JSON.parse(world.out.text)
@@ -107,7 +115,7 @@ test('--json prints JSON, with a null code after --exchange', async () => {
 test('key new accepts an empty file, and access new warns if its file is a keyring', async () => {
   const keyring = join(folder, 'empty')
   writeFileSync(keyring, '', { mode: 0o600 })
-  const world = new FakeWorld()
+  const world = new FakeContext()
   expect(await runCli(['key', 'new', keyring], world)).toBe(0)
   expect((await openKeyring(keyring)).keys).toHaveLength(1)
   expect(await runCli(['access', 'new', keyring, 'alice'], world)).toBe(0)

@@ -1,7 +1,7 @@
 /** Tests `murmur key status` against a stub agent. */
 import { expect, test } from '@jest/globals'
 import { runCli } from '../../src/cli/run.js'
-import { clusterStatus, FakeWorld, json, nodeStatus, withServer } from './fake-world.js'
+import { clusterStatus, FakeContext, sendJson, nodeStatus, withServer } from './fake-context.js'
 
 test('key status lists a stopped member, but not one that left the ring', async () => {
   const nodes = [
@@ -18,9 +18,9 @@ test('key status lists a stopped member, but not one that left the ring', async 
     '/v1/doctor': { well: true, findings: [], mayFail: null, needed: [] },
     '/v1/status': clusterStatus(nodes),
   }
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await withServer(
-    ({ url = '' }, response) => json(response, answers[url]),
+    ({ url = '' }, response) => sendJson(response, answers[url]),
     async (api) => {
       expect(await runCli(['key', 'status', '--json', '--api', api], world)).toBe(0)
     },

@@ -12,10 +12,10 @@ import { join } from 'node:path'
 import { withConnection } from '../../src/cli/locks/watchdog.js'
 import { buildCommand } from '../built.js'
 import { until } from '../until.js'
-import { PlayedAgent, say } from './played-agent.js'
+import { StubAgent, sendJsonLine } from './stub-agent.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-killed-'))
-const agent = new PlayedAgent()
+const agent = new StubAgent()
 
 beforeAll(async () => {
   await buildCommand()
@@ -29,11 +29,14 @@ afterAll(async () => {
 
 test.each([
   ['breaks', () => agent.holder?.destroy()],
-  ['silence', () => (agent.beats = false)],
-  ['loss', () => agent.holder && say(agent.holder, { event: 'lost', why: 'Nobody heard it.' })],
+  ['silence', () => (agent.sendsHeartbeats = false)],
+  [
+    'loss',
+    () => agent.holder && sendJsonLine(agent.holder, { event: 'lost', why: 'Nobody heard it.' }),
+  ],
 ])(
   'after murmur lock is killed, the command gets SIGTERM when the lock is lost: %s',
-  async (name, lose) => {
+  async (name, loseLock) => {
     const file = join(folder, name)
     const traps = `trap "echo told >>${file}; exit" TERM; trap "echo heard >>${file}" HUP`
     const work = `${traps}; echo on >${file}; while :; do sleep 0.05; done`
@@ -45,7 +48,7 @@ test.each([
     murmur.kill('SIGKILL')
     await new Promise((resolve) => murmur.once('exit', resolve))
     expect(agent.holder?.writable).toBe(true)
-    lose()
+    loseLock()
     await until(() => readFileSync(file, 'utf8').endsWith('told\n'))
     await until(() => agent.streams.length === 0)
   },
@@ -63,17 +66,17 @@ const isLinux = process.platform === 'linux'
     const connection = new Socket().connect(join(folder, 'beats'))
     await once(connection, 'connect')
     // The shell execs a program that never reaps the child, so the child stays a zombie.
-    const idle = spawn('sh', ['-c', 'sleep 0 & echo $!; exec sleep 30'])
-    const said: unknown[] = await once(idle.stdout, 'data')
+    const idleParent = spawn('sh', ['-c', 'sleep 0 & echo $!; exec sleep 30'])
+    const output: unknown[] = await once(idleParent.stdout, 'data')
     const stdio = withConnection(['ignore', 'ignore', 'inherit'] as const, connection)
-    const watcher = spawn(process.execPath, ['dist/lock-watcher.js', String(said[0]).trim()], {
+    const watcher = spawn(process.execPath, ['dist/lock-watcher.js', String(output[0]).trim()], {
       stdio,
     })
     const first = await Promise.race([
       once(watcher, 'exit').then(() => 'watcher'),
-      once(idle, 'exit').then(() => 'idle'),
+      once(idleParent, 'exit').then(() => 'idle'),
     ])
-    for (const each of [watcher, idle]) each.kill()
+    for (const each of [watcher, idleParent]) each.kill()
     connection.destroy()
     server.close()
     expect(first).toBe('watcher')

@@ -11,9 +11,9 @@ import * as v from 'valibot'
 import { MAX_BODY_BYTES } from '../../src/agent/api/body.js'
 import { BulkLoader } from '../../src/cli/kv/load.js'
 import { runCli } from '../../src/cli/run.js'
-import { FakeWorld, withServer } from './fake-world.js'
+import { FakeContext, withServer } from './fake-context.js'
 
-const asked = v.object({
+const batchSchema = v.object({
   put: v.optional(v.array(v.tuple([v.string(), v.string()]))),
   get: v.optional(v.array(v.string())),
 })
@@ -26,16 +26,16 @@ function withBody(
 }
 
 /** Runs a `kv` command against a stub agent backed by the given map. Returns the exit code. */
-async function withRows(held: Map<string, string>, world: FakeWorld, words: string[]) {
+async function runKvWithStore(store: Map<string, string>, world: FakeContext, words: string[]) {
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
   let code = -1
   await withServer(
     withBody((body, response) => {
-      const { put, get = [] } = v.parse(asked, JSON.parse(body))
-      for (const [key, value] of put ?? []) held.set(key, value)
+      const { put, get = [] } = v.parse(batchSchema, JSON.parse(body))
+      for (const [key, value] of put ?? []) store.set(key, value)
       const wrote = put?.map(([key]) => ({ ...row, key, missed: [] }))
       const read = get.map((key) => {
-        const value = held.get(key) ?? null
+        const value = store.get(key) ?? null
         return { ...row, key, found: value !== null, value, encoding: 'utf8' }
       })
       response.end(JSON.stringify({ results: wrote ?? read }))
@@ -57,11 +57,11 @@ test('import retries after a broken connection with the earlier timestamp, so ne
   writeFileSync(file, 'a,1\n')
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
   const answer = JSON.stringify({ results: [{ ...row, missed: [] }], seen: '7.1' })
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await withServer(
     (request, response) => {
       stamps.push(new URL(`http://agent${request.url}`).searchParams.get('stamp'))
-      request.on('data', (piece) => asked.push(String(piece)))
+      request.on('data', (chunk) => asked.push(String(chunk)))
       request.on('end', () => {
         if (asked.length === 2) request.socket.destroy()
         else response.end(answer)
@@ -82,10 +82,10 @@ test('import retries rejected rows with a new timestamp, and rows in doubt with 
   writeFileSync(file, 'done,1\nundone,1\ndoubtful,1\n')
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
   const puts: unknown[] = []
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await withServer(
     withBody((body, response, request) => {
-      const { put = [] } = v.parse(asked, JSON.parse(body))
+      const { put = [] } = v.parse(batchSchema, JSON.parse(body))
       const stamp = new URL(`http://agent${request.url}`).searchParams.get('stamp')
       const keys = put.map(([key]) => key)
       if (keys.length > 0) puts.push([keys, stamp])
@@ -112,10 +112,10 @@ test.each([
   ['kv.guarded', 'It is so. Locks guard 1 of them, so those were not changed.'],
   ['kv.too-long', 'It is so. Write less.'],
   ['kv.unavailable', 'It is so. Run the import again.'],
-])('import suggests a retry after error %s only if that can help', async (code, says) => {
+])('import suggests a retry after error %s only if that can help', async (code, expected) => {
   const file = join(folder, 'refused.csv')
   writeFileSync(file, 'a,1\n')
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await withServer(
     (request, response) => {
       request.resume()
@@ -126,7 +126,7 @@ test.each([
       expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
     },
   )
-  expect(world.err.text).toBe(`murmur: 1 row failed. First error: ${says}\n`)
+  expect(world.err.text).toBe(`murmur: 1 row failed. First error: ${expected}\n`)
 })
 
 test('import starts no further batches after a failure', async () => {
@@ -134,27 +134,27 @@ test('import starts no further batches after a failure', async () => {
   // Five batches, of which four are in flight at a time.
   writeFileSync(file, Array.from({ length: 2500 }, (_, i) => `k${i},1\n`).join(''))
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
-  const others: (() => void)[] = []
-  const begun: (string | undefined)[] = []
-  const world = new FakeWorld()
+  const pendingResponses: (() => void)[] = []
+  const startedBatches: (string | undefined)[] = []
+  const world = new FakeContext()
   await withServer(
     withBody((body, response, request) => {
-      const { put, get } = v.parse(asked, JSON.parse(body))
+      const { put, get } = v.parse(batchSchema, JSON.parse(body))
       const keys = get ?? put?.map(([key]) => key) ?? []
       const results = keys.map((key) => ({ ...row, key }))
       const answer = (): void => void response.end(JSON.stringify({ results }))
       if (get !== undefined) return answer()
-      begun.push(keys[0])
+      startedBatches.push(keys[0])
       if (keys[0] === 'k0') request.socket.destroy()
-      else others.push(answer)
+      else pendingResponses.push(answer)
     }),
     async (api) => {
       expect(await runCli(['kv', 'import', 'shop', file, '--api', api], world)).toBe(1)
-      for (const answer of others.splice(0)) answer()
+      for (const answer of pendingResponses.splice(0)) answer()
       await sleep(200)
     },
   )
-  expect(new Set(begun)).toEqual(new Set(['k0', 'k500', 'k1000', 'k1500']))
+  expect(new Set(startedBatches)).toEqual(new Set(['k0', 'k500', 'k1000', 'k1500']))
 })
 
 test('import gives up on an unresponsive agent after two minutes', async () => {
@@ -162,23 +162,25 @@ test('import gives up on an unresponsive agent after two minutes', async () => {
   writeFileSync(file, 'a,1\n')
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
   const now = performance.now.bind(performance)
-  let late = 0
+  let clockOffsetMs = 0
   let tries = 0
-  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + late)
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now() + clockOffsetMs)
   try {
     await withServer(
       (request, response) => {
-        request.on('data', (piece) => {
-          if (String(piece).startsWith('{"get"'))
+        request.on('data', (chunk) => {
+          if (String(chunk).startsWith('{"get"'))
             return void response.end(JSON.stringify({ results: [{ ...row, missed: [] }] }))
           // Advance the clock by one request timeout.
-          late += 60_000
+          clockOffsetMs += 60_000
           tries++
           request.socket.destroy()
         })
       },
       async (api) => {
-        expect(await runCli(['kv', 'import', 'shop', file, '--api', api], new FakeWorld())).toBe(1)
+        expect(await runCli(['kv', 'import', 'shop', file, '--api', api], new FakeContext())).toBe(
+          1,
+        )
       },
     )
   } finally {
@@ -188,7 +190,7 @@ test('import gives up on an unresponsive agent after two minutes', async () => {
 })
 
 test.each(['', '.', '..'])('put rejects the key "%s" without sending a request', async (key) => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   expect(await runCli(['kv', 'put', 'shop', key, 'x', '--api', '127.0.0.1:1'], world)).toBe(2)
   expect(world.err.text).toBe(
     `murmur: The key ${JSON.stringify(key)} cannot be used in a URL path. Choose another key.\n`,
@@ -205,7 +207,7 @@ test("put --seen passes the client's latest timestamp to the agent", async () =>
     },
     async (api) => {
       const words = ['kv', 'put', 'shop', 'a', '1', '--seen', '7.1', '--api', api]
-      expect(await runCli(words, new FakeWorld())).toBe(0)
+      expect(await runCli(words, new FakeContext())).toBe(0)
     },
   )
   expect(asked).toEqual(['/v1/kv/shop/a?level=QUORUM&seen=7.1'])
@@ -213,7 +215,7 @@ test("put --seen passes the client's latest timestamp to the agent", async () =>
 
 test('get prints a binary value in base64, with a note on stderr', async () => {
   const row = { keyspace: 'shop', key: 'a', level: 'QUORUM', stamp: '1.0@a', seen: '1.0' }
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await withServer(
     (_, response) =>
       void response.end(JSON.stringify({ ...row, found: true, value: '/wD+', encoding: 'base64' })),
@@ -230,19 +232,19 @@ test('import splits large rows to fit the request limit, and the last row of a k
   const quoted = `x${'"'.repeat(512 * 1024 - 1)}`
   writeFileSync(file, [...lines, `quoted,${quoted}`, ''].join('\n'))
   const sizes: number[] = []
-  const held = new Map<string, string>()
+  const store = new Map<string, string>()
   const row = { keyspace: 'shop', level: 'QUORUM', stamp: '1.0@a', seen: '1.0', missed: [] }
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await withServer(
     withBody((body, response, request) => {
       sizes.push(Buffer.byteLength(body))
       if (request.method === 'PUT') {
-        held.set('quoted', body)
+        store.set('quoted', body)
         response.end(JSON.stringify({ ...row, key: 'quoted' }))
         return
       }
-      const { put = [] } = v.parse(asked, JSON.parse(body))
-      for (const [key, value] of put) held.set(key, value)
+      const { put = [] } = v.parse(batchSchema, JSON.parse(body))
+      for (const [key, value] of put) store.set(key, value)
       response.end(JSON.stringify({ results: put.map(([key]) => ({ ...row, key })) }))
     }),
     async (api) => {
@@ -251,35 +253,35 @@ test('import splits large rows to fit the request limit, and the last row of a k
   )
   expect(world.out.text).toBe('191 of 191 rows written.\n')
   expect(Math.max(...sizes)).toBeLessThanOrEqual(MAX_BODY_BYTES)
-  expect([held.get('k3'), held.get('quoted')]).toEqual(['193'.repeat(7000), quoted])
+  expect([store.get('k3'), store.get('quoted')]).toEqual(['193'.repeat(7000), quoted])
 })
 
 test('import warns about a possible header before it writes, and continues', async () => {
   writeFileSync(join(folder, 'open.csv'), 'name,price\napple,1\n')
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.cwd = folder
-  const held = new Map<string, string>()
-  let heldThen: number | undefined
+  const store = new Map<string, string>()
+  let rowsAtWarning: number | undefined
   const write = world.err.write.bind(world.err)
   world.err.write = (text) => {
-    heldThen ??= held.size
+    rowsAtWarning ??= store.size
     write(text)
   }
-  expect(await withRows(held, world, ['import', 'shop', 'open.csv'])).toBe(0)
+  expect(await runKvWithStore(store, world, ['import', 'shop', 'open.csv'])).toBe(0)
   expect(world.err.text).toMatch(/open\.csv: .*"name", "price".*--header/)
-  expect(heldThen).toBe(0)
-  expect([...held]).toEqual([
+  expect(rowsAtWarning).toBe(0)
+  expect([...store]).toEqual([
     ['name', 'price'],
     ['apple', '1'],
   ])
 })
 
 test('import reads standard input', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.input = Readable.from([Buffer.from('apple,'), Buffer.from('1\npear,2')])
-  const held = new Map<string, string>()
-  expect(await withRows(held, world, ['import', 'shop', '-'])).toBe(0)
-  expect([...held]).toEqual([
+  const store = new Map<string, string>()
+  expect(await runKvWithStore(store, world, ['import', 'shop', '-'])).toBe(0)
+  expect([...store]).toEqual([
     ['apple', '1'],
     ['pear', '2'],
   ])
@@ -287,35 +289,37 @@ test('import reads standard input', async () => {
 
 test.each(['import', 'verify'])(
   '%s exits on an error without waiting for the end of its input',
-  async (deed) => {
-    const world = new FakeWorld()
+  async (subcommand) => {
+    const world = new FakeContext()
     const input = new Readable({ read: () => undefined })
     input.push('apple,1\n'.repeat(10_000))
     world.input = input
-    expect(await withRows(new Map(), world, [deed, 'shop', '-', '--columns', '3'])).toBe(2)
+    expect(
+      await runKvWithStore(new Map(), world, [subcommand, 'shop', '-', '--columns', '3']),
+    ).toBe(2)
     expect(input.destroyed).toBe(true)
   },
 )
 
 test('verify accepts and lists rows stored as version 0.1.0 parsed them', async () => {
   writeFileSync(join(folder, 'old.csv'), '\uFEFFapple,"a, b"\npear,"c"\nplum,1\nfig,"2"\n')
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.cwd = folder
-  const held = new Map([
+  const store = new Map([
     ['\uFEFFapple', '"a, b"'],
     ['pear', '"c"'],
     ['plum', '1'],
     ['fig', '"3"'],
   ])
-  expect(await withRows(held, world, ['verify', 'shop', 'old.csv', '--json'])).toBe(1)
+  expect(await runKvWithStore(store, world, ['verify', 'shop', 'old.csv', '--json'])).toBe(1)
   expect(JSON.parse(world.out.text)).toMatchObject({
     ...{ rows: 4, found: 3, missing: [], different: ['fig'], failed: [] },
     earlier: ['apple', 'pear'],
   })
-  held.set('fig', '2')
-  const again = new FakeWorld()
+  store.set('fig', '2')
+  const again = new FakeContext()
   again.cwd = folder
-  expect(await withRows(held, again, ['verify', 'shop', 'old.csv'])).toBe(0)
+  expect(await runKvWithStore(store, again, ['verify', 'shop', 'old.csv'])).toBe(0)
   expect(again.out.text).toMatch(/^4 of 4 rows match.*\n.*quotes.*: apple, pear\n$/)
 })
 
@@ -323,10 +327,10 @@ test('verify escapes control characters in keys, except in JSON', async () => {
   const key = 'b\u001b[31m\nUN  forged\u202e'
   writeFileSync(join(folder, 'hostile.csv'), `a,1\n"${key}",2\n`)
   const verified = async (...more: string[]): Promise<string> => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     world.cwd = folder
-    const held = new Map([['a', '1']])
-    expect(await withRows(held, world, ['verify', 'shop', 'hostile.csv', ...more])).toBe(1)
+    const store = new Map([['a', '1']])
+    expect(await runKvWithStore(store, world, ['verify', 'shop', 'hostile.csv', ...more])).toBe(1)
     return world.out.text
   }
   expect(await verified()).toContain('missing: b\\u001b[31m\\u000aUN  forged\\u202e\n')
@@ -335,15 +339,15 @@ test('verify escapes control characters in keys, except in JSON', async () => {
 
 test('Ctrl-C during an import restores the cursor before the process exits', async () => {
   writeFileSync(join(folder, 'stopped.csv'), 'apple,1\n')
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.cwd = folder
   world.err.terminal = true
-  const held = new Map<string, string>()
-  jest.spyOn(held, 'set').mockImplementation(() => {
+  const store = new Map<string, string>()
+  jest.spyOn(store, 'set').mockImplementation(() => {
     world.interrupt()
-    return held
+    return store
   })
-  const was = process.stderr.isTTY
+  const wasTty = process.stderr.isTTY
   process.stderr.isTTY = true
   const write = jest.spyOn(process.stderr, 'write').mockReturnValue(true)
   const shown: string[] = []
@@ -352,7 +356,7 @@ test('Ctrl-C during an import restores the cursor before the process exits', asy
     return true
   })
   try {
-    await withRows(held, world, ['import', 'shop', 'stopped.csv'])
+    await runKvWithStore(store, world, ['import', 'shop', 'stopped.csv'])
     expect(kill.mock.calls).toEqual([[process.pid, 'SIGINT']])
     expect(shown.filter((text) => /\[\?(25|7)/.test(text))).toEqual([
       ...['\u001b[?25l', '\u001b[?7l'],
@@ -361,7 +365,7 @@ test('Ctrl-C during an import restores the cursor before the process exits', asy
   } finally {
     kill.mockRestore()
     write.mockRestore()
-    process.stderr.isTTY = was
+    process.stderr.isTTY = wasTty
   }
 })
 
@@ -370,19 +374,19 @@ test.each([
   ['a pipe', '-', /2 rows in /],
 ])('import progress for %s shows a total only if the size is known', async (_, name, shows) => {
   writeFileSync(join(folder, 'bar.csv'), 'apple,1\npear,2\n')
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.cwd = folder
   world.input = Readable.from([Buffer.from('apple,1\npear,2\n')])
   world.err.terminal = true
-  const was = process.stderr.isTTY
+  const wasTty = process.stderr.isTTY
   process.stderr.isTTY = true
   const write = jest.spyOn(process.stderr, 'write').mockReturnValue(true)
   try {
-    expect(await withRows(new Map(), world, ['import', 'shop', name])).toBe(0)
+    expect(await runKvWithStore(new Map(), world, ['import', 'shop', name])).toBe(0)
     expect(write.mock.calls.map(([text]) => String(text)).join('')).toMatch(shows)
   } finally {
     write.mockRestore()
-    process.stderr.isTTY = was
+    process.stderr.isTTY = wasTty
   }
 })
 
@@ -395,7 +399,7 @@ test('put warns about an empty --fence, as from an unset variable', async () => 
     seen: '1.0',
     missed: [],
   }
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await withServer(
     (_, response) => void response.end(JSON.stringify(row)),
     async (api) => {
@@ -419,14 +423,17 @@ test('alternating text and binary rows are sent as one request per encoding', as
   const sent: string[] = []
   await withServer(
     withBody((body, response) => {
-      const { put = [] } = v.parse(asked, JSON.parse(body))
+      const { put = [] } = v.parse(batchSchema, JSON.parse(body))
       if (put.length > 0) sent.push(`${put.map(([key]) => key).join()} ${body.includes('base64')}`)
       const row = { keyspace: 'shop', level: 'ONE', stamp: '1.0@a', seen: '1.0', missed: [] }
       response.end(JSON.stringify({ results: put.map(([key]) => ({ ...row, key })) }))
     }),
     async (api) => {
       const file = { name: 'mixed', size: 4, notices: [], rows: Readable.from([rows]) }
-      await new BulkLoader('shop', { api, level: 'ONE' }, new FakeWorld()).processFile(file, 'put')
+      await new BulkLoader('shop', { api, level: 'ONE' }, new FakeContext()).processFile(
+        file,
+        'put',
+      )
     },
   )
   expect(sent.sort()).toEqual(['a,c false', 'b,d true'])

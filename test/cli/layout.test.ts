@@ -20,11 +20,11 @@ import {
   formatDateTime,
   formatElapsed,
 } from '../../src/cli/layout/time.js'
-import { id } from './fake-world.js'
+import { makeHostId } from './fake-context.js'
 
-function member(number: number, part: Partial<GossipMember> = {}): GossipMember {
+function member(number: number, overrides: Partial<GossipMember> = {}): GossipMember {
   return {
-    hostId: id(String(number)),
+    hostId: makeHostId(String(number)),
     name: `n${number}`,
     address: `10.0.0.${number}:7946`,
     dc: 'dc1',
@@ -38,7 +38,7 @@ function member(number: number, part: Partial<GossipMember> = {}): GossipMember 
     ring: null,
     facts: [],
     self: false,
-    ...part,
+    ...overrides,
   }
 }
 
@@ -63,7 +63,7 @@ describe('gossipinfo', () => {
       '  DC:0:dc1',
       '  RACK:0:rack1',
       '  INTERNAL_ADDRESS_AND_PORT:0:10.0.0.1:7946',
-      `  HOST_ID:0:${id('1')}`,
+      `  HOST_ID:0:${makeHostId('1')}`,
       '  NAME:0:n1',
       '  INCARNATION:0:2',
       '  API_ADDRESS:3:10.0.0.1:7980',
@@ -85,7 +85,7 @@ describe('gossipinfo', () => {
     expect(lines.filter((line) => line.includes('STATUS'))).toEqual([
       '  STATUS:0:NORMAL',
       '  STATUS:0:LEFT',
-      `  STATUS:0:removed,${id('3')}`,
+      `  STATUS:0:removed,${makeHostId('3')}`,
     ])
   })
 })
@@ -108,7 +108,7 @@ test('failuredetector prints fixed-width columns, eight decimals, and ? for unmo
 
 test('info pads its labels to 23 columns', () => {
   const info: InfoResponse = {
-    hostId: id('1'),
+    hostId: makeHostId('1'),
     name: 'n1',
     cluster: 'demo',
     address: '10.0.0.1:7946',
@@ -134,7 +134,7 @@ test('info pads its labels to 23 columns', () => {
   }
   const lines = formatInfo(info)
   expect(lines.slice(0, 11)).toEqual([
-    `ID                     : ${id('1')}`,
+    `ID                     : ${makeHostId('1')}`,
     'Gossip active          : true',
     'Native Transport active: false',
     'Load                   : ?',
@@ -160,9 +160,9 @@ describe('explain', () => {
     phi,
     detail,
   })
-  const story: Explanation = {
+  const explanation: Explanation = {
     node: 'n3',
-    hostId: id('3'),
+    hostId: makeHostId('3'),
     verdict: 'down',
     since: NOON + 3000,
     evidence: [
@@ -176,9 +176,9 @@ describe('explain', () => {
   }
 
   test('prints the state, its start time, the suspecting nodes and the evidence in order', () => {
-    expect(formatExplanation(story, '127.0.0.1:7980', NOON + 15_500)).toEqual([
+    expect(formatExplanation(explanation, '127.0.0.1:7980', NOON + 15_500)).toEqual([
       'n3 has been down since 2026-03-01 12:00:03.000 (12.5 s ago).',
-      `Host ID ${id('3')}`,
+      `Host ID ${makeHostId('3')}`,
       'Suspected by n2 at 12:00:00.000 (phi 8.3), n4 at 12:00:00.400 (phi 7.5).',
       '',
       'Evidence, oldest first:',
@@ -195,17 +195,20 @@ describe('explain', () => {
   })
 
   test('lists each suspecting node once, counting from the last refutation', () => {
-    expect(findSuspicionReports(story.evidence).map((accuser) => accuser.by)).toEqual(['n2', 'n4'])
+    expect(findSuspicionReports(explanation.evidence).map((accuser) => accuser.by)).toEqual([
+      'n2',
+      'n4',
+    ])
   })
 
   test('lists no suspecting nodes for a node that is up', () => {
-    const lines = formatExplanation({ ...story, verdict: 'up' }, 'a', NOON + 4000)
+    const lines = formatExplanation({ ...explanation, verdict: 'up' }, 'a', NOON + 4000)
     expect(lines[0]).toBe('n3 has been up since 2026-03-01 12:00:03.000 (1.00 s ago).')
     expect(lines[2]).toBe('')
   })
 
   test('explains a down state for which there is no evidence', () => {
-    const lines = formatExplanation({ ...story, evidence: [] }, 'a', NOON + 4000)
+    const lines = formatExplanation({ ...explanation, evidence: [] }, 'a', NOON + 4000)
     expect(lines).toContain(
       'This agent saw no suspicion: the node announced its shutdown, or others reported it down.',
     )
@@ -222,12 +225,12 @@ describe('event line', () => {
 
   test('lists the suspecting nodes with their phi for member events', () => {
     const by = [
-      { name: 'n1', hostId: id('1'), phi: 8.21 },
-      { name: 'n4', hostId: id('4'), phi: 7 },
+      { name: 'n1', hostId: makeHostId('1'), phi: 8.21 },
+      { name: 'n4', hostId: makeHostId('4'), phi: 7 },
     ]
-    expect(line({ time, event: 'member.down', node: 'n3', hostId: id('3'), agent: 'n1', by })).toBe(
-      '12:00:00.123  member.down      n3      suspected by n1 (phi 8.2), n4 (phi 7.0)',
-    )
+    expect(
+      line({ time, event: 'member.down', node: 'n3', hostId: makeHostId('3'), agent: 'n1', by }),
+    ).toBe('12:00:00.123  member.down      n3      suspected by n1 (phi 8.2), n4 (phi 7.0)')
     expect(line({ time, event: 'member.suspect', node: 'n3', by: by[0] })).toBe(
       '12:00:00.123  member.suspect   n3      suspected by n1 (phi 8.2)',
     )

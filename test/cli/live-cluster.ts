@@ -13,14 +13,14 @@ import { listLocalAgents, listRunningAgents, stopAgents } from '../../src/cli/lo
 import { findTakenPorts } from '../../src/cli/local/ports.js'
 import { runCli } from '../../src/cli/run.js'
 import type { ClusterStatus } from '../../src/cluster/reports/status.js'
-import { coming, PATIENCE, until } from '../until.js'
-import { FakeWorld } from './fake-world.js'
+import { awaitWithTimeout, TEST_TIMEOUT_MS, until } from '../until.js'
+import { FakeContext } from './fake-context.js'
 
 const root = new URL('../../', import.meta.url).pathname
 
 export { buildCommand } from '../built.js'
 
-export interface Ended {
+export interface CommandResult {
   readonly code: number | null
   readonly out: string
   readonly err: string
@@ -31,23 +31,25 @@ export class LiveCluster {
   readonly dir = join(this.folder, '.murmur')
   /** Path of the CLI build to run. The agents that it starts use the same build. */
   program = join(root, 'dist/murmur.js')
-  private readonly patience: number
+  private readonly timeoutMs: number
 
-  /** @param patience milliseconds after which a command is considered hung */
-  constructor(patience = PATIENCE) {
-    this.patience = patience
+  /** @param timeoutMs milliseconds after which a command is considered hung */
+  constructor(timeoutMs = TEST_TIMEOUT_MS) {
+    this.timeoutMs = timeoutMs
   }
 
   /** Runs `murmur` as a child process in the test directory and waits for it to exit. */
-  async murmur(...args: readonly string[]): Promise<Ended> {
+  async murmur(...args: readonly string[]): Promise<CommandResult> {
     const child = this.start(...args)
     const what = `the end of murmur ${args.join(' ')}`
-    return coming(ending(child), what, this.patience).finally(() => child.kill('SIGKILL'))
+    return awaitWithTimeout(waitForExit(child), what, this.timeoutMs).finally(() =>
+      child.kill('SIGKILL'),
+    )
   }
 
   /** Runs a read-only command in this process, which saves about 300 ms of process startup. */
-  async ask(...args: readonly string[]): Promise<Ended> {
-    const world = new FakeWorld()
+  async runInProcess(...args: readonly string[]): Promise<CommandResult> {
+    const world = new FakeContext()
     world.cwd = this.folder
     world.time = Date.now()
     const code = await runCli(args, world)
@@ -61,7 +63,7 @@ export class LiveCluster {
 
   /** Fetches the cluster status from the named agent. */
   async status(name: string): Promise<ClusterStatus> {
-    return callAgent(this.url(name), 'GET /v1/status', {}, { patience: this.patience })
+    return callAgent(this.url(name), 'GET /v1/status', {}, { patience: this.timeoutMs })
   }
 
   /** Returns the PID of the named agent, or 0 if it is not running. */
@@ -74,10 +76,10 @@ export class LiveCluster {
   }
 
   /** Starts recording the events of the named agents. */
-  async ears(...names: readonly string[]): Promise<Ears> {
-    const ears = new Ears()
-    await Promise.all(names.map((name) => ears.open(name, this.url(name))))
-    return ears
+  async recordEvents(...names: readonly string[]): Promise<EventRecorder> {
+    const recorder = new EventRecorder()
+    await Promise.all(names.map((name) => recorder.open(name, this.url(name))))
+    return recorder
   }
 
   /** Stops all running agents and deletes the test directory. */
@@ -87,24 +89,24 @@ export class LiveCluster {
   }
 }
 
-export function ending(child: ChildProcess): Promise<Ended> {
+export function waitForExit(child: ChildProcess): Promise<CommandResult> {
   let out = ''
   let err = ''
-  child.stdout?.on('data', (piece) => (out += String(piece)))
-  child.stderr?.on('data', (piece) => (err += String(piece)))
+  child.stdout?.on('data', (chunk) => (out += String(chunk)))
+  child.stderr?.on('data', (chunk) => (err += String(chunk)))
   return new Promise((resolve) => child.on('close', (code) => resolve({ code, out, err })))
 }
 
 /** Records the events of several agents and lets a test wait for them. */
-export class Ears {
+export class EventRecorder {
   private readonly stop = new AbortController()
   /** All received events; bounded by the length of one test. */
-  private readonly heard: { readonly by: string; readonly event: DisplayEvent }[] = []
+  private readonly received: { readonly by: string; readonly event: DisplayEvent }[] = []
 
   /** Subscribes to an agent's events. Resolves once the stream is open. */
   open(name: string, url: string): Promise<void> {
     const open = new Promise<void>((resolve) => void this.listen(name, url, resolve))
-    return coming(open, `the events of ${name}`)
+    return awaitWithTimeout(open, `the events of ${name}`)
   }
 
   private async listen(name: string, url: string, open: () => void): Promise<void> {
@@ -121,20 +123,22 @@ export class Ears {
       open()
       const event = parseDisplayEvent(data)
       if (event === undefined) continue
-      this.heard.push({ by: name, event })
+      this.received.push({ by: name, event })
     }
   }
 
   /** Resolves when every agent in `names` has emitted an event of this kind about `node`. */
-  until(names: readonly string[], kind: string, node: string): Promise<void> {
-    const said = (name: string): boolean =>
-      this.heard.some(({ by, event }) => by === name && event.event === kind && event.node === node)
-    return until(() => names.every(said), `${kind} of ${node} from ${names.join(', ')}`)
+  waitForEvent(names: readonly string[], kind: string, node: string): Promise<void> {
+    const hasEmitted = (name: string): boolean =>
+      this.received.some(
+        ({ by, event }) => by === name && event.event === kind && event.node === node,
+      )
+    return until(() => names.every(hasEmitted), `${kind} of ${node} from ${names.join(', ')}`)
   }
 
   /** Returns the kinds of the events that agent `by` emitted about `node`, in order. */
-  kinds(by: string, node: string): string[] {
-    return this.heard
+  listEventKinds(by: string, node: string): string[] {
+    return this.received
       .filter((one) => one.by === by && one.event.node === node)
       .map(({ event }) => event.event)
   }

@@ -46,7 +46,7 @@ import {
 import { runCli } from '../../src/cli/run.js'
 import { formatDirFlag, getInvocationName } from '../../src/cli/local/invocation.js'
 import { until } from '../until.js'
-import { FakeWorld, clusterStatus, json, nodeStatus, withServer } from './fake-world.js'
+import { FakeContext, clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.js'
 
 let dir = ''
 const children: ChildProcess[] = []
@@ -64,7 +64,7 @@ afterEach(() => {
  * Spawns an idle process whose command line looks like an agent's.
  * @returns its PID
  */
-function played(at = dir, name = 'n1'): number | null {
+function spawnFakeAgent(at = dir, name = 'n1'): number | null {
   const args = [
     '-e',
     'setInterval(Date, 1000)',
@@ -132,10 +132,10 @@ describe('the state file', () => {
 })
 
 test('agents keep their individual flags when the cluster is restarted', () => {
-  const former = [agent(1, 11), { ...agent(2, 22), flags: ['--rack', 'rack2'] }]
+  const previous = [agent(1, 11), { ...agent(2, 22), flags: ['--rack', 'rack2'] }]
   const again = [agent(1), { ...agent(2), flags: ['--rack', 'rack2'] }]
-  expect(planAgents(7946, 1, former)).toEqual(again)
-  expect(planAgents(7946, 3, former)).toEqual([...again, agent(3)])
+  expect(planAgents(7946, 1, previous)).toEqual(again)
+  expect(planAgents(7946, 3, previous)).toEqual([...again, agent(3)])
 })
 
 test('a failed spawn leaves a readable state file', () => {
@@ -167,8 +167,8 @@ describe('ports', () => {
   test('startup fails with a clear error if a port is in use', async () => {
     const server = createServer()
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-    const place = server.address()
-    const port = typeof place === 'object' && place !== null ? place.port : 0
+    const address = server.address()
+    const port = typeof address === 'object' && address !== null ? address.port : 0
     try {
       expect(await isPortFree(port)).toBe(false)
       const started = startCluster({ dir, count: 2, basePort: port, flags: [] })
@@ -221,12 +221,12 @@ describe('concurrent local commands', () => {
   test('startup notices a cluster that was started while it searched for free ports', async () => {
     const basePort = (await findFreeBasePort(20_000, 2)) ?? 0
     const started = startCluster({ dir, count: 2, basePort, flags: [] })
-    writeLocalState(dir, { ...stateWith(agent(1, played())), basePort })
+    writeLocalState(dir, { ...stateWith(agent(1, spawnFakeAgent())), basePort })
     await expect(started).rejects.toThrow('A local cluster is already running')
   })
 
   test('killing an agent keeps the PID of a concurrent restart', async () => {
-    const first = agent(1, played())
+    const first = agent(1, spawnFakeAgent())
     writeLocalState(dir, stateWith(first))
     const killed = killAgent(dir, first)
     recordAgentPid(dir, 'n1', 4712)
@@ -238,11 +238,11 @@ describe('concurrent local commands', () => {
     '%s waits for a restart in progress and stops the new process',
     async (...words) => {
       writeLocalState(dir, stateWith(agent(1)))
-      const world = new FakeWorld()
+      const world = new FakeContext()
       const [ending] = await withFileLock(dir, async () => {
         const begun = runCli(['local', ...words, '--dir', dir], world)
         await Promise.race([begun, sleep(100)])
-        recordAgentPid(dir, 'n1', played())
+        recordAgentPid(dir, 'n1', spawnFakeAgent())
         return [begun]
       })
       expect([await ending, listLocalAgents(dir)[0]?.running]).toEqual([0, false])
@@ -250,8 +250,8 @@ describe('concurrent local commands', () => {
   )
 
   test('an agent that is named twice is killed once', async () => {
-    writeLocalState(dir, stateWith(agent(1, played())))
-    const world = new FakeWorld()
+    writeLocalState(dir, stateWith(agent(1, spawnFakeAgent())))
+    const world = new FakeContext()
     expect([
       await runCli(['local', 'kill', 'n1', 'n1', '--dir', dir], world),
       world.err.text,
@@ -290,7 +290,7 @@ describe('a PID in the state file', () => {
     expect(readCommandLine(process.pid).length).toBeGreaterThan(0)
     expect(signalAgent(agent(1, process.pid), dir, 'SIGKILL')).toBe(false)
     expect(listLocalAgents(dir)).toMatchObject([{ name: 'n1', running: false, pid: null }])
-    const world = new FakeWorld()
+    const world = new FakeContext()
     expect(await runCli(['local', 'kill', 'n1', '--dir', dir], world)).toBe(1)
     expect(world.err.text).toBe(
       `murmur: n1 is not running. Start it with \`murmur local restart n1 --dir ${dir}\`.\n`,
@@ -308,13 +308,13 @@ describe('agents that another user started', () => {
   })
 
   test('give a clear error if they cannot be signalled', async () => {
-    writeLocalState(dir, stateWith(agent(1, played())))
+    writeLocalState(dir, stateWith(agent(1, spawnFakeAgent())))
     const error = Object.assign(new Error('kill EPERM'), { code: 'EPERM' })
     const kill = jest.spyOn(process, 'kill').mockImplementation(() => {
       throw error
     })
     try {
-      const world = new FakeWorld()
+      const world = new FakeContext()
       expect(await runCli(['local', 'down', '--dir', dir], world)).toBe(1)
       expect(world.err.text).toMatch(/^murmur: .* n1 \(kill EPERM\)/)
     } finally {
@@ -344,7 +344,7 @@ test('an agent gets two other agents as seeds, preferring running ones', () => {
 describe('local commands', () => {
   test('list --json has a stable shape', async () => {
     writeLocalState(dir, stateWith(agent(1, 99_999_999)))
-    const world = new FakeWorld()
+    const world = new FakeContext()
     expect(await runCli(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
     expect(JSON.parse(world.out.text)).toEqual([
       {
@@ -359,11 +359,11 @@ describe('local commands', () => {
   })
 
   test('without a cluster, list is empty and other commands suggest local up', async () => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     expect(await runCli(['local', 'list', '--json', '--dir', dir], world)).toBe(0)
     expect(JSON.parse(world.out.text)).toEqual([])
     for (const command of [['down'], ['kill', 'n1'], ['restart', 'n1'], ['add']]) {
-      const other = new FakeWorld()
+      const other = new FakeContext()
       expect(await runCli(['local', ...command, '--dir', dir], other)).toBe(1)
       expect(other.err.text).toBe(
         `murmur: There is no local cluster in ${dir}. Start one with \`murmur local up --dir ${dir}\`.\n`,
@@ -373,7 +373,7 @@ describe('local commands', () => {
 
   test('up gives a clear error if the directory cannot be created', async () => {
     writeFileSync(join(dir, 'file'), '')
-    const world = new FakeWorld()
+    const world = new FakeContext()
     const under = join(dir, 'file', 'here')
     expect(await runCli(['local', 'up', '--secure', '--dir', under], world)).toBe(1)
     expect(world.err.text).toMatch(/^murmur: Cannot write the keyring /)
@@ -382,7 +382,7 @@ describe('local commands', () => {
   test('an unreadable state file does not mask a connection error', async () => {
     mkdirSync(join(dir, '.murmur'))
     writeFileSync(join(dir, '.murmur', 'cluster.json'), '{')
-    const world = new FakeWorld()
+    const world = new FakeContext()
     world.cwd = dir
     expect(await runCli(['status', '--api', '127.0.0.1:2'], world)).toBe(1)
     expect(world.err.text).toMatch(/^murmur: Cannot reach an agent at 127\.0\.0\.1:2 /)
@@ -412,8 +412,8 @@ test('suggested commands are quoted for the shell', () => {
 })
 
 test('per-agent environment variables are not passed to local agents', () => {
-  const given = { MURMUR_CONSUL: '127.0.0.1:8500', MURMUR_RECORD: 'rec', MURMUR_AGENT_API: 'off' }
-  expect(sharedEnvironment({ ...given, MURMUR_KV: 'true', PATH: '/bin' })).toEqual({
+  const env = { MURMUR_CONSUL: '127.0.0.1:8500', MURMUR_RECORD: 'rec', MURMUR_AGENT_API: 'off' }
+  expect(sharedEnvironment({ ...env, MURMUR_KV: 'true', PATH: '/bin' })).toEqual({
     MURMUR_KV: 'true',
     PATH: '/bin',
   })
@@ -427,7 +427,7 @@ test('no agent is added beyond the last port', async () => {
 test('the error for a running cluster in another directory suggests its API address', async () => {
   writeLocalState(
     dir,
-    stateWith({ ...agent(1, played()), bind: '127.0.0.1:9000', api: '127.0.0.1:9034' }),
+    stateWith({ ...agent(1, spawnFakeAgent()), bind: '127.0.0.1:9000', api: '127.0.0.1:9034' }),
   )
   await expect(startCluster({ dir, flags: [] })).rejects.toThrow('status --api 127.0.0.1:9034`')
 })
@@ -441,42 +441,44 @@ test("the error log excerpt covers only the agent's latest start", async () => {
 })
 
 test('flags of the previous start that are now omitted are listed', () => {
-  const former = ['--expect', '3', '--kv', '--profile', 'calm']
-  expect(formatDroppedFlags(former, ['--profile=wan'])).toMatch(/\(--kv\).*up -- FLAGS/)
-  expect(formatDroppedFlags(former, former.slice(2))).toBe('')
+  const previous = ['--expect', '3', '--kv', '--profile', 'calm']
+  expect(formatDroppedFlags(previous, ['--profile=wan'])).toMatch(/\(--kv\).*up -- FLAGS/)
+  expect(formatDroppedFlags(previous, previous.slice(2))).toBe('')
 })
 
 test('startup continues if a replaced node exits, but fails if any other node exits', () =>
   withServer(
-    (_, response) => json(response, clusterStatus([nodeStatus(1)])),
+    (_, response) => sendJson(response, clusterStatus([nodeStatus(1)])),
     async (api) => {
-      const agents = [agent(1, played()), agent(2)].map((each) => ({ ...each, api }))
+      const agents = [agent(1, spawnFakeAgent()), agent(2)].map((each) => ({ ...each, api }))
       writeLocalState(dir, stateWith(...agents))
       const { err } = getAgentPaths(dir, 'n2')
       mkdirSync(join(err, '..'), { recursive: true })
-      const said: string[] = []
+      const messages: string[] = []
       const formed = () =>
-        waitForClusterStart(dir, agents, new AbortController().signal, (line) => said.push(line))
+        waitForClusterStart(dir, agents, new AbortController().signal, (line) =>
+          messages.push(line),
+        )
       writeFileSync(err, 'error The disk is full. (data.unwritable)\n')
       await expect(formed()).rejects.toThrow('n2 exited')
       writeFileSync(err, 'error This node was replaced. (self.banned)\n')
       expect((await formed())?.nodes).toHaveLength(1)
-      expect(said).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
+      expect(messages).toEqual([expect.stringMatching(/^n2 was removed or replaced/)])
     },
   ))
 
 test('Ctrl-C ends the wait for a ring', async () => {
   const stop = new AbortController()
-  let looks = 0
+  let polls = 0
   await withServer(
     (_, response) => {
-      if (++looks === 2) stop.abort()
-      json(response, { ...clusterStatus([nodeStatus(1)]), epoch: null })
+      if (++polls === 2) stop.abort()
+      sendJson(response, { ...clusterStatus([nodeStatus(1)]), epoch: null })
     },
     async (api) => {
-      const agents = [{ ...agent(1, played()), api }]
+      const agents = [{ ...agent(1, spawnFakeAgent()), api }]
       const status = await waitForStableCluster(dir, agents, stop.signal, true, () => undefined)
-      expect([status, looks]).toEqual([undefined, 2])
+      expect([status, polls]).toEqual([undefined, 2])
     },
   )
 })
@@ -485,15 +487,15 @@ test('the advice for a rejected new agent includes the API address of its cluste
   withServer(
     ({ url = '' }, response) => {
       if (!url.startsWith('/v1/events'))
-        return json(response, { ...clusterStatus([nodeStatus(2)]), epoch: 1 })
+        return sendJson(response, { ...clusterStatus([nodeStatus(2)]), epoch: 1 })
       const event = { time: '', event: 'ring.refused', reason: 'See `murmur status`.' }
       response.writeHead(200).write(`id: 1-1\ndata: ${JSON.stringify(event)}\n\n`)
     },
     async (api) => {
-      const added = { ...agent(1, played()), api }
+      const added = { ...agent(1, spawnFakeAgent()), api }
       writeLocalState(dir, stateWith(added))
-      const how = { stop: new AbortController().signal, say: () => undefined }
-      await expect(waitForOwnership(dir, added, 1, how)).rejects.toThrow(
+      const options = { stop: new AbortController().signal, say: () => undefined }
+      await expect(waitForOwnership(dir, added, 1, options)).rejects.toThrow(
         `murmur status --api ${api}`,
       )
     },
@@ -501,7 +503,7 @@ test('the advice for a rejected new agent includes the API address of its cluste
 
 test('advice includes --api if a command without it could reach another cluster', () => {
   const usual = join(dir, '.murmur')
-  writeLocalState(usual, stateWith(agent(1, played(usual))))
+  writeLocalState(usual, stateWith(agent(1, spawnFakeAgent(usual))))
   expect(findRequiredApi(usual, dir, {})).toBeUndefined()
   expect(findRequiredApi(usual, dir, { MURMUR_API: '10.0.0.1:7980' })).toBe('127.0.0.1:7980')
   // From another directory, a local cluster there would take precedence over the default port.
@@ -509,8 +511,8 @@ test('advice includes --api if a command without it could reach another cluster'
 })
 
 test('local kill suggests querying a surviving agent, or reports that none is left', async () => {
-  writeLocalState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, played(dir, `n${i}`)))))
-  const [some, last] = [new FakeWorld(), new FakeWorld()]
+  writeLocalState(dir, stateWith(...[1, 2, 3].map((i) => agent(i, spawnFakeAgent(dir, `n${i}`)))))
+  const [some, last] = [new FakeContext(), new FakeContext()]
   expect(await runCli(['local', 'kill', 'n1', 'n2', '--dir', dir], some)).toBe(0)
   expect(some.out.text.match(/--api [\d.:]+/g)).toEqual(Array(2).fill(`--api ${agent(3).api}`))
   expect(await runCli(['local', 'kill', 'n3', 'n1', '--dir', dir], last)).toBe(1)
@@ -524,12 +526,12 @@ test("startup fails at once if an agent's API port is blocked for HTTP clients",
 })
 
 test('startup polls again if critical findings are reported while agents start', async () => {
-  let looks = 0
+  let polls = 0
   await withServer(
     (_, response) =>
-      json(response, { ...clusterStatus([nodeStatus(1)]), grave: ++looks === 1 ? 3 : 0 }),
+      sendJson(response, { ...clusterStatus([nodeStatus(1)]), grave: ++polls === 1 ? 3 : 0 }),
     async (api) => {
-      const agents = [{ ...agent(1, played()), api }]
+      const agents = [{ ...agent(1, spawnFakeAgent()), api }]
       const { signal } = new AbortController()
       expect((await waitForStableCluster(dir, agents, signal, false, () => undefined))?.grave).toBe(
         0,

@@ -3,38 +3,38 @@ import { expect, test } from '@jest/globals'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
-import { FakeWorld, id, json, withServer } from './fake-world.js'
+import { FakeContext, makeHostId, sendJson, withServer } from './fake-context.js'
 
 const since = '2026-03-01T11:59:50.000Z'
 /**
  * A note may contain a bidirectional override, and an older agent may not filter control
  * characters.
  */
-const HOSTILE = 'pid 7\u001b[31m\u202e'
-const node = { hostId: id('3'), name: 'n3' }
-const held = { name: 'doc:1', token: 41, holder: node, since, note: HOSTILE, waiting: 2 }
+const HOSTILE_NOTE = 'pid 7\u001b[31m\u202e'
+const node = { hostId: makeHostId('3'), name: 'n3' }
+const held = { name: 'doc:1', token: 41, holder: node, since, note: HOSTILE_NOTE, waiting: 2 }
 const other = { ...held, name: 'nightly', token: 7, note: '', waiting: 0 }
 
-const holder = { ...node, since, note: HOSTILE }
-const sight = { answers: true, token: 41, holder, silence: 310, waiting: ['n1', 'n2'] }
-const story = {
+const holder = { ...node, since, note: HOSTILE_NOTE }
+const voterReport = { answers: true, token: 41, holder, silence: 310, waiting: ['n1', 'n2'] }
+const explanation = {
   ...{ name: 'doc:1', state: 'held', token: 41, holder },
   voters: [
-    { hostId: id('1'), name: 'n1', ...sight },
-    { hostId: id('2'), name: 'n2', ...sight, waiting: ['n1'] },
-    { hostId: id('3'), name: 'n3', answers: false },
+    { hostId: makeHostId('1'), name: 'n1', ...voterReport },
+    { hostId: makeHostId('2'), name: 'n2', ...voterReport, waiting: ['n1'] },
+    { hostId: makeHostId('3'), name: 'n3', answers: false },
   ],
 }
 
-const asked: string[] = []
+const requestedUrls: string[] = []
 
-function agent(request: IncomingMessage, response: ServerResponse): void {
+function handleRequest(request: IncomingMessage, response: ServerResponse): void {
   const { pathname, searchParams } = new URL(request.url ?? '', 'http://agent')
-  asked.push(request.url ?? '')
-  if (pathname === '/v1/locks/doc%3A1') return json(response, story)
+  requestedUrls.push(request.url ?? '')
+  if (pathname === '/v1/locks/doc%3A1') return sendJson(response, explanation)
   if (pathname === '/v1/explain/lock') {
-    const alive = { node: 'lock', hostId: id('9'), verdict: 'up', since, evidence: [] }
-    return json(response, alive)
+    const alive = { node: 'lock', hostId: makeHostId('9'), verdict: 'up', since, evidence: [] }
+    return sendJson(response, alive)
   }
   if (searchParams.get('watch') === 'true') {
     response.write(`${JSON.stringify({ event: 'locks', held: [held], free: [] })}\n`)
@@ -43,18 +43,18 @@ function agent(request: IncomingMessage, response: ServerResponse): void {
     return
   }
   const isFirst = searchParams.get('after') === null
-  json(response, isFirst ? { locks: [held], next: 'doc:1' } : { locks: [other], next: null })
+  sendJson(response, isFirst ? { locks: [held], next: 'doc:1' } : { locks: [other], next: null })
 }
 
 async function call(
   words: string,
-  ended?: (world: FakeWorld) => Promise<void>,
-): Promise<FakeWorld> {
-  const world = new FakeWorld()
-  asked.length = 0
-  await withServer(agent, async (api) => {
+  whileRunning?: (world: FakeContext) => Promise<void>,
+): Promise<FakeContext> {
+  const world = new FakeContext()
+  requestedUrls.length = 0
+  await withServer(handleRequest, async (api) => {
     const code = runCli([...words.split(' '), '--api', api], world)
-    await ended?.(world)
+    await whileRunning?.(world)
     expect(await code).toBe(0)
   })
   expect(world.err.text).toBe('')
@@ -71,7 +71,7 @@ test('locks prints all pages as one table and escapes control characters', async
       '',
     ].join('\n'),
   )
-  expect(asked).toEqual([
+  expect(requestedUrls).toEqual([
     '/v1/locks?holder=n3&prefix=d',
     '/v1/locks?holder=n3&prefix=d&after=doc%3A1',
   ])
@@ -92,7 +92,7 @@ test('locks --watch prints changes until Ctrl-C', async () => {
 })
 
 test('locks --watch fails with a one-line error if the agent disconnects', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await withServer(
     (_, response) => void response.write('{"event":"beat"}\n', () => response.destroy()),
     async (api) => {
@@ -113,12 +113,12 @@ test('explain lock prints a summary and the state of each lock voter', async () 
     'n2     n3           41     0.31 s ago        n1',
     'n3     no response',
   ])
-  expect(JSON.parse((await call('explain lock doc:1 --json')).out.text)).toEqual(story)
+  expect(JSON.parse((await call('explain lock doc:1 --json')).out.text)).toEqual(explanation)
 })
 
 test('explain lock without a name explains the node called lock', async () => {
   expect((await call('explain lock')).out.text).toMatch(/^lock has been up since /)
-  const world = new FakeWorld()
+  const world = new FakeContext()
   expect(await runCli(['explain', 'n3', 'n4'], world)).toBe(2)
   expect(world.err.text).toContain('lock NAME')
 })

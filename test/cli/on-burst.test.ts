@@ -9,11 +9,11 @@ import { OncePerClusterRunner } from '../../src/cli/locks/on.js'
 import { parseDisplayEvent } from '../../src/cli/layout/event-text.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { abortableSleep } from '../../src/client/when-aborted.js'
-import { FakeWorld, id } from './fake-world.js'
+import { FakeContext, makeHostId } from './fake-context.js'
 
-const EVENTS = 300
-const AGAIN = 10_000
-const ANSWER = 5
+const EVENT_COUNT = 300
+const RETRY_INTERVAL_MS = 10_000
+const RELEASE_LATENCY_MS = 5
 
 afterEach(() => void jest.useRealTimers())
 
@@ -21,29 +21,34 @@ test('on --once runs the command exactly once per event of a burst', async () =>
   jest.useFakeTimers()
   const held = new Set<string>()
   const acquire = async ({ name, wait = 0 }: AcquireRequest): Promise<AgentLock> => {
-    for (let left = wait; held.has(name); left -= AGAIN) {
+    for (let left = wait; held.has(name); left -= RETRY_INTERVAL_MS) {
       if (left <= 0) throw Object.assign(new CommandFailure('held'), { code: 'lock.held' })
-      await abortableSleep(AGAIN, undefined)
+      await abortableSleep(RETRY_INTERVAL_MS, undefined)
     }
     held.add(name)
     const release = (): Promise<void> => {
       held.delete(name)
-      return abortableSleep(ANSWER, undefined)
+      return abortableSleep(RELEASE_LATENCY_MS, undefined)
     }
     return { held: { release } } as unknown as AgentLock
   }
   const runs: string[] = []
   const host = async (): Promise<void> => {
-    const runner = new OncePerClusterRunner('', new FakeWorld(), {
+    const runner = new OncePerClusterRunner('', new FakeContext(), {
       acquire,
       runGuarded: (_, { input = '' }) => {
         runs.push(input)
         return Promise.resolve(0)
       },
     })
-    for (let generation = 0; generation < EVENTS; generation++) {
+    for (let generation = 0; generation < EVENT_COUNT; generation++) {
       const head = { time: '2026-03-01T12:00:00.000Z', level: 'warn', agent: 'n1' }
-      const input = JSON.stringify({ ...head, event: 'member.down', hostId: id('2'), generation })
+      const input = JSON.stringify({
+        ...head,
+        event: 'member.down',
+        hostId: makeHostId('2'),
+        generation,
+      })
       const event = assertDefined(parseDisplayEvent(input), 'an event')
       await runner.handle({ event, job: { command: ['true'], env: {}, input } })
     }
@@ -51,5 +56,5 @@ test('on --once runs the command exactly once per event of a burst', async () =>
   const hosts = [host(), host()]
   await jest.runAllTimersAsync()
   await Promise.all(hosts)
-  expect([runs.length, new Set(runs).size]).toEqual([EVENTS, EVENTS])
+  expect([runs.length, new Set(runs).size]).toEqual([EVENT_COUNT, EVENT_COUNT])
 })

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
-import { FakeWorld, id } from './fake-world.js'
-import { PlayedAgent } from './played-agent.js'
+import { FakeContext, makeHostId } from './fake-context.js'
+import { StubAgent } from './stub-agent.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-on-'))
-const agent = new PlayedAgent()
+const agent = new StubAgent()
 
 beforeAll(() => agent.listen())
 afterEach(() => agent.reset())
@@ -18,36 +18,40 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-interface Called {
-  readonly world: FakeWorld
+interface RunningCommand {
+  readonly world: FakeContext
   readonly ended: Promise<number>
 }
 
 /** Starts `murmur on` and resolves once it has subscribed to events. */
-async function on(script: string, ...flags: readonly string[]): Promise<Called> {
-  const world = new FakeWorld()
+async function startOn(script: string, ...flags: readonly string[]): Promise<RunningCommand> {
+  const world = new FakeContext()
   world.cwd = folder
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
-  const before = agent.listeners
+  const before = agent.subscriptionCount
   const ended = runCli(['on', 'member.*,view.changed', ...flags, '--', 'sh', '-c', script], world)
-  await until(() => agent.listeners > before)
+  await until(() => agent.subscriptionCount > before)
   return { world, ended }
 }
 
 const read = (name: string): string =>
   existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8') : ''
-const down = (digit: string): object => ({ node: `n${digit}`, hostId: id(digit), generation: 7 })
+const downEvent = (digit: string): object => ({
+  node: `n${digit}`,
+  hostId: makeHostId(digit),
+  generation: 7,
+})
 
 test('on passes each event to the command, one at a time', async () => {
   const script = 'echo "$MURMUR_EVENT $MURMUR_NODE $MURMUR_HOST_ID $(cat)" >>each; exit 3'
-  const { world, ended } = await on(script)
-  agent.announce('member.down', { ...down('2'), node: 'n2\u001b[31m' })
-  agent.announce('member.up', down('3'))
+  const { world, ended } = await startOn(script)
+  agent.emitEvent('member.down', { ...downEvent('2'), node: 'n2\u001b[31m' })
+  agent.emitEvent('member.up', downEvent('3'))
   await until(() => world.err.text.split('\n').length === 3)
   world.interrupt()
   expect(await ended).toBe(0)
   const [first = '', second = ''] = read('each').split('\n')
-  expect(first).toMatch(`member.down n2\\u001b[31m ${id('2')} {`)
+  expect(first).toMatch(`member.down n2\\u001b[31m ${makeHostId('2')} {`)
   expect(JSON.parse(first.slice(first.indexOf('{')))).toMatchObject({ node: 'n2\u001b[31m' })
   expect(second).toMatch(/^member\.up n3 /)
   expect(world.err.text).toMatch(/^member\.down n2\\u001b\[31m: sh exited with 3 after /)
@@ -56,30 +60,30 @@ test('on passes each event to the command, one at a time', async () => {
 
 test('--once: only one of two subscribers runs the command, and the other takes over if it dies', async () => {
   const script = 'echo $MURMUR_NODE >>once; sleep 0.2'
-  const [one, other] = [await on(script, '--once'), await on(script, '--once')]
-  agent.announce('member.down', down('4'))
+  const [one, other] = [await startOn(script, '--once'), await startOn(script, '--once')]
+  agent.emitEvent('member.down', downEvent('4'))
   await until(() => [one, other].some(({ world }) => world.err.text.includes('exited with 0')))
   expect(read('once')).toBe('n4\n')
   expect(new Set(agent.requests).size).toBe(1)
   expect(agent.requests).toHaveLength(2)
 
   // Free the lock, as if the first runner had died.
-  const [runner, heir] = one.world.err.text === '' ? [other, one] : [one, other]
+  const [runner, standby] = one.world.err.text === '' ? [other, one] : [one, other]
   agent.holder?.destroy()
-  agent.free()
-  await until(() => heir.world.err.text.includes('exited with 0'))
+  agent.releaseLock()
+  await until(() => standby.world.err.text.includes('exited with 0'))
   expect(read('once')).toBe('n4\nn4\n')
-  for (const { world } of [runner, heir]) {
+  for (const { world } of [runner, standby]) {
     world.interrupt()
     world.interrupt()
   }
-  expect(await Promise.all([runner.ended, heir.ended])).toEqual([0, 0])
+  expect(await Promise.all([runner.ended, standby.ended])).toEqual([0, 0])
 })
 
 test('--once: the same event with different per-agent IDs runs once', async () => {
-  const { world, ended } = await on('echo $MURMUR_EVENT >>shared', '--once')
-  agent.announce('view.changed', { id: 'a-1', size: 4, joined: ['n4', 'n5'], gone: [] })
-  agent.announce('view.changed', { id: 'b-9', size: 5, joined: ['n5', 'n4'], gone: [] })
+  const { world, ended } = await startOn('echo $MURMUR_EVENT >>shared', '--once')
+  agent.emitEvent('view.changed', { id: 'a-1', size: 4, joined: ['n4', 'n5'], gone: [] })
+  agent.emitEvent('view.changed', { id: 'b-9', size: 5, joined: ['n5', 'n4'], gone: [] })
   await until(() => agent.requests.length === 2)
   expect(new Set(agent.requests).size).toBe(1)
   await until(() => world.err.text.includes('exited with 0'))
@@ -90,10 +94,10 @@ test('--once: the same event with different per-agent IDs runs once', async () =
 })
 
 test('--once: a second failover to the same primary within a minute is a new event', async () => {
-  const { world, ended } = await on('echo $MURMUR_EVENT >>changes', '--once')
+  const { world, ended } = await startOn('echo $MURMUR_EVENT >>changes', '--once')
   const change = { namespace: 'service', database: 'shop', primary: 'pg2', before: 'pg1' }
   for (const since of ['2026-01-01T00:00:00.000Z', '2026-01-01T00:00:20.000Z'])
-    agent.announce('database.primary', { id: since, ...change, since })
+    agent.emitEvent('database.primary', { id: since, ...change, since })
   await until(() => agent.requests.length === 2)
   expect(new Set(agent.requests).size).toBe(2)
   world.interrupt()
@@ -104,9 +108,9 @@ test('--once: a second failover to the same primary within a minute is a new eve
 test.each(['service.up', 'service.down'])(
   '--once: %s uses one lock per service, whichever agent reports it',
   async (event) => {
-    const { world, ended } = await on('true', '--once')
+    const { world, ended } = await startOn('true', '--once')
     for (const [index, serviceId] of ['web:80', 'web:80', 'db:5432'].entries())
-      agent.announce(event, { id: `${index}-1`, node: 'n2', hostId: id('2'), serviceId })
+      agent.emitEvent(event, { id: `${index}-1`, node: 'n2', hostId: makeHostId('2'), serviceId })
     await until(() => agent.requests.length === 3)
     const names = new Set(agent.requests)
     world.interrupt()
@@ -116,9 +120,9 @@ test.each(['service.up', 'service.down'])(
 )
 
 test('--once: without a lock quorum, the command is skipped and the reason is printed', async () => {
-  agent.votes = false
-  const { world, ended } = await on('true', '--once')
-  agent.announce('member.down', down('5'))
+  agent.hasQuorum = false
+  const { world, ended } = await startOn('true', '--once')
+  agent.emitEvent('member.down', downEvent('5'))
   await until(() => world.err.text !== '')
   world.interrupt()
   await ended
@@ -126,15 +130,15 @@ test('--once: without a lock quorum, the command is skipped and the reason is pr
 })
 
 test('on exits with 127 before subscribing if the command does not exist', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: agent.api }
-  const before = agent.listeners
+  const before = agent.subscriptionCount
   expect(await runCli(['on', 'member.down', '--', 'no-such-command'], world)).toBe(127)
-  expect(agent.listeners).toBe(before)
+  expect(agent.subscriptionCount).toBe(before)
 })
 
 test('on reports unknown event names and suggests a correction', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: '127.0.0.1:2' }
   await runCli(['on', 'member.dwon,member.*,ring.changed,x,y.*', '--', 'true'], world)
   expect(world.err.text.match(/(?<=Unknown event ).*/g)).toEqual([
@@ -145,8 +149,8 @@ test('on reports unknown event names and suggests a correction', async () => {
 })
 
 test('on drops queued events after a signal', async () => {
-  const { world, ended } = await on('echo $MURMUR_NODE >>waited; exec sleep 2')
-  for (const digit of ['1', '2', '3']) agent.announce('member.down', down(digit))
+  const { world, ended } = await startOn('echo $MURMUR_NODE >>waited; exec sleep 2')
+  for (const digit of ['1', '2', '3']) agent.emitEvent('member.down', downEvent(digit))
   await until(() => read('waited') !== '')
   world.interrupt()
   expect(await ended).toBe(0)
@@ -159,19 +163,19 @@ test.each([
   ['ring.decommissioned', { epoch: 9 }, { epoch: 9 }, 2],
   ['ring.copy', { epoch: 9 }, { epoch: 9 }, 2],
 ])('--once: %s of two agents with %j and %j has %d locks', async (event, first, second, locks) => {
-  const { world, ended } = await on('true', '--once')
-  agent.announce(event, { id: 'a-1', hostId: id('1'), ...first })
-  agent.announce(event, { id: 'b-9', hostId: id('2'), ...second })
+  const { world, ended } = await startOn('true', '--once')
+  agent.emitEvent(event, { id: 'a-1', hostId: makeHostId('1'), ...first })
+  agent.emitEvent(event, { id: 'b-9', hostId: makeHostId('2'), ...second })
   await until(() => agent.requests.length === 2)
-  const asked = new Set(agent.requests)
+  const lockRequests = new Set(agent.requests)
   world.interrupt()
   world.interrupt()
   await ended
-  expect(asked.size).toBe(locks)
+  expect(lockRequests.size).toBe(locks)
 })
 
 test('on exits with 126 if the command is not executable', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.cwd = folder
   world.env = { MURMUR_API: agent.api }
   writeFileSync(join(folder, 'page.sh'), 'true\n')

@@ -13,17 +13,17 @@ import { assertDefined } from '../../src/base/assert.js'
 import { runCli } from '../../src/cli/run.js'
 import type { RingStatus } from '../../src/cluster/reports/ring-status.js'
 import { until } from '../until.js'
-import { FakeWorld } from './fake-world.js'
+import { FakeContext } from './fake-context.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-others-'))
 const agents = new Map<string, Agent>()
 
 async function start(name: string, expects: number): Promise<Agent> {
   const seeds = agents.get('a')?.address ?? ''
-  const places = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
-  const pace = { probePeriod: 100, gossipPeriod: 50 }
-  const given = { name, seeds, expect: expects, tokens: 4 }
-  const agent = await runAgent(configurationOf({ ...places, ...pace, ...given }))
+  const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
+  const timing = { probePeriod: 100, gossipPeriod: 50 }
+  const settings = { name, seeds, expect: expects, tokens: 4 }
+  const agent = await runAgent(configurationOf({ ...addresses, ...timing, ...settings }))
   agents.set(name, agent)
   await agent.ready
   return agent
@@ -31,20 +31,20 @@ async function start(name: string, expects: number): Promise<Agent> {
 
 /** Runs a command against agent a. */
 async function ask(words: string): Promise<{ code: number; out: string; err: string }> {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   const api = assertDefined(agents.get('a'), 'a').api
   const code = await runCli([...words.split(' '), '--api', api], world)
   return { code, out: world.out.text, err: world.err.text }
 }
 
-const seen = (name: string): string | undefined => {
+const getStateSeenByA = (name: string): string | undefined => {
   const a = assertDefined(agents.get('a'), 'a')
   const node = a.node.status(a.now()).nodes.find((each) => each.name === name)
   return node && `${node.liveness} ${node.state}`
 }
 
 /** Returns each node's tokens and ownership, as seen by agent a. */
-async function owners(): Promise<unknown> {
+async function fetchTokenOwners(): Promise<unknown> {
   const { out } = await ask('ring --json')
   const { nodes } = JSON.parse(out) as RingStatus
   return nodes.map(({ name, tokens, owns }) => ({ name, tokens, owns }))
@@ -52,7 +52,7 @@ async function owners(): Promise<unknown> {
 
 beforeAll(async () => {
   for (const name of ['a', 'b', 'c']) await start(name, 3)
-  await until(() => ['a', 'b', 'c'].every((name) => seen(name) === 'up normal'))
+  await until(() => ['a', 'b', 'c'].every((name) => getStateSeenByA(name) === 'up normal'))
   await until(async () => (await ask('status')).out.includes('3 up; settled'))
   await until(async () => /epoch [1-9]/.test((await ask('ring')).out))
 })
@@ -79,14 +79,17 @@ test('services looks up a name case-insensitively, like DNS', async () => {
 test.each([
   ['drain', 'b', 'down normal'],
   ['leave', 'c', 'down normal'],
-])('%s %s stops only that agent and changes no token owner', async (how, name, then) => {
-  const before = await owners()
-  expect((await ask(`${how} ${name}`)).code).toBe(0)
-  await assertDefined(agents.get(name), name).ended
-  await until(() => seen(name) === then)
-  expect(seen('a')).toBe('up normal')
-  expect(await owners()).toEqual(before)
-})
+])(
+  '%s %s stops only that agent and changes no token owner',
+  async (command, name, expectedState) => {
+    const before = await fetchTokenOwners()
+    expect((await ask(`${command} ${name}`)).code).toBe(0)
+    await assertDefined(agents.get(name), name).ended
+    await until(() => getStateSeenByA(name) === expectedState)
+    expect(getStateSeenByA('a')).toBe('up normal')
+    expect(await fetchTokenOwners()).toEqual(before)
+  },
+)
 
 test('with two agents stopped, health --all fails and forget rejects a ring member', async () => {
   const { code, err } = await ask('health --all')

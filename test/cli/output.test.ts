@@ -12,9 +12,9 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { listRunningAgents } from '../../src/cli/local/cluster.js'
-import { coming, until } from '../until.js'
-import { clusterStatus, json, nodeStatus, withServer } from './fake-world.js'
-import { buildCommand, ending, freeBasePort, LiveCluster } from './live-cluster.js'
+import { awaitWithTimeout, until } from '../until.js'
+import { clusterStatus, sendJson, nodeStatus, withServer } from './fake-context.js'
+import { buildCommand, waitForExit, freeBasePort, LiveCluster } from './live-cluster.js'
 
 let cluster: LiveCluster
 
@@ -26,23 +26,23 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 /** Runs a bash command line in the cluster's directory, with `murmur` defined as a function. */
-function bash(line: string): { status: number | null; out: string; err: string } {
+function runBash(line: string): { status: number | null; out: string; err: string } {
   const script = `murmur() { "$NODE" "$PROGRAM" "$@"; }; ${line}`
   const env = { ...process.env, NODE: process.execPath, PROGRAM: cluster.program }
-  const how = { cwd: cluster.folder, env, encoding: 'utf8' } as const
-  const { status, stdout, stderr } = spawnSync('bash', ['-c', script], how)
+  const options = { cwd: cluster.folder, env, encoding: 'utf8' } as const
+  const { status, stdout, stderr } = spawnSync('bash', ['-c', script], options)
   return { status, out: stdout, err: stderr }
 }
 
 test('a closed output pipe does not change the exit status', () => {
   writeFileSync(join(cluster.folder, 'damaged'), 'no token\n')
-  expect(bash('murmur access list damaged').status).toBe(1)
-  expect(bash('murmur access list damaged | true; exit ${PIPESTATUS[0]}').status).toBe(1)
-  expect(bash('murmur token a | true; exit ${PIPESTATUS[0]}').status).toBe(0)
+  expect(runBash('murmur access list damaged').status).toBe(1)
+  expect(runBash('murmur access list damaged | true; exit ${PIPESTATUS[0]}').status).toBe(1)
+  expect(runBash('murmur token a | true; exit ${PIPESTATUS[0]}').status).toBe(0)
 })
 
 /** Source of a storage engine that loses all rows when it is closed. */
-const FORGETFUL = `export default async () => {
+const VOLATILE_ENGINE_SOURCE = `export default async () => {
   const rows = new Map()
   const write = (key, value) => (value === null ? rows.delete(key) : rows.set(key, value))
   const within = ({ from, to }) =>
@@ -60,40 +60,43 @@ const FORGETFUL = `export default async () => {
 `
 
 test('contract finishes and cleans up if its output pipe is closed midway', () => {
-  writeFileSync(join(cluster.folder, 'forgetful.mjs'), FORGETFUL)
+  writeFileSync(join(cluster.folder, 'forgetful.mjs'), VOLATILE_ENGINE_SOURCE)
   mkdirSync(join(cluster.folder, 'tmp'))
-  const { status } = bash(
+  const { status } = runBash(
     'TMPDIR=$PWD/tmp murmur contract ./forgetful.mjs | head -1; exit ${PIPESTATUS[0]}',
   )
   expect([status, readdirSync(join(cluster.folder, 'tmp'))]).toEqual([1, []])
 })
 
 test('contract is not confused by an engine that prints its own output', () => {
-  const talk =
+  const printLine =
     "process.argv.includes('--until-killed') ? (console.log('writing'), new Promise((done) => setTimeout(done, 20))) :"
   writeFileSync(
     join(cluster.folder, 'talking.mjs'),
-    FORGETFUL.replace('async (changes) =>', `$& ${talk}`),
+    VOLATILE_ENGINE_SOURCE.replace('async (changes) =>', `$& ${printLine}`),
   )
-  expect(bash('murmur contract ./talking.mjs').out).toMatch(/is killed: .*found no rows/)
+  expect(runBash('murmur contract ./talking.mjs').out).toMatch(/is killed: .*found no rows/)
 })
 
 test('Ctrl-C during contract leaves no rows in the engine under test', async () => {
-  const kept = FORGETFUL.replace('new Map()', '(globalThis.rows ??= new Map())')
-  const told = "process.on('exit', () => console.error('left:', globalThis.rows.size))"
+  const persistentEngine = VOLATILE_ENGINE_SOURCE.replace(
+    'new Map()',
+    '(globalThis.rows ??= new Map())',
+  )
+  const exitHook = "process.on('exit', () => console.error('left:', globalThis.rows.size))"
   writeFileSync(
     join(cluster.folder, 'kept.mjs'),
-    `${kept.replace('rows.clear()', 'undefined')}${told}\n`,
+    `${persistentEngine.replace('rows.clear()', 'undefined')}${exitHook}\n`,
   )
   const child = cluster.start('contract', './kept.mjs')
   child.stdout?.once('data', () => child.kill('SIGINT'))
-  const { code, err } = await coming(ending(child), 'the end of the command')
+  const { code, err } = await awaitWithTimeout(waitForExit(child), 'the end of the command')
   expect([code, err]).toEqual([1, 'murmur: Interrupted before all checks had run.\nleft: 0\n'])
 })
 
 test('a deleted working directory fails only the commands that need it', () => {
   const gone = 'mkdir gone; cd gone; rmdir ../gone;'
-  expect(bash(`${gone} murmur token a && murmur local list`)).toEqual({
+  expect(runBash(`${gone} murmur token a && murmur local list`)).toEqual({
     status: 1,
     out: expect.stringContaining(' a\n'),
     err: 'murmur: The working directory has been deleted. Change to another directory.\n',
@@ -102,34 +105,34 @@ test('a deleted working directory fails only the commands that need it', () => {
 
 const onLinux = existsSync('/dev/full') ? test : test.skip
 onLinux('a command succeeds even if stderr cannot be written', () => {
-  const { status, out } = bash('murmur access new tokens alice 2> /dev/full')
+  const { status, out } = runBash('murmur access new tokens alice 2> /dev/full')
   expect([status, out]).toEqual([0, expect.stringMatching(/^murmur_[\w-]+\n$/)])
 })
 
 test('key new leaves the keyring unchanged if the disk is full', () => {
   const file = join(cluster.folder, 'keyring')
-  const held = `#${'-'.repeat(950)}\n1 ${'1'.repeat(64)}\n`
-  writeFileSync(file, held, { mode: 0o600 })
+  const original = `#${'-'.repeat(950)}\n1 ${'1'.repeat(64)}\n`
+  writeFileSync(file, original, { mode: 0o600 })
   // No file may grow beyond 1 KiB.
-  const { status, err } = bash("trap '' XFSZ; ulimit -f 1; murmur key new keyring")
+  const { status, err } = runBash("trap '' XFSZ; ulimit -f 1; murmur key new keyring")
   expect([status, err]).toEqual([1, expect.stringContaining('EFBIG')])
-  expect(readFileSync(file, 'utf8')).toBe(held)
+  expect(readFileSync(file, 'utf8')).toBe(original)
 })
 
 test('a full disk neither destroys existing files nor leaves partial ones', () => {
   const topology = join(cluster.folder, 'ring.json')
   copyFileSync(new URL('../../examples/topologies/three-racks.json', import.meta.url), topology)
-  const held = readFileSync(topology, 'utf8')
+  const original = readFileSync(topology, 'utf8')
   const names = readdirSync(cluster.folder, { recursive: true })
   const change = 'plan change --topology ring.json --remove n3 --write ring.json'
-  const { status, err } = bash(`trap '' XFSZ; ulimit -f 1; murmur ${change}`)
+  const { status, err } = runBash(`trap '' XFSZ; ulimit -f 1; murmur ${change}`)
   expect([status, err]).toEqual([1, expect.stringContaining('cannot write ring.json')])
-  expect(readFileSync(topology, 'utf8')).toBe(held)
+  expect(readFileSync(topology, 'utf8')).toBe(original)
   for (const words of ['key new fresh', 'access new fresh alice', 'local up'])
-    expect(bash(`trap '' XFSZ; ulimit -f 0; murmur ${words}`).status).toBe(1)
+    expect(runBash(`trap '' XFSZ; ulimit -f 0; murmur ${words}`).status).toBe(1)
   const left = readdirSync(cluster.folder, { recursive: true })
   expect(left.sort()).toEqual([...names, '.murmur'].sort())
-  expect(bash(`murmur ${change}`).status).toBe(0)
+  expect(runBash(`murmur ${change}`).status).toBe(0)
   expect(readFileSync(topology, 'utf8')).not.toContain('"n3"')
 })
 
@@ -137,7 +140,7 @@ test('a full disk neither destroys existing files nor leaves partial ones', () =
  * Python script that runs a command in a pseudo-terminal, suspends it with Ctrl-Z, resumes it and
  * quits it. Prints whether the terminal is in canonical mode at each stage.
  */
-const HALTING = `
+const CTRL_Z_SCRIPT = `
 import os, pty, signal, sys, termios, threading, time
 signal.alarm(100)
 pid, terminal = pty.fork()
@@ -166,12 +169,12 @@ withPython('Ctrl-Z suspends `top` in raw mode and restores the terminal', async 
   const moves = { epoch: null, frozen: false, moves: [], intents: [], mine: [], drop: null }
   const all = { ...clusterStatus([nodeStatus(1)]), ...doctor, ...moves }
   await withServer(
-    (_, response) => json(response, all),
+    (_, response) => sendJson(response, all),
     async (api) => {
       const top = [process.execPath, cluster.program, 'top', '--api', api]
       const env = { ...process.env, TERM: 'xterm', COLUMNS: '100' }
-      const child = spawn('python3', ['-c', HALTING, ...top], { env })
-      const { out, err } = await coming(ending(child), 'the end of the command')
+      const child = spawn('python3', ['-c', CTRL_Z_SCRIPT, ...top], { env })
+      const { out, err } = await awaitWithTimeout(waitForExit(child), 'the end of the command')
       expect([out, err]).toEqual(['True True\nFalse\n0\n', ''])
     },
   )
@@ -182,6 +185,6 @@ test('local up stops its agents if its output pipe is closed', async () => {
   const child = cluster.start('local', 'up', '-n', '1', '--base-port', port)
   const ended = once(child, 'exit')
   child.stdout?.once('data', () => child.stdout?.destroy())
-  await coming(ended, 'the end of the command')
+  await awaitWithTimeout(ended, 'the end of the command')
   await until(() => listRunningAgents(cluster.dir).length === 0, 'the end of its agent')
 })

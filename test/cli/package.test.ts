@@ -12,19 +12,19 @@ import { dirname, join, posix } from 'node:path'
 import * as v from 'valibot'
 import { buildLibrary } from '../built.js'
 import { soaking } from '../soak.js'
-import { PATIENCE, until } from '../until.js'
-import { ending } from './live-cluster.js'
+import { TEST_TIMEOUT_MS, until } from '../until.js'
+import { waitForExit } from './live-cluster.js'
 
-const Packed = v.tuple([
+const PackOutput = v.tuple([
   v.object({ filename: v.string(), files: v.array(v.object({ path: v.string() })) }),
 ])
-const Lock = v.object({
+const PackageLock = v.object({
   packages: v.record(v.string(), v.object({ dev: v.optional(v.boolean()) })),
 })
 const Manifest = v.object({ dependencies: v.record(v.string(), v.string()) })
 
 /** What `tsc` writes to dist/. */
-const LIBRARY = /^(\.library|index\..*|agent|base|client|cluster|gossip|ring)$/
+const LIBRARY_FILES = /^(\.library|index\..*|agent|base|client|cluster|gossip|ring)$/
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 const folder = mkdtempSync(join(tmpdir(), 'murmur-package-'))
@@ -33,16 +33,16 @@ const installed = join(project, 'node_modules/murmuration-cluster')
 let files: readonly string[] = []
 
 /** Creates a checkout like the one npm gets from a git URL: sources without the built library. */
-function checkout(): string {
-  const place = join(folder, 'checkout')
+function createUnbuiltCheckout(): string {
+  const directory = join(folder, 'checkout')
   const listed = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
   const sources = execFileSync('git', listed, { encoding: 'utf8' }).split('\0')
   for (const path of sources.filter((each) => each !== ''))
-    cpSync(path, join(place, path), { force: true })
-  for (const name of readdirSync('dist').filter((each) => !LIBRARY.test(each)))
-    cpSync(join('dist', name), join(place, 'dist', name), { recursive: true })
-  symlinkSync(join(process.cwd(), 'node_modules'), join(place, 'node_modules'))
-  return place
+    cpSync(path, join(directory, path), { force: true })
+  for (const name of readdirSync('dist').filter((each) => !LIBRARY_FILES.test(each)))
+    cpSync(join('dist', name), join(directory, 'dist', name), { recursive: true })
+  symlinkSync(join(process.cwd(), 'node_modules'), join(directory, 'node_modules'))
+  return directory
 }
 
 beforeAll(async () => {
@@ -50,52 +50,56 @@ beforeAll(async () => {
   // Set these explicitly so that the user's npm configuration cannot stop `prepare` from running.
   const scripts = [`--ignore-scripts=${!soaking}`, '--foreground-scripts=false']
   const args = ['pack', '--json', ...scripts, '--pack-destination', folder]
-  const cwd = soaking ? checkout() : process.cwd()
-  const said = execFileSync('npm', args, { cwd, encoding: 'utf8' })
-  const [packed] = v.parse(Packed, JSON.parse(said.slice(said.indexOf('['))))
+  const cwd = soaking ? createUnbuiltCheckout() : process.cwd()
+  const output = execFileSync('npm', args, { cwd, encoding: 'utf8' })
+  const [packed] = v.parse(PackOutput, JSON.parse(output.slice(output.indexOf('['))))
   files = packed.files.map(({ path }) => path)
   mkdirSync(installed, { recursive: true })
   const unpack = ['-xzf', join(folder, packed.filename), '-C', installed, '--strip-components=1']
   execFileSync('tar', unpack)
-  const { packages } = v.parse(Lock, JSON.parse(read('package-lock.json')))
+  const { packages } = v.parse(PackageLock, JSON.parse(read('package-lock.json')))
   for (const [path, { dev }] of Object.entries(packages))
     if (path !== '' && dev !== true) cpSync(path, join(project, path), { recursive: true })
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
-}, PATIENCE)
+}, TEST_TIMEOUT_MS)
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-function firstSample(page: string): string {
+function readFirstSample(page: string): string {
   return /```ts\n(.*?)```/s.exec(read(page))?.[1] ?? ''
 }
 
 /** Returns the modules and packages that `entry` imports, transitively. */
-function reachedFrom(entry: string) {
+function collectImports(entry: string) {
   const packages = new Set<string>()
   const modules = new Set<string>()
-  const look = (path: string): void => {
+  const visit = (path: string): void => {
     if (modules.has(path)) return
     modules.add(path)
     const imports = /^(?:import|export) .*from '([^']+)'|\b(?:import|require)\('([^']+)'\)/gm
-    for (const [, early, late] of read(join(installed, path)).matchAll(imports)) {
-      const from = early ?? late ?? ''
-      if (from.startsWith('.')) look(join(dirname(path), from))
+    for (const [, staticImport, dynamicImport] of read(join(installed, path)).matchAll(imports)) {
+      const from = staticImport ?? dynamicImport ?? ''
+      if (from.startsWith('.')) visit(join(dirname(path), from))
       else if (!from.startsWith('node:'))
         packages.add(from.split('/', from.startsWith('@') ? 2 : 1).join('/'))
     }
   }
-  look(entry)
+  visit(entry)
   return { modules: [...modules], packages: [...packages].sort() }
 }
 
 describe('the package', () => {
   test('runs the sample of the README in a JavaScript project', async () => {
-    writeFileSync(join(project, 'sample.js'), firstSample('README.md'))
+    writeFileSync(join(project, 'sample.js'), readFirstSample('README.md'))
     // A private home directory hides other instances on this machine.
     const env = { ...process.env, HOME: project }
-    const program = spawn(process.execPath, ['sample.js'], { cwd: project, env, timeout: PATIENCE })
+    const program = spawn(process.execPath, ['sample.js'], {
+      cwd: project,
+      env,
+      timeout: TEST_TIMEOUT_MS,
+    })
     program.stdout.once('data', () => program.kill())
-    const { out, err } = await ending(program)
+    const { out, err } = await waitForExit(program)
     expect({ out, err }).toEqual({ out: 'This instance is the leader\n', err: '' })
   })
 
@@ -111,13 +115,13 @@ describe('the package', () => {
       })`,
     )
     const program = spawn(process.execPath, ['lead.js'], { cwd: project })
-    let said = ''
-    program.stdout.on('data', (piece) => {
-      said += String(piece)
-      if (said === 'leads\n') program.kill()
+    let output = ''
+    program.stdout.on('data', (chunk) => {
+      output += String(chunk)
+      if (output === 'leads\n') program.kill()
     })
     const signal = await new Promise((resolve) => program.on('close', (_, how) => resolve(how)))
-    expect([said, signal]).toEqual(['leads\nhands over\n', 'SIGTERM'])
+    expect([output, signal]).toEqual(['leads\nhands over\n', 'SIGTERM'])
   })
 
   const modules = {
@@ -142,8 +146,8 @@ describe('the package', () => {
       }
       const config = join(project, `tsconfig.${name.replace(' ', '-')}.json`)
       writeFileSync(config, JSON.stringify({ compilerOptions, files: ['sample.ts', 'client.ts'] }))
-      writeFileSync(join(project, 'sample.ts'), firstSample('README.md'))
-      writeFileSync(join(project, 'client.ts'), firstSample('docs/clients.md'))
+      writeFileSync(join(project, 'sample.ts'), readFirstSample('README.md'))
+      writeFileSync(join(project, 'client.ts'), readFirstSample('docs/clients.md'))
       const compiler = join(process.cwd(), 'node_modules/typescript-native/bin/tsc')
       const { stdout } = spawnSync(process.execPath, [compiler, '-p', config], { encoding: 'utf8' })
       expect(stdout).toBe('')
@@ -155,12 +159,12 @@ describe('the package', () => {
     flags.push('--data-dir', 'command')
     const args = [join(installed, 'dist/murmur.js'), 'agent', ...flags, '--log-format', 'json']
     const agent = spawn(process.execPath, args, { cwd: project })
-    let said = ''
-    agent.stdout.on('data', (piece) => (said += String(piece)))
-    agent.stderr.on('data', (piece) => (said += String(piece)))
+    let output = ''
+    agent.stdout.on('data', (chunk) => (output += String(chunk)))
+    agent.stderr.on('data', (chunk) => (output += String(chunk)))
     try {
-      await until(() => /"event":"ring.founded"/.test(said) || agent.exitCode !== null, 'a ring')
-      expect(said).toContain('"event":"ring.founded"')
+      await until(() => /"event":"ring.founded"/.test(output) || agent.exitCode !== null, 'a ring')
+      expect(output).toContain('"event":"ring.founded"')
     } finally {
       agent.kill()
     }
@@ -168,11 +172,11 @@ describe('the package', () => {
 
   test('declares exactly the dependencies that its library modules import', () => {
     const { dependencies } = v.parse(Manifest, JSON.parse(read(join(installed, 'package.json'))))
-    expect(Object.keys(dependencies).sort()).toEqual(reachedFrom('dist/index.js').packages)
+    expect(Object.keys(dependencies).sort()).toEqual(collectImports('dist/index.js').packages)
   })
 
   test('has a client entry point that imports no agent code', () => {
-    const { modules, packages } = reachedFrom('dist/client/index.js')
+    const { modules, packages } = collectImports('dist/client/index.js')
     expect(packages).toEqual(['valibot'])
     expect(modules.filter((path) => !/^dist\/(client|base)\//.test(path))).toEqual([])
   })

@@ -10,7 +10,7 @@ import * as v from 'valibot'
 import { CommandFailure } from '../../src/cli/failure.js'
 import { addPlanCommands } from '../../src/cli/plan/plan.js'
 import { addTokenCommand } from '../../src/cli/token.js'
-import { FakeWorld } from './fake-world.js'
+import { FakeContext } from './fake-context.js'
 
 const file = new URL('../../examples/topologies/three-racks.json', import.meta.url)
 const Replicas = v.object({
@@ -32,8 +32,8 @@ afterAll(async () => {
   await rm(folder, { recursive: true })
 })
 
-async function call(...args: string[]): Promise<string> {
-  const world = new FakeWorld()
+async function runCli(...args: string[]): Promise<string> {
+  const world = new FakeContext()
   world.cwd = folder
   const program = new Command('murmur')
     .exitOverride()
@@ -44,29 +44,29 @@ async function call(...args: string[]): Promise<string> {
   return world.out.text
 }
 
-async function failure(...args: string[]): Promise<CommandFailure> {
-  const thrown: unknown = await call(...args).catch((error: unknown) => error)
+async function runExpectingFailure(...args: string[]): Promise<CommandFailure> {
+  const thrown: unknown = await runCli(...args).catch((error: unknown) => error)
   if (thrown instanceof CommandFailure) return thrown
   throw new Error(`no failure but ${String(thrown)}`)
 }
 
 describe('token', () => {
   test('prints tokens in the order given, and as JSON with the hash', async () => {
-    expect(await call('token', '123', 'b')).toMatch(/^-7468325962851647638 +123\n\S+ +b\n$/)
-    expect(JSON.parse(await call('token', '--hex', '0001610000016200', '--json', ''))).toEqual([
+    expect(await runCli('token', '123', 'b')).toMatch(/^-7468325962851647638 +123\n\S+ +b\n$/)
+    expect(JSON.parse(await runCli('token', '--hex', '0001610000016200', '--json', ''))).toEqual([
       { key: '0001610000016200', hash: '7470152180878494447', token: '7470152180878494447' },
       { key: '', hash: '0', token: '-9223372036854775808' },
     ])
   })
 
   test('rejects invalid hexadecimal input', async () => {
-    expect(await failure('token', '--hex', 'abc')).toMatchObject({ exitCode: 2 })
+    expect(await runExpectingFailure('token', '--hex', 'abc')).toMatchObject({ exitCode: 2 })
   })
 })
 
 describe('plan', () => {
   const plan = (what: string, ...args: string[]): Promise<string> =>
-    call('plan', what, '--topology', 'ring.json', ...args)
+    runCli('plan', what, '--topology', 'ring.json', ...args)
 
   test('replicas lists every range', async () => {
     const text: unknown = JSON.parse(await plan('replicas', '--json'))
@@ -90,7 +90,7 @@ describe('plan', () => {
     expect(text).toContain('Warning: rack r1 of dc1 has 2 nodes')
     expect(await readFile(join(folder, 'out.svg'), 'utf8')).toMatch(/^<svg /)
     expect(await readFile(join(folder, 'out.html'), 'utf8')).toMatch(/^<!doctype html>/)
-    const next = await call('plan', 'replicas', '--topology', 'next.json', '--json')
+    const next = await runCli('plan', 'replicas', '--topology', 'next.json', '--json')
     expect(next.match(/"token"/g)).toHaveLength(112)
   })
 
@@ -133,10 +133,10 @@ describe('plan', () => {
   test.each([
     [['change'], /--add, --remove/],
     [['change', '--remove', 'n9'], /there is no node n9, did you mean n1\?$/],
-  ])('%j is a usage error', async (args, says) => {
+  ])('%j is a usage error', async (args, expected) => {
     const [what = '', ...rest] = args
-    const failed = await failure('plan', what, '--topology', 'ring.json', ...rest)
-    expect(failed.message).toMatch(says)
+    const failed = await runExpectingFailure('plan', what, '--topology', 'ring.json', ...rest)
+    expect(failed.message).toMatch(expected)
     expect(failed.exitCode).toBe(2)
   })
 
@@ -144,8 +144,8 @@ describe('plan', () => {
     const grown = ['--add', 'm1:dc2:r1', '--rf', 'dc2=1', '--write', 'two.json']
     await plan('change', ...grown)
     const from = ['plan', 'change', '--topology', 'two.json']
-    await call(...from, '--remove', 'm1', '--write', 'one.json')
-    expect(await call('plan', 'replicas', '--topology', 'one.json')).toBe(await plan('replicas'))
+    await runCli(...from, '--remove', 'm1', '--write', 'one.json')
+    expect(await runCli('plan', 'replicas', '--topology', 'one.json')).toBe(await plan('replicas'))
   })
 
   test('a node added without a rack gets the same default rack as in a topology file', async () => {
@@ -162,7 +162,9 @@ describe('plan', () => {
     await writeFile(join(folder, 'unseen.json'), JSON.stringify(topology))
     for (const more of [[], ['--json']]) {
       const change = ['change', '--topology', 'unseen.json', '--remove', name]
-      expect(await call('plan', ...change, ...more)).toContain(more.length === 0 ? 'u200db' : name)
+      expect(await runCli('plan', ...change, ...more)).toContain(
+        more.length === 0 ? 'u200db' : name,
+      )
     }
   })
 
@@ -173,16 +175,16 @@ describe('plan', () => {
 
   test('an invalid topology file lists all its problems, and a missing one is named', async () => {
     await writeFile(join(folder, 'bad.json'), '{ "strategy": "X", "nodes": [], "more": 1 }')
-    const failed = await failure('plan', 'replicas', '--topology', 'bad.json')
+    const failed = await runExpectingFailure('plan', 'replicas', '--topology', 'bad.json')
     expect(failed).toMatchObject({ exitCode: 2 })
     expect(failed.message.split('\n')).toHaveLength(4)
-    expect((await failure('plan', 'replicas', '--topology', 'no.json')).message).toContain(
-      'no.json',
-    )
+    expect(
+      (await runExpectingFailure('plan', 'replicas', '--topology', 'no.json')).message,
+    ).toContain('no.json')
     await writeFile(join(folder, 'half.json'), '{')
-    expect((await failure('plan', 'replicas', '--topology', 'half.json')).message).toMatch(
-      /not JSON/,
-    )
+    expect(
+      (await runExpectingFailure('plan', 'replicas', '--topology', 'half.json')).message,
+    ).toMatch(/not JSON/)
   })
 
   test.each(['--add=n7', '--rf=x', '--rack=n1', '--replace=n1', '--data=much', '--tokens=0'])(
@@ -197,6 +199,6 @@ describe('plan', () => {
 
 test('a plan does not depend on how the topology path is spelled', async () => {
   const planned = (path: string): Promise<string> =>
-    call('plan', 'change', '--topology', path, '--add', 'n7:dc2:r1', '--rf', 'dc2=1', '--json')
+    runCli('plan', 'change', '--topology', path, '--add', 'n7:dc2:r1', '--rf', 'dc2=1', '--json')
   expect(await planned('./ring.json')).toBe(await planned('ring.json'))
 })

@@ -7,7 +7,7 @@ import { addSimulations } from '../../simulations/laboratory/commands.js'
 import { FOREIGN_COMMANDS } from '../../src/cli/foreign-commands.js'
 import { buildProgram } from '../../src/cli/program.js'
 import { renderSettingsPage } from '../../src/cli/settings-reference.js'
-import { FakeWorld } from './fake-world.js'
+import { FakeContext } from './fake-context.js'
 
 const read = (path: string): string =>
   readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
@@ -30,7 +30,7 @@ describe.each([
 })
 
 test('the references name every command and every flag that the CLI accepts', () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   const program = buildProgram(world)
   addSimulations(program, world)
   const pages = read('docs/cli.md') + read('docs/settings.md')

@@ -10,14 +10,20 @@ import { join } from 'node:path'
 import * as v from 'valibot'
 import { assertDefined } from '../../src/base/assert.js'
 import { parseReplayTime } from '../../src/cli/replay-command.js'
-import { buildCommand, ending, freeBasePort, LiveCluster, type Ended } from './live-cluster.js'
+import {
+  buildCommand,
+  waitForExit,
+  freeBasePort,
+  LiveCluster,
+  type CommandResult,
+} from './live-cluster.js'
 import { sample } from '../soak.js'
-import { coming, until } from '../until.js'
+import { awaitWithTimeout, until } from '../until.js'
 
-const ALL = ['n1', 'n2', 'n3', ...sample(['n4', 'n5'], [])]
-const OTHERS = ALL.filter((name) => name !== 'n3')
+const ALL_NODES = ['n1', 'n2', 'n3', ...sample(['n4', 'n5'], [])]
+const SURVIVORS = ALL_NODES.filter((name) => name !== 'n3')
 
-const report = v.looseObject({
+const reportSchema = v.looseObject({
   stopped: v.string(),
   steps: v.number(),
   traceHash: v.string(),
@@ -30,27 +36,29 @@ const report = v.looseObject({
 })
 
 /** An agent process and its log output so far. */
-class Speaker {
+class RecordedAgent {
   readonly name: string
   readonly process: ChildProcess
-  readonly ended: Promise<Ended>
-  private said = ''
+  readonly ended: Promise<CommandResult>
+  private output = ''
 
   constructor(name: string, process: ChildProcess) {
     this.name = name
     this.process = process
-    this.ended = ending(process)
-    process.stdout?.on('data', (piece) => (this.said += String(piece)))
+    this.ended = waitForExit(process)
+    process.stdout?.on('data', (chunk) => (this.output += String(chunk)))
   }
 
   /** Resolves when the agent has logged this event for each of the nodes. */
-  until(event: string, nodes: readonly string[]): Promise<void> {
+  waitForEvent(event: string, nodes: readonly string[]): Promise<void> {
     return until(
       () => {
-        const told = this.said.split('\n').filter((line) => line.includes(`"event":"${event}"`))
+        const eventLines = this.output
+          .split('\n')
+          .filter((line) => line.includes(`"event":"${event}"`))
         const named = (node: string): boolean =>
-          told.some((line) => line.includes(`"node":"${node}"`))
-        return told.length > 0 && nodes.every(named)
+          eventLines.some((line) => line.includes(`"node":"${node}"`))
+        return eventLines.length > 0 && nodes.every(named)
       },
       `${this.name} says ${event} of ${nodes.join(', ')}`,
     )
@@ -58,28 +66,29 @@ class Speaker {
 }
 
 let cluster: LiveCluster
-const speakers: Speaker[] = []
+const agents: RecordedAgent[] = []
 
-function start(name: string, port: number, seed: number): Speaker {
+function start(name: string, port: number, seed: number): RecordedAgent {
   const place = ['--name', name, '--bind', `127.0.0.1:${port}`, '--seeds', `127.0.0.1:${seed}`]
   const files = ['--data-dir', name, '--record', `${name}.rec`]
   const rest = ['--api', 'off', '--log-format', 'json']
-  return new Speaker(name, cluster.start('agent', ...place, ...files, ...rest))
+  return new RecordedAgent(name, cluster.start('agent', ...place, ...files, ...rest))
 }
 
 beforeAll(async () => {
   await buildCommand()
   cluster = new LiveCluster()
   const port = await freeBasePort()
-  speakers.push(...ALL.map((name, i) => start(name, port + i, port)))
+  agents.push(...ALL_NODES.map((name, i) => start(name, port + i, port)))
 })
 
 afterAll(async () => {
-  for (const { process } of speakers) process.kill('SIGKILL')
+  for (const { process } of agents) process.kill('SIGKILL')
   await cluster.close()
 })
 
-const replay = (...args: readonly string[]): Promise<Ended> => cluster.ask('replay', ...args)
+const replay = (...args: readonly string[]): Promise<CommandResult> =>
+  cluster.runInProcess('replay', ...args)
 
 test('a time without a zone is parsed as local time, even if it is only a date', () => {
   expect(parseReplayTime('2026-03-01')).toEqual({
@@ -94,35 +103,38 @@ test('a time without a zone is parsed as local time, even if it is only a date',
 
 describe('recorded agents', () => {
   test('form a cluster, detect a killed node and exit cleanly', async () => {
-    await Promise.all(speakers.map((one) => one.until('member.up', ALL)))
-    const n3 = assertDefined(speakers[2], 'n3')
+    await Promise.all(agents.map((one) => one.waitForEvent('member.up', ALL_NODES)))
+    const n3 = assertDefined(agents[2], 'n3')
     // This event fires once the view has been stable for a while, so steps have been recorded by
     // then.
-    await n3.until('view.changed', [])
+    await n3.waitForEvent('view.changed', [])
     n3.process.kill('SIGKILL')
-    const others = speakers.filter(({ name }) => name !== 'n3')
-    await Promise.all(others.map((one) => one.until('member.down', ['n3'])))
+    const others = agents.filter(({ name }) => name !== 'n3')
+    await Promise.all(others.map((one) => one.waitForEvent('member.down', ['n3'])))
     for (const { process } of others) process.kill('SIGTERM')
-    const ends = await coming(Promise.all(others.map((one) => one.ended)), 'the end of all')
-    expect(ends.map(({ code }) => code)).toEqual(OTHERS.map(() => 0))
+    const ends = await awaitWithTimeout(
+      Promise.all(others.map((one) => one.ended)),
+      'the end of all',
+    )
+    expect(ends.map(({ code }) => code)).toEqual(SURVIVORS.map(() => 0))
   })
 
-  test.each(OTHERS)('%s replays to its recorded hash', async (name) => {
+  test.each(SURVIVORS)('%s replays to its recorded hash', async (name) => {
     const { code, out, err } = await replay(`${name}.rec`, '--json')
     expect({ code, err }).toEqual({ code: 0, err: '' })
-    const said = v.parse(report, JSON.parse(out))
-    expect(said.stopped).toBe('end')
-    expect(said.traceHash).toBe(said.recordedHash)
-    expect(said.steps).toBeGreaterThan(50)
-    expect(said.status.nodes.find((node) => node.name === 'n3')?.liveness).toBe('down')
+    const result = v.parse(reportSchema, JSON.parse(out))
+    expect(result.stopped).toBe('end')
+    expect(result.traceHash).toBe(result.recordedHash)
+    expect(result.steps).toBeGreaterThan(50)
+    expect(result.status.nodes.find((node) => node.name === 'n3')?.liveness).toBe('down')
   })
 
   test('the killed agent replays to its last complete step', async () => {
     const { code, out } = await replay('n3.rec', '--json')
     expect(code).toBe(0)
-    const said = v.parse(report, JSON.parse(out))
-    expect(said).toMatchObject({ stopped: 'cut', recordedHash: null })
-    expect(said.steps).toBeGreaterThan(0)
+    const result = v.parse(reportSchema, JSON.parse(out))
+    expect(result).toMatchObject({ stopped: 'cut', recordedHash: null })
+    expect(result.steps).toBeGreaterThan(0)
   })
 
   test('--until-event stops at member.down and shows the suspecting nodes', async () => {
@@ -139,9 +151,9 @@ describe('recorded agents', () => {
 
   test('--until stops the replay at the given time', async () => {
     const { out } = await replay('n1.rec', '--until', '+0.05', '--json')
-    const said = v.parse(report, JSON.parse(out))
-    expect(said.stopped).toBe('time')
-    expect(said.status.nodes.some((node) => node.liveness === 'down')).toBe(false)
+    const result = v.parse(reportSchema, JSON.parse(out))
+    expect(result.stopped).toBe('time')
+    expect(result.status.nodes.some((node) => node.liveness === 'down')).toBe(false)
   })
 })
 

@@ -11,30 +11,33 @@ import {
   formatRanges,
   formatRing,
 } from '../../src/cli/layout/ring.js'
-import { id, nodeStatus } from './fake-world.js'
+import { makeHostId, nodeStatus } from './fake-context.js'
 
 type RingNode = RingResponse['nodes'][number]
 
-function ringOf(nodes: readonly RingNode[], part: Partial<RingResponse> = {}): RingResponse {
+function createRingAnswer(
+  nodes: readonly RingNode[],
+  overrides: Partial<RingResponse> = {},
+): RingResponse {
   const none = { clusterId: null, epoch: null, digest: null, keyspace: null, replication: null }
-  return { cluster: 'demo', ...none, waitingFor: [], nodes: [...nodes], clashes: [], ...part }
+  return { cluster: 'demo', ...none, waitingFor: [], nodes: [...nodes], clashes: [], ...overrides }
 }
 
-function node(number: number, tokens: string[], part: object = {}): RingNode {
-  return { ...nodeStatus(number), ...part, tokens }
+function node(number: number, tokens: string[], overrides: object = {}): RingNode {
+  return { ...nodeStatus(number), ...overrides, tokens }
 }
 
 /** Formats a row like nodetool: %-14s, two spaces, %-12s%-7s%-8s%-16s%-20s%-44s. */
-function line(...cells: readonly string[]): string {
+function formatRow(...cells: readonly string[]): string {
   const widths = [16, 12, 7, 8, 16, 20, 44]
   return widths.map((width, i) => (cells[i] ?? '').padEnd(width)).join('')
 }
 
-const HEAD = line('Address', 'Rack', 'Status', 'State', 'Load', 'Owns', 'Token')
+const HEADER_ROW = formatRow('Address', 'Rack', 'Status', 'State', 'Load', 'Owns', 'Token')
 
 describe('ring', () => {
   test('prints the last token, then one row per token in order, then the warning', () => {
-    const ring = ringOf([
+    const ring = createRingAnswer([
       node(1, ['-5', '12'], { owns: 0.25, load: 103546.88 }),
       node(2, ['3'], { owns: 0.75, liveness: 'down', state: 'leaving' }),
     ])
@@ -42,11 +45,11 @@ describe('ring', () => {
       '',
       'Datacenter: dc1',
       '==========',
-      HEAD,
-      line('', '', '', '', '', '', '12'),
-      line('127.0.0.1:7946', 'rack1', 'Up', 'Normal', '101.12 KiB', '25.00%', '-5'),
-      line('127.0.0.1:7947', 'rack1', 'Down', 'Leaving', '?', '75.00%', '3'),
-      line('127.0.0.1:7946', 'rack1', 'Up', 'Normal', '101.12 KiB', '25.00%', '12'),
+      HEADER_ROW,
+      formatRow('', '', '', '', '', '', '12'),
+      formatRow('127.0.0.1:7946', 'rack1', 'Up', 'Normal', '101.12 KiB', '25.00%', '-5'),
+      formatRow('127.0.0.1:7947', 'rack1', 'Down', 'Leaving', '?', '75.00%', '3'),
+      formatRow('127.0.0.1:7946', 'rack1', 'Up', 'Normal', '101.12 KiB', '25.00%', '12'),
       '',
       '  Warning: "nodetool ring" is used to output all the tokens of a node.',
       '  To view status related info of a node use "nodetool status" instead.',
@@ -57,7 +60,7 @@ describe('ring', () => {
 
   test('prints one table per datacenter, ? for suspects, and no warning for single tokens', () => {
     const lines = formatRing(
-      ringOf([
+      createRingAnswer([
         node(1, ['9223372036854775807'], { dc: 'dc10' }),
         node(2, ['-9223372036854775808'], { dc: 'dc2', liveness: 'suspect' }),
         node(3, ['0'], { dc: 'dc2', state: 'joining' }),
@@ -68,18 +71,18 @@ describe('ring', () => {
       'Datacenter: dc10',
     ])
     expect(lines).toContain(
-      line('127.0.0.1:7947', 'rack1', '?', 'Normal', '?', '?', '-9223372036854775808'),
+      formatRow('127.0.0.1:7947', 'rack1', '?', 'Normal', '?', '?', '-9223372036854775808'),
     )
-    expect(lines).toContain(line('127.0.0.1:7948', 'rack1', 'Up', 'Joining', '?', '?', '0'))
+    expect(lines).toContain(formatRow('127.0.0.1:7948', 'rack1', 'Up', 'Joining', '?', '?', '0'))
     expect(lines.join('\n')).not.toContain('Warning')
   })
 
   test('can print names, and ends with the keyspace, pending nodes and token conflicts', () => {
-    const ring = ringOf([node(1, ['1']), node(2, [])], {
+    const ring = createRingAnswer([node(1, ['1']), node(2, [])], {
       keyspace: 'ks',
       replication: 'SimpleStrategy {2}',
-      waitingFor: [{ name: 'n2', hostId: id('2'), for: 'its tokens' }],
-      clashes: [{ token: '1', winner: id('1'), loser: id('2') }],
+      waitingFor: [{ name: 'n2', hostId: makeHostId('2'), for: 'its tokens' }],
+      clashes: [{ token: '1', winner: makeHostId('1'), loser: makeHostId('2') }],
     })
     const lines = formatRing(ring, true)
     expect(lines.find((text) => text.startsWith('n1 '))?.startsWith('n1       rack1  ')).toBe(true)
@@ -92,13 +95,13 @@ describe('ring', () => {
   })
 
   test('prints the epoch once the ring has one', () => {
-    expect(formatRing(ringOf([node(1, ['1'])], { epoch: 7 })).at(-1)).toBe(
+    expect(formatRing(createRingAnswer([node(1, ['1'])], { epoch: 7 })).at(-1)).toBe(
       'Cluster demo: 1 tokens of 1 nodes, epoch 7',
     )
   })
 
   test('prints no table for an empty ring', () => {
-    expect(formatRing(ringOf([]))).toEqual([
+    expect(formatRing(createRingAnswer([]))).toEqual([
       '',
       'Cluster demo: 0 tokens of 0 nodes, provisional until the ring is bootstrapped',
     ])
@@ -106,7 +109,7 @@ describe('ring', () => {
 
   test('--draw prints one row per node, sorted by name, at terminal width', () => {
     const down = { ...node(10, ['9223372036854775807']), liveness: 'down', owns: 0.5 } as const
-    expect(drawRingStrip(ringOf([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual([
+    expect(drawRingStrip(createRingAnswer([{ ...node(2, ['0']), owns: 0.5 }, down]), 36)).toEqual([
       'n2  │█████████         │  50.0%',
       'n10 │         █████████│  50.0% down',
       '     -2^63         2^63',
@@ -116,7 +119,7 @@ describe('ring', () => {
   test('fits 80 columns without truncating tokens', () => {
     const tokens = ['-9223372036854775807', '9223372036854775807']
     const wide = { ...node(1, tokens), address: '192.168.100.100:7946', load: 103547, owns: 1 }
-    const lines = formatRing(ringOf([wide]), false, 80)
+    const lines = formatRing(createRingAnswer([wide]), false, 80)
     expect(lines.filter((line) => line.length > 80)).toEqual([])
     expect(lines.flatMap((line) => /-?\d{19}$/.exec(line) ?? [])).toEqual(tokens)
   })
@@ -130,7 +133,7 @@ test('endpoints prints one row per replica, and a note on the replication used',
     replication: 'SimpleStrategy {2}',
     replicationFrom: 'default',
     token: '42',
-    waitingFor: [{ name: 'n3', hostId: id('3'), for: 'its tokens' }],
+    waitingFor: [{ name: 'n3', hostId: makeHostId('3'), for: 'its tokens' }],
     endpoints: [{ ...one }, { ...two }],
   }
   expect(formatEndpoints(answer)).toEqual([
@@ -152,8 +155,8 @@ test('describering prints one row per range with its replicas, by address or nam
     waitingFor: [],
     nodes: [{ ...nodeStatus(1) }, { ...nodeStatus(2, { liveness: 'down' }) }],
     ranges: [
-      { range: ['12', '-5'] as [string, string], replicas: [id('1'), id('2')] },
-      { range: ['-5', '12'] as [string, string], replicas: [id('2'), id('1')] },
+      { range: ['12', '-5'] as [string, string], replicas: [makeHostId('1'), makeHostId('2')] },
+      { range: ['-5', '12'] as [string, string], replicas: [makeHostId('2'), makeHostId('1')] },
     ],
   }
   expect(formatRanges(answer)).toEqual([

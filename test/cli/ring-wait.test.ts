@@ -7,14 +7,14 @@ import { ChangeTracker } from '../../src/client/change-tracker.js'
 import type { ChangeBody } from '../../src/client/request-schemas.js'
 import { runCli } from '../../src/cli/run.js'
 import { waitForRing } from '../../src/cli/changes/ring-wait.js'
-import { FakeWorld, json, withServer } from './fake-world.js'
+import { FakeContext, sendJson, withServer } from './fake-context.js'
 
 /** The state that the stub agent reports at one poll. */
-interface Look {
+interface PollState {
   /** null if there is no ring yet. */
   readonly epoch: number | null
   /** The epoch in the poll's second response, if a new record arrived between the two. */
-  readonly then?: number | null
+  readonly secondEpoch?: number | null
   readonly agreed?: boolean
   /** The stage of each move in flight, by ID. */
   readonly moves?: Readonly<Record<string, string>>
@@ -23,17 +23,17 @@ interface Look {
   /** The outcome of each change request decided in this epoch, by ID. */
   readonly decided?: Readonly<Record<string, 'done' | 'refused' | 'void'>>
   /** The agent drops the connection instead of responding. */
-  readonly silent?: true
+  readonly unresponsive?: true
 }
 
-const WHAT = 'leave n1'
+const CHANGE_DESCRIPTION = 'leave n1'
 
-function movingIn({ epoch, moves = {} }: Look) {
+function listMoves({ epoch, moves = {} }: PollState) {
   return Object.entries(moves).map(([id, stage]) => {
     return {
       id,
       kind: 'leave',
-      what: WHAT,
+      what: CHANGE_DESCRIPTION,
       stage,
       since: epoch ?? 0,
       share: 1,
@@ -42,29 +42,33 @@ function movingIn({ epoch, moves = {} }: Look) {
   })
 }
 
-function movesOf(look: Look) {
-  const intents = Object.entries(look.intents ?? {}).map(([id, stamp]) => {
-    return { id, what: WHAT, stamp, why: 'waits for its turn' }
+function createMovesResponse(poll: PollState) {
+  const intents = Object.entries(poll.intents ?? {}).map(([id, stamp]) => {
+    return { id, what: CHANGE_DESCRIPTION, stamp, why: 'waits for its turn' }
   })
-  return { epoch: look.epoch, frozen: false, moves: movingIn(look), intents }
+  return { epoch: poll.epoch, frozen: false, moves: listMoves(poll), intents }
 }
 
-function clusterOf({ epoch: first, then: epoch = first, agreed = true }: Look) {
+function createClusterResponse({
+  epoch: first,
+  secondEpoch: epoch = first,
+  agreed = true,
+}: PollState) {
   const numbers = { epoch, agreed, features: 1, generation: 0, members: 2 }
   const lists = { versions: [], voters: [], banned: [], keyspaces: [], unreachable: [] }
   return { cluster: 'demo', clusterId: 'c', why: [`epoch ${epoch}`], ...numbers, ...lists }
 }
 
 /** @param isOld whether to omit `decided`, as older agents do */
-function recordOf(look: Look, isOld: boolean) {
-  const decided = Object.entries(look.decided ?? {}).map(([id, outcome]) => {
+function createRecordEvent(poll: PollState, isOld: boolean) {
+  const decided = Object.entries(poll.decided ?? {}).map(([id, outcome]) => {
     return { id, outcome, why: outcome === 'done' ? null : 'it is so' }
   })
-  const record = { epoch: look.epoch, digest: 'd', why: [`epoch ${look.epoch}`], members: [] }
-  return { ...record, moves: movingIn(look), ...(!isOld && { decided }) }
+  const record = { epoch: poll.epoch, digest: 'd', why: [`epoch ${poll.epoch}`], members: [] }
+  return { ...record, moves: listMoves(poll), ...(!isOld && { decided }) }
 }
 
-interface Played {
+interface StubOptions {
   readonly change?: ChangeBody
   /** IDs of the change requests. Undefined simulates an older agent that returns none. */
   readonly ids?: readonly string[] | undefined
@@ -77,10 +81,10 @@ interface Played {
  * Waits for a change against a stub agent that reports one state per poll. The first state precedes
  * the change.
  */
-async function waitFor(looks: readonly Look[], played: Played = {}) {
-  const { change = { kind: 'leave', node: 'n1' }, ends = false } = played
-  const ids = 'ids' in played ? played.ids : ['a']
-  const world = new FakeWorld()
+async function waitFor(polls: readonly PollState[], options: StubOptions = {}) {
+  const { change = { kind: 'leave', node: 'n1' }, ends = false } = options
+  const ids = 'ids' in options ? options.ids : ['a']
+  const world = new FakeContext()
   let seen = 0
   let text = ''
   await withServer(
@@ -96,27 +100,31 @@ async function waitFor(looks: readonly Look[], played: Played = {}) {
         }
         response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders()
         // Send all records at once, since records may arrive before the matching polls.
-        const told = looks.filter(
-          ({ epoch }, i) => Number(epoch) >= from && looks[i - 1]?.epoch !== epoch,
+        const records = polls.filter(
+          ({ epoch }, i) => Number(epoch) >= from && polls[i - 1]?.epoch !== epoch,
         )
-        for (const look of told)
+        for (const poll of records)
           response.write(
-            `id: ${look.epoch}\nevent: record\ndata: ${JSON.stringify(recordOf(look, ids === undefined))}\n\n`,
+            `id: ${poll.epoch}\nevent: record\ndata: ${JSON.stringify(createRecordEvent(poll, ids === undefined))}\n\n`,
           )
         return
       }
       if (url === '/v1/moves') seen++
-      const look = looks[Math.min(seen, looks.length - 1)] ?? { epoch: 0 }
-      if (look.silent || (ends && seen >= looks.length)) request.socket.destroy()
-      else json(response, url === '/v1/moves' ? movesOf(look) : clusterOf(look))
+      const poll = polls[Math.min(seen, polls.length - 1)] ?? { epoch: 0 }
+      if (poll.unresponsive || (ends && seen >= polls.length)) request.socket.destroy()
+      else
+        sendJson(
+          response,
+          url === '/v1/moves' ? createMovesResponse(poll) : createClusterResponse(poll),
+        )
     },
     async (address) => {
-      const [first = { epoch: 0 }] = looks
-      const changes = new ChangeTracker(movesOf(first))
+      const [first = { epoch: 0 }] = polls
+      const changes = new ChangeTracker(createMovesResponse(first))
       changes.add(change, ids)
       const waiting = waitForRing(`http://${address}`, changes, world, {
         pauseMs: 1,
-        until: played.until ?? 'settled',
+        until: options.until ?? 'settled',
       })
       text = await waiting.then(({ why }) => why.join(), String)
     },
@@ -124,10 +132,10 @@ async function waitFor(looks: readonly Look[], played: Played = {}) {
   return { text, said: world.err.text }
 }
 
-const DONE: readonly Look[] = [
+const SUCCESSFUL_LEAVE: readonly PollState[] = [
   { epoch: 4 },
   { epoch: 4, intents: { a: 7 } },
-  { epoch: 4, then: 5 },
+  { epoch: 4, secondEpoch: 5 },
   { epoch: 5, moves: { a: 'prepare' }, decided: { a: 'done' } },
   { epoch: 5, moves: { a: 'prepare' } },
   { epoch: 6, moves: { a: 'read-new' } },
@@ -136,7 +144,7 @@ const DONE: readonly Look[] = [
 ]
 
 test('--wait returns once the change is complete and all nodes have the new record', async () => {
-  expect(await waitFor(DONE)).toEqual({
+  expect(await waitFor(SUCCESSFUL_LEAVE)).toEqual({
     text: 'epoch 7',
     said:
       'decommission n1 (a): waits for its turn\n' +
@@ -156,27 +164,27 @@ test('--wait follows a change submitted just as the ring is bootstrapped', async
 })
 
 test('--wait follows the move of an older agent that returns no request IDs', async () => {
-  expect(await waitFor(DONE, { ids: undefined })).toMatchObject({ text: 'epoch 7' })
-  const cancelled = [...DONE.slice(0, 5), { epoch: 6 }]
+  expect(await waitFor(SUCCESSFUL_LEAVE, { ids: undefined })).toMatchObject({ text: 'epoch 7' })
+  const cancelled = [...SUCCESSFUL_LEAVE.slice(0, 5), { epoch: 6 }]
   const { text } = await waitFor(cancelled, { ids: undefined })
   expect(text).toMatch('The change was not applied: leave n1: cancelled')
 })
 
 test('--wait retries if the agent briefly does not respond', async () => {
-  const looks = DONE.toSpliced(4, 0, { epoch: 5, silent: true })
-  expect(await waitFor(looks)).toMatchObject({ text: 'epoch 7' })
+  const polls = SUCCESSFUL_LEAVE.toSpliced(4, 0, { epoch: 5, unresponsive: true })
+  expect(await waitFor(polls)).toMatchObject({ text: 'epoch 7' })
 })
 
-test.each<[string, RegExp, readonly Look[]]>([
+test.each<[string, RegExp, readonly PollState[]]>([
   [
     'cancelled by another operator',
     /The change was not applied: leave n1: cancelled \(epoch 6\)/,
-    [...DONE.slice(0, 5), { epoch: 6 }],
+    [...SUCCESSFUL_LEAVE.slice(0, 5), { epoch: 6 }],
   ],
   [
     'cancelled late and rolled back',
     /leave n1: cancelled \(epoch 8\)/,
-    [...DONE.slice(0, 6), { epoch: 7, moves: { a: 'back' } }, { epoch: 8 }],
+    [...SUCCESSFUL_LEAVE.slice(0, 6), { epoch: 7, moves: { a: 'back' } }, { epoch: 8 }],
   ],
   [
     'rejected because another change came first',
@@ -197,15 +205,15 @@ test.each<[string, RegExp, readonly Look[]]>([
     /Nothing changed: the ring is still at epoch 4/,
     [{ epoch: 4 }],
   ],
-])('--wait fails if the change is %s', async (_, says, looks) => {
-  const { text } = await waitFor(looks)
+])('--wait fails if the change is %s', async (_, expected, polls) => {
+  const { text } = await waitFor(polls)
   expect(text).toMatch(/^CommandFailure/)
-  expect(text).toMatch(says)
+  expect(text).toMatch(expected)
 })
 
 test('--wait follows a change that the agent resubmits under a new ID', async () => {
-  const again: Look[] = [
-    ...DONE.slice(0, 5),
+  const again: PollState[] = [
+    ...SUCCESSFUL_LEAVE.slice(0, 5),
     { epoch: 6, intents: { b: 7 } },
     { epoch: 7, moves: { b: 'read-new' }, decided: { b: 'done' } },
     { epoch: 8 },
@@ -214,7 +222,7 @@ test('--wait follows a change that the agent resubmits under a new ID', async ()
 })
 
 test('--wait follows an identical change from another requester that superseded its own', async () => {
-  const theirs: Look[] = [
+  const theirs: PollState[] = [
     { epoch: 4 },
     { epoch: 4, intents: { a: 7 } },
     { epoch: 5, moves: { b: 'prepare' }, decided: { b: 'done', a: 'void' } },
@@ -223,7 +231,7 @@ test('--wait follows an identical change from another requester that superseded 
   expect((await waitFor(theirs)).text).toMatch('The change was not applied: leave n1: cancelled')
 })
 
-test.each<[string, RegExp, readonly Look[]]>([
+test.each<[string, RegExp, readonly PollState[]]>([
   [
     'undoes a movement',
     /^leave n1: cancelled$/,
@@ -239,14 +247,14 @@ test.each<[string, RegExp, readonly Look[]]>([
     /completed before it could be cancelled/,
     [{ epoch: 5, moves: { a: 'read-new' } }, { epoch: 6 }],
   ],
-])('--wait reports a cancel that %s', async (_, says, looks) => {
-  const { text } = await waitFor(looks, { change: { kind: 'cancel', id: 'a' }, ids: ['c'] })
-  expect(text).toMatch(says)
+])('--wait reports a cancel that %s', async (_, expected, polls) => {
+  const { text } = await waitFor(polls, { change: { kind: 'cancel', id: 'a' }, ids: ['c'] })
+  expect(text).toMatch(expected)
 })
 
 test('--wait succeeds if the agent exits after the record that removes its node', async () => {
-  const looks = DONE.slice(0, 7)
-  expect(await waitFor(looks, { ends: true })).toMatchObject({ text: 'epoch 7' })
+  const polls = SUCCESSFUL_LEAVE.slice(0, 7)
+  expect(await waitFor(polls, { ends: true })).toMatchObject({ text: 'epoch 7' })
 })
 
 test.each([
@@ -254,20 +262,23 @@ test.each([
   ['while its ranges are streaming', 5],
   ['while reads switch to the new replicas', 6],
 ])('--wait fails if the agent exits %s', async (_, seen) => {
-  const { text } = await waitFor(DONE.slice(0, seen), { ends: true })
+  const { text } = await waitFor(SUCCESSFUL_LEAVE.slice(0, seen), { ends: true })
   expect(text).toMatch(/^CommandFailure: Cannot reach an agent at/)
 })
 
 /** Runs `cluster found --wait` against an agent that bootstraps after the given number of polls. */
-async function found(looks: number) {
-  const world = new FakeWorld()
+async function runBootstrapWait(polls: number) {
+  const world = new FakeContext()
   let seen = 0
   await withServer(
     (request, response) => {
-      if (request.url === '/v1/changes') return json(response, { accepted: true, ids: [] }, 202)
-      const look = { epoch: seen < looks ? null : 1, agreed: seen >= looks }
+      if (request.url === '/v1/changes') return sendJson(response, { accepted: true, ids: [] }, 202)
+      const poll = { epoch: seen < polls ? null : 1, agreed: seen >= polls }
       if (request.url === '/v1/cluster') seen++
-      json(response, request.url === '/v1/moves' ? movesOf(look) : clusterOf(look))
+      sendJson(
+        response,
+        request.url === '/v1/moves' ? createMovesResponse(poll) : createClusterResponse(poll),
+      )
     },
     async (api) => {
       const code = await runCli(['cluster', 'found', '--wait', '--api', api], world)
@@ -278,23 +289,23 @@ async function found(looks: number) {
 }
 
 test('`cluster found --wait` returns once the ring is bootstrapped', async () => {
-  expect(await found(2)).toBe('Done at epoch 1: epoch 1.\n')
+  expect(await runBootstrapWait(2)).toBe('Done at epoch 1: epoch 1.\n')
 })
 
 test('--wait cannot be combined with --dry-run', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   expect(await runCli(['keyspace', 'drop', 'shop', '--dry-run', '--wait'], world)).toBe(2)
   expect(world.err.text).toMatch(/'--wait' cannot be used with option '--dry-run'/)
 })
 
 test('waiting until done needs all nodes to apply the change, but ignores other pending changes', async () => {
   const intents = { other: 3 }
-  const looks: readonly Look[] = [
+  const polls: readonly PollState[] = [
     { epoch: 4, intents },
     { epoch: 5, intents, decided: { a: 'done' }, agreed: false },
     { epoch: 5, intents, agreed: false },
     { epoch: 5, intents },
   ]
-  const { text, said } = await waitFor(looks, { until: 'done', ends: true })
+  const { text, said } = await waitFor(polls, { until: 'done', ends: true })
   expect([text, said]).toEqual(['epoch 5', expect.stringMatching(/apply the new epoch\.\n$/)])
 })

@@ -10,23 +10,23 @@ import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
 import type { FileOptions } from '../../src/cli/kv/options.js'
 import { openRowsFile } from '../../src/cli/kv/rows-file.js'
-import { FakeWorld } from './fake-world.js'
+import { FakeContext } from './fake-context.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-rows-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-interface Read {
+interface ParsedFile {
   readonly rows: readonly (readonly [string, string])[]
   readonly size: number | undefined
   readonly notices: readonly string[]
 }
 
-async function read(
+async function parseFile(
   name: string,
   content: string | Uint8Array,
   options: FileOptions = {},
-): Promise<Read> {
-  const world = new FakeWorld()
+): Promise<ParsedFile> {
+  const world = new FakeContext()
   world.cwd = folder
   if (name === '-') world.input = Readable.from([Buffer.from(content)])
   else writeFileSync(join(folder, name), content)
@@ -112,7 +112,7 @@ describe('import file formats', () => {
     ],
     ['standard input', '-', 'apple,0.80\ngrüne Birne,1.20\n'],
   ])('parses the same rows from: %s', async (_, name, content, options = {}) => {
-    const { rows, notices } = await read(name, content, options)
+    const { rows, notices } = await parseFile(name, content, options)
     expect(rows).toEqual(fruit)
     expect(notices).toEqual([])
   })
@@ -129,7 +129,7 @@ describe('a value in an import file', () => {
     ['stays as written if it spans several cells', 'a,"x, y",z', '"x, y",z'],
     ['may be missing', 'a', ''],
   ])('%s', async (_, line, value) => {
-    const { rows } = await read('value.csv', `${line}\nb,1\n`)
+    const { rows } = await parseFile('value.csv', `${line}\nb,1\n`)
     expect(rows).toEqual([
       ['a', value],
       ['b', '1'],
@@ -137,7 +137,7 @@ describe('a value in an import file', () => {
   })
 
   test('with an unclosed quote does not swallow the following lines', async () => {
-    const { rows } = await read('stray.csv', 'a,"x\nb,1\nc,"y\n"d",2\n')
+    const { rows } = await parseFile('stray.csv', 'a,"x\nb,1\nc,"y\n"d",2\n')
     expect(rows).toEqual([
       ['a', '"x'],
       ['b', '1'],
@@ -192,7 +192,7 @@ describe('database exports', () => {
       { escapes: true },
     ],
   ])('are parsed to the original values: %s', async (_, name, content, options = {}) => {
-    const { rows, notices } = await read(name, content, options)
+    const { rows, notices } = await parseFile(name, content, options)
     expect(rows).toEqual(exported)
     const guess = expect.stringContaining('--no-escapes')
     expect(notices).toEqual(options.escapes === undefined ? [guess] : [])
@@ -200,7 +200,7 @@ describe('database exports', () => {
 
   test('are unescaped even if only the end of a long file reveals the escaping', async () => {
     const lines = Array.from({ length: 20_000 }, (_, i) => `key ${i},a\\\\b\n`)
-    const { rows } = await read('long.csv', `${lines.join('')}last,"5\\" long"\n`)
+    const { rows } = await parseFile('long.csv', `${lines.join('')}last,"5\\" long"\n`)
     expect([rows[0], rows.at(-1)]).toEqual([
       ['key 0', 'a\\b'],
       ['last', '5" long'],
@@ -208,10 +208,10 @@ describe('database exports', () => {
   })
 
   test('keep ambiguous backslashes literally, with a warning', async () => {
-    const { rows, notices } = await read('open.csv', 'a1,"C:\\\\temp"\na2,x\n')
+    const { rows, notices } = await parseFile('open.csv', 'a1,"C:\\\\temp"\na2,x\n')
     expect(rows[0]).toEqual(['a1', 'C:\\\\temp'])
     expect(notices).toEqual([expect.stringContaining('--escapes')])
-    expect((await read('open.csv', 'a1,C:\\Users\na2,\\\\host\\share\n')).notices).toEqual([])
+    expect((await parseFile('open.csv', 'a1,C:\\Users\na2,\\\\host\\share\n')).notices).toEqual([])
   })
 })
 
@@ -224,15 +224,15 @@ describe('a file that is not a table', () => {
     ['mysql.txt', '+----+\n| id |\n+----+\n|  1 |\n+----+\n', 'psql --csv'],
     ['psql.out', '1|apple\n2|pear\n', "--delimiter '|'"],
     ['pipes.csv', '1|apple\n2|pear\n', "--delimiter '|'"],
-  ])('gets a warning: %s with %j', async (name, content, says) => {
-    expect((await read(name, content)).notices).toEqual([expect.stringContaining(says)])
-    expect((await read(name, content, { delimiter: 'none' })).notices).toEqual([])
+  ])('gets a warning: %s with %j', async (name, content, expected) => {
+    expect((await parseFile(name, content)).notices).toEqual([expect.stringContaining(expected)])
+    expect((await parseFile(name, content, { delimiter: 'none' })).notices).toEqual([])
   })
 })
 
 describe('a word list', () => {
   test('uses the line number as the value of each word', async () => {
-    const { rows, notices } = await read('words.txt', 'apple \r\n\r\npear, green\r\n')
+    const { rows, notices } = await parseFile('words.txt', 'apple \r\n\r\npear, green\r\n')
     expect(rows).toEqual([
       ['apple', '1'],
       ['pear, green', '3'],
@@ -243,12 +243,14 @@ describe('a word list', () => {
   test('gets a warning if it is JSON, but not for quoted words', async () => {
     const ring = { strategy: 'Simple', nodes: [{ name: 'n1', tokens: ['-42', '7'] }, null, 1.5] }
     for (const text of [JSON.stringify(ring, null, 2), '{"apple":1}\n{"pear":2}\n'])
-      expect((await read('ring.json', text)).notices).toEqual([expect.stringContaining('JSON')])
-    expect((await read('words.txt', '"apple"\n"pear"\n17\n')).notices).toEqual([])
+      expect((await parseFile('ring.json', text)).notices).toEqual([
+        expect.stringContaining('JSON'),
+      ])
+    expect((await parseFile('words.txt', '"apple"\n"pear"\n17\n')).notices).toEqual([])
   })
 
   test('gets a warning that suggests --delimiter if it looks like a table', async () => {
-    const { rows, notices } = await read('words.txt', 'apple\t1\npear\t2\n')
+    const { rows, notices } = await parseFile('words.txt', 'apple\t1\npear\t2\n')
     expect(rows[0]).toEqual(['apple\t1', '1'])
     expect(notices).toEqual([expect.stringContaining('--delimiter tab')])
   })
@@ -266,32 +268,35 @@ describe('ambiguous import files', () => {
     ],
     ['two delimiters', 'a;x,1\nc;y,2\n', "--delimiter ';'", { delimiter: ',' }],
     ['decimal commas', 'apple;0,80\npear;1,20\n', "--delimiter ','", { delimiter: ';' }],
-  ])('get a warning that names the deciding flag for %s', async (_, content, flag, decided) => {
-    const open = await read('open.csv', content)
-    expect(open.notices).toEqual([expect.stringContaining(flag)])
-    expect((await read('open.csv', content, decided)).notices).toEqual([])
-  })
+  ])(
+    'get a warning that names the deciding flag for %s',
+    async (_, content, flag, explicitOptions) => {
+      const open = await parseFile('open.csv', content)
+      expect(open.notices).toEqual([expect.stringContaining(flag)])
+      expect((await parseFile('open.csv', content, explicitOptions)).notices).toEqual([])
+    },
+  )
 
   test('--header skips a title line, and an empty file needs no columns', async () => {
     const titled = 'Prices of March,\n,\nname,price\napple,1\n'
-    expect((await read('open.csv', titled, { header: true })).rows).toEqual([['apple', '1']])
-    expect((await read('keys.csv', 'name\napple\n', { header: true })).rows).toEqual([
+    expect((await parseFile('open.csv', titled, { header: true })).rows).toEqual([['apple', '1']])
+    expect((await parseFile('keys.csv', 'name\napple\n', { header: true })).rows).toEqual([
       ['apple', ''],
     ])
-    expect((await read('empty.csv', '', { columns: 'name,price' })).rows).toEqual([])
+    expect((await parseFile('empty.csv', '', { columns: 'name,price' })).rows).toEqual([])
   })
 
   test('--columns by number refers to the header below a title line', async () => {
     const titled = 'Prices of March\nprice,name\n1,apple\n'
-    const { rows } = await read('open.csv', titled, { header: true, columns: '2,1' })
+    const { rows } = await parseFile('open.csv', titled, { header: true, columns: '2,1' })
     expect(rows).toEqual([['apple', '1']])
   })
 
   test('warns about rows above the detected header', async () => {
     const names = 'name\nAlice\nBob\nSmith, John\nZoe\n'
-    const { notices } = await read('open.csv', names, { header: true })
+    const { notices } = await parseFile('open.csv', names, { header: true })
     expect(notices).toEqual([expect.stringMatching(/line 4.* the 3 rows above.*--columns/)])
-    const { rows } = await read('open.csv', names, { header: true, columns: 'name' })
+    const { rows } = await parseFile('open.csv', names, { header: true, columns: 'name' })
     expect(rows.map(([key]) => key)).toEqual(['Alice', 'Bob', 'Smith', 'Zoe'])
   })
 
@@ -299,42 +304,44 @@ describe('ambiguous import files', () => {
     ['name\napple,1\npear,2\n', {}],
     ['name,\napple,1\npear,2\n', {}],
     ['name\napple,1\npear,2\n', { columns: '1,2' }],
-  ])('warns that a data row was taken as the header of %j with %j', async (content, how) => {
-    const { notices } = await read('open.csv', content, { header: true, ...how })
+  ])('warns that a data row was taken as the header of %j with %j', async (content, options) => {
+    const { notices } = await parseFile('open.csv', content, { header: true, ...options })
     expect(notices).toEqual([expect.stringMatching(/line 2.* the row above.*--columns NAME,2/)])
-    const advised = await read('open.csv', content, { header: true, columns: 'name,2' })
+    const advised = await parseFile('open.csv', content, { header: true, columns: 'name,2' })
     expect([advised.rows.join(' '), advised.notices]).toEqual(['apple,1 pear,2', []])
   })
 
   test('does not warn about a sep= line above the header', async () => {
-    const { notices } = await read('open.csv', 'sep=;\nname;price\napple;1\n', { header: true })
+    const { notices } = await parseFile('open.csv', 'sep=;\nname;price\napple;1\n', {
+      header: true,
+    })
     expect(notices).toEqual([])
   })
 
   test('warns about trailing empty columns on standard input', async () => {
-    const { rows, notices } = await read('-', 'apple,1,,\npear,2,,\n')
+    const { rows, notices } = await parseFile('-', 'apple,1,,\npear,2,,\n')
     expect([rows[0], notices]).toEqual([['apple', '1,,'], [expect.stringContaining('--columns')]])
   })
 
   test('does not warn about a header if the first row resembles the second', async () => {
-    expect((await read('open.csv', 'key1,some\nkey2,words\n')).notices).toEqual([])
+    expect((await parseFile('open.csv', 'key1,some\nkey2,words\n')).notices).toEqual([])
   })
 
   test('skips rows with an empty key, with a warning', async () => {
-    const { rows, notices } = await read('open.csv', 'apple,1\n,2\n\n,\npear,3\n')
+    const { rows, notices } = await parseFile('open.csv', 'apple,1\n,2\n\n,\npear,3\n')
     expect(rows.map(([key]) => key)).toEqual(['apple', 'pear'])
     expect(notices).toEqual([expect.stringContaining('empty key')])
   })
 
   test('warns about extra columns that appear only at the end of a long file', async () => {
     const lines = Array.from({ length: 20_000 }, (_, i) => `key ${i},${i}\n`)
-    const { size, notices } = await read('long.csv', `${lines.join('')}last,1,2\n`)
+    const { size, notices } = await parseFile('long.csv', `${lines.join('')}last,1,2\n`)
     expect(size).toBe(20_001)
     expect(notices).toEqual([expect.stringContaining('up to 3 columns')])
   })
 
   test('does not treat decimal commas as delimiters', async () => {
-    const { rows } = await read('prices.csv', 'Apfel;0,80\nBirne;1,20\n')
+    const { rows } = await parseFile('prices.csv', 'Apfel;0,80\nBirne;1,20\n')
     expect(rows).toEqual([
       ['Apfel', '0,80'],
       ['Birne', '1,20'],
@@ -364,12 +371,15 @@ describe('an unreadable import file', () => {
       /--delimiter "::" .*tab or none/,
       { delimiter: '::' },
     ],
-  ])('is rejected before any row is returned: %s', async (_, name, content, says, options = {}) => {
-    await expect(read(name, content, options)).rejects.toThrow(says)
-  })
+  ])(
+    'is rejected before any row is returned: %s',
+    async (_, name, content, expected, options = {}) => {
+      await expect(parseFile(name, content, options)).rejects.toThrow(expected)
+    },
+  )
 
   test('is rejected if it is a directory or does not exist', async () => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     await expect(openRowsFile(folder, {}, world)).rejects.toThrow(/is a directory/)
     await expect(openRowsFile('none.csv', {}, world)).rejects.toThrow(/not found: .*none\.csv/)
   })

@@ -7,13 +7,13 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildCommand, LiveCluster } from './live-cluster.js'
-import { prove } from './proof/prove.js'
+import { runConsistencyCheck } from './proof/consistency-run.js'
 
 /** Enough rows for streaming to take seconds at the configured rate. */
-const ROWS = 500
+const ROW_COUNT = 500
 /** Minimum number of each kind of operation. A busy machine might otherwise complete fewer. */
-const LEAST = 21
-const PACE = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
+const MIN_OPERATIONS = 21
+const FAST_TIMING_FLAGS = ['--probe-period', '300', '--gossip-period', '60', '--rank-delay', '100']
 
 let cluster: LiveCluster
 beforeAll(async () => {
@@ -23,22 +23,22 @@ beforeAll(async () => {
 afterAll(() => cluster.close())
 
 test('rows survive crashes and a replacement, and no quorum read is stale', async () => {
-  const proof = await prove(cluster, {
-    ...{ agents: 4, rows: ROWS, bytes: 1500, clients: 2, pause: 30, seed: 1 },
+  const report = await runConsistencyCheck(cluster, {
+    ...{ agents: 4, rows: ROW_COUNT, bytes: 1500, clients: 2, pause: 30, seed: 1 },
     steps: ['source dies', 'replace'],
-    least: LEAST,
-    flags: [...PACE, '--drop-grace', '300', '--copy-rate', '1'],
+    least: MIN_OPERATIONS,
+    flags: [...FAST_TIMING_FLAGS, '--drop-grace', '300', '--copy-rate', '1'],
   })
-  expect(proof.wrong).toEqual([])
-  const { reads, writes, writesAtAll, whole, partly, verified } = proof.counts
-  expect(Math.min(reads ?? 0, writes ?? 0, writesAtAll ?? 0)).toBeGreaterThanOrEqual(LEAST)
-  expect((whole ?? 0) + (partly ?? 0)).toBe(ROWS)
-  expect(verified).toBeGreaterThan(0.94 * ROWS)
+  expect(report.wrong).toEqual([])
+  const { reads, writes, writesAtAll, whole, partly, verified } = report.counts
+  expect(Math.min(reads ?? 0, writes ?? 0, writesAtAll ?? 0)).toBeGreaterThanOrEqual(MIN_OPERATIONS)
+  expect((whole ?? 0) + (partly ?? 0)).toBe(ROW_COUNT)
+  expect(verified).toBeGreaterThan(0.94 * ROW_COUNT)
 
   const kept = readFileSync(join(cluster.folder, 'kept.csv'), 'utf8').split('\n')
   const last = kept.at(-1)?.split(',')[0] ?? ''
-  const deleted = await cluster.ask('kv', 'delete', 'shop', last, '--level', 'ALL')
+  const deleted = await cluster.runInProcess('kv', 'delete', 'shop', last, '--level', 'ALL')
   expect(deleted).toMatchObject({ code: 0 })
-  const lacking = await cluster.ask('kv', 'verify', 'shop', 'kept.csv')
-  expect(lacking).toMatchObject({ code: 1, out: expect.stringContaining(`missing: ${last}`) })
+  const verification = await cluster.runInProcess('kv', 'verify', 'shop', 'kept.csv')
+  expect(verification).toMatchObject({ code: 1, out: expect.stringContaining(`missing: ${last}`) })
 })

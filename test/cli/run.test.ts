@@ -7,15 +7,22 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
-import { FakeWorld, clusterStatus, id, json, nodeStatus, withServer } from './fake-world.js'
+import {
+  FakeContext,
+  clusterStatus,
+  makeHostId,
+  sendJson,
+  nodeStatus,
+  withServer,
+} from './fake-context.js'
 
-interface Called {
+interface CliResult {
   readonly code: number
   readonly out: string
   readonly err: string
 }
 
-async function call(args: readonly string[], world = new FakeWorld()): Promise<Called> {
+async function call(args: readonly string[], world = new FakeContext()): Promise<CliResult> {
   const code = await runCli(args, world)
   return { code, out: world.out.text, err: world.err.text }
 }
@@ -24,30 +31,30 @@ const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'down' })
 const time = '2026-03-01T11:59:50.000Z'
 const explanation = {
   node: 'n2',
-  hostId: id('2'),
+  hostId: makeHostId('2'),
   verdict: 'down',
   since: time,
   evidence: [{ time, kind: 'suspect', by: 'n1', phi: 8.1, detail: 'n1 got no answer from it' }],
 }
 
-function agent(request: IncomingMessage, response: ServerResponse): void {
+function handleRequest(request: IncomingMessage, response: ServerResponse): void {
   switch (`${request.method ?? ''} ${request.url ?? ''}`) {
     case 'GET /v1/status':
-      return json(response, { ...status, added: 'later' })
+      return sendJson(response, { ...status, added: 'later' })
     case 'GET /v1/explain/n2':
-      return json(response, explanation)
+      return sendJson(response, explanation)
     case 'POST /v1/leave':
-      return json(response, { stopping: 'leave' }, 202)
+      return sendJson(response, { stopping: 'leave' }, 202)
     default: {
       const message = `No node called ${request.url?.split('/').at(-1) ?? ''} is known here.`
-      return json(response, { error: { code: 'node.unknown', message, next: '' } }, 404)
+      return sendJson(response, { error: { code: 'node.unknown', message, next: '' } }, 404)
     }
   }
 }
 
 describe('commands against an agent', () => {
   test("status prints a table, and --json prints the agent's response unchanged", () =>
-    withServer(agent, async (address) => {
+    withServer(handleRequest, async (address) => {
       const text = await call(['status', '--api', address])
       expect(text).toMatchObject({ code: 0, err: '' })
       expect(text.out).toContain('DN  127.0.0.1:7947')
@@ -57,38 +64,38 @@ describe('commands against an agent', () => {
     }))
 
   test('MURMUR_API selects the agent, and --api overrides it', () =>
-    withServer(agent, async (address) => {
-      const world = new FakeWorld()
+    withServer(handleRequest, async (address) => {
+      const world = new FakeContext()
       world.env = { MURMUR_API: address }
       expect((await call(['status'], world)).code).toBe(0)
       expect((await call(['status', '--api', '127.0.0.1:2'], world)).code).toBe(1)
     }))
 
   test('output is coloured only on a terminal without NO_COLOR', () =>
-    withServer(agent, async (address) => {
-      const watched = new FakeWorld()
-      watched.out.terminal = true
-      expect((await call(['status', '--api', address], watched)).out).toContain('\u001b[32mUN')
-      const refusing = new FakeWorld()
-      refusing.out.terminal = true
-      refusing.env = { NO_COLOR: '1' }
-      expect((await call(['status', '--api', address], refusing)).out).not.toContain('\u001b')
+    withServer(handleRequest, async (address) => {
+      const terminal = new FakeContext()
+      terminal.out.terminal = true
+      expect((await call(['status', '--api', address], terminal)).out).toContain('\u001b[32mUN')
+      const noColor = new FakeContext()
+      noColor.out.terminal = true
+      noColor.env = { NO_COLOR: '1' }
+      expect((await call(['status', '--api', address], noColor)).out).not.toContain('\u001b')
       expect((await call(['status', '--api', address])).out).not.toContain('\u001b')
     }))
 
   test('--watch without a terminal prints once', () =>
-    withServer(agent, async (address) => {
+    withServer(handleRequest, async (address) => {
       const { code, out } = await call(['status', '--watch', '--api', address])
       expect(code).toBe(0)
       expect(out).not.toContain('\u001b')
     }))
 
   test("explain prints the node's history, and --json keeps the original times", () =>
-    withServer(agent, async (address) => {
-      const told = await call(['explain', 'n2', '--api', address])
-      expect(told.out).toContain('n2 has been down since')
-      expect(told.out).toContain('(10.0 s ago)')
-      expect(told.out).toContain('Suspected by n1 at')
+    withServer(handleRequest, async (address) => {
+      const result = await call(['explain', 'n2', '--api', address])
+      expect(result.out).toContain('n2 has been down since')
+      expect(result.out).toContain('(10.0 s ago)')
+      expect(result.out).toContain('Suspected by n1 at')
       const asJson = await call(['explain', 'n2', '--api', address, '--json'])
       expect(JSON.parse(asJson.out)).toEqual(explanation)
     }))
@@ -101,7 +108,7 @@ describe('commands against an agent', () => {
         response.write(`event: gap\ndata: ${JSON.stringify(gap)}\n\n`)
       },
       async (address) => {
-        const world = new FakeWorld()
+        const world = new FakeContext()
         const called = call(['events', '--since', '1-1', '--api', address], world)
         await until(() => world.err.text !== '', 'a word on what is missing')
         world.interrupt()
@@ -114,7 +121,7 @@ describe('commands against an agent', () => {
     ))
 
   test('an unknown node gives an error with a next step', () =>
-    withServer(agent, async (address) => {
+    withServer(handleRequest, async (address) => {
       expect(await call(['explain', 'n9', '--api', address])).toEqual({
         code: 1,
         out: '',
@@ -126,7 +133,11 @@ describe('commands against an agent', () => {
     withServer(
       (_, response) => {
         const message = 'There is nothing at GET /v1/ranges.'
-        json(response, { error: { code: 'route.unknown', message, next: 'See the routes.' } }, 404)
+        sendJson(
+          response,
+          { error: { code: 'route.unknown', message, next: 'See the routes.' } },
+          404,
+        )
       },
       async (address) => {
         const { code, err } = await call(['describering', 'shop', '--api', address])
@@ -136,7 +147,7 @@ describe('commands against an agent', () => {
     ))
 
   test('leave confirms that the agent is leaving', () =>
-    withServer(agent, async (address) => {
+    withServer(handleRequest, async (address) => {
       const { code, out } = await call(['leave', '--api', address])
       expect(code).toBe(0)
       expect(out).toBe(
@@ -146,7 +157,7 @@ describe('commands against an agent', () => {
 
   test('a response with an unexpected shape is an error', () =>
     withServer(
-      (_, response) => json(response, { hello: 'world' }),
+      (_, response) => sendJson(response, { hello: 'world' }),
       async (address) => {
         const { code, err } = await call(['status', '--api', address])
         expect(code).toBe(1)
@@ -156,7 +167,7 @@ describe('commands against an agent', () => {
 
   test('a 200 response from a server that is not an agent does not count as success', () =>
     withServer(
-      (_, response) => json(response, {}),
+      (_, response) => sendJson(response, {}),
       async (address) => {
         for (const words of ['tag set role=db', 'drain', 'repair now', 'join 127.0.0.1:1'])
           expect(await call([...words.split(' '), '--api', address])).toEqual({
@@ -234,11 +245,11 @@ describe('usage errors', () => {
     ['an invalid ratio', ['rebalance', '--bar', '1,1'], 'from 1.001 to 10'],
     ['a base port that is too high', ['local', 'up', '--base-port', '65530'], '65497'],
   ]
-  test.each(cases)('print one line and exit with 2 for %s', async (_, args, says) => {
+  test.each(cases)('print one line and exit with 2 for %s', async (_, args, expected) => {
     const { code, out, err } = await call(args)
     expect(code).toBe(2)
     expect(out).toBe('')
-    expect(err).toContain(says)
+    expect(err).toContain(expected)
     expect(err.startsWith('murmur: ')).toBe(true)
     expect(err.trimEnd().split('\n')).toHaveLength(1)
   })
@@ -286,7 +297,7 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
     expect((await call(['removenode', 'status'])).err).toContain('`murmur remove NODE`')
   })
 
-  const answered: readonly (readonly [string, string])[] = [
+  const misplacedAddressCases: readonly (readonly [string, string])[] = [
     ['-h 10.0.0.1 -p 7980 status', 'status --api 10.0.0.1:7980'],
     ['-h 10.0.0.1 endpoints shop a', 'endpoints shop a --api 10.0.0.1'],
     ['-p 7981 info -T', 'info -T --api 127.0.0.1:7981'],
@@ -298,8 +309,8 @@ describe('commands and flags from nodetool, Serf, Consul and etcdctl', () => {
     ['--endpoints=10.0.0.1:7980,10.0.0.2:7980 del a', 'kv delete KEYSPACE KEY --api 10.0.0.1:7980'],
     ['-rpc-addr=10.0.0.1:7980 members', 'status -r --api 10.0.0.1:7980'],
   ]
-  test.each(answered)('murmur %s suggests the --api form', async (given, words) => {
-    const { code, out, err } = await call(given.split(' '))
+  test.each(misplacedAddressCases)('murmur %s suggests the --api form', async (input, words) => {
+    const { code, out, err } = await call(input.split(' '))
     expect({ code, out }).toEqual({ code: 2, out: '' })
     expect(err).toBe(`murmur: Name the agent after the command: \`murmur ${words}\`.\n`)
   })
@@ -379,13 +390,13 @@ describe('help and version', () => {
 
 describe('completion', () => {
   const candidates = async (...words: readonly string[]): Promise<string[]> => {
-    const said: string[] = []
+    const printed: string[] = []
     const log = jest.spyOn(console, 'log').mockImplementation((text: unknown) => {
-      said.push(String(text).split('\t')[0] ?? '')
+      printed.push(String(text).split('\t')[0] ?? '')
     })
     await call(['complete', '--', ...words])
     log.mockRestore()
-    return said.filter((word) => !word.startsWith(':'))
+    return printed.filter((word) => !word.startsWith(':'))
   }
 
   test('offers commands, flags and enumerated values', async () => {

@@ -6,41 +6,42 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { runCli } from '../../src/cli/run.js'
-import { FakeWorld, json, withServer } from './fake-world.js'
+import { FakeContext, sendJson, withServer } from './fake-context.js'
 
-const all = mkdtempSync(join(tmpdir(), 'murmur-save-'))
+const rootDir = mkdtempSync(join(tmpdir(), 'murmur-save-'))
 let folder = ''
 beforeEach(() => {
-  folder = mkdtempSync(join(all, 'one-'))
+  folder = mkdtempSync(join(rootDir, 'one-'))
 })
-afterAll(() => rmSync(all, { recursive: true }))
+afterAll(() => rmSync(rootDir, { recursive: true }))
 
 async function save(api: string, ...file: readonly string[]): Promise<readonly [number, string]> {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.cwd = folder
   const code = await runCli(['snapshot', 'save', ...file, '--api', api], world)
   return [code, world.out.text + world.err.text]
 }
 
-const linesOf = (row: string): string => `{"snapshot":1}\n["shop","k","${row}"]\n{"rows":1}\n`
+const createSnapshotBody = (row: string): string =>
+  `{"snapshot":1}\n["shop","k","${row}"]\n{"rows":1}\n`
 
 test('of two concurrent saves to one file, one succeeds and the other reports the conflict', async () => {
   // Wait for both requests, then give each a different row.
   const waiting: ServerResponse[] = []
   const agent = (_: IncomingMessage, response: ServerResponse): void => {
     if (waiting.push(response) < 2) return
-    for (const [i, each] of waiting.entries()) each.end(linesOf(String(i).repeat(1 + i)))
+    for (const [i, each] of waiting.entries()) each.end(createSnapshotBody(String(i).repeat(1 + i)))
   }
   await withServer(agent, async (api) => {
-    const said = await Promise.all([save(api, 'a.snapshot'), save(api, 'a.snapshot')])
-    expect([...said].sort(([one], [other]) => one - other)).toEqual([
+    const results = await Promise.all([save(api, 'a.snapshot'), save(api, 'a.snapshot')])
+    expect([...results].sort(([one], [other]) => one - other)).toEqual([
       [0, expect.stringMatching(/^1 rows saved to a\.snapshot /)],
       [2, 'murmur: a.snapshot already exists. Choose another file name.\n'],
     ])
   })
   expect(readdirSync(folder)).toEqual(['a.snapshot'])
   const text = gunzipSync(readFileSync(join(folder, 'a.snapshot'))).toString()
-  expect([linesOf('0'), linesOf('11')]).toContain(text)
+  expect([createSnapshotBody('0'), createSnapshotBody('11')]).toContain(text)
 })
 
 test('a slash in the cluster name is replaced in the default file name', async () => {
@@ -48,8 +49,8 @@ test('a slash in the cluster name is replaced in the default file name', async (
   const lists = { versions: [], voters: [], banned: [], keyspaces: [], unreachable: [] }
   const cluster = { cluster: 'prod/eu', clusterId: 'c', why: [], ...numbers, ...lists }
   const agent = ({ url }: IncomingMessage, response: ServerResponse): void => {
-    if (url === '/v1/cluster') json(response, cluster)
-    else response.end(linesOf('v'))
+    if (url === '/v1/cluster') sendJson(response, cluster)
+    else response.end(createSnapshotBody('v'))
   }
   await withServer(agent, async (api) => {
     const name = 'prod-eu-20260301-120000.snapshot'

@@ -23,90 +23,90 @@ import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { ALL_KEYS } from '../../src/rows/storage.js'
 import { sample } from '../soak.js'
 import { until } from '../until.js'
-import { FakeWorld } from './fake-world.js'
+import { FakeContext } from './fake-context.js'
 
 const ROWS = 300
 /** A key that begins with a byte order mark. */
-const MARKED = encodeURIComponent('\ufeffk0')
-const LONG = '\u0001'.repeat(200_000)
+const BOM_KEY = encodeURIComponent('\ufeffk0')
+const LONG_VALUE = '\u0001'.repeat(200_000)
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-snapshot-'))
 /** The running agents. */
 const agents: Agent[] = []
 
 beforeAll(async () => {
-  await found('old', 5)
-  await command('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
-  await command('keyspace', 'create', 'empty', '--replication', 'simple:2', '--wait')
-  await command('config', 'set', 'autoReplaceAfter', '7200', '--wait')
+  await bootstrapCluster('old', 5)
+  await runOrThrow('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
+  await runOrThrow('keyspace', 'create', 'empty', '--replication', 'simple:2', '--wait')
+  await runOrThrow('config', 'set', 'autoReplaceAfter', '7200', '--wait')
   const lines = Array.from({ length: ROWS }, (_, i) => `k${i},v${i}`)
   writeFileSync(join(folder, 'rows.csv'), lines.join('\n'))
-  await command('kv', 'import', 'shop', 'rows.csv')
-  await command('kv', 'delete', 'shop', 'k0')
-  await command('kv', 'put', 'shop', 'k1', 'changed')
+  await runOrThrow('kv', 'import', 'shop', 'rows.csv')
+  await runOrThrow('kv', 'delete', 'shop', 'k0')
+  await runOrThrow('kv', 'put', 'shop', 'k1', 'changed')
   const bytes = { method: 'PUT', body: Uint8Array.of(255, 0, 254) }
   expect((await fetch(`http://${api()}/v1/kv/shop/bytes`, bytes)).status).toBe(200)
   // This key must stay distinct from k0, which was deleted.
-  const marked = await fetch(`http://${api()}/v1/kv/shop/${MARKED}`, { method: 'PUT', body: 'x' })
+  const marked = await fetch(`http://${api()}/v1/kv/shop/${BOM_KEY}`, { method: 'PUT', body: 'x' })
   expect(marked.status).toBe(200)
-  expect((await fetch(`http://${api()}/v1/kv/shop/long`, { method: 'PUT', body: LONG })).ok).toBe(
-    true,
-  )
+  expect(
+    (await fetch(`http://${api()}/v1/kv/shop/long`, { method: 'PUT', body: LONG_VALUE })).ok,
+  ).toBe(true)
 })
 
 afterAll(async () => {
-  await end()
+  await stopAgents()
   rmSync(folder, { recursive: true, force: true })
 })
 
 /** Starts a cluster with the key-value store enabled. Commands go to its first agent. */
-async function found(cluster: string, count: number): Promise<void> {
+async function bootstrapCluster(cluster: string, count: number): Promise<void> {
   for (let i = 1; i <= count; i++) {
-    const places = {
+    const addresses = {
       bind: '127.0.0.1:0',
       api: '127.0.0.1:0',
       dataDir: join(folder, `${cluster}${i}`),
     }
     const seeds = agents.slice(0, 1).map(({ address }) => address)
-    const pace = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
+    const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
     const own = { name: `${cluster}${i}`, cluster, kv: true, dataReserve: 1, expect: count }
-    agents.push(await runAgent(configurationOf({ ...own, ...places, ...pace, seeds })))
+    agents.push(await runAgent(configurationOf({ ...own, ...addresses, ...timing, seeds })))
   }
-  const isWhole = (agent: Agent): boolean => {
+  const isSettled = (agent: Agent): boolean => {
     const { nodes, epoch, settled } = agent.node.status(agent.now())
     return epoch !== null && settled && nodes.length === count
   }
-  await until(() => agents.every(isWhole), `a ring of ${count}`)
+  await until(() => agents.every(isSettled), `a ring of ${count}`)
 }
 
 /** Counts the nodes that the first agent sees as down. */
-function down(): number {
+function countDownNodes(): number {
   const [first] = agents
   const nodes = first?.node.status(first.now()).nodes ?? []
   return nodes.filter(({ liveness }) => liveness === 'down').length
 }
 
-async function end(count = agents.length): Promise<void> {
+async function stopAgents(count = agents.length): Promise<void> {
   await Promise.all(agents.splice(-count, count).map((agent) => agent.stop('now')))
 }
 
 const api = (): string => agents[0]?.api ?? ''
 
-async function called(...words: readonly string[]): Promise<{ code: number; world: FakeWorld }> {
-  const world = new FakeWorld()
+async function called(...words: readonly string[]): Promise<{ code: number; world: FakeContext }> {
+  const world = new FakeContext()
   world.cwd = folder
   return { code: await runCli(words, world), world }
 }
 
-async function command(...words: readonly string[]): Promise<string> {
+async function runOrThrow(...words: readonly string[]): Promise<string> {
   const { code, world } = await called(...words, '--api', api())
   if (code !== 0) throw new Error(`murmur ${words.join(' ')}: ${world.err.text}`)
   return world.out.text
 }
 
 test('a snapshot restores every row into a cluster of a different size', async () => {
-  await end(1)
-  await until(() => down() === 1, 'one is down')
+  await stopAgents(1)
+  await until(() => countDownNodes() === 1, 'one is down')
   const synced: number[] = []
   const sync = jest.spyOn(fs, 'fsync').mockImplementation((file, done) => {
     synced.push(fs.fstatSync(file).ino)
@@ -119,32 +119,32 @@ test('a snapshot restores every row into a cluster of a different size', async (
       synced.push((await this.stat()).ino)
     })
   await handle.close()
-  expect(await command('snapshot', 'save', 'all.snapshot')).toMatch(
+  expect(await runOrThrow('snapshot', 'save', 'all.snapshot')).toMatch(
     /^302 rows saved to all\.snapshot \(.* KiB\)\.\n$/,
   )
   sync.mockRestore()
   syncHandle.mockRestore()
-  const whole = [join(folder, 'all.snapshot'), folder].map((path) => statSync(path).ino)
-  expect(synced).toEqual(expect.arrayContaining(whole))
+  const inodes = [join(folder, 'all.snapshot'), folder].map((path) => statSync(path).ino)
+  expect(synced).toEqual(expect.arrayContaining(inodes))
   expect(statSync(join(folder, 'all.snapshot')).mode & 0o777).toBe(0o600)
-  await end()
-  await found('new', 3)
-  expect(await command('snapshot', 'restore', 'all.snapshot')).toBe(
+  await stopAgents()
+  await bootstrapCluster('new', 3)
+  expect(await runOrThrow('snapshot', 'restore', 'all.snapshot')).toBe(
     'Created keyspace empty.\nCreated keyspace shop.\nSet autoReplaceAfter to 7200.\n302 rows written.\n',
   )
   const row = async (key: string): Promise<unknown> =>
     (await fetch(`http://${api()}/v1/kv/shop/${key}`)).json()
   expect(await row('k0')).toMatchObject({ found: false })
-  expect(await row(MARKED)).toMatchObject({ value: 'x' })
+  expect(await row(BOM_KEY)).toMatchObject({ value: 'x' })
   expect(await row('k1')).toMatchObject({ value: 'changed' })
   expect(await row('k299')).toMatchObject({ value: 'v299' })
   expect(await row('bytes')).toMatchObject({ value: '/wD+', encoding: 'base64' })
-  expect(await row('long')).toMatchObject({ value: LONG })
-  expect(await command('keyspace', 'list')).toBe(
+  expect(await row('long')).toMatchObject({ value: LONG_VALUE })
+  expect(await runOrThrow('keyspace', 'list')).toBe(
     'empty  SimpleStrategy {2}\nshop  NetworkTopologyStrategy {dc1=3}\n',
   )
   // A second restore only rewrites the rows.
-  expect(await command('snapshot', 'restore', 'all.snapshot', '--keyspace', 'shop')).toBe(
+  expect(await runOrThrow('snapshot', 'restore', 'all.snapshot', '--keyspace', 'shop')).toBe(
     '302 rows written.\n',
   )
 })
@@ -157,13 +157,13 @@ test('a restore into other datacenters succeeds after running the suggested comm
   writeFileSync(join(folder, 'far.snapshot'), gzipSync(text))
   const { world } = await called('snapshot', 'restore', 'far.snapshot', '--api', api())
   const [, create = ''] = /fra1.*`murmur (.*)`/.exec(world.err.text) ?? []
-  await command(...create.replace('DC=N', 'dc1=2').split(' '), '--wait')
-  expect(await command('snapshot', 'restore', 'far.snapshot')).toBe('1 rows written.\n')
-  await command('keyspace', 'drop', 'far', '--wait')
+  await runOrThrow(...create.replace('DC=N', 'dc1=2').split(' '), '--wait')
+  expect(await runOrThrow('snapshot', 'restore', 'far.snapshot')).toBe('1 rows written.\n')
+  await runOrThrow('keyspace', 'drop', 'far', '--wait')
 })
 
 /** Builds a snapshot file with gzip level 0, so that tests can find and alter its text. */
-function saved(config: object, ...rows: readonly string[][]): Buffer {
+function createSnapshotFile(config: object, ...rows: readonly string[][]): Buffer {
   const from = { snapshot: 1, cluster: 'old', at: '2026-03-01T08:32:12Z', epoch: 1, members: 1 }
   const lines = [{ ...from, away: [], keyspaces: [], config }, ...rows, { rows: rows.length }]
   return gzipSync(lines.map((line) => `${JSON.stringify(line)}\n`).join(''), { level: 0 })
@@ -175,42 +175,47 @@ test('restore applies more settings than an agent can submit at once', async () 
     ...Array<string>(sample(300, 3)).fill('1'),
   ]
   const config = Object.fromEntries(values.map((value, i) => [`app.s${i}`, value]))
-  writeFileSync(join(folder, 'set.snapshot'), saved(config))
-  await command('snapshot', 'restore', 'set.snapshot')
+  writeFileSync(join(folder, 'set.snapshot'), createSnapshotFile(config))
+  await runOrThrow('snapshot', 'restore', 'set.snapshot')
   expect(agents[0]?.settings()).toMatchObject(config)
 })
 
 test('restore writes nothing from a file with a corrupt byte', async () => {
   const filling = Array.from({ length: 3000 }, (_, i) => ['shop', `more${i}`, 'x'.repeat(100)])
-  const bytes = saved({}, ['shop', 'k2', 'right'], ...filling)
+  const bytes = createSnapshotFile({}, ['shop', 'k2', 'right'], ...filling)
   bytes.write('s', bytes.indexOf('right'))
   writeFileSync(join(folder, 'bit.snapshot'), bytes)
   const { world } = await called('snapshot', 'restore', 'bit.snapshot', '--api', api())
   expect(world.err.text).toContain('is corrupt')
-  expect(await command('kv', 'get', 'shop', 'k2')).toBe('v2\n')
+  expect(await runOrThrow('kv', 'get', 'shop', 'k2')).toBe('v2\n')
 })
 
 test.each([
   ['within the gzip stream', (bytes: Buffer) => bytes.subarray(0, bytes.indexOf('third'))],
   ['and then recompressed', (bytes: Buffer) => gzipSync(gunzipSync(bytes).subarray(0, -20))],
 ])('restore writes the complete rows of a file truncated %s', async (name, cut) => {
-  const bytes = saved({}, ['shop', 'cut1', name], ['shop', 'cut2', name], ['shop', 'cut3', 'third'])
+  const bytes = createSnapshotFile(
+    {},
+    ['shop', 'cut1', name],
+    ['shop', 'cut2', name],
+    ['shop', 'cut3', 'third'],
+  )
   writeFileSync(join(folder, 'cut.snapshot'), cut(bytes))
   const { code, world } = await called('snapshot', 'restore', 'cut.snapshot', '--api', api())
   expect([code, world.out.text]).toEqual([1, '2 rows written.\n'])
   expect(world.err.text).toContain('truncated after 2 rows')
-  expect(await command('kv', 'get', 'shop', 'cut2')).toBe(`${name}\n`)
-  for (const key of ['cut1', 'cut2']) await command('kv', 'delete', 'shop', key)
+  expect(await runOrThrow('kv', 'get', 'shop', 'cut2')).toBe(`${name}\n`)
+  for (const key of ['cut1', 'cut2']) await runOrThrow('kv', 'delete', 'shop', key)
 })
 
 test('corruption is detected if the checksum is in a later chunk than the last line', async () => {
   /** Files are read in chunks of this size. The gzip checksum and length are the last 8 bytes. */
-  const piece = 64 * 1024
-  const of = (length: number): Buffer => saved({}, ['shop', 'k', 'x'.repeat(length)])
-  const near = piece - 1000
+  const chunkBytes = 64 * 1024
+  const of = (length: number): Buffer => createSnapshotFile({}, ['shop', 'k', 'x'.repeat(length)])
+  const near = chunkBytes - 1000
   const bytes = [-5, 0, 5]
-    .map((headers) => of(near + piece + 8 - of(near).length + headers))
-    .find(({ length }) => length === piece + 8)
+    .map((headers) => of(near + chunkBytes + 8 - of(near).length + headers))
+    .find(({ length }) => length === chunkBytes + 8)
   bytes?.write('y', 1000)
   writeFileSync(join(folder, 'late.snapshot'), bytes ?? '')
   const { world } = await called('snapshot', 'list', 'late.snapshot')
@@ -219,17 +224,24 @@ test('corruption is detected if the checksum is in a later chunk than the last l
 
 test('restore and import handle rows that fit neither a URL path nor a text batch', async () => {
   const keys = ['..', 'k'.repeat(20_000)]
-  writeFileSync(join(folder, 'odd.snapshot'), saved({}, ...keys.map((key) => ['shop', key, LONG])))
-  expect(await command('snapshot', 'restore', 'odd.snapshot')).toBe('2 rows written.\n')
+  writeFileSync(
+    join(folder, 'odd.snapshot'),
+    createSnapshotFile({}, ...keys.map((key) => ['shop', key, LONG_VALUE])),
+  )
+  expect(await runOrThrow('snapshot', 'restore', 'odd.snapshot')).toBe('2 rows written.\n')
   const batch = async (body: object): Promise<unknown> => {
-    const how = { method: 'POST', body: JSON.stringify(body) }
-    return (await fetch(`http://${api()}/v1/kv/shop`, how)).json()
+    const request = { method: 'POST', body: JSON.stringify(body) }
+    return (await fetch(`http://${api()}/v1/kv/shop`, request)).json()
   }
-  expect(await batch({ get: keys })).toMatchObject({ results: [{ value: LONG }, { value: LONG }] })
+  expect(await batch({ get: keys })).toMatchObject({
+    results: [{ value: LONG_VALUE }, { value: LONG_VALUE }],
+  })
   await batch({ delete: keys })
-  writeFileSync(join(folder, 'odd.csv'), keys.map((key) => `${key},${LONG}\n`).join(''))
-  expect(await command('kv', 'import', 'shop', 'odd.csv')).toBe('2 of 2 rows written.\n')
-  expect(await batch({ get: keys })).toMatchObject({ results: [{ value: LONG }, { value: LONG }] })
+  writeFileSync(join(folder, 'odd.csv'), keys.map((key) => `${key},${LONG_VALUE}\n`).join(''))
+  expect(await runOrThrow('kv', 'import', 'shop', 'odd.csv')).toBe('2 of 2 rows written.\n')
+  expect(await batch({ get: keys })).toMatchObject({
+    results: [{ value: LONG_VALUE }, { value: LONG_VALUE }],
+  })
   await batch({ delete: keys })
 })
 
@@ -238,8 +250,8 @@ test.each([
   ['config get app.x', '`murmur config set app.x VALUE --api 127.0.0.1:'],
   ['repair now none', '`murmur keyspace list --api 127.0.0.1:'],
   ['keyspace create x --replication dc1=1,prototype=1 --dry-run', 'prototype'],
-])('murmur %s fails with an actionable message', async (words, said) => {
-  await expect(command(...words.split(' '))).rejects.toThrow(said)
+])('murmur %s fails with an actionable message', async (words, expected) => {
+  await expect(runOrThrow(...words.split(' '))).rejects.toThrow(expected)
 })
 
 test('snapshot list prints the contents, and reports a truncated file', async () => {
@@ -266,14 +278,14 @@ test.each([
 })
 
 test('save fails if too many replicas are down, unless --partial is given', async () => {
-  await end(2)
-  await until(() => down() === 2, 'two are down')
+  await stopAgents(2)
+  await until(() => countDownNodes() === 2, 'two are down')
   const { code, world } = await called('snapshot', 'save', 'less.snapshot', '--api', api())
   expect([code, world.err.text]).toEqual([
     1,
     expect.stringMatching(/^murmur: .* empty, shop .* new2, new3\b.* --partial/),
   ])
-  expect(await command('snapshot', 'save', 'less.snapshot', '--partial')).toContain(
+  expect(await runOrThrow('snapshot', 'save', 'less.snapshot', '--partial')).toContain(
     '302 rows saved',
   )
   const listed = await called('snapshot', 'list', 'less.snapshot')
@@ -287,22 +299,22 @@ test('restoring a --partial snapshot warns that rows may be missing', async () =
   const rest = { away: ['n2', 'n3'], short: ['empty', 'shop'], keyspaces: [], config: {} }
   const lines = [{ ...head, ...rest }, { rows: 0 }].map((line) => JSON.stringify(line))
   writeFileSync(join(folder, 'partial.snapshot'), gzipSync(`${lines.join('\n')}\n`))
-  expect(await command('snapshot', 'restore', 'partial.snapshot')).toBe(
+  expect(await runOrThrow('snapshot', 'restore', 'partial.snapshot')).toBe(
     '0 rows written.\nThe snapshot is partial: rows of empty, shop may be missing.\n',
   )
 })
 
 test('a snapshot records that it lacks corrupt rows, and stays readable by released CLIs', async () => {
   const engine = new MemoryStorage()
-  const places = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, 'alone') }
-  const settings = configurationOf({ ...places, kv: true, dataReserve: 1, expect: 1 })
-  await end()
+  const addresses = { bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, 'alone') }
+  const settings = configurationOf({ ...addresses, kv: true, dataReserve: 1, expect: 1 })
+  await stopAgents()
   const agent = await runAgent(settings, { storage: () => engine })
   agents.push(agent)
   await until(() => agent.node.status(agent.now()).epoch !== null, 'a ring')
-  await command('keyspace', 'create', 'shop', '--replication', 'simple:1', '--wait')
-  await command('kv', 'put', 'shop', 'good', '1')
-  await command('kv', 'put', 'shop', 'broken', '2')
+  await runOrThrow('keyspace', 'create', 'shop', '--replication', 'simple:1', '--wait')
+  await runOrThrow('kv', 'put', 'shop', 'good', '1')
+  await runOrThrow('kv', 'put', 'shop', 'broken', '2')
   for await (const batch of engine.scan(ALL_KEYS))
     for (const { key } of batch.filter((row) => Buffer.from(row.key).includes('broken')))
       await engine.write([{ key, value: Buffer.from('not what was written') }])
@@ -310,11 +322,13 @@ test('a snapshot records that it lacks corrupt rows, and stays readable by relea
   // Released CLIs accept only this exact trailer in a response, and stop reading a file at it.
   const answer = await fetch(`http://${api()}/v1/snapshot?partial=true`)
   expect(await answer.text()).toMatch(/\n\["shop","good","1"\]\n\{"rows":1\}\n$/)
-  await command('snapshot', 'save', 'damaged.snapshot', '--partial')
+  await runOrThrow('snapshot', 'save', 'damaged.snapshot', '--partial')
   const text = gunzipSync(readFileSync(join(folder, 'damaged.snapshot'))).toString()
   expect(text).toContain('\n["shop","good","1"]\n{"rows":1}\n')
 
-  expect(await command('snapshot', 'restore', 'damaged.snapshot')).toContain('shop may be missing')
+  expect(await runOrThrow('snapshot', 'restore', 'damaged.snapshot')).toContain(
+    'shop may be missing',
+  )
   const { world } = await called('snapshot', 'list', 'damaged.snapshot', '--json')
   expect(JSON.parse(world.out.text)).toMatchObject([{ short: ['shop'] }])
 })

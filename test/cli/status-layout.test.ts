@@ -7,7 +7,7 @@ import { formatLoad, formatStatus, formatStatusSummary } from '../../src/cli/lay
 import { NO_COLOURS } from '../../src/cli/command-context.js'
 import { formatStatusForOutput, formatFittedStatus } from '../../src/cli/layout/fitted-status.js'
 import { renderLiveView } from '../../src/cli/layout/live-view.js'
-import { clusterStatus, id, nodeStatus } from './fake-world.js'
+import { clusterStatus, makeHostId, nodeStatus } from './fake-context.js'
 
 describe('status', () => {
   test('prints the header, the legend and one aligned row per node', () => {
@@ -22,8 +22,8 @@ describe('status', () => {
       '|/ State=Normal/Leaving/Joining/Moving',
       '--  Address         Load        Tokens  Owns (effective)  ' +
         'Host ID                               Rack ',
-      `UN  127.0.0.1:7946  512 bytes   16      66.7%             ${id('1')}  rack1`,
-      `DN  127.0.0.1:7947  101.12 KiB  16      33.3%             ${id('2')}  rack1`,
+      `UN  127.0.0.1:7946  512 bytes   16      66.7%             ${makeHostId('1')}  rack1`,
+      `DN  127.0.0.1:7947  101.12 KiB  16      33.3%             ${makeHostId('2')}  rack1`,
       '',
       'Cluster demo: 1 up, 1 down (n2); run `murmur doctor`',
     ])
@@ -34,7 +34,7 @@ describe('status', () => {
     expect(head).toBe(
       '--  Address         Load  Tokens  Owns  Host ID                               Rack ',
     )
-    expect(row).toBe(`UN  127.0.0.1:7946  ?     16      ?     ${id('1')}  rack1`)
+    expect(row).toBe(`UN  127.0.0.1:7946  ?     16      ?     ${makeHostId('1')}  rack1`)
   })
 
   test('abbreviates liveness as U, ? or D, and state as N, L, J or M', () => {
@@ -99,10 +99,10 @@ describe('the status summary line', () => {
     const status = clusterStatus([nodeStatus(1), nodeStatus(2, { liveness: 'suspect' })], {
       settled: false,
       waitingFor: [
-        { name: 'n2', hostId: id('2'), for: 'a suspicion to be refuted' },
-        { name: 'n4', hostId: id('4'), for: 'the same view of the members' },
-        { name: 'n3', hostId: id('3'), for: 'the same view of the members' },
-        { name: 'n5', hostId: id('5'), for: 'waits for n5 to copy its ranges' },
+        { name: 'n2', hostId: makeHostId('2'), for: 'a suspicion to be refuted' },
+        { name: 'n4', hostId: makeHostId('4'), for: 'the same view of the members' },
+        { name: 'n3', hostId: makeHostId('3'), for: 'the same view of the members' },
+        { name: 'n5', hostId: makeHostId('5'), for: 'waits for n5 to copy its ranges' },
       ],
     })
     expect(formatStatusSummary(status)).toBe(
@@ -129,13 +129,16 @@ describe('status on a terminal', () => {
   )
 
   test('fits 80 columns even with long values, and wraps the summary without loss', () => {
-    for (const part of [{}, { load: 103547, owns: 0.25 }, { ...long, tags: { role: 'db' } }]) {
+    for (const overrides of [{}, { load: 103547, owns: 0.25 }, { ...long, tags: { role: 'db' } }]) {
       const many = clusterStatus(
-        nodes.map((node) => ({ ...node, ...part })),
-        { settled: false, waitingFor: [{ name: 'n18', hostId: id('1'), for: 'the same view' }] },
+        nodes.map((node) => ({ ...node, ...overrides })),
+        {
+          settled: false,
+          waitingFor: [{ name: 'n18', hostId: makeHostId('1'), for: 'the same view' }],
+        },
       )
-      const look = { effective: true, tags: true }
-      const lines = formatFittedStatus(many, look, 80)
+      const options = { effective: true, tags: true }
+      const lines = formatFittedStatus(many, options, 80)
       expect(lines.filter((line) => line.length > 80)).toEqual([])
       expect(lines.filter((line) => /^[UD]N /.test(line))).toHaveLength(100)
       const end = lines.slice(lines.lastIndexOf('') + 1).join(' ')
@@ -145,17 +148,17 @@ describe('status on a terminal', () => {
 
   test('prints the full table on a wide terminal, and the exact layout to a pipe', () => {
     const status = clusterStatus(nodes)
-    const whole = formatStatus(status)
-    const trimmed = whole.map((line) => line.trimEnd())
+    const fullTable = formatStatus(status)
+    const trimmed = fullTable.map((line) => line.trimEnd())
     expect(formatStatusForOutput({ terminal: true, columns: 200 }, status, {})).toEqual(trimmed)
-    expect(formatStatusForOutput({ terminal: false, columns: 40 }, status, {})).toEqual(whole)
+    expect(formatStatusForOutput({ terminal: false, columns: 40 }, status, {})).toEqual(fullTable)
   })
 
   test.each([
     ['one datacenter', () => ({})],
     ['five', (i: number) => ({ dc: `dc${i % 5}` })],
-  ])('shows the down nodes and the summary in 24 rows for 100 nodes in %s', (_, part) => {
-    const status = clusterStatus(nodes.map((node, i) => ({ ...node, ...part(i) })))
+  ])('shows the down nodes and the summary in 24 rows for 100 nodes in %s', (_, overrides) => {
+    const status = clusterStatus(nodes.map((node, i) => ({ ...node, ...overrides(i) })))
     const seen = { status, from: 'a:1', events: [], error: undefined }
     const picture = { title: 'T', seen, names: true, footer: ['Advice', 'Ctrl-C ends.'] }
     const lines = renderLiveView(picture, 80, 24, NO_COLOURS)

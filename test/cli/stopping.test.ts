@@ -5,17 +5,17 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCli } from '../../src/cli/run.js'
-import { FakeWorld, id, json, withServer } from './fake-world.js'
+import { FakeContext, makeHostId, sendJson, withServer } from './fake-context.js'
 
 const reasons = [{ code: 'ring.frozen', what: 'the ring would be frozen' }]
 
 /** @param status HTTP status of the safety check; 404 simulates an agent without that route */
-async function asked(
+async function runWithDrainStatus(
   status: number,
   ...words: readonly string[]
 ): Promise<{ code: number; out: string; err: string; requests: string[] }> {
   const requests: string[] = []
-  const world = new FakeWorld()
+  const world = new FakeContext()
   let code = -1
   await withServer(
     (request, response) => {
@@ -33,19 +33,22 @@ async function asked(
 }
 
 test('drain --check reports safety through its exit status and stops nothing', async () => {
-  const [may, not] = [await asked(200, 'drain', '--check'), await asked(503, 'drain', '--check')]
+  const [may, not] = [
+    await runWithDrainStatus(200, 'drain', '--check'),
+    await runWithDrainStatus(503, 'drain', '--check'),
+  ]
   expect(may).toMatchObject({ code: 0, out: 'n5 is safe to stop.\n' })
   expect(not).toMatchObject({ code: 1, err: expect.stringContaining('would be frozen') })
   expect([...may.requests, ...not.requests]).toEqual(Array(2).fill('GET /v1/drain'))
-  const json = await asked(503, 'drain', '--check', '--json')
+  const json = await runWithDrainStatus(503, 'drain', '--check', '--json')
   expect([json.code, JSON.parse(json.out)]).toMatchObject([1, { safe: false, reasons }])
 })
 
 test('drain --check lists the locks that stopping would release', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   const locks = { count: 3, names: ['backup', 'nightly'] }
   await withServer(
-    (_, response) => json(response, { safe: true, node: 'n5', reasons: [], locks }),
+    (_, response) => sendJson(response, { safe: true, node: 'n5', reasons: [], locks }),
     async (api) => {
       expect(await runCli(['drain', '--check', '--api', api], world)).toBe(0)
     },
@@ -54,11 +57,11 @@ test('drain --check lists the locks that stopping would release', async () => {
 })
 
 test('drain --wait polls until stopping is safe, and prints the reason for waiting', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   let asked = 0
   const server = (_: IncomingMessage, response: ServerResponse): void => {
     const safe = ++asked === 2
-    json(response, { safe, node: 'n5', reasons: safe ? [] : reasons }, safe ? 200 : 503)
+    sendJson(response, { safe, node: 'n5', reasons: safe ? [] : reasons }, safe ? 200 : 503)
   }
   await withServer(server, async (api) => {
     expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
@@ -75,29 +78,29 @@ test('drain --wait polls until stopping is safe, and prints the reason for waiti
 })
 
 test('drain --wait tolerates one failed request, but fails if the agent stays unreachable', async () => {
-  const world = new FakeWorld()
-  let [asked, silent] = [0, 1]
+  const world = new FakeContext()
+  let [asked, dropsLeft] = [0, 1]
   const server = (_: IncomingMessage, response: ServerResponse): void => {
-    const isBroken = ++asked > 1 && silent-- > 0
+    const isBroken = ++asked > 1 && dropsLeft-- > 0
     if (isBroken) response.destroy()
-    else json(response, { safe: asked > 2, node: 'n5', reasons }, asked > 2 ? 200 : 503)
+    else sendJson(response, { safe: asked > 2, node: 'n5', reasons }, asked > 2 ? 200 : 503)
   }
   await withServer(server, async (api) => {
     expect(await runCli(['drain', '--check', '--wait', '60', '--api', api], world)).toBe(0)
     expect([asked, world.out.text]).toEqual([3, 'n5 is safe to stop.\n'])
-    ;[asked, silent] = [0, Infinity]
+    ;[asked, dropsLeft] = [0, Infinity]
     expect(await runCli(['drain', '--check', '--wait', '0.6', '--api', api], world)).toBe(1)
     expect(world.err.text).toContain('Cannot reach an agent')
   })
 })
 
 test('Ctrl-C during the safety check stops no node', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   const requests: string[] = []
   const server = ({ method = '' }: IncomingMessage, response: ServerResponse): void => {
     requests.push(method)
     world.interrupt()
-    json(response, { safe: true, node: 'n5', reasons: [] })
+    sendJson(response, { safe: true, node: 'n5', reasons: [] })
   }
   await withServer(server, async (api) => {
     expect(await runCli(['drain', '--if-safe', '--api', api], world)).toBe(1)
@@ -108,31 +111,34 @@ test('Ctrl-C during the safety check stops no node', async () => {
 
 test.each(['drain', 'leave'])(
   '%s --if-safe stops nothing if it is unsafe or the agent cannot check',
-  async (how) => {
-    const post = `POST /v1/${how}?safe=true`
-    expect((await asked(200, how, '--if-safe')).requests).toEqual(['GET /v1/drain', post])
+  async (command) => {
+    const post = `POST /v1/${command}?safe=true`
+    expect((await runWithDrainStatus(200, command, '--if-safe')).requests).toEqual([
+      'GET /v1/drain',
+      post,
+    ])
     for (const status of [503, 404])
-      expect(await asked(status, how, '--if-safe')).toMatchObject({
+      expect(await runWithDrainStatus(status, command, '--if-safe')).toMatchObject({
         code: 1,
         requests: ['GET /v1/drain'],
       })
-    expect((await asked(404, how, '--if-safe')).err).toContain('too old to check')
+    expect((await runWithDrainStatus(404, command, '--if-safe')).err).toContain('too old to check')
   },
 )
 
 test.each(['drain', 'leave'])(
   '%s without --if-safe stops the node and prints the consequences',
-  async (how) => {
-    expect(await asked(503, how)).toMatchObject({
+  async (command) => {
+    expect(await runWithDrainStatus(503, command)).toMatchObject({
       code: 0,
       out: expect.stringContaining('until it returns: the ring would be frozen.'),
-      requests: [`POST /v1/${how}`],
+      requests: [`POST /v1/${command}`],
     })
   },
 )
 
 describe('drain or leave with a node name', () => {
-  interface Other {
+  interface TargetNode {
     readonly name?: string
     readonly address?: string
     readonly liveness?: string
@@ -146,13 +152,18 @@ describe('drain or leave with a node name', () => {
    * Runs a command against n1 that targets n2.
    * @returns the result and the requests that n2 received
    */
-  async function stopped(
+  async function stopOtherNode(
     words: string,
-    other: Other = {},
+    target: TargetNode = {},
   ): Promise<{ code: number; out: string; err: string; requests: string[] }> {
     const requests: string[] = []
-    const world = new FakeWorld()
-    const { liveness = 'up', address = '127.0.0.1:7947', hostId = id('2'), name = 'n2' } = other
+    const world = new FakeContext()
+    const {
+      liveness = 'up',
+      address = '127.0.0.1:7947',
+      hostId = makeHostId('2'),
+      name = 'n2',
+    } = target
     const about = { dc: 'dc1', rack: 'r1', gone: null, generation: 1, incarnation: 0, phi: null }
     const member = { ...about, version: 1, ring: null, facts: [], self: false }
     let code = -1
@@ -160,30 +171,44 @@ describe('drain or leave with a node name', () => {
       (request, response) => {
         if (request.url === '/livez') {
           requests.push(`GET /livez, token: ${request.headers.authorization ?? 'none'}`)
-          return json(response, { alive: true })
+          return sendJson(response, { alive: true })
         }
         if (request.url !== '/v1/info') {
           requests.push(`${request.method ?? ''} ${request.url ?? ''}`)
           const status = request.method === 'POST' ? 202 : 200
-          return json(response, { safe: true, node: 'n2', reasons: [] }, status)
+          return sendJson(response, { safe: true, node: 'n2', reasons: [] }, status)
         }
         const memory = { uptime: 1, rss: 1, heapUsed: 1, heapTotal: 1, health: 0, pid: 7 }
         const ring = { epoch: null, digest: null, members: { up: 2, suspect: 0, down: 0 } }
         const rest = { ...memory, ...ring, tokens: 1, gossipActive: true, release: '1', address }
-        json(response, { ...about, ...rest, hostId, name: 'n2', cluster: 'demo' })
+        sendJson(response, { ...about, ...rest, hostId, name: 'n2', cluster: 'demo' })
       },
       (two) =>
         withServer(
           (request, response) => {
-            const api = other.api ?? two
+            const api = target.api ?? two
             const fact = { key: 'apiAddress', version: 1, size: api.length, text: api }
-            const n1 = { ...member, hostId: id('1'), name: 'n1', address: '127.0.0.1:7946' }
-            const n2 = { ...member, hostId: id('2'), name, address, liveness, facts: [fact] }
+            const n1 = { ...member, hostId: makeHostId('1'), name: 'n1', address: '127.0.0.1:7946' }
+            const n2 = {
+              ...member,
+              hostId: makeHostId('2'),
+              name,
+              address,
+              liveness,
+              facts: [fact],
+            }
             const members = [{ ...n1, liveness: 'up', self: true }, n2]
-            if (request.url === '/v1/gossip') return json(response, { members })
-            if (request.url !== '/v1/explain/n2') return json(response, { asked: 'n1 itself' }, 500)
-            const story = { node: 'n2', hostId: id('2'), verdict: 'up', since: null, evidence: [] }
-            json(response, story)
+            if (request.url === '/v1/gossip') return sendJson(response, { members })
+            if (request.url !== '/v1/explain/n2')
+              return sendJson(response, { asked: 'n1 itself' }, 500)
+            const explanation = {
+              node: 'n2',
+              hostId: makeHostId('2'),
+              verdict: 'up',
+              since: null,
+              evidence: [],
+            }
+            sendJson(response, explanation)
           },
           async (one) => {
             code = await runCli([...words.split(' '), '--api', one], world)
@@ -194,9 +219,9 @@ describe('drain or leave with a node name', () => {
   }
 
   test('stops the named node, not the contacted one', async () => {
-    expect(await stopped('leave n2')).toMatchObject({ code: 0, requests: ['POST /v1/leave'] })
-    expect(await stopped('drain n2')).toMatchObject({ code: 0, requests: ['POST /v1/drain'] })
-    const check = await stopped('drain --check n2')
+    expect(await stopOtherNode('leave n2')).toMatchObject({ code: 0, requests: ['POST /v1/leave'] })
+    expect(await stopOtherNode('drain n2')).toMatchObject({ code: 0, requests: ['POST /v1/drain'] })
+    const check = await stopOtherNode('drain --check n2')
     expect(check).toMatchObject({
       code: 0,
       out: 'n2 is safe to stop.\n',
@@ -212,7 +237,7 @@ describe('drain or leave with a node name', () => {
       MURMUR_TOKEN_FILE: join(folder, 'token'),
     })
     try {
-      const { requests } = await stopped('leave n2')
+      const { requests } = await stopOtherNode('leave n2')
       expect(requests).toEqual(['GET /livez, token: none', 'POST /v1/leave'])
     } finally {
       env.restore()
@@ -223,7 +248,7 @@ describe('drain or leave with a node name', () => {
   test.each(['drain --if-safe', 'leave --if-safe --wait 60', 'drain --check --wait 60'])(
     "keeps the safety flags in the command suggested for the node's host: %s",
     async (words) => {
-      const { err } = await stopped(`${words} n2`, { address: '10.0.0.2:7946' })
+      const { err } = await stopOtherNode(`${words} n2`, { address: '10.0.0.2:7946' })
       expect(err).toContain(`Run \`murmur ${words}\` on its host, or \`murmur ${words} --api HOST`)
     },
   )
@@ -237,11 +262,11 @@ describe('drain or leave with a node name', () => {
     ],
     ['advertises no API address', { api: '' }, 'Run `murmur leave` on its host, or'],
     ['has a loopback-only API', { address: '10.0.0.2:7946' }, 'only on loopback'],
-    ['has a different host ID by now', { hostId: id('3') }, 'Nothing was done'],
-  ])('stops nothing and suggests a next step if the node %s', async (_, other, says) => {
-    const { code, err, requests } = await stopped('leave n2', other)
+    ['has a different host ID by now', { hostId: makeHostId('3') }, 'Nothing was done'],
+  ])('stops nothing and suggests a next step if the node %s', async (_, target, expected) => {
+    const { code, err, requests } = await stopOtherNode('leave n2', target)
     expect({ code, requests }).toEqual({ code: 1, requests: [] })
-    expect(err).toContain(says)
+    expect(err).toContain(expected)
     expect(err.trimEnd().split('\n')).toHaveLength(1)
   })
 })

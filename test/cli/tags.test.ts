@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
-import { clusterStatus, FakeWorld, json, nodeStatus, withServer } from './fake-world.js'
+import { clusterStatus, FakeContext, sendJson, nodeStatus, withServer } from './fake-context.js'
 
 const status = clusterStatus([
   nodeStatus(1, { tags: { role: 'db', zone: 'a' } }),
@@ -11,7 +11,7 @@ const status = clusterStatus([
   nodeStatus(4, { tags: { role: 'db' }, liveness: 'down', state: 'left' }),
 ])
 
-interface Called {
+interface CliResult {
   readonly code: number
   readonly out: string
   readonly err: string
@@ -19,15 +19,15 @@ interface Called {
   readonly requests: readonly string[]
 }
 
-async function call(words: string, answer = status): Promise<Called> {
-  const world = new FakeWorld()
+async function call(words: string, answer = status): Promise<CliResult> {
+  const world = new FakeContext()
   const requests: string[] = []
   let code = -1
   await withServer(
     (request, response) => {
-      if (request.method === 'GET') return json(response, answer)
+      if (request.method === 'GET') return sendJson(response, answer)
       let body = ''
-      request.on('data', (piece) => (body += String(piece)))
+      request.on('data', (chunk) => (body += String(chunk)))
       request.on('end', () => {
         requests.push([request.method, request.url, body].join(' ').trim())
         response.writeHead(204).end()
@@ -40,7 +40,7 @@ async function call(words: string, answer = status): Promise<Called> {
   return { code, out: world.out.text, err: world.err.text, requests }
 }
 
-const rows = ({ out }: Called): string[] =>
+const listNodeRows = ({ out }: CliResult): string[] =>
   out.split('\n').filter((line) => /^[UD?][NLJM] /.test(line))
 
 test('tag set and tag delete update the metadata of the contacted agent', async () => {
@@ -70,12 +70,16 @@ test('tag list prints the tags of every node that has not left', async () => {
 
 test('status filters rows by tag and state, but its summary counts all nodes', async () => {
   const found = await call('status --tag role=db --state down')
-  expect(rows(found)).toEqual([expect.stringMatching(/^DN {2}127\.0\.0\.1:7947 .* role=db$/)])
+  expect(listNodeRows(found)).toEqual([
+    expect.stringMatching(/^DN {2}127\.0\.0\.1:7947 .* role=db$/),
+  ])
   expect(found.out).toContain('Cluster demo: 1 up, 2 down (n2, n3)')
-  expect(rows(await call('status --tag role'))).toHaveLength(3)
-  expect(rows(await call('status --tag role=db --tag zone=a'))).toHaveLength(1)
-  expect(rows(await call('status --state up --state down'))).toHaveLength(3)
-  expect(rows(await call('status --state left'))).toEqual([expect.stringMatching(/^DL .*7949/)])
+  expect(listNodeRows(await call('status --tag role'))).toHaveLength(3)
+  expect(listNodeRows(await call('status --tag role=db --tag zone=a'))).toHaveLength(1)
+  expect(listNodeRows(await call('status --state up --state down'))).toHaveLength(3)
+  expect(listNodeRows(await call('status --state left'))).toEqual([
+    expect.stringMatching(/^DL .*7949/),
+  ])
   expect((await call('status --tag role=queue')).out).toMatch(/^No node matches\.\n\nCluster/)
 })
 
@@ -97,7 +101,7 @@ test('status --tag matches a value that is displayed escaped', async () => {
     `status --tag team=${team}`,
     clusterStatus([nodeStatus(1, { tags: { team } })]),
   )
-  expect(rows(found)).toEqual([expect.stringContaining('team=a\\u200cb')])
+  expect(listNodeRows(found)).toEqual([expect.stringContaining('team=a\\u200cb')])
 })
 
 test('status --watch --tag exits and closes its streams if the agent is too old', () => {
@@ -106,7 +110,7 @@ test('status --watch --tag exits and closes its streams if the agent is too old'
   const waiting: (() => void)[] = []
   return withServer(
     ({ url }, response) => {
-      const answer = (): void => json(response, clusterStatus([nodeStatus(1)]))
+      const answer = (): void => sendJson(response, clusterStatus([nodeStatus(1)]))
       if (url === '/v1/events') {
         response.on('close', () => closed++).writeHead(200)
         response.write('id: 1-0\n\n')
@@ -117,7 +121,7 @@ test('status --watch --tag exits and closes its streams if the agent is too old'
       isFirst = false
     },
     async (api) => {
-      const world = new FakeWorld()
+      const world = new FakeContext()
       world.out.terminal = true
       expect(await runCli(['status', '--watch', '--tag', 'role', '--api', api], world)).toBe(1)
       expect(world.err.text).toContain('too old to support tags')
@@ -135,5 +139,5 @@ test('an unknown --state is rejected with the list of valid states', async () =>
 test.each(['prototype', 'constructor', '__proto__'])('a tag may be called %s', async (key) => {
   const tagged = clusterStatus([nodeStatus(1, { tags: Object.fromEntries([[key, 'yes']]) })])
   expect((await call('tag list', tagged)).out).toBe(`n1  ${key}=yes\n`)
-  expect(rows(await call(`status --tag ${key}=yes`, tagged))).toHaveLength(1)
+  expect(listNodeRows(await call(`status --tag ${key}=yes`, tagged))).toHaveLength(1)
 })

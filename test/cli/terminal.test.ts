@@ -7,20 +7,20 @@ import { Screen, diffScreen } from '../../src/cli/terminal/screen.js'
 import { formatPaddedTable } from '../../src/cli/layout/table.js'
 import { renderLiveView } from '../../src/cli/layout/live-view.js'
 import { createProcessContext, NO_COLOURS } from '../../src/cli/command-context.js'
-import { FakeWorld, clusterStatus, nodeStatus } from './fake-world.js'
+import { FakeContext, clusterStatus, nodeStatus } from './fake-context.js'
 
 const RED = '\u001b[31m'
-const END = '\u001b[39m'
+const RESET_COLOUR = '\u001b[39m'
 
 describe('cutting lines', () => {
   test('ignores colour codes when measuring width', () => {
-    expect(visibleLength(`${RED}DN${END}  n3`)).toBe(6)
-    expect(clip(`${RED}DN${END}  n3`, 6)).toBe(`${RED}DN${END}  n3`)
+    expect(visibleLength(`${RED}DN${RESET_COLOUR}  n3`)).toBe(6)
+    expect(clip(`${RED}DN${RESET_COLOUR}  n3`, 6)).toBe(`${RED}DN${RESET_COLOUR}  n3`)
   })
 
   test('ends a clipped line with an ellipsis and resets its colour', () => {
     expect(clip('abcdef', 4)).toBe('abc…')
-    expect(clip(`${RED}abcdef${END}`, 4)).toBe(`${RED}abc…\u001b[0m`)
+    expect(clip(`${RED}abcdef${RESET_COLOUR}`, 4)).toBe(`${RED}abc…\u001b[0m`)
     expect(clip('abc', 0)).toBe('')
   })
 })
@@ -47,7 +47,10 @@ describe('wide and zero-width characters', () => {
 describe('line wrapping', () => {
   test('breaks between words and reapplies the active colour', () => {
     expect(wrap('one two three', 8)).toEqual(['one two', 'three'])
-    expect(wrap(`a ${RED}bb cc${END} d`, 4)).toEqual([`a ${RED}bb\u001b[0m`, `${RED}cc${END} d`])
+    expect(wrap(`a ${RED}bb cc${RESET_COLOUR} d`, 4)).toEqual([
+      `a ${RED}bb\u001b[0m`,
+      `${RED}cc${RESET_COLOUR} d`,
+    ])
     expect(wrap('abcdef', 4)).toEqual(['abc…'])
   })
 })
@@ -61,31 +64,31 @@ describe('a screen', () => {
   })
 
   test('does not erase after a full-width line, which would remove its last character', () => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     world.out.resize(6, 2)
-    new Screen(world).show(() => [`${RED}murmur${END}`])
-    expect(world.out.pieces.at(-1)).toBe(`\u001b[1;1H${RED}murmur${END}`)
+    new Screen(world).show(() => [`${RED}murmur${RESET_COLOUR}`])
+    expect(world.out.chunks.at(-1)).toBe(`\u001b[1;1H${RED}murmur${RESET_COLOUR}`)
   })
 
   test('uses the alternate screen and restores the terminal on close', () => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     const screen = new Screen(world)
     screen.show(() => ['one', 'two'])
     screen.close()
     screen.close()
     screen.show(() => ['too late'])
-    expect(world.out.pieces[0]).toBe('\u001b[?1049h\u001b[?25l\u001b[2J')
-    expect(world.out.pieces.at(-1)).toBe('\u001b[?25h\u001b[?1049l')
+    expect(world.out.chunks[0]).toBe('\u001b[?1049h\u001b[?25l\u001b[2J')
+    expect(world.out.chunks.at(-1)).toBe('\u001b[?25h\u001b[?1049l')
     expect(world.out.text).not.toContain('too late')
   })
 
   test('repaints within the new size after a resize', () => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     const screen = new Screen(world)
     screen.show((columns, rows) => [`${columns} by ${rows}`, 'second', 'third'])
-    const before = world.out.pieces.length
+    const before = world.out.chunks.length
     world.out.resize(6, 2)
-    const after = world.out.pieces.slice(before).join('')
+    const after = world.out.chunks.slice(before).join('')
     expect(after).toContain('\u001b[2J')
     expect(after).toContain('6 by 2')
     expect(after).toContain('second')
@@ -94,14 +97,14 @@ describe('a screen', () => {
   })
 
   test('restores the terminal on Ctrl-Z and repaints on resume', () => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     const screen = new Screen(world)
     screen.show(() => ['one'])
-    const before = world.out.pieces.length
+    const before = world.out.chunks.length
     world.halt(true)
-    expect(world.out.pieces.slice(before)).toEqual(['\u001b[?25h\u001b[?1049l'])
+    expect(world.out.chunks.slice(before)).toEqual(['\u001b[?25h\u001b[?1049l'])
     world.halt(false)
-    expect(world.out.pieces.slice(before + 1).join('')).toBe(
+    expect(world.out.chunks.slice(before + 1).join('')).toBe(
       '\u001b[?1049h\u001b[?25l\u001b[2J\u001b[1;1Hone\u001b[K',
     )
     screen.close()

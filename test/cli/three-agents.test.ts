@@ -12,15 +12,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CLIENT_STOP_MS } from '../../src/cluster/locks/timing.js'
 import { sample } from '../soak.js'
 import { until } from '../until.js'
-import { json, withServer } from './fake-world.js'
-import { buildCommand, ending, freeBasePort, LiveCluster } from './live-cluster.js'
+import { sendJson, withServer } from './fake-context.js'
+import { buildCommand, waitForExit, freeBasePort, LiveCluster } from './live-cluster.js'
 
 const languages = sample(['Go', 'Python'], ['Python'])
 const PROGRAMS: Readonly<Record<string, string>> = { Go: 'go', Python: 'python3' }
 const missing = languages.filter((name) => spawnSync(PROGRAMS[name] ?? '', ['version']).error)
-const here = missing.length === 0 ? test : test.skip
+const testIfInstalled = missing.length === 0 ? test : test.skip
 
-const PYTHON = 'examples/python/notes.py'
+const PYTHON_EXAMPLE = 'examples/python/notes.py'
 
 const NODES = ['n1', 'n2', 'n3']
 
@@ -44,20 +44,20 @@ afterAll(async () => {
  * Starts an example as `murmur lock` would, with a fencing token in MURMUR_TOKEN that must not be
  * mistaken for the API token. Returns a getter for its output.
  */
-function start(...args: readonly [string, ...string[]]): () => string {
+function startExample(...args: readonly [string, ...string[]]): () => string {
   const [program, ...rest] = args
   const token = `${cluster.folder}/token`
   writeFileSync(token, 'word\n')
   const env = { ...process.env, MURMUR_TOKEN: '41', MURMUR_TOKEN_FILE: token }
   const child = spawn(program, rest, { env, stdio: ['ignore', 'pipe', 'inherit'] })
   let text = ''
-  child.stdout.on('data', (piece) => (text += String(piece)))
+  child.stdout.on('data', (chunk) => (text += String(chunk)))
   programs.push(child)
   return () => text
 }
 
 /** @returns the path of the compiled program */
-function goExample(): string {
+function buildGoExample(): string {
   const built = `${cluster.folder}/notes`
   const { stderr } = spawnSync('go', ['build', '-o', built, 'examples/go/notes.go'])
   expect(stderr.toString()).toBe('')
@@ -67,13 +67,14 @@ function goExample(): string {
 test('concurrent increments under a lock from three nodes lose no update', async () => {
   const clients = sample([...NODES, ...NODES, ...NODES], [...NODES, ...NODES])
   writeFileSync(file('counter'), '0\n')
-  const raise = 'read n <counter; sleep 0.02; echo $((n + 1)) >counter; echo $MURMUR_TOKEN >>tokens'
-  const raised = await Promise.all(
+  const incrementScript =
+    'read n <counter; sleep 0.02; echo $((n + 1)) >counter; echo $MURMUR_TOKEN >>tokens'
+  const results = await Promise.all(
     clients.map((node) =>
-      cluster.murmur('lock', 'counter', '--api', node, '--', 'sh', '-c', raise),
+      cluster.murmur('lock', 'counter', '--api', node, '--', 'sh', '-c', incrementScript),
     ),
   )
-  expect(raised.map(({ code, err }) => ({ code, err }))).toEqual(
+  expect(results.map(({ code, err }) => ({ code, err }))).toEqual(
     clients.map(() => ({ code: 0, err: '' })),
   )
   expect(readFileSync(file('counter'), 'utf8')).toBe(`${clients.length}\n`)
@@ -87,7 +88,7 @@ test('killing murmur lock does not release the lock while its command runs', asy
   await until(() => existsSync(file('working')))
   killed.kill('SIGKILL')
   const after = ['sh', '-c', 'echo second >>order']
-  const next = ending(cluster.start('lock', 'job', '--api', 'n2', '--', ...after))
+  const next = waitForExit(cluster.start('lock', 'job', '--api', 'n2', '--', ...after))
   // Wait long enough for the agent to release the lock of a disconnected client.
   await sleep(CLIENT_STOP_MS + 500)
   expect(await cluster.murmur('lock', 'job', '--try', '--api', 'n3', '--', 'true')).toMatchObject({
@@ -95,8 +96,12 @@ test('killing murmur lock does not release the lock while its command runs', asy
     err: expect.stringContaining('The lock job is held by n1 (pid'),
   })
   // The `--try` request is withdrawn on exit, and n1 learns of that a moment later.
-  await until(async () => /^job +n1 .* 1 +pid \d+ sh$/m.test((await cluster.ask('locks')).out))
-  expect((await cluster.ask('explain', 'lock', 'job')).out).toMatch(/^job is held by n1 since /)
+  await until(async () =>
+    /^job +n1 .* 1 +pid \d+ sh$/m.test((await cluster.runInProcess('locks')).out),
+  )
+  expect((await cluster.runInProcess('explain', 'lock', 'job')).out).toMatch(
+    /^job is held by n1 since /,
+  )
   writeFileSync(file('over'), '')
   expect(await next).toMatchObject({ code: 0, err: '' })
   expect(readFileSync(file('order'), 'utf8')).toBe('first\nsecond\n')
@@ -112,53 +117,57 @@ test('a lock is available to other nodes as soon as its command exits', async ()
 
 const lacks = missing.map((name) => `: ${name} is missing`).join()
 
-here(`the examples send the API token, not the fencing token${lacks}`, async () => {
-  const shown: (string | undefined)[] = []
+testIfInstalled(`the examples send the API token, not the fencing token${lacks}`, async () => {
+  const authHeaders: (string | undefined)[] = []
   await withServer(
     ({ headers }, response) => {
-      shown.push(headers.authorization)
+      authHeaders.push(headers.authorization)
       response.writeHead(200).write(': hello\n\n')
     },
     async (agent) => {
       for (const name of languages)
-        if (name === 'Go') start(goExample(), agent)
-        else start('python3', PYTHON, agent)
-      await until(() => shown.length === languages.length)
-      expect(shown).toEqual(languages.map(() => 'Bearer word'))
+        if (name === 'Go') startExample(buildGoExample(), agent)
+        else startExample('python3', PYTHON_EXAMPLE, agent)
+      await until(() => authHeaders.length === languages.length)
+      expect(authHeaders).toEqual(languages.map(() => 'Bearer word'))
     },
   )
 })
 
-here(`the examples reconnect after a stopping agent rejects them${lacks}`, async () => {
+testIfInstalled(`the examples reconnect after a stopping agent rejects them${lacks}`, async () => {
   const error = { code: 'api.closed', message: 'This agent stops.', next: '' }
   let asked = 0
   await withServer(
     (_, response) => {
-      if (++asked <= languages.length) json(response, { error }, 408)
+      if (++asked <= languages.length) sendJson(response, { error }, 408)
       else response.writeHead(200).write(': hello\n\n')
     },
     async (agent) => {
-      const says = languages.map((name) =>
-        name === 'Go' ? start(goExample(), agent) : start('python3', PYTHON, agent),
+      const outputs = languages.map((name) =>
+        name === 'Go'
+          ? startExample(buildGoExample(), agent)
+          : startExample('python3', PYTHON_EXAMPLE, agent),
       )
-      await until(() => says.every((said) => said().includes('listening to')))
+      await until(() => outputs.every((readOutput) => readOutput().includes('listening to')))
     },
   )
 })
 
-here(
+testIfInstalled(
   `the examples in ${languages.join(' and ')} each append to one row when a node dies${lacks}`,
   async () => {
     const agents = ['n1', 'n2'].map((name) => cluster.url(name).replace('http://', ''))
     const create = 'keyspace create notes --replication dc1=3 --wait --api n1'.split(' ')
-    expect((await cluster.ask(...create)).code).toBe(0)
-    const says = languages.map((name) =>
-      name === 'Go' ? start(goExample(), ...agents) : start('python3', PYTHON, ...agents),
+    expect((await cluster.runInProcess(...create)).code).toBe(0)
+    const outputs = languages.map((name) =>
+      name === 'Go'
+        ? startExample(buildGoExample(), ...agents)
+        : startExample('python3', PYTHON_EXAMPLE, ...agents),
     )
-    await until(() => says.every((said) => said().includes('listening to')))
-    await cluster.ask('local', 'kill', 'n3')
-    await until(() => says.every((said) => said().includes('n3 went down')))
-    const { out } = await cluster.ask('kv', 'get', 'notes', 'log', '--api', 'n1')
+    await until(() => outputs.every((readOutput) => readOutput().includes('listening to')))
+    await cluster.runInProcess('local', 'kill', 'n3')
+    await until(() => outputs.every((readOutput) => readOutput().includes('n3 went down')))
+    const { out } = await cluster.runInProcess('kv', 'get', 'notes', 'log', '--api', 'n1')
     expect(out.match(/(?<=n3 went down, says )\w+/g)?.sort()).toEqual(languages)
   },
 )

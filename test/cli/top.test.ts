@@ -10,7 +10,14 @@ import { renderTop, type TopDetails, type TopView } from '../../src/cli/layout/t
 import { visibleLength } from '../../src/cli/terminal/clip.js'
 import { runCli } from '../../src/cli/run.js'
 import { until } from '../until.js'
-import { clusterStatus, FakeWorld, id, json, nodeStatus, withServer } from './fake-world.js'
+import {
+  clusterStatus,
+  FakeContext,
+  makeHostId,
+  sendJson,
+  nodeStatus,
+  withServer,
+} from './fake-context.js'
 
 const NOW = Date.UTC(2026, 2, 1, 12, 0, 0)
 const DOWN = { code: 'node.down', grave: false, what: 'n2 is down', next: 'Start it again.' }
@@ -20,25 +27,32 @@ const MOVE = {
   waitsFor: 'waits for n4 to copy its ranges',
   copies: [
     {
-      ...{ node: 'n3', hostId: id('3'), ranges: 12, rangesDone: 4, fraction: 0.42, bytes: 9 },
+      ...{
+        node: 'n3',
+        hostId: makeHostId('3'),
+        ranges: 12,
+        rangesDone: 4,
+        fraction: 0.42,
+        bytes: 9,
+      },
       ...{ bytesLeft: 3 * 1024 ** 3, secondsLeft: 125, waitsFor: [] },
     },
   ],
 }
 
-function found(...findings: TopDetails['doctor']['findings']): TopDetails['doctor'] {
+function createDoctorAnswer(...findings: TopDetails['doctor']['findings']): TopDetails['doctor'] {
   const reasons = [{ code: 'ring.frozen', what: 'it votes' }]
-  const needed = [{ name: 'n1', hostId: id('1'), reasons }]
+  const needed = [{ name: 'n1', hostId: makeHostId('1'), reasons }]
   return { well: findings.every(({ grave }) => !grave), findings, mayFail: 1, needed }
 }
 
-function lockOf(number: number): TopDetails['locks'][number] {
+function createLock(number: number): TopDetails['locks'][number] {
   const since = new Date(NOW - 60_000).toISOString()
-  const holder = { hostId: id('1'), name: 'n1' }
+  const holder = { hostId: makeHostId('1'), name: 'n1' }
   return { name: `lock-${number}`, token: number, holder, since, note: 'pid 7', waiting: 2 }
 }
 
-function look(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}): TopView {
+function createView(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}): TopView {
   const seen = {
     status: clusterStatus(nodes, { epoch: 7 }),
     from: 'a:1',
@@ -46,7 +60,7 @@ function look(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}): Top
     error: undefined,
   }
   const answers = {
-    doctor: found(),
+    doctor: createDoctorAnswer(),
     moves: { moves: [], intents: [] },
     locks: [],
     since: [],
@@ -55,17 +69,19 @@ function look(nodes: readonly NodeStatus[], more: Partial<TopDetails> = {}): Top
   return { seen, answers, now: NOW, order: 's', isReversed: false, scrollOffset: 0 }
 }
 
-const three = [nodeStatus(1), nodeStatus(2, { liveness: 'down' }), nodeStatus(3)]
+const threeNodes = [nodeStatus(1), nodeStatus(2, { liveness: 'down' }), nodeStatus(3)]
 
 describe('the top view', () => {
   test('shows the most severe finding and its fix, then nodes, ring changes and locks', () => {
-    const told = {
-      doctor: found(DOWN, FROZEN),
+    const input = {
+      doctor: createDoctorAnswer(DOWN, FROZEN),
       moves: { moves: [MOVE], intents: [] },
-      locks: [lockOf(1)],
-      since: [[id('2'), NOW - 250_000]] as const,
+      locks: [createLock(1)],
+      since: [[makeHostId('2'), NOW - 250_000]] as const,
     }
-    expect(renderTop(look(three, told), 80, 24, NO_COLOURS).filter((line) => line !== '')).toEqual([
+    expect(
+      renderTop(createView(threeNodes, input), 80, 24, NO_COLOURS).filter((line) => line !== ''),
+    ).toEqual([
       'ring frozen.',
       'Bring nodes back. Run `murmur doctor` for details.',
       'Data and the ring can tolerate 1 more node failure, but not every node is safe',
@@ -91,12 +107,12 @@ describe('the top view', () => {
     const nodes = Array.from({ length: count }, (_, i) =>
       nodeStatus(i + 1, { hostId: `h${i}`, ...(i === count - 1 && { liveness: 'down' }) }),
     )
-    const told = {
-      doctor: found({ ...DOWN, what: 'a long sentence '.repeat(20) }),
+    const input = {
+      doctor: createDoctorAnswer({ ...DOWN, what: 'a long sentence '.repeat(20) }),
       moves: { moves: Array.from({ length: 9 }, () => MOVE), intents: [] },
-      locks: Array.from({ length: 40 }, (_, i) => lockOf(i)),
+      locks: Array.from({ length: 40 }, (_, i) => createLock(i)),
     }
-    const lines = renderTop(look(nodes, told), 80, rows, NO_COLOURS)
+    const lines = renderTop(createView(nodes, input), 80, rows, NO_COLOURS)
     expect(lines).toHaveLength(rows)
     expect(lines.filter((line) => visibleLength(line) > 80)).toEqual([])
     expect(lines.find((line) => /^[UD]N /.test(line))).toContain(`n${count}`)
@@ -104,9 +120,14 @@ describe('the top view', () => {
   })
 
   test('shows no health or restart claims once the agent is unreachable', () => {
-    const told = look(three)
+    const input = createView(threeNodes)
     const trouble = 'No agent answers at a:1, connection refused'
-    const lines = renderTop({ ...told, seen: { ...told.seen, error: trouble } }, 80, 24, NO_COLOURS)
+    const lines = renderTop(
+      { ...input, seen: { ...input.seen, error: trouble } },
+      80,
+      24,
+      NO_COLOURS,
+    )
     expect(lines[0]).toBe(`Out of date: ${trouble}.`)
     expect(lines.join(' ')).toContain('as last seen by a:1: 2 up, 1 down')
     expect(lines.join(' ')).not.toMatch(/well|restart/)
@@ -114,7 +135,7 @@ describe('the top view', () => {
 
   test('clamps the scroll offset if the node list shrinks', () => {
     const nodes = Array.from({ length: 30 }, (_, i) => nodeStatus(i + 1, { hostId: `h${i}` }))
-    const lines = renderTop({ ...look(nodes), scrollOffset: 99 }, 80, 24, NO_COLOURS)
+    const lines = renderTop({ ...createView(nodes), scrollOffset: 99 }, 80, 24, NO_COLOURS)
     expect(lines.filter((line) => line.startsWith('UN'))).toHaveLength(1)
     expect(lines).toContain('30 to 30 of 30 nodes')
   })
@@ -122,57 +143,60 @@ describe('the top view', () => {
 
 describe('murmur top', () => {
   const answers: Readonly<Record<string, unknown>> = {
-    '/v1/status': clusterStatus(three, { epoch: 7 }),
-    '/v1/doctor': found(DOWN),
+    '/v1/status': clusterStatus(threeNodes, { epoch: 7 }),
+    '/v1/doctor': createDoctorAnswer(DOWN),
     '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
-    '/v1/locks': { locks: [lockOf(1)], next: null },
+    '/v1/locks': { locks: [createLock(1)], next: null },
   }
   const since = new Date(NOW - 9000).toISOString()
-  const story = { node: 'n2', hostId: id('2'), verdict: 'down', since, evidence: [] }
-  const answer = ({ url = '' }: IncomingMessage, response: ServerResponse): void => {
+  const explanation = { node: 'n2', hostId: makeHostId('2'), verdict: 'down', since, evidence: [] }
+  const handleRequest = ({ url = '' }: IncomingMessage, response: ServerResponse): void => {
     if (url === '/v1/events') response.writeHead(200).write('id: 1-0\n\n')
-    else json(response, answers[url] ?? story)
+    else sendJson(response, answers[url] ?? explanation)
   }
 
-  test.each(['q', '\u0003'])('sorts on key presses, quits on %j and restores the terminal', (end) =>
-    withServer(answer, async (address) => {
-      const world = new FakeWorld()
-      world.out.terminal = true
-      const over = runCli(['top', '--api', address], world)
-      await until(() => world.out.text.includes('for 9 s'), 'the picture')
-      const first = (): string | undefined => /\u001b\[8;1H(?:\u001b\[\d+m)*(..)/.exec(last())?.[1]
-      const last = (): string => world.out.pieces.at(-1) ?? ''
-      world.press('n')
-      expect(first()).toBe('UN')
-      world.press('n')
-      expect(last()).toContain('↑')
-      world.press(end)
-      expect(await over).toBe(0)
-      expect(world.out.pieces.at(-1)).toBe('\u001b[?25h\u001b[?1049l')
-      expect(world.heeds).toBe(false)
-    }),
+  test.each(['q', '\u0003'])(
+    'sorts on key presses, quits on %j and restores the terminal',
+    (quitKey) =>
+      withServer(handleRequest, async (address) => {
+        const world = new FakeContext()
+        world.out.terminal = true
+        const exitCode = runCli(['top', '--api', address], world)
+        await until(() => world.out.text.includes('for 9 s'), 'the picture')
+        const first = (): string | undefined =>
+          /\u001b\[8;1H(?:\u001b\[\d+m)*(..)/.exec(last())?.[1]
+        const last = (): string => world.out.chunks.at(-1) ?? ''
+        world.press('n')
+        expect(first()).toBe('UN')
+        world.press('n')
+        expect(last()).toContain('↑')
+        world.press(quitKey)
+        expect(await exitCode).toBe(0)
+        expect(world.out.chunks.at(-1)).toBe('\u001b[?25h\u001b[?1049l')
+        expect(world.hasStopListener).toBe(false)
+      }),
   )
 
   test('marks the view out of date if only the status request succeeds', () => {
     let isBusy = false
     return withServer(
       (request, response) => {
-        if (!isBusy || request.url !== '/v1/doctor') return answer(request, response)
+        if (!isBusy || request.url !== '/v1/doctor') return handleRequest(request, response)
         const error = { code: 'api.full', message: 'There is no room.', next: '' }
-        return json(response, { error }, 503)
+        return sendJson(response, { error }, 503)
       },
       async (address) => {
-        const world = new FakeWorld()
+        const world = new FakeContext()
         world.out.terminal = true
-        const over = runCli(['top', '--api', address], world)
+        const exitCode = runCli(['top', '--api', address], world)
         await until(() => world.out.text.includes('n2 is down.'), 'the picture')
         isBusy = true
         await until(() => world.out.text.includes('Out of date'), 'the warning')
-        const { length } = world.out.pieces
+        const { length } = world.out.chunks
         await new Promise((resolve) => setTimeout(resolve, 2500))
         world.press('q')
-        expect(await over).toBe(0)
-        expect(world.out.pieces.slice(length).join('')).not.toContain('sees it')
+        expect(await exitCode).toBe(0)
+        expect(world.out.chunks.slice(length).join('')).not.toContain('sees it')
       },
     )
   })
@@ -181,27 +205,27 @@ describe('murmur top', () => {
     let refused = 0
     return withServer(
       (request, response) => {
-        if (request.url !== '/v1/events') return answer(request, response)
+        if (request.url !== '/v1/events') return handleRequest(request, response)
         refused++
-        return json(response, { error: { code: 'events.full', message: 'No room.' } }, 503)
+        return sendJson(response, { error: { code: 'events.full', message: 'No room.' } }, 503)
       },
       async (address) => {
-        const world = new FakeWorld()
+        const world = new FakeContext()
         world.out.terminal = true
-        const over = runCli(['top', '--api', address], world)
+        const exitCode = runCli(['top', '--api', address], world)
         await until(() => world.out.text.includes('n2 is down.'), 'the picture')
         const before = refused
         await until(() => refused > before + 1, 'further refusals')
         world.press('q')
-        expect(await over).toBe(0)
+        expect(await exitCode).toBe(0)
         expect(world.out.text).not.toContain('Out of date')
       },
     )
   })
 
   test('prints once if the output is not a terminal', () =>
-    withServer(answer, async (address) => {
-      const world = new FakeWorld()
+    withServer(handleRequest, async (address) => {
+      const world = new FakeContext()
       expect(await runCli(['top', '--api', address], world)).toBe(0)
       expect(world.out.text).toMatch(
         /^n2 is down\.\nStart it again\.\nData and the ring .*\n.*\n\n--.*\nDN {2}n2 .* for 9 s\n/,
@@ -212,12 +236,13 @@ describe('murmur top', () => {
   test('still lists a down node if the explain request for it fails', () =>
     withServer(
       (request, response) => {
-        if (request.url?.startsWith('/v1/explain/') !== true) return answer(request, response)
+        if (request.url?.startsWith('/v1/explain/') !== true)
+          return handleRequest(request, response)
         const error = { code: 'node.unknown', message: 'No node is called so.', next: '' }
-        return json(response, { error }, 404)
+        return sendJson(response, { error }, 404)
       },
       async (address) => {
-        const world = new FakeWorld()
+        const world = new FakeContext()
         expect(await runCli(['top', '--api', address], world)).toBe(0)
         expect(world.out.text).toMatch(/\nDN {2}n2 /)
       },

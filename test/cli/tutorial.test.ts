@@ -6,7 +6,7 @@ import { afterAll, expect, test } from '@jest/globals'
 import { execSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { PATIENCE } from '../until.js'
+import { TEST_TIMEOUT_MS } from '../until.js'
 import { buildCommand, freeBasePort, LiveCluster } from './live-cluster.js'
 
 const PAGE = 'docs/tour.md'
@@ -17,7 +17,7 @@ const PORT_OFFSETS = [0, 1, 2, 3, 4, 34, 35, 36, 37, 38]
 /** Queries whose output depends on gossip. They are repeated until they match. */
 const EVENTUAL = /^murmur (status|doctor|services)\b/
 const RETRY_INTERVAL_MS = 1000
-const RETRY_TIMEOUT_MS = REWRITE ? 15_000 : PATIENCE
+const RETRY_TIMEOUT_MS = REWRITE ? 15_000 : TEST_TIMEOUT_MS
 /** A command with its prompt, and the lines up to the next command or the end of the block. */
 const STEP = /^\$ (.+)\n((?:(?!\$ |```).*\n)*)/gm
 /** Host IDs, loads, ownership, epochs, process IDs and range counts differ between runs. */
@@ -95,5 +95,5 @@ test(
     if (REWRITE) writeFileSync(PAGE, actual)
     else expect(actual).toBe(page)
   },
-  4 * PATIENCE,
+  4 * TEST_TIMEOUT_MS,
 )

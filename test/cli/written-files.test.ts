@@ -20,14 +20,14 @@ import { decodeTextFile } from '../../src/client/text-file.js'
 import { runCli } from '../../src/cli/run.js'
 import { readUserToken, TOKEN_VARIABLE } from '../../src/client/user-token.js'
 import { initialPem } from '../agent/api/certificates.js'
-import { FakeWorld } from './fake-world.js'
+import { FakeContext } from './fake-context.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-written-'))
 const file = (name: string): string => join(folder, name)
-let world: FakeWorld
+let world: FakeContext
 
 beforeEach(() => {
-  world = new FakeWorld()
+  world = new FakeContext()
   world.cwd = folder
 })
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -63,45 +63,45 @@ function load(config: string): Promise<Loaded> {
   })
 }
 
-describe.each(shells)('files written by %s', (_, written) => {
+describe.each(shells)('files written by %s', (_, encode) => {
   test('are accepted as a configuration', async () => {
     for (const [name, text, more] of [
       ['a.yaml', 'name: Zoë\n', 'rack: r7\n'],
       ['a.json', '{ "name": "Zoë",\n', '"rack": "r7" }\n'],
     ] as const) {
-      writeFileSync(file(name), written(text, more))
+      writeFileSync(file(name), encode(text, more))
       expect(await load(name)).toMatchObject({ configuration: { name: 'Zoë', rack: 'r7' } })
     }
   })
 
   test('are accepted as a keyring or tokens file, and can be appended to', async () => {
     const [one, two] = ['1', '2'].map((id) => `${id} ${id.repeat(64)}\n`)
-    writeFileSync(file('keyring'), written(one ?? '', two), { mode: 0o600 })
+    writeFileSync(file('keyring'), encode(one ?? '', two), { mode: 0o600 })
     expect(await call(`key new ${file('keyring')}`)).toBe(0)
     expect((await openKeyring(file('keyring'))).keys.map(({ id }) => id)).toEqual([1, 2, 3])
     const [alice, bob] = ['alice', 'bob'].map((name) => `${name} rows ${'a'.repeat(64)}\n`)
-    writeFileSync(file('tokens'), written(alice ?? '', bob))
+    writeFileSync(file('tokens'), encode(alice ?? '', bob))
     expect(await call(`access new ${file('tokens')} carol`)).toBe(0)
     const { grants, problems } = parseGrants(decodeTextFile(readFileSync(file('tokens'))))
     expect([grants.map(({ name }) => name), problems]).toEqual([['alice', 'bob', 'carol'], []])
   })
 
   test('are accepted as an API token, a certificate and a key', async () => {
-    writeFileSync(file('token'), written('murmur_abc\n'))
+    writeFileSync(file('token'), encode('murmur_abc\n'))
     expect(readUserToken({ [TOKEN_VARIABLE]: file('token') })).toBe('murmur_abc')
-    writeFileSync(file('cert.pem'), written(`${initialPem.cert}\n`))
-    writeFileSync(file('key.pem'), written(`${initialPem.key}\n`))
+    writeFileSync(file('cert.pem'), encode(`${initialPem.cert}\n`))
+    writeFileSync(file('key.pem'), encode(`${initialPem.key}\n`))
     const files = { apiCert: file('cert.pem'), apiKey: file('key.pem') }
     const certificate = await openCertificate(files, () => undefined)
     certificate.close()
   })
 
   test('are accepted as a scenario and a topology', async () => {
-    writeFileSync(file('s.yaml'), written('nodes: 2\n', 'steps: []\ntrouble: 1s\ncalm: 1s\n'))
+    writeFileSync(file('s.yaml'), encode('nodes: 2\n', 'steps: []\ntrouble: 1s\ncalm: 1s\n'))
     expect([await call('simulate s.yaml'), world.err.text]).toEqual([0, ''])
     writeFileSync(
       file('t.json'),
-      written(
+      encode(
         '{ "strategy": "SimpleStrategy", "replication": { "replication_factor": 1 },\n',
         '"nodes": [{ "name": "a", "tokens": ["0"] }] }\n',
       ),
@@ -113,23 +113,26 @@ describe.each(shells)('files written by %s', (_, written) => {
 test.each([
   ['snapshot save plain/x --api 127.0.0.1:2', 'Cannot reach an agent'],
   ['key new FOLDER', 'is a directory'],
-])('murmur %s fails with a clear message', async (call, said) => {
+])('murmur %s fails with a clear message', async (call, expected) => {
   writeFileSync(file('plain'), '')
   const words = call.split(' ').map((word) => (word === 'FOLDER' ? folder : word))
-  expect([await runCli(words, world), world.err.text]).toEqual([1, expect.stringContaining(said)])
+  expect([await runCli(words, world), world.err.text]).toEqual([
+    1,
+    expect.stringContaining(expected),
+  ])
 })
 
 test('a tokens file that is not UTF-8 gets an error with the fix', async () => {
   writeFileSync(file('latin'), Buffer.from('zoë read\n', 'latin1'))
   for (const words of ['list', 'new'])
     expect(await call(`access ${words} ${file('latin')}${words === 'new' ? ' al' : ''}`)).toBe(1)
-  const says = /ISO 8859-1\. Save it as UTF-8\.\n/g
-  expect(world.err.text.match(says)).toHaveLength(2)
+  const expected = /ISO 8859-1\. Save it as UTF-8\.\n/g
+  expect(world.err.text.match(expected)).toHaveLength(2)
 })
 
 describe('a file that would exhaust the parser', () => {
   const nested = '['.repeat(200_000)
-  const laughs = ['b', 'c', 'd', 'e', 'f', 'g', 'h'].map((name, i) => {
+  const aliasBomb = ['b', 'c', 'd', 'e', 'f', 'g', 'h'].map((name, i) => {
     return `${name}: [${Array.from({ length: 9 }, () => `*${'abcdefg'[i]}`).join()}]\n`.replace(
       ' ',
       ` &${name} `,
@@ -147,7 +150,7 @@ describe('a file that would exhaust the parser', () => {
     ['that refers to itself twice', 'seeds: &a [*a, *a]\n', 'it is nested more than 100 levels'],
     [
       'with exponential aliases',
-      `a: &a [1, 2]\n${laughs.join('')}`,
+      `a: &a [1, 2]\n${aliasBomb.join('')}`,
       'the YAML aliases expand to more than 100',
     ],
     [
@@ -155,15 +158,15 @@ describe('a file that would exhaust the parser', () => {
       '#'.repeat(MAX_CONFIGURATION_BYTES + 1),
       `it is larger than ${MAX_CONFIGURATION_BYTES} bytes`,
     ],
-  ])('is rejected with the reason: YAML %s', async (_, text, says) => {
+  ])('is rejected with the reason: YAML %s', async (_, text, expected) => {
     writeFileSync(file('bad.yaml'), text)
     expect(await load('bad.yaml')).toEqual({
       kind: 'refused',
-      problems: [expect.stringContaining(`bad.yaml: ${says}`)],
+      problems: [expect.stringContaining(`bad.yaml: ${expected}`)],
     })
-    if (says.startsWith('it is larger')) return
+    if (expected.startsWith('it is larger')) return
     expect(await call('simulate bad.yaml')).toBe(2)
-    expect(world.err.text).toContain(says)
+    expect(world.err.text).toContain(expected)
   })
 
   test('is rejected if it is deeply nested JSON', async () => {

@@ -13,7 +13,7 @@ import { at, assertDefined } from '../../src/base/assert.js'
 import { Client, ClientError } from '../../src/client/index.js'
 import { TOKEN_VARIABLE } from '../../src/client/user-token.js'
 import { routes } from '../../src/client/routes.js'
-import { PlayedAgent, say } from '../cli/played-agent.js'
+import { StubAgent, sendJsonLine } from '../cli/stub-agent.js'
 import { until } from '../until.js'
 
 let folder = ''
@@ -23,12 +23,14 @@ const agents: Agent[] = []
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-client-'))
   for (const name of ['n1', 'n2', 'n3']) {
-    const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
-    const pace = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
+    const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
+    const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
     const seeds = agents.slice(0, 1).map(({ address }) => address)
-    agents.push(await runAgent(configurationOf({ ...own, ...pace, seeds, expect: 3, kv: true })))
+    agents.push(
+      await runAgent(configurationOf({ ...settings, ...timing, seeds, expect: 3, kv: true })),
+    )
   }
-  const client = new Client({ agents: apiOf(0) })
+  const client = new Client({ agents: getApiAddress(0) })
   await until(() => agents.every(({ node }) => node.status(0).epoch === 1))
   await client.change({ kind: 'create', keyspace: 'shop', replication: { dc1: 3 } })
   await until(() => agents.every(({ node }) => node.status(0).epoch === 2))
@@ -39,21 +41,24 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-const isAbsence = (error: unknown): boolean =>
+const isAgentAbsent = (error: unknown): boolean =>
   error instanceof ClientError && error.code === 'agent.absent'
 
-const apiOf = (index: number): string => at(agents, index).api
+const getApiAddress = (index: number): string => at(agents, index).api
 
 test('the client has a method for every API route', () => {
   // Unlocking is a method of the object that `lock` returns, and a session only multiplexes locks.
-  const within = ['unlock', 'session']
-  const forOthers = ['snapshot', 'rights', 'dashboard', 'runbook', 'scrapeTargets']
+  const internalRoutes = ['unlock', 'session']
+  const nonClientRoutes = ['snapshot', 'rights', 'dashboard', 'runbook', 'scrapeTargets']
   const names = Object.values(routes).map(({ name }) => name)
-  expect(names.filter((name) => !(name in Client.prototype))).toEqual([...within, ...forOthers])
+  expect(names.filter((name) => !(name in Client.prototype))).toEqual([
+    ...internalRoutes,
+    ...nonClientRoutes,
+  ])
 })
 
 test('the client reads and writes rows, singly and in batches', async () => {
-  const client = new Client({ agents: apiOf(0) })
+  const client = new Client({ agents: getApiAddress(0) })
   expect(await client.put('shop', 'a/b', 'grüße')).toMatchObject({ key: 'a/b', missed: [] })
   expect(await client.get('shop', 'a/b')).toMatchObject({ found: true, value: 'grüße' })
   const { replicas } = await client.replicas('shop', 'a/b')
@@ -87,42 +92,42 @@ test('the client reads and writes rows, singly and in batches', async () => {
 })
 
 test('a watch from epoch 0 starts at the first record', async () => {
-  const records = new Client({ agents: apiOf(0) }).watch({ from: 0 })
+  const records = new Client({ agents: getApiAddress(0) }).watch({ from: 0 })
   expect((await records.next()).value).toMatchObject({ epoch: 1 })
   await records.return(undefined)
 })
 
 test('a leave without a node name never fails over to another agent', async () => {
-  const client = new Client({ agents: [`unix:${join(folder, 'gone.sock')}`, apiOf(1)] })
+  const client = new Client({ agents: [`unix:${join(folder, 'gone.sock')}`, getApiAddress(1)] })
   await expect(client.preview({ kind: 'leave' })).rejects.toMatchObject({ code: 'agent.absent' })
   await expect(client.change({ kind: 'leave' })).rejects.toMatchObject({ code: 'agent.absent' })
   expect((await client.preview({ kind: 'leave', node: 'n3' })).why).toEqual(expect.any(String))
 })
 
 test('Infinity is accepted as an unlimited timeout or lock wait', async () => {
-  const client = new Client({ agents: apiOf(0), timeout: Infinity })
+  const client = new Client({ agents: getApiAddress(0), timeout: Infinity })
   expect(await client.put('shop', 'patient', '1', { level: 'ALL' })).toMatchObject({ missed: [] })
   await (await client.lock('patient', { wait: Infinity })).release()
 })
 
 test('a lock is released even if the API token file is unreadable at that moment', async () => {
-  const client = new Client({ agents: apiOf(0) })
+  const client = new Client({ agents: getApiAddress(0) })
   const lock = await client.lock('rotated')
-  const former = process.env[TOKEN_VARIABLE]
+  const previous = process.env[TOKEN_VARIABLE]
   process.env[TOKEN_VARIABLE] = join(folder, 'no-token')
-  await lock.release().finally(() => (process.env[TOKEN_VARIABLE] = former ?? ''))
+  await lock.release().finally(() => (process.env[TOKEN_VARIABLE] = previous ?? ''))
   await (await client.lock('rotated')).release()
 })
 
 test('keys and lock names that cannot be URL path segments are rejected', async () => {
-  const client = new Client({ agents: apiOf(0) })
+  const client = new Client({ agents: getApiAddress(0) })
   for (const name of ['', '.', '..', '\ud800'])
     await expect(client.put('shop', name, 'x')).rejects.toMatchObject({ code: 'request.unknown' })
   await expect(client.lock('..')).rejects.toMatchObject({ code: 'request.unknown' })
 })
 
 test('values other than strings and bytes are stored as released clients stored them', async () => {
-  const client = new Client({ agents: apiOf(0) })
+  const client = new Client({ agents: getApiAddress(0) })
   const written = async (value: unknown): Promise<string | undefined> => {
     await client.put('shop', 'any', value as string)
     const read = await client.get('shop', 'any')
@@ -137,15 +142,15 @@ test('values other than strings and bytes are stored as released clients stored 
 
 test('each kind of type mistake by a JavaScript caller causes one warning and no error', async () => {
   const warnings = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
-  const client = new Client({ agents: apiOf(0) })
+  const client = new Client({ agents: getApiAddress(0) })
   const promise = Promise.resolve('x') as unknown as string
   for (let time = 0; time < 2; time++) await client.put('shop', promise, promise)
   expect((await client.get('shop', '[object Promise]')).found).toBe(true)
   for (const options of ['10.0.0.1:7980', ['10.0.0.1:7980'], { agent: '10.0.0.1:7980' }])
     expect(new Client(options as object)).toBeInstanceOf(Client)
-  const said = warnings.mock.calls.map(([text]) => String(text))
+  const messages = warnings.mock.calls.map(([text]) => String(text))
   warnings.mockRestore()
-  expect(said).toEqual([
+  expect(messages).toEqual([
     expect.stringContaining('A value must be a string or bytes, not a promise'),
     expect.stringContaining('The key must be a string, not a promise'),
     expect.stringContaining("{ agents: 'HOST:PORT' }"),
@@ -165,7 +170,7 @@ test('a lock request ends immediately on abort, whatever the abort reason', asyn
   server.close()
   const stop = new AbortController()
   const gone = await client.alive().catch((error: unknown) => error)
-  expect(isAbsence(gone)).toBe(true)
+  expect(isAgentAbsent(gone)).toBe(true)
   // Without the abort, this would keep waiting for the agent to restart.
   const waits = client.lock('nightly', { signal: stop.signal })
   setTimeout(() => stop.abort(gone), 50)
@@ -173,7 +178,7 @@ test('a lock request ends immediately on abort, whatever the abort reason', asyn
 })
 
 test("calls that share a signal add one listener, avoiding Node's leak warning", async () => {
-  const client = new Client({ agents: apiOf(0) })
+  const client = new Client({ agents: getApiAddress(0) })
   const stop = new AbortController()
   const held = await client.lock('shared')
   const { signal } = stop
@@ -193,8 +198,8 @@ test("calls that share a signal add one listener, avoiding Node's leak warning",
 })
 
 test('a lock excludes other clients until it is released', async () => {
-  const one = new Client({ agents: apiOf(0) })
-  const other = new Client({ agents: apiOf(1) })
+  const one = new Client({ agents: getApiAddress(0) })
+  const other = new Client({ agents: getApiAddress(1) })
   const lock = await one.lock('nightly', { note: 'the first' })
   await expect(other.lock('nightly', { wait: 0 })).rejects.toMatchObject({ code: 'lock.held' })
   const next = other.lock('nightly', { wait: 60_000 })
@@ -211,14 +216,16 @@ describe('the client against stub agents', () => {
    * Runs `work` against a stub server and passes it the list of received requests. If `answer`
    * returns undefined, the connection is dropped.
    */
-  async function played(
+  async function withStubServer(
     place: string | number,
     answer: (request: IncomingMessage) => object | undefined,
-    work: (address: string, asked: string[]) => Promise<void>,
+    work: (address: string, requests: string[]) => Promise<void>,
   ): Promise<void> {
-    const asked: string[] = []
+    const requests: string[] = []
     const server = createServer((request, response) => {
-      asked.push(`${request.method} ${request.url} ${request.headers.authorization ?? ''}`.trim())
+      requests.push(
+        `${request.method} ${request.url} ${request.headers.authorization ?? ''}`.trim(),
+      )
       const body = answer(request)
       if (body === undefined) request.socket.destroy()
       else response.end(JSON.stringify(body))
@@ -228,21 +235,21 @@ describe('the client against stub agents', () => {
     const address = server.address()
     await work(
       typeof address === 'string' ? `unix:${address}` : `127.0.0.1:${address?.port}`,
-      asked,
+      requests,
     )
     server.closeAllConnections()
     server.close()
   }
 
   test('sends the API token over a Unix socket', async () => {
-    await played(
+    await withStubServer(
       join(folder, 'api.sock'),
       () => ({ alive: true }),
-      async (address, asked) => {
+      async (address, requests) => {
         expect(await new Client({ agents: address, token: 'secret' }).alive()).toEqual({
           alive: true,
         })
-        expect(asked).toEqual(['GET /livez Bearer secret'])
+        expect(requests).toEqual(['GET /livez Bearer secret'])
       },
     )
   })
@@ -263,31 +270,31 @@ describe('the client against stub agents', () => {
   test('fails with the file name if the API token is unreadable', async () => {
     const path = join(folder, 'token')
     await writeFile(path, 'two words')
-    const former = process.env[TOKEN_VARIABLE]
+    const previous = process.env[TOKEN_VARIABLE]
     process.env[TOKEN_VARIABLE] = path
-    await expect(new Client({ agents: apiOf(1) }).alive()).rejects.toMatchObject({
+    await expect(new Client({ agents: getApiAddress(1) }).alive()).rejects.toMatchObject({
       ...{ name: 'ClientError', code: 'token.unreadable' },
       message: `Cannot read the API token in ${path}: a token must be a single word of ASCII characters.`,
       next: expect.stringContaining('murmur access new'),
     })
     // An empty value counts as unset.
-    process.env[TOKEN_VARIABLE] = former ?? ''
+    process.env[TOKEN_VARIABLE] = previous ?? ''
   })
 
   test('retries only idempotent requests on another agent', async () => {
-    await played(
+    await withStubServer(
       0,
       () => undefined,
-      async (broken, asked) => {
-        const client = new Client({ agents: [broken, apiOf(1)] })
+      async (broken, requests) => {
+        const client = new Client({ agents: [broken, getApiAddress(1)] })
         // The agent may have applied the write, so it is not retried.
         await expect(client.put('shop', 'once', '1')).rejects.toMatchObject({
           code: 'agent.silent',
           next: 'A write may have succeeded. Check before you retry it.',
         })
-        const reader = new Client({ agents: [broken, apiOf(1)] })
+        const reader = new Client({ agents: [broken, getApiAddress(1)] })
         expect((await reader.get('shop', 'once')).found).toBe(false)
-        expect(asked.map((each) => each.split(' ')[0])).toEqual(['PUT', 'GET'])
+        expect(requests.map((each) => each.split(' ')[0])).toEqual(['PUT', 'GET'])
         await expect(client.info()).rejects.toMatchObject({ code: 'agent.silent' })
       },
     )
@@ -302,28 +309,30 @@ describe('the client against stub agents', () => {
     await once(server, 'listening')
     const place = server.address()
     const broken = `127.0.0.1:${typeof place === 'object' ? place?.port : ''}`
-    expect((await new Client({ agents: [broken, apiOf(1)] }).status()).nodes).toHaveLength(3)
+    expect((await new Client({ agents: [broken, getApiAddress(1)] }).status()).nodes).toHaveLength(
+      3,
+    )
     const silent = { name: 'ClientError', code: 'agent.silent' }
     await expect(new Client({ agents: broken }).metrics()).rejects.toMatchObject(silent)
     server.close()
   })
 
   test('fails over when listing services', async () => {
-    await played(
+    await withStubServer(
       0,
       () => undefined,
       async (broken) =>
-        expect(await new Client({ agents: [broken, apiOf(1)] }).services()).toEqual([]),
+        expect(await new Client({ agents: [broken, getApiAddress(1)] }).services()).toEqual([]),
     )
   })
 
   test('rejects a server that is not an agent, and an invalid address', async () => {
-    await played(
+    await withStubServer(
       0,
       () => ({ hello: 'world' }),
       async (address) => {
-        const asked = new Client({ agents: address }).status()
-        await expect(asked).rejects.toMatchObject({ code: 'answer.strange' })
+        const requests = new Client({ agents: address }).status()
+        await expect(requests).rejects.toMatchObject({ code: 'answer.strange' })
       },
     )
     expect(() => new Client({ agents: 'http://' })).toThrow('http:// is not a valid address')
@@ -333,10 +342,10 @@ describe('the client against stub agents', () => {
 test('no request is lost while an agent restarts', async () => {
   const third = at(agents, 2)
   const { address: bind, api } = third
-  const client = new Client({ agents: [api, apiOf(1)] })
+  const client = new Client({ agents: [api, getApiAddress(1)] })
   const done = new AbortController()
   const lost: unknown[] = []
-  const asking = Array.from({ length: 8 }, async (_, row) => {
+  const writers = Array.from({ length: 8 }, async (_, row) => {
     for (let turn = 0; !done.signal.aborted; turn++)
       await client.put('shop', `row ${row}`, String(turn)).catch((error: unknown) => {
         // `kv.*` errors come from the replicas, so the request itself was not lost.
@@ -344,30 +353,36 @@ test('no request is lost while an agent restarts', async () => {
       })
   })
   await third.stop('drain')
-  const own = { name: 'n3', bind, api, dataDir: join(folder, 'n3'), seeds: [at(agents, 0).address] }
-  const pace = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
-  agents[2] = await runAgent(configurationOf({ ...own, ...pace, kv: true }))
+  const settings = {
+    name: 'n3',
+    bind,
+    api,
+    dataDir: join(folder, 'n3'),
+    seeds: [at(agents, 0).address],
+  }
+  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
+  agents[2] = await runAgent(configurationOf({ ...settings, ...timing, kv: true }))
   done.abort()
-  await Promise.all(asking)
+  await Promise.all(writers)
   expect(lost).toEqual([])
 })
 
 test('a waiting lock request fails over when its agent stops', async () => {
   const held = await at(agents, 1).lock('moved')
-  const [first, second] = [new PlayedAgent(), new PlayedAgent()]
+  const [first, second] = [new StubAgent(), new StubAgent()]
   await Promise.all([first.listen(), second.listen()])
   try {
     await Promise.all([first, second].map(({ api }) => new Client({ agents: api }).lock('moved')))
-    const client = new Client({ agents: [first.api, second.api, apiOf(1)] })
+    const client = new Client({ agents: [first.api, second.api, getApiAddress(1)] })
     const waits = client.lock('moved', { wait: 60_000 })
     // The first agent dies, and the second reports that it is stopping.
-    const isAsked = ({ requests }: PlayedAgent): boolean =>
+    const hasReceivedRequest = ({ requests }: StubAgent): boolean =>
       requests.filter((each) => each.startsWith('POST')).length === 2
-    await until(() => isAsked(first))
+    await until(() => hasReceivedRequest(first))
     await first.close()
-    await Promise.race([waits, until(() => isAsked(second))])
+    await Promise.race([waits, until(() => hasReceivedRequest(second))])
     const error = { code: 'lock.closed', message: 'This agent stops.', next: '' }
-    for (const stream of second.streams) say(stream, { event: 'refused', error })
+    for (const stream of second.streams) sendJsonLine(stream, { event: 'refused', error })
     await second.close()
     await held.release()
     const lock = await waits
@@ -379,11 +394,11 @@ test('a waiting lock request fails over when its agent stops', async () => {
 })
 
 test('a lock request fails over if its agent stops before the first status message', async () => {
-  const stopping = new PlayedAgent()
+  const stopping = new StubAgent()
   await stopping.listen()
   try {
-    ;[stopping.votes, stopping.beats] = [false, false]
-    const waits = new Client({ agents: [stopping.api, apiOf(1)] }).lock('asked early')
+    ;[stopping.hasQuorum, stopping.sendsHeartbeats] = [false, false]
+    const waits = new Client({ agents: [stopping.api, getApiAddress(1)] }).lock('asked early')
     await Promise.race([waits, until(() => stopping.streams.length === 1)])
     const error = { code: 'lock.closed', message: 'This agent stops.', next: '' }
     for (const stream of stopping.streams)
@@ -398,15 +413,15 @@ test('a lock request fails over if its agent stops before the first status messa
 })
 
 test('requests, events and watches fail over to discovered agents when the first one stops', async () => {
-  const client = new Client({ agents: apiOf(0) })
+  const client = new Client({ agents: getApiAddress(0) })
   const stop = new AbortController()
-  const heard: string[] = []
+  const received: string[] = []
   const listening = (async () => {
     for await (const { event, node } of client.events({
       types: ['ring.changed'],
       signal: stop.signal,
     }))
-      heard.push(`${event} ${node ?? ''}`.trim())
+      received.push(`${event} ${node ?? ''}`.trim())
   })()
   const epochs: number[] = []
   const watching = (async () => {
@@ -419,28 +434,28 @@ test('requests, events and watches fail over to discovered agents when the first
   await at(agents, 0).stop('now')
   // `info` is specific to one agent, so it does not fail over. Wait until open connections have
   // closed too.
-  await until(() => client.info().then(() => false, isAbsence))
+  await until(() => client.info().then(() => false, isAgentAbsent))
   expect((await client.get('shop', 'c')).value).toBe('1')
   await client.put('shop', 'after', '1')
   await until(() => lock.signal.aborted)
-  await until(() => heard.includes('gap'))
+  await until(() => received.includes('gap'))
   await client.change({ kind: 'configure', name: 'app.a', value: '1' })
-  await until(() => epochs.length === 3 && heard.length === 2)
+  await until(() => epochs.length === 3 && received.length === 2)
   expect(epochs).toEqual([1, 2, 3])
-  expect(heard).toEqual(['gap', expect.stringMatching(/^ring.changed n[23]$/)])
+  expect(received).toEqual(['gap', expect.stringMatching(/^ring.changed n[23]$/)])
   stop.abort()
   await Promise.all([listening, watching])
 })
 
 test('a lost lock keeps its connection open until the holder releases it', async () => {
-  const agent = new PlayedAgent()
+  const agent = new StubAgent()
   await agent.listen()
   try {
     const lock = await new Client({ agents: agent.api }).lock('nightly')
     const lost = once(lock.signal, 'abort')
     const stream = assertDefined(agent.holder, 'the stream of the holder')
     const closed = once(stream, 'close').then(() => 'closed')
-    say(stream, { event: 'lost', why: 'It stops.' })
+    sendJsonLine(stream, { event: 'lost', why: 'It stops.' })
     await lost
     expect(lock.signal.reason).toMatchObject({ code: 'lock.lost', message: 'It stops.' })
     // Closing the stream would let others acquire the lock.

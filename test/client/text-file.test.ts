@@ -13,7 +13,7 @@ import {
 
 const TEXT = 'name: Zoë\nrack: r1\n'
 const utf16 = Buffer.from(TEXT, 'utf16le')
-const swapped = (bytes: Buffer): Buffer => Buffer.from(bytes).swap16()
+const swapByteOrder = (bytes: Buffer): Buffer => Buffer.from(bytes).swap16()
 
 test.each([
   ['plain', Buffer.from(TEXT)],
@@ -21,9 +21,9 @@ test.each([
   ['with the line ends of Windows', Buffer.from(TEXT.replaceAll('\n', '\r\n'))],
   ['with CR line ends', Buffer.from(TEXT.replaceAll('\n', '\r'))],
   ['in UTF-16', Buffer.concat([Buffer.from([0xff, 0xfe]), utf16])],
-  ['in big-endian UTF-16', Buffer.concat([Buffer.from([0xfe, 0xff]), swapped(utf16)])],
+  ['in big-endian UTF-16', Buffer.concat([Buffer.from([0xfe, 0xff]), swapByteOrder(utf16)])],
   ['in UTF-16 without a byte-order mark', utf16],
-  ['in big-endian UTF-16 without a byte-order mark', swapped(utf16)],
+  ['in big-endian UTF-16 without a byte-order mark', swapByteOrder(utf16)],
 ])('a file saved %s decodes to the same text', (_, bytes) => {
   expect(decodeTextFile(bytes)).toBe(TEXT)
 })
@@ -44,7 +44,10 @@ test.each([
   ['PowerShell twice', [powershell(TEXT, '\ufeff'), powershell(added)]],
   ['an editor, then one that appends a byte-order mark', [cmd(TEXT), cmd(`\ufeff${added}`)]],
   ['an editor, then UTF-16 with a byte-order mark', [cmd(TEXT), powershell(added, '\ufeff')]],
-  ['big-endian UTF-16, then cmd', [swapped(Buffer.from(`\ufeff${TEXT}`, 'utf16le')), cmd(added)]],
+  [
+    'big-endian UTF-16, then cmd',
+    [swapByteOrder(Buffer.from(`\ufeff${TEXT}`, 'utf16le')), cmd(added)],
+  ],
 ])('a file written by %s decodes to the same text', (_, parts) => {
   const bytes = Buffer.concat(parts)
   expect(decodeTextFile(bytes)).toBe(FILE)
@@ -55,9 +58,9 @@ test.each([
 })
 
 test('a line can be appended to a file without a trailing newline', () => {
-  for (const held of [cmd('a: 1'), powershell('a: 1', '\ufeff'), cmd('')]) {
-    const text = decodeTextFile(Buffer.concat([held, encodeAppendedLine(held, 'b: 2')]))
-    expect(text).toBe(held.length === 0 ? 'b: 2\n' : 'a: 1\nb: 2\n')
+  for (const existing of [cmd('a: 1'), powershell('a: 1', '\ufeff'), cmd('')]) {
+    const text = decodeTextFile(Buffer.concat([existing, encodeAppendedLine(existing, 'b: 2')]))
+    expect(text).toBe(existing.length === 0 ? 'b: 2\n' : 'a: 1\nb: 2\n')
   }
 })
 
@@ -93,8 +96,8 @@ test.each([
   ],
   ['name: \xcc\xee\xf1\xea\xe2\xe0', 'latin1', 'such as Windows-1251, GBK'],
   ['\x7fELF\x02\x01\x01\0\0\xff', 'latin1', 'it is not a text file. Save it as UTF-8.'],
-] as const)('%j is rejected with its line and likely encoding', (text, encoding, says) => {
-  expect(() => decodeTextFile(Buffer.from(text, encoding))).toThrow(says)
+] as const)('%j is rejected with its line and likely encoding', (text, encoding, expected) => {
+  expect(() => decodeTextFile(Buffer.from(text, encoding))).toThrow(expected)
 })
 
 test('a non-breaking space is reported with its line number', () => {

@@ -25,7 +25,7 @@ import { hostIdFromWords, MAX_NAME_BYTES } from '../../src/gossip/identity.js'
 import type { Replication } from '../../src/ring/replication.js'
 import { compareTokens, sameToken, type Token } from '../../src/ring/token.js'
 
-const word = fc.nat(0xffffffff)
+const uint32 = fc.nat(0xffffffff)
 const count = fc.nat(1_000_000)
 /** A grapheme may take many bytes, and input validation rejects names above the byte limit. */
 const name = fc
@@ -37,11 +37,13 @@ const id = fc
 export const digest = fc
   .uint8Array({ minLength: 32, maxLength: 32 })
   .map((bytes) => [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join(''))
-export const hostId = fc.tuple(word, word, word, word).map((words) => hostIdFromWords(...words))
+export const hostId = fc
+  .tuple(uint32, uint32, uint32, uint32)
+  .map((words) => hostIdFromWords(...words))
 const address = fc.nat(65535).map((port) => `10.0.0.1:${port}`)
 
 const tokens: fc.Arbitrary<Token[]> = fc
-  .array(fc.record({ hi: fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }), lo: word }), {
+  .array(fc.record({ hi: fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }), lo: uint32 }), {
     maxLength: 4,
   })
   .map((list) => {
@@ -128,10 +130,14 @@ export const record: fc.Arbitrary<RingRecord> = fc
     horizon: count,
     why: fc.array(fc.string({ maxLength: 20 }), { maxLength: 3 }),
   })
-  .map((made) => (made.epoch === 1 ? { ...made, parent: '', clusterId: '' } : made))
-  .map((made) => (hasFeature(made.features, 'locks') ? made : { ...made, locks: null }))
+  .map((generated) =>
+    generated.epoch === 1 ? { ...generated, parent: '', clusterId: '' } : generated,
+  )
+  .map((generated) =>
+    hasFeature(generated.features, 'locks') ? generated : { ...generated, locks: null },
+  )
 
-const newcomer: fc.Arbitrary<JoiningNode> = fc.record({
+const joiningNode: fc.Arbitrary<JoiningNode> = fc.record({
   hostId,
   name,
   address,
@@ -141,15 +147,15 @@ const newcomer: fc.Arbitrary<JoiningNode> = fc.record({
   features: count,
 })
 
-const wish: fc.Arbitrary<RingChange> = fc.oneof(
-  fc.record({ kind: fc.constant('join'), who: newcomer }),
+const ringChange: fc.Arbitrary<RingChange> = fc.oneof(
+  fc.record({ kind: fc.constant('join'), who: joiningNode }),
   fc.record({ kind: fc.constant('leave'), hostId, force: fc.boolean() }),
   fc.record({
     kind: fc.constant('remove'),
     hostIds: hostIds.filter((list) => list.length > 0),
     loseData: fc.boolean(),
   }),
-  fc.record({ kind: fc.constant('replace'), hostId, by: newcomer, loseData: fc.boolean() }),
+  fc.record({ kind: fc.constant('replace'), hostId, by: joiningNode, loseData: fc.boolean() }),
   fc.record({ kind: fc.constant('rebalance'), bar: count }),
   fc.record({ kind: fc.constant('cancel'), move: id }),
   fc.record({ kind: fc.constant('create'), name, replication }),
@@ -164,12 +170,12 @@ const wish: fc.Arbitrary<RingChange> = fc.oneof(
   }),
 )
 
-export const intent: fc.Arbitrary<ChangeRequest> = fc
-  .tuple(hostId, count, count, wish)
+export const changeRequest: fc.Arbitrary<ChangeRequest> = fc
+  .tuple(hostId, count, count, ringChange)
   .map((parts) => createChangeRequest(...parts))
 
 const inputs: fc.Arbitrary<PlannerInputs> = fc.record({
-  intents: fc.array(intent, { maxLength: 3 }),
+  intents: fc.array(changeRequest, { maxLength: 3 }),
   applied: fc.array(fc.tuple(hostId, count), { maxLength: 3 }),
   copied: fc.array(fc.tuple(id, hostId), { maxLength: 3 }),
 })

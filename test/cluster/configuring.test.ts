@@ -8,41 +8,48 @@ import { encodeRecord } from '../../src/cluster/record/record-codec.js'
 import { Placement } from '../../src/ring/placement.js'
 import { networkTopologyStrategy, describeReplication } from '../../src/ring/replication.js'
 import {
-  after,
-  allAcks,
-  finished,
-  founders,
-  idOf,
-  newcomer,
-  verdict,
+  applyChanges,
+  createAllAcks,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  planOutcome,
   withKeyspace,
 } from './fixture.js'
 
-const three = founders('n1', 'n2', 'n3')
+const three = bootstrapRing('n1', 'n2', 'n3')
 const configure = (name: string, value: string) => ({ kind: 'configure', name, value }) as const
-const alter = (copies: number, name = 'shop') =>
-  ({ kind: 'alter', name, replication: networkTopologyStrategy({ dc1: copies }) }) as const
+const alter = (replicationFactor: number, name = 'shop') =>
+  ({
+    kind: 'alter',
+    name,
+    replication: networkTopologyStrategy({ dc1: replicationFactor }),
+  }) as const
 
 describe('a cluster setting', () => {
   test('is stored in the ring record when set, and removed when reset to its default', () => {
-    const slow = after(three, [configure('autoReplaceAfter', '1800')])
+    const slow = applyChanges(three, [configure('autoReplaceAfter', '1800')])
     expect(slow.record.config).toEqual([{ name: 'autoReplaceAfter', value: '1800' }])
     expect(parseClusterSettings(slow.record.config)).toMatchObject({
       autoReplaceAfter: 1800,
       autoReplace: false,
     })
     expect(slow.record.why).toEqual(['autoReplaceAfter from 3600 to 1800'])
-    expect(after(slow, [configure('autoReplaceAfter', '')]).record.config).toEqual([])
-    expect(after(slow, [configure('autoReplaceAfter', '3600')]).record.config).toEqual([])
+    expect(applyChanges(slow, [configure('autoReplaceAfter', '')]).record.config).toEqual([])
+    expect(applyChanges(slow, [configure('autoReplaceAfter', '3600')]).record.config).toEqual([])
   })
 
   test('is normalized, so equivalent spellings give the same record', () => {
     const [a, b] = ['1.20', '1.2'].map((value) =>
-      after(three, [configure('rebalanceAbove', value)]),
+      applyChanges(three, [configure('rebalanceAbove', value)]),
     )
     expect(a?.record.config).toEqual(b?.record.config)
     expect(
-      verdict(after(three, [configure('autoReplace', '1')]), configure('autoReplace', 'true')),
+      planOutcome(
+        applyChanges(three, [configure('autoReplace', '1')]),
+        configure('autoReplace', 'true'),
+      ),
     ).toMatchObject({ kind: 'void', reason: { code: 'setting.unchanged', value: 'true' } })
   })
 
@@ -51,7 +58,7 @@ describe('a cluster setting', () => {
     ['autoReplace', 'perhaps'],
     ['autoReplaced', 'true'],
   ])('is rejected if invalid: %s = %s', (name, value) => {
-    expect(verdict(three, configure(name, value))).toMatchObject({
+    expect(planOutcome(three, configure(name, value))).toMatchObject({
       kind: 'refused',
       reason: { code: 'setting.invalid', setting: name, value },
     })
@@ -64,46 +71,46 @@ describe('a cluster setting', () => {
 })
 
 describe('altering the replication of a keyspace', () => {
-  const shop = withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2)
+  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
 
   test('takes three records to add replicas, so new replicas stream before they serve reads', () => {
-    const prepared = after(shop, [alter(3)])
+    const prepared = applyChanges(shop, [alter(3)])
     const [move] = prepared.record.moves
     expect(move).toMatchObject({ kind: 'alter', stage: 'prepare', alters: { name: 'shop' } })
-    expect(copiesIn(prepared)).toBe('NetworkTopologyStrategy {dc1=2}')
+    expect(formatReplication(prepared)).toBe('NetworkTopologyStrategy {dc1=2}')
     const { targets, oldGroups, newGroups } = getAffectedReplicas(
       prepared.record,
-      move ?? neverBegun(),
+      move ?? throwNotStarted(),
     )
     expect(targets).toHaveLength(4)
     expect(oldGroups.every((group) => group.length === 2)).toBe(true)
     expect(newGroups.every((group) => group.length === 3)).toBe(true)
-    const reading = after(prepared, [], allAcks(prepared))
-    expect(copiesIn(reading)).toBe('NetworkTopologyStrategy {dc1=2}')
-    const done = after(reading, [], allAcks(reading))
-    expect(copiesIn(done)).toBe('NetworkTopologyStrategy {dc1=3}')
+    const reading = applyChanges(prepared, [], createAllAcks(prepared))
+    expect(formatReplication(reading)).toBe('NetworkTopologyStrategy {dc1=2}')
+    const done = applyChanges(reading, [], createAllAcks(reading))
+    expect(formatReplication(done)).toBe('NetworkTopologyStrategy {dc1=3}')
     expect(done.record.moves).toEqual([])
   })
 
   test('streams nothing when the replication factor is lowered', () => {
-    const prepared = after(shop, [alter(1)])
+    const prepared = applyChanges(shop, [alter(1)])
     const { targets } = getAffectedReplicas(
       prepared.record,
-      prepared.record.moves[0] ?? neverBegun(),
+      prepared.record.moves[0] ?? throwNotStarted(),
     )
     expect(targets).toEqual([])
-    const done = finished(prepared)
-    const { replication } = done.record.keyspaces[0] ?? neverBegun()
+    const done = finishMoves(prepared)
+    const { replication } = done.record.keyspaces[0] ?? throwNotStarted()
     expect(new Placement(getTokenRing(done.record), replication).replicasAt(0)).toHaveLength(1)
   })
 
   test('waits for a join in progress, and makes a later join wait', () => {
-    const join = { kind: 'join', who: newcomer('n5') } as const
-    expect(verdict(after(shop, [alter(3)]), join)).toMatchObject({
+    const join = { kind: 'join', who: createJoiningNode('n5') } as const
+    expect(planOutcome(applyChanges(shop, [alter(3)]), join)).toMatchObject({
       kind: 'waits',
       reason: { code: 'wait.overlapping-move', move: { kind: 'alter', keyspace: 'shop' } },
     })
-    expect(verdict(after(shop, [join]), alter(3))).toMatchObject({
+    expect(planOutcome(applyChanges(shop, [join]), alter(3))).toMatchObject({
       kind: 'waits',
       reason: { code: 'wait.overlapping-move', move: { kind: 'join', nodes: ['n5'] } },
     })
@@ -111,29 +118,35 @@ describe('altering the replication of a keyspace', () => {
 
   test('delays an upgrade to a feature level that changes the streaming rules', () => {
     const members = shop.record.members.map((member) => ({ ...member, features: 3 }))
-    const able = assertDefined(encodeRecord({ ...shop.record, members }), 'a record that fits')
-    const altering = after(able, [alter(3)])
-    const verdicts = [2, 3].map((features) => verdict(altering, { kind: 'upgrade', features }))
+    const upgradable = assertDefined(
+      encodeRecord({ ...shop.record, members }),
+      'a record that fits',
+    )
+    const altering = applyChanges(upgradable, [alter(3)])
+    const verdicts = [2, 3].map((features) => planOutcome(altering, { kind: 'upgrade', features }))
     expect(verdicts).toMatchObject([
       { kind: 'done' },
       { kind: 'waits', reason: { code: 'wait.move-in-progress', move: { keyspace: 'shop' } } },
     ])
-    expect(verdict(finished(altering), { kind: 'upgrade', features: 3 }).kind).toBe('done')
+    expect(planOutcome(finishMoves(altering), { kind: 'upgrade', features: 3 }).kind).toBe('done')
   })
 
   test('does not affect a keyspace of the same name that was dropped and re-created meanwhile', () => {
-    const prepared = after(shop, [alter(3)])
-    const dropped = after(prepared, [{ kind: 'drop', name: 'shop' }])
+    const prepared = applyChanges(shop, [alter(3)])
+    const dropped = applyChanges(prepared, [{ kind: 'drop', name: 'shop' }])
     const again = withKeyspace(dropped, 1)
     expect(again.record.keyspaces).toMatchObject([{ name: 'shop', born: 5 }])
-    expect(copiesIn(finished(again))).toBe('NetworkTopologyStrategy {dc1=1}')
+    expect(formatReplication(finishMoves(again))).toBe('NetworkTopologyStrategy {dc1=1}')
   })
 
   test('keeps the old replication if cancelled', () => {
-    const prepared = after(shop, [alter(3)])
+    const prepared = applyChanges(shop, [alter(3)])
     const cancel = { kind: 'cancel', move: prepared.record.moves[0]?.id ?? '' } as const
-    const undone = after(prepared, [cancel])
-    expect([copiesIn(undone), undone.record.moves]).toEqual(['NetworkTopologyStrategy {dc1=2}', []])
+    const undone = applyChanges(prepared, [cancel])
+    expect([formatReplication(undone), undone.record.moves]).toEqual([
+      'NetworkTopologyStrategy {dc1=2}',
+      [],
+    ])
   })
 
   test.each([
@@ -155,32 +168,32 @@ describe('altering the replication of a keyspace', () => {
       'void',
       { code: 'keyspace.unchanged', keyspace: 'shop' },
     ],
-  ])('has no effect %s', (_, wish, kind, reason) => {
-    expect(verdict(shop, wish)).toMatchObject({ kind, reason })
+  ])('has no effect %s', (_, change, kind, reason) => {
+    expect(planOutcome(shop, change)).toMatchObject({ kind, reason })
   })
 })
 
 test('a repeated request for a movement in progress is void and points to `murmur moves`', () => {
-  const leave = { kind: 'leave', hostId: idOf('n3'), force: true } as const
-  const leaving = after(withKeyspace(three, 2), [leave])
-  const told = { kind: 'void', next: expect.stringContaining('murmur moves') }
-  expect(verdict(leaving, leave)).toMatchObject(told)
+  const leave = { kind: 'leave', hostId: hostIdFor('n3'), force: true } as const
+  const leaving = applyChanges(withKeyspace(three, 2), [leave])
+  const expected = { kind: 'void', next: expect.stringContaining('murmur moves') }
+  expect(planOutcome(leaving, leave)).toMatchObject(expected)
 })
 
 test('the feature level can only be raised to a level that every member supports', () => {
   const upgrade = { kind: 'upgrade', features: 2 } as const
-  expect(verdict(three, upgrade)).toMatchObject({
+  expect(planOutcome(three, upgrade)).toMatchObject({
     kind: 'refused',
     reason: { code: 'level.unsupported', node: 'n1', supported: 1, requested: 2 },
     next: expect.stringContaining('n1'),
   })
-  expect(verdict(three, { kind: 'upgrade', features: 1 })).toMatchObject({ kind: 'void' })
+  expect(planOutcome(three, { kind: 'upgrade', features: 1 })).toMatchObject({ kind: 'void' })
   const { record } = three
   const members = record.members.map((member) => ({ ...member, features: 2 }))
-  const able = { ...three, record: { ...record, members } }
-  const raised = after(able, [upgrade])
+  const upgradable = { ...three, record: { ...record, members } }
+  const raised = applyChanges(upgradable, [upgrade])
   expect(raised.record.features).toBe(2)
-  expect(verdict(raised, { kind: 'join', who: newcomer('n4') })).toMatchObject({
+  expect(planOutcome(raised, { kind: 'join', who: createJoiningNode('n4') })).toMatchObject({
     kind: 'refused',
     reason: { code: 'level.node-too-old', node: 'n4', supported: 1, level: 2 },
   })
@@ -189,27 +202,30 @@ test('the feature level can only be raised to a level that every member supports
 test('the feature level can be raised once every upgraded member has reported its supported level', () => {
   const features = 2
   const upgraded = ['n1', 'n2', 'n3'].reduce(
-    (held, name) => after(held, [{ kind: 'understand', hostId: idOf(name), features }]),
+    (record, name) =>
+      applyChanges(record, [{ kind: 'understand', hostId: hostIdFor(name), features }]),
     three,
   )
   expect(upgraded.record.members.map((member) => member.features)).toEqual([2, 2, 2])
   expect(upgraded.record.why).toEqual(['n3 understands features up to 2'])
-  const raised = after(upgraded, [{ kind: 'upgrade', features }])
+  const raised = applyChanges(upgraded, [{ kind: 'upgrade', features }])
   expect(raised.record.features).toBe(2)
-  const older = { kind: 'understand', hostId: idOf('n2'), features: 1 } as const
-  expect(after(upgraded, [older]).record.members.map((each) => each.features)).toEqual([2, 1, 2])
-  expect(verdict(raised, older)).toMatchObject({
+  const older = { kind: 'understand', hostId: hostIdFor('n2'), features: 1 } as const
+  expect(applyChanges(upgraded, [older]).record.members.map((each) => each.features)).toEqual([
+    2, 1, 2,
+  ])
+  expect(planOutcome(raised, older)).toMatchObject({
     kind: 'refused',
     reason: { code: 'level.node-too-old', node: 'n2', supported: 1, level: 2 },
   })
-  expect(verdict(raised, { ...older, features })).toMatchObject({ kind: 'void' })
-  expect(verdict(three, { ...older, hostId: idOf('n9') })).toMatchObject({ kind: 'void' })
+  expect(planOutcome(raised, { ...older, features })).toMatchObject({ kind: 'void' })
+  expect(planOutcome(three, { ...older, hostId: hostIdFor('n9') })).toMatchObject({ kind: 'void' })
 })
 
-function copiesIn({ record }: typeof three): string {
+function formatReplication({ record }: typeof three): string {
   return record.keyspaces.map(({ replication }) => describeReplication(replication)).join()
 }
 
-function neverBegun(): never {
+function throwNotStarted(): never {
   throw new Error('it has not begun')
 }

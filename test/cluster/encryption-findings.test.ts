@@ -9,8 +9,8 @@ import { checkEncryptionRollout } from '../../src/cluster/reports/encryption-fin
 import type { MemberView } from '../../src/gossip/view.js'
 
 /** Builds a member from `NAME: MODE KEYS`. A `!` before the name means that the member is down. */
-function member(said: string): MemberView {
-  const [name = '', fact = ''] = said.split(': ')
+function parseMember(spec: string): MemberView {
+  const [name = '', metadata = ''] = spec.split(': ')
   const place = {
     address: '10.0.0.1:7946',
     dc: 'dc1',
@@ -20,7 +20,11 @@ function member(said: string): MemberView {
   }
   const seen = { gone: null, phi: null, rtt: null, since: 0, version: 1, tokenCount: 1 }
   const facts = [
-    { key: fact === '' ? 'load' : ENCRYPTION_METADATA_KEY, version: 1, value: encodeUtf8(fact) },
+    {
+      key: metadata === '' ? 'load' : ENCRYPTION_METADATA_KEY,
+      version: 1,
+      value: encodeUtf8(metadata),
+    },
   ]
   const isDown = name.startsWith('!')
   return {
@@ -30,8 +34,8 @@ function member(said: string): MemberView {
 }
 
 /** Returns the encryption findings for members written as `NAME: MODE KEYS`. */
-function found(...members: readonly string[]) {
-  return checkEncryptionRollout({ members: members.map(member) })
+function findingsForMembers(...members: readonly string[]) {
+  return checkEncryptionRollout({ members: members.map(parseMember) })
 }
 
 /** The evidence and the first step of a finding that waits for n3. */
@@ -41,8 +45,8 @@ const AWAITS_N3 = {
 }
 
 test('there are no findings if no node has a keyring, or if all live nodes require encryption', () => {
-  expect(found('n1', 'n2')).toEqual([])
-  expect(found('n1: require 1:aaaa', 'n2: require 1:aaaa', '!n3')).toEqual([])
+  expect(findingsForMembers('n1', 'n2')).toEqual([])
+  expect(findingsForMembers('n1: require 1:aaaa', 'n2: require 1:aaaa', '!n3')).toEqual([])
 })
 
 test.each([
@@ -53,7 +57,7 @@ test.each([
 ])(
   'given %j, the nodes in mode %s are advised to take the next step',
   (members, mode, nodes, next) => {
-    expect(found(...members)).toMatchObject([
+    expect(findingsForMembers(...members)).toMatchObject([
       {
         code: 'encryption.partial',
         grave: false,
@@ -65,10 +69,10 @@ test.each([
 )
 
 test('modes that cannot communicate are critical', () => {
-  expect(found('n1: prefer 1:aaaa', 'n2')).toMatchObject([
+  expect(findingsForMembers('n1: prefer 1:aaaa', 'n2')).toMatchObject([
     { grave: true, evidence: { tooFar: { name: 'n1', mode: 'prefer' } } },
   ])
-  expect(found('n1: require 1:aaaa', 'n2: accept 1:aaaa')).toMatchObject([
+  expect(findingsForMembers('n1: require 1:aaaa', 'n2: accept 1:aaaa')).toMatchObject([
     { code: 'encryption.partial', grave: true },
   ])
 })
@@ -81,26 +85,32 @@ test('a key rotation is reported in stages: distribute, activate, retire', () =>
     'require 2:bbbb',
   ]
   const at = (evidence: object) => [{ code: 'key.rotation', evidence, steps: [{ do: 'mend' }] }]
-  expect(found(`n1: ${both}`, `n2: ${old}`)).toMatchObject(
+  expect(findingsForMembers(`n1: ${both}`, `n2: ${old}`)).toMatchObject(
     at({ stage: 'distribute', keyId: 2, pending: ['n2'] }),
   )
-  expect(found(`n1: ${both}`, `n2: ${both}`)).toMatchObject(
+  expect(findingsForMembers(`n1: ${both}`, `n2: ${both}`)).toMatchObject(
     at({ stage: 'activate', keyId: 2, pending: ['n1', 'n2'] }),
   )
-  expect(found(`n1: ${both}`, `n2: ${both}`, `!n3: ${old}`)).toMatchObject([AWAITS_N3])
-  expect(found(`n1: ${moved}`, `n2: ${both}`)).toMatchObject(
+  expect(findingsForMembers(`n1: ${both}`, `n2: ${both}`, `!n3: ${old}`)).toMatchObject([AWAITS_N3])
+  expect(findingsForMembers(`n1: ${moved}`, `n2: ${both}`)).toMatchObject(
     at({ stage: 'activate', pending: ['n2'] }),
   )
-  expect(found(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${old}`)).toMatchObject([AWAITS_N3])
-  expect(found(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${both}`)).toMatchObject([AWAITS_N3])
-  expect(found(`n1: ${last}`, `n2: ${moved}`)).toMatchObject(
+  expect(findingsForMembers(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${old}`)).toMatchObject([
+    AWAITS_N3,
+  ])
+  expect(findingsForMembers(`n1: ${moved}`, `n2: ${moved}`, `!n3: ${both}`)).toMatchObject([
+    AWAITS_N3,
+  ])
+  expect(findingsForMembers(`n1: ${last}`, `n2: ${moved}`)).toMatchObject(
     at({ stage: 'retire', oldKeyIds: [1] }),
   )
-  expect(found(`n1: ${last}`, `n2: ${last}`)).toEqual([])
+  expect(findingsForMembers(`n1: ${last}`, `n2: ${last}`)).toEqual([])
 })
 
 test('a rotation waits for a node that left gossip only if the node is a ring member', () => {
-  const members = ['n1: require 1:aaaa 2:bbbb', '!n2: require 1:aaaa'].map((said) => member(said))
+  const members = ['n1: require 1:aaaa 2:bbbb', '!n2: require 1:aaaa'].map((findings) =>
+    parseMember(findings),
+  )
   const left = members.map(
     (each) => ({ ...each, gone: each.hostId === '!n2' ? 'left' : null }) as const,
   )
@@ -112,7 +122,7 @@ test('a rotation waits for a node that left gossip only if the node is a ring me
 
 test('no stricter mode is advised while a node that it would lock out is down', () => {
   const away = (mode: string, last: string) =>
-    found(`n1: ${mode} 1:aaaa`, `n2: ${mode} 1:aaaa`, last)
+    findingsForMembers(`n1: ${mode} 1:aaaa`, `n2: ${mode} 1:aaaa`, last)
   expect(away('accept', '!n3')).toMatchObject([{ steps: AWAITS_N3.steps }])
   expect(away('prefer', '!n3: accept 1:aaaa')).toMatchObject([AWAITS_N3])
   expect(away('accept', '!n3: accept 1:aaaa')).toMatchObject([
@@ -122,7 +132,7 @@ test('no stricter mode is advised while a node that it would lock out is down', 
 
 test('if keyrings are incompatible, the advice is to copy the one compatible with most nodes', () => {
   const steps = (...members: readonly string[]): unknown =>
-    checkEncryptionRollout({ members: members.map(member) }).flatMap((each) => each.steps)
+    checkEncryptionRollout({ members: members.map(parseMember) }).flatMap((each) => each.steps)
   const copied = (from: string, ...to: readonly string[]): unknown => [
     { do: 'copy keyring', from, to },
   ]
@@ -132,31 +142,39 @@ test('if keyrings are incompatible, the advice is to copy the one compatible wit
 })
 
 test('key.unknown is reported if a node encrypts with a key that others lack, or one key ID has two keys', () => {
-  expect(found('n1: require 2:bbbb 1:aaaa', 'n2: require 1:aaaa')).toMatchObject([
+  expect(findingsForMembers('n1: require 2:bbbb 1:aaaa', 'n2: require 1:aaaa')).toMatchObject([
     {
       code: 'key.unknown',
       grave: true,
       evidence: { node: 'n1', key: '2:bbbb', missingOn: ['n2'] },
     },
   ])
-  expect(found('n1: require 1:aaaa', 'n2: require 1:cccc')).toMatchObject([{ code: 'key.unknown' }])
+  expect(findingsForMembers('n1: require 1:aaaa', 'n2: require 1:cccc')).toMatchObject([
+    { code: 'key.unknown' },
+  ])
 })
 
 test('if two new keys share an ID, the advice is to copy one keyring instead of merging them', () => {
-  const said = found('n1: require 1:aaaa 2:bbbb', 'n2: require 1:aaaa 2:cccc', 'n3: require 1:aaaa')
-  expect(said).toMatchObject([{ steps: [{ do: 'copy keyring', from: 'n1', to: ['n2', 'n3'] }] }])
+  const findings = findingsForMembers(
+    'n1: require 1:aaaa 2:bbbb',
+    'n2: require 1:aaaa 2:cccc',
+    'n3: require 1:aaaa',
+  )
+  expect(findings).toMatchObject([
+    { steps: [{ do: 'copy keyring', from: 'n1', to: ['n2', 'n3'] }] },
+  ])
 })
 
 test('the advice warns that a restart fails requests if the ring cannot tolerate a node down', () => {
-  const said = found('n1: accept 1:aaaa', 'n2: accept 1:aaaa')
-  expect(said[0]?.next).toContain('requests fail')
+  const findings = findingsForMembers('n1: accept 1:aaaa', 'n2: accept 1:aaaa')
+  expect(findings[0]?.next).toContain('requests fail')
 })
 
 test('key IDs wrap around: key 1 is newer than key 255', () => {
-  expect(found('n1: require 1:aaaa 255:bbbb')).toMatchObject([
+  expect(findingsForMembers('n1: require 1:aaaa 255:bbbb')).toMatchObject([
     { evidence: { keyId: 1, oldKeyIds: [255] } },
   ])
-  expect(found('n1: require 255:bbbb 254:aaaa')).toMatchObject([
+  expect(findingsForMembers('n1: require 255:bbbb 254:aaaa')).toMatchObject([
     { evidence: { keyId: 255, oldKeyIds: [254] } },
   ])
 })

@@ -10,7 +10,7 @@ import { sample, soaking } from '../soak.js'
 import { explore, type Scenario, type Violation } from './fencing-model/explore.js'
 import type { ClientRequest } from './fencing-model/requests.js'
 import type { Topology } from './fencing-model/timeline.js'
-import { idOf, newcomer } from './fixture.js'
+import { hostIdFor, createJoiningNode } from './fixture.js'
 
 const FIXED_LEVEL = FEATURE_LEVELS.datacenterFencing
 const RELEASED_LEVEL = 4
@@ -36,13 +36,13 @@ const ADDING_DC2: Topology = {
 const REMOVING_DESTROYED_DC2: Topology = {
   nodes: ['dc1', 'dc1', 'dc1', 'dc2', 'dc2'],
   destroyed: ['n4', 'n5'],
-  change: () => ({ kind: 'remove', hostIds: [idOf('n4'), idOf('n5')], loseData: true }),
+  change: () => ({ kind: 'remove', hostIds: [hostIdFor('n4'), hostIdFor('n5')], loseData: true }),
 }
 
 const DECOMMISSIONING_IN_DC2: Topology = {
   nodes: ['dc1', 'dc1', 'dc2', 'dc2'],
   replication: { dc1: 2, dc2: 1 },
-  change: () => ({ kind: 'leave', hostId: idOf('n3'), force: false }),
+  change: () => ({ kind: 'leave', hostId: hostIdFor('n3'), force: false }),
 }
 
 function replacingDestroyed(name: string, dc: string): Topology {
@@ -50,8 +50,8 @@ function replacingDestroyed(name: string, dc: string): Topology {
     ...STABLE,
     destroyed: [name],
     change: (featureLevel) => {
-      const by = newcomer(`n4@${dc}/rack1`, 1, featureLevel)
-      return { kind: 'replace', hostId: idOf(name), by, loseData: true }
+      const by = createJoiningNode(`n4@${dc}/rack1`, 1, featureLevel)
+      return { kind: 'replace', hostId: hostIdFor(name), by, loseData: true }
     },
   }
 }

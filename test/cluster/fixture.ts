@@ -27,34 +27,34 @@ import { networkTopologyStrategy } from '../../src/ring/replication.js'
  * Creates a node from `NAME[@[DC/]RACK]`. `n7` has the host ID ...0007, `n7@rack2` is in rack2, and
  * `n7@dc2/rack2` is in dc2.
  */
-export function newcomer(called: string, tokens = 8, features = 1): JoiningNode {
-  const [name = '', place = 'rack1'] = called.split('@')
-  const [rack = '', dc = 'dc1'] = place.split('/').reverse()
-  const hostId = idOf(name)
+export function createJoiningNode(spec: string, tokens = 8, features = 1): JoiningNode {
+  const [name = '', location = 'rack1'] = spec.split('@')
+  const [rack = '', dc = 'dc1'] = location.split('/').reverse()
+  const hostId = hostIdFor(name)
   const number = Number(name.slice(1))
   const address = `10.0.${Math.floor(number / 256)}.${number % 256}:7946`
   return { hostId, name, address, dc, rack, tokens, features }
 }
 
-export function idOf(name: string): string {
+export function hostIdFor(name: string): string {
   return `00000000-0000-0000-0000-${name.slice(1).padStart(12, '0')}`
 }
 
-export function founders(...called: string[]): EncodedRecord {
+export function bootstrapRing(...spec: string[]): EncodedRecord {
   return createFirstRecord(
-    called.map((each) => newcomer(each)),
+    spec.map((each) => createJoiningNode(each)),
     0,
   )
 }
 
-/** Runs the planner on `wishes`, as if n1 had requested them at the epoch of `parent`. */
-export function planned(
+/** Runs the planner on `changes`, as if n1 had requested them at the epoch of `parent`. */
+export function planChanges(
   parent: EncodedRecord,
-  wishes: readonly RingChange[],
+  changes: readonly RingChange[],
   acks: Partial<Omit<PlannerInputs, 'intents'>> = {},
 ): PlannerResult {
-  const intents = wishes.map((wish, i) =>
-    createChangeRequest(idOf('n1'), parent.record.epoch, i, wish),
+  const intents = changes.map((change, i) =>
+    createChangeRequest(hostIdFor('n1'), parent.record.epoch, i, change),
   )
   intents.sort((a, b) => (a.id < b.id ? -1 : 1))
   return computePlan(parent, { ...EMPTY_PLANNER_INPUTS, ...acks, intents })
@@ -64,39 +64,46 @@ export function planned(
  * Returns the next record after the changes and acknowledgements.
  * @throws {Error} if the planner produces no record
  */
-export function after(
+export function applyChanges(
   parent: EncodedRecord,
-  wishes: readonly RingChange[],
+  changes: readonly RingChange[],
   acks: Partial<Omit<PlannerInputs, 'intents'>> = {},
 ): EncodedRecord {
-  const made = planned(parent, wishes, acks)
-  if (made.kind === 'nothing') throw new Error(`nothing: ${JSON.stringify(made.blocked)}`)
-  return assertDefined(encodeRecord(made.record), 'a record that fits')
+  const result = planChanges(parent, changes, acks)
+  if (result.kind === 'nothing') throw new Error(`nothing: ${JSON.stringify(result.blocked)}`)
+  return assertDefined(encodeRecord(result.record), 'a record that fits')
 }
 
 /** Returns the planner's decision on a single change, or the reason why the change waits. */
-export function verdict(
+export function planOutcome(
   parent: EncodedRecord,
-  wish: RingChange,
+  change: RingChange,
 ): DecidedRequest['verdict'] | (BlockedChange & { kind: 'waits' }) {
-  const made = planned(parent, [wish])
-  const [taken] = made.kind === 'next' ? made.taken : []
+  const result = planChanges(parent, [change])
+  const [taken] = result.kind === 'next' ? result.taken : []
   return (
-    taken?.verdict ?? { kind: 'waits', ...assertDefined(made.blocked.at(-1), 'a blocked request') }
+    taken?.verdict ?? {
+      kind: 'waits',
+      ...assertDefined(result.blocked.at(-1), 'a blocked request'),
+    }
   )
 }
 
 /** Adds the keyspace `shop` with the given replication factor in dc1. */
-export function withKeyspace(parent: EncodedRecord, copies = 3): EncodedRecord {
-  return after(parent, [
-    { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: copies }) },
+export function withKeyspace(parent: EncodedRecord, replicationFactor = 3): EncodedRecord {
+  return applyChanges(parent, [
+    {
+      kind: 'create',
+      name: 'shop',
+      replication: networkTopologyStrategy({ dc1: replicationFactor }),
+    },
   ])
 }
 
 /**
  * Returns planner inputs in which every member has applied the record and finished all streaming.
  */
-export function allAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'intents'> {
+export function createAllAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'intents'> {
   const hosts = record.members.map(({ hostId }) => hostId)
   const applied = hosts.map((hostId) => [hostId, record.epoch] as const)
   const ids = [...record.moves.map(({ id }) => id), getLockHandoverId(record) ?? []].flat()
@@ -105,26 +112,26 @@ export function allAcks({ record }: EncodedRecord): Omit<PlannerInputs, 'intents
 }
 
 /** Commits stage after stage until no movement is left. */
-export function finished(parent: EncodedRecord): EncodedRecord {
-  let held = parent
-  for (let stages = 0; held.record.moves.length > 0; stages++) {
+export function finishMoves(parent: EncodedRecord): EncodedRecord {
+  let current = parent
+  for (let stages = 0; current.record.moves.length > 0; stages++) {
     if (stages > 9) throw new Error('the movements do not end')
-    held = after(held, [], allAcks(held))
+    current = applyChanges(current, [], createAllAcks(current))
   }
-  return held
+  return current
 }
 
-export function names({ members }: RingRecord): string[] {
+export function listMemberStates({ members }: RingRecord): string[] {
   return members.map(({ name, state }) => (state === 'normal' ? name : `${name} ${state}`))
 }
 
 /** Stubs gossip membership: the given host IDs are up, and all others are unknown. */
-export function peersOf(up: readonly string[] = []): Peers {
-  const roll = {
+export function createPeers(up: readonly string[] = []): Peers {
+  const membership = {
     member: () => undefined,
     state: (hostId: string) => (up.includes(hostId) ? ('alive' as const) : undefined),
     getMetadata: () => [],
     presentMembers: () => [],
   }
-  return new Peers(roll, { observe: () => undefined })
+  return new Peers(membership, { observe: () => undefined })
 }

@@ -8,43 +8,43 @@ import { restoreRing, ringKeys } from '../../src/cluster/durable-ring.js'
 import { RecordLog } from '../../src/cluster/changes/log.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import { RingOutbox } from '../../src/cluster/ring-outbox.js'
-import { after, founders } from './fixture.js'
+import { applyChanges, bootstrapRing } from './fixture.js'
 
-const WIDE = { historyRecords: 100, historyBytes: 1_000_000 }
+const LARGE_LIMITS = { historyRecords: 100, historyBytes: 1_000_000 }
 
 /** Builds a chain of records, each of which changes a setting. */
-function chain(length: number): EncodedRecord[] {
-  const records = [founders('n1', 'n2', 'n3')]
+function createChain(length: number): EncodedRecord[] {
+  const records = [bootstrapRing('n1', 'n2', 'n3')]
   while (records.length < length) {
     const value = `${300 + records.length}`
-    const wish = { kind: 'configure', name: 'autoReplaceAfter', value } as const
-    records.push(after(assertDefined(records.at(-1), 'a parent'), [wish]))
+    const change = { kind: 'configure', name: 'autoReplaceAfter', value } as const
+    records.push(applyChanges(assertDefined(records.at(-1), 'a parent'), [change]))
   }
   return records
 }
 
 /** A record log on an in-memory disk. */
-class Rig {
+class LogFixture {
   readonly disk: Map<string, Uint8Array>
   readonly log: RecordLog
   private readonly outbox = new RingOutbox()
 
-  constructor(bounds = WIDE, disk = new Map<string, Uint8Array>()) {
+  constructor(bounds = LARGE_LIMITS, disk = new Map<string, Uint8Array>()) {
     this.disk = disk
     const found = restoreRing(disk)
     if (found.kind === 'damaged') throw new Error(`damaged: ${found.key}`)
     this.log = new RecordLog(this.outbox, bounds, found.ring)
-    this.store()
+    this.flushToDisk()
   }
 
-  learn(records: readonly EncodedRecord[]): void {
+  append(records: readonly EncodedRecord[]): void {
     this.log.append(records)
-    this.store()
+    this.flushToDisk()
   }
 
-  recall(records: readonly EncodedRecord[]): number {
+  prepend(records: readonly EncodedRecord[]): number {
     const count = this.log.prepend(records)
-    this.store()
+    this.flushToDisk()
     return count
   }
 
@@ -52,7 +52,7 @@ class Rig {
     return this.log.history.map(({ record }) => record.epoch)
   }
 
-  private store(): void {
+  private flushToDisk(): void {
     while (!this.outbox.isEmpty)
       for (const task of this.outbox.drain()) {
         if (task.kind !== 'persist') continue
@@ -64,71 +64,73 @@ class Rig {
 }
 
 test('records appended one at a time survive a restart', () => {
-  const rig = new Rig()
-  const records = chain(6)
-  for (const sealed of records) rig.learn([sealed])
-  expect(rig.epochs).toEqual([1, 2, 3, 4, 5, 6])
-  const again = new Rig(WIDE, rig.disk)
-  expect(again.log.history.map(({ digest }) => digest)).toEqual(records.map(({ digest }) => digest))
-  again.learn(chain(7).slice(6))
-  expect(new Rig(WIDE, again.disk).epochs).toEqual([1, 2, 3, 4, 5, 6, 7])
+  const fixture = new LogFixture()
+  const records = createChain(6)
+  for (const encoded of records) fixture.append([encoded])
+  expect(fixture.epochs).toEqual([1, 2, 3, 4, 5, 6])
+  const restarted = new LogFixture(LARGE_LIMITS, fixture.disk)
+  expect(restarted.log.history.map(({ digest }) => digest)).toEqual(
+    records.map(({ digest }) => digest),
+  )
+  restarted.append(createChain(7).slice(6))
+  expect(new LogFixture(LARGE_LIMITS, restarted.disk).epochs).toEqual([1, 2, 3, 4, 5, 6, 7])
 })
 
 test('the history is trimmed to its record and byte limits, in memory and on disk', () => {
-  const few = new Rig({ ...WIDE, historyRecords: 3 })
-  for (const sealed of chain(9)) few.learn([sealed])
+  const few = new LogFixture({ ...LARGE_LIMITS, historyRecords: 3 })
+  for (const encoded of createChain(9)) few.append([encoded])
   expect(few.epochs).toEqual([7, 8, 9])
   expect([...few.disk.keys()].sort()).toEqual(['ring/history/7', 'ring/history/8', ringKeys.record])
-  const size = assertDefined(chain(9).at(-1), 'the last').bytes.length
-  const small = new Rig({ ...WIDE, historyBytes: size * 2.5 }, few.disk)
+  const size = assertDefined(createChain(9).at(-1), 'the last').bytes.length
+  const small = new LogFixture({ ...LARGE_LIMITS, historyBytes: size * 2.5 }, few.disk)
   expect(small.epochs).toEqual([8, 9])
-  const one = new Rig({ ...WIDE, historyBytes: 0 }, small.disk)
+  const one = new LogFixture({ ...LARGE_LIMITS, historyBytes: 0 }, small.disk)
   expect(one.epochs).toEqual([9])
   expect([...one.disk.keys()]).toEqual([ringKeys.record])
 })
 
 test('all records of a batch are persisted', () => {
-  const rig = new Rig()
-  rig.learn(chain(5))
-  expect(new Rig(WIDE, rig.disk).epochs).toEqual([1, 2, 3, 4, 5])
+  const fixture = new LogFixture()
+  fixture.append(createChain(5))
+  expect(new LogFixture(LARGE_LIMITS, fixture.disk).epochs).toEqual([1, 2, 3, 4, 5])
 })
 
 test('a record after a gap resets the history, and its ancestors can be backfilled', () => {
-  const records = chain(9)
-  const rig = new Rig()
-  rig.learn(records.slice(0, 3))
-  rig.learn(records.slice(7, 8))
-  expect(rig.epochs).toEqual([8])
-  expect([...rig.disk.keys()]).toEqual([ringKeys.record])
-  expect(rig.recall(records.slice(4, 7))).toBe(3)
-  expect(rig.recall(records.slice(0, 4))).toBe(4)
-  expect(rig.epochs).toEqual([1, 2, 3, 4, 5, 6, 7, 8])
-  expect(new Rig(WIDE, rig.disk).epochs).toEqual(rig.epochs)
+  const records = createChain(9)
+  const fixture = new LogFixture()
+  fixture.append(records.slice(0, 3))
+  fixture.append(records.slice(7, 8))
+  expect(fixture.epochs).toEqual([8])
+  expect([...fixture.disk.keys()]).toEqual([ringKeys.record])
+  expect(fixture.prepend(records.slice(4, 7))).toBe(3)
+  expect(fixture.prepend(records.slice(0, 4))).toBe(4)
+  expect(fixture.epochs).toEqual([1, 2, 3, 4, 5, 6, 7, 8])
+  expect(new LogFixture(LARGE_LIMITS, fixture.disk).epochs).toEqual(fixture.epochs)
 })
 
 test('backfill rejects a record that is not an ancestor', () => {
-  const records = chain(5)
-  const rig = new Rig()
-  rig.learn(records.slice(4))
+  const records = createChain(5)
+  const fixture = new LogFixture()
+  fixture.append(records.slice(4))
   const third = assertDefined(records[2], 'the third')
   const forged = assertDefined(
     encodeRecord({ ...third.record, why: ['never agreed on'] }),
     'a record',
   )
-  expect(rig.recall([forged])).toBe(0)
-  expect(rig.recall([forged, ...records.slice(3, 4)])).toBe(1)
-  expect(rig.epochs).toEqual([4, 5])
-  expect(rig.recall(records.slice(0, 1))).toBe(0)
+  expect(fixture.prepend([forged])).toBe(0)
+  expect(fixture.prepend([forged, ...records.slice(3, 4)])).toBe(1)
+  expect(fixture.epochs).toEqual([4, 5])
+  expect(fixture.prepend(records.slice(0, 1))).toBe(0)
 })
 
 test('history entries of another chain are deleted at startup', () => {
-  const rig = new Rig()
-  rig.learn(chain(4))
-  const other = founders('n1', 'n2')
-  rig.disk.set(ringKeys.record, other.bytes)
-  const again = new Rig(WIDE, rig.disk)
-  expect(again.epochs).toEqual([1])
-  expect([...again.disk.keys()]).toEqual([ringKeys.record])
+  const fixture = new LogFixture()
+  fixture.append(createChain(4))
+  const other = bootstrapRing('n1', 'n2')
+  fixture.disk.set(ringKeys.record, other.bytes)
+  const restarted = new LogFixture(LARGE_LIMITS, fixture.disk)
+  expect(restarted.epochs).toEqual([1])
+  expect([...restarted.disk.keys()]).toEqual([ringKeys.record])
 })
 
 test('restoring reports the key of a corrupt history entry', () => {

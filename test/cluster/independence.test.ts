@@ -38,7 +38,7 @@ function drawChange(random: Random, ring: Ring, index: number, racks: number): P
     case 1:
       return { kind: 'move', id, tokens: drawTokens(random, 1) }
     case 2:
-      return { kind: 'replace', id, by: { ...memberAt(ring, id), id: `r${index}` } }
+      return { kind: 'replace', id, by: { ...findMember(ring, id), id: `r${index}` } }
     default: {
       const claim = { id: `j${index}`, dc: 'dc1', rack, tokens: drawTokens(random, 1) }
       return { kind: 'join', claim }
@@ -47,21 +47,21 @@ function drawChange(random: Random, ring: Ring, index: number, racks: number): P
 }
 
 /** Used for replacements, which take the rack of the node that they replace. */
-function memberAt(ring: Ring, id: string): Member {
+function findMember(ring: Ring, id: string): Member {
   return assertDefined(
     ring.members.find((member) => member.id === id),
     id,
   )
 }
 
-function orders<T>(list: readonly T[]): T[][] {
+function listPermutations<T>(list: readonly T[]): T[][] {
   if (list.length === 0) return [[]]
   return list.flatMap((first) =>
-    orders(list.filter((other) => other !== first)).map((rest) => [first, ...rest]),
+    listPermutations(list.filter((other) => other !== first)).map((rest) => [first, ...rest]),
   )
 }
 
-function replicas(placement: Placement, token: Token): string {
+function formatReplicas(placement: Placement, token: Token): string {
   const members = placement.replicasOf(token)
   return members
     .map(({ id }) => id)
@@ -73,7 +73,7 @@ function replicas(placement: Placement, token: Token): string {
  * Whether two movements affect the same range, or a range ever has replicas other than its initial
  * ones or those after the single movement that affects it.
  */
-function interferes(
+function hasInterference(
   ring: Ring,
   replication: Replication,
   changes: readonly PendingChange[],
@@ -83,31 +83,31 @@ function interferes(
   const alone = changes.map(
     (change) => new Placement(applyRingChanges(ring, [change]), replication),
   )
-  const moments = orders(changes).flatMap((order) => {
-    let held = ring
+  const states = listPermutations(changes).flatMap((order) => {
+    let current = ring
     return order.map((change, i) => {
-      held = applyRingChanges(held, [change])
-      return { done: order.slice(0, i + 1), placement: new Placement(held, replication) }
+      current = applyRingChanges(current, [change])
+      return { done: order.slice(0, i + 1), placement: new Placement(current, replication) }
     })
   })
   return tokens.some((token) => {
-    const before = replicas(first, token)
+    const before = formatReplicas(first, token)
     const touching = alone.flatMap((placement, i) => {
-      const then = replicas(placement, token)
+      const then = formatReplicas(placement, token)
       return then === before ? [] : [{ change: changes[i], then }]
     })
     if (touching.length > 1) return true
     const [only] = touching
-    return moments.some(({ done, placement }) => {
+    return states.some(({ done, placement }) => {
       const isMoved = only !== undefined && done.some((change) => change === only.change)
-      return replicas(placement, token) !== (isMoved ? only.then : before)
+      return formatReplicas(placement, token) !== (isMoved ? only.then : before)
     })
   })
 }
 
 test('non-conflicting movements can finish in any order, and no range is affected by more than one', () => {
-  let together = 0
-  let apart = 0
+  let independentCount = 0
+  let conflictCount = 0
   for (let seed = 0; seed < sample(700, 300); seed++) {
     const random = Random.from(seed)
     const racks = 1 + random.int(3)
@@ -119,15 +119,15 @@ test('non-conflicting movements can finish in any order, and no range is affecte
     if (new Set(ids).size < ids.length) continue
     const moves = changes.map((change) => [change])
     if (findConflictingMoves(ring, [replication], moves) !== undefined) {
-      apart++
+      conflictCount++
       continue
     }
-    together++
+    independentCount++
     const set = changes.flatMap((change) => (change.kind === 'join' ? change.claim.tokens : []))
     const tokens = [...Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)), ...set]
-    if (interferes(ring, replication, changes, tokens)) throw new Error(`seed ${seed}`)
+    if (hasInterference(ring, replication, changes, tokens)) throw new Error(`seed ${seed}`)
   }
   // Both outcomes must occur often enough for the test to be meaningful.
-  expect(together).toBeGreaterThan(50)
-  expect(apart).toBeGreaterThan(50)
+  expect(independentCount).toBeGreaterThan(50)
+  expect(conflictCount).toBeGreaterThan(50)
 })

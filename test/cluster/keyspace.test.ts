@@ -3,10 +3,10 @@ import { expect, test } from '@jest/globals'
 import { getKeyspacePlacement, type Keyspace } from '../../src/cluster/keyspace.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { simpleStrategy } from '../../src/ring/replication.js'
-import { founders } from './fixture.js'
+import { bootstrapRing } from './fixture.js'
 
 test('the placement cache evicts old client-supplied replications and keeps those of the ring record', () => {
-  const ring = getTokenRing(founders('n1', 'n2', 'n3').record)
+  const ring = getTokenRing(bootstrapRing('n1', 'n2', 'n3').record)
   const place = (copies: number, from: Keyspace['from']): object =>
     getKeyspacePlacement(ring, { name: 'shop', replication: simpleStrategy(copies), from })
   const [agreed, asked] = [place(1, 'record'), place(2, 'asked')]

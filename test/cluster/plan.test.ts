@@ -13,91 +13,106 @@ import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/recor
 import { MAX_RECORDED_DECISIONS, getRingVoters } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
 import {
-  after,
-  allAcks,
-  finished,
-  founders,
-  idOf,
-  names,
-  newcomer,
-  planned,
-  verdict,
+  applyChanges,
+  createAllAcks,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  listMemberStates,
+  createJoiningNode,
+  planChanges,
+  planOutcome,
   withKeyspace,
 } from './fixture.js'
 import type { PlanReason } from '../../src/cluster/record/reason.js'
 
-const three = founders('n1', 'n2', 'n3')
+const three = bootstrapRing('n1', 'n2', 'n3')
 const shop = withKeyspace(three)
-const join = (called: string) => ({ kind: 'join', who: newcomer(called) }) as const
+const join = (spec: string) => ({ kind: 'join', who: createJoiningNode(spec) }) as const
 const leave = (name: string, force = false) =>
-  ({ kind: 'leave', hostId: idOf(name), force }) as const
+  ({ kind: 'leave', hostId: hostIdFor(name), force }) as const
 const remove = (list: readonly string[], loseData = false) =>
-  ({ kind: 'remove', hostIds: list.map(idOf), loseData }) as const
+  ({ kind: 'remove', hostIds: list.map(hostIdFor), loseData }) as const
 const replace = (name: string, by: string) =>
-  ({ kind: 'replace', hostId: idOf(name), by: newcomer(by), loseData: false }) as const
+  ({
+    kind: 'replace',
+    hostId: hostIdFor(name),
+    by: createJoiningNode(by),
+    loseData: false,
+  }) as const
 
 describe('a range movement', () => {
   test('takes three records if the ring has a keyspace, and one otherwise', () => {
-    expect(names(after(three, [join('n4')]).record)).toEqual(['n1', 'n2', 'n3', 'n4'])
-    const prepared = after(shop, [join('n4')])
-    expect(names(prepared.record)).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
+    expect(listMemberStates(applyChanges(three, [join('n4')]).record)).toEqual([
+      'n1',
+      'n2',
+      'n3',
+      'n4',
+    ])
+    const prepared = applyChanges(shop, [join('n4')])
+    expect(listMemberStates(prepared.record)).toEqual(['n1', 'n2', 'n3', 'n4 joining'])
     expect(prepared.record.moves).toMatchObject([{ kind: 'join', stage: 'prepare', since: 3 }])
-    const reading = after(prepared, [], allAcks(prepared))
+    const reading = applyChanges(prepared, [], createAllAcks(prepared))
     expect(reading.record.moves).toMatchObject([{ stage: 'read-new', since: 4 }])
-    const done = after(reading, [], allAcks(reading))
+    const done = applyChanges(reading, [], createAllAcks(reading))
     expect(done.record.moves).toEqual([])
-    expect(names(done.record)).toEqual(['n1', 'n2', 'n3', 'n4'])
+    expect(listMemberStates(done.record)).toEqual(['n1', 'n2', 'n3', 'n4'])
   })
 
   test('does not advance until every node in its barrier has acknowledged', () => {
-    const prepared = after(shop, [join('n4')])
-    const { applied, copied } = allAcks(prepared)
-    const without = (name: string) => applied.filter(([hostId]) => hostId !== idOf(name))
-    expect(planned(prepared, [], { applied: without('n4'), copied }).kind).toBe('nothing')
-    expect(planned(prepared, [], { applied, copied: [] })).toMatchObject({
+    const prepared = applyChanges(shop, [join('n4')])
+    const { applied, copied } = createAllAcks(prepared)
+    const without = (name: string) => applied.filter(([hostId]) => hostId !== hostIdFor(name))
+    expect(planChanges(prepared, [], { applied: without('n4'), copied }).kind).toBe('nothing')
+    expect(planChanges(prepared, [], { applied, copied: [] })).toMatchObject({
       kind: 'nothing',
-      blocked: [{ reason: { code: 'wait.streaming', nodes: ['n4'] }, missing: [idOf('n4')] }],
+      blocked: [{ reason: { code: 'wait.streaming', nodes: ['n4'] }, missing: [hostIdFor('n4')] }],
     })
     const late = applied.map(([hostId]) => [hostId, 2] as const)
-    expect(planned(prepared, [], { applied: late, copied }).kind).toBe('nothing')
+    expect(planChanges(prepared, [], { applied: late, copied }).kind).toBe('nothing')
   })
 
   test('is not served from the plan cache if the acknowledgements differ but are equal in number', () => {
-    const prepared = after(shop, [join('n4')])
-    const acks = { ...EMPTY_PLANNER_INPUTS, ...allAcks(prepared) }
+    const prepared = applyChanges(shop, [join('n4')])
+    const acks = { ...EMPTY_PLANNER_INPUTS, ...createAllAcks(prepared) }
     const late = acks.applied.map(([hostId]) => [hostId, 2] as const)
     expect(kept(prepared, { ...acks, applied: late }).kind).toBe('nothing')
     expect(kept(prepared, acks).kind).toBe('next')
   })
 
   test('is rolled back in one step, or in two once the new replicas serve reads', () => {
-    const prepared = after(shop, [join('n4')])
+    const prepared = applyChanges(shop, [join('n4')])
     const cancel = { kind: 'cancel', move: prepared.record.moves[0]?.id ?? '' } as const
-    const undone = after(prepared, [cancel])
-    expect(names(undone.record)).toEqual(['n1', 'n2', 'n3'])
+    const undone = applyChanges(prepared, [cancel])
+    expect(listMemberStates(undone.record)).toEqual(['n1', 'n2', 'n3'])
     expect(undone.record.banned).toMatchObject([{ name: 'n4', as: 'cancelled' }])
-    const reading = after(prepared, [], allAcks(prepared))
-    const back = after(reading, [cancel])
+    const reading = applyChanges(prepared, [], createAllAcks(prepared))
+    const back = applyChanges(reading, [cancel])
     expect(back.record.moves).toMatchObject([{ stage: 'back', since: 5 }])
-    expect(names(after(back, [], allAcks(back)).record)).toEqual(['n1', 'n2', 'n3'])
+    expect(listMemberStates(applyChanges(back, [], createAllAcks(back)).record)).toEqual([
+      'n1',
+      'n2',
+      'n3',
+    ])
   })
 
   test('makes an overlapping movement wait, and is named as the reason', () => {
-    const prepared = after(shop, [join('n4')])
-    expect(verdict(prepared, join('n5'))).toMatchObject({
+    const prepared = applyChanges(shop, [join('n4')])
+    expect(planOutcome(prepared, join('n5'))).toMatchObject({
       kind: 'waits',
       reason: { code: 'wait.overlapping-move', move: { kind: 'join', nodes: ['n4'] } },
     })
   })
 
   test('leaves the expected members and bans after joins, a leave, a replacement and a removal', () => {
-    let held = withKeyspace(founders('n1@a', 'n2@b', 'n3@c'))
-    for (const name of ['n4@a', 'n5@b', 'n6@c']) held = finished(after(held, [join(name)]))
-    held = finished(after(held, [leave('n1')]))
-    held = finished(after(held, [replace('n2', 'n7@b')]))
-    held = finished(after(held, [remove(['n5'])]))
-    expect(names(held.record)).toEqual(['n3', 'n4', 'n6', 'n7'])
-    expect(held.record.banned.map(({ name, as }) => `${name} ${as}`)).toEqual([
+    let current = withKeyspace(bootstrapRing('n1@a', 'n2@b', 'n3@c'))
+    for (const name of ['n4@a', 'n5@b', 'n6@c'])
+      current = finishMoves(applyChanges(current, [join(name)]))
+    current = finishMoves(applyChanges(current, [leave('n1')]))
+    current = finishMoves(applyChanges(current, [replace('n2', 'n7@b')]))
+    current = finishMoves(applyChanges(current, [remove(['n5'])]))
+    expect(listMemberStates(current.record)).toEqual(['n3', 'n4', 'n6', 'n7'])
+    expect(current.record.banned.map(({ name, as }) => `${name} ${as}`)).toEqual([
       'n1 left',
       'n2 replaced',
       'n5 removed',
@@ -106,9 +121,11 @@ describe('a range movement', () => {
 })
 
 describe('the planner rejects a request, with a reason and advice,', () => {
-  const gone = finished(after(withKeyspace(founders('n1', 'n2', 'n3', 'n4')), [remove(['n4'])]))
+  const gone = finishMoves(
+    applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')), [remove(['n4'])]),
+  )
 
-  test.each<[string, EncodedRecord, Parameters<typeof verdict>[1], Partial<PlanReason>]>([
+  test.each<[string, EncodedRecord, Parameters<typeof planOutcome>[1], Partial<PlanReason>]>([
     [
       'to join with a banned id',
       gone,
@@ -123,25 +140,25 @@ describe('the planner rejects a request, with a reason and advice,', () => {
     ],
     [
       'to leave if too few racks would remain',
-      withKeyspace(founders('n1@a', 'n2@b', 'n3@c', 'n4@a')),
+      withKeyspace(bootstrapRing('n1@a', 'n2@b', 'n3@c', 'n4@a')),
       leave('n3'),
       { code: 'leave.too-few-racks', replicas: 3, left: 2 },
     ],
     [
       'to leave while still joining',
-      after(shop, [join('n4')]),
+      applyChanges(shop, [join('n4')]),
       leave('n4'),
       { code: 'node.still-joining', node: 'n4' },
     ],
     [
       'to remove a joining node',
-      after(shop, [join('n4')]),
+      applyChanges(shop, [join('n4')]),
       remove(['n4']),
       { code: 'node.still-joining', node: 'n4' },
     ],
     [
       'to replace a leaving node',
-      after(withKeyspace(founders('n1', 'n2', 'n3', 'n4')), [leave('n4')]),
+      applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')), [leave('n4')]),
       replace('n4', 'n9'),
       { code: 'replace.wrong-state', node: 'n4', state: 'leaving' },
     ],
@@ -153,19 +170,19 @@ describe('the planner rejects a request, with a reason and advice,', () => {
     ],
     [
       'to remove all members',
-      founders('n1', 'n2'),
+      bootstrapRing('n1', 'n2'),
       remove(['n1', 'n2']),
       { code: 'remove.all-members' },
     ],
     [
       'to leave as the last node',
-      founders('n1'),
+      bootstrapRing('n1'),
       leave('n1'),
       { code: 'leave.last-node', node: 'n1' },
     ],
     [
       'to remove so many that a range has no majority',
-      withKeyspace(founders('n1', 'n2', 'n3', 'n4')),
+      withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4')),
       remove(['n1', 'n2']),
       { code: 'move.no-quorum' },
     ],
@@ -187,40 +204,48 @@ describe('the planner rejects a request, with a reason and advice,', () => {
       { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
       { code: 'keyspace.conflict', replication: 'NetworkTopologyStrategy {dc1=3}' },
     ],
-  ])('%s', (_, parent, wish, reason) => {
-    const said = verdict(parent, wish)
-    expect(said).toMatchObject({ kind: 'refused', reason })
-    expect('next' in said && said.next.length > 10).toBe(true)
+  ])('%s', (_, parent, change, reason) => {
+    const outcome = planOutcome(parent, change)
+    expect(outcome).toMatchObject({ kind: 'refused', reason })
+    expect('next' in outcome && outcome.next.length > 10).toBe(true)
   })
 
   test('to replace a node at RF 2, suggesting the replace command with --accept-data-loss', () => {
-    const said = verdict(withKeyspace(founders('n1', 'n2', 'n3'), 2), replace('n3', 'n9'))
-    const command = `\`murmur replace n3 --by ${idOf('n9')} --accept-data-loss\``
-    expect(said).toMatchObject({ kind: 'refused', next: expect.stringContaining(command) })
-    expect(said).not.toMatchObject({ next: expect.stringContaining('murmur agent') })
+    const outcome = planOutcome(
+      withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 2),
+      replace('n3', 'n9'),
+    )
+    const command = `\`murmur replace n3 --by ${hostIdFor('n9')} --accept-data-loss\``
+    expect(outcome).toMatchObject({ kind: 'refused', next: expect.stringContaining(command) })
+    expect(outcome).not.toMatchObject({ next: expect.stringContaining('murmur agent') })
   })
 
   test('to decommission the only node of a rack, with advice about racks instead of replicas', () => {
-    const racks = withKeyspace(founders('n1@a', 'n2@b', 'n3@c', 'n4@a'))
-    const refusal = verdict(racks, leave('n3'))
+    const racks = withKeyspace(bootstrapRing('n1@a', 'n2@b', 'n3@c', 'n4@a'))
+    const refusal = planOutcome(racks, leave('n3'))
     expect(refusal).toMatchObject({ next: expect.stringContaining('rack c') })
     expect(refusal).toMatchObject({ next: expect.not.stringContaining('fewer') })
-    expect(names(finished(after(racks, [leave('n3', true)])).record)).toHaveLength(3)
+    expect(
+      listMemberStates(finishMoves(applyChanges(racks, [leave('n3', true)])).record),
+    ).toHaveLength(3)
   })
 
   test('unless the operator forces it or accepts data loss', () => {
-    const four = withKeyspace(founders('n1', 'n2', 'n3', 'n4'))
-    const held = finished(after(four, [remove(['n1', 'n2'], true)]))
-    expect(names(held.record)).toEqual(['n3', 'n4'])
-    expect(names(finished(after(shop, [leave('n3', true)])).record)).toEqual(['n1', 'n2'])
+    const four = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'))
+    const current = finishMoves(applyChanges(four, [remove(['n1', 'n2'], true)]))
+    expect(listMemberStates(current.record)).toEqual(['n3', 'n4'])
+    expect(listMemberStates(finishMoves(applyChanges(shop, [leave('n3', true)])).record)).toEqual([
+      'n1',
+      'n2',
+    ])
   })
 })
 
 describe('last-replica protection', () => {
-  const far = (features: number, ...others: string[]): EncodedRecord => {
-    const all = ['n1', 'n2', ...others].map((each) => newcomer(each, 8, features))
+  const createRemoteKeyspaceRing = (features: number, ...others: string[]): EncodedRecord => {
+    const all = ['n1', 'n2', ...others].map((each) => createJoiningNode(each, 8, features))
     const replication = networkTopologyStrategy({ dc2: 1 })
-    return after(createFirstRecord(all, 0), [{ kind: 'create', name: 'far', replication }])
+    return applyChanges(createFirstRecord(all, 0), [{ kind: 'create', name: 'far', replication }])
   }
   const none = {
     kind: 'alter',
@@ -230,45 +255,50 @@ describe('last-replica protection', () => {
   const emptied = { kind: 'refused', reason: { code: 'move.no-replica', keyspace: 'far' } }
 
   test('rejects an alter or a forced leave until the keyspace is moved or dropped', () => {
-    const held = far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a')
-    expect(verdict(held, none)).toMatchObject(emptied)
-    expect(verdict(held, leave('n3', true))).toMatchObject(emptied)
-    const moved = finished(
-      after(held, [{ ...none, replication: networkTopologyStrategy({ dc1: 1 }) }]),
+    const current = createRemoteKeyspaceRing(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a')
+    expect(planOutcome(current, none)).toMatchObject(emptied)
+    expect(planOutcome(current, leave('n3', true))).toMatchObject(emptied)
+    const moved = finishMoves(
+      applyChanges(current, [{ ...none, replication: networkTopologyStrategy({ dc1: 1 }) }]),
     )
-    for (const mended of [moved, after(held, [{ kind: 'drop', name: 'far' }])])
-      expect(verdict(mended, leave('n3')).kind).toBe('done')
+    for (const fixed of [moved, applyChanges(current, [{ kind: 'drop', name: 'far' }])])
+      expect(planOutcome(fixed, leave('n3')).kind).toBe('done')
   })
 
   test('lets only one of the last two replicas leave if both are forced at once', () => {
-    const both = far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc2/a')
-    const begun = after(both, [leave('n3', true), leave('n4', true)])
-    expect(names(begun.record)).toEqual(['n1', 'n2', 'n3 leaving', 'n4'])
-    expect(verdict(finished(begun), leave('n4', true))).toMatchObject(emptied)
+    const both = createRemoteKeyspaceRing(
+      FEATURE_LEVELS.lastReplicaProtection,
+      'n3@dc2/a',
+      'n4@dc2/a',
+    )
+    const begun = applyChanges(both, [leave('n3', true), leave('n4', true)])
+    expect(listMemberStates(begun.record)).toEqual(['n1', 'n2', 'n3 leaving', 'n4'])
+    expect(planOutcome(finishMoves(begun), leave('n4', true))).toMatchObject(emptied)
   })
 
   test('delays a new keyspace while its only possible replica leaves, and then rejects it', () => {
-    const leaving = after(far(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc3/a'), [
-      leave('n4'),
-    ])
+    const leaving = applyChanges(
+      createRemoteKeyspaceRing(FEATURE_LEVELS.lastReplicaProtection, 'n3@dc2/a', 'n4@dc3/a'),
+      [leave('n4')],
+    )
     const late = {
       kind: 'create',
       name: 'late',
       replication: networkTopologyStrategy({ dc3: 1 }),
     } as const
-    expect(verdict(leaving, late).kind).toBe('waits')
-    expect(verdict(finished(leaving), late)).toMatchObject({
+    expect(planOutcome(leaving, late).kind).toBe('waits')
+    expect(planOutcome(finishMoves(leaving), late)).toMatchObject({
       reason: { code: 'keyspace.unknown-dc', dc: 'dc3' },
     })
   })
 
   test('is off below its feature level, but the advice still omits --force', () => {
-    const held = far(FEATURE_LEVELS.lastReplicaProtection - 1, 'n3@dc2/a')
-    expect([none, leave('n3', true)].map((wish) => verdict(held, wish).kind)).toEqual([
+    const current = createRemoteKeyspaceRing(FEATURE_LEVELS.lastReplicaProtection - 1, 'n3@dc2/a')
+    expect([none, leave('n3', true)].map((change) => planOutcome(current, change).kind)).toEqual([
       'done',
       'done',
     ])
-    expect(verdict(held, leave('n3'))).toMatchObject({
+    expect(planOutcome(current, leave('n3'))).toMatchObject({
       reason: { code: 'leave.too-few-nodes', keyspace: 'far', dc: 'dc2', replicas: 1, left: 0 },
       next: expect.not.stringContaining('--force'),
     })
@@ -277,7 +307,7 @@ describe('last-replica protection', () => {
 
 describe('a change request', () => {
   test('is decided only once, even if it is submitted again', () => {
-    const intent = createChangeRequest(idOf('n1'), 1, 7, { kind: 'drop', name: 'shop' })
+    const intent = createChangeRequest(hostIdFor('n1'), 1, 7, { kind: 'drop', name: 'shop' })
     const inputs = { ...EMPTY_PLANNER_INPUTS, intents: [intent] }
     const once = computePlan(shop, inputs)
     if (once.kind === 'nothing') throw new Error('it was not taken up')
@@ -286,15 +316,15 @@ describe('a change request', () => {
   })
 
   test('is ignored if it is older than the history of decided requests', () => {
-    let held = three
-    const old = createChangeRequest(idOf('n1'), 1, 0, { kind: 'drop', name: 'no such' })
+    let current = three
+    const old = createChangeRequest(hostIdFor('n1'), 1, 0, { kind: 'drop', name: 'no such' })
     for (let i = 0; i <= MAX_RECORDED_DECISIONS; i++) {
-      const wish = { kind: 'drop', name: `k${i}` } as const
-      held = after(held, [wish])
+      const change = { kind: 'drop', name: `k${i}` } as const
+      current = applyChanges(current, [change])
     }
-    expect(held.record.settled).toHaveLength(MAX_RECORDED_DECISIONS)
-    expect(held.record.horizon).toBe(2)
-    expect(computePlan(held, { ...EMPTY_PLANNER_INPUTS, intents: [old] }).kind).toBe('nothing')
+    expect(current.record.settled).toHaveLength(MAX_RECORDED_DECISIONS)
+    expect(current.record.horizon).toBe(2)
+    expect(computePlan(current, { ...EMPTY_PLANNER_INPUTS, intents: [old] }).kind).toBe('nothing')
   })
 })
 
@@ -306,26 +336,26 @@ test('if two agents request different values for a setting, the later request wi
   )
   for (let i = 0; i < 8; i++) {
     const [first, last] = ['7', '8'].map((value, later) =>
-      createChangeRequest(idOf(`n${later + 1}`), record.epoch, 10 * i + later, {
+      createChangeRequest(hostIdFor(`n${later + 1}`), record.epoch, 10 * i + later, {
         ...{ kind: 'configure', name: 'app.schema', value },
       } as const),
     )
-    const made = computePlan(upgraded, {
+    const result = computePlan(upgraded, {
       ...EMPTY_PLANNER_INPUTS,
       intents: [assertDefined(last, 'one'), assertDefined(first, 'one')],
     })
-    expect(made).toMatchObject({ record: { config: [{ name: 'app.schema', value: '8' }] } })
+    expect(result).toMatchObject({ record: { config: [{ name: 'app.schema', value: '8' }] } })
   }
 })
 
 test('the plan does not depend on the order of the change requests', () => {
-  const wishes = [
+  const changes = [
     join('n4'),
     join('n5'),
     leave('n1', true),
     { kind: 'drop', name: 'shop' },
   ] as const
-  const intents = wishes.map((wish, i) => createChangeRequest(idOf('n2'), 2, i, wish))
+  const intents = changes.map((change, i) => createChangeRequest(hostIdFor('n2'), 2, i, change))
   const expected = computePlan(shop, { ...EMPTY_PLANNER_INPUTS, intents })
   fc.assert(
     fc.property(fc.shuffledSubarray(intents, { minLength: intents.length }), (shuffled) => {
@@ -340,34 +370,34 @@ test('the plan does not depend on the order of datacenters in a replication sett
     networkTopologyStrategy({ dc2: 1, dc1: 2 }),
     networkTopologyStrategy({ dc1: 2, dc2: 1 }),
   ].map((replication) => {
-    const ring = founders('n1', 'n2', 'n3@dc2/rack1')
-    const made = after(ring, [{ kind: 'create', name: 'shop', replication }])
-    const again = verdict(made, {
+    const ring = bootstrapRing('n1', 'n2', 'n3@dc2/rack1')
+    const result = applyChanges(ring, [{ kind: 'create', name: 'shop', replication }])
+    const again = planOutcome(result, {
       kind: 'alter',
       name: 'shop',
       replication: networkTopologyStrategy({ dc2: 1, dc1: 2 }),
     })
-    return { digest: made.digest, again: again.kind }
+    return { digest: result.digest, again: again.kind }
   })
   expect(asked).toEqual(heard)
   expect(asked?.again).toBe('void')
 })
 
 describe('the ring voter committee', () => {
-  const many = founders(
+  const many = bootstrapRing(
     ...Array.from({ length: 52 }, (_, i) => `n${i + 1}@${['a', 'b', 'c'][i % 3] ?? 'a'}`),
   )
 
   test('has nine voters, spread evenly over racks, above fifty members', () => {
-    const seats = getRingVoters(many.record)
-    expect(seats).toHaveLength(9)
-    const racks = seats.map(({ rack }) => rack).sort()
+    const voters = getRingVoters(many.record)
+    expect(voters).toHaveLength(9)
+    const racks = voters.map(({ rack }) => rack).sort()
     expect(racks.join('')).toBe('aaabbbccc')
   })
 
   test('replaces dead voters without moving data', () => {
     const [first = '', second = ''] = many.record.committee
-    const next = after(many, [{ kind: 'replaceVoters', hostIds: [first, second].sort() }])
+    const next = applyChanges(many, [{ kind: 'replaceVoters', hostIds: [first, second].sort() }])
     expect(next.record.committee).toHaveLength(9)
     expect(next.record.committee).not.toContain(first)
     expect(next.record.moves).toEqual([])
@@ -382,15 +412,15 @@ describe('the ring voter committee', () => {
 })
 
 test('a request with an empty or overlong name is rejected with the size limit', () => {
-  const ring = founders('n1', 'n2', 'n3')
-  const wishes = [
+  const ring = bootstrapRing('n1', 'n2', 'n3')
+  const changes = [
     { kind: 'cancel', move: '' },
     { kind: 'cancel', move: 'f'.repeat(300) },
     { kind: 'drop', name: 'k'.repeat(300) },
     { kind: 'create', name: 'k'.repeat(300), replication: networkTopologyStrategy({ dc1: 3 }) },
   ] as const
-  for (const wish of wishes)
-    expect(verdict(ring, wish)).toMatchObject({
+  for (const change of changes)
+    expect(planOutcome(ring, change)).toMatchObject({
       kind: 'refused',
       reason: { code: 'request.too-large' },
       next: expect.stringContaining('64 bytes'),
@@ -403,10 +433,10 @@ test.each([
 ])(
   'at feature level %i, decommissioning the last node of a rack is %s with SimpleStrategy',
   (features, kind) => {
-    const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((called) => newcomer(called, 4, features))
-    const ring = after(createFirstRecord(all, 0), [
+    const all = ['n1@a', 'n2@a', 'n3@b', 'n4@c'].map((spec) => createJoiningNode(spec, 4, features))
+    const ring = applyChanges(createFirstRecord(all, 0), [
       { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
     ])
-    expect(verdict(ring, leave('n4')).kind).toBe(kind)
+    expect(planOutcome(ring, leave('n4')).kind).toBe(kind)
   },
 )

@@ -39,61 +39,67 @@ import {
 import { createEmptyAcceptorState, type RingAcceptorState } from '../../src/cluster/durable-ring.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Identity } from '../../src/gossip/identity.js'
-import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
+import {
+  applyChanges,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  withKeyspace,
+} from './fixture.js'
 
 const HOUR = 3_600_000
-const four = founders('n1', 'n2', 'n3', 'n4')
+const four = bootstrapRing('n1', 'n2', 'n3', 'n4')
 
 /** Uses n1's view: n4 has been down since time 0, and all other nodes are alive. */
-function proposals(
-  wishes: readonly RingChange[] = [],
+function createProposals(
+  changes: readonly RingChange[] = [],
   own: readonly ChangeRequest[] = [],
   outbox = new RingOutbox(),
 ): Proposals {
-  return voterWith(wishes, own, outbox).proposals
+  return createVoter(changes, own, outbox).proposals
 }
 
-function voterWith(
-  wishes: readonly RingChange[],
+function createVoter(
+  changes: readonly RingChange[],
   own: readonly ChangeRequest[],
   outbox: RingOutbox,
 ) {
-  const state = (hostId: string) => (hostId === idOf('n4') ? 'down' : 'alive')
-  const roll: Membership = {
-    member: (hostId) => ({ identity: identityOf(hostId), state: state(hostId), since: 0 }),
+  const state = (hostId: string) => (hostId === hostIdFor('n4') ? 'down' : 'alive')
+  const membership: Membership = {
+    member: (hostId) => ({ identity: createIdentity(hostId), state: state(hostId), since: 0 }),
     state,
     getMetadata: () => [],
     presentMembers: () => [],
   }
-  const peers = new Peers(roll, new VoterHighWaterMarks(outbox, []))
-  const requests = new ChangeRequests(idOf('n1'), { outbox, peers }, [])
-  for (const wish of wishes) requests.add(createChangeRequest(idOf('n1'), 1, 0, wish), 0)
+  const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
+  const requests = new ChangeRequests(hostIdFor('n1'), { outbox, peers }, [])
+  for (const change of changes) requests.add(createChangeRequest(hostIdFor('n1'), 1, 0, change), 0)
   for (const intent of own) requests.add(intent, 0)
-  const proposer = new RingProposer(idOf('n1'), outbox)
+  const proposer = new RingProposer(hostIdFor('n1'), outbox)
   const voter = { hasAccepted: () => false }
   const parts = { outbox, peers, requests, acceptor: voter, proposer, random: Random.from(1) }
   return { ...parts, proposals: new Proposals(parts, withDefaults(ringSettings, {}), 200) }
 }
 
-function identityOf(hostId: string): Identity {
+function createIdentity(hostId: string): Identity {
   const name = `n${Number(hostId.slice(-4))}`
-  const { address, dc, rack } = newcomer(name)
+  const { address, dc, rack } = createJoiningNode(name)
   const numbers = { generation: 1, tag: 0, hostTag: 0, tokenCount: 8, tokenDigest: 0 }
   return { hostId, name, address, dc, rack, ...numbers }
 }
 
-function blockedBy(wish: RingChange): string {
-  const asked = proposals([wish])
-  const own = { hostId: idOf('n1'), clusterId: four.digest, epoch: 1, copied: [] }
-  asked.tick(four, own, true, HOUR)
-  return asked.blocked.map(({ why }) => why).join('; ')
+function getBlockReasons(change: RingChange): string {
+  const subject = createProposals([change])
+  const own = { hostId: hostIdFor('n1'), clusterId: four.digest, epoch: 1, copied: [] }
+  subject.tick(four, own, true, HOUR)
+  return subject.blocked.map(({ why }) => why).join('; ')
 }
 
 /** Creates a single-node ring whose record is padded with banned nodes to the given size. */
-function ringOf(bytes: number): EncodedRecord {
-  const { record } = withKeyspace(founders('n1'), 1)
+function createRingOfSize(bytes: number): EncodedRecord {
+  const { record } = withKeyspace(bootstrapRing('n1'), 1)
   const left = (place: number, name: string) =>
-    ({ hostId: idOf(`n${place + 100}`), name, as: 'left', epoch: 1 }) as const
+    ({ hostId: hostIdFor(`n${place + 100}`), name, as: 'left', epoch: 1 }) as const
   const least = measureRecord({ ...record, banned: [left(0, 'n')] }) - measureRecord(record)
   const most = Math.floor((bytes - measureRecord(record)) / (least + 63)) - 1
   const banned = Array.from({ length: most }, (_, i) => left(i, 'n'.repeat(64)))
@@ -105,31 +111,31 @@ function ringOf(bytes: number): EncodedRecord {
 
 test('a change that would exceed the record size limit is blocked without blocking others', () => {
   const replication = { kind: 'simple', factor: { all: 1, transient: 0 } } as const
-  const full = ringOf(MAX_RING_MESSAGE_BYTES - 450)
+  const full = createRingOfSize(MAX_RING_MESSAGE_BYTES - 450)
   const outbox = new RingOutbox()
   const create = { kind: 'create', name: 'long'.repeat(16), replication } as const
-  const asked = proposals([create, { kind: 'drop', name: 'shop' }], [], outbox)
-  const own = { hostId: idOf('n1'), clusterId: full.digest, epoch: 2, copied: [] }
-  for (let now = HOUR; now < HOUR + 20_000; now += 250) asked.tick(full, own, true, now)
+  const subject = createProposals([create, { kind: 'drop', name: 'shop' }], [], outbox)
+  const own = { hostId: hostIdFor('n1'), clusterId: full.digest, epoch: 2, copied: [] }
+  for (let now = HOUR; now < HOUR + 20_000; now += 250) subject.tick(full, own, true, now)
   const events = outbox.drain().flatMap((task) => (task.kind === 'event' ? [task.event] : []))
   expect(events).toMatchObject([{ kind: 'ring.proposed', why: ['keyspace shop dropped'] }])
-  expect(asked.blocked).toMatchObject([
+  expect(subject.blocked).toMatchObject([
     { why: 'it would exceed the size limit of the ring record' },
   ])
 })
 
 test('with lagging voters, a request that supersedes another just before the proposal is still proposed', () => {
   const set = (value: string): RingChange => ({ kind: 'configure', name: 'app.mode', value })
-  const { proposals, requests, peers, proposer } = voterWith([set('a')], [], new RingOutbox())
+  const { proposals, requests, peers, proposer } = createVoter([set('a')], [], new RingOutbox())
   const { digest } = four
-  for (const sender of [idOf('n2'), idOf('n3')]) {
+  for (const sender of [hostIdFor('n2'), hostIdFor('n3')]) {
     const head = { sender, clusterId: digest, epoch: 1, digest, ballots: 0 }
     peers.handleDirectAck(head, { kind: 'holds', generation: 1, copied: [] })
   }
-  const own = { hostId: idOf('n1'), clusterId: digest, epoch: 1, copied: [] }
+  const own = { hostId: hostIdFor('n1'), clusterId: digest, epoch: 1, copied: [] }
   proposals.tick(four, own, true, HOUR)
   const late = proposals.wakeAt - 1
-  requests.add(createChangeRequest(idOf('n1'), 1, 1, set('b')), late)
+  requests.add(createChangeRequest(hostIdFor('n1'), 1, 1, set('b')), late)
   // There is no other input, so the node runs only at the deadlines that it sets itself.
   for (let now = late; !proposer.isBallotInFlight && now < late + HOUR; now = proposals.wakeAt)
     proposals.tick(four, own, true, now)
@@ -137,50 +143,59 @@ test('with lagging voters, a request that supersedes another just before the pro
 })
 
 describe('while a node joins', () => {
-  const joining = after(withKeyspace(four), [{ kind: 'join', who: newcomer('n5') }])
-  const own = { hostId: idOf('n1'), clusterId: four.digest, epoch: 3, copied: [] }
+  const joining = applyChanges(withKeyspace(four), [{ kind: 'join', who: createJoiningNode('n5') }])
+  const own = { hostId: hostIdFor('n1'), clusterId: four.digest, epoch: 3, copied: [] }
   const set: RingChange = { kind: 'configure', name: 'autoRebalance', value: 'false' }
 
   test('a waiting removal that voters would object to is not proposed together with other changes', () => {
-    const remove = { kind: 'remove', hostIds: [idOf('n4')], loseData: false } as const
-    const asked = proposals([set], [createChangeRequest(NO_AUTHOR, 1, 0, remove)])
-    asked.tick(joining, own, true, HOUR)
-    asked.tick(joining, own, true, HOUR + 100)
-    expect(asked.blocked.map(({ why }) => why)).toContain('autoReplace is off')
+    const remove = { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: false } as const
+    const subject = createProposals([set], [createChangeRequest(NO_AUTHOR, 1, 0, remove)])
+    subject.tick(joining, own, true, HOUR)
+    subject.tick(joining, own, true, HOUR + 100)
+    expect(subject.blocked.map(({ why }) => why)).toContain('autoReplace is off')
   })
 
   test('an objection is attributed to the only change in the proposal, not to a waiting one', () => {
-    const alone = after(withKeyspace(founders('n1'), 1), [{ kind: 'join', who: newcomer('n5') }])
+    const alone = applyChanges(withKeyspace(bootstrapRing('n1'), 1), [
+      { kind: 'join', who: createJoiningNode('n5') },
+    ])
     const outbox = new RingOutbox()
-    const asked = proposals([set, { kind: 'rebalance', bar: 1050 }], [], outbox)
+    const subject = createProposals([set, { kind: 'rebalance', bar: 1050 }], [], outbox)
     const proposed = () =>
       outbox.drain().some((task) => task.kind === 'event' && task.event.kind === 'ring.proposed')
     let now = HOUR
-    while (!proposed() && now < HOUR + 20_000) asked.tick(alone, own, true, (now += 50))
-    asked.handleLostBallot('a reason', 3, now, true)
-    asked.tick(alone, own, true, now + 50)
-    expect(asked.blocked.map(({ why }) => why)).toContain('voters object: a reason')
+    while (!proposed() && now < HOUR + 20_000) subject.tick(alone, own, true, (now += 50))
+    subject.handleLostBallot('a reason', 3, now, true)
+    subject.tick(alone, own, true, now + 50)
+    expect(subject.blocked.map(({ why }) => why)).toContain('voters object: a reason')
   })
 })
 
 test('a join or replacement from the address of a live member is blocked, with the reason', () => {
-  const who = { ...newcomer('n9'), address: newcomer('n3').address }
-  const says = 'n9 is at 10.0.0.3:7946, the address of n3, which is alive'
-  expect(blockedBy({ kind: 'join', who })).toBe(says)
-  expect(blockedBy({ kind: 'replace', hostId: idOf('n4'), by: who, loseData: false })).toBe(says)
+  const who = { ...createJoiningNode('n9'), address: createJoiningNode('n3').address }
+  const reason = 'n9 is at 10.0.0.3:7946, the address of n3, which is alive'
+  expect(getBlockReasons({ kind: 'join', who })).toBe(reason)
+  expect(
+    getBlockReasons({ kind: 'replace', hostId: hostIdFor('n4'), by: who, loseData: false }),
+  ).toBe(reason)
 })
 
 test('a join or replacement from the address of a down member is allowed', () => {
-  const by = { ...newcomer('n9'), address: newcomer('n4').address }
-  expect(blockedBy({ kind: 'replace', hostId: idOf('n4'), by, loseData: false })).toBe('')
-  expect(blockedBy({ kind: 'join', who: by })).toBe('')
+  const by = { ...createJoiningNode('n9'), address: createJoiningNode('n4').address }
+  expect(getBlockReasons({ kind: 'replace', hostId: hostIdFor('n4'), by, loseData: false })).toBe(
+    '',
+  )
+  expect(getBlockReasons({ kind: 'join', who: by })).toBe('')
 })
 
 test.each<[string, RingChange]>([
-  ['removed', { kind: 'remove', hostIds: [idOf('n3')], loseData: false }],
-  ['replaced', { kind: 'replace', hostId: idOf('n3'), by: newcomer('n9'), loseData: false }],
-])('a live node cannot be %s', (_, wish) => {
-  expect(blockedBy(wish)).toBe(
+  ['removed', { kind: 'remove', hostIds: [hostIdFor('n3')], loseData: false }],
+  [
+    'replaced',
+    { kind: 'replace', hostId: hostIdFor('n3'), by: createJoiningNode('n9'), loseData: false },
+  ],
+])('a live node cannot be %s', (_, change) => {
+  expect(getBlockReasons(change)).toBe(
     'n3 still answers; only nodes that are down can be removed or replaced',
   )
 })
@@ -188,32 +203,32 @@ test.each<[string, RingChange]>([
 /**
  * Returns n1's objection to an automatic change, one without an author, that another node proposes.
  */
-function objection(parent: EncodedRecord, wish: RingChange, now: number): string | undefined {
-  const intent = createChangeRequest(NO_AUTHOR, parent.record.epoch, 7, wish)
-  const { value, inputs } = proposalOf(parent, intent)
-  return proposals().findObjection(parent, value, inputs, now)
+function findObjection(parent: EncodedRecord, change: RingChange, now: number): string | undefined {
+  const intent = createChangeRequest(NO_AUTHOR, parent.record.epoch, 7, change)
+  const { value, inputs } = createProposal(parent, intent)
+  return createProposals().findObjection(parent, value, inputs, now)
 }
 
 test('an automatic removal requires autoReplace, and that the voter has seen the node down long enough', () => {
-  const remove = { kind: 'remove', hostIds: [idOf('n4')], loseData: false } as const
-  const on = after(four, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
-  expect(objection(four, remove, 2 * HOUR)).toBe('autoReplace is off')
-  expect(objection(on, remove, HOUR / 2)).toBe(
+  const remove = { kind: 'remove', hostIds: [hostIdFor('n4')], loseData: false } as const
+  const on = applyChanges(four, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
+  expect(findObjection(four, remove, 2 * HOUR)).toBe('autoReplace is off')
+  expect(findObjection(on, remove, HOUR / 2)).toBe(
     'n4 has not been down long enough, as seen by this voter',
   )
-  expect(objection(on, remove, HOUR)).toBeUndefined()
+  expect(findObjection(on, remove, HOUR)).toBeUndefined()
 })
 
 test('voters object to a request without an author that no automatic policy makes', () => {
   const drop = { kind: 'drop', name: 'shop' } as const
-  const shop = after(four, [
+  const shop = applyChanges(four, [
     {
       kind: 'create',
       name: 'shop',
       replication: { kind: 'simple', factor: { all: 1, transient: 0 } },
     },
   ])
-  expect(objection(shop, drop, HOUR)).toBe(
+  expect(findObjection(shop, drop, HOUR)).toBe(
     'the request has no author, and no automatic policy requests drop',
   )
 })
@@ -221,12 +236,12 @@ test('voters object to a request without an author that no automatic policy make
 /** Voters that object according to n1's view. The proposer's own voter never objects. */
 class Voters {
   private readonly parent: EncodedRecord
-  private readonly judge: Proposals
+  private readonly validator: Proposals
   private readonly votes: Map<string, RingAcceptorState>
 
   constructor(parent: EncodedRecord, cancels: readonly ChangeRequest[]) {
     this.parent = parent
-    this.judge = proposals([], cancels)
+    this.validator = createProposals([], cancels)
     this.votes = new Map(
       getRingVoters(parent.record).map(({ hostId }) => [hostId, createEmptyAcceptorState(2, 0)]),
     )
@@ -236,31 +251,31 @@ class Voters {
     return [...this.votes.values()].filter((vote) => vote.accepted !== null).length
   }
 
-  ballot(by: string, round: number, proposal: Proposal): BallotOutcome | undefined {
-    const letters: [string, RingMessageBody][] = []
-    const proposer = new RingProposer(by, { send: (to, body) => void letters.push([to, body]) })
+  runBallot(by: string, round: number, proposal: Proposal): BallotOutcome | undefined {
+    const messages: [string, RingMessageBody][] = []
+    const proposer = new RingProposer(by, { send: (to, body) => void messages.push([to, body]) })
     proposer.observeBallot({ round, by })
     proposer.startBallot(proposal, [...this.votes.keys()], { extraPromises: 5, timeout: 10 })
-    for (let letter = letters.shift(); letter !== undefined; letter = letters.shift()) {
-      const outcome = proposer.handleReply(letter[0], this.answer(by, ...letter))
+    for (let message = messages.shift(); message !== undefined; message = messages.shift()) {
+      const outcome = proposer.handleReply(message[0], this.handleRequest(by, ...message))
       if (outcome !== undefined) return outcome
     }
     return undefined
   }
 
-  private answer(by: string, to: string, body: RingMessageBody): RingMessageBody {
+  private handleRequest(by: string, to: string, body: RingMessageBody): RingMessageBody {
     const vote = this.votes.get(to)
     if (vote === undefined || (body.kind !== 'prepare' && body.kind !== 'accept'))
       throw new Error(`${body.kind} to ${to}`)
     const { ballot } = body
     if (body.kind === 'accept' && body.inputs !== null && to !== by) {
-      const reason = this.judge.findObjection(this.parent, body.value, body.inputs, HOUR / 2)
+      const reason = this.validator.findObjection(this.parent, body.value, body.inputs, HOUR / 2)
       if (reason !== undefined) return { kind: 'refused', ballot, reason }
     }
-    const given =
+    const result =
       body.kind === 'prepare' ? applyPrepare(vote, ballot) : applyAccept(vote, ballot, body.value)
-    if (given.kind === 'bound') return { kind: 'bound', ballot, by: given.by }
-    this.votes.set(to, given.vote)
+    if (result.kind === 'bound') return { kind: 'bound', ballot, by: result.by }
+    this.votes.set(to, result.vote)
     return body.kind === 'prepare'
       ? { kind: 'promise', ballot, accepted: vote.accepted }
       : { kind: 'accepted', ballot }
@@ -268,15 +283,15 @@ class Voters {
 }
 
 describe('a proposal that most voters object to fails and is not adopted by a later ballot, if', () => {
-  const n1 = idOf('n1')
+  const n1 = hostIdFor('n1')
   const remove = (name: string): RingChange => {
-    return { kind: 'remove', hostIds: [idOf(name)], loseData: false }
+    return { kind: 'remove', hostIds: [hostIdFor(name)], loseData: false }
   }
-  const taken = { ...newcomer('n9'), address: newcomer('n3').address }
-  const many = founders(...Array.from({ length: 51 }, (_, i) => `n${i + 1}`))
+  const taken = { ...createJoiningNode('n9'), address: createJoiningNode('n3').address }
+  const many = bootstrapRing(...Array.from({ length: 51 }, (_, i) => `n${i + 1}`))
   const seat = assertDefined(many.record.committee[1], 'a member of the committee')
   const shop = withKeyspace(four)
-  const on = after(shop, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
+  const on = applyChanges(shop, [{ kind: 'configure', name: 'autoReplace', value: 'true' }])
   const gone = createChangeRequest(n1, 1, 0, remove('n4'))
 
   test.each<[string, EncodedRecord, ChangeRequest, RegExp]>([
@@ -291,8 +306,8 @@ describe('a proposal that most voters object to fails and is not adopted by a la
       four,
       createChangeRequest(n1, 1, 0, {
         kind: 'replace',
-        hostId: idOf('n3'),
-        by: newcomer('n9'),
+        hostId: hostIdFor('n3'),
+        by: createJoiningNode('n9'),
         loseData: false,
       }),
       /n3 still answers/,
@@ -314,7 +329,7 @@ describe('a proposal that most voters object to fails and is not adopted by a la
       four,
       createChangeRequest(n1, 1, 0, {
         kind: 'replace',
-        hostId: idOf('n4'),
+        hostId: hostIdFor('n4'),
         by: taken,
         loseData: false,
       }),
@@ -341,14 +356,14 @@ describe('a proposal that most voters object to fails and is not adopted by a la
     ['the request was cancelled', four, gone, /remove n4 was cancelled/],
   ])('%s', (_, parent, intent, reason) => {
     const voters = new Voters(parent, [createRequestCancellation(gone)])
-    const lost = voters.ballot(n1, 1, proposalOf(parent, intent))
+    const lost = voters.runBallot(n1, 1, createProposal(parent, intent))
     expect(lost).toEqual({
       kind: 'lost',
       reason: expect.stringMatching(reason),
       isOpposed: true,
     })
     expect(voters.accepted).toBe(0)
-    const other = proposalOf(
+    const other = createProposal(
       parent,
       createChangeRequest(n1, parent.record.epoch, 1, {
         kind: 'configure',
@@ -356,23 +371,23 @@ describe('a proposal that most voters object to fails and is not adopted by a la
         value: 'false',
       }),
     )
-    const next = voters.ballot(idOf('n2'), 2, other)
+    const next = voters.runBallot(hostIdFor('n2'), 2, other)
     expect(next).toEqual({ kind: 'chosen', value: other.value })
   })
 
   test('the record does not follow from its inputs', () => {
     const voters = new Voters(four, [])
-    const { inputs } = proposalOf(four, gone)
-    const lost = voters.ballot(n1, 1, { value: shop.bytes, inputs })
+    const { inputs } = createProposal(four, gone)
+    const lost = voters.runBallot(n1, 1, { value: shop.bytes, inputs })
     const reason = "the proposal's inputs produce a different record on this voter"
     expect(lost).toEqual({ kind: 'lost', reason, isOpposed: true })
     expect(voters.accepted).toBe(0)
   })
 })
 
-function proposalOf(parent: EncodedRecord, intent: ChangeRequest): Proposal {
+function createProposal(parent: EncodedRecord, intent: ChangeRequest): Proposal {
   const inputs = { ...EMPTY_PLANNER_INPUTS, intents: [intent] }
-  const made = computePlan(parent, inputs)
-  if (made.kind === 'nothing') throw new Error('nothing follows from it')
-  return { value: assertDefined(encodeRecord(made.record), 'a record that fits').bytes, inputs }
+  const result = computePlan(parent, inputs)
+  if (result.kind === 'nothing') throw new Error('nothing follows from it')
+  return { value: assertDefined(encodeRecord(result.record), 'a record that fits').bytes, inputs }
 }

@@ -13,13 +13,13 @@ import {
   toReasonsJson,
 } from '../../src/cluster/record/record-reasons.js'
 import { MAX_ENCODED_REASON_BYTES } from '../../src/cluster/record/record.js'
-import { after, idOf, newcomer, withKeyspace } from './fixture.js'
+import { applyChanges, hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
 
 const LEVEL = FEATURE_LEVELS.reasonCodes
 
 function ringAt(level: number) {
   return createFirstRecord(
-    ['n1', 'n2', 'n3'].map((name) => newcomer(name, 4, level)),
+    ['n1', 'n2', 'n3'].map((name) => createJoiningNode(name, 4, level)),
     0,
   )
 }
@@ -30,7 +30,7 @@ const dropBoth = [
 ] as const
 
 test('a level 5 record stores codes and values, which survive encoding', () => {
-  const { record, bytes } = after(withKeyspace(ringAt(LEVEL)), dropBoth)
+  const { record, bytes } = applyChanges(withKeyspace(ringAt(LEVEL)), dropBoth)
   expect(record.why).toEqual([
     '["done","keyspace.dropped","shop"]',
     '["void","keyspace.not-found","other"]',
@@ -42,7 +42,7 @@ test('a level 5 record stores codes and values, which survive encoding', () => {
 })
 
 test('a level 4 record stores the frozen sentences, which are displayed as they are', () => {
-  const { record } = after(withKeyspace(ringAt(LEVEL - 1)), dropBoth)
+  const { record } = applyChanges(withKeyspace(ringAt(LEVEL - 1)), dropBoth)
   expect(record.why).toEqual(['keyspace shop dropped', 'void: there is no keyspace other'])
   expect(describeReasons(record)).toEqual(record.why)
   expect(toReasonsJson(record)).toEqual([
@@ -52,11 +52,15 @@ test('a level 4 record stores the frozen sentences, which are displayed as they 
 })
 
 test('the record that raises the level to 5 stores codes, also for requests decided before it', () => {
-  const ready = after(
+  const ready = applyChanges(
     withKeyspace(ringAt(LEVEL - 1)),
-    ['n1', 'n2', 'n3'].map((name) => ({ kind: 'understand', hostId: idOf(name), features: LEVEL })),
+    ['n1', 'n2', 'n3'].map((name) => ({
+      kind: 'understand',
+      hostId: hostIdFor(name),
+      features: LEVEL,
+    })),
   )
-  const { record } = after(ready, [dropBoth[0], { kind: 'upgrade', features: LEVEL }])
+  const { record } = applyChanges(ready, [dropBoth[0], { kind: 'upgrade', features: LEVEL }])
   expect(readReasons(record).map(({ reason }) => reason)).toEqual([
     { code: 'keyspace.dropped', keyspace: 'shop' },
     { code: 'level.raised', from: LEVEL - 1, to: LEVEL },

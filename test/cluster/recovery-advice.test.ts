@@ -6,10 +6,10 @@ import { expect, test } from '@jest/globals'
 import type { AdvisedStep } from '../../src/base/advice.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { listRecoverySteps, type QuorumLoss } from '../../src/cluster/recovery-advice.js'
-import { founders, idOf } from './fixture.js'
+import { bootstrapRing, hostIdFor } from './fixture.js'
 
-const { record } = founders('n1', 'n2', 'n3', 'n4', 'n5@dc2/r 7')
-const deeds = (steps: readonly AdvisedStep[]): string =>
+const { record } = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5@dc2/r 7')
+const listActions = (steps: readonly AdvisedStep[]): string =>
   steps.map((step) => (step.do === 'run' ? step.argv.slice(1, 2) : step.do)).join()
 
 test.each<[QuorumLoss, readonly string[], string]>([
@@ -19,8 +19,8 @@ test.each<[QuorumLoss, readonly string[], string]>([
   ['last copies', ['n3'], 'start,reconnect,replace,replace,remove'],
   ['voters', ['n2', 'n3', 'n4'], 'start,reconnect,join,read'],
 ])('with %s lost and %j down, the steps are %s', (lacking, names, expected) => {
-  const steps = listRecoverySteps(record, names.map(idOf), lacking)
-  expect(deeds(steps)).toBe(expected)
+  const steps = listRecoverySteps(record, names.map(hostIdFor), lacking)
+  expect(listActions(steps)).toBe(expected)
   expect(steps[0]).toEqual({ do: 'start', nodes: names })
   // Exactly the steps that risk data carry a warning.
   for (const step of steps) {
@@ -33,12 +33,12 @@ test.each<[QuorumLoss, readonly string[], string]>([
 })
 
 test('a replace step names a non-default location, and uses the host ID only if the name is ambiguous', () => {
-  const [, , replaced] = listRecoverySteps(record, [idOf('n5')])
+  const [, , replaced] = listRecoverySteps(record, [hostIdFor('n5')])
   expect(replaced).toMatchObject({ do: 'replace', node: 'n5', dc: 'dc2', rack: 'r 7' })
   const members = record.members.map((each, i) => (i < 2 ? { ...each, name: 'same' } : each))
-  const [, , shared, removed] = listRecoverySteps({ ...record, members }, [idOf('n1')])
-  expect(shared).toMatchObject({ do: 'replace', node: idOf('n1') })
-  expect(removed).toMatchObject({ argv: ['murmur', 'remove', idOf('n1')] })
+  const [, , shared, removed] = listRecoverySteps({ ...record, members }, [hostIdFor('n1')])
+  expect(shared).toMatchObject({ do: 'replace', node: hostIdFor('n1') })
+  expect(removed).toMatchObject({ argv: ['murmur', 'remove', hostIdFor('n1')] })
 })
 
 test('the advice for a down joining node is to start it or cancel its join', () => {
@@ -48,23 +48,28 @@ test('the advice for a down joining node is to start it or cancel its join', () 
   const steps = listRecoverySteps({ ...record, members: [joining, ...others], moves: [move] }, [
     joining.hostId,
   ])
-  expect(deeds(steps)).toBe('start,cancel')
+  expect(listActions(steps)).toBe('start,cancel')
   expect(steps[1]).toMatchObject({ argv: ['murmur', 'cancel', 'f00'] })
 })
 
 test('the advice does not restart a node that is being replaced', () => {
-  const move = { id: 'f00', by: idOf('n5'), nodes: [idOf('n3')], stage: 'prepare' } as never
+  const move = {
+    id: 'f00',
+    by: hostIdFor('n5'),
+    nodes: [hostIdFor('n3')],
+    stage: 'prepare',
+  } as never
   const moving = { ...record, moves: [move] }
-  expect(deeds(listRecoverySteps(moving, [idOf('n3')]))).toBe('wait')
-  const both = listRecoverySteps(moving, [idOf('n3'), idOf('n4')])
+  expect(listActions(listRecoverySteps(moving, [hostIdFor('n3')]))).toBe('wait')
+  const both = listRecoverySteps(moving, [hostIdFor('n3'), hostIdFor('n4')])
   expect(both.slice(0, 2)).toMatchObject([{ do: 'wait' }, { do: 'start', nodes: ['n4'] }])
 })
 
 test('the advice does not replace or remove a node that is already being removed', () => {
-  const move = { id: 'f00', kind: 'remove', stage: 'prepare', by: '', nodes: [idOf('n3')] }
+  const move = { id: 'f00', kind: 'remove', stage: 'prepare', by: '', nodes: [hostIdFor('n3')] }
   const during = (changed: object, lost: string[], lacking?: QuorumLoss): string => {
     const moves = [{ ...move, ...changed } as never]
-    return deeds(listRecoverySteps({ ...record, moves }, lost.map(idOf), lacking))
+    return listActions(listRecoverySteps({ ...record, moves }, lost.map(hostIdFor), lacking))
   }
   expect(during({}, ['n3'])).toBe('wait')
   expect(during({}, ['n3'], 'last copies')).toBe('wait')

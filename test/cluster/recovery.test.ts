@@ -17,65 +17,72 @@ import { decodeRecord, type EncodedRecord } from '../../src/cluster/record/recor
 import { getClusterId, getRingVoters } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
-  after,
-  finished,
-  founders,
-  idOf,
-  names,
-  newcomer,
-  verdict,
+  applyChanges,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  listMemberStates,
+  createJoiningNode,
+  planOutcome,
   withKeyspace,
 } from './fixture.js'
 
-const five = withKeyspace(founders('n1', 'n2', 'n3', 'n4', 'n5'))
-const ids = (...called: string[]) => called.map(idOf)
+const five = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
+const ids = (...nodeNames: string[]) => nodeNames.map(hostIdFor)
 
-function recovered(held: EncodedRecord, ...survivors: string[]): EncodedRecord {
-  const made = recoverRing(held, ids(...survivors))
-  if (made.kind === 'refused') throw new Error(made.why)
-  return made.sealed
+function recoverWith(encoded: EncodedRecord, ...survivors: string[]): EncodedRecord {
+  const recovery = recoverRing(encoded, ids(...survivors))
+  if (recovery.kind === 'refused') throw new Error(recovery.why)
+  return recovery.sealed
 }
 
 describe('a recovered record', () => {
-  const made = recovered(five, 'n1', 'n2')
+  const recovery = recoverWith(five, 'n1', 'n2')
 
   test('has a new cluster ID, so that it never merges with the old ring', () => {
-    expect(getClusterId(made.record, made.digest)).not.toBe(getClusterId(five.record, five.digest))
-    expect(made.record).toMatchObject({ epoch: 3, generation: 1, parent: five.digest })
-    expect(decodeRecord(made.bytes)?.digest).toBe(made.digest)
-    const others = recovered(five, 'n1', 'n3')
-    expect(getClusterId(others.record, '')).not.toBe(getClusterId(made.record, ''))
+    expect(getClusterId(recovery.record, recovery.digest)).not.toBe(
+      getClusterId(five.record, five.digest),
+    )
+    expect(recovery.record).toMatchObject({ epoch: 3, generation: 1, parent: five.digest })
+    expect(decodeRecord(recovery.bytes)?.digest).toBe(recovery.digest)
+    const others = recoverWith(five, 'n1', 'n3')
+    expect(getClusterId(others.record, '')).not.toBe(getClusterId(recovery.record, ''))
   })
 
   test('rejects replacing a lost node, and advises a plain join', () => {
-    const by = newcomer('n9')
-    const said = verdict(made, { kind: 'replace', hostId: idOf('n3'), by, loseData: false })
-    expect(said).toMatchObject({
+    const by = createJoiningNode('n9')
+    const outcome = planOutcome(recovery, {
+      kind: 'replace',
+      hostId: hostIdFor('n3'),
+      by,
+      loseData: false,
+    })
+    expect(outcome).toMatchObject({
       reason: { code: 'replace.wrong-state', node: 'n3', state: 'lost' },
       next: expect.stringContaining('without --replace'),
     })
-    expect(verdict(made, { kind: 'cancel', move: made.record.moves[0]?.id ?? '' }).kind).toBe(
-      'refused',
-    )
-    expect(verdict(finished(made), { kind: 'join', who: by }).kind).toBe('done')
+    expect(
+      planOutcome(recovery, { kind: 'cancel', move: recovery.record.moves[0]?.id ?? '' }).kind,
+    ).toBe('refused')
+    expect(planOutcome(finishMoves(recovery), { kind: 'join', who: by }).kind).toBe('done')
   })
 
   test('has only the survivors as voters, and removes and bans the lost nodes', () => {
-    expect(getRingVoters(made.record).map(({ name }) => name)).toEqual(['n1', 'n2'])
-    expect(names(made.record)).toEqual(['n1', 'n2', 'n3 lost', 'n4 lost', 'n5 lost'])
-    const done = finished(made)
-    expect(names(done.record)).toEqual(['n1', 'n2'])
+    expect(getRingVoters(recovery.record).map(({ name }) => name)).toEqual(['n1', 'n2'])
+    expect(listMemberStates(recovery.record)).toEqual(['n1', 'n2', 'n3 lost', 'n4 lost', 'n5 lost'])
+    const done = finishMoves(recovery)
+    expect(listMemberStates(done.record)).toEqual(['n1', 'n2'])
     expect(done.record.banned.map(({ name, as }) => `${name} ${as}`)).toEqual([
       'n3 removed',
       'n4 removed',
       'n5 removed',
     ])
-    expect(getClusterId(done.record, done.digest)).toBe(made.record.clusterId)
+    expect(getClusterId(done.record, done.digest)).toBe(recovery.record.clusterId)
   })
 
   test('discards earlier movements and change requests', () => {
-    const joining = after(five, [{ kind: 'join', who: newcomer('n6') }])
-    const { record } = recovered(joining, 'n1', 'n2')
+    const joining = applyChanges(five, [{ kind: 'join', who: createJoiningNode('n6') }])
+    const { record } = recoverWith(joining, 'n1', 'n2')
     expect(record.moves.map(({ kind, nodes }) => [kind, nodes])).toEqual([
       ['remove', ids('n3', 'n4', 'n5')],
     ])
@@ -85,24 +92,24 @@ describe('a recovered record', () => {
 
   test('stays decodable with many lost nodes with long names', () => {
     const many = Array.from({ length: 25 }, (_, i) => {
-      return { ...newcomer(`n${i + 1}`), name: `n${i + 1}-${'long'.repeat(14)}` }
+      return { ...createJoiningNode(`n${i + 1}`), name: `n${i + 1}-${'long'.repeat(14)}` }
     })
-    const { bytes, digest, record } = recovered(createFirstRecord(many, 0), 'n1')
+    const { bytes, digest, record } = recoverWith(createFirstRecord(many, 0), 'n1')
     expect(decodeRecord(bytes)?.digest).toBe(digest)
     expect(record.why[0]).toMatch(/^recovered without n2-long.*\.\.\.$/)
   })
 
   test('stays decodable with more lost nodes than one removal request may name', () => {
     const many = Array.from({ length: 1100 }, (_, i) => {
-      return { ...newcomer(`n${i + 1}`, 1), address: `10.0.0.1:${i + 1}` }
+      return { ...createJoiningNode(`n${i + 1}`, 1), address: `10.0.0.1:${i + 1}` }
     })
-    const { bytes, digest } = recovered(createFirstRecord(many, 0), 'n1', 'n2')
+    const { bytes, digest } = recoverWith(createFirstRecord(many, 0), 'n1', 'n2')
     expect(decodeRecord(bytes)?.digest).toBe(digest)
   })
 
   test('has a removal that cannot be cancelled', () => {
-    const [move] = made.record.moves
-    expect(verdict(made, { kind: 'cancel', move: move?.id ?? '' })).toMatchObject({
+    const [move] = recovery.record.moves
+    expect(planOutcome(recovery, { kind: 'cancel', move: move?.id ?? '' })).toMatchObject({
       kind: 'refused',
       reason: { code: 'move.irreversible', node: 'n3' },
     })
@@ -126,61 +133,70 @@ describe('recovery is rejected, with advice,', () => {
     ['without a survivor', [], /a survivor must be a member with tokens/],
     ['if a survivor is not a member', ['n1', 'n9'], /a survivor must be a member/],
   ])('%s', (_, survivors, why) => {
-    const said = recoverRing(five, ids(...survivors))
-    expect(said).toMatchObject({ kind: 'refused', why: expect.stringMatching(why) })
-    expect('next' in said && said.next.length > 10).toBe(true)
+    const outcome = recoverRing(five, ids(...survivors))
+    expect(outcome).toMatchObject({ kind: 'refused', why: expect.stringMatching(why) })
+    expect('next' in outcome && outcome.next.length > 10).toBe(true)
   })
 
   test('on a node that is not a survivor or has a later record', () => {
-    const made = recovered(five, 'n1', 'n2')
-    expect(findAdoptionObstacle(five, made, idOf('n2'))).toBeUndefined()
-    expect(findAdoptionObstacle(five, made, idOf('n3'))?.why).toBe(
+    const recovery = recoverWith(five, 'n1', 'n2')
+    expect(findAdoptionObstacle(five, recovery, hostIdFor('n2'))).toBeUndefined()
+    expect(findAdoptionObstacle(five, recovery, hostIdFor('n3'))?.why).toBe(
       "this node is not among the record's survivors",
     )
-    const later = after(five, [{ kind: 'drop', name: 'shop' }])
-    expect(findAdoptionObstacle(later, made, idOf('n2'))?.why).toBe(
+    const later = applyChanges(five, [{ kind: 'drop', name: 'shop' }])
+    expect(findAdoptionObstacle(later, recovery, hostIdFor('n2'))?.why).toBe(
       'this node is already at epoch 3',
     )
-    expect(findAdoptionObstacle(made, made, idOf('n2'))?.why).toBe(
+    expect(findAdoptionObstacle(recovery, recovery, hostIdFor('n2'))?.why).toBe(
       'this node already has that record',
     )
-    const again = recovered(later, 'n1', 'n2')
-    expect(findAdoptionObstacle(finished(made), again, idOf('n2'))?.why).toMatch(
+    const again = recoverWith(later, 'n1', 'n2')
+    expect(findAdoptionObstacle(finishMoves(recovery), again, hostIdFor('n2'))?.why).toMatch(
       /generation 1, but the record is at 1/,
     )
-    expect(findAdoptionObstacle(again, made, idOf('n2'))).toBeDefined()
+    expect(findAdoptionObstacle(again, recovery, hostIdFor('n2'))).toBeDefined()
   })
 })
 
 test('two survivors that are removed at once are not streaming targets, whichever request was planned first', () => {
   const all = Array.from({ length: 11 }, (_, i) =>
-    newcomer(`n${i + 1}`, 8, FEATURE_LEVELS.noWaitForDeadNodes),
+    createJoiningNode(`n${i + 1}`, 8, FEATURE_LEVELS.noWaitForDeadNodes),
   )
-  const made = recovered(withKeyspace(createFirstRecord(all, 0)), 'n1', 'n2', 'n3', 'n4', 'n5')
+  const recovery = recoverWith(
+    withKeyspace(createFirstRecord(all, 0)),
+    'n1',
+    'n2',
+    'n3',
+    'n4',
+    'n5',
+  )
   const intents = ['n4', 'n5'].map((name, i) => {
-    const wish = { kind: 'remove', hostIds: ids(name), loseData: true } as const
-    return createChangeRequest(idOf('n1'), made.record.epoch, i, wish)
+    const change = { kind: 'remove', hostIds: ids(name), loseData: true } as const
+    return createChangeRequest(hostIdFor('n1'), recovery.record.epoch, i, change)
   })
-  computePlan(made, { ...EMPTY_PLANNER_INPUTS, intents: intents.slice(1) })
-  const both = computePlan(made, { ...EMPTY_PLANNER_INPUTS, intents })
-  const { record } = both.kind === 'next' ? both : made
+  computePlan(recovery, { ...EMPTY_PLANNER_INPUTS, intents: intents.slice(1) })
+  const both = computePlan(recovery, { ...EMPTY_PLANNER_INPUTS, intents })
+  const { record } = both.kind === 'next' ? both : recovery
   const targets = record.moves.map((move) => getAffectedReplicas(record, move).targets)
   expect(targets).toEqual([ids('n1', 'n2', 'n3')])
 })
 
 test('a survivor that recovered from an outdated record can adopt the recovery of a more recent one', () => {
-  const later = after(five, [{ kind: 'drop', name: 'shop' }])
-  const hasty = recovered(five, 'n1', 'n2')
-  expect(findAdoptionObstacle(later, hasty, idOf('n2'))?.next).toMatch(
+  const later = applyChanges(five, [{ kind: 'drop', name: 'shop' }])
+  const premature = recoverWith(five, 'n1', 'n2')
+  expect(findAdoptionObstacle(later, premature, hostIdFor('n2'))?.next).toMatch(
     /^Recover on the node with the highest/,
   )
-  expect(findAdoptionObstacle(hasty, recovered(later, 'n1', 'n2'), idOf('n1'))).toBeUndefined()
+  expect(
+    findAdoptionObstacle(premature, recoverWith(later, 'n1', 'n2'), hostIdFor('n1')),
+  ).toBeUndefined()
 })
 
 test('a range counts as lacking a quorum if it lacks one in any datacenter, because writes may have been local', () => {
-  const six = founders('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
+  const six = bootstrapRing('n1', 'n2', 'n3', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
   const replication = networkTopologyStrategy({ dc1: 3, dc2: 3 })
-  const { record } = after(six, [{ kind: 'create', name: 'shop', replication }])
+  const { record } = applyChanges(six, [{ kind: 'create', name: 'shop', replication }])
   expect(computeKeyspaceLosses(record, ids('n1', 'n4'))).toMatchObject([{ gone: 0, thin: 0 }])
   expect(computeKeyspaceLosses(record, ids('n1', 'n2'))).toMatchObject([{ gone: 0, thin: 48 }])
 })

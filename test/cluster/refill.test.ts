@@ -23,13 +23,19 @@ import { diffPlacements } from '../../src/ring/transfer.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
 import { getTokenRing } from '../../src/cluster/plan/layout.js'
 import { sample } from '../soak.js'
-import { after, founders, idOf, newcomer, withKeyspace } from './fixture.js'
+import {
+  applyChanges,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  withKeyspace,
+} from './fixture.js'
 
-const { record } = founders('n1', 'n2', 'n3', 'n4', 'n5', 'n6')
+const { record } = bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5', 'n6')
 
-function atLeast<T>(some: readonly T[], count: number): T[][] {
+function listSubsetsOfMinSize<T>(some: readonly T[], count: number): T[][] {
   const sets = some.reduce<T[][]>(
-    (held, one) => [...held, ...held.map((set) => [...set, one])],
+    (accumulated, one) => [...accumulated, ...accumulated.map((set) => [...set, one])],
     [[]],
   )
   return sets.filter(({ length }) => length >= count)
@@ -49,9 +55,9 @@ describe.each([1, 2, 3, 4, 5])('changing the replication factor from %i', (befor
         const stay = newReplicas.filter(({ id }) => oldReplicas.some((each) => each.id === id))
         const gained = newReplicas.length - stay.length
         // A node that gains a range has merged a majority of the old replicas.
-        const isSafe = atLeast(oldReplicas, majority(oldReplicas.length)).every(
-          (wrote) =>
-            stay.filter((each) => wrote.includes(each)).length + gained >=
+        const isSafe = listSubsetsOfMinSize(oldReplicas, majority(oldReplicas.length)).every(
+          (ackedBy) =>
+            stay.filter((each) => ackedBy.includes(each)).length + gained >=
             majority(newReplicas.length),
         )
         const here = refilled.filter((each) => sameToken(each.range.right, range.right))
@@ -64,38 +70,42 @@ describe.each([1, 2, 3, 4, 5])('changing the replication factor from %i', (befor
 })
 
 /** A consistency level, as the replica sets of which it needs a majority each. */
-type Level = (placement: Placement, members: readonly Member[], dc: string) => Member[][]
+type QuorumSets = (placement: Placement, members: readonly Member[], dc: string) => Member[][]
 
-const levels: readonly Level[] = [
+const consistencyLevels: readonly QuorumSets[] = [
   (_, members) => [[...members]],
-  ({ replication }, members, dc) => [inDc(replication, members, dc)],
-  ({ replication }, members) => DCS.map((dc) => inDc(replication, members, dc)),
+  ({ replication }, members, dc) => [filterByDatacenter(replication, members, dc)],
+  ({ replication }, members) => DCS.map((dc) => filterByDatacenter(replication, members, dc)),
 ]
 const DCS = ['dc1', 'dc2']
 
-function inDc(replication: Replication, members: readonly Member[], dc: string): Member[] {
+function filterByDatacenter(
+  replication: Replication,
+  members: readonly Member[],
+  dc: string,
+): Member[] {
   return members.filter((member) => replication.kind === 'simple' || member.dc === dc)
 }
 
 /** Enumerates every possible quorum by brute force. */
-function quorums(sets: readonly Member[][]): Member[][] {
+function listQuorums(sets: readonly Member[][]): Member[][] {
   return sets
     .filter(({ length }) => length > 0)
     .reduce<Member[][]>(
-      (held, set) => {
-        const parts = atLeast(set, majority(set.length))
-        return held.flatMap((one) => parts.map((part) => [...one, ...part]))
+      (accumulated, set) => {
+        const parts = listSubsetsOfMinSize(set, majority(set.length))
+        return accumulated.flatMap((one) => parts.map((part) => [...one, ...part]))
       },
       [[]],
     )
     .filter(({ length }) => length > 0)
 }
 
-const sized = fc.integer({ min: 0, max: 3 })
+const anyFactor = fc.integer({ min: 0, max: 3 })
 const anyReplication = fc.oneof(
   fc.integer({ min: 1, max: 5 }).map(simpleStrategy),
   fc
-    .record({ dc1: sized, dc2: sized })
+    .record({ dc1: anyFactor, dc2: anyFactor })
     .filter(({ dc1, dc2 }) => dc1 + dc2 > 0)
     .map((copies) => networkTopologyStrategy(copies)),
 )
@@ -103,7 +113,7 @@ const anyReplication = fc.oneof(
 test('after any replication change, every read quorum sees a write acknowledged at the same consistency level', () => {
   const names = ['n1@dc1/r', 'n2@dc2/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc1/r', 'n6@dc2/r']
   const wide = createFirstRecord(
-    names.map((name) => newcomer(name, 1)),
+    names.map((name) => createJoiningNode(name, 1)),
     0,
   )
   const ring = getTokenRing(wide.record)
@@ -121,14 +131,14 @@ test('after any replication change, every read quorum sees a write acknowledged 
           .filter((each) => sameToken(each.range.right, range.right))
           .map(({ target }) => target.id),
       )
-      for (const level of levels)
+      for (const level of consistencyLevels)
         for (const dc of DCS)
-          for (const wrote of quorums(level(from, oldReplicas, dc))) {
-            const ids = new Set(wrote.map(({ id }) => id))
+          for (const ackedBy of listQuorums(level(from, oldReplicas, dc))) {
+            const ids = new Set(ackedBy.map(({ id }) => id))
             // A node that gains the range or is refilled has streamed from a quorum of every level.
             const has = ({ id }: Member): boolean =>
               ids.has(id) || filled.has(id) || oldReplicas.every((old) => old.id !== id)
-            const missing = quorums(level(to, newReplicas, dc)).find((read) => !read.some(has))
+            const missing = listQuorums(level(to, newReplicas, dc)).find((read) => !read.some(has))
             if (missing !== undefined)
               throw new Error(`${missing.map(({ id }) => id).join()} miss it`)
           }
@@ -138,17 +148,20 @@ test('after any replication change, every read quorum sees a write acknowledged 
 })
 
 test('changing from SimpleStrategy 3 to dc1=2, dc2=1 refills all ranges', () => {
-  const wide = founders('n1@dc1/r', 'n2@dc1/r', 'n3@dc2/r')
-  const was = after(wide, [{ kind: 'create', name: 'shop', replication: simpleStrategy(3) }])
+  const wide = bootstrapRing('n1@dc1/r', 'n2@dc1/r', 'n3@dc2/r')
+  const was = applyChanges(wide, [{ kind: 'create', name: 'shop', replication: simpleStrategy(3) }])
   const shop = {
     ...was,
     record: { ...was.record, features: FEATURE_LEVELS.refillOnStrategyChange },
   }
   const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
-  const altered = after(shop, [{ kind: 'alter', name: 'shop', replication }])
+  const altered = applyChanges(shop, [{ kind: 'alter', name: 'shop', replication }])
   const move = assertDefined(altered.record.moves[0], 'the movement')
   const shares = ['n1', 'n2', 'n3'].map((name) =>
-    planStreamTasks(altered.record, move, idOf(name)).reduce((sum, { share }) => sum + share, 0),
+    planStreamTasks(altered.record, move, hostIdFor(name)).reduce(
+      (sum, { share }) => sum + share,
+      0,
+    ),
   )
   for (const share of shares) expect(share).toBeCloseTo(1)
   // During the movement, a write needs a quorum under both strategies.
@@ -162,7 +175,7 @@ test('changing from SimpleStrategy 3 to dc1=2, dc2=1 refills all ranges', () => 
 })
 
 test('refills are decided per datacenter, even if the total number of replicas is unchanged', () => {
-  const two = founders('n1@dc1/r', 'n2@dc1/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
+  const two = bootstrapRing('n1@dc1/r', 'n2@dc1/r', 'n3@dc1/r', 'n4@dc2/r', 'n5@dc2/r', 'n6@dc2/r')
   const place = (dc1: number, dc2: number): Placement =>
     new Placement(getTokenRing(two.record), networkTopologyStrategy({ dc1, dc2 }))
   expect(computeRequiredRefills(two.record, place(3, 2), place(3, 3))).toEqual([])
@@ -171,26 +184,31 @@ test('refills are decided per datacenter, even if the total number of replicas i
 })
 
 test('when the last replica of a datacenter leaves, other datacenters stream from its local quorum', () => {
-  const wide = founders('n1@dc1/r', 'n2@dc2/r')
+  const wide = bootstrapRing('n1@dc1/r', 'n2@dc2/r')
   const replication = networkTopologyStrategy({ dc1: 1, dc2: 1 })
-  const shop = after(wide, [{ kind: 'create', name: 'shop', replication }])
-  const leaving = after(shop, [{ kind: 'leave', hostId: idOf('n1'), force: true }])
+  const shop = applyChanges(wide, [{ kind: 'create', name: 'shop', replication }])
+  const leaving = applyChanges(shop, [{ kind: 'leave', hostId: hostIdFor('n1'), force: true }])
   const move = assertDefined(leaving.record.moves[0], 'the movement')
-  const tasks = planStreamTasks(leaving.record, move, idOf('n2'))
+  const tasks = planStreamTasks(leaving.record, move, hostIdFor('n2'))
   expect(tasks.length).toBeGreaterThan(0)
-  for (const { quorums } of tasks) expect(quorums).toContainEqual({ of: [idOf('n1')], needed: 1 })
+  for (const { quorums } of tasks)
+    expect(quorums).toContainEqual({ of: [hostIdFor('n1')], needed: 1 })
 })
 
 test('a remaining replica streams from enough others to intersect every old quorum', () => {
-  const shop = withKeyspace(founders('n1', 'n2', 'n3'), 3)
-  const leaving = after(shop, [{ kind: 'leave', hostId: idOf('n3'), force: true }])
+  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+  const leaving = applyChanges(shop, [{ kind: 'leave', hostId: hostIdFor('n3'), force: true }])
   const [move] = leaving.record.moves
-  const tasks = planStreamTasks(leaving.record, assertDefined(move, 'the movement'), idOf('n1'))
+  const tasks = planStreamTasks(
+    leaving.record,
+    assertDefined(move, 'the movement'),
+    hostIdFor('n1'),
+  )
   expect(tasks.length).toBeGreaterThan(0)
   for (const { source, quorums } of tasks) {
     expect(source).toBeNull()
     expect(quorums.map(({ of, needed }) => [[...of].sort(), needed])).toEqual([
-      [[idOf('n2'), idOf('n3')], 1],
+      [[hostIdFor('n2'), hostIdFor('n3')], 1],
     ])
   }
 })

@@ -18,12 +18,12 @@ import {
 } from '../../src/cluster/reports/repair-metadata.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 import { createFirstRecord } from '../../src/cluster/plan/first-record.js'
-import { idOf, newcomer, withKeyspace } from './fixture.js'
+import { hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
 
 const names = ['n1', 'n2', 'n3'] as const
 const { record } = withKeyspace(
   createFirstRecord(
-    names.map((name) => newcomer(name, 8, 2)),
+    names.map((name) => createJoiningNode(name, 8, 2)),
     0,
   ),
 )
@@ -31,13 +31,13 @@ const shop = getKeyspaceLabel(assertDefined(record.keyspaces[0], 'the keyspace')
 const HOUR = 3_600_000
 const NOW = 1_000 * HOUR
 
-interface Told extends Partial<RepairMetadata> {
+interface RepairReport extends Partial<RepairMetadata> {
   readonly name: string
   /** The generation in which the node last caught up. */
   readonly current?: number
 }
 
-function viewOf(...all: readonly Told[]): GossipView {
+function createView(...all: readonly RepairReport[]): GossipView {
   const members = all.map(({ name, current = 5, proofs = [], hints = [] }) => {
     const facts = [
       { key: CAUGHT_UP_METADATA_KEY, version: 1, value: encodeCaughtUpGeneration(current) },
@@ -45,7 +45,7 @@ function viewOf(...all: readonly Told[]): GossipView {
     ]
     return {
       name,
-      hostId: idOf(name),
+      hostId: hostIdFor(name),
       generation: 5,
       liveness: 'up',
       facts,
@@ -54,15 +54,18 @@ function viewOf(...all: readonly Told[]): GossipView {
   return { members } as unknown as GossipView
 }
 
-const proof = (upTo: number | null, ...waitsFor: string[]): Pick<RepairMetadata, 'proofs'> => {
+const repairedUpTo = (
+  upTo: number | null,
+  ...waitsFor: string[]
+): Pick<RepairMetadata, 'proofs'> => {
   const least = { upTo, since: upTo === null ? NOW - 25 * HOUR : 0, marks: 7 }
-  return { proofs: [{ keyspace: shop, ...least, waitsFor: waitsFor.map(idOf) }] }
+  return { proofs: [{ keyspace: shop, ...least, waitsFor: waitsFor.map(hostIdFor) }] }
 }
 
 test('the repair time of a keyspace is the oldest that any node reports', () => {
-  const view = viewOf(
-    { name: 'n1', ...proof(NOW - HOUR) },
-    { name: 'n2', ...proof(NOW - 30 * HOUR, 'n3') },
+  const view = createView(
+    { name: 'n1', ...repairedUpTo(NOW - HOUR) },
+    { name: 'n2', ...repairedUpTo(NOW - 30 * HOUR, 'n3') },
   )
   expect(createRepairStatus(view, record)).toEqual({
     keyspaces: [
@@ -74,7 +77,10 @@ test('the repair time of a keyspace is the oldest that any node reports', () => 
     { code: 'copies.unproved', evidence: { keyspace: 'shop', hours: 30, waitingFor: ['n3'] } },
   ])
   expect(checkOverdueRepairs(view, record, { steps: [] }, NOW - 7 * HOUR)).toEqual([])
-  const partly = viewOf({ name: 'n1', ...proof(NOW) }, { name: 'n2', ...proof(null) })
+  const partly = createView(
+    { name: 'n1', ...repairedUpTo(NOW) },
+    { name: 'n2', ...repairedUpTo(null) },
+  )
   expect(createRepairStatus(partly, record).keyspaces).toMatchObject([{ provedTo: null }])
   expect(checkOverdueRepairs(partly, record, { steps: [] }, NOW)).toMatchObject([
     { evidence: { hours: 25, waitingFor: [] } },
@@ -88,31 +94,31 @@ test('repair times are not overstated if there are more keyspaces than a node ca
     name: `k${i}`,
   }))
   const many = { ...record, keyspaces } as typeof record
-  const proofs = (upTo: (place: number) => number) =>
-    many.keyspaces.map((each, place) => {
+  const proofs = (upTo: (index: number) => number) =>
+    many.keyspaces.map((each, index) => {
       return {
         keyspace: getKeyspaceLabel(each),
-        upTo: upTo(place) * HOUR,
+        upTo: upTo(index) * HOUR,
         since: 0,
         marks: 0,
         waitsFor: [],
       }
     })
-  const view = viewOf(
-    { name: 'n1', proofs: proofs((place) => (place === 0 ? 300 : 400)) },
-    { name: 'n2', proofs: proofs((place) => (place === 0 ? 200 : 100)) },
+  const view = createView(
+    { name: 'n1', proofs: proofs((index) => (index === 0 ? 300 : 400)) },
+    { name: 'n2', proofs: proofs((index) => (index === 0 ? 200 : 100)) },
   )
-  const told = createRepairStatus(view, many).keyspaces
-  expect(told).toHaveLength(18)
-  expect(told.every(({ provedTo }) => (provedTo ?? 0) <= 200 * HOUR)).toBe(true)
+  const statuses = createRepairStatus(view, many).keyspaces
+  expect(statuses).toHaveLength(18)
+  expect(statuses.every(({ provedTo }) => (provedTo ?? 0) <= 200 * HOUR)).toBe(true)
 })
 
 test('a node is behind until it reports catching up after a restart, or while other nodes have hints for it', () => {
-  const hint = (name: string, count: number, more = 0) => ({ hostId: idOf(name), count, more })
-  const view = viewOf(
-    { name: 'n1', ...proof(NOW), hints: [hint('n3', 7)] },
-    { name: 'n2', ...proof(NOW), current: 4, hints: [hint('n3', 5, NOW)] },
-    { name: 'n3', ...proof(NOW) },
+  const hint = (name: string, count: number, more = 0) => ({ hostId: hostIdFor(name), count, more })
+  const view = createView(
+    { name: 'n1', ...repairedUpTo(NOW), hints: [hint('n3', 7)] },
+    { name: 'n2', ...repairedUpTo(NOW), current: 4, hints: [hint('n3', 5, NOW)] },
+    { name: 'n3', ...repairedUpTo(NOW) },
   )
   expect(createRepairStatus(view, record).behind).toMatchObject([
     { name: 'n2', rows: 0, more: false },
@@ -121,8 +127,8 @@ test('a node is behind until it reports catching up after a restart, or while ot
 })
 
 test('hints are counted for a member that is absent from gossip', () => {
-  const view = viewOf({ name: 'n1', hints: [{ hostId: idOf('n3'), count: 40, more: 0 }] })
+  const view = createView({ name: 'n1', hints: [{ hostId: hostIdFor('n3'), count: 40, more: 0 }] })
   expect(createRepairStatus(view, record).behind).toEqual([
-    { name: 'n3', hostId: idOf('n3'), liveness: 'down', rows: 40, more: false },
+    { name: 'n3', hostId: hostIdFor('n3'), liveness: 'down', rows: 40, more: false },
   ])
 })

@@ -20,26 +20,26 @@ import { RingOutbox } from '../../src/cluster/ring-outbox.js'
 import { MAX_METADATA_VALUE_BYTES } from '../../src/gossip/wire/member-update.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
-  after,
-  allAcks,
-  finished,
-  founders,
-  idOf,
-  newcomer,
-  peersOf,
+  applyChanges,
+  createAllAcks,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  createPeers,
   withKeyspace,
 } from './fixture.js'
 
 /** Creates the request tracker of n1, without peers. */
-function asked(intents: readonly ChangeRequest[]) {
+function createRequests(intents: readonly ChangeRequest[]) {
   const outbox = new RingOutbox()
-  const requests = new ChangeRequests(idOf('n1'), { outbox, peers: peersOf() }, [])
+  const requests = new ChangeRequests(hostIdFor('n1'), { outbox, peers: createPeers() }, [])
   for (const intent of intents) requests.add(intent, 0)
-  return { requests, told: () => toldBy(requests, outbox) }
+  return { requests, told: () => flushAndGetPublished(requests, outbox) }
 }
 
 /** Completes all disk writes and returns the request lists that are then gossiped. */
-function toldBy(
+function flushAndGetPublished(
   requests: ChangeRequests,
   outbox: RingOutbox,
 ): (readonly ChangeRequest[] | undefined)[] {
@@ -58,16 +58,16 @@ function toldBy(
 
 test("the gossiped request list stays decodable if an agent with a full list cancels another agent's request", () => {
   const drops = Array.from({ length: MAX_REQUESTS_PER_NODE }, (_, i) => {
-    return createChangeRequest(idOf('n1'), 1, i, { kind: 'drop', name: `shop${i}` })
+    return createChangeRequest(hostIdFor('n1'), 1, i, { kind: 'drop', name: `shop${i}` })
   })
-  const { requests, told } = asked(drops)
+  const { requests, told } = createRequests(drops)
   expect(requests.hasCapacityFor({ kind: 'drop', name: 'other' })).toBe(false)
   requests.add(
-    createChangeRequest(idOf('n2'), 1, 0, { kind: 'cancel', move: 'a request of n2' }),
+    createChangeRequest(hostIdFor('n2'), 1, 0, { kind: 'cancel', move: 'a request of n2' }),
     0,
   )
   expect(told()).toEqual([drops])
-  expect(requests.listStatuses(founders('n1').record).map(({ state }) => state)).toEqual([
+  expect(requests.listStatuses(bootstrapRing('n1').record).map(({ state }) => state)).toEqual([
     ...drops.map(() => 'told'),
     'stored',
   ])
@@ -76,120 +76,133 @@ test("the gossiped request list stays decodable if an agent with a full list can
 test('large requests are gossiped even if cancellations push the list over the metadata size limit', () => {
   const value = 'x'.repeat(SETTING_VALUE_BYTES)
   const large = ['app.rules', 'app.schema'].map((name) => {
-    return createChangeRequest(idOf('n1'), 1, 0, { kind: 'configure', name, value })
+    return createChangeRequest(hostIdFor('n1'), 1, 0, { kind: 'configure', name, value })
   })
   const cancels = Array.from({ length: 30 }, (_, i) => {
-    return createChangeRequest(idOf('n1'), 1, 0, { kind: 'cancel', move: `request ${i}` })
+    return createChangeRequest(hostIdFor('n1'), 1, 0, { kind: 'cancel', move: `request ${i}` })
   })
   const all = [...large, ...cancels]
-  const heard = assertDefined(asked(all).told()[0], 'a list')
-  expect(heard).toEqual(all.slice(0, heard.length))
-  expect(heard.length).toBeGreaterThan(large.length)
-  expect(encodeChangeRequests(heard).length).toBeLessThanOrEqual(MAX_METADATA_VALUE_BYTES)
+  const published = assertDefined(createRequests(all).told()[0], 'a list')
+  expect(published).toEqual(all.slice(0, published.length))
+  expect(published.length).toBeGreaterThan(large.length)
+  expect(encodeChangeRequests(published).length).toBeLessThanOrEqual(MAX_METADATA_VALUE_BYTES)
 })
 
 test('a restarted agent does not report its restart as the start time of a movement', () => {
-  const ring = withKeyspace(founders('n1', 'n2', 'n3'))
-  const { record } = after(ring, [{ kind: 'join', who: newcomer('n4') }])
+  const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+  const { record } = applyChanges(ring, [{ kind: 'join', who: createJoiningNode('n4') }])
   const { id } = assertDefined(record.moves[0], 'a movement')
-  const parts = { outbox: new RingOutbox(), peers: peersOf() }
-  const restored = createChangeRequest(idOf('n1'), 1, 0, { kind: 'drop', name: 'shop' })
+  const parts = { outbox: new RingOutbox(), peers: createPeers() }
+  const restored = createChangeRequest(hostIdFor('n1'), 1, 0, { kind: 'drop', name: 'shop' })
   const sinceOf = (requests: ChangeRequests) =>
     requests.listStatuses(record).find((each) => each.id === id)?.since
-  const requests = new ChangeRequests(idOf('n1'), parts, [restored])
+  const requests = new ChangeRequests(hostIdFor('n1'), parts, [restored])
   requests.tick(record, [], 5000)
   expect(sinceOf(requests)).toBeUndefined()
-  const witness = new ChangeRequests(idOf('n1'), parts, [])
-  witness.applyRecord(record, 5000)
-  expect(sinceOf(witness)).toBe(5000)
+  const observer = new ChangeRequests(hostIdFor('n1'), parts, [])
+  observer.applyRecord(record, 5000)
+  expect(sinceOf(observer)).toBe(5000)
 })
 
-const shop = withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2)
+const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2)
 
 /** Creates a request by n1 to change the replication factor. */
-function copies(all: number, stamp: number): ChangeRequest {
+function createAlterRequest(all: number, timestamp: number): ChangeRequest {
   const replication = networkTopologyStrategy({ dc1: all })
-  return createChangeRequest(idOf('n1'), 2, stamp, { kind: 'alter', name: 'shop', replication })
+  return createChangeRequest(hostIdFor('n1'), 2, timestamp, {
+    kind: 'alter',
+    name: 'shop',
+    replication,
+  })
 }
 
-function next(parent: EncodedRecord, ...intents: readonly ChangeRequest[]): EncodedRecord {
-  const made = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents })
-  return assertDefined(made.kind === 'next' ? encodeRecord(made.record) : undefined, 'a record')
+function decideRequests(
+  parent: EncodedRecord,
+  ...intents: readonly ChangeRequest[]
+): EncodedRecord {
+  const result = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents })
+  return assertDefined(result.kind === 'next' ? encodeRecord(result.record) : undefined, 'a record')
 }
 
 test('a movement that voters rolled back does not supersede a later operator request', () => {
-  const [first, second] = [copies(3, 1), copies(4, 2)]
-  const { requests } = asked([first])
-  const moving = next(shop, first)
+  const [first, second] = [createAlterRequest(3, 1), createAlterRequest(4, 2)]
+  const { requests } = createRequests([first])
+  const moving = decideRequests(shop, first)
   requests.applyRecord(moving.record, 0)
   requests.add(second, 0)
-  requests.applyRecord(next(moving, createVoterRollback(first.id)).record, 0)
+  requests.applyRecord(decideRequests(moving, createVoterRollback(first.id)).record, 0)
   expect(requests.localPending).toEqual([second])
   expect(requests.ended.map(({ code }) => code)).toEqual(['rolled-back-superseded'])
 })
 
 test('a movement that voters roll back is not resubmitted if an operator also cancels it', () => {
-  const alter = copies(3, 1)
-  const { requests } = asked([alter])
-  const moving = next(shop, alter)
-  const reading = after(moving, [], allAcks(moving))
-  const back = next(reading, createVoterRollback(alter.id))
+  const alter = createAlterRequest(3, 1)
+  const { requests } = createRequests([alter])
+  const moving = decideRequests(shop, alter)
+  const reading = applyChanges(moving, [], createAllAcks(moving))
+  const back = decideRequests(reading, createVoterRollback(alter.id))
   for (const { record } of [moving, reading, back]) requests.applyRecord(record, 0)
   expect(back.record.moves).toMatchObject([{ stage: 'back' }])
   requests.refreshPending(back.record, 0)
   expect(requests.cancel(alter.id, back.record, 0)).toBe(true)
-  const told = next(back, assertDefined(requests.localPending[0], 'a cancel'))
+  const told = decideRequests(back, assertDefined(requests.localPending[0], 'a cancel'))
   requests.applyRecord(told.record, 0)
   expect(requests.localPending).toEqual([])
-  requests.applyRecord(finished(told).record, 0)
+  requests.applyRecord(finishMoves(told).record, 0)
   expect(requests.localPending).toEqual([])
   expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled'])
 })
 
 test('a movement that started while its request was being cancelled is rolled back', () => {
-  const alter = copies(3, 1)
-  const { requests } = asked([alter])
+  const alter = createAlterRequest(3, 1)
+  const { requests } = createRequests([alter])
   requests.refreshPending(shop.record, 0)
   expect(requests.cancel(alter.id, shop.record, 0)).toBe(true)
-  const moving = next(shop, alter)
+  const moving = decideRequests(shop, alter)
   requests.applyRecord(moving.record, 0)
   const [cancel, ...others] = requests.localPending
   expect([cancel?.wish, others]).toEqual([{ kind: 'cancel', move: alter.id }, []])
-  const undone = next(moving, assertDefined(cancel, 'a cancel'))
+  const undone = decideRequests(moving, assertDefined(cancel, 'a cancel'))
   requests.applyRecord(undone.record, 0)
   expect([undone.record.moves, requests.localPending]).toEqual([[], []])
 })
 
 /** Creates a request by n1 to change a setting. */
-function setting(value: string, stamp = 1, name = 'autoReplaceAfter'): ChangeRequest {
-  return createChangeRequest(idOf('n1'), 2, stamp, { kind: 'configure', name, value })
+function createSettingRequest(
+  value: string,
+  timestamp = 1,
+  name = 'autoReplaceAfter',
+): ChangeRequest {
+  return createChangeRequest(hostIdFor('n1'), 2, timestamp, { kind: 'configure', name, value })
 }
 
 test('a setting that was decided while its request was being cancelled is reverted', () => {
-  const before = next(shop, setting('7200', 0))
-  const { requests } = asked([setting('10800')])
+  const before = decideRequests(shop, createSettingRequest('7200', 0))
+  const { requests } = createRequests([createSettingRequest('10800')])
   requests.applyRecord(before.record, 0)
   requests.refreshPending(before.record, 0)
-  expect(requests.cancel(setting('10800').id, before.record, 0)).toBe(true)
-  const decided = next(before, setting('10800'))
+  expect(requests.cancel(createSettingRequest('10800').id, before.record, 0)).toBe(true)
+  const decided = decideRequests(before, createSettingRequest('10800'))
   requests.applyRecord(decided.record, 0)
   const undo = assertDefined(requests.localPending[0], 'a request for the value before')
-  expect(next(decided, undo).record.config).toEqual(before.record.config)
-  requests.applyRecord(next(decided, undo).record, 0)
+  expect(decideRequests(decided, undo).record.config).toEqual(before.record.config)
+  requests.applyRecord(decideRequests(decided, undo).record, 0)
   expect(requests.localPending).toEqual([])
 })
 
 test('a setting is also reverted if the cancellation was submitted on another agent', () => {
-  const before = next(shop, setting('7200', 0))
-  const peers = peersOf()
-  jest.spyOn(peers, 'listRequesters').mockImplementation(() => [wishing(setting('10800'))].values())
-  const requests = new ChangeRequests(idOf('n2'), { outbox: new RingOutbox(), peers }, [])
+  const before = decideRequests(shop, createSettingRequest('7200', 0))
+  const peers = createPeers()
+  jest
+    .spyOn(peers, 'listRequesters')
+    .mockImplementation(() => [createRequestingPeer(createSettingRequest('10800'))].values())
+  const requests = new ChangeRequests(hostIdFor('n2'), { outbox: new RingOutbox(), peers }, [])
   requests.applyRecord(before.record, 0)
   requests.refreshPending(before.record, 0)
-  expect(requests.cancel(setting('10800').id, before.record, 0)).toBe(true)
-  const decided = next(before, setting('10800'))
+  expect(requests.cancel(createSettingRequest('10800').id, before.record, 0)).toBe(true)
+  const decided = decideRequests(before, createSettingRequest('10800'))
   requests.applyRecord(decided.record, 0)
-  const undone = next(
+  const undone = decideRequests(
     decided,
     assertDefined(requests.localPending[0], 'a request for the value before'),
   )
@@ -199,13 +212,13 @@ test('a setting is also reverted if the cancellation was submitted on another ag
 })
 
 test('a cancelled setting is not reverted if the operator has requested another value since', () => {
-  const { requests } = asked([setting('10800')])
+  const { requests } = createRequests([createSettingRequest('10800')])
   requests.applyRecord(shop.record, 0)
   requests.refreshPending(shop.record, 0)
-  requests.cancel(setting('10800').id, shop.record, 0)
-  requests.add(setting('14400', 2), 0)
-  requests.applyRecord(next(shop, setting('10800')).record, 0)
-  expect(requests.localPending).toEqual([setting('14400', 2)])
+  requests.cancel(createSettingRequest('10800').id, shop.record, 0)
+  requests.add(createSettingRequest('14400', 2), 0)
+  requests.applyRecord(decideRequests(shop, createSettingRequest('10800')).record, 0)
+  expect(requests.localPending).toEqual([createSettingRequest('14400', 2)])
 })
 
 test.each([
@@ -213,24 +226,29 @@ test.each([
   ['is decided with it', [1], ['cancelled', 'cancel-too-late']],
 ])(
   "a cancelled setting is not reverted over another agent's request that %s",
-  (_, decided, said) => {
+  (_, decided, expectedCodes) => {
     const wish = { kind: 'configure', name: 'autoReplaceAfter', value: '14400' } as const
-    const [mine, theirs] = [setting('10800'), createChangeRequest(idOf('n2'), 2, 2, wish)]
-    const peers = peersOf()
-    jest.spyOn(peers, 'listRequesters').mockImplementation(() => [wishing(theirs)].values())
-    const requests = new ChangeRequests(idOf('n1'), { outbox: new RingOutbox(), peers }, [])
+    const [mine, theirs] = [
+      createSettingRequest('10800'),
+      createChangeRequest(hostIdFor('n2'), 2, 2, wish),
+    ]
+    const peers = createPeers()
+    jest
+      .spyOn(peers, 'listRequesters')
+      .mockImplementation(() => [createRequestingPeer(theirs)].values())
+    const requests = new ChangeRequests(hostIdFor('n1'), { outbox: new RingOutbox(), peers }, [])
     requests.add(mine, 0)
     requests.applyRecord(shop.record, 0)
     requests.refreshPending(shop.record, 0)
     requests.cancel(mine.id, shop.record, 0)
-    requests.applyRecord(next(shop, mine, ...decided.map(() => theirs)).record, 0)
+    requests.applyRecord(decideRequests(shop, mine, ...decided.map(() => theirs)).record, 0)
     expect(requests.localPending).toEqual([])
-    expect(requests.ended.map(({ code }) => code)).toEqual(said)
+    expect(requests.ended.map(({ code }) => code)).toEqual(expectedCodes)
   },
 )
 
 /** Returns the gossip state of the agent that made a request. */
-function wishing(intent: ChangeRequest): RingPeer {
+function createRequestingPeer(intent: ChangeRequest): RingPeer {
   const silent = {
     ring: undefined,
     storeEpoch: undefined,
@@ -247,51 +265,56 @@ function wishing(intent: ChangeRequest): RingPeer {
 }
 
 test('after a restart, a restored request waits for the disk, and an automatic one is dropped silently', () => {
-  const remove = { kind: 'remove', hostIds: [idOf('n2')], loseData: false } as const
-  const restored = [setting('10800'), createChangeRequest(idOf('n1'), 2, 0, remove)]
-  const parts = { outbox: new RingOutbox(), peers: peersOf() }
-  const requests = new ChangeRequests(idOf('n1'), parts, restored)
+  const remove = { kind: 'remove', hostIds: [hostIdFor('n2')], loseData: false } as const
+  const restored = [
+    createSettingRequest('10800'),
+    createChangeRequest(hostIdFor('n1'), 2, 0, remove),
+  ]
+  const parts = { outbox: new RingOutbox(), peers: createPeers() }
+  const requests = new ChangeRequests(hostIdFor('n1'), parts, restored)
   requests.tick(shop.record, [], 0)
   expect(requests.ended).toEqual([])
   expect(requests.listStatuses(shop.record).map(({ state }) => state)).toEqual(['asked'])
 })
 
 test('cancelling an irreversible change that was already decided reports cancel-too-late', () => {
-  const drop = createChangeRequest(idOf('n1'), 2, 1, { kind: 'drop', name: 'shop' })
-  const { requests } = asked([drop])
+  const drop = createChangeRequest(hostIdFor('n1'), 2, 1, { kind: 'drop', name: 'shop' })
+  const { requests } = createRequests([drop])
   requests.applyRecord(shop.record, 0)
   requests.refreshPending(shop.record, 0)
   requests.cancel(drop.id, shop.record, 0)
-  requests.applyRecord(next(shop, drop).record, 0)
+  requests.applyRecord(decideRequests(shop, drop).record, 0)
   expect(requests.ended.map(({ code }) => code)).toEqual(['cancelled', 'cancel-too-late'])
 })
 
 test('the cancellation of a finished movement is dropped without a decision', () => {
-  const alter = copies(3, 1)
-  const moving = next(shop, alter)
-  const cancel = createChangeRequest(idOf('n1'), 3, 2, { kind: 'cancel', move: alter.id })
-  const { requests } = asked([cancel])
+  const alter = createAlterRequest(3, 1)
+  const moving = decideRequests(shop, alter)
+  const cancel = createChangeRequest(hostIdFor('n1'), 3, 2, { kind: 'cancel', move: alter.id })
+  const { requests } = createRequests([cancel])
   requests.applyRecord(moving.record, 0)
   expect(requests.refreshPending(moving.record, 0)).toEqual([cancel])
-  const ended = finished(moving).record
+  const ended = finishMoves(moving).record
   expect(requests.refreshPending(ended, 0)).toEqual([])
   requests.applyRecord(ended, 0)
   expect(requests.localPending).toEqual([])
 })
 
 test('an agent with a full request list accepts a new value for a pending setting', () => {
-  const all = Array.from({ length: MAX_REQUESTS_PER_NODE }, (_, i) => setting('7', i, `app.n${i}`))
-  const { requests } = asked(all)
-  expect(requests.hasCapacityFor(setting('8', 99, 'app.other').wish)).toBe(false)
-  expect(requests.hasCapacityFor(setting('8', 99, 'app.n3').wish)).toBe(true)
-  requests.add(setting('8', 99, 'app.n3'), 0)
+  const all = Array.from({ length: MAX_REQUESTS_PER_NODE }, (_, i) =>
+    createSettingRequest('7', i, `app.n${i}`),
+  )
+  const { requests } = createRequests(all)
+  expect(requests.hasCapacityFor(createSettingRequest('8', 99, 'app.other').wish)).toBe(false)
+  expect(requests.hasCapacityFor(createSettingRequest('8', 99, 'app.n3').wish)).toBe(true)
+  requests.add(createSettingRequest('8', 99, 'app.n3'), 0)
   expect(requests.localPending).toHaveLength(MAX_REQUESTS_PER_NODE)
 })
 
 test('requesting the same value twice is one request, unless another value came between', () => {
   const set = (value: string) => ({ kind: 'configure', name: 'app.schema', value }) as const
-  const { requests } = asked([])
-  const current = createFirstRecord([newcomer('n1', 8, 2)], 0)
+  const { requests } = createRequests([])
+  const current = createFirstRecord([createJoiningNode('n1', 8, 2)], 0)
   const first = requests.submit(set('7'), current, 1, 0)
   expect(requests.submit(set('7'), current, 2, 0)).toEqual(first)
   expect(requests.ended).toEqual([])
@@ -303,22 +326,22 @@ test('requesting the same value twice is one request, unless another value came 
 test('a request to restore the old replication during its movement advises cancelling, even if another change is pending', () => {
   const alter = (dc1: number) =>
     ({ kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1 }) }) as const
-  const moving = after(withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 2), [alter(3)])
-  const { requests } = asked([])
+  const moving = applyChanges(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 2), [alter(3)])
+  const { requests } = createRequests([])
   expect(requests.submit(alter(4), moving, 1, 0)).toHaveProperty('intents')
   const steps = [{ argv: ['murmur', 'cancel', moving.record.moves[0]?.id] }]
   expect(requests.submit(alter(2), moving, 2, 0)).toMatchObject({ steps })
 })
 
 test('two removals that block each other are not merged if together they exceed the host limit', () => {
-  const { record } = founders('n1')
-  const ids = Array.from({ length: MAX_HOSTS_PER_REQUEST + 1 }, (_, i) => idOf(`n${i + 2}`))
+  const { record } = bootstrapRing('n1')
+  const ids = Array.from({ length: MAX_HOSTS_PER_REQUEST + 1 }, (_, i) => hostIdFor(`n${i + 2}`))
   const members = ids.map((hostId) => ({ ...assertDefined(record.members[0], 'a member'), hostId }))
   const large = { ...record, members }
   const removals = [ids.slice(0, 600), ids.slice(600)].map((hostIds) => {
-    return createChangeRequest(idOf('n1'), 1, 1, { kind: 'remove', hostIds, loseData: true })
+    return createChangeRequest(hostIdFor('n1'), 1, 1, { kind: 'remove', hostIds, loseData: true })
   })
-  const { requests } = asked(removals)
+  const { requests } = createRequests(removals)
   requests.refreshPending(large, 0)
   const blocked = removals.map(({ id }) => ({ id, why: '', missing: ids }))
   requests.tick(large, blocked, 0)

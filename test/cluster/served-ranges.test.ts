@@ -13,27 +13,35 @@ import {
 } from '../../src/cluster/reports/served-ranges.js'
 import { rangeContains } from '../../src/ring/range.js'
 import { parseToken, tokenOf } from '../../src/ring/token.js'
-import { after, allAcks, finished, founders, idOf, newcomer, withKeyspace } from './fixture.js'
+import {
+  applyChanges,
+  createAllAcks,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  withKeyspace,
+} from './fixture.js'
 
 /** Returns the records of n4 joining and n1 leaving, stage by stage. */
-function history(): RingRecord[] {
-  const first = founders('n1', 'n2', 'n3')
+function createRecordHistory(): RingRecord[] {
+  const first = bootstrapRing('n1', 'n2', 'n3')
   const second = withKeyspace(first)
-  const joining = after(second, [{ kind: 'join', who: newcomer('n4') }])
-  const reading = after(joining, [], allAcks(joining))
-  const joined = finished(joining)
-  const leaving = after(joined, [{ kind: 'leave', hostId: idOf('n1'), force: false }])
-  const left = after(leaving, [], allAcks(leaving))
+  const joining = applyChanges(second, [{ kind: 'join', who: createJoiningNode('n4') }])
+  const reading = applyChanges(joining, [], createAllAcks(joining))
+  const joined = finishMoves(joining)
+  const leaving = applyChanges(joined, [{ kind: 'leave', hostId: hostIdFor('n1'), force: false }])
+  const left = applyChanges(leaving, [], createAllAcks(leaving))
   return [first, second, joining, reading, joined, leaving, left].map(({ record }) => record)
 }
 
 test('each served range lists its write replicas, its read replicas and the epoch of its last change', () => {
-  const records = history()
-  const kept = 'shop@2'
+  const records = createRecordHistory()
+  const keyspaceLabel = 'shop@2'
   for (let end = 2; end <= records.length; end++) {
     const upTo = records.slice(0, end)
     const newest = assertDefined(records[end - 1], 'a record')
-    const ranges = computeServedRanges(upTo, kept).map((served) => {
+    const ranges = computeServedRanges(upTo, keyspaceLabel).map((served) => {
       const [left, right] = served.range.map((end) => assertDefined(parseToken(end), 'a token'))
       return {
         served,
@@ -45,11 +53,14 @@ test('each served range lists its write replicas, its read replicas and the epoc
     })
     for (let i = 0; i < 200; i++) {
       const token = tokenOf(`key ${i}`)
-      const place = { keyspace: kept, token }
+      const place = { keyspace: keyspaceLabel, token }
       const places = assertDefined(getReplicaPlan(newest, place), 'places')
       const [found, ...others] = ranges.filter(({ bounds }) => rangeContains(bounds, token))
       expect(others).toEqual([])
-      const served = assertDefined(computeKeyReplicaSets(upTo, kept, token), 'who serves the key')
+      const served = assertDefined(
+        computeKeyReplicaSets(upTo, keyspaceLabel, token),
+        'who serves the key',
+      )
       expect(found?.served).toMatchObject(served)
       expect(served.writes).toEqual(places.writes.map(({ members }) => members.map(({ id }) => id)))
       expect(served.reads).toEqual(places.reads.members.map(({ id }) => id))

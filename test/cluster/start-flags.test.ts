@@ -9,7 +9,7 @@ import { addClusterFlags } from '../../src/cluster/reports/start-flags.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 
 /** @param modes the encryption mode of each member; the first member gives the advice */
-function typed(cluster: string, host: string, ...modes: readonly string[]): string {
+function formatStartFlags(cluster: string, host: string, ...modes: readonly string[]): string {
   const members = modes.map((mode, i) => {
     const value = mode === 'off' ? [] : [{ key: ENCRYPTION_METADATA_KEY, value: Buffer.from(`${mode} 1:abcd`) }] // prettier-ignore
     const facts = [...value, { key: 'keeps', value: Buffer.from('kv') }]
@@ -26,16 +26,18 @@ function typed(cluster: string, host: string, ...modes: readonly string[]): stri
 }
 
 test('without encryption, the command has the seeds and a reachable bind address', () => {
-  expect(typed('blue', '10.0.0.1', 'off', 'off')).toBe(
+  expect(formatStartFlags('blue', '10.0.0.1', 'off', 'off')).toBe(
     '--seeds 10.0.0.1:7000,10.0.0.1:7001 --data-dir EMPTY-DIR --bind 0.0.0.0:7000 --cluster blue --kv',
   )
-  expect(typed('murmuration', '127.0.0.1', 'off')).toBe(
+  expect(formatStartFlags('murmuration', '127.0.0.1', 'off')).toBe(
     '--seeds 127.0.0.1:7000 --data-dir EMPTY-DIR --kv',
   )
 })
 
 test('with a join token, the command adds --encryption accept if a member only accepts encryption', () => {
   const code = '--join TOKEN --data-dir EMPTY-DIR'
-  expect(typed('blue', '10.0.0.1', 'require', 'prefer')).toBe(`${code} --kv`)
-  expect(typed('blue', '10.0.0.1', 'require', 'accept')).toBe(`${code} --encryption accept --kv`)
+  expect(formatStartFlags('blue', '10.0.0.1', 'require', 'prefer')).toBe(`${code} --kv`)
+  expect(formatStartFlags('blue', '10.0.0.1', 'require', 'accept')).toBe(
+    `${code} --encryption accept --kv`,
+  )
 })

@@ -15,12 +15,12 @@ import {
   type EncodedRecord,
 } from '../../src/cluster/record/record-codec.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
-import { finished, idOf, newcomer, withKeyspace } from './fixture.js'
+import { finishMoves, hostIdFor, createJoiningNode, withKeyspace } from './fixture.js'
 
 const LEVEL = FEATURE_LEVELS.staleRequestRejection
 
 function ringAt(level: number): EncodedRecord {
-  const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => newcomer(name, 2, level))
+  const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) => createJoiningNode(name, 2, level))
   return withKeyspace(createFirstRecord(nodes, 0))
 }
 
@@ -40,9 +40,9 @@ function request(
   agent: string,
   seen: EncodedRecord,
   stamp: number,
-  wish: RingChange,
+  change: RingChange,
 ): ChangeRequest {
-  return createChangeRequest(idOf(agent), seen.record.epoch, stamp, wish)
+  return createChangeRequest(hostIdFor(agent), seen.record.epoch, stamp, change)
 }
 
 /**
@@ -59,7 +59,7 @@ function decide(from: EncodedRecord, ...intents: readonly ChangeRequest[]): Enco
   }, from)
 }
 
-function judge(parent: EncodedRecord, intent: ChangeRequest): string | undefined {
+function getReasonCode(parent: EncodedRecord, intent: ChangeRequest): string | undefined {
   const next = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents: [intent] })
   const verdict = next.kind === 'next' ? next.taken[0]?.verdict : next.blocked.at(-1)
   return verdict?.reason?.code
@@ -86,7 +86,7 @@ test('of four concurrent values of a setting the last one stays, in any order of
 test('of three concurrent replication changes the last one stays, in any order of arrival', () => {
   const requests = [2, 5, 4].map((factor, i) => request(`n${i + 1}`, ring, i + 1, alter(factor)))
   for (const order of permutations(requests)) {
-    const { record } = order.reduce((parent, each) => finished(decide(parent, each)), ring)
+    const { record } = order.reduce((parent, each) => finishMoves(decide(parent, each)), ring)
     expect(record.keyspaces).toMatchObject([{ replication: networkTopologyStrategy({ dc1: 4 }) }])
   }
 })
@@ -96,56 +96,60 @@ test.each([
   ['later, by a clock that is ahead', 1000],
 ])('a delayed drop or alter spares a recreated keyspace, if its timestamp is %s', (_, stamp) => {
   const recreated = decide(ring, request('n2', ring, 10, drop), request('n2', ring, 11, create))
-  for (const wish of [drop, alter(2)])
-    expect(judge(recreated, request('n1', ring, stamp, wish))).toBe('request.superseded')
+  for (const change of [drop, alter(2)])
+    expect(getReasonCode(recreated, request('n1', ring, stamp, change))).toBe('request.superseded')
 })
 
 test('a repeated drop spares a keyspace that another agent recreated, whatever the clocks say', () => {
   const dropped = decide(ring, request('n1', ring, 1000, drop))
   const recreated = decide(dropped, request('n2', dropped, 11, create))
-  for (const wish of [drop, alter(2)])
-    expect(judge(recreated, request('n1', ring, 1001, wish))).toBe('request.superseded')
+  for (const change of [drop, alter(2)])
+    expect(getReasonCode(recreated, request('n1', ring, 1001, change))).toBe('request.superseded')
 })
 
 test('creating a keyspace that already exists does not supersede a pending replication change', () => {
   const repeated = request('n2', ring, 2, create)
-  expect(judge(ring, repeated)).toBe('keyspace.exists')
-  expect(judge(decide(ring, repeated), request('n1', ring, 1, alter(4)))).toBe('alter.started')
+  expect(getReasonCode(ring, repeated)).toBe('keyspace.exists')
+  expect(getReasonCode(decide(ring, repeated), request('n1', ring, 1, alter(4)))).toBe(
+    'alter.started',
+  )
 })
 
 test('requests that one agent has queued behind each other are all applied', () => {
-  const queued = [drop, create, drop].map((wish, i) => request('n1', ring, i + 1, wish))
+  const queued = [drop, create, drop].map((change, i) => request('n1', ring, i + 1, change))
   expect(decide(ring, ...queued).record.keyspaces).toEqual([])
 })
 
 test('a drop at another agent may follow a creation that is still pending', () => {
   const empty = decide(ring, request('n3', ring, 1, drop))
   const created = decide(empty, request('n1', empty, 2, create))
-  expect(judge(created, request('n2', empty, 3, drop))).toBe('keyspace.dropped')
+  expect(getReasonCode(created, request('n2', empty, 3, drop))).toBe('keyspace.dropped')
 })
 
 test('a request made after its agent saw a decision is applied, even if its clock is behind', () => {
   const decided = decide(ring, request('n1', ring, 1000, set('7')))
-  expect(judge(decided, request('n2', decided, 1, set('8')))).toBe('app-setting.set')
+  expect(getReasonCode(decided, request('n2', decided, 1, set('8')))).toBe('app-setting.set')
 })
 
 test('an older request for the same result is void or waits, so that its client sees no failure', () => {
   const decided = decide(ring, request('n2', ring, 2, set('7')), request('n2', ring, 3, alter(4)))
-  expect(judge(decided, request('n1', ring, 1, set('7')))).toBe('app-setting.unchanged')
-  expect(judge(decided, request('n1', ring, 1, alter(4)))).toBe('wait.overlapping-move')
+  expect(getReasonCode(decided, request('n1', ring, 1, set('7')))).toBe('app-setting.unchanged')
+  expect(getReasonCode(decided, request('n1', ring, 1, alter(4)))).toBe('wait.overlapping-move')
 })
 
 test.each<RingChange>([
-  { kind: 'remove', hostIds: [idOf('n5')], loseData: false },
-  { kind: 'leave', hostId: idOf('n5'), force: false },
+  { kind: 'remove', hostIds: [hostIdFor('n5')], loseData: false },
+  { kind: 'leave', hostId: hostIdFor('n5'), force: false },
   alter(4),
-])('cancelling a $kind ends its repetitions, but no other request', (wish) => {
-  const first = request('n1', ring, 1, wish)
+])('cancelling a $kind ends its repetitions, but no other request', (change) => {
+  const first = request('n1', ring, 1, change)
   const moving = decide(ring, first)
   const cancelled = decide(moving, request('n3', moving, 3, { kind: 'cancel', move: first.id }))
-  expect(judge(cancelled, request('n2', moving, 2, wish))).toBe('request.superseded')
-  expect(judge(cancelled, request('n2', moving, 2, alter(2)))).toBe('alter.started')
-  expect(judge(cancelled, request('n2', cancelled, 4, wish))).toBe(`${wish.kind}.started`)
+  expect(getReasonCode(cancelled, request('n2', moving, 2, change))).toBe('request.superseded')
+  expect(getReasonCode(cancelled, request('n2', moving, 2, alter(2)))).toBe('alter.started')
+  expect(getReasonCode(cancelled, request('n2', cancelled, 4, change))).toBe(
+    `${change.kind}.started`,
+  )
 })
 
 test('a record keeps one effect for a setting that changes repeatedly', () => {
@@ -158,5 +162,5 @@ test('below level 5 the planner neither records effects nor rejects a delayed re
   const old = ringAt(LEVEL - 1)
   const decided = decide(old, request('n2', old, 2, set('8')))
   expect(decided.record.settled.filter(({ effect }) => effect !== undefined)).toEqual([])
-  expect(judge(decided, request('n1', old, 1, set('7')))).toBe('app-setting.set')
+  expect(getReasonCode(decided, request('n1', old, 1, set('7')))).toBe('app-setting.set')
 })

@@ -44,7 +44,7 @@ import { decodeRowVersion, encodeRowVersion } from '../../src/rows/version.js'
 import * as chain from '../cluster/arbitrary.js'
 import { lockMessage, value as lockValue } from '../cluster/locks/arbitrary.js'
 import * as gossip from '../gossip/arbitrary.js'
-import { judgeGrowth, type Pair } from './grown.js'
+import { checkSizeLimit, type CodecUnderTest } from './size-limits.js'
 
 export interface Format {
   readonly name: string
@@ -57,29 +57,35 @@ export interface Format {
   readonly reencode: (bytes: Uint8Array) => Uint8Array | null | undefined
 }
 
-function format<T extends object>(name: string, values: fc.Arbitrary<T>, pair: Pair<T>): Format {
-  const property = fc.property(values, fc.nat(), (value, which) => judgeGrowth(pair, value, which))
+function format<T extends object>(
+  name: string,
+  values: fc.Arbitrary<T>,
+  pair: CodecUnderTest<T>,
+): Format {
+  const property = fc.property(values, fc.nat(), (value, which) =>
+    checkSizeLimit(pair, value, which),
+  )
   const encoded = values.map((value) => pair.write(value))
   const reencode = (bytes: Uint8Array) => pair.write(pair.read(bytes) as T)
   return { name, property, encoded, decode: pair.read, reencode }
 }
 
 const count = fc.nat(1_000_000)
-const few = fc.uint8Array({ minLength: 1, maxLength: 9 })
+const shortBytes = fc.uint8Array({ minLength: 1, maxLength: 9 })
 const word = fc.string({ minLength: 1, maxLength: 8 })
 const { hostId } = chain
 const stamp = fc.record({ millis: count, counter: fc.nat(65_535), hostId })
 const moment = fc.record({ millis: count, counter: fc.nat(65_535) })
 
 /** Restores the ring state from a single stored entry. */
-function restored(key: string, bytes: Uint8Array): durable.RestoredRing | undefined {
+function restoreRingEntry(key: string, bytes: Uint8Array): durable.RestoredRing | undefined {
   const found = durable.restoreRing(new Map([[key, bytes]]))
   return found.kind === 'restored' ? found.ring : undefined
 }
 
 const { ringKeys } = durable
 const ballot = fc.record({ round: count, by: hostId })
-const accepted = fc.record({ ballot, value: few })
+const accepted = fc.record({ ballot, value: shortBytes })
 
 const ring: readonly Format[] = [
   format('a record', chain.record, {
@@ -87,10 +93,10 @@ const ring: readonly Format[] = [
     read: (bytes) => decodeRecord(bytes)?.record,
   }),
   format('a message of the chain', chain.message, { write: encodeRingMessage, read: decodeRingMessage, cuts: true }), // prettier-ignore
-  format('intents', fc.array(chain.intent, { minLength: 1, maxLength: 3 }), { write: encodeChangeRequests, read: decodeChangeRequests, cuts: true }), // prettier-ignore
+  format('intents', fc.array(chain.changeRequest, { minLength: 1, maxLength: 3 }), { write: encodeChangeRequests, read: decodeChangeRequests, cuts: true }), // prettier-ignore
   format('a vote', fc.record({ epoch: count, ballots: count, promised: ballot, accepted }), {
     write: durable.encodeAcceptorState,
-    read: (bytes) => restored(ringKeys.vote, bytes)?.vote,
+    read: (bytes) => restoreRingEntry(ringKeys.vote, bytes)?.vote,
   }),
   format(
     'votes that were seen',
@@ -101,7 +107,7 @@ const ring: readonly Format[] = [
       // prettier-ignore
       write: ({ seen }) => durable.encodeHighWaterMarks(seen),
       read: (bytes) => {
-        const seen = restored(ringKeys.seen, bytes)?.seen
+        const seen = restoreRingEntry(ringKeys.seen, bytes)?.seen
         return seen && { seen }
       },
     },
@@ -116,7 +122,7 @@ const ring: readonly Format[] = [
     {
       // prettier-ignore
       write: durable.encodeBootstrapVote,
-      read: (bytes) => restored(ringKeys.pledge, bytes)?.pledge,
+      read: (bytes) => restoreRingEntry(ringKeys.pledge, bytes)?.pledge,
     },
   ),
 ]
@@ -136,9 +142,9 @@ const locks: readonly Format[] = [
     },
   ),
   format('the groups of a program', fc.record({ group: word, parts: fc.constant(64), since: count }).map((one) => [one]), { write: encodeGroupMemberships, read: decodeGroupMemberships }), // prettier-ignore
-  format('a question to an owner', fc.record({ group: word, key: word, patience: count, bytes: few }), { write: shares.encodeShareRequest, read: shares.decodeShareRequest }), // prettier-ignore
+  format('a question to an owner', fc.record({ group: word, key: word, patience: count, bytes: shortBytes }), { write: shares.encodeShareRequest, read: shares.decodeShareRequest }), // prettier-ignore
   format('what a program says of itself', fc.record({ url: word, channels: fc.tuple(word) }), { write: channels.encodeApplicationMetadata, read: channels.decodeApplicationMetadata }), // prettier-ignore
-  format('a message to another copy', fc.record({ channel: word, from: hostId, message: count, at: count, size: count, bytes: few }), { write: channels.encodeChannelChunk, read: channels.decodeChannelChunk }), // prettier-ignore
+  format('a message to another copy', fc.record({ channel: word, from: hostId, message: count, at: count, size: count, bytes: shortBytes }), { write: channels.encodeChannelChunk, read: channels.decodeChannelChunk }), // prettier-ignore
 ]
 
 const progress = fc.record({
@@ -164,19 +170,19 @@ const finding = fc.record({ code: fc.constant('ring.none' as const), grave: fc.b
 /**
  * Metadata decoders return an empty list for malformed input. This maps that result to undefined.
  */
-function some<T>(list: readonly T[]): readonly T[] | undefined {
+function nonEmptyOrUndefined<T>(list: readonly T[]): readonly T[] | undefined {
   return list.length === 0 ? undefined : list
 }
 
-const told: readonly Format[] = [
+const metadataFormats: readonly Format[] = [
   format('the fact of the ring', fc.record({ clusterId: chain.digest, epoch: count, digest: chain.digest, intents: count, votes: fc.boolean(), ballots: count }), { write: facts.encodeRingState, read: facts.decodeRingState }), // prettier-ignore
-  format('finished copies', fc.array(word, { minLength: 1 }), { write: facts.encodeStreamedMoves, read: (bytes) => some(facts.decodeStreamedMoves(bytes)), cuts: true }), // prettier-ignore
-  format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), { write: encodeStreamProgress, read: (bytes) => some(decodeStreamProgress(bytes)), cuts: true }), // prettier-ignore
-  format('proofs', fc.record({ proofs: fc.tuple(proof), hints: fc.tuple(fc.record({ hostId, count, more: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => some(decodeRepairMetadata(bytes).proofs), cuts: true }), // prettier-ignore
-  format('findings', fc.tuple(finding), { write: encodeFindings, read: (bytes) => some(decodeFindings(bytes)), cuts: true }), // prettier-ignore
-  format('services', fc.tuple(service), { write: services.encodeServices, read: (bytes) => some(services.decodeServices(bytes)), cuts: true }), // prettier-ignore
-  format('services that are not up', fc.tuple(unwell), { write: services.encodeUnhealthyServices, read: (bytes) => some(services.decodeUnhealthyServices(bytes)), cuts: true }), // prettier-ignore
-  format('missed writes', fc.tuple(missed), { write: encodeMissedWrites, read: (bytes) => some(decodeMissedWrites(bytes)), cuts: true }), // prettier-ignore
+  format('finished copies', fc.array(word, { minLength: 1 }), { write: facts.encodeStreamedMoves, read: (bytes) => nonEmptyOrUndefined(facts.decodeStreamedMoves(bytes)), cuts: true }), // prettier-ignore
+  format('copies under way', fc.array(progress, { minLength: 1, maxLength: 3 }), { write: encodeStreamProgress, read: (bytes) => nonEmptyOrUndefined(decodeStreamProgress(bytes)), cuts: true }), // prettier-ignore
+  format('proofs', fc.record({ proofs: fc.tuple(proof), hints: fc.tuple(fc.record({ hostId, count, more: fc.constant(0) })) }), { write: encodeRepairMetadata, read: (bytes) => nonEmptyOrUndefined(decodeRepairMetadata(bytes).proofs), cuts: true }), // prettier-ignore
+  format('findings', fc.tuple(finding), { write: encodeFindings, read: (bytes) => nonEmptyOrUndefined(decodeFindings(bytes)), cuts: true }), // prettier-ignore
+  format('services', fc.tuple(service), { write: services.encodeServices, read: (bytes) => nonEmptyOrUndefined(services.decodeServices(bytes)), cuts: true }), // prettier-ignore
+  format('services that are not up', fc.tuple(unwell), { write: services.encodeUnhealthyServices, read: (bytes) => nonEmptyOrUndefined(services.decodeUnhealthyServices(bytes)), cuts: true }), // prettier-ignore
+  format('missed writes', fc.tuple(missed), { write: encodeMissedWrites, read: (bytes) => nonEmptyOrUndefined(decodeMissedWrites(bytes)), cuts: true }), // prettier-ignore
 ]
 
 const members: readonly Format[] = [
@@ -208,24 +214,24 @@ const members: readonly Format[] = [
 ]
 
 const request = { epoch: count, by: hostId, to: hostId }
-const entry = fc.record({ key: few, value: few })
+const entry = fc.record({ key: shortBytes, value: shortBytes })
 const bid = fc.record({ lock: word, token: count, stamp })
 const ask = fc.oneof(
   fc.record({ kind: fc.constant('write' as const), entry }),
-  fc.record({ kind: fc.constant('read' as const), key: few }),
-  fc.record({ kind: fc.constant('bid' as const), key: few, bid }),
+  fc.record({ kind: fc.constant('read' as const), key: shortBytes }),
+  fc.record({ kind: fc.constant('bid' as const), key: shortBytes, bid }),
 )
 const guard = fc.record({ lock: word, token: count, own: fc.boolean(), free: fc.boolean() })
 const answer = fc.oneof(
-  fc.record({ kind: fc.constant('row' as const), value: few }),
+  fc.record({ kind: fc.constant('row' as const), value: shortBytes }),
   fc.record({ kind: fc.constant('refused' as const), why: word }),
   fc.record({ kind: fc.constant('guarded' as const), guard }),
   fc.record({ kind: fc.constant('late' as const), upTo: count }),
 )
 const token = fc.record({ hi: fc.integer({ min: -9, max: 9 }), lo: fc.nat() })
-const wish = fc.oneof(
+const repairRequest = fc.oneof(
   fc.record({ kind: fc.constant('promise' as const), parts: fc.constant(7) }),
-  fc.record({ kind: fc.constant('fetch' as const), keys: fc.tuple(few) }),
+  fc.record({ kind: fc.constant('fetch' as const), keys: fc.tuple(shortBytes) }),
   fc.record({ kind: fc.constant('give' as const), entries: fc.tuple(entry) }),
 )
 const round = { life: count, keyspace: word, range: fc.record({ left: token, right: token }), promise: count, upTo: count, floor: count } // prettier-ignore
@@ -234,12 +240,18 @@ const rows: readonly Format[] = [
   format('a request to a replica', fc.record({ ...request, ask }), { write: requests.encodeReplicaRequest, read: requests.decodeReplicaRequest }), // prettier-ignore
   format('its reply', fc.record({ moment, answer }), { write: requests.encodeReplicaReply, read: requests.decodeReplicaReply, cuts: true }), // prettier-ignore
   format('many rows', fc.record({ ...request, entries: fc.tuple(entry) }), { write: requests.encodeWriteBatch, read: requests.decodeWriteBatch }), // prettier-ignore
-  format('a version of a row', fc.record({ stamp, value: few, guard, bid }), { write: encodeRowVersion, read: decodeRowVersion, cuts: true }), // prettier-ignore
-  format('what is asked of a source', fc.record({ of: hostId, move: word, epoch: count, from: few, to: few }), { write: copies.encodeStreamingRequest, read: copies.decodeStreamingRequest }), // prettier-ignore
+  format('a version of a row', fc.record({ stamp, value: shortBytes, guard, bid }), { write: encodeRowVersion, read: decodeRowVersion, cuts: true }), // prettier-ignore
+  format('what is asked of a source', fc.record({ of: hostId, move: word, epoch: count, from: shortBytes, to: shortBytes }), { write: copies.encodeStreamingRequest, read: copies.decodeStreamingRequest }), // prettier-ignore
   format('the sum of a span', fc.record({ entries: count, bytes: count, hash: word }), { write: copies.encodeSpanDigest, read: copies.decodeSpanDigest }), // prettier-ignore
-  format('a note of a copy', fc.record({ kind: fc.constant('key' as const), move: word, part: word, source: hostId, key: few }), { write: encodeJournalRecord, read: decodeJournalRecord }), // prettier-ignore
+  format('a note of a copy', fc.record({ kind: fc.constant('key' as const), move: word, part: word, source: hostId, key: shortBytes }), { write: encodeJournalRecord, read: decodeJournalRecord }), // prettier-ignore
   format('the number of hints', fc.record({ hostId: fc.constant('10000000-0000-0000-0000-000000000001'), count, bytes: count, more: count }), { write: (heap) => hints.encodeHintTotals(heap).value, read: (value) => hints.decodeHintTotals({ ...hints.encodeHintTotals({ hostId: '10000000-0000-0000-0000-000000000001', count: 1, bytes: 1, more: 1 }), value }), cuts: true }), // prettier-ignore
-  format('a question of a repair', fc.record({ ...request, ...round, request: wish }), { write: questions.encodeRepairRequest, read: questions.decodeRepairRequest }), // prettier-ignore
+  format('a question of a repair', fc.record({ ...request, ...round, request: repairRequest }), { write: questions.encodeRepairRequest, read: questions.decodeRepairRequest }), // prettier-ignore
 ]
 
-export const formats: readonly Format[] = [...ring, ...locks, ...told, ...members, ...rows]
+export const formats: readonly Format[] = [
+  ...ring,
+  ...locks,
+  ...metadataFormats,
+  ...members,
+  ...rows,
+]

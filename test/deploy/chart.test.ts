@@ -12,7 +12,7 @@ import { parse } from 'yaml'
 import { onPath } from '../../scripts/mdbook.mjs'
 
 const TOOLS = ['helm', 'kubectl', 'kube-apiserver', 'etcd', 'ip', 'openssl']
-const lacking = [
+const missingPrerequisites = [
   ...(spawnSync('unshare', ['--net', '--pid', '--fork', 'true']).status === 0
     ? []
     : ['root with namespaces']),
@@ -27,14 +27,14 @@ test("the chart's schema lists exactly the keys of values.yaml", () => {
   expect(Object.keys(properties).sort()).toEqual([...Object.keys(values), 'global'].sort())
 })
 
-const testWithKubernetes = lacking.length === 0 ? test : test.skip
+const testWithKubernetes = missingPrerequisites.length === 0 ? test : test.skip
 
 testWithKubernetes(
   `a Kubernetes API server accepts the chart (needs root, ${TOOLS.join(', ')})`,
   () => {
     const WORK = mkdtempSync(join(tmpdir(), 'murmur-chart-'))
-    const how = { encoding: 'utf8', env: { ...process.env, WORK } } as const
-    const { stdout, stderr } = spawnSync('bash', ['test/deploy/chart.sh'], how)
+    const options = { encoding: 'utf8', env: { ...process.env, WORK } } as const
+    const { stdout, stderr } = spawnSync('bash', ['test/deploy/chart.sh'], options)
     rmSync(WORK, { recursive: true })
     expect(stdout + stderr).toMatch(/ passed, 0 failed/)
   },

@@ -3,27 +3,27 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const IN_IMAGE = '/opt/murmur/dist/client/index.js'
+const CLIENT_PATH_IN_IMAGE = '/opt/murmur/dist/client/index.js'
 /** @type {typeof import('../../src/client/index.js')} */
-const { Client } = await import(IN_IMAGE)
+const { Client } = await import(CLIENT_PATH_IN_IMAGE)
 const token = readFileSync('/etc/murmur/secret/token', 'utf8').trim()
 const client = new Client({ agents: ['http://orders-api:7980'], token })
-const say = (/** @type {string} */ text) =>
+const log = (/** @type {string} */ text) =>
   console.log(new Date().toISOString().slice(11, 19), text)
-let [well, failed, last] = [0, 0, 'ok']
-setInterval(() => say(`${well} well, ${failed} failed`), 1000)
+let [succeeded, failed, lastOutcome] = [0, 0, 'ok']
+setInterval(() => log(`${succeeded} well, ${failed} failed`), 1000)
 for (let i = 0; ; i++) {
-  let now = 'ok'
+  let outcome = 'ok'
   try {
     await client.put('shop', `k${i % 500}`, String(i))
     const { value } = await client.get('shop', `k${i % 500}`)
-    if (value !== String(i)) now = `read ${value}, not ${i}`
+    if (value !== String(i)) outcome = `read ${value}, not ${i}`
   } catch (error) {
-    now = String(error)
+    outcome = String(error)
   }
-  if (now === 'ok') well++
+  if (outcome === 'ok') succeeded++
   else failed++
-  if (now !== last) say(now)
-  last = now
+  if (outcome !== lastOutcome) log(outcome)
+  lastOutcome = outcome
   await sleep(200)
 }

@@ -16,7 +16,7 @@ const NOT_RUN: Readonly<Record<string, readonly string[]>> = {
   'docs/kubernetes.md': [],
 }
 /** Lines of a settings file, which are not commands. */
-const NO_COMMAND = /^(racks:|- \{ name)/
+const SETTINGS_LINE = /^(racks:|- \{ name)/
 
 const scripts = readdirSync('test/deploy').filter((name) => name.endsWith('.sh'))
 const calls = scripts.flatMap((name) => [
@@ -36,8 +36,8 @@ test.each(Object.entries(NOT_RUN))(
     const shown = [...text.matchAll(/^ {4,}(\S.*)$/gm), ...table.matchAll(/(?:\| |<br>)`([^`]+)`/g)]
     const lines = shown.map(([, line = '']) => line)
     const known = [...run, ...others]
-    const open = lines.filter((line) => !known.some((beginning) => line.startsWith(beginning)))
-    expect(open.filter((line) => !NO_COMMAND.test(line))).toEqual([])
+    const untested = lines.filter((line) => !known.some((beginning) => line.startsWith(beginning)))
+    expect(untested.filter((line) => !SETTINGS_LINE.test(line))).toEqual([])
     expect(known.filter((beginning) => !text.includes(beginning))).toEqual([])
   },
 )

@@ -3,7 +3,7 @@
  * Kubernetes.
  */
 import { expect, test } from '@jest/globals'
-import { hold, inTurn, type Rack } from '../../deploy/helm/turns.mjs'
+import { pauseRollout, rollOutByRack, type Rack } from '../../deploy/helm/turns.mjs'
 import { errorMessage } from '../../src/base/error-details.js'
 
 /**
@@ -13,11 +13,11 @@ import { errorMessage } from '../../src/base/error-details.js'
  * @param ready number of ready pods in each rack before the rollout
  * @param stuck racks whose new pods never become ready
  */
-async function changed(ready: Record<string, number>, stuck: string, hasReserve = false) {
+async function simulateRollout(ready: Record<string, number>, stuck: string, hasReserve = false) {
   const all = Object.entries(ready).map(([name, count]): Rack => {
     return { name, wanted: 2, ready: count, isNew: false, isSeen: true, partition: 0 }
   })
-  const begun: string[] = []
+  const started: string[] = []
   const racks = {
     read: () => Promise.resolve(structuredClone(all)),
     set: (name: string, partition: number) =>
@@ -26,15 +26,17 @@ async function changed(ready: Record<string, number>, stuck: string, hasReserve 
   let pauses = 0
   const pause = (): Promise<void> => {
     const free = all.filter(({ partition, isNew }) => partition === 0 && !isNew)
-    const news = free.map(({ name }) => name).filter((name) => !begun.join().includes(name))
-    if (news.length > 0) begun.push(news.join(''))
+    const newlyStarted = free
+      .map(({ name }) => name)
+      .filter((name) => !started.join().includes(name))
+    if (newlyStarted.length > 0) started.push(newlyStarted.join(''))
     for (const rack of free)
       if (stuck.includes(rack.name)) rack.ready = Math.min(rack.ready, 1)
       else Object.assign(rack, { isNew: true, ready: 2 })
     return ++pauses < 500 ? Promise.resolve() : Promise.reject(new Error('waits'))
   }
-  await hold(racks)
-  const end = await inTurn(racks, {
+  await pauseRollout(racks)
+  const end = await rollOutByRack(racks, {
     pause,
     hasReserve: () => hasReserve,
     say: () => undefined,
@@ -42,10 +44,10 @@ async function changed(ready: Record<string, number>, stuck: string, hasReserve 
     () => 'done',
     (error: unknown) => errorMessage(error),
   )
-  return [...begun, end].join(' ')
+  return [...started, end].join(' ')
 }
 
-test.each<[string, Parameters<typeof changed>, string]>([
+test.each<[string, Parameters<typeof simulateRollout>, string]>([
   ['racks are updated one after another', [{ a: 2, b: 2, c: 2 }, ''], 'a b c done'],
   ['a pod that fails to start halts the rollout', [{ a: 2, b: 2, c: 2 }, 'abc', true], 'a waits'],
   [
@@ -65,6 +67,6 @@ test.each<[string, Parameters<typeof changed>, string]>([
     [{ a: 2, b: 2, c: 0 }, 'c'],
     'c waits',
   ],
-])('rollout: %s', async (_, given, course) => {
-  expect(await changed(...given)).toBe(course)
+])('rollout: %s', async (_, input, expectedOrder) => {
+  expect(await simulateRollout(...input)).toBe(expectedOrder)
 })

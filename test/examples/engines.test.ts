@@ -14,7 +14,7 @@ import { configurationOf } from '../../src/agent/configuration/configuration.js'
 import type { Agent } from '../../src/agent/running-agent.js'
 import { runCli } from '../../src/cli/run.js'
 import { buildCommand } from '../built.js'
-import { FakeWorld } from '../cli/fake-world.js'
+import { FakeContext } from '../cli/fake-context.js'
 import { until } from '../until.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-engines-'))
@@ -32,8 +32,9 @@ const engines = {
     storage: `unix:${pythonSocket}`,
   },
 }
-const isHere = (program: string): boolean => onPath(program, process.env['PATH'] ?? '') !== null
-const present = Object.entries(engines).filter(([, { program }]) => isHere(program))
+const isInstalled = (program: string): boolean =>
+  onPath(program, process.env['PATH'] ?? '') !== null
+const availableEngines = Object.entries(engines).filter(([, { program }]) => isInstalled(program))
 /** Server processes; at most one per engine. */
 const programs: ChildProcess[] = []
 const agents: Agent[] = []
@@ -41,7 +42,7 @@ const agents: Agent[] = []
 beforeAll(async () => {
   await buildCommand()
   process.env['REDIS_URL'] = redisSocket
-  for (const [, { program, start }] of present)
+  for (const [, { program, start }] of availableEngines)
     if (start.length > 0)
       programs.push(spawn(program, start, { stdio: ['ignore', 'ignore', 'inherit'] }))
 })
@@ -53,7 +54,7 @@ afterAll(async () => {
 })
 
 async function murmur(...args: readonly string[]): Promise<string> {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   const code = await runCli(args, world)
   return `${world.out.text}${world.err.text}${code}`
 }
@@ -62,7 +63,7 @@ async function murmur(...args: readonly string[]): Promise<string> {
  * Returns the contract rules that an engine violates. `murmur contract` respawns itself, so the
  * built CLI is used.
  */
-function broken(storage: string): string[] {
+function findContractViolations(storage: string): string[] {
   const command = ['dist/murmur.js', 'contract', storage]
   const { stdout, stderr, status } = spawnSync(process.execPath, command, { encoding: 'utf8' })
   const others = stdout.split('\n').filter((line) => !/^(PASS|Not tested)|^$/.test(line))
@@ -71,10 +72,10 @@ function broken(storage: string): string[] {
 }
 
 for (const [name, { program, storage }] of Object.entries(engines)) {
-  const missing = isHere(program) ? '' : ` (${program} is missing)`
+  const missing = isInstalled(program) ? '' : ` (${program} is missing)`
   describe(`${name}${missing}`, () => {
     ;(missing === '' ? test : test.skip)('passes the storage engine contract', () => {
-      expect(broken(storage)).toEqual([])
+      expect(findContractViolations(storage)).toEqual([])
     })
   })
 }
@@ -87,7 +88,7 @@ test('the Redis engine names the address if Redis is not running', () => {
 })
 
 /** An engine with non-atomic batches: it appends each change to its log separately. */
-const TORN = `
+const NON_ATOMIC_ENGINE_SOURCE = `
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 const hex = (bytes) => Buffer.from(bytes).toString('hex')
 export default (directory) => {
@@ -118,33 +119,38 @@ export default (directory) => {
 
 test('the contract detects an engine with non-atomic batches', () => {
   const torn = join(folder, 'torn.mjs')
-  writeFileSync(torn, TORN)
-  expect(broken(torn)).toEqual([expect.stringMatching(/atomic.*one complete batch/)])
+  writeFileSync(torn, NON_ATOMIC_ENGINE_SOURCE)
+  expect(findContractViolations(torn)).toEqual([
+    expect.stringMatching(/atomic.*one complete batch/),
+  ])
 })
 
 async function start(name: string, storage: string, more: object = {}): Promise<Agent> {
-  const own = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
+  const settings = { name, bind: '127.0.0.1:0', api: '127.0.0.1:0', dataDir: join(folder, name) }
   const seeds = agents.slice(0, 1).map(({ address }) => address)
-  const pace = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
+  const timing = { probePeriod: 200, gossipPeriod: 50, rankDelay: 100 }
   const data = { kv: true, dataReserve: 1, storage }
-  const agent = await runAgent(configurationOf({ ...own, ...pace, ...data, seeds, ...more }))
+  const agent = await runAgent(configurationOf({ ...settings, ...timing, ...data, seeds, ...more }))
   agents.push(agent)
   await agent.ready
   return agent
 }
 
 test('a cluster with mixed engines streams all rows to a replacement node', async () => {
-  const storages = present.map(([, { storage }]) => storage)
+  const storages = availableEngines.map(([, { storage }]) => storage)
   const first = await start('n1', storages[0] ?? '', { expect: 3 })
   await start('n2', storages[1] ?? '', { expect: 3 })
   const lost = await start('n3', storages[2] ?? '', { expect: 3 })
-  const ask = (...args: readonly string[]): Promise<string> => murmur(...args, '--api', first.api)
-  await until(async () => /"epoch": \d/.test(await ask('moves', '--json')), 'a ring')
-  const created = await ask('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
+  const runCli = (...args: readonly string[]): Promise<string> =>
+    murmur(...args, '--api', first.api)
+  await until(async () => /"epoch": \d/.test(await runCli('moves', '--json')), 'a ring')
+  const created = await runCli('keyspace', 'create', 'shop', '--replication', 'dc1=3', '--wait')
   expect(created).toMatch(/0$/)
   const keys = Array.from({ length: 10 }, (_, i) => `key ${i}`)
   for (const key of keys)
-    expect(await ask('kv', 'put', 'shop', key, `value of ${key}`, '--level', 'ALL')).toMatch(/0$/)
+    expect(await runCli('kv', 'put', 'shop', key, `value of ${key}`, '--level', 'ALL')).toMatch(
+      /0$/,
+    )
   await lost.stop('now')
   await start('n4', '', { replace: 'n3' })
   const replaced = (): boolean => {
@@ -160,5 +166,5 @@ test('a cluster with mixed engines streams all rows to a replacement node', asyn
   }
   await until(replaced, 'replaced')
   for (const key of keys)
-    expect(await ask('kv', 'get', 'shop', key, '--level', 'ALL')).toContain(`value of ${key}`)
+    expect(await runCli('kv', 'get', 'shop', key, '--level', 'ALL')).toContain(`value of ${key}`)
 })

@@ -10,9 +10,9 @@ import { join } from 'node:path'
 import { buildCommand } from '../built.js'
 
 const root = new URL('../../', import.meta.url).pathname
-const present = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
+const testWithPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip
 
-present(
+testWithPython(
   'growth.py prints a row per protocol and size, and plots if matplotlib is installed',
   async () => {
     await buildCommand()

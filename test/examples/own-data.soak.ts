@@ -3,10 +3,10 @@ import { expect, test } from '@jest/globals'
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { bundled } from '../bundled.js'
+import { bundleTestProgram } from '../bundled.js'
 
 test('the custom data plane example streams and repairs its data without loss', async () => {
-  const program = fileURLToPath(await bundled('examples/own-data.ts'))
+  const program = fileURLToPath(await bundleTestProgram('examples/own-data.ts'))
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [program])
   expect(stderr).toBe('')
   const copied = Number(/^dan copied (\d+) words/m.exec(stdout)?.[1])

@@ -9,17 +9,17 @@ import * as v from 'valibot'
 import { assertDefined } from '../../src/base/assert.js'
 import { browserPath } from '../browser.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../cli/live-cluster.js'
-import { PATIENCE, until } from '../until.js'
+import { TEST_TIMEOUT_MS, until } from '../until.js'
 
 const PROGRAM = new URL('../../examples/rooms/server.js', import.meta.url).pathname
 /** Offset of n1's web page port from its gossip port. */
-const PAGE = 134
+const PAGE_PORT_OFFSET = 134
 
-const Where = v.object({ owners: v.array(v.tuple([v.string(), v.nullable(v.string())])) })
+const OwnersResponse = v.object({ owners: v.array(v.tuple([v.string(), v.nullable(v.string())])) })
 const axe = readFileSync('node_modules/axe-core/axe.min.js', 'utf8')
 
-const here = browserPath === undefined ? describe.skip : describe
-here(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
+const describeWithBrowser = browserPath === undefined ? describe.skip : describe
+describeWithBrowser(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
   const cluster = new LiveCluster()
   let browser: Browser
   let base = 0
@@ -32,7 +32,11 @@ here(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
     const { code, err } = await cluster.murmur('local', ...up, '--', ...own)
     expect({ code, err }).toEqual({ code: 0, err: '' })
     const executablePath = assertDefined(browserPath, 'a browser')
-    browser = await chromium.launch({ executablePath, args: ['--no-sandbox'], timeout: PATIENCE })
+    browser = await chromium.launch({
+      executablePath,
+      args: ['--no-sandbox'],
+      timeout: TEST_TIMEOUT_MS,
+    })
   })
 
   afterAll(async () => {
@@ -41,43 +45,45 @@ here(`rooms${browserPath === undefined ? ': Chromium is missing' : ''}`, () => {
   })
 
   /** Opens the page served by one process in a separate browser context. */
-  async function open(process: number): Promise<Page> {
+  async function openPage(process: number): Promise<Page> {
     const page = await browser.newPage()
-    page.setDefaultTimeout(PATIENCE)
-    await page.goto(`http://127.0.0.1:${base + PAGE + process}/#lobby`)
+    page.setDefaultTimeout(TEST_TIMEOUT_MS)
+    await page.goto(`http://127.0.0.1:${base + PAGE_PORT_OFFSET + process}/#lobby`)
     await page.getByText('This room lives in').waitFor()
     return page
   }
 
   const write = (page: Page, text: string): Promise<void> =>
     page.getByRole('textbox').pressSequentially(text, { delay: 10 })
-  const textOf = (page: Page): Promise<string> => page.getByRole('textbox').inputValue()
+  const readText = (page: Page): Promise<string> => page.getByRole('textbox').inputValue()
 
-  async function ownerOfLobby(): Promise<string> {
-    const answer = await fetch(`http://127.0.0.1:${base + PAGE}/where?room=lobby`)
-    const [[, owner] = []] = v.parse(Where, await answer.json()).owners
+  async function fetchLobbyOwner(): Promise<string> {
+    const answer = await fetch(`http://127.0.0.1:${base + PAGE_PORT_OFFSET}/where?room=lobby`)
+    const [[, owner] = []] = v.parse(OwnersResponse, await answer.json()).owners
     return assertDefined(owner ?? undefined, 'the owner')
   }
 
   test("two browsers keep editing without loss when the room's owner is killed", async () => {
-    const [a, b] = [await open(0), await open(1)]
+    const [a, b] = [await openPage(0), await openPage(1)]
     await write(a, 'The herons are back.')
-    await until(async () => (await textOf(b)) === 'The herons are back.')
+    await until(async () => (await readText(b)) === 'The herons are back.')
     await b.getByRole('textbox').press('Control+End')
-    const owner = await ownerOfLobby()
-    const kill = cluster.ask('local', 'kill', owner)
+    const owner = await fetchLobbyOwner()
+    const kill = cluster.runInProcess('local', 'kill', owner)
     await Promise.all([kill, write(a, ' Two of them.'), write(b, ' By the pier.')])
     for (const page of [a, b]) {
       await page.getByText(`moved from ${owner} to`).waitFor()
       await page.getByText('All is safe.').waitFor()
     }
-    await until(async () => (await textOf(a)) === (await textOf(b)))
+    await until(async () => (await readText(a)) === (await readText(b)))
     const letters = (text: string): string => text.split(/(?:)/u).sort().join('')
-    expect(letters(await textOf(a))).toBe(letters('The herons are back. Two of them. By the pier.'))
+    expect(letters(await readText(a))).toBe(
+      letters('The herons are back. Two of them. By the pier.'),
+    )
     await a.evaluate(axe)
-    const found = await a.evaluate(
+    const violations = await a.evaluate(
       'axe.run().then(({ violations }) => violations.map(({ id }) => id))',
     )
-    expect(found).toEqual([])
+    expect(violations).toEqual([])
   })
 })

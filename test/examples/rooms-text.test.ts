@@ -9,7 +9,7 @@ import * as text from '../../examples/rooms/text.js'
 const { applied, changeOf, isChange, past, pastAll, placeAfter } = text
 
 /** Matches half of a UTF-16 surrogate pair. */
-const HALF = /[\uD800-\uDFFF]/u
+const LONE_SURROGATE = /[\uD800-\uDFFF]/u
 
 const anyText = fc.string({ maxLength: 12, unit: fc.constantFrom('a', 'b', 'c', '\n', '🐦') })
 
@@ -80,7 +80,9 @@ test('a computed diff reproduces the new text and splits no surrogate pair', () 
     fc.property(anyText, anyText, (before, after) => {
       const change = changeOf(before, after)
       expect(applied(before, change)).toBe(after)
-      expect(change.every((step) => typeof step !== 'string' || !HALF.test(step))).toBe(true)
+      expect(change.every((step) => typeof step !== 'string' || !LONE_SURROGATE.test(step))).toBe(
+        true,
+      )
     }),
   )
   expect(changeOf('hello', 'help o')).toEqual([3, 'p ', -1])

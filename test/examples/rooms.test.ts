@@ -19,7 +19,7 @@ import { deferred } from '../../src/agent/system/deferred.js'
 import { silentLog } from '../../src/agent/events/log.js'
 import type { Agent } from '../../src/agent/running-agent.js'
 import { Random } from '../../src/base/random.js'
-import { json, withServer } from '../cli/fake-world.js'
+import { sendJson, withServer } from '../cli/fake-context.js'
 import { freeBasePort } from '../cli/live-cluster.js'
 import { sample } from '../soak.js'
 
@@ -27,14 +27,14 @@ const RUNS = sample(2000, 40)
 const STEPS = 120
 const FIRST_LETTER = 0x4e00
 
-const lettersOf = (text: string): string[] => text.split(/(?:)/u)
+const splitLetters = (text: string): string[] => text.split(/(?:)/u)
 
-class House {
+class RoomSimulation {
   readonly letters = new Set<string>()
   readonly writers = ['a', 'b', 'c'].map((by) => new Writer(by))
   private readonly random: Random
   private stored: string | null = null
-  private life = new AbortController()
+  private ownership = new AbortController()
   private room: Promise<Room> | undefined
   private count = 0
 
@@ -56,55 +56,55 @@ class House {
         return void this.send(writer)
       case 5:
       case 6:
-        return this.hear(writer)
+        return this.receive(writer)
       default:
-        if (this.random.int(6) === 0) this.move()
+        if (this.random.int(6) === 0) this.moveRoom()
     }
   }
 
   /** Delivers all pending edits to all writers. */
-  async settle(): Promise<void> {
+  async syncAll(): Promise<void> {
     while (this.writers.some(({ waiting }) => waiting > 0))
       for (const writer of this.writers) {
         await this.send(writer)
-        await this.hear(writer)
+        await this.receive(writer)
       }
-    for (const writer of this.writers) await this.hear(writer)
+    for (const writer of this.writers) await this.receive(writer)
   }
 
   private type(writer: Writer): void {
-    const letters = lettersOf(writer.shown)
-    const place = this.random.int(letters.length + 1)
-    const cut = this.random.int(4) === 0 ? letters.splice(place, this.random.int(3)) : []
+    const letters = splitLetters(writer.shown)
+    const position = this.random.int(letters.length + 1)
+    const cut = this.random.int(4) === 0 ? letters.splice(position, this.random.int(3)) : []
     const put = String.fromCharCode(FIRST_LETTER + this.count++)
-    letters.splice(place, 0, put)
+    letters.splice(position, 0, put)
     this.letters.add(put)
     for (const letter of cut) this.letters.delete(letter)
     writer.type(letters.join(''))
   }
 
   private async send(writer: Writer): Promise<void> {
-    const asked = readAsked(JSON.stringify({ kind: 'edit', ...writer.turn }))
-    if (asked?.kind !== 'edit') return
+    const request = readAsked(JSON.stringify({ kind: 'edit', ...writer.turn }))
+    if (request?.kind !== 'edit') return
     const room = await this.open()
-    await room.edit(asked).catch(() => undefined)
+    await room.edit(request).catch(() => undefined)
   }
 
-  private async hear(writer: Writer): Promise<void> {
+  private async receive(writer: Writer): Promise<void> {
     const { by, version } = writer
     const room = await this.open()
     writer.hear(await room.read({ by, version, wait: 0 }))
   }
 
   /** Moves the room to a new owner, which has only the stored row. */
-  private move(): void {
-    this.life.abort()
-    this.life = new AbortController()
+  private moveRoom(): void {
+    this.ownership.abort()
+    this.ownership = new AbortController()
     this.room = undefined
   }
 
   private open(): Promise<Room> {
-    const { signal } = this.life
+    const { signal } = this.ownership
     const rows = {
       read: () => Promise.resolve(this.stored),
       write: async (value: string) => {
@@ -127,10 +127,10 @@ test.each(['', '.', '..'])(
 )
 
 test("reading a room's row is retried after a broken connection", async () => {
-  let asked = 0
+  let request = 0
   const answer = (_: IncomingMessage, response: ServerResponse): void => {
-    if (++asked === 1) response.destroy()
-    else json(response, { value: 'text' })
+    if (++request === 1) response.destroy()
+    else sendJson(response, { value: 'text' })
   }
   await withServer(answer, async (api) => {
     const { signal } = new AbortController()
@@ -159,12 +159,12 @@ test('a fatal agent error causes no unhandled rejection in the rooms server', as
 
 test('no typed letter is lost or duplicated while the room moves between owners', async () => {
   for (let seed = 1; seed <= RUNS; seed++) {
-    const house = new House(seed)
+    const house = new RoomSimulation(seed)
     for (let i = 0; i < STEPS; i++) await house.step()
-    await house.settle()
+    await house.syncAll()
     const [text = '', ...others] = house.writers.map(({ shown }) => shown)
     expect({ seed, others }).toEqual({ seed, others: [text, text] })
-    expect({ seed, letters: lettersOf(text).sort() }).toEqual({
+    expect({ seed, letters: splitLetters(text).sort() }).toEqual({
       seed,
       letters: [...house.letters].sort(),
     })

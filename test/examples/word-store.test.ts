@@ -8,24 +8,30 @@ import { createServer, type Server, type ServerResponse } from 'node:http'
 import { WordStore } from '../../examples/word-store.js'
 import { until } from '../until.js'
 
-const WHOLE = ['0', '0']
-const WHOLE_QUERY = 'left=0&right=0&promise=0'
-const RECORD = 'event: record\ndata: {}\n\n'
-const closing: (() => void)[] = []
+const FULL_RANGE = ['0', '0']
+const FULL_RANGE_QUERY = 'left=0&right=0&promise=0'
+const RECORD_EVENT = 'event: record\ndata: {}\n\n'
+const cleanups: (() => void)[] = []
 afterEach(() => {
-  closing.splice(0).forEach((close) => close())
-  ring = STILL
+  cleanups.splice(0).forEach((close) => close())
+  ring = STABLE_RING
 })
 
 /** The default ring that the stub agents report. */
-const STILL = { epoch: 1, range: WHOLE, writes: [['a', 'b']], reads: ['a', 'b'], since: 1 }
-let ring = STILL
+const STABLE_RING = {
+  epoch: 1,
+  range: FULL_RANGE,
+  writes: [['a', 'b']],
+  reads: ['a', 'b'],
+  since: 1,
+}
+let ring = STABLE_RING
 
 /** The URL of each store, as published through gossip. */
-const places = new Map<string, string>()
+const storeUrls = new Map<string, string>()
 
 /** Starts a word store connected to its own stub agent. */
-async function begin(name: string) {
+async function startStoreWithStubAgent(name: string) {
   const posted: string[] = []
   let looks = 0
   let stream: ServerResponse | undefined
@@ -33,21 +39,21 @@ async function begin(name: string) {
   const said: string[] = []
   const agent: Server = createServer((request, response) => {
     let body = ''
-    request.on('data', (piece) => (body += String(piece)))
+    request.on('data', (chunk) => (body += String(chunk)))
     request.on('end', () => {
       if (request.method === 'GET' && request.url === '/v1/gossip') {
         looks++
-        const members = [...places].map(([hostId, text]) => {
+        const members = [...storeUrls].map(([hostId, text]) => {
           return { hostId, facts: [{ key: 'words', text }] }
         })
         return response.end(JSON.stringify({ members }))
       }
       if (request.url?.startsWith('/v1/ranges') === true)
         return response.end(JSON.stringify({ epoch: ring.epoch, served: [ring] }))
-      if (request.url === '/v1/watch') return (watch = response).write(RECORD)
+      if (request.url === '/v1/watch') return (watch = response).write(RECORD_EVENT)
       if (request.method === 'GET') return (stream = response).write(': here\n\n')
       if (request.url === '/v1/store') return said.push(body) && response.end()
-      if (request.method === 'PUT') places.set(name, body)
+      if (request.method === 'PUT') storeUrls.set(name, body)
       else posted.push(`${request.url} ${body}`)
       return response.end()
     })
@@ -58,8 +64,8 @@ async function begin(name: string) {
   const store = new WordStore(name)
   await store.begin(`127.0.0.1:${typeof address === 'object' ? address?.port : 0}`)
   await until(() => stream !== undefined)
-  await until(async () => (await fetch(`${places.get(name)}?${WHOLE_QUERY}`)).ok)
-  closing.push(() => {
+  await until(async () => (await fetch(`${storeUrls.get(name)}?${FULL_RANGE_QUERY}`)).ok)
+  cleanups.push(() => {
     store.end()
     agent.close()
     agent.closeAllConnections()
@@ -67,35 +73,38 @@ async function begin(name: string) {
   const tell = (event: string, data: object): void => {
     stream?.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`)
   }
-  const news = (): unknown => watch?.write(RECORD)
+  const news = (): unknown => watch?.write(RECORD_EVENT)
   return { store, posted, tell, news, said, looks: () => looks, stream: () => stream }
 }
 
 /** Starts a stub of a peer store. */
-async function storeOf(hostId: string, answer: (url: URL, response: ServerResponse) => void) {
+async function startStubStore(
+  hostId: string,
+  answer: (url: URL, response: ServerResponse) => void,
+) {
   const server = createServer(({ url }, response) => {
     answer(new URL(url ?? '', 'http://store'), response)
   })
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
-  closing.push(() => server.close())
+  cleanups.push(() => server.close())
   const address = server.address()
-  places.set(hostId, `http://127.0.0.1:${typeof address === 'object' ? address?.port : 0}`)
+  storeUrls.set(hostId, `http://127.0.0.1:${typeof address === 'object' ? address?.port : 0}`)
 }
 
-async function rowsAt(name: string, give?: object): Promise<unknown> {
-  const [left, right] = WHOLE
-  const init = give === undefined ? {} : { method: 'POST', body: JSON.stringify(give) }
-  return (await fetch(`${places.get(name)}?left=${left}&right=${right}&promise=0`, init)).json()
+async function exchangeRows(name: string, body?: object): Promise<unknown> {
+  const [left, right] = FULL_RANGE
+  const init = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
+  return (await fetch(`${storeUrls.get(name)}?left=${left}&right=${right}&promise=0`, init)).json()
 }
 
 test('a tombstone is purged after repair, and the deleted word cannot be resurrected', async () => {
-  const [a, b] = [await begin('a'), await begin('b')]
+  const [a, b] = [await startStoreWithStubAgent('a'), await startStoreWithStubAgent('b')]
   for (const { store } of [a, b]) store.write(['old', 100, 'there'])
   // b misses these writes.
   a.store.write(['old', 200, 'deleted'])
   a.store.write(['new', 300, 'there'])
-  const part = { epoch: 1, range: WHOLE, upTo: new Date(1000).toISOString() }
+  const part = { epoch: 1, range: FULL_RANGE, upTo: new Date(1000).toISOString() }
   const other = { hostId: 'a', liveness: 'up' }
   b.tell('promise', { ...part, round: '1', replicas: [other, { ...other, hostId: 'gone' }] })
   await until(() => b.posted.length > 0)
@@ -109,24 +118,28 @@ test('a tombstone is purged after repair, and the deleted word cannot be resurre
   for (const { tell } of [a, b]) tell('raise', part)
   const settled = { promise: 1000, floor: 1000, rows }
   for (const name of ['a', 'b'])
-    await until(async () => JSON.stringify(await rowsAt(name)) === JSON.stringify(settled))
+    await until(async () => JSON.stringify(await exchangeRows(name)) === JSON.stringify(settled))
   // A replica with a stale disk offers the deleted word again.
-  expect(await rowsAt('a', { promise: 0, floor: 0, rows: [['old', 100, 'there']] })).toEqual(
+  expect(await exchangeRows('a', { promise: 0, floor: 0, rows: [['old', 100, 'there']] })).toEqual(
     settled,
   )
   expect(a.store.write(['old', 1001, 'there'])).toBe(true)
 })
 
 test('a write reaches all write replicas, and requests with the wrong epoch are rejected', async () => {
-  const [a, b, c] = [await begin('a'), await begin('b'), await begin('c')]
-  ring = { epoch: 2, range: WHOLE, writes: [['a', 'b'], ['c']], reads: ['a', 'b'], since: 2 }
+  const [a, b, c] = [
+    await startStoreWithStubAgent('a'),
+    await startStoreWithStubAgent('b'),
+    await startStoreWithStubAgent('c'),
+  ]
+  ring = { epoch: 2, range: FULL_RANGE, writes: [['a', 'b'], ['c']], reads: ['a', 'b'], since: 2 }
   for (const { news, said } of [a, b, c]) {
     news()
     await until(() => said.length > 1)
     expect(said).toEqual(['{"epoch":1}', '{"epoch":2}'])
   }
   const write = (epoch: number): Promise<Response> =>
-    fetch(`${places.get('b')}?word=old&epoch=${epoch}`, {
+    fetch(`${storeUrls.get('b')}?word=old&epoch=${epoch}`, {
       method: 'POST',
       body: '["old",1,"there"]',
     })
@@ -139,14 +152,14 @@ test('a write reaches all write replicas, and requests with the wrong epoch are 
 })
 
 test("a write supersedes an earlier one even if the coordinator's clock is behind", async () => {
-  const [a, b] = [await begin('a'), await begin('b')]
+  const [a, b] = [await startStoreWithStubAgent('a'), await startStoreWithStubAgent('b')]
   for (const { store } of [a, b]) store.write(['ahead', Date.now() + 60_000, 'there'])
   await a.store.put('ahead', 'deleted')
   expect([a, b].map(({ store }) => store.has('ahead'))).toEqual([false, false])
 })
 
 test('replicas resolve two writes with equal timestamps the same way in either order', async () => {
-  const [a, b] = [await begin('a'), await begin('b')]
+  const [a, b] = [await startStoreWithStubAgent('a'), await startStoreWithStubAgent('b')]
   const rows = [['word', 100, 'there'] as const, ['word', 100, 'deleted'] as const]
   for (const [word, time, what] of rows) a.store.write([word, time, what])
   for (const [word, time, what] of rows.reverse()) b.store.write([word, time, what])
@@ -154,15 +167,15 @@ test('replicas resolve two writes with equal timestamps the same way in either o
 })
 
 test('a write made while a range is handed over is not dropped', async () => {
-  const [a, b] = [await begin('a'), await begin('b')]
+  const [a, b] = [await startStoreWithStubAgent('a'), await startStoreWithStubAgent('b')]
   a.store.write(['old', 100, 'there'])
   a.store.write(['changed', 100, 'there'])
   const owners = [{ hostId: 'owner', liveness: 'up' }]
-  a.tell('drop', { epoch: 1, ranges: [{ range: WHOLE, owners }] })
+  a.tell('drop', { epoch: 1, ranges: [{ range: FULL_RANGE, owners }] })
   // Once it looks up the owner, which has no address yet, the store has already read its rows.
   await until(() => a.looks() > 0)
   a.store.write(['changed', 200, 'there'])
-  places.set('owner', String(places.get('b')))
+  storeUrls.set('owner', String(storeUrls.get('b')))
   await until(() => a.posted.length > 0)
   expect(a.posted).toEqual(['/v1/drops/1/dropped '])
   expect([a.store.has('old'), a.store.has('changed')]).toEqual([false, true])
@@ -170,11 +183,11 @@ test('a write made while a range is handed over is not dropped', async () => {
 })
 
 test('an unreachable streaming source does not block later moves', async () => {
-  const a = await begin('a')
+  const a = await startStoreWithStubAgent('a')
   const first = a.stream()
   const task = {
     keyspace: 'words@2',
-    range: WHOLE,
+    range: FULL_RANGE,
     source: { hostId: 'nobody', liveness: 'up' },
     others: [],
     quorums: [{ of: ['nobody'], needed: 1 }],
@@ -189,12 +202,12 @@ test('an unreachable streaming source does not block later moves', async () => {
 })
 
 test('interrupted streaming resumes after the ranges already received', async () => {
-  const a = await begin('a')
+  const a = await startStoreWithStubAgent('a')
   const first = a.stream()
-  const asked: (string | null)[] = []
-  await storeOf('b', ({ searchParams }, response) => {
-    asked.push(searchParams.get('left'))
-    if (asked.length === 2) response.destroy()
+  const requestedRanges: (string | null)[] = []
+  await startStubStore('b', ({ searchParams }, response) => {
+    requestedRanges.push(searchParams.get('left'))
+    if (requestedRanges.length === 2) response.destroy()
     else response.end(JSON.stringify({ promise: 0, floor: 0, rows: [] }))
   })
   const quorums = [{ of: ['b'], needed: 1 }]
@@ -207,31 +220,35 @@ test('interrupted streaming resumes after the ranges already received', async ()
   await until(() => a.stream() !== first)
   a.tell('copy', { move: 'm1', epoch: 1, tasks })
   await until(() => a.posted.length > 0)
-  expect(asked).toEqual(['0', '7', '7'])
+  expect(requestedRanges).toEqual(['0', '7', '7'])
 })
 
 test('a range is streamed from a majority if its previous owner is down', async () => {
-  const [a, b, c] = [await begin('a'), await begin('b'), await begin('c')]
-  await storeOf('away', (_, response) => response.destroy())
+  const [a, b, c] = [
+    await startStoreWithStubAgent('a'),
+    await startStoreWithStubAgent('b'),
+    await startStoreWithStubAgent('c'),
+  ]
+  await startStubStore('away', (_, response) => response.destroy())
   b.store.write(['one', 100, 'there'])
   c.store.write(['two', 100, 'there'])
   const [source, ...others] = ['away', 'b', 'c'].map((hostId) => ({ hostId, liveness: 'up' }))
   const quorums = [{ of: ['away', 'b', 'c'], needed: 2 }]
-  const task = { keyspace: 'words@2', range: WHOLE, source, others, quorums }
+  const task = { keyspace: 'words@2', range: FULL_RANGE, source, others, quorums }
   a.tell('copy', { move: 'm1', epoch: 1, tasks: [task] })
   await until(() => a.posted.length > 0)
   expect([a.store.has('one'), a.store.has('two')]).toEqual([true, true])
 })
 
 test("streaming a range drops local rows below the source's purge watermark, unless it is a refill", async () => {
-  const [a, b] = [await begin('a'), await begin('b')]
-  const part = { epoch: 1, range: WHOLE, upTo: new Date(1000).toISOString() }
+  const [a, b] = [await startStoreWithStubAgent('a'), await startStoreWithStubAgent('b')]
+  const part = { epoch: 1, range: FULL_RANGE, upTo: new Date(1000).toISOString() }
   a.tell('raise', part)
-  await until(async () => JSON.stringify(await rowsAt('a')).includes('"floor":1000'))
+  await until(async () => JSON.stringify(await exchangeRows('a')).includes('"floor":1000'))
   b.store.write(['deleted', 100, 'there'])
   b.store.write(['new', 1100, 'there'])
   const source = { hostId: 'a', liveness: 'up' }
-  const task = { keyspace: 'words@2', range: WHOLE, source, others: [], quorums: [] }
+  const task = { keyspace: 'words@2', range: FULL_RANGE, source, others: [], quorums: [] }
   b.tell('copy', { move: 'm1', epoch: 1, tasks: [{ ...task, refills: true }] })
   await until(() => b.posted.length > 0)
   expect([b.store.has('deleted'), b.store.has('new')]).toEqual([true, true])

@@ -10,8 +10,12 @@ import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../src/gossip/dissemination/message-sender.js'
 import type { GossipSettings } from '../../src/gossip/settings.js'
 import type { VirtualHost } from '../../simulations/host.js'
-import type { Sent } from '../../simulations/network.js'
-import { clockText, HostLegend, messageLine } from '../../simulations/transcript.js'
+import type { SentMessage } from '../../simulations/network.js'
+import {
+  formatTranscriptTime,
+  HostLegend,
+  formatMessageLine,
+} from '../../simulations/transcript.js'
 import { World } from '../../simulations/world.js'
 
 /** Shared by all scripts. Each node derives its own random sequence from this seed. */
@@ -71,7 +75,7 @@ export class Scene {
 
   /** The simulated time, formatted like `3.305 s`. */
   get time(): string {
-    return `${clockText(this.world.now).trim()} s`
+    return `${formatTranscriptTime(this.world.now).trim()} s`
   }
 
   private createWorld(): World {
@@ -82,13 +86,13 @@ export class Scene {
     return world
   }
 
-  private onSent(sent: Sent): void {
+  private onSent(sent: SentMessage): void {
     const message = decodeGossipMessage(sent.bytes, MAX_RECEIVED_FRAME_BYTES)
     if ('kind' in message) return
     const from = this.findLabel(sent.from)
     const to = this.findLabel(this.world.network.at(sent.to))
     if (!this.matchesFilter(['messages', message.body.kind], [from, to])) return
-    this.lines.push(messageLine({ ...sent, from, to }, this.legend))
+    this.lines.push(formatMessageLine({ ...sent, from, to }, this.legend))
   }
 
   private onEvent(by: string, event: NodeEvent): void {
@@ -114,6 +118,6 @@ export class Scene {
   }
 
   private print(words: string): void {
-    this.lines.push(`${clockText(this.world.now)}  ${words}`)
+    this.lines.push(`${formatTranscriptTime(this.world.now)}  ${words}`)
   }
 }

@@ -6,10 +6,10 @@ import { execFileSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import process from 'node:process'
-import { builtFrom } from '../../bench/released.js'
+import { buildCommit } from '../../bench/released.js'
 
 /** The released build that is mixed into the cluster as one of the injected faults. */
-const RELEASED = 'c9db32be'
+const RELEASED_COMMIT = 'c9db32be'
 const here = import.meta.dirname
 const root = join(here, '../..')
 const folder = join(root, '.murmur/judge')
@@ -21,10 +21,10 @@ const clock = join(folder, 'clock.so')
 const fresh = `${clock}.${process.pid}`
 execFileSync('cc', ['-O2', '-shared', '-fPIC', '-o', fresh, join(here, 'preload/clock.c'), '-ldl'])
 renameSync(fresh, clock)
-for (const words of [['vet'], ['test'], ['build', '-o', join(folder, 'judge')]])
-  execFileSync('go', [...words, '.'], { cwd: here, stdio: ['ignore', 'ignore', 'inherit'] })
+for (const goArgs of [['vet'], ['test'], ['build', '-o', join(folder, 'judge')]])
+  execFileSync('go', [...goArgs, '.'], { cwd: here, stdio: ['ignore', 'ignore', 'inherit'] })
 
-const released = args.includes('--released') ? [] : releasedBuild()
+const released = args.includes('--released') ? [] : prepareReleasedBuild()
 const own = ['--murmur', join(root, 'dist/murmur.js'), '--share', join(here, 'share.mjs')]
 const files = ['--clock', clock, '--out', join(folder, 'runs')]
 const judge = spawn(join(folder, 'judge'), [...own, ...files, ...released, ...args], {
@@ -37,14 +37,14 @@ judge.on('close', (code) => (process.exitCode = code ?? 2))
  * Builds the released version once and caches it. Returns the judge's flags for it, or none if it
  * cannot be built from the git history.
  */
-function releasedBuild(): string[] {
-  const place = join(root, '.murmur/released', RELEASED)
+function prepareReleasedBuild(): string[] {
+  const place = join(root, '.murmur/released', RELEASED_COMMIT)
   const command = join(place, 'dist/murmur.js')
   if (existsSync(command)) return ['--released', command]
   const building = `${place}.${process.pid}`
   mkdirSync(dirname(place), { recursive: true })
   try {
-    builtFrom(RELEASED, building)
+    buildCommit(RELEASED_COMMIT, building)
     if (!existsSync(place)) renameSync(building, place)
     return ['--released', command]
   } catch (error) {

@@ -3,10 +3,10 @@ import { expect, test } from '@jest/globals'
 import type { Command } from 'commander'
 import { addSimulations } from '../../simulations/laboratory/commands.js'
 import { buildProgram } from '../../src/cli/program.js'
-import { FakeWorld } from '../cli/fake-world.js'
+import { FakeContext } from '../cli/fake-context.js'
 import { readFixture, RELEASED_BUILDS } from './fixtures.js'
 
-const context = new FakeWorld()
+const context = new FakeContext()
 const program = buildProgram(context)
 addSimulations(program, context)
 

@@ -98,7 +98,7 @@ describe.each(RELEASED_BUILDS.map((build, index) => ({ build, level: index + 1 }
     test('upgrade to the current feature level and keep their rows', async () => {
       const readValues = () => Promise.all(['key-5', 'key-6', 'special'].map(readValue))
       const before = await readValues()
-      expect(await cluster.ask('config', 'upgrade')).toMatchObject({ code: 0 })
+      expect(await cluster.runInProcess('config', 'upgrade')).toMatchObject({ code: 0 })
       await until(async () => (await client.cluster()).features === MAX_FEATURE_LEVEL)
       expect(await readValues()).toEqual(before)
     })

@@ -15,7 +15,7 @@ import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
 import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import { networkTopologyStrategy, simpleStrategy } from '../../src/ring/replication.js'
-import { allAcks, idOf, newcomer } from '../cluster/fixture.js'
+import { createAllAcks, hostIdFor, createJoiningNode } from '../cluster/fixture.js'
 import { toHex, type PlannerHistory, type PlannerStep } from './fixtures.js'
 
 const HISTORIES_PER_LEVEL = 10
@@ -46,16 +46,16 @@ const OPENINGS: Readonly<Record<number, readonly RingChange[]>> = {
   ],
   5: [
     { kind: 'create', name: 'logs', replication: simpleStrategy(3) },
-    { kind: 'remove', hostIds: [idOf('n2')], loseData: false },
+    { kind: 'remove', hostIds: [hostIdFor('n2')], loseData: false },
     { kind: 'create', name: 'shop', replication: simpleStrategy(1) },
   ],
   7: [
-    { kind: 'join', who: newcomer('n99', 4, MAX_FEATURE_LEVEL) },
-    { kind: 'remove', hostIds: [idOf('n99')], loseData: false },
+    { kind: 'join', who: createJoiningNode('n99', 4, MAX_FEATURE_LEVEL) },
+    { kind: 'remove', hostIds: [hostIdFor('n99')], loseData: false },
   ],
   9: [
     { kind: 'create', name: 'shop', replication: simpleStrategy(3) },
-    { kind: 'join', who: newcomer('n99', 150, MAX_FEATURE_LEVEL) },
+    { kind: 'join', who: createJoiningNode('n99', 150, MAX_FEATURE_LEVEL) },
   ],
 }
 
@@ -79,7 +79,7 @@ class HistoryRecorder {
     const founders =
       this.opening.length > 0
         ? ['dc1', 'dc2', 'dc1', 'dc2', 'dc1', 'dc2'].map((dc) =>
-            newcomer(`n${++this.nodeCount}@${dc}/a`, 4, this.level),
+            createJoiningNode(`n${++this.nodeCount}@${dc}/a`, 4, this.level),
           )
         : Array.from({ length: this.pick([1, 3, 4, 6, 9]) }, () => this.drawNode())
     const first = createFirstRecord(founders, 0)
@@ -110,11 +110,11 @@ class HistoryRecorder {
         ? scripted
         : Array.from({ length: this.pick([0, 1, 1, 2]) }, () => this.drawChange(record))
     const added = changes.map((change) =>
-      createChangeRequest(idOf('n1'), record.epoch, this.random.int(1000), change),
+      createChangeRequest(hostIdFor('n1'), record.epoch, this.random.int(1000), change),
     )
     const waiting = this.pending.filter(() => this.chance(0.6))
     const intents = [...waiting, ...added].sort((a, b) => (a.id < b.id ? -1 : 1))
-    const { applied, copied } = allAcks(parent)
+    const { applied, copied } = createAllAcks(parent)
     const ackRate = scripted.length > 0 ? 0 : this.pick([0, 0.7, 1, 1])
     // A node that is being removed is dead, and acknowledges nothing.
     const dead = intents.flatMap(({ wish }) => getRemovedHosts(wish))
@@ -139,7 +139,7 @@ class HistoryRecorder {
   private drawNode(): JoiningNode {
     const locations = this.seed % 2 === 0 ? ['dc1/a'] : ['dc1/a', 'dc1/b', 'dc1/c', 'dc2/a']
     const tokens = this.chance(0.01) ? 100 : this.pick([1, 4, 8])
-    return newcomer(`n${++this.nodeCount}@${this.pick(locations)}`, tokens, this.level)
+    return createJoiningNode(`n${++this.nodeCount}@${this.pick(locations)}`, tokens, this.level)
   }
 
   private drawChange(record: RingRecord): RingChange {

@@ -6,7 +6,7 @@ import { expect, test } from '@jest/globals'
 import { createWatermarkAdoption, findPurgedRows } from '../../src/rows/copying/range-streamer.js'
 import { withPresentedToken } from '../../src/rows/store/row-fence.js'
 import { encodeRowEntry } from '../../src/rows/row.js'
-import { idOf } from '../cluster/fixture.js'
+import { hostIdFor } from '../cluster/fixture.js'
 
 test('the write barrier is adopted before streaming and the purge watermark after, and neither decreases', () => {
   const source = { promise: 20, floor: 10 }
@@ -25,7 +25,7 @@ test('the write barrier is adopted before streaming and the purge watermark afte
 })
 
 test("rows below the source's purge watermark are dropped, but their fencing tokens are kept", () => {
-  const stamp = { millis: 5, counter: 0, hostId: idOf('n1') }
+  const stamp = { millis: 5, counter: 0, hostId: hostIdFor('n1') }
   const key = Uint8Array.of(7)
   const old = encodeRowEntry({ keyspace: 'shop', key, value: key, stamp })
   const bid = { lock: 'a', token: 2, stamp }

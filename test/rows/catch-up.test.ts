@@ -34,16 +34,16 @@ import { TcpRpc } from '../../src/agent/data/tcp-rpc.js'
 import { MemoryWal } from '../agent/data/streaming-fixtures.js'
 import { until } from '../until.js'
 import { VirtualTime } from '../virtual-time.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
-const bare = founders('n1', 'n2', 'n3')
+const ringWithoutKeyspace = bootstrapRing('n1', 'n2', 'n3')
 const NOW = 1000
 const GENERATION = 7
 /** The node's start time according to the majority of cluster clocks. */
-const STARTED = 1_000_000
+const START_TIME = 1_000_000
 const started = { kind: 'gossip.started', self: { generation: GENERATION } } as unknown as NodeEvent
 const up = (name: string): NodeEvent =>
-  ({ kind: 'member.up', member: { hostId: idOf(name) } }) as unknown as NodeEvent
+  ({ kind: 'member.up', member: { hostId: hostIdFor(name) } }) as unknown as NodeEvent
 
 const running: CatchUp[] = []
 afterEach(() => running.splice(0).forEach((each) => each.close()))
@@ -52,18 +52,18 @@ afterEach(() => running.splice(0).forEach((each) => each.close()))
  * Creates the catch-up state of n1 and of its peer n2. Peer n3 rejects the RPC, like an older
  * build.
  */
-async function town(earlier?: number, { record } = withKeyspace(bare)) {
+async function createFixture(earlier?: number, { record } = withKeyspace(ringWithoutKeyspace)) {
   const down = new Set<string>()
   const facts = new Map<string, Uint8Array>()
   const sight = {
-    ...{ self: idOf('n1'), record, trusted: true, keepsRows: () => true },
+    ...{ self: hostIdFor('n1'), record, trusted: true, keepsRows: () => true },
     isPresent: (hostId: string) => !down.has(hostId),
     addressOf: (hostId: string) => hostId,
-    time: () => STARTED,
+    time: () => START_TIME,
     said: () => facts,
   }
   const proofs: RepairProgress[] = []
-  const said: number[] = []
+  const publishedGenerations: number[] = []
   const filled: string[] = []
   const others = new Map<string, CatchUp>()
   const ask = (to: string, method: string, body: Uint8Array): Promise<Uint8Array> =>
@@ -78,7 +78,7 @@ async function town(earlier?: number, { record } = withKeyspace(bare)) {
       onCaughtUp: (hostId) => filled.push(hostId),
       command: (command) => {
         if (command.kind === 'publish' && command.key === CAUGHT_UP_METADATA_KEY)
-          said.push(decodeCaughtUpGeneration(command.value))
+          publishedGenerations.push(decodeCaughtUpGeneration(command.value))
       },
     })
     running.push(node)
@@ -86,65 +86,68 @@ async function town(earlier?: number, { record } = withKeyspace(bare)) {
   }
   const { node, hints: own } = await open()
   const { hints, node: other } = await open()
-  others.set(idOf('n2'), other)
-  return { node, own, other, hints, said, down, proofs, filled, facts }
+  others.set(hostIdFor('n2'), other)
+  return { node, own, other, hints, said: publishedGenerations, down, proofs, filled, facts }
 }
 
 test('a node is up to date once no live peer holds hints for it, including peers on older builds', async () => {
-  const { node, hints, said, down } = await town()
-  hints.add(idOf('n1'), Uint8Array.of(0x61, 0, 1))
-  down.add(idOf('n2'))
+  const { node, hints, said: publishedGenerations, down } = await createFixture()
+  hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
+  down.add(hostIdFor('n2'))
   node.handleEvent(started)
-  await until(() => said.length > 0, 'n3 keeps none')
-  expect(said).toEqual([GENERATION])
+  await until(() => publishedGenerations.length > 0, 'n3 keeps none')
+  expect(publishedGenerations).toEqual([GENERATION])
   // n2, which holds a hint for n1, comes back up.
   down.clear()
   node.handleEvent(up('n2'))
-  await until(() => said.length > 1, 'n2 keeps one')
-  expect(said).toEqual([GENERATION, 0])
-  await hints.forget(idOf('n1'))
-  await until(() => said.length > 2, 'and no more')
-  expect(said).toEqual([GENERATION, 0, GENERATION])
+  await until(() => publishedGenerations.length > 1, 'n2 keeps one')
+  expect(publishedGenerations).toEqual([GENERATION, 0])
+  await hints.forget(hostIdFor('n1'))
+  await until(() => publishedGenerations.length > 2, 'and no more')
+  expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
 })
 
 test('a response requested before local health degraded is ignored', async () => {
-  const { node, other, hints, said } = await town()
-  const told = deferred<Uint8Array>()
-  const answer = jest.spyOn(other, 'answer').mockReturnValueOnce(told.promise)
+  const { node, other, hints, said: publishedGenerations } = await createFixture()
+  const response = deferred<Uint8Array>()
+  const answer = jest.spyOn(other, 'answer').mockReturnValueOnce(response.promise)
   node.handleEvent(started)
-  hints.add(idOf('n1'), Uint8Array.of(0x61, 0, 1))
+  hints.add(hostIdFor('n1'), Uint8Array.of(0x61, 0, 1))
   node.handleEvent({ kind: 'health.changed', score: 1 })
-  told.resolve(Uint8Array.of(0))
-  await until(() => said.length > 0 || answer.mock.calls.length > 1, 'n2 is asked again')
-  expect(said).toEqual([])
-  await hints.forget(idOf('n1'))
-  await until(() => said.length > 0, 'n2 keeps none')
-  expect(said).toEqual([GENERATION])
+  response.resolve(Uint8Array.of(0))
+  await until(
+    () => publishedGenerations.length > 0 || answer.mock.calls.length > 1,
+    'n2 is asked again',
+  )
+  expect(publishedGenerations).toEqual([])
+  await hints.forget(hostIdFor('n1'))
+  await until(() => publishedGenerations.length > 0, 'n2 keeps none')
+  expect(publishedGenerations).toEqual([GENERATION])
 })
 
 test("after a peer's hints overflow, the node is up to date once repair passes that time", async () => {
-  const { node, hints, said, proofs, filled } = await town()
-  hints.add(idOf('n1'), new Uint8Array(31).fill(0x61))
+  const { node, hints, said: publishedGenerations, proofs, filled } = await createFixture()
+  hints.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
   await hints.close()
-  expect(hints.getPending(idOf('n1'))).toEqual({ count: 0, more: NOW })
+  expect(hints.getPending(hostIdFor('n1'))).toEqual({ count: 0, more: NOW })
   node.handleEvent(started)
   expect(filled).toEqual([])
   proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
-  await until(() => said.length > 0, 'proved')
-  expect(said).toEqual([GENERATION])
+  await until(() => publishedGenerations.length > 0, 'proved')
+  expect(publishedGenerations).toEqual([GENERATION])
   expect(hints.all).toEqual([])
-  expect(filled).toContain(idOf('n1'))
+  expect(filled).toContain(hostIdFor('n1'))
 })
 
 test('a running node learns by gossip that it missed writes without hints', async () => {
-  const { node, hints, said, proofs, filled, facts } = await town()
+  const { node, hints, said: publishedGenerations, proofs, filled, facts } = await createFixture()
   node.handleEvent(started)
-  await until(() => said.length > 0, 'nobody keeps hints')
+  await until(() => publishedGenerations.length > 0, 'nobody keeps hints')
   filled.length = 0
-  hints.markHintsLost([idOf('n1')])
+  hints.markHintsLost([hostIdFor('n1')])
   await hints.close()
-  const heaps = hints.all.map((heap) => ({ ...heap, more: STARTED }))
-  facts.set(idOf('n2'), encodeRepairMetadata({ proofs: [], hints: heaps }) ?? new Uint8Array())
+  const heaps = hints.all.map((heap) => ({ ...heap, more: START_TIME }))
+  facts.set(hostIdFor('n2'), encodeRepairMetadata({ proofs: [], hints: heaps }) ?? new Uint8Array())
   proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
   node.handleEvent({ ...up('n2'), kind: 'member.facts', keys: [REPAIR_METADATA_KEY] } as NodeEvent)
   await until(() => filled.length > 0, 'n2 hears how far it is proved')
@@ -152,62 +155,74 @@ test('a running node learns by gossip that it missed writes without hints', asyn
 })
 
 test('after missing writes on its own full disk, the node is up to date once repair passes that time', async () => {
-  const { node, own, said, proofs, filled } = await town()
+  const { node, own, said: publishedGenerations, proofs, filled } = await createFixture()
   node.handleEvent(started)
-  await until(() => said.length > 0, 'nobody keeps hints')
-  own.add(idOf('n1'), new Uint8Array(31).fill(0x61))
+  await until(() => publishedGenerations.length > 0, 'nobody keeps hints')
+  own.add(hostIdFor('n1'), new Uint8Array(31).fill(0x61))
   await own.close()
   // This entry was caused by the response from n2.
-  expect(filled.splice(0)).toEqual([idOf('n1')])
+  expect(filled.splice(0)).toEqual([hostIdFor('n1')])
   node.pollIfMissingOwnWrites()
-  await until(() => said.length > 1, 'it keeps one for itself')
+  await until(() => publishedGenerations.length > 1, 'it keeps one for itself')
   expect(filled).toEqual([])
   proofs.push({ keyspace: 'shop@2', upTo: NOW, waitsFor: [], since: 0, marks: 0 })
-  await until(() => said.length > 2, 'proved')
-  expect(said).toEqual([GENERATION, 0, GENERATION])
-  expect(filled).toContain(idOf('n1'))
+  await until(() => publishedGenerations.length > 2, 'proved')
+  expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
+  expect(filled).toContain(hostIdFor('n1'))
 })
 
 test('a node with a stale disk stays behind until repair passes its start time', async () => {
-  const { node, said, proofs } = await town()
+  const { node, said: publishedGenerations, proofs } = await createFixture()
   const proof = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
-  proofs.push({ ...proof, upTo: STARTED - 600_000 })
+  proofs.push({ ...proof, upTo: START_TIME - 600_000 })
   node.handleEvent(started)
-  await until(() => said.length > 0, 'nobody keeps hints')
+  await until(() => publishedGenerations.length > 0, 'nobody keeps hints')
   node.markStale()
-  expect(said).toEqual([GENERATION, 0])
-  proofs[0] = { ...proof, upTo: STARTED }
-  await until(() => said.length > 2, 'compared')
-  expect(said).toEqual([GENERATION, 0, GENERATION])
+  expect(publishedGenerations).toEqual([GENERATION, 0])
+  proofs[0] = { ...proof, upTo: START_TIME }
+  await until(() => publishedGenerations.length > 2, 'compared')
+  expect(publishedGenerations).toEqual([GENERATION, 0, GENERATION])
 })
 
 test('a stale disk detected before a restart keeps the node behind until repair completes', async () => {
-  const { node, said, proofs } = await town(STARTED)
+  const { node, said: publishedGenerations, proofs } = await createFixture(START_TIME)
   const proof = { keyspace: 'shop@2', waitsFor: [], since: 0, marks: 0 }
-  proofs.push({ ...proof, upTo: STARTED - 1 })
+  proofs.push({ ...proof, upTo: START_TIME - 1 })
   node.handleEvent(started)
   expect(node.markStale()).toBeUndefined()
   node.pollIfMissingOwnWrites()
-  expect(said).toEqual([])
-  proofs[0] = { ...proof, upTo: STARTED }
-  await until(() => said.length > 0, 'compared')
-  expect(said).toEqual([GENERATION])
+  expect(publishedGenerations).toEqual([])
+  proofs[0] = { ...proof, upTo: START_TIME }
+  await until(() => publishedGenerations.length > 0, 'compared')
+  expect(publishedGenerations).toEqual([GENERATION])
 })
 
 test('a node that owns no ranges does not wait for repair', async () => {
-  const { node, hints, said } = await town(undefined, bare)
-  hints.markHintsLost([idOf('n1')])
+  const {
+    node,
+    hints,
+    said: publishedGenerations,
+  } = await createFixture(undefined, ringWithoutKeyspace)
+  hints.markHintsLost([hostIdFor('n1')])
   await hints.close()
   node.handleEvent(started)
-  await until(() => said.length > 0, 'it lacks nothing')
-  expect(said).toEqual([GENERATION])
+  await until(() => publishedGenerations.length > 0, 'it lacks nothing')
+  expect(publishedGenerations).toEqual([GENERATION])
 })
 
 /** Creates the row services of n1 with no reachable peers. */
-async function servicesWith(sleep: () => Promise<void>, clock?: WorkerClock) {
+async function createRowServices(sleep: () => Promise<void>, clock?: WorkerClock) {
   const nothing = (): undefined => undefined
-  const node = { records: [withKeyspace(bare)], trusted: true, isPresent: () => true }
-  const sight = new NodeSight({ ...node, addressOf: nothing, time: () => STARTED }, idOf('n1'), '')
+  const node = {
+    records: [withKeyspace(ringWithoutKeyspace)],
+    trusted: true,
+    isPresent: () => true,
+  }
+  const sight = new NodeSight(
+    { ...node, addressOf: nothing, time: () => START_TIME },
+    hostIdFor('n1'),
+    '',
+  )
   const stored = new MemoryStorage()
   const files = { write: () => Promise.resolve(), after: machineClock.after, wall: () => NOW }
   const services = new RowServices({
@@ -227,14 +242,14 @@ async function servicesWith(sleep: () => Promise<void>, clock?: WorkerClock) {
 }
 
 test('a repair round that started before data loss does not raise the purge watermark', async () => {
-  const { services, sight } = await servicesWith(turn)
-  const record = { ...withKeyspace(bare).record, features: FEATURE_LEVELS.repair }
+  const { services, sight } = await createRowServices(turn)
+  const record = { ...withKeyspace(ringWithoutKeyspace).record, features: FEATURE_LEVELS.repair }
   jest.spyOn(sight, 'record', 'get').mockReturnValue(record)
   const { keyspace, range } = assertDefined(
-    computeRepairSegments(record, idOf('n1'), 1)[0],
+    computeRepairSegments(record, hostIdFor('n1'), 1)[0],
     'a piece',
   )
-  const round = { epoch: record.epoch, by: idOf('n2'), to: idOf('n1'), keyspace, range }
+  const round = { epoch: record.epoch, by: hostIdFor('n2'), to: hostIdFor('n1'), keyspace, range }
   const times = { promise: NOW, upTo: NOW, floor: 0 }
   const raise = { ...round, ...times, life: 1, request: { kind: 'raise' } } as const
   expect(await services.repairReplica.handleRequest(raise)).toEqual({ kind: 'raised' })
@@ -245,34 +260,34 @@ test('a repair round that started before data loss does not raise the purge wate
 })
 
 test('recovery from data loss waits for range movements that were in flight', async () => {
-  const { record } = withKeyspace(bare)
+  const { record } = withKeyspace(ringWithoutKeyspace)
   const moving = (id: string): void => {
     const moves = [{ id }] as unknown as typeof record.moves
     jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...record, moves })
   }
-  let looks = 0
+  let polls = 0
   const sleep = (): Promise<void> => {
-    looks++
+    polls++
     return turn()
   }
-  const { services, sight } = await servicesWith(sleep)
+  const { services, sight } = await createRowServices(sleep)
   // Repair has completed for all ranges that the node currently owns.
   const proof = { keyspace: 'shop', upTo: NOW, since: 0, marks: 0, waitsFor: [] }
   jest.spyOn(services.repairer, 'proofs', 'get').mockReturnValue([proof])
   moving('under way')
-  let isWhole: boolean | undefined
-  void services.recoverLostRows().then((outcome) => (isWhole = outcome))
-  await until(() => looks > 10 || isWhole !== undefined, 'looks')
-  expect(isWhole).toBeUndefined()
+  let isRecovered: boolean | undefined
+  void services.recoverLostRows().then((outcome) => (isRecovered = outcome))
+  await until(() => polls > 10 || isRecovered !== undefined, 'looks')
+  expect(isRecovered).toBeUndefined()
   moving('begun after the loss')
-  await until(() => isWhole === true, 'whole')
+  await until(() => isRecovered === true, 'whole')
   await services.close()
 })
 
 test('recovery from data loss also requires repair of the ranges gained in a movement', async () => {
   const time = new VirtualTime()
-  const { services, sight } = await servicesWith(turn, time.clock())
-  const before = { ...withKeyspace(bare, 1).record, features: FEATURE_LEVELS.repair }
+  const { services, sight } = await createRowServices(turn, time.clock())
+  const before = { ...withKeyspace(ringWithoutKeyspace, 1).record, features: FEATURE_LEVELS.repair }
   const moves = [{ id: 'under way' }] as unknown as typeof before.moves
   const record = jest.spyOn(sight, 'record', 'get').mockReturnValue({ ...before, moves })
   const isUnderWay = jest.spyOn(sight, 'isUnderWay').mockReturnValue(true)
@@ -280,8 +295,8 @@ test('recovery from data loss also requires repair of the ranges gained in a mov
     ({ hostId }) => [hostId, encodeNumberMetadata(before.epoch)] as const,
   )
   jest.spyOn(sight, 'said').mockReturnValue(new Map(cleaned))
-  let isWhole = false
-  void services.recoverLostRows().then((outcome) => (isWhole = outcome))
+  let isRecovered = false
+  void services.recoverLostRows().then((outcome) => (isRecovered = outcome))
   record.mockReturnValue(before)
   await turn()
   services.repairer.start()
@@ -289,12 +304,12 @@ test('recovery from data loss also requires repair of the ranges gained in a mov
   expect(services.repairer.proofs).toMatchObject([{ upTo: expect.any(Number) }])
   // The new ranges cannot be repaired, because their other replicas are unreachable.
   record.mockReturnValue({
-    ...withKeyspace(bare, 3).record,
+    ...withKeyspace(ringWithoutKeyspace, 3).record,
     epoch: before.epoch + 1,
     features: FEATURE_LEVELS.repair,
   })
   isUnderWay.mockReturnValue(false)
-  await time.until(() => isWhole, 10_000)
+  await time.until(() => isRecovered, 10_000)
   await services.close()
-  expect(isWhole).toBe(false)
+  expect(isRecovered).toBe(false)
 })

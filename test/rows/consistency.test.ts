@@ -17,17 +17,21 @@ function member(id: string, dc: string): Member {
   return { id, dc, rack: 'r' }
 }
 
-const near = ['a', 'b', 'c'].map((id) => member(id, 'dc1'))
-const far = ['x', 'y'].map((id) => member(id, 'dc2'))
-const both = networkTopologyStrategy({ dc1: 3, dc2: 2 })
+const localReplicas = ['a', 'b', 'c'].map((id) => member(id, 'dc1'))
+const remoteReplicas = ['x', 'y'].map((id) => member(id, 'dc2'))
+const twoDcReplication = networkTopologyStrategy({ dc1: 3, dc2: 2 })
 
-function met(
+function isLevelMet(
   level: ConsistencyLevel,
   yes: readonly string[],
-  replication: Replication = both,
+  replication: Replication = twoDcReplication,
 ): boolean {
   const tally = new AckTally(
-    getAckRequirements(level, { members: [...near, ...far], replication }, 'dc1'),
+    getAckRequirements(
+      level,
+      { members: [...localReplicas, ...remoteReplicas], replication },
+      'dc1',
+    ),
   )
   for (const id of yes) tally.accept(id)
   return tally.met
@@ -47,18 +51,20 @@ describe('required acknowledgements with replicas a, b, c in dc1 and x, y in dc2
     ['ALL', 'abcx', false],
     ['ALL', 'abcxy', true],
   ])('%s with acks from %s is met: %s', (level, yes, enough) => {
-    expect(met(level, yes.split(''))).toBe(enough)
+    expect(isLevelMet(level, yes.split(''))).toBe(enough)
   })
 
   test('SimpleStrategy ignores datacenters', () => {
-    expect(met('LOCAL_QUORUM', ['a', 'b'], simpleStrategy(5))).toBe(false)
-    expect(met('EACH_QUORUM', ['a', 'x', 'y'], simpleStrategy(5))).toBe(true)
+    expect(isLevelMet('LOCAL_QUORUM', ['a', 'b'], simpleStrategy(5))).toBe(false)
+    expect(isLevelMet('EACH_QUORUM', ['a', 'x', 'y'], simpleStrategy(5))).toBe(true)
   })
 })
 
 test('no consistency level can be met without replicas', () => {
   for (const level of CONSISTENCY_LEVELS) {
-    const tally = new AckTally(getAckRequirements(level, { members: [], replication: both }, 'dc1'))
+    const tally = new AckTally(
+      getAckRequirements(level, { members: [], replication: twoDcReplication }, 'dc1'),
+    )
     expect([level, tally.met, tally.hopeless]).toEqual([level, false, true])
   }
 })
@@ -71,9 +77,13 @@ const members = fc
 const answers = fc.array(fc.constantFrom('yes', 'no', 'silent'), { minLength: 7, maxLength: 7 })
 
 /** Reference implementation that follows the documented definition of each level. */
-function enough(level: ConsistencyLevel, all: readonly Member[], yes: readonly Member[]): boolean {
+function isEnoughByDefinition(
+  level: ConsistencyLevel,
+  all: readonly Member[],
+  yes: readonly Member[],
+): boolean {
   const dcs = [...new Set(all.map(({ dc }) => dc))]
-  const most = (dc?: string): boolean => {
+  const hasMajority = (dc?: string): boolean => {
     const among = (list: readonly Member[]): number =>
       list.filter((each) => dc === undefined || each.dc === dc).length
     return among(yes) * 2 > among(all)
@@ -86,39 +96,45 @@ function enough(level: ConsistencyLevel, all: readonly Member[], yes: readonly M
     case 'ALL':
       return yes.length === all.length
     case 'QUORUM':
-      return most()
+      return hasMajority()
     case 'LOCAL_QUORUM':
-      return most('dc1')
+      return hasMajority('dc1')
     case 'EACH_QUORUM':
-      return dcs.every((dc) => most(dc))
+      return dcs.every((dc) => hasMajority(dc))
   }
 }
 
 test('the tally agrees with the reference on whether a level is met or unreachable', () => {
   fc.assert(
-    fc.property(fc.constantFrom(...CONSISTENCY_LEVELS), members, answers, (level, all, said) => {
-      const tally = new AckTally(
-        getAckRequirements(level, { members: all, replication: both }, 'dc1'),
-      )
-      all.forEach(({ id }, i) => {
-        if (said[i] === 'yes') tally.accept(id)
-        if (said[i] === 'no') tally.refuse(id)
-      })
-      const yes = all.filter((_, i) => said[i] === 'yes')
-      const possible = all.filter((_, i) => said[i] !== 'no')
-      expect(tally.met).toBe(enough(level, all, yes))
-      expect(tally.hopeless).toBe(!enough(level, all, possible))
-      expect(tally.met).toBe(tally.short.length === 0)
-    }),
+    fc.property(
+      fc.constantFrom(...CONSISTENCY_LEVELS),
+      members,
+      answers,
+      (level, all, responses) => {
+        const tally = new AckTally(
+          getAckRequirements(level, { members: all, replication: twoDcReplication }, 'dc1'),
+        )
+        all.forEach(({ id }, i) => {
+          if (responses[i] === 'yes') tally.accept(id)
+          if (responses[i] === 'no') tally.refuse(id)
+        })
+        const yes = all.filter((_, i) => responses[i] === 'yes')
+        const possible = all.filter((_, i) => responses[i] !== 'no')
+        expect(tally.met).toBe(isEnoughByDefinition(level, all, yes))
+        expect(tally.hopeless).toBe(!isEnoughByDefinition(level, all, possible))
+        expect(tally.met).toBe(tally.short.length === 0)
+      },
+    ),
   )
 })
 
 test('any two quorums of the same replicas intersect', () => {
   fc.assert(
     fc.property(members, answers, answers, (all, some, others) => {
-      const yes = (said: readonly string[]): Member[] => all.filter((_, i) => said[i] === 'yes')
+      const yes = (responses: readonly string[]): Member[] =>
+        all.filter((_, i) => responses[i] === 'yes')
       const [one, two] = [yes(some), yes(others)]
-      fc.pre(enough('QUORUM', all, one) && enough('QUORUM', all, two))
+      fc.pre(isEnoughByDefinition('QUORUM', all, one) && isEnoughByDefinition('QUORUM', all, two))
       expect(one.some((each) => two.includes(each))).toBe(true)
     }),
   )

@@ -14,24 +14,24 @@ import type { Change, Digest, Engine, Entry, Span, Storage } from '../../src/row
 import { sample } from '../soak.js'
 import type { Wal } from '../../src/rows/wal.js'
 
-function casesOn(made: () => Storage): readonly ContractCase[] {
+function createStorageCases(create: () => Storage): readonly ContractCase[] {
   return storageContract(() => {
-    const subject = made()
+    const subject = create()
     return Promise.resolve({ subject, end: () => subject.close() })
   })
 }
 
 describe('MemoryStorage', () => {
-  for (const { name, run } of casesOn(() => new MemoryStorage())) test(name, run)
+  for (const { name, run } of createStorageCases(() => new MemoryStorage())) test(name, run)
 })
 
 /** Runs all contract cases and rejects at the first failure. */
-async function holdToContract(made: () => Storage): Promise<void> {
-  for (const { run } of casesOn(made)) await run()
+async function runStorageContract(create: () => Storage): Promise<void> {
+  for (const { run } of createStorageCases(create)) await run()
 }
 
 /** Stores that are correct except for one planted fault. */
-const faults: Record<string, () => Storage> = {
+const faultyStores: Record<string, () => Storage> = {
   'scans by counting, and skips a row for each that is deleted meanwhile': () =>
     new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
@@ -103,12 +103,12 @@ test('the contract allows a scan to see concurrent writes', async () => {
         }
       }
     })()
-  await expect(holdToContract(live)).resolves.toBeUndefined()
+  await expect(runStorageContract(live)).resolves.toBeUndefined()
 })
 
 describe('the contract fails a store that', () => {
-  for (const [fault, made] of Object.entries(faults))
-    test(fault, () => expect(holdToContract(made)).rejects.toThrow('expected'))
+  for (const [fault, create] of Object.entries(faultyStores))
+    test(fault, () => expect(runStorageContract(create)).rejects.toThrow('expected'))
 })
 
 test('the contract fails an engine that stores nothing, on reopening and in the batch check', async () => {
@@ -133,10 +133,10 @@ test('the contract fails an engine that stores nothing, on reopening and in the 
 
 describe('the engine contract', () => {
   /** Returns the names of the contract cases that the engine fails. */
-  async function failed(made: () => Engine, keyBytes?: number): Promise<string[]> {
+  async function findFailingCases(create: () => Engine, keyBytes?: number): Promise<string[]> {
     const all: string[] = []
     const make = () => {
-      const subject = made()
+      const subject = create()
       return Promise.resolve({ subject, end: () => subject.close() })
     }
     for (const { name, run } of engineContract(make, 1, keyBytes))
@@ -177,16 +177,16 @@ describe('the engine contract', () => {
   }
 
   /** Runs the contract case whose name starts with the given prefix. */
-  function tried(subject: Engine, begins: string): Promise<void> | undefined {
+  function runCase(subject: Engine, namePrefix: string): Promise<void> | undefined {
     const cases = engineContract(() => Promise.resolve({ subject, end: () => subject.close() }))
-    return cases.find(({ name }) => name.startsWith(begins))?.run()
+    return cases.find(({ name }) => name.startsWith(namePrefix))?.run()
   }
 
   /**
    * Creates a store whose scans yield 2000 extra batches after the last row, more than any case
    * tolerates.
    */
-  function endless(again: (last: readonly Entry[]) => readonly Entry[]): Storage {
+  function createEndlessScanStore(again: (last: readonly Entry[]) => readonly Entry[]): Storage {
     return new (class extends MemoryStorage {
       override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
         let last: readonly Entry[] = []
@@ -197,9 +197,12 @@ describe('the engine contract', () => {
   }
 
   test('fails an engine whose scans never end', async () => {
-    const [repeating, idle] = [endless((last) => last.slice(-1)), endless(() => [])]
-    await expect(tried(repeating, 'applies the last')).rejects.toThrow('each key once')
-    await expect(tried(idle, 'applies the last')).rejects.toThrow('a scan to end')
+    const [repeating, idle] = [
+      createEndlessScanStore((last) => last.slice(-1)),
+      createEndlessScanStore(() => []),
+    ]
+    await expect(runCase(repeating, 'applies the last')).rejects.toThrow('each key once')
+    await expect(runCase(idle, 'applies the last')).rejects.toThrow('a scan to end')
   })
 
   test('fails an engine whose scans truncate long values', async () => {
@@ -209,11 +212,11 @@ describe('the engine contract', () => {
           yield batch.map(({ key, value }) => ({ key, value: value.subarray(0, 65_535) }))
       }
     })()
-    await expect(tried(engine, 'accepts an empty value')).rejects.toThrow('by a scan')
+    await expect(runCase(engine, 'accepts an empty value')).rejects.toThrow('by a scan')
   })
 
   test('stops reading an endless scan in the batch size case', async () => {
-    const cases = casesOn(() => endless((last) => last))
+    const cases = createStorageCases(() => createEndlessScanStore((last) => last))
     const bounded = cases.find(({ name }) => name.startsWith('scans in bounded'))
     await expect(bounded?.run()).rejects.toThrow('no more rows than were written')
   })
@@ -248,7 +251,7 @@ describe('the engine contract', () => {
         yield* super.scan(span)
       }
     })()
-    await expect(tried(engine, 'allows a scan to be abandoned')).resolves.toBeUndefined()
+    await expect(runCase(engine, 'allows a scan to be abandoned')).resolves.toBeUndefined()
   })
 
   test('fails an engine that reuses one buffer for all values', async () => {
@@ -260,28 +263,32 @@ describe('the engine contract', () => {
         return value && buffer.subarray(0, value.length)
       }
     })()
-    await expect(tried(engine, 'serves gets')).rejects.toThrow('each get')
+    await expect(runCase(engine, 'serves gets')).rejects.toThrow('each get')
   })
 
   test('fails an engine that accepts only 1000 changes per write', async () => {
-    expect(await failed(() => new ShortWrites())).toEqual(['accepts 10,000 changes in one write'])
+    expect(await findFailingCases(() => new ShortWrites())).toEqual([
+      'accepts 10,000 changes in one write',
+    ])
   })
 
   test('fails an engine that scans only the first page of a range', async () => {
     const name = 'scans and drops key ranges of thousands of rows'
-    expect(await failed(() => new FirstPage())).toEqual([name])
+    expect(await findFailingCases(() => new FirstPage())).toEqual([name])
   })
 
   test('fails an engine that truncates long keys, whatever key limit it declares', async () => {
     const name = 'either stores a longer key intact or rejects its whole batch'
     for (const keyBytes of sample([100, 700], [700]))
-      expect(await failed(() => new CutKeys(), keyBytes)).toEqual([name])
+      expect(await findFailingCases(() => new CutKeys(), keyBytes)).toEqual([name])
   })
 
   test('accepts an engine with a 255-byte key limit unless it declares a higher one', async () => {
     for (const keyBytes of sample([254, 255], [255]))
-      expect(await failed(() => new ShortKeys(), keyBytes)).toEqual([])
-    expect(await failed(() => new ShortKeys(), 256)).toContain('accepts a key of 256 bytes')
+      expect(await findFailingCases(() => new ShortKeys(), keyBytes)).toEqual([])
+    expect(await findFailingCases(() => new ShortKeys(), 256)).toContain(
+      'accepts a key of 256 bytes',
+    )
   })
 })
 

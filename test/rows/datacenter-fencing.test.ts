@@ -8,10 +8,10 @@ import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import { MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import { hasGuardOrToken } from '../../src/rows/version.js'
-import { after, founders } from '../cluster/fixture.js'
-import { apple, NOON, replicas, row } from './three-replicas.js'
+import { applyChanges, bootstrapRing } from '../cluster/fixture.js'
+import { apple, NOON, createThreeReplicas, row } from './three-replicas.js'
 
-const layout = after(founders('n1', 'n2', 'n3@dc2/rack1'), [
+const layout = applyChanges(bootstrapRing('n1', 'n2', 'n3@dc2/rack1'), [
   { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 2, dc2: 1 }) },
 ])
 const fence = { lock: 'till', token: 7 }
@@ -19,7 +19,7 @@ const nextFence = { ...fence, token: 8 }
 const { key } = row(0, null)
 
 function createCluster(features: number = FEATURE_LEVELS.datacenterFencing) {
-  const cluster = replicas({ layout, features })
+  const cluster = createThreeReplicas({ layout, features })
   const local = { ...apple, level: 'LOCAL_QUORUM' } as const
   const startLocalPut = (text: string) =>
     cluster.c.kv.put({ ...local, value: encodeUtf8(text), seen: MIN_HLC_TIME }, 90)

@@ -14,17 +14,17 @@ import {
   ExternalStore,
   ExternalStoreView,
 } from '../../src/rows/repair/external-store.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 const NOW = 1_000_000
 
 test('a reconnected store must report again that it has cleaned up and is up to date', () => {
-  const [self, other] = [idOf('n1'), idOf('n2')]
-  const { record: shop } = withKeyspace(founders('n1', 'n2'), 2)
-  const held = assertDefined(encodeRecord({ ...shop, features: 2 }), 'a record')
+  const [self, other] = [hostIdFor('n1'), hostIdFor('n2')]
+  const { record: shop } = withKeyspace(bootstrapRing('n1', 'n2'), 2)
+  const encoded = assertDefined(encodeRecord({ ...shop, features: 2 }), 'a record')
   const facts = new Map<string, Uint8Array>()
   const node = {
-    ...{ records: [held], trusted: true, isPresent: () => true, addressOf: () => undefined },
+    ...{ records: [encoded], trusted: true, isPresent: () => true, addressOf: () => undefined },
     time: () => NOW,
     said: (key: string) => new Map([...facts].flatMap(([k, v]) => (k === key ? [[self, v]] : []))),
   }
@@ -33,7 +33,7 @@ test('a reconnected store must report again that it has cleaned up and is up to 
     if (command.value === null) facts.delete(command.key)
     else facts.set(command.key, command.value)
   }
-  const pieces = computeRepairSegments(held.record, self, 1)
+  const pieces = computeRepairSegments(encoded.record, self, 1)
   const { replica } = new ExternalStore({
     ...{
       sight: new ExternalStoreView(node, self, 'dc1'),
@@ -42,13 +42,13 @@ test('a reconnected store must report again that it has cleaned up and is up to 
     },
     ...{ onReconnected: () => undefined, wall: () => NOW, after: () => () => undefined },
   })
-  const obey = () =>
+  const connectStore = () =>
     replica.subscribe((order) => {
       if (order.kind === 'promise') replica.reportCompared(order.round, order.replicas)
     })
-  const leave = obey()
-  replica.reportCleaned(held.record.epoch)
-  const round = { epoch: held.record.epoch, by: other, to: self, life: 0, floor: 0 }
+  const disconnect = connectStore()
+  replica.reportCleaned(encoded.record.epoch)
+  const round = { epoch: encoded.record.epoch, by: other, to: self, life: 0, floor: 0 }
   const request = { kind: 'promise', parts: 1 } as const
   for (const { keyspace, range } of pieces)
     replica.handleRequest(
@@ -58,8 +58,8 @@ test('a reconnected store must report again that it has cleaned up and is up to 
   expect([...facts.keys()].sort()).toEqual(
     [CLEANED_METADATA_KEY, CAUGHT_UP_METADATA_KEY, EXTERNAL_STORE_METADATA_KEY].sort(),
   )
-  leave()
+  disconnect()
   expect([...facts.keys()]).toEqual([])
-  obey()
+  connectStore()
   expect([...facts.keys()]).toEqual([EXTERNAL_STORE_METADATA_KEY])
 })

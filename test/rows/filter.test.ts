@@ -12,7 +12,7 @@ import { formatToken, type Token } from '../../src/ring/token.js'
 
 const PARTS = 256
 
-function word64(random: Random): Token {
+function randomToken(random: Random): Token {
   return { hi: random.bits() | 0, lo: random.bits() >>> 0 }
 }
 
@@ -21,28 +21,28 @@ test.each([0, 1, 10, 100, 1000])(
   (count) => {
     const random = Random.from(count)
     const runs = 20
-    let told = 0
+    let decodedRuns = 0
     for (let run = 0; run < runs; run++) {
-      const changed = Array.from({ length: count }, () => word64(random))
+      const changed = Array.from({ length: count }, () => randomToken(random))
       const different = new Set(changed.map(() => random.int(PARTS))).size
       const [one, two] = [0, 0].map(
         () => new InvertibleBloomFilter(estimateFilterCells(different, PARTS)),
       )
       if (one === undefined || two === undefined) throw new Error('two filters')
       for (let same = 0; same < 500; same++) {
-        const [token, hash] = [word64(random), word64(random)]
+        const [token, hash] = [randomToken(random), randomToken(random)]
         for (const filter of [one, two]) filter.toggle(token, hash)
       }
       for (const token of changed) {
-        for (const filter of [one, two]) filter.toggle(token, word64(random))
+        for (const filter of [one, two]) filter.toggle(token, randomToken(random))
       }
       const found = InvertibleBloomFilter.decode(one.bytes).findDifferingTokens(two)
       if (found === undefined) continue
-      told++
+      decodedRuns++
       expect(new Set(found.map(formatToken))).toEqual(new Set(changed.map(formatToken)))
     }
     // A failure makes repair request a larger filter, so failures must be rare.
-    expect(told).toBeGreaterThan(0.8 * runs)
+    expect(decodedRuns).toBeGreaterThan(0.8 * runs)
   },
 )
 

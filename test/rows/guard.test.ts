@@ -16,21 +16,26 @@ import {
   type RowTimestamp,
   type Version,
 } from '../../src/rows/version.js'
-import { idOf } from '../cluster/fixture.js'
+import { hostIdFor } from '../cluster/fixture.js'
 
-const hostId = idOf('n1')
-const at = (millis: number): RowTimestamp => ({ millis, counter: 0, hostId })
+const hostId = hostIdFor('n1')
+const stampAt = (millis: number): RowTimestamp => ({ millis, counter: 0, hostId })
 const value = Uint8Array.of(7)
-const own = (token: number, lock = 'a'): RowGuard => ({ lock, token, own: true, free: false })
-const bid = (token: number, millis = 9, lock = 'a'): FenceToken => ({
+const holderGuard = (token: number, lock = 'a'): RowGuard => ({
   lock,
   token,
-  stamp: at(millis),
+  own: true,
+  free: false,
 })
-const plain = encodeRowVersion({ stamp: at(5), value })
-const guarded = encodeRowVersion({ stamp: at(1), value, guard: own(3) })
+const fencingToken = (token: number, millis = 9, lock = 'a'): FenceToken => ({
+  lock,
+  token,
+  stamp: stampAt(millis),
+})
+const plain = encodeRowVersion({ stamp: stampAt(5), value })
+const guarded = encodeRowVersion({ stamp: stampAt(1), value, guard: holderGuard(3) })
 
-const stamp = fc.nat(4).map((millis) => at(millis + 1))
+const stamp = fc.nat(4).map((millis) => stampAt(millis + 1))
 const token = fc.integer({ min: 1, max: 4 })
 const anyBid: fc.Arbitrary<FenceToken> = fc.record({ lock: fc.constant('a'), token, stamp })
 /**
@@ -54,10 +59,15 @@ const anyVersion: fc.Arbitrary<Uint8Array> = fc
 
 test('a version round-trips, and a truncated header does not decode', () => {
   const versions: Version[] = [
-    { stamp: at(2 ** 48 - 1), value: null },
-    { stamp: at(1), value, guard: own(2 ** 53 - 1, 'doc:17') },
-    { stamp: at(1), value: null, guard: { ...own(1), free: true }, bid: bid(2) },
-    { stamp: at(0), value: null, bid: bid(2 ** 48) },
+    { stamp: stampAt(2 ** 48 - 1), value: null },
+    { stamp: stampAt(1), value, guard: holderGuard(2 ** 53 - 1, 'doc:17') },
+    {
+      stamp: stampAt(1),
+      value: null,
+      guard: { ...holderGuard(1), free: true },
+      bid: fencingToken(2),
+    },
+    { stamp: stampAt(0), value: null, bid: fencingToken(2 ** 48) },
   ]
   for (const version of versions) {
     const bytes = encodeRowVersion(version)
@@ -104,55 +114,59 @@ describe('merging row versions', () => {
 
 describe('a guarded row', () => {
   const cases: [string, Uint8Array, Parameters<typeof findRejectingFence>[1], boolean][] = [
-    ['accepts the same token again', guarded, own(3), true],
-    ['accepts a higher token', guarded, own(4), true],
-    ['rejects a lower token', guarded, own(2), false],
-    ['rejects a higher token of another lock', guarded, own(9, 'b'), false],
+    ['accepts the same token again', guarded, holderGuard(3), true],
+    ['accepts a higher token', guarded, holderGuard(4), true],
+    ['rejects a lower token', guarded, holderGuard(2), false],
+    ['rejects a higher token of another lock', guarded, holderGuard(9, 'b'), false],
     ['rejects a write without a token', guarded, undefined, false],
     [
       'rejects a token below one presented by a read',
-      withPresentedToken(guarded, bid(5)),
-      own(4),
+      withPresentedToken(guarded, fencingToken(5)),
+      holderGuard(4),
       false,
     ],
     [
       'rejects a write without a token after a fenced read',
-      withPresentedToken(plain, bid(1)),
+      withPresentedToken(plain, fencingToken(1)),
       undefined,
       false,
     ],
     [
       'accepts a fenced read with a higher token and an earlier timestamp',
-      withPresentedToken(plain, bid(1)),
-      bid(2, 1),
+      withPresentedToken(plain, fencingToken(1)),
+      fencingToken(2, 1),
       true,
     ],
     [
       'rejects a fenced read with the same token and an earlier timestamp',
-      withPresentedToken(plain, bid(1, 9)),
-      bid(1, 8),
+      withPresentedToken(plain, fencingToken(1, 9)),
+      fencingToken(1, 8),
       false,
     ],
     [
       'accepts any write with the token of the fenced read',
-      withPresentedToken(plain, bid(1, 9)),
-      own(1),
+      withPresentedToken(plain, fencingToken(1, 9)),
+      holderGuard(1),
       true,
     ],
   ]
-  test.each(cases)('%s', (_, held, shown, isTaken) => {
-    expect(findRejectingFence(held, shown) === undefined).toBe(isTaken)
+  test.each(cases)('%s', (_, held, shown, isAccepted) => {
+    expect(findRejectingFence(held, shown) === undefined).toBe(isAccepted)
   })
 
   test('reports the token it was written with, plus the timestamp if the holder only read it', () => {
     expect(getWriteFence(plain)).toBeUndefined()
     expect(getWriteFence(guarded)).toEqual({ lock: 'a', token: 3 })
-    const found = encodeRowVersion({ stamp: at(4), value, guard: { ...own(3), own: false } })
-    expect(getWriteFence(found)).toEqual({ lock: 'a', token: 3, stamp: at(4) })
+    const found = encodeRowVersion({
+      stamp: stampAt(4),
+      value,
+      guard: { ...holderGuard(3), own: false },
+    })
+    expect(getWriteFence(found)).toEqual({ lock: 'a', token: 3, stamp: stampAt(4) })
   })
 
   test("drops another lock's token when merged with a guarded version", () => {
-    const raced = withPresentedToken(plain, bid(9, 9, 'b'))
+    const raced = withPresentedToken(plain, fencingToken(9, 9, 'b'))
     expect(mergeVersions(raced, guarded)).toBe(guarded)
   })
 })

@@ -8,13 +8,13 @@ import { encodeUtf8 } from '../../src/base/utf8.js'
 import { MAX_CLOCK_AHEAD_MS } from '../../src/rows/hybrid-clock.js'
 import { DataPlane } from '../../src/rows/requests/data-plane.js'
 import { decodeRowVersion, encodeRowVersion, type Fence } from '../../src/rows/version.js'
-import { History } from '../../simulations/data/history.js'
+import { ClientHistory } from '../../simulations/data/history.js'
 import { sample } from '../soak.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
-import { LooseCluster, type Told } from './loose-cluster.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+import { LossyCluster, type ClientOperation } from './lossy-cluster.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
-const { record } = withKeyspace(founders(...NAMES))
+const { record } = withKeyspace(bootstrapRing(...NAMES))
 const key = encodeUtf8('row')
 const RUNS = sample(300, 30)
 
@@ -22,33 +22,39 @@ const RUNS = sample(300, 30)
  * Alternates feature levels 2 and 4, because below level 4 a coordinator reads the row before
  * writing.
  */
-function clusterOf(seed: number, loses?: number): LooseCluster {
+function createCluster(seed: number, loses?: number): LossyCluster {
   const features = seed % 2 === 0 ? 2 : 4
-  return new LooseCluster(seed, { ...record, features }, loses === undefined ? {} : { loses })
+  return new LossyCluster(
+    seed,
+    { ...record, features },
+    loses === undefined ? {} : { lossOneIn: loses },
+  )
 }
 
 /** Returns a description of the first fencing violation in the client history, or undefined. */
-function problem(all: readonly Told[]): string | undefined {
+function findFencingViolation(all: readonly ClientOperation[]): string | undefined {
   const writes = new Map(all.flatMap((one) => (one.put ? [[one.put, one] as const] : [])))
-  const over = all.filter(({ until }) => until !== undefined)
-  for (const read of over.filter(({ put }) => put === undefined)) {
+  const completed = all.filter(({ completedAt }) => completedAt !== undefined)
+  for (const read of completed.filter(({ put }) => put === undefined)) {
     const got = read.got ?? null
     const by = got === null ? undefined : writes.get(got)
-    for (const before of over.filter(({ until = Infinity }) => until < read.from)) {
+    for (const before of completed.filter(
+      ({ completedAt = Infinity }) => completedAt < read.startedAt,
+    )) {
       const seen = before.put === undefined ? (before.got ?? null) : before.put
       // A null result cannot be attributed to a particular write, so it is not checked.
       if (got !== null && got !== seen && (by?.token ?? 0) < before.token)
-        return `${got} of token ${by?.token} is read at ${read.from} after ${seen} under ${before.token}`
-      const isOlder = (by?.until ?? (by ? Infinity : -1)) < before.from
+        return `${got} of token ${by?.token} is read at ${read.startedAt} after ${seen} under ${before.token}`
+      const isOlder = (by?.completedAt ?? (by ? Infinity : -1)) < before.startedAt
       if (got !== null && before.put !== undefined && isOlder && got !== before.put)
-        return `${got} is read at ${read.from} where ${before.put} came later`
+        return `${got} is read at ${read.startedAt} where ${before.put} came later`
     }
   }
   return undefined
 }
 
-function run(seed: number): LooseCluster {
-  const cluster = clusterOf(seed)
+function runRandomWorkload(seed: number): LossyCluster {
+  const cluster = createCluster(seed)
   const random = Random.from(seed).fork('clients')
   let token = 1
   let values = 0
@@ -57,63 +63,64 @@ function run(seed: number): LooseCluster {
     if (random.int(12) === 0) {
       const shown = random.int(3) === 0 ? Math.max(1, token - 1) : token
       const fence = random.int(8) === 0 ? undefined : { lock: 'a', token: shown }
-      if (random.int(2) === 0) cluster.ask(fence)
-      else cluster.ask(fence, `v${++values}`)
+      if (random.int(2) === 0) cluster.submit(fence)
+      else cluster.submit(fence, `v${++values}`)
     }
     cluster.step()
   }
-  cluster.settle()
-  cluster.ask(undefined)
-  cluster.settle()
+  cluster.runUntilIdle()
+  cluster.submit(undefined)
+  cluster.runUntilIdle()
   return cluster
 }
 
 test("a former holder's write never becomes visible after its successor's operation completes", () => {
   const counts = { over: 0, refused: 0 }
   for (let seed = 1; seed <= RUNS; seed++) {
-    const { told } = run(seed)
-    expect([seed, problem(told)]).toEqual([seed, undefined])
-    for (const { outcome } of told) counts[outcome?.kind === 'failed' ? 'refused' : 'over'] += 1
+    const { operations } = runRandomWorkload(seed)
+    expect([seed, findFencingViolation(operations)]).toEqual([seed, undefined])
+    for (const { outcome } of operations)
+      counts[outcome?.kind === 'failed' ? 'refused' : 'over'] += 1
   }
   expect(counts.over).toBeGreaterThan(10 * RUNS)
   expect(counts.refused).toBeGreaterThan(RUNS / 2)
 })
 
 test('a guarded row accepts only the current token until a holder deletes it', () => {
-  const cluster = clusterOf(1, 2 ** 30)
-  const said = (lock: string, token: number, put?: string | null): unknown => {
+  const cluster = createCluster(1, 2 ** 30)
+  const getOutcome = (lock: string, token: number, put?: string | null): unknown => {
     const { outcome } = told(token === 0 ? undefined : { lock, token }, put)
     return outcome?.kind === 'failed' ? outcome.guard : outcome?.kind
   }
-  const told = (fence: Fence | undefined, put?: string | null): Told => {
-    const one = cluster.ask(fence, put)
-    cluster.settle()
+  const told = (fence: Fence | undefined, put?: string | null): ClientOperation => {
+    const one = cluster.submit(fence, put)
+    cluster.runUntilIdle()
     return one
   }
-  expect(said('', 0, 'plain')).toBe('written')
+  expect(getOutcome('', 0, 'plain')).toBe('written')
   expect(told({ lock: 'a', token: 5 }).got).toBe('plain')
-  expect(said('', 0, 'late')).toMatchObject({ lock: 'a', token: 5, free: false })
-  expect(said('a', 4, 'late')).toMatchObject({ lock: 'a', token: 5 })
-  expect(said('b', 9, 'late')).toMatchObject({ lock: 'a', token: 5 })
-  expect(said('b', 9)).toMatchObject({ lock: 'a', token: 5 })
-  expect(said('a', 6, 'mine')).toBe('written')
-  expect(said('a', 5)).toMatchObject({ lock: 'a', token: 6 })
+  expect(getOutcome('', 0, 'late')).toMatchObject({ lock: 'a', token: 5, free: false })
+  expect(getOutcome('a', 4, 'late')).toMatchObject({ lock: 'a', token: 5 })
+  expect(getOutcome('b', 9, 'late')).toMatchObject({ lock: 'a', token: 5 })
+  expect(getOutcome('b', 9)).toMatchObject({ lock: 'a', token: 5 })
+  expect(getOutcome('a', 6, 'mine')).toBe('written')
+  expect(getOutcome('a', 5)).toMatchObject({ lock: 'a', token: 6 })
   expect(told(undefined).got).toBe('mine')
 
-  expect(said('a', 6, null)).toBe('written')
-  expect(said('', 0, 'anybody')).toBe('written')
-  expect(said('', 0, 'anybody again')).toBe('written')
-  expect(said('a', 5, 'late')).toMatchObject({ lock: 'a', token: 6 })
+  expect(getOutcome('a', 6, null)).toBe('written')
+  expect(getOutcome('', 0, 'anybody')).toBe('written')
+  expect(getOutcome('', 0, 'anybody again')).toBe('written')
+  expect(getOutcome('a', 5, 'late')).toMatchObject({ lock: 'a', token: 6 })
   expect(told(undefined).got).toBe('anybody again')
   expect(told({ lock: 'a', token: 7 }).got).toBe('anybody again')
-  expect(said('', 0, 'late')).toMatchObject({ lock: 'a', token: 7, free: false })
+  expect(getOutcome('', 0, 'late')).toMatchObject({ lock: 'a', token: 7, free: false })
 })
 
 test("an unfenced write inherits the row's guard, so a write with an older token cannot supersede it", () => {
-  const cluster = clusterOf(1, 2 ** 30)
-  const told = (fence: Fence | undefined, put: string | null): Told => {
-    const one = cluster.ask(fence, put)
-    cluster.settle()
+  const cluster = createCluster(1, 2 ** 30)
+  const told = (fence: Fence | undefined, put: string | null): ClientOperation => {
+    const one = cluster.submit(fence, put)
+    cluster.runUntilIdle()
     return one
   }
   told({ lock: 'a', token: 6 }, null)
@@ -122,11 +129,11 @@ test("an unfenced write inherits the row's guard, so a write with an older token
   const guard = { lock: 'a', token: 6, own: true, free: true }
   expect(decodeRowVersion(taken)).toMatchObject({ value: encodeUtf8('anybody'), guard })
 
-  const stamp = { millis: 9 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: idOf('n1') }
-  const history = new History('shop', ['dc1'])
+  const stamp = { millis: 9 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: hostIdFor('n1') }
+  const history = new ClientHistory('shop', ['dc1'])
   const hidden = [5, 6].map((token) => {
     const version = encodeRowVersion({ stamp, value: key, guard: { ...guard, token } })
-    return history.hidden('row', { version, losses: 0 }, taken)
+    return history.checkNotShadowed('row', { version, losses: 0 }, taken)
   })
   expect(hidden).toEqual([undefined, expect.stringContaining('hidden')])
 })
@@ -134,7 +141,7 @@ test("an unfenced write inherits the row's guard, so a write with an older token
 test('a fenced read fails below feature level 2', () => {
   const old = { ...record, features: 1 }
   const sight = {
-    self: idOf('n1'),
+    self: hostIdFor('n1'),
     dc: 'dc1',
     record: old,
     history: [old],

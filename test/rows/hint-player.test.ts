@@ -5,21 +5,21 @@ import { MemoryStorage } from '../../src/rows/memory-storage.js'
 import { HintReplayer } from '../../src/rows/repair/hint-replayer.js'
 import { Hints } from '../../src/rows/repair/hints.js'
 import { encodeRowKey } from '../../src/rows/row.js'
-import { founders, idOf } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
-const HOUR = 3_600_000
-const { record } = founders('n1', 'n2', 'n3')
-const n2 = idOf('n2')
+const HOUR_MS = 3_600_000
+const { record } = bootstrapRing('n1', 'n2', 'n3')
+const n2 = hostIdFor('n2')
 
 /** @param fill returns whether the row with the given index can be delivered */
-async function playing(count: number, fill: (row: number) => boolean) {
+async function startReplay(count: number, fill: (row: number) => boolean) {
   const time = new VirtualTime()
   const hints = await Hints.open(new MemoryStorage(), {
     pause: () => Promise.resolve(),
     time: () => time.now,
   })
-  const places = new Map<string, number>()
+  const indexByKey = new Map<string, number>()
   for (let i = 0; i < count; i++) {
     const key = encodeRowKey('shop@2', encodeUtf8(`row ${i}`))
     hints.add(n2, key)
@@ -31,7 +31,7 @@ async function playing(count: number, fill: (row: number) => boolean) {
     keys.length > 0;
     keys = await hints.readBatch(n2, keys.at(-1))
   )
-    for (const key of keys) places.set(key.join(), places.size)
+    for (const key of keys) indexByKey.set(key.join(), indexByKey.size)
   const seen = { tries: 0, isThere: true }
   const player = new HintReplayer({
     hints,
@@ -40,7 +40,7 @@ async function playing(count: number, fill: (row: number) => boolean) {
     time: time.clock(),
     deliverRow: (_, key) => {
       seen.tries++
-      return Promise.resolve(fill(places.get(key.join()) ?? -1))
+      return Promise.resolve(fill(indexByKey.get(key.join()) ?? -1))
     },
     onCaughtUp: () => undefined,
   })
@@ -49,15 +49,15 @@ async function playing(count: number, fill: (row: number) => boolean) {
 }
 
 test('deliverable hints are replayed even behind hundreds of undeliverable ones', async () => {
-  const { time, hints, player } = await playing(1000, (row) => row >= 700)
-  expect(await time.until(() => hints.getPending(n2).count === 700, HOUR)).toBe(true)
+  const { time, hints, player } = await startReplay(1000, (row) => row >= 700)
+  expect(await time.until(() => hints.getPending(n2).count === 700, HOUR_MS)).toBe(true)
   expect(time.now).toBeLessThan(2000)
   player.close()
 })
 
 test('undeliverable hints are retried slowly, and replayed promptly once delivery is possible', async () => {
   let isBack = false
-  const { time, hints, player, seen } = await playing(4000, () => isBack)
+  const { time, hints, player, seen } = await startReplay(4000, () => isBack)
   await time.until(() => false, 60_000)
   // A pass takes half a second and is followed by a pause nine times as long.
   expect(seen.tries / 4000).toBeGreaterThan(10)
@@ -65,16 +65,16 @@ test('undeliverable hints are retried slowly, and replayed promptly once deliver
   isBack = true
   const since = time.now
   player.retryNow()
-  expect(await time.until(() => hints.getPending(n2).count === 0, HOUR)).toBe(true)
+  expect(await time.until(() => hints.getPending(n2).count === 0, HOUR_MS)).toBe(true)
   expect(time.now - since).toBeLessThan(2000)
   player.close()
 })
 
 test('replay stops when the replica goes down again', async () => {
-  const { time, player, seen } = await playing(1000, () => false)
-  await time.until(() => seen.tries >= 8, HOUR)
+  const { time, player, seen } = await startReplay(1000, () => false)
+  await time.until(() => seen.tries >= 8, HOUR_MS)
   seen.isThere = false
-  await time.until(() => false, HOUR)
+  await time.until(() => false, HOUR_MS)
   expect(seen.tries).toBeLessThan(50)
   player.close()
 })

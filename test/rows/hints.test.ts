@@ -11,18 +11,18 @@ import { ALL_ROWS, encodeRowKey } from '../../src/rows/row.js'
 import { DamagedRow, StorageError } from '../../src/rows/storage.js'
 import { encodeHintTotals } from '../../src/rows/repair/hint-codec.js'
 import { Hints } from '../../src/rows/repair/hints.js'
-import { idOf } from '../cluster/fixture.js'
+import { hostIdFor } from '../cluster/fixture.js'
 
-const [n1, n2] = [idOf('n1'), idOf('n2')]
+const [n1, n2] = [hostIdFor('n1'), hostIdFor('n2')]
 const NOW = 1000
-const atOnce = { pause: () => Promise.resolve(), time: () => NOW }
+const immediateOptions = { pause: () => Promise.resolve(), time: () => NOW }
 
 function key(name: string): Uint8Array {
   return encodeRowKey('shop@2', encodeUtf8(name))
 }
 
 /** Returns the sorted names of the rows hinted for a replica. */
-async function namesFor(hints: Hints, hostId: string): Promise<string[]> {
+async function listHintedRows(hints: Hints, hostId: string): Promise<string[]> {
   const names: string[] = []
   let keys = await hints.readBatch(hostId)
   while (keys.length > 0) {
@@ -34,42 +34,42 @@ async function namesFor(hints: Hints, hostId: string): Promise<string[]> {
 
 test('hints are deduplicated per row and replica, and survive a restart', async () => {
   const storage = new MemoryStorage()
-  const first = await Hints.open(storage, atOnce)
+  const first = await Hints.open(storage, immediateOptions)
   for (const name of ['a', 'b', 'a']) first.add(n1, key(name))
   first.add(n2, key('a'))
   await first.close()
   first.add(n1, key('b'))
   await first.close()
-  const hints = await Hints.open(storage, atOnce)
+  const hints = await Hints.open(storage, immediateOptions)
   expect(hints.all).toMatchObject([
     { hostId: n1, count: 2, more: 0 },
     { hostId: n2, count: 1, more: 0 },
   ])
-  expect(await namesFor(hints, n1)).toEqual(['a', 'b'])
-  expect(await namesFor(hints, n2)).toEqual(['a'])
+  expect(await listHintedRows(hints, n1)).toEqual(['a', 'b'])
+  expect(await listHintedRows(hints, n2)).toEqual(['a'])
   // Hints are stored outside the key range of user rows.
   for await (const batch of storage.scan(ALL_ROWS)) expect(batch).toEqual([])
 })
 
 test('many hints are returned in batches, each exactly once', async () => {
-  const hints = await Hints.open(new MemoryStorage(), atOnce)
+  const hints = await Hints.open(new MemoryStorage(), immediateOptions)
   const names = Array.from({ length: 1000 }, (_, i) => `row ${i}`)
   for (const name of names) hints.add(n1, key(name))
   await hints.close()
   expect((await hints.readBatch(n1)).length).toBeLessThan(1000)
-  expect(await namesFor(hints, n1)).toEqual(names.sort())
+  expect(await listHintedRows(hints, n1)).toEqual(names.sort())
 })
 
 test('replayed hints are deleted unless the row was hinted again during replay', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, atOnce)
+  const hints = await Hints.open(storage, immediateOptions)
   for (const name of ['a', 'b', 'c']) hints.add(n1, key(name))
   await hints.close()
   await hints.readBatch(n1)
   hints.add(n1, key('b'))
   await hints.markDelivered(n1, [key('a'), key('b')])
   await hints.close()
-  expect(await namesFor(hints, n1)).toEqual(['b', 'c'])
+  expect(await listHintedRows(hints, n1)).toEqual(['b', 'c'])
   await hints.markDelivered(n1, await hints.readBatch(n1))
   expect(hints.getPending(n1)).toEqual({ count: 0, more: 0 })
   expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
@@ -77,11 +77,11 @@ test('replayed hints are deleted unless the row was hinted again during replay',
 
 test('hints beyond the size limit leave a persistent marker until repair passes it', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, { ...atOnce, maxBytes: 2 * key('a').length })
+  const hints = await Hints.open(storage, { ...immediateOptions, maxBytes: 2 * key('a').length })
   for (const name of ['a', 'b', 'c', 'd']) hints.add(n1, key(name))
   hints.add(n2, key('a'))
   await hints.close()
-  const all = (await Hints.open(storage, atOnce)).all
+  const all = (await Hints.open(storage, immediateOptions)).all
   expect(all).toMatchObject([
     { count: 2, more: NOW },
     { count: 1, more: 0 },
@@ -90,12 +90,12 @@ test('hints beyond the size limit leave a persistent marker until repair passes 
   await hints.markRepaired(n1, NOW - 1)
   expect(hints.getPending(n1)).toEqual({ count: 0, more: NOW })
   await hints.markRepaired(n1, NOW)
-  expect((await Hints.open(storage, atOnce)).all).toMatchObject([{ hostId: n2 }])
+  expect((await Hints.open(storage, immediateOptions)).all).toMatchObject([{ hostId: n2 }])
 })
 
 test('corrupt hint totals are recounted at startup', async () => {
   const storage = new MemoryStorage()
-  const before = await Hints.open(storage, atOnce)
+  const before = await Hints.open(storage, immediateOptions)
   const names = Array.from({ length: 300 }, (_, i) => `row ${i}`)
   for (const name of names) before.add(n1, key(name))
   before.add(n2, key('a'))
@@ -110,12 +110,12 @@ test('corrupt hint totals are recounted at startup', async () => {
       yield batch
     }
   }
-  const hints = await Hints.open(storage, atOnce)
+  const hints = await Hints.open(storage, immediateOptions)
   expect(hints.all).toEqual([{ ...lost, more: NOW }, kept])
 })
 
 test('a replica whose hints may be lost stays marked until repair completes', async () => {
-  const hints = await Hints.open(new MemoryStorage(), atOnce)
+  const hints = await Hints.open(new MemoryStorage(), immediateOptions)
   hints.markHintsLost([n1])
   expect(hints.isFlushed).toBe(false)
   await hints.close()
@@ -127,7 +127,7 @@ test('a replica whose hints may be lost stays marked until repair completes', as
 
 test('a new miss is kept when a concurrent repair covers only an earlier one', async () => {
   let now = NOW
-  const hints = await Hints.open(new MemoryStorage(), { ...atOnce, time: () => now })
+  const hints = await Hints.open(new MemoryStorage(), { ...immediateOptions, time: () => now })
   hints.markHintsLost([n1])
   await hints.close()
   now++
@@ -138,7 +138,7 @@ test('a new miss is kept when a concurrent repair covers only an earlier one', a
 
 test('a failed hint write marks the replica as needing repair', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, atOnce)
+  const hints = await Hints.open(storage, immediateOptions)
   const full = new StorageError('full', 'no room', 'Make some.')
   const write = jest.spyOn(storage, 'write').mockRejectedValueOnce(full)
   hints.add(n1, key('a'))
@@ -147,12 +147,12 @@ test('a failed hint write marks the replica as needing repair', async () => {
   expect(write).toHaveBeenCalledTimes(1)
   hints.add(n1, key('b'))
   await hints.close()
-  expect((await Hints.open(storage, atOnce)).all).toMatchObject([{ count: 1, more: NOW }])
+  expect((await Hints.open(storage, immediateOptions)).all).toMatchObject([{ count: 1, more: NOW }])
 })
 
 test('repair clears the marker of a failed hint write without waiting for another miss', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, atOnce)
+  const hints = await Hints.open(storage, immediateOptions)
   const full = new StorageError('full', 'no room', 'Make some.')
   jest.spyOn(storage, 'write').mockRejectedValueOnce(full)
   await new Promise<void>((resolve) => {
@@ -166,7 +166,7 @@ test('repair clears the marker of a failed hint write without waiting for anothe
 })
 
 /** Makes the next write reach the disk but report an error. */
-function loseAnswer(storage: MemoryStorage): void {
+function failNextWriteAfterApplying(storage: MemoryStorage): void {
   const write = storage.write.bind(storage)
   jest.spyOn(storage, 'write').mockImplementationOnce(async (changes) => {
     await write(changes)
@@ -176,8 +176,8 @@ function loseAnswer(storage: MemoryStorage): void {
 
 test('hints that reached the disk despite a write error are replayed', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, atOnce)
-  loseAnswer(storage)
+  const hints = await Hints.open(storage, immediateOptions)
+  failNextWriteAfterApplying(storage)
   hints.add(n1, key('a'))
   await hints.close()
   await hints.markRepaired(n1, NOW)
@@ -190,12 +190,12 @@ test('hints that reached the disk despite a write error are replayed', async () 
 
 test('hints that were deleted despite a write error are no longer counted', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, atOnce)
+  const hints = await Hints.open(storage, immediateOptions)
   hints.add(n1, key('a'))
   await hints.close()
   // Wait for the second flush that `add` scheduled.
   await hints.close()
-  loseAnswer(storage)
+  failNextWriteAfterApplying(storage)
   await hints.markDelivered(n1, await hints.readBatch(n1))
   expect(await hints.readBatch(n1)).toEqual([])
   expect(hints.getPending(n1).count).toBe(0)
@@ -203,7 +203,7 @@ test('hints that were deleted despite a write error are no longer counted', asyn
 
 test('a failed lookup is not treated as an existing hint', async () => {
   const storage = new MemoryStorage()
-  const hints = await Hints.open(storage, atOnce)
+  const hints = await Hints.open(storage, immediateOptions)
   const failed = new StorageError('failed', 'too many open files', 'Raise the limit.')
   jest.spyOn(storage, 'get').mockRejectedValueOnce(failed)
   hints.add(n1, key('a'))
@@ -213,7 +213,7 @@ test('a failed lookup is not treated as an existing hint', async () => {
 
 test('a miss recorded by a clock a year ahead can be cleared after the clock is corrected', async () => {
   let now = NOW + 365 * 24 * 3_600_000
-  const hints = await Hints.open(new MemoryStorage(), { ...atOnce, time: () => now })
+  const hints = await Hints.open(new MemoryStorage(), { ...immediateOptions, time: () => now })
   hints.markHintsLost([n1])
   await hints.close()
   now = NOW
@@ -230,15 +230,18 @@ test.each([
   'totals that count %s hints than are stored mark the replica as needing repair',
   async (_, count) => {
     const storage = new MemoryStorage()
-    const first = await Hints.open(storage, atOnce)
+    const first = await Hints.open(storage, immediateOptions)
     for (const name of ['a', 'b', 'c']) first.add(n1, key(name))
     await first.close()
     await storage.write([
       encodeHintTotals({ hostId: n1, count, bytes: count * key('a').length, more: 0 }),
     ])
-    const hints = await Hints.open(storage, atOnce)
+    const hints = await Hints.open(storage, immediateOptions)
     await hints.markDelivered(n1, await hints.readBatch(n1))
     expect(await hints.readBatch(n1)).toEqual([])
-    expect((await Hints.open(storage, atOnce)).getPending(n1)).toEqual({ count: 0, more: NOW })
+    expect((await Hints.open(storage, immediateOptions)).getPending(n1)).toEqual({
+      count: 0,
+      more: NOW,
+    })
   },
 )

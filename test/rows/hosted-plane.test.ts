@@ -10,24 +10,24 @@ import type { Fence, Outcome, PlaneEffect, Reply, Stamp } from '../../src/index.
 import { RowStore } from '../../simulations/data/row-store.js'
 import { decodeVersionTimestamp } from '../../src/rows/row.js'
 import { decodeRowVersion } from '../../src/rows/version.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 type Caller = (reply: Reply) => void
 
 const NAMES = ['n1', 'n2', 'n3']
-const ring = withKeyspace(founders(...NAMES))
+const ring = withKeyspace(bootstrapRing(...NAMES))
 const record = { ...ring.record, features: 4 }
 const seen = { millis: 0, counter: 0 }
 
-class Host {
+class LegacyHost {
   readonly plane: DataPlane<Caller>
   readonly outcomes = new Map<number, Outcome>()
   /** Timestamps that `put` returned when each write started. */
   readonly stamps: Stamp[] = []
   private readonly rows = new RowStore()
-  private readonly all: ReadonlyMap<string, Host>
+  private readonly all: ReadonlyMap<string, LegacyHost>
 
-  constructor(self: string, all: ReadonlyMap<string, Host>, ahead: number) {
+  constructor(self: string, all: ReadonlyMap<string, LegacyHost>, ahead: number) {
     this.all = all
     const sight = { self, dc: 'dc1', record, history: [record], trusted: true }
     this.plane = new DataPlane<Caller>(
@@ -36,15 +36,15 @@ class Host {
     )
   }
 
-  act(effects: readonly PlaneEffect<Caller>[]): void {
+  applyEffects(effects: readonly PlaneEffect<Caller>[]): void {
     const { plane, rows } = this
     for (const effect of effects) {
       switch (effect.kind) {
         case 'call': {
           const { call, to, request } = effect
           const other = assertDefined(this.all.get(to), 'a node')
-          const answer = (reply: Reply): void => this.act(plane.replied(call, reply, 1))
-          other.act(other.plane.called(answer, request, 1))
+          const answer = (reply: Reply): void => this.applyEffects(plane.replied(call, reply, 1))
+          other.applyEffects(other.plane.called(answer, request, 1))
           break
         }
         case 'reply':
@@ -52,14 +52,16 @@ class Host {
           break
         case 'write': {
           const taken = rows.merge(effect.entry, effect.repairs === true ? 'copy' : 'client')
-          this.act(plane.stored(effect.ticket, true, 1, undefined, taken))
+          this.applyEffects(plane.stored(effect.ticket, true, 1, undefined, taken))
           break
         }
         case 'read':
-          this.act(plane.found(effect.ticket, rows.get(effect.key), 1))
+          this.applyEffects(plane.found(effect.ticket, rows.get(effect.key), 1))
           break
         case 'bid':
-          this.act(plane.found(effect.ticket, rows.bid(effect.key, effect.bid), 1))
+          this.applyEffects(
+            plane.found(effect.ticket, rows.presentFencingToken(effect.key, effect.bid), 1),
+          )
           break
         case 'done':
           this.outcomes.set(effect.operation, effect.outcome)
@@ -75,7 +77,7 @@ class Host {
     const what = { ...row, level: 'QUORUM', seen, ...(fence && { fence }) } as const
     const begun = this.plane.put(what, 9, 1)
     if (begun.kind !== 'begun') return undefined
-    this.act(begun.effects)
+    this.applyEffects(begun.effects)
     this.stamps.push(begun.stamp)
     return this.outcomes.get(begun.operation)
   }
@@ -83,22 +85,24 @@ class Host {
   get(): string | undefined {
     const row = { keyspace: 'shop', key: encodeUtf8('a'), level: 'QUORUM' } as const
     const { operation, effects } = this.plane.get(row, 9, 1)
-    this.act(effects)
+    this.applyEffects(effects)
     const outcome = this.outcomes.get(operation)
     if (outcome?.kind !== 'row' || outcome.value === null) return undefined
     return Buffer.from(decodeRowVersion(outcome.value)?.value ?? []).toString()
   }
 }
 
-function hosts(): readonly Host[] {
-  const all = new Map<string, Host>()
+function createHosts(): readonly LegacyHost[] {
+  const all = new Map<string, LegacyHost>()
   // Each host's clock is a minute behind the previous host's.
-  NAMES.forEach((name, i) => all.set(idOf(name), new Host(idOf(name), all, -60_000 * i)))
+  NAMES.forEach((name, i) =>
+    all.set(hostIdFor(name), new LegacyHost(hostIdFor(name), all, -60_000 * i)),
+  )
   return [...all.values()]
 }
 
 test("a read returns the last write despite clock skew, and put returns the write's timestamp", () => {
-  const [fast, , slow] = hosts()
+  const [fast, , slow] = createHosts()
   const first = fast?.put('one')
   expect(first?.kind === 'written' && decodeVersionTimestamp(first.version)).toEqual(
     fast?.stamps[0],
@@ -108,21 +112,21 @@ test("a read returns the last write despite clock skew, and put returns the writ
 })
 
 test('a row rejects older fencing tokens after its first fenced write', () => {
-  const [one, two, three] = hosts()
+  const [one, two, three] = createHosts()
   expect(one?.put('mine', { lock: 'a', token: 7 })?.kind).toBe('written')
   expect(two?.put('late', { lock: 'a', token: 6 })).toMatchObject({ trouble: 'guarded' })
   expect(three?.get()).toBe('mine')
 })
 
 test('a host can timestamp a write first and submit it later', () => {
-  const [one, two] = hosts()
+  const [one, two] = createHosts()
   const plane = assertDefined(one, 'a host').plane
   const row = { keyspace: 'shop', key: encodeUtf8('a'), value: encodeUtf8('kept') }
   const what = { ...row, level: 'QUORUM', seen } as const
   const made = assertDefined(plane.stamped(what, 1), 'a stamp')
   expect(decodeVersionTimestamp(made.entry.value)).toEqual(made.stamp)
   const begun = plane.put(what, 9, 1, made)
-  if (begun.kind === 'begun') one?.act(begun.effects)
+  if (begun.kind === 'begun') one?.applyEffects(begun.effects)
   expect(begun).toMatchObject({ kind: 'begun', stamp: made.stamp })
   expect(two?.get()).toBe('kept')
 })

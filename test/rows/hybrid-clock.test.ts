@@ -11,17 +11,17 @@ import {
   isTooFarAhead,
   type HlcTime,
 } from '../../src/rows/hybrid-clock.js'
-import { idOf } from '../cluster/fixture.js'
+import { hostIdFor } from '../cluster/fixture.js'
 
-const me = idOf('n1')
+const me = hostIdFor('n1')
 
 test('the clock follows wall time, and increments its counter if wall time stalls or goes back', () => {
   const clock = new HybridClock(me)
   const walls = [1000, 1000.9, 1000, 400, 1001]
-  const given = walls
+  const timestamps = walls
     .map((wall) => clock.next(wall))
     .map(({ millis, counter }) => [millis, counter])
-  expect(given).toEqual([
+  expect(timestamps).toEqual([
     [1000, 0],
     [1000, 1],
     [1000, 2],
@@ -61,14 +61,14 @@ test('each timestamp exceeds all previously issued and observed ones', () => {
   fc.assert(
     fc.property(fc.array(step), (steps) => {
       const clock = new HybridClock(me)
-      let most: HlcTime = { millis: 0, counter: 0 }
+      let highest: HlcTime = { millis: 0, counter: 0 }
       for (const { wall, seen, heard } of steps) {
-        if (clock.saw(heard, wall) && compareHlcTimes(heard, most) > 0) most = heard
+        if (clock.saw(heard, wall) && compareHlcTimes(heard, highest) > 0) highest = heard
         const stamp = clock.next(wall, seen)
-        expect(compareHlcTimes(stamp, most)).toBeGreaterThan(0)
+        expect(compareHlcTimes(stamp, highest)).toBeGreaterThan(0)
         expect(compareHlcTimes(stamp, seen)).toBeGreaterThan(0)
         expect(stamp.counter).toBeLessThanOrEqual(65_535)
-        most = stamp
+        highest = stamp
       }
     }),
   )

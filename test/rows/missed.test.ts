@@ -7,14 +7,14 @@ import { encodeUtf8 } from '../../src/base/utf8.js'
 import { DataPlane, type PlaneEffect } from '../../src/rows/requests/data-plane.js'
 import { MIN_HLC_TIME } from '../../src/rows/hybrid-clock.js'
 import type { ReplicaResponse } from '../../src/rows/requests/request.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 /** Starts a write at TWO with a deadline of 1000 on four replicas, one local and three remote. */
-function begun() {
-  const { record } = withKeyspace(founders('n1', 'n2', 'n3', 'n4'), 4)
+function startWrite() {
+  const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'), 4)
   const down = new Set<string>()
   const sight = {
-    self: idOf('n1'),
+    self: hostIdFor('n1'),
     dc: 'dc1',
     record,
     history: [record],
@@ -36,7 +36,7 @@ function begun() {
 }
 
 test('a slow replica is reported as missed only once its call fails', () => {
-  const { plane, calls, reply } = begun()
+  const { plane, calls, reply } = startWrite()
   expect(reply(0, { kind: 'written' })).toEqual([])
   expect(plane.stored(1, true, 1)).toMatchObject([{ kind: 'done', outcome: { missed: [] } }])
   expect(reply(1, { kind: 'written' })).toEqual([])
@@ -45,7 +45,7 @@ test('a slow replica is reported as missed only once its call fails', () => {
 })
 
 test('a delayed local or remote write is not reported as missed, even after the deadline', () => {
-  const { plane, calls, reply } = begun()
+  const { plane, calls, reply } = startWrite()
   expect(reply(0, { kind: 'written' })).toEqual([])
   expect(reply(1, { kind: 'written' })).toMatchObject([{ kind: 'done', outcome: { missed: [] } }])
   // Long after the deadline of the write.
@@ -57,13 +57,13 @@ test('a delayed local or remote write is not reported as missed, even after the 
 })
 
 test('a local write that fails after the client was acknowledged is reported as missed', () => {
-  const { plane, reply } = begun()
+  const { plane, reply } = startWrite()
   for (const i of [0, 1]) reply(i, { kind: 'written' })
-  expect(plane.stored(1, false, 20_000)).toMatchObject([{ kind: 'missed', by: idOf('n1') }])
+  expect(plane.stored(1, false, 20_000)).toMatchObject([{ kind: 'missed', by: hostIdFor('n1') }])
 })
 
 test('an unresponsive replica is reported once, as soon as it is marked down', () => {
-  const { plane, calls, reply, down, last } = begun()
+  const { plane, calls, reply, down, last } = startWrite()
   for (const i of [0, 1]) reply(i, { kind: 'written' })
   plane.stored(1, true, 1)
   down.add(last)

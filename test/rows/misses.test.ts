@@ -18,22 +18,22 @@ import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
 import type { GossipView, MemberView } from '../../src/gossip/view.js'
 import { networkTopologyStrategy } from '../../src/ring/replication.js'
 import {
-  after,
-  allAcks,
-  finished,
-  founders,
-  idOf,
-  newcomer,
+  applyChanges,
+  createAllAcks,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
   withKeyspace,
 } from '../cluster/fixture.js'
 
-const MINUTE = 60_000
-const NOW = 1_000 * MINUTE
-const four = withKeyspace(founders('n1', 'n2', 'n3', 'n4'))
+const MINUTE_MS = 60_000
+const NOW = 1_000 * MINUTE_MS
+const four = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4'))
 const shop = getKeyspaceLabel(assertDefined(four.record.keyspaces[0], 'the keyspace'))
-const n3 = idOf('n3')
+const n3 = hostIdFor('n3')
 const NONE: ReadonlySet<string> = new Set()
-const NOBODY: Outage = {
+const NO_OUTAGES: Outage = {
   ...{
     down: NONE,
     nonVoting: NONE,
@@ -45,15 +45,15 @@ const NOBODY: Outage = {
   },
 }
 
-function misses(held: EncodedRecord = four): MissedWriteTracker {
+function createTracker(current: EncodedRecord = four): MissedWriteTracker {
   const made = new MissedWriteTracker([])
-  made.updateRing(held.record)
+  made.updateRing(current.record)
   return made
 }
 
 /** Builds a gossip view in which each coordinator has published the given list of misses. */
-function viewOf(...told: (readonly MissedWrites[])[]): GossipView {
-  const members = told.map((each) => {
+function createGossipView(...reports: (readonly MissedWrites[])[]): GossipView {
+  const members = reports.map((each) => {
     const value = encodeMissedWrites(each)
     const facts = value === null ? [] : [{ key: MISSED_WRITES_METADATA_KEY, version: 1, value }]
     return { gone: null, liveness: 'up', facts } as unknown as MemberView
@@ -62,62 +62,69 @@ function viewOf(...told: (readonly MissedWrites[])[]): GossipView {
 }
 
 test('an outage counts in full if any write was missed during it', () => {
-  const known = misses()
+  const known = createTracker()
   known.onReplicaDown(n3, NOW)
-  expect(known.onReplicaUp(n3, NOW + MINUTE)).toBe(false)
+  expect(known.onReplicaUp(n3, NOW + MINUTE_MS)).toBe(false)
   expect(known.all).toEqual([])
 
-  known.onReplicaDown(n3, NOW + 10 * MINUTE)
-  expect(known.missedWhileDown(n3, shop, NOW + 12 * MINUTE)).toBe(true)
+  known.onReplicaDown(n3, NOW + 10 * MINUTE_MS)
+  expect(known.missedWhileDown(n3, shop, NOW + 12 * MINUTE_MS)).toBe(true)
   // Only the first missed write needs to be published and persisted.
-  expect(known.missedWhileDown(n3, shop, NOW + 13 * MINUTE)).toBe(false)
+  expect(known.missedWhileDown(n3, shop, NOW + 13 * MINUTE_MS)).toBe(false)
   const away = (now: number): number[] =>
-    collectMissedWrites(viewOf(known.all), now).map((each) => each.away)
-  expect(away(NOW + 14 * MINUTE)).toEqual([4 * MINUTE])
-  expect(known.onReplicaUp(n3, NOW + 15 * MINUTE)).toBe(true)
-  expect(away(NOW + 99 * MINUTE)).toEqual([5 * MINUTE])
+    collectMissedWrites(createGossipView(known.all), now).map((each) => each.away)
+  expect(away(NOW + 14 * MINUTE_MS)).toEqual([4 * MINUTE_MS])
+  expect(known.onReplicaUp(n3, NOW + 15 * MINUTE_MS)).toBe(true)
+  expect(away(NOW + 99 * MINUTE_MS)).toEqual([5 * MINUTE_MS])
 
   // The state survives a restart, and a second outage adds to the first.
   const again = new MissedWriteTracker(known.all)
   again.updateRing(four.record)
-  again.missedWhileDown(n3, shop, NOW + 100 * MINUTE)
-  again.onReplicaUp(n3, NOW + 101 * MINUTE)
-  expect(collectMissedWrites(viewOf(again.all), NOW)).toEqual([
-    { hostId: n3, from: NOW + 10 * MINUTE, away: 6 * MINUTE, since: 0 },
+  again.missedWhileDown(n3, shop, NOW + 100 * MINUTE_MS)
+  again.onReplicaUp(n3, NOW + 101 * MINUTE_MS)
+  expect(collectMissedWrites(createGossipView(again.all), NOW)).toEqual([
+    { hostId: n3, from: NOW + 10 * MINUTE_MS, away: 6 * MINUTE_MS, since: 0 },
   ])
 })
 
 test('a replica that missed a write while up is reported with zero downtime', () => {
-  const known = misses()
+  const known = createTracker()
   expect(known.missedWhileUp(n3, shop, NOW)).toBe(true)
-  expect(known.missedWhileUp(n3, shop, NOW + MINUTE)).toBe(false)
-  const found = checkDataRisks(four.record, NOBODY, viewOf(known.all), NOW + 9 * MINUTE)
-  expect(found).toMatchObject([{ evidence: { node: 'n3', sinceMs: 9 * MINUTE, downMs: 0 } }])
+  expect(known.missedWhileUp(n3, shop, NOW + MINUTE_MS)).toBe(false)
+  const found = checkDataRisks(
+    four.record,
+    NO_OUTAGES,
+    createGossipView(known.all),
+    NOW + 9 * MINUTE_MS,
+  )
+  expect(found).toMatchObject([{ evidence: { node: 'n3', sinceMs: 9 * MINUTE_MS, downMs: 0 } }])
 })
 
 test('the doctor reports each replica once, however many coordinators list it', () => {
-  const [one, other] = [misses(), misses()]
+  const [one, other] = [createTracker(), createTracker()]
   one.missedWhileDown(n3, shop, NOW)
-  one.onReplicaUp(n3, NOW + 20 * MINUTE)
-  other.missedWhileDown(n3, shop, NOW + 5 * MINUTE)
-  other.missedWhileDown(idOf('n4'), shop, NOW + 5 * MINUTE)
-  const view = viewOf(one.all, other.all, [])
-  const found = checkDataRisks(four.record, NOBODY, view, NOW + 10 * MINUTE)
+  one.onReplicaUp(n3, NOW + 20 * MINUTE_MS)
+  other.missedWhileDown(n3, shop, NOW + 5 * MINUTE_MS)
+  other.missedWhileDown(hostIdFor('n4'), shop, NOW + 5 * MINUTE_MS)
+  const view = createGossipView(one.all, other.all, [])
+  const found = checkDataRisks(four.record, NO_OUTAGES, view, NOW + 10 * MINUTE_MS)
   expect(found).toMatchObject([
-    { code: 'replica.behind', evidence: { node: 'n3', downMs: 20 * MINUTE } },
-    { code: 'replica.behind', evidence: { node: 'n4', downMs: 5 * MINUTE } },
+    { code: 'replica.behind', evidence: { node: 'n3', downMs: 20 * MINUTE_MS } },
+    { code: 'replica.behind', evidence: { node: 'n4', downMs: 5 * MINUTE_MS } },
   ])
-  expect(checkDataRisks(four.record, NOBODY, viewOf([]), NOW)).toEqual([])
+  expect(checkDataRisks(four.record, NO_OUTAGES, createGossipView([]), NOW)).toEqual([])
 })
 
 test('a report from a gracefully stopped coordinator counts while it is a ring member', () => {
-  const known = misses()
+  const known = createTracker()
   known.missedWhileDown(n3, shop, NOW)
   const found = (name: string): string[] => {
-    const view = viewOf(known.all)
-    const stopped = { hostId: idOf(name), liveness: 'down', gone: 'left' } as const
+    const view = createGossipView(known.all)
+    const stopped = { hostId: hostIdFor(name), liveness: 'down', gone: 'left' } as const
     const members = view.members.map((each) => ({ ...each, ...stopped }))
-    return checkDataRisks(four.record, NOBODY, { ...view, members }, NOW).map(({ code }) => code)
+    return checkDataRisks(four.record, NO_OUTAGES, { ...view, members }, NOW).map(
+      ({ code }) => code,
+    )
   }
   expect([found('n1'), found('n9')]).toEqual([['replica.behind'], []])
 })
@@ -129,47 +136,59 @@ test('malformed metadata about missed writes is ignored', () => {
 })
 
 test('a miss is cleared when the replica is replaced or the keyspace is dropped', () => {
-  const replaced = misses()
+  const replaced = createTracker()
   replaced.missedWhileDown(n3, shop, NOW)
-  const wish = { kind: 'replace', hostId: n3, by: newcomer('n9'), loseData: false } as const
-  replaced.updateRing(finished(after(four, [wish])).record)
+  const change = {
+    kind: 'replace',
+    hostId: n3,
+    by: createJoiningNode('n9'),
+    loseData: false,
+  } as const
+  replaced.updateRing(finishMoves(applyChanges(four, [change])).record)
   expect(replaced.all).toEqual([])
 
-  const dropped = misses()
+  const dropped = createTracker()
   dropped.missedWhileDown(n3, shop, NOW)
-  dropped.updateRing(after(four, [{ kind: 'drop', name: 'shop' }]).record)
+  dropped.updateRing(applyChanges(four, [{ kind: 'drop', name: 'shop' }]).record)
   expect(dropped.all).toEqual([])
 })
 
 /** Feeds every ring record to the tracker until all movements have finished. */
-function follow(known: MissedWriteTracker, begun: EncodedRecord, missedMeanwhile = false): void {
-  let held = begun
-  known.updateRing(held.record)
+function completeMovements(
+  known: MissedWriteTracker,
+  begun: EncodedRecord,
+  missedMeanwhile = false,
+): void {
+  let current = begun
+  known.updateRing(current.record)
   if (missedMeanwhile) known.missedWhileDown(n3, shop, NOW)
-  while (held.record.moves.length > 0) {
-    held = after(held, [], allAcks(held))
-    known.updateRing(held.record)
+  while (current.record.moves.length > 0) {
+    current = applyChanges(current, [], createAllAcks(current))
+    known.updateRing(current.record)
   }
 }
 
 test("a miss is cleared by a later movement that streams all of the replica's ranges", () => {
   // Reducing to two replicas streams to those that remain, because one of them may have missed a
   // write.
-  const fewer = after(four, [
+  const fewer = applyChanges(four, [
     { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }) },
   ])
-  const filled = misses()
+  const filled = createTracker()
   filled.missedWhileDown(n3, shop, NOW)
-  follow(filled, fewer)
+  completeMovements(filled, fewer)
   expect(filled.all).toEqual([])
 
-  const late = misses()
-  follow(late, fewer, true)
+  const late = createTracker()
+  completeMovements(late, fewer, true)
   expect(late.all).toHaveLength(1)
 
   // A movement that streams only some of the replica's ranges does not clear the entry.
-  const part = misses()
+  const part = createTracker()
   part.missedWhileDown(n3, shop, NOW)
-  follow(part, after(four, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))
+  completeMovements(
+    part,
+    applyChanges(four, [{ kind: 'leave', hostId: hostIdFor('n4'), force: true }]),
+  )
   expect(part.all).toHaveLength(1)
 })

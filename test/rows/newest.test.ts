@@ -18,31 +18,31 @@ test('a merged scan yields the newest version of each row once, in key order', a
       for (const { key, millis } of drawn.flat())
         newest.set(key, Math.max(millis, newest.get(key) ?? 0))
       const found: Entry[] = []
-      for await (const each of mergeScans(drawn.map((store) => scan(store.map(entryOf), size))))
+      for await (const each of mergeScans(drawn.map((store) => scan(store.map(createEntry), size))))
         found.push(each)
-      const wanted = [...newest].sort(([a], [b]) => a - b)
-      expect(found).toEqual(wanted.map(([key, millis]) => entryOf({ key, millis })))
+      const expected = [...newest].sort(([a], [b]) => a - b)
+      expect(found).toEqual(expected.map(([key, millis]) => createEntry({ key, millis })))
     }),
   )
 })
 
 test('abandoning a merged scan closes the scan of every store', async () => {
-  const left: string[] = []
+  const closed: string[] = []
   async function* store(name: string): AsyncGenerator<readonly Entry[]> {
     try {
       for (let key = 0; ; key++) {
         await Promise.resolve()
-        yield [entryOf({ key, millis: 1 })]
+        yield [createEntry({ key, millis: 1 })]
       }
     } finally {
-      left.push(name)
+      closed.push(name)
     }
   }
   for await (const { key } of mergeScans([store('a'), store('b')])) if (key[0] === 3) break
-  expect(left.sort()).toEqual(['a', 'b'])
+  expect(closed.sort()).toEqual(['a', 'b'])
 })
 
-function entryOf({ key, millis }: { key: number; millis: number }): Entry {
+function createEntry({ key, millis }: { key: number; millis: number }): Entry {
   const stamp = { millis, counter: 0, hostId: HOST }
   return {
     key: Uint8Array.of(key),

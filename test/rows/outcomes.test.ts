@@ -19,13 +19,20 @@ import { encodeReplicaReply } from '../../src/rows/requests/request-codec.js'
 import { encodeRowEntry, decodeRowLocation } from '../../src/rows/row.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
-import { after, finished, founders, idOf, newcomer, withKeyspace } from '../cluster/fixture.js'
+import {
+  applyChanges,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  withKeyspace,
+} from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
 const apple = { key: encodeUtf8('apple'), value: encodeUtf8('0.80'), seen: MIN_HLC_TIME }
 
 /** Creates a node's key-value service on an in-memory store. */
-function agent(
+function createNode(
   ring: EncodedRecord,
   ask: Rpc['ask'],
   name = 'n1',
@@ -51,19 +58,19 @@ function agent(
       time,
       command: none,
     },
-    sight: new NodeSight(node, idOf(name), 'dc1'),
+    sight: new NodeSight(node, hostIdFor(name), 'dc1'),
     misses: { missedWhileDown, missedWhileUp: none, onWriteAccepted: none },
     startupGraceMs: 0,
   })
   return { kv, storage, down, node }
 }
 
-function told(wrote: PutResult | undefined): string | undefined {
+function getOutcomeCode(wrote: PutResult | undefined): string | undefined {
   if (wrote?.kind !== 'ended') return wrote?.kind
   return wrote.outcome.kind === 'failed' ? wrote.outcome.trouble : wrote.outcome.kind
 }
 
-const nobody: Rpc['ask'] = () => Promise.reject(new Error('nobody is asked'))
+const rejectAllCalls: Rpc['ask'] = () => Promise.reject(new Error('nobody is asked'))
 
 test.each([
   ['whose datacenter has no node any more', 'eu', 'QUORUM'],
@@ -71,41 +78,46 @@ test.each([
 ] as const)(
   'a keyspace %s rejects single and batched writes without storing them',
   async (_, keyspace, level) => {
-    const ring = after(founders('n1', 'n4@dc2/rack1'), [
+    const ring = applyChanges(bootstrapRing('n1', 'n4@dc2/rack1'), [
       { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
     ])
-    const left = finished(after(ring, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))
-    const shop = after(left, [
+    const left = finishMoves(
+      applyChanges(ring, [{ kind: 'leave', hostId: hostIdFor('n4'), force: true }]),
+    )
+    const shop = applyChanges(left, [
       { kind: 'create', name: 'shop', replication: networkTopologyStrategy({ dc1: 1 }) },
     ])
-    const { kv, storage } = agent(shop, nobody)
+    const { kv, storage } = createNode(shop, rejectAllCalls)
     const put = { ...apple, keyspace, level }
     const [many] = await kv.putAll([put], 1000)
-    expect([told(await kv.put(put, 1000)), told(many)]).toEqual(['unavailable', 'unavailable'])
+    expect([getOutcomeCode(await kv.put(put, 1000)), getOutcomeCode(many)]).toEqual([
+      'unavailable',
+      'unavailable',
+    ])
     expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(0)
     kv.close()
   },
 )
 
 test('a write that may have reached a replica fails with an unknown outcome', () => {
-  const shop = withKeyspace(founders('n1', 'n2', 'n3'))
-  const joining = after(shop, [{ kind: 'join', who: newcomer('n4') }])
+  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+  const joining = applyChanges(shop, [{ kind: 'join', who: createJoiningNode('n4') }])
   const [keyspace] = shop.record.keyspaces
   const label = keyspace === undefined ? '' : getKeyspaceLabel(keyspace)
-  const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
-  const entryOf = (i: number) =>
+  const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
+  const createEntry = (i: number) =>
     encodeRowEntry({ keyspace: label, key: encodeUtf8(`row ${i}`), value: apple.value, stamp })
   // Whether n4 replaces n3 as a replica of row i.
   const moves = (i: number): boolean => {
-    const place = decodeRowLocation(entryOf(i).key)
+    const place = decodeRowLocation(createEntry(i).key)
     const ids = (place && getReplicaPlan(joining.record, place)?.writes[1]?.members) ?? []
     const names = ids.map(({ id }) => id)
-    return names.includes(idOf('n4')) && !names.includes(idOf('n3'))
+    return names.includes(hostIdFor('n4')) && !names.includes(hostIdFor('n3'))
   }
-  const entry = entryOf(Array.from({ length: 100 }, (_, i) => i).findIndex(moves))
+  const entry = createEntry(Array.from({ length: 100 }, (_, i) => i).findIndex(moves))
   const down = new Set<string>()
   const ring = {
-    ...{ self: idOf('n1'), dc: 'dc1', isPresent: (hostId: string) => !down.has(hostId) },
+    ...{ self: hostIdFor('n1'), dc: 'dc1', isPresent: (hostId: string) => !down.has(hostId) },
     record: shop.record,
   }
   const coordinator = new Coordinator(
@@ -113,14 +125,14 @@ test('a write that may have reached a replica fails with an unknown outcome', ()
     ring,
     2000,
   )
-  const said: CoordinatorEffect[] = [...coordinator.begin(0)]
-  said.push(...coordinator.handleResponse(idOf('n1'), 1, { kind: 'written' }, 1))
+  const effects: CoordinatorEffect[] = [...coordinator.begin(0)]
+  effects.push(...coordinator.handleResponse(hostIdFor('n1'), 1, { kind: 'written' }, 1))
   const stale = { kind: 'stale', epoch: joining.record.epoch } as const
-  said.push(...coordinator.handleResponse(idOf('n2'), 1, stale, 2))
+  effects.push(...coordinator.handleResponse(hostIdFor('n2'), 1, stale, 2))
   ring.record = joining.record
-  for (const name of ['n2', 'n4']) down.add(idOf(name))
-  said.push(...coordinator.tick(3))
-  expect(said.at(-1)).toMatchObject({ kind: 'done', outcome: { doubt: true } })
+  for (const name of ['n2', 'n4']) down.add(hostIdFor(name))
+  effects.push(...coordinator.tick(3))
+  expect(effects.at(-1)).toMatchObject({ kind: 'done', outcome: { doubt: true } })
 })
 
 test('a batched write that reached a replica is not reported as unavailable', async () => {
@@ -128,8 +140,8 @@ test('a batched write that reached a replica is not reported as unavailable', as
     answer: { kind: 'moment', latest: MIN_HLC_TIME },
     moment: MIN_HLC_TIME,
   })
-  const shop = withKeyspace(founders('n1', 'n2', 'n3'))
-  const { kv, storage, down } = agent(shop, (to, method) => {
+  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+  const { kv, storage, down } = createNode(shop, (to, method) => {
     if (method === 'kv/ask') return Promise.resolve(latest)
     // The other replicas go down while the batch is in flight.
     down.add(to)
@@ -139,33 +151,33 @@ test('a batched write that reached a replica is not reported as unavailable', as
   await kv.putAll([{ ...apple, keyspace: 'shop', level: 'ONE' }], 1000)
   down.clear()
   const [wrote] = await kv.putAll([{ ...apple, keyspace: 'shop', level: 'QUORUM' }], 1000)
-  expect(told(wrote)).toBe('refused')
+  expect(getOutcomeCode(wrote)).toBe('refused')
   expect(wrote).toHaveProperty('stamp')
   expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(1)
   kv.close()
 })
 
 test('a batch falls back to single writes if the ring changes during its timestamp read', async () => {
-  const shop = withKeyspace(founders('n1', 'n2', 'n3'))
+  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
   const latest = encodeReplicaReply({
     answer: { kind: 'moment', latest: MIN_HLC_TIME },
     moment: MIN_HLC_TIME,
   })
-  const asked: string[] = []
+  const calledMethods: string[] = []
   let epoch = 0
-  const { kv, node } = agent(shop, (_, method) => {
-    asked.push(method)
+  const { kv, node } = createNode(shop, (_, method) => {
+    calledMethods.push(method)
     const record = { ...shop.record, features: 4, epoch }
     if (epoch > 0) node.records = [...node.records.slice(0, 1), { ...shop, record }]
     return Promise.resolve(latest)
   })
   // Warm up: the store must scan its rows to learn its latest timestamp.
   await kv.putAll([{ ...apple, keyspace: 'shop', level: 'ONE' }], 200)
-  asked.length = 0
+  calledMethods.length = 0
   epoch = shop.record.epoch + 1
   await kv.putAll([{ ...apple, keyspace: 'shop', level: 'QUORUM' }], 200)
-  expect(asked).toContain('kv/ask')
-  expect(asked).not.toContain('kv/batch')
+  expect(calledMethods).toContain('kv/ask')
+  expect(calledMethods).not.toContain('kv/batch')
   kv.close()
 })
 
@@ -178,35 +190,35 @@ test.each([undefined, { lock: 'till', token: 7 }])(
         await super.write(...what)
       }
     }
-    const shop = withKeyspace(founders('n1', 'n2', 'n3'))
+    const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
     const services = new Map<string, KeyValue>()
     const ask: Rpc['ask'] = (to, method, body) =>
       services.get(to)?.answer(method, body) ?? Promise.reject(new Error('nobody'))
-    const { kv, storage } = agent(shop, ask, 'n1', new Slow())
-    for (const name of ['n2', 'n3']) services.set(idOf(name), agent(shop, ask, name).kv)
+    const { kv, storage } = createNode(shop, ask, 'n1', new Slow())
+    for (const name of ['n2', 'n3']) services.set(hostIdFor(name), createNode(shop, ask, name).kv)
     const put = { ...apple, keyspace: 'shop', level: 'QUORUM', ...(fence && { fence }) } as const
-    expect(told(await kv.put(put, 5000))).toBe('written')
+    expect(getOutcomeCode(await kv.put(put, 5000))).toBe('written')
     expect((await storage.digest({ from: encodeUtf8('0'), to: null })).entries).toBe(1)
     for (const each of [kv, ...services.values()]) each.close()
   },
 )
 
 test('an error in one missed-write callback does not skip the remaining ones', async () => {
-  const shop = withKeyspace(founders('n1', 'n2', 'n3'))
+  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
   let noted = 0
   const fails = (): void => {
     noted++
     throw new Error('no room for notes')
   }
-  const other = agent(shop, nobody, 'n2')
+  const other = createNode(shop, rejectAllCalls, 'n2')
   const ask: Rpc['ask'] = (to, method, body) =>
-    to === idOf('n2') ? other.kv.answer(method, body) : new Promise(() => undefined)
-  const { kv, down } = agent(shop, ask, 'n1', new MemoryStorage(), fails)
+    to === hostIdFor('n2') ? other.kv.answer(method, body) : new Promise(() => undefined)
+  const { kv, down } = createNode(shop, ask, 'n1', new MemoryStorage(), fails)
   for (const key of ['apple', 'pear', 'plum']) {
     const put = { ...apple, key: encodeUtf8(key), keyspace: 'shop', level: 'QUORUM' } as const
-    expect(told(await kv.put(put, 5000))).toBe('written')
+    expect(getOutcomeCode(await kv.put(put, 5000))).toBe('written')
   }
-  down.add(idOf('n3'))
+  down.add(hostIdFor('n3'))
   expect(() => kv.tick()).toThrow('no room for notes')
   expect(noted).toBe(3)
   for (const each of [kv, other.kv]) each.close()
@@ -216,17 +228,17 @@ test('an error in one missed-write callback does not skip the remaining ones', a
  * Creates three nodes in virtual time, with n1 as coordinator. An initial write makes each store
  * learn its latest timestamp.
  */
-async function three() {
+async function createThreeNodeFixture() {
   const time = new VirtualTime()
   const clock: ServiceClock = { ...time.clock(), after: (span, act) => time.after(span, act) }
-  const shop = withKeyspace(founders('n1', 'n2', 'n3'))
+  const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
   const services = new Map<string, KeyValue>()
   const ask: Rpc['ask'] = (to, method, body, options) =>
     services.get(to)?.answer(method, body) ??
     clock.sleep(options.timeout).then(() => Promise.reject(new Error('silent')))
-  const of = (name: string) => agent(shop, ask, name, new MemoryStorage(), undefined, clock)
+  const of = (name: string) => createNode(shop, ask, name, new MemoryStorage(), undefined, clock)
   const { kv, storage } = of('n1')
-  for (const name of ['n2', 'n3']) services.set(idOf(name), of(name).kv)
+  for (const name of ['n2', 'n3']) services.set(hostIdFor(name), of(name).kv)
   const put = { ...apple, keyspace: 'shop', level: 'QUORUM' } as const
   /** Returns each row's outcome 100 ms after the 2000 ms timeout. */
   const putAll = async (puts: Parameters<KeyValue['putAll']>[0]) => {
@@ -235,39 +247,39 @@ async function three() {
     void kv.putAll(puts, 2000).then((all) => (wrote = all))
     void clock.sleep(2100)
     await time.until(() => time.now >= end, end + 60_000)
-    return wrote.map(told)
+    return wrote.map(getOutcomeCode)
   }
   await putAll([{ ...put, key: encodeUtf8('first'), level: 'ALL' }])
   return { kv, time, storage, services, put, putAll }
 }
 
 test('a batch completes by its deadline even if the local disk hangs', async () => {
-  const { storage, put, putAll } = await three()
+  const { storage, put, putAll } = await createThreeNodeFixture()
   storage.write = () => new Promise(() => undefined)
   expect(await putAll([put])).toEqual(['written'])
 })
 
 test('an unresponsive replica does not fail a QUORUM batch that spans several requests', async () => {
-  const { services, put, putAll } = await three()
-  services.delete(idOf('n3'))
+  const { services, put, putAll } = await createThreeNodeFixture()
+  services.delete(hostIdFor('n3'))
   const value = new Uint8Array(300 * 1024)
   const puts = ['a', 'b', 'c'].map((key) => ({ ...put, key: encodeUtf8(key), value }))
   expect(await putAll(puts)).toEqual(['written', 'written', 'written'])
 })
 
 test("listing a row's replicas completes by the deadline even if the local disk hangs", async () => {
-  const { kv, time, storage, put } = await three()
+  const { kv, time, storage, put } = await createThreeNodeFixture()
   storage.get = () => new Promise(() => undefined)
   let silent: readonly string[] | undefined
   void kv.readFromEachReplica(put, 2000).then((all = []) => {
     silent = all.filter(({ answer }) => answer === undefined).map(({ hostId }) => hostId)
   })
   await time.until(() => silent !== undefined, time.now + 2100)
-  expect(silent).toEqual([idOf('n1')])
+  expect(silent).toEqual([hostIdFor('n1')])
 })
 
 test('timestamps returned to clients stay usable after a clock that was a day ahead is corrected', async () => {
-  const { kv, node } = agent(withKeyspace(founders('n1'), 1), nobody)
+  const { kv, node } = createNode(withKeyspace(bootstrapRing('n1'), 1), rejectAllCalls)
   const put = { ...apple, keyspace: 'shop', level: 'QUORUM' } as const
   const right = node.time
   node.time = (now) => right(now) + 86_400_000
@@ -275,7 +287,7 @@ test('timestamps returned to clients stay usable after a clock that was a day ah
   node.time = right
   const stamp = early.kind === 'ended' ? early.stamp : undefined
   for (const seen of [kv.getSessionTimestamp(stamp ?? MIN_HLC_TIME), kv.present])
-    expect(told(await kv.put({ ...put, seen }, 1000))).toBe('written')
+    expect(getOutcomeCode(await kv.put({ ...put, seen }, 1000))).toBe('written')
   // Other rows get correct timestamps again, and the row with the future timestamp can still be
   // overwritten.
   const pear = await kv.put({ ...put, key: encodeUtf8('pear') }, 1000)

@@ -18,17 +18,17 @@ import { encodeRowEntry, getRangeSpans, decodeRowToken } from '../../src/rows/ro
 import type { Entry } from '../../src/rows/storage.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { decodeRowVersion } from '../../src/rows/version.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 import { sample } from '../soak.js'
 
 const WRITTEN_AT = 5
 const LAST_REPAIRED_AT = 500_000
 const NOW = 1_000_000
 
-const LEADER = idOf('n1')
-const HOST_IDS = [LEADER, idOf('n2'), idOf('n3')]
+const LEADER = hostIdFor('n1')
+const HOST_IDS = [LEADER, hostIdFor('n2'), hostIdFor('n3')]
 const REPLICAS = [0, 1, 2]
-const record = { ...withKeyspace(founders('n1', 'n2', 'n3'), 3).record, features: 4 }
+const record = { ...withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3).record, features: 4 }
 const keyspace = getKeyspaceLabel(at(record.keyspaces, 0))
 const RING_END = { hi: 0x7fffffff, lo: 0xffffffff }
 const range = { left: RING_END, right: RING_END }

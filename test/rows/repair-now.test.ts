@@ -5,27 +5,32 @@
 import { expect, test } from '@jest/globals'
 import { RepairNow } from '../../src/rows/repair/repair-now.js'
 import { RpcError } from '../../src/base/rpc.js'
-import { founders, idOf } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor } from '../cluster/fixture.js'
 
-const { record } = founders('n1', 'n2', 'n3', 'n4')
+const { record } = bootstrapRing('n1', 'n2', 'n3', 'n4')
 
 test('an on-demand repair starts on every reachable data node and lists the unreachable ones', async () => {
-  const hastened: (readonly [string, string | undefined])[] = []
+  const triggered: (readonly [string, string | undefined])[] = []
   const nodes = new Map<string, RepairNow>()
   const ask = (to: string, method: string, body: Uint8Array): Promise<Uint8Array> =>
     nodes.get(to)?.answer(method, body) ?? Promise.reject(new RpcError('unreachable', to))
   for (const name of ['n1', 'n2']) {
     const sight = {
-      ...{ self: idOf(name), record, isPresent: () => true, addressOf: (hostId: string) => hostId },
-      keepsRows: (hostId: string) => hostId !== idOf('n4'),
+      ...{
+        self: hostIdFor(name),
+        record,
+        isPresent: () => true,
+        addressOf: (hostId: string) => hostId,
+      },
+      keepsRows: (hostId: string) => hostId !== hostIdFor('n4'),
     }
-    const proving = { hasten: (keyspace?: string) => void hastened.push([name, keyspace]) }
-    nodes.set(idOf(name), new RepairNow({ rpc: { ask }, sight, proving }))
+    const proving = { hasten: (keyspace?: string) => void triggered.push([name, keyspace]) }
+    nodes.set(hostIdFor(name), new RepairNow({ rpc: { ask }, sight, proving }))
   }
-  const told = { told: [idOf('n1'), idOf('n2')], silent: [idOf('n3')] }
-  expect(await nodes.get(idOf('n1'))?.triggerRepair('shop@2')).toEqual(told)
-  expect(await nodes.get(idOf('n1'))?.triggerRepair()).toEqual(told)
-  expect(hastened).toEqual([
+  const expected = { told: [hostIdFor('n1'), hostIdFor('n2')], silent: [hostIdFor('n3')] }
+  expect(await nodes.get(hostIdFor('n1'))?.triggerRepair('shop@2')).toEqual(expected)
+  expect(await nodes.get(hostIdFor('n1'))?.triggerRepair()).toEqual(expected)
+  expect(triggered).toEqual([
     ['n1', 'shop@2'],
     ['n2', 'shop@2'],
     ['n1', undefined],

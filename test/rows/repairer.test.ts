@@ -8,12 +8,12 @@ import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/r
 import { Repairer } from '../../src/rows/repair/repairer.js'
 import { EMPTY_SKETCH } from '../../src/rows/repair/sketch.js'
 import { WatermarkMap } from '../../src/rows/store/repair-watermarks.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
-const shop = withKeyspace(founders('n1', 'n2', 'n3'), 3)
+const shop = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 
-const START = 1e12
+const START_TIME = 1e12
 const KEY = Uint8Array.of(1)
 const OUTLINE = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
 
@@ -21,7 +21,7 @@ const OUTLINE = { key: KEY, rank: KEY, hash: new Uint8Array(8) }
  * Runs n1's repairer for some minutes of virtual time and returns its number of segments. The
  * callback `n3` delays or fails that replica's responses.
  */
-async function piecesAfter(
+async function countSegmentsAfter(
   minutes: number,
   n3: (time: VirtualTime, question: RepairRoundRequest) => Promise<void>,
   isBehind = (): boolean => false,
@@ -31,26 +31,27 @@ async function piecesAfter(
   const time = new VirtualTime()
   const record = { ...shop.record, features: 2 }
   // If `isLacking` is set, n3 lacks one row.
-  const sketchesOf = (to: string) =>
-    isLacking ? [to === idOf('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }] : []
+  const createSketches = (to: string) =>
+    isLacking ? [to === hostIdFor('n3') ? EMPTY_SKETCH : { ...EMPTY_SKETCH, entries: 1 }] : []
   const answer = ({ request, to }: RepairRoundRequest): RepairResponse => {
-    if (request.kind === 'promise') return { kind: 'sketches', life: 1, sketches: sketchesOf(to) }
+    if (request.kind === 'promise')
+      return { kind: 'sketches', life: 1, sketches: createSketches(to) }
     if (request.kind === 'outline')
-      return { kind: 'outlines', outlines: to === idOf('n3') ? [] : [OUTLINE] }
+      return { kind: 'outlines', outlines: to === hostIdFor('n3') ? [] : [OUTLINE] }
     if (request.kind === 'fetch') return { kind: 'rows', entries: [{ key: KEY, value: KEY }] }
     return { kind: 'raised' }
   }
   const sight: Partial<NodeSight> = {
-    ...{ self: idOf('n1'), trusted: true, record, epoch: record.epoch },
-    time: (now) => now + START,
-    isBehind: (hostId) => hostId === idOf('n3') && isBehind(),
+    ...{ self: hostIdFor('n1'), trusted: true, record, epoch: record.epoch },
+    time: (now) => now + START_TIME,
+    isBehind: (hostId) => hostId === hostIdFor('n3') && isBehind(),
     isPresent: (hostId) => hostId !== away,
     addressOf: (hostId) => hostId,
     said: () => new Map(),
   }
   const ask = async (to: string, _: string, body: Uint8Array): Promise<Uint8Array> => {
     const question = assertDefined(decodeRepairRequest(body), 'a question')
-    if (to === idOf('n3')) await n3(time, question)
+    if (to === hostIdFor('n3')) await n3(time, question)
     return assertDefined(encodeRepairResponse(answer(question)), 'an answer')
   }
   const repairer = new Repairer({
@@ -71,25 +72,25 @@ async function piecesAfter(
 }
 
 test('segments are not split if a replica fails immediately, as with a full disk', async () => {
-  const whole = await piecesAfter(1, () => Promise.resolve())
-  const refused = await piecesAfter(1, () => Promise.reject(new Error('the disk is full')))
-  expect(refused).toBe(whole)
+  const baseline = await countSegmentsAfter(1, () => Promise.resolve())
+  const refused = await countSegmentsAfter(1, () => Promise.reject(new Error('the disk is full')))
+  expect(refused).toBe(baseline)
 })
 
 test('segments are not split if a replica accepts the write barrier but rejects rows', async () => {
-  const whole = await piecesAfter(0.1, () => Promise.resolve())
+  const baseline = await countSegmentsAfter(0.1, () => Promise.resolve())
   const n3 = (_: VirtualTime, { request }: RepairRoundRequest): Promise<void> =>
     request.kind === 'give' ? Promise.reject(new Error('the disk is full')) : Promise.resolve()
-  expect(await piecesAfter(0.2, n3, undefined, undefined, true)).toBe(whole)
+  expect(await countSegmentsAfter(0.2, n3, undefined, undefined, true)).toBe(baseline)
 })
 
 test('segments are split if a replica times out reading them', async () => {
-  const whole = await piecesAfter(1, () => Promise.resolve())
-  const slow = await piecesAfter(30, async (time) => {
+  const baseline = await countSegmentsAfter(1, () => Promise.resolve())
+  const slow = await countSegmentsAfter(30, async (time) => {
     await time.clock().sleep(120_000)
     throw new Error('no answer in time')
   })
-  expect(slow).toBeGreaterThan(whole)
+  expect(slow).toBeGreaterThan(baseline)
 })
 
 test('a returning replica that missed unhinted writes is repaired within minutes, and rounds then stop', async () => {
@@ -99,14 +100,14 @@ test('a returning replica that missed unhinted writes is repaired within minutes
     return Promise.resolve()
   }
   // Rounds started at the replica's return cover only writes older than a minute.
-  await piecesAfter(10, n3, () => promises.every((promise) => promise < START))
-  expect(Math.max(...promises)).toBeGreaterThan(START)
-  expect(Math.max(...promises)).toBeLessThan(START + 180_000)
+  await countSegmentsAfter(10, n3, () => promises.every((promise) => promise < START_TIME))
+  expect(Math.max(...promises)).toBeGreaterThan(START_TIME)
+  expect(Math.max(...promises)).toBeLessThan(START_TIME + 180_000)
 })
 
 test('segments whose outlines exceed the response size are split, even while another replica is down', async () => {
-  const whole = await piecesAfter(0.1, () => Promise.resolve())
+  const baseline = await countSegmentsAfter(0.1, () => Promise.resolve())
   const n3 = (_: VirtualTime, { request }: RepairRoundRequest): Promise<void> =>
     request.kind === 'outline' ? Promise.reject(new Error('too long')) : Promise.resolve()
-  expect(await piecesAfter(0.1, n3, undefined, idOf('n2'))).toBeGreaterThan(whole)
+  expect(await countSegmentsAfter(0.1, n3, undefined, hostIdFor('n2'))).toBeGreaterThan(baseline)
 })

@@ -8,65 +8,75 @@ import { Replica, type ReplicaEffect } from '../../src/rows/requests/replica.js'
 import type { ReplicaRowRequest } from '../../src/rows/requests/request.js'
 import { encodeRowKey } from '../../src/rows/row.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
-import { after, founders, idOf, newcomer, withKeyspace } from '../cluster/fixture.js'
+import {
+  applyChanges,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  withKeyspace,
+} from '../cluster/fixture.js'
 
-const first = withKeyspace(founders('n1', 'n2', 'n3'))
+const first = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
 const replace = {
   kind: 'replace',
-  hostId: idOf('n3'),
-  by: newcomer('n4'),
+  hostId: hostIdFor('n3'),
+  by: createJoiningNode('n4'),
   loseData: false,
 } as const
 const old = first.record
-const prepared = after(first, [replace]).record
+const prepared = applyChanges(first, [replace]).record
 const key = encodeRowKey('shop@2', encodeUtf8('a key'))
 const entry = { key, value: Uint8Array.of(1, 2) }
 
-function write(epoch: number): ReplicaRowRequest {
-  return { epoch, by: idOf('n2'), to: idOf('n1'), ask: { kind: 'write', entry } }
+function createWriteRequest(epoch: number): ReplicaRowRequest {
+  return { epoch, by: hostIdFor('n2'), to: hostIdFor('n1'), ask: { kind: 'write', entry } }
 }
 
-function begin(history: readonly RingRecord[], trusted = true) {
+function createReplica(history: readonly RingRecord[], trusted = true) {
   const standing = { history, trusted }
-  return { standing, replica: new Replica<string>(idOf('n1'), standing) }
+  return { standing, replica: new Replica<string>(hostIdFor('n1'), standing) }
 }
 
-function answers(effects: readonly ReplicaEffect<string>[]): unknown[] {
+function extractReplies(effects: readonly ReplicaEffect<string>[]): unknown[] {
   return effects.flatMap((effect) => (effect.kind === 'reply' ? [[effect.to, effect.answer]] : []))
 }
 
 test('a write is acknowledged once it is on disk', () => {
-  const { replica } = begin([old])
-  const asked = replica.handleRequest('c', write(old.epoch), 0)
+  const { replica } = createReplica([old])
+  const asked = replica.handleRequest('c', createWriteRequest(old.epoch), 0)
   expect(asked).toMatchObject([{ kind: 'write', ticket: 1, entry }])
-  expect(answers(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', { kind: 'written' }]])
+  expect(extractReplies(replica.onWriteDone(1, { kind: 'written' }))).toEqual([
+    ['c', { kind: 'written' }],
+  ])
   expect(replica.onWriteDone(1, { kind: 'written' })).toEqual([])
 })
 
 test('a write is not acknowledged if its range changed during the disk write', () => {
-  const { standing, replica } = begin([old])
-  replica.handleRequest('c', write(old.epoch), 0)
+  const { standing, replica } = createReplica([old])
+  replica.handleRequest('c', createWriteRequest(old.epoch), 0)
   standing.history = [old, prepared]
   const stale = { kind: 'stale', epoch: prepared.epoch }
-  expect(answers(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', stale]])
-  expect(answers(replica.handleRequest('d', write(old.epoch), 0))).toEqual([['d', stale]])
+  expect(extractReplies(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', stale]])
+  expect(extractReplies(replica.handleRequest('d', createWriteRequest(old.epoch), 0))).toEqual([
+    ['d', stale],
+  ])
 })
 
 test('a write is not acknowledged if its coordinator was banned during the disk write', () => {
   const cancel = { kind: 'cancel', move: prepared.moves[0]?.id ?? '' } as const
-  const undone = after(after(first, [replace]), [cancel]).record
-  expect(undone.banned.map(({ hostId }) => hostId)).toEqual([idOf('n4')])
-  const { standing, replica } = begin([old, prepared])
-  replica.handleRequest('c', { ...write(prepared.epoch), by: idOf('n4') }, 0)
+  const undone = applyChanges(applyChanges(first, [replace]), [cancel]).record
+  expect(undone.banned.map(({ hostId }) => hostId)).toEqual([hostIdFor('n4')])
+  const { standing, replica } = createReplica([old, prepared])
+  replica.handleRequest('c', { ...createWriteRequest(prepared.epoch), by: hostIdFor('n4') }, 0)
   standing.history = [old, prepared, undone]
   const refused = { kind: 'refused', why: expect.stringContaining('cancelled') }
-  expect(answers(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', refused]])
+  expect(extractReplies(replica.onWriteDone(1, { kind: 'written' }))).toEqual([['c', refused]])
 })
 
 test('a request from a newer epoch waits for that ring record', () => {
-  const { standing, replica } = begin([old])
-  expect(replica.handleRequest('c', write(prepared.epoch), 0)).toEqual([
-    { kind: 'behind', epoch: prepared.epoch, by: idOf('n2') },
+  const { standing, replica } = createReplica([old])
+  expect(replica.handleRequest('c', createWriteRequest(prepared.epoch), 0)).toEqual([
+    { kind: 'behind', epoch: prepared.epoch, by: hostIdFor('n2') },
   ])
   expect(replica.hasHeldRequests).toBe(true)
   standing.history = [old, prepared]
@@ -75,40 +85,42 @@ test('a request from a newer epoch waits for that ring record', () => {
 })
 
 test('a request that waits for a ring record is rejected after a timeout', () => {
-  const { replica } = begin([old])
-  replica.handleRequest('c', write(prepared.epoch), 0)
+  const { replica } = createReplica([old])
+  replica.handleRequest('c', createWriteRequest(prepared.epoch), 0)
   const due = replica.wakeAt
-  expect(answers(replica.tick(due - 1))).toEqual([])
-  expect(answers(replica.tick(due))).toEqual([
+  expect(extractReplies(replica.tick(due - 1))).toEqual([])
+  expect(extractReplies(replica.tick(due))).toEqual([
     ['c', { kind: 'refused', why: expect.stringContaining('epoch') }],
   ])
   expect(replica.wakeAt).toBe(Infinity)
 })
 
 test('a replica with a possibly stale disk stores a write, but acknowledges only once the disk is trusted', () => {
-  const { standing, replica } = begin([old], false)
-  expect(replica.handleRequest('c', write(old.epoch), 0)).toMatchObject([
+  const { standing, replica } = createReplica([old], false)
+  expect(replica.handleRequest('c', createWriteRequest(old.epoch), 0)).toMatchObject([
     { kind: 'write', ticket: 1 },
   ])
   expect(replica.onWriteDone(1, { kind: 'written' })).toEqual([])
   expect([replica.hasHeldRequests, replica.tick(1)]).toEqual([true, []])
   standing.trusted = true
   expect(replica.tick(2)).toMatchObject([{ kind: 'write', ticket: 2, entry }])
-  expect(answers(replica.onWriteDone(2, { kind: 'written' }))).toEqual([['c', { kind: 'written' }]])
+  expect(extractReplies(replica.onWriteDone(2, { kind: 'written' }))).toEqual([
+    ['c', { kind: 'written' }],
+  ])
 })
 
 test('a read returns the stored value or null, and is rejected on a disk error', () => {
-  const { replica } = begin([old])
-  const read: ReplicaRowRequest = { ...write(old.epoch), ask: { kind: 'read', key } }
+  const { replica } = createReplica([old])
+  const read: ReplicaRowRequest = { ...createWriteRequest(old.epoch), ask: { kind: 'read', key } }
   for (const caller of ['a', 'b', 'c', 'd']) replica.handleRequest(caller, read, 0)
-  expect(answers(replica.onReadDone(1, entry.value))).toEqual([
+  expect(extractReplies(replica.onReadDone(1, entry.value))).toEqual([
     ['a', { kind: 'row', value: entry.value }],
   ])
-  expect(answers(replica.onReadDone(2, null))).toEqual([['b', { kind: 'row', value: null }]])
-  expect(answers(replica.onReadDone(3, undefined))).toEqual([
+  expect(extractReplies(replica.onReadDone(2, null))).toEqual([['b', { kind: 'row', value: null }]])
+  expect(extractReplies(replica.onReadDone(3, undefined))).toEqual([
     ['c', { kind: 'refused', why: 'storage error' }],
   ])
-  expect(answers(replica.onReadDone(4, 'full'))).toEqual([
+  expect(extractReplies(replica.onReadDone(4, 'full'))).toEqual([
     ['d', { kind: 'refused', why: 'disk is full' }],
   ])
 })

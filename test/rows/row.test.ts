@@ -65,12 +65,12 @@ test('storage keys sort by keyspace, then token, then key', () => {
   const id = fc.tuple(anyKeyspace, anyBytes)
   fc.assert(
     fc.property(id, id, ([space, key], [other, otherKey]) => {
-      const plain =
+      const expectedOrder =
         (space < other ? -1 : space > other ? 1 : 0) ||
         compareTokens(tokenOf(key), tokenOf(otherKey)) ||
         compareBytes(key, otherKey)
       const bytes = compareBytes(encodeRowKey(space, key), encodeRowKey(other, otherKey))
-      expect(Math.sign(bytes)).toBe(Math.sign(plain))
+      expect(Math.sign(bytes)).toBe(Math.sign(expectedOrder))
     }),
   )
 })

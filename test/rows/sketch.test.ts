@@ -12,8 +12,8 @@ import { Sketcher } from '../../src/rows/repair/sketch.js'
 import { rangeContains, type Range } from '../../src/ring/range.js'
 import { compareTokens, sameToken, offsetToken, type Token } from '../../src/ring/token.js'
 
-const PARTS = 256
-const LAST: Token = { hi: 0x7fffffff, lo: 0xffffffff }
+const PART_COUNT = 256
+const LAST_TOKEN: Token = { hi: 0x7fffffff, lo: 0xffffffff }
 const KEYSPACE = 'shop'
 
 /** Creates a row with the given token, overriding the hash of its key. */
@@ -30,8 +30,10 @@ function rowAt(token: Token): Entry {
 }
 
 /** Reference count of rows per subrange. A subrange with equal ends is empty. */
-function counted(range: Range, tokens: readonly Token[]): number[] {
-  const parts = Array.from({ length: PARTS }, (_, part) => getSubrange(range, PARTS, part))
+function countRowsPerPart(range: Range, tokens: readonly Token[]): number[] {
+  const parts = Array.from({ length: PART_COUNT }, (_, part) =>
+    getSubrange(range, PART_COUNT, part),
+  )
   const counts = parts.map(() => 0)
   for (const token of tokens) {
     const part = parts.findIndex(
@@ -48,16 +50,16 @@ test.each([1, 0.4, 2 ** -20, 2 ** -50, 2 ** -56, 2 ** -62])(
     const random = Random.from(Math.round(1 / share))
     for (let run = 0; run < 20; run++) {
       const left =
-        share === 1 ? LAST : { hi: random.int(2 ** 28) - 2 ** 28, lo: random.bits() >>> 0 }
-      const range = { left, right: share === 1 ? LAST : offsetToken(left, share) }
+        share === 1 ? LAST_TOKEN : { hi: random.int(2 ** 28) - 2 ** 28, lo: random.bits() >>> 0 }
+      const range = { left, right: share === 1 ? LAST_TOKEN : offsetToken(left, share) }
       const tokens = Array.from({ length: 40 }, () => offsetToken(left, random.between(0, share)))
       const rows = [...tokens, range.right].filter(
         (token) => !sameToken(token, left) || share === 1,
       )
       rows.sort(compareTokens)
-      const sketcher = new Sketcher(range, PARTS, { upTo: 2, floor: 0 })
+      const sketcher = new Sketcher(range, PART_COUNT, { upTo: 2, floor: 0 })
       for (const token of rows) sketcher.add(rowAt(token))
-      expect(sketcher.finish().map(({ entries }) => entries)).toEqual(counted(range, rows))
+      expect(sketcher.finish().map(({ entries }) => entries)).toEqual(countRowsPerPart(range, rows))
     }
   },
 )

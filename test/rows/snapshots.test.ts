@@ -6,9 +6,9 @@ import { NodeSight } from '../../src/rows/cluster-view.js'
 import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import type { Rpc } from '../../src/base/rpc.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
-const NOBODY: Rpc = {
+const UNUSED_RPC: Rpc = {
   serve: () => undefined,
   ask: () => Promise.reject(new Error('nothing is asked')),
   open: () => {
@@ -18,11 +18,11 @@ const NOBODY: Rpc = {
 }
 
 test('a node with a possibly stale disk is read only for a partial snapshot', () => {
-  const sealed = withKeyspace(founders('n1', 'n2', 'n3'))
-  const ids = ['n1', 'n2', 'n3'].map(idOf)
+  const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+  const ids = ['n1', 'n2', 'n3'].map(hostIdFor)
   const [self = '', ...others] = ids
   const node = {
-    records: [sealed],
+    records: [ring],
     trusted: false,
     isPresent: (hostId: string) => !node.down.includes(hostId),
     addressOf: () => undefined,
@@ -35,11 +35,11 @@ test('a node with a possibly stale disk is read only for a partial snapshot', ()
   const snapshots = new Snapshots({
     storage,
     versions: new VersionedStore(storage),
-    rpc: NOBODY,
+    rpc: UNUSED_RPC,
     sight: new NodeSight(node, self, 'dc1'),
     pace: new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() }),
   })
-  const { record } = sealed
+  const { record } = ring
   expect(snapshots.checkCoverage(record, false)).toEqual({ there: others, away: [self], short: [] })
   node.trusted = true
   node.mute = others[0] ?? ''

@@ -16,11 +16,11 @@ import { encodeRowEntry } from '../../src/rows/row.js'
 import { DamagedRow, type Change, type Entry } from '../../src/rows/storage.js'
 import { VersionedStore } from '../../src/rows/store/versioned-store.js'
 import { decodeRowVersion } from '../../src/rows/version.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 import { VirtualTime } from '../virtual-time.js'
 
 export const NOON = 1_800_000_000_000
-const ring = withKeyspace(founders('n1', 'n2', 'n3'), 3)
+const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
 const record = { ...ring.record, features: 4 }
 export const apple = { keyspace: 'shop', key: encodeUtf8('apple'), level: 'QUORUM' } as const
 
@@ -28,7 +28,7 @@ export function row(millis: number, text: string | null): Entry {
   return encodeRowEntry({
     keyspace: getKeyspaceLabel(assertDefined(record.keyspaces[0], 'a keyspace')),
     key: apple.key,
-    stamp: { millis, counter: 0, hostId: idOf('n1') },
+    stamp: { millis, counter: 0, hostId: hostIdFor('n1') },
     value: text === null ? null : encodeUtf8(text),
   })
 }
@@ -37,23 +37,23 @@ export function row(millis: number, text: string | null): Entry {
  * A store in which the test row is unreadable while `isDamaged` is set. Rewriting the row clears
  * the flag.
  */
-class Disk extends MemoryStorage {
+class CorruptibleDisk extends MemoryStorage {
   isDamaged = false
 
   override get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    if (!this.isDamaged || !isRow({ key })) return super.get(key)
+    if (!this.isDamaged || !isTestRow({ key })) return super.get(key)
     return Promise.reject(new DamagedRow(key, 'The checksum is wrong.'))
   }
 
   override write(changes: readonly Change[]): Promise<void> {
-    if (changes.some(isRow)) this.isDamaged = false
+    if (changes.some(isTestRow)) this.isDamaged = false
     return super.write(changes)
   }
 }
 
-const isRow = ({ key }: Pick<Entry, 'key'>): boolean => key.join() === row(0, null).key.join()
+const isTestRow = ({ key }: Pick<Entry, 'key'>): boolean => key.join() === row(0, null).key.join()
 
-interface Manners {
+interface ThreeReplicaOptions {
   readonly layout?: typeof ring
   readonly features?: number
   /** Overrides the network delay of a request, in milliseconds. */
@@ -61,12 +61,16 @@ interface Manners {
 }
 
 /** Creates replicas a, b and c. Reads contact c last, but messages to c are the fastest. */
-export function replicas({ layout = ring, features = record.features, delay }: Manners = {}) {
+export function createThreeReplicas({
+  layout = ring,
+  features = record.features,
+  delay,
+}: ThreeReplicaOptions = {}) {
   const virtual = new VirtualTime()
   const time = { ...virtual.clock(), after: virtual.after.bind(virtual) }
   const down = new Set<string>()
   const ids = record.members.map(({ hostId }) => hostId)
-  const last = idOf('n3')
+  const last = hostIdFor('n3')
   const ask: Rpc['ask'] = async (to, method, body) => {
     const millis = delay?.(to, assertDefined(decodeReplicaRequest(body), 'a request').ask)
     await time.sleep(millis ?? (to === last ? 1 : 2))
@@ -82,7 +86,7 @@ export function replicas({ layout = ring, features = record.features, delay }: M
   const none = (): void => undefined
   const misses = { missedWhileDown: none, missedWhileUp: none, onWriteAccepted: none }
   const all = ids.map((id) => {
-    const storage = new Disk()
+    const storage = new CorruptibleDisk()
     const versions = new VersionedStore(storage)
     const own = { ...node, trusted: true }
     const sight = new NodeSight(
@@ -93,7 +97,7 @@ export function replicas({ layout = ring, features = record.features, delay }: M
     const parts = { storage, versions, sight, time, misses, command: none, startupGraceMs: 0 }
     return { id, node: own, storage, versions, kv: new KeyValue({ ...parts, rpc: { ask } }) }
   })
-  const named = (name: string) => assertDefined(all[ids.indexOf(idOf(name))], 'a replica')
+  const named = (name: string) => assertDefined(all[ids.indexOf(hostIdFor(name))], 'a replica')
   /**
    * Runs a request to completion and returns the value read, the outcome kind or the error code.
    */

@@ -11,12 +11,12 @@ import { MAX_GROUP_COMMIT_BYTES, VersionedStore } from '../../src/rows/store/ver
 import { encodeRowEntry } from '../../src/rows/row.js'
 import type { WriteResult } from '../../src/rows/store/write-rules.js'
 import { decodeRowVersion } from '../../src/rows/version.js'
-import { idOf } from '../cluster/fixture.js'
+import { hostIdFor } from '../cluster/fixture.js'
 import { DamagedRow, type Change, type Entry, type Span } from '../../src/rows/storage.js'
 
 const ALL = { from: new Uint8Array(), to: null }
 
-async function contents(storage: MemoryStorage): Promise<Map<string, string>> {
+async function readContents(storage: MemoryStorage): Promise<Map<string, string>> {
   const found = new Map<string, string>()
   for await (const batch of storage.scan(ALL))
     for (const { key, value } of batch) found.set(key.join(), value.join())
@@ -41,20 +41,21 @@ test('concurrent merges of batches and sorted runs keep the newest version of ea
       const expected = new Map<string, Uint8Array>()
       const done = work.map(([isRun, entries]) => {
         for (const { key, value } of entries) {
-          const held = expected.get(key.join())
-          if (held === undefined || compareBytes(held, value) < 0) expected.set(key.join(), value)
+          const stored = expected.get(key.join())
+          if (stored === undefined || compareBytes(stored, value) < 0)
+            expected.set(key.join(), value)
         }
-        return isRun ? versions.mergeRun(run(entries)) : versions.merge(entries)
+        return isRun ? versions.mergeRun(toSortedRun(entries)) : versions.merge(entries)
       })
       await Promise.all(done)
       const values = [...expected].map(([key, value]): [string, string] => [key, value.join()])
-      expect(await contents(storage)).toEqual(new Map(values))
+      expect(await readContents(storage)).toEqual(new Map(values))
     }),
   )
 })
 
 /** Sorts entries by key and keeps the greatest value of each key. */
-function run(entries: readonly Entry[]): Entry[] {
+function toSortedRun(entries: readonly Entry[]): Entry[] {
   const sorted = [...entries].sort(
     (a, b) => compareBytes(a.key, b.key) || compareBytes(b.value, a.value),
   )
@@ -86,7 +87,7 @@ test('concurrent fencing tokens share one disk write and see the row writes in t
     }
   }
   const versions = new VersionedStore(new Counted())
-  const stamp = { millis: 5, counter: 0, hostId: idOf('n1') }
+  const stamp = { millis: 5, counter: 0, hostId: hostIdFor('n1') }
   const shown = Array.from({ length: 50 }, async (_, n) => {
     const guard = { lock: 'a', token: 6, own: true, free: false }
     const row = { keyspace: 'shop', key: Uint8Array.of(n), value: Uint8Array.of(n), stamp, guard }
@@ -103,21 +104,21 @@ test('concurrent fencing tokens share one disk write and see the row writes in t
     const seen = answers.flatMap((each) =>
       each instanceof Uint8Array ? [decodeRowVersion(each)] : [],
     )
-    const isTaken = taken?.kind === 'written' && taken.instead === undefined
+    const isAccepted = taken?.kind === 'written' && taken.instead === undefined
     expect(seen.map((version) => version?.bid?.token)).toEqual([7, 8])
-    expect(seen.every((version) => (version?.guard !== undefined) === isTaken)).toBe(true)
+    expect(seen.every((version) => (version?.guard !== undefined) === isAccepted)).toBe(true)
   }
   expect(writes).toBe(2)
 })
 
 test('group commits are bounded in bytes, and concurrent lookups in number', async () => {
   const written: number[] = []
-  const looking = { now: 0, most: 0 }
+  const lookups = { now: 0, most: 0 }
   class Watched extends MemoryStorage {
     override async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-      looking.most = Math.max(looking.most, ++looking.now)
+      lookups.most = Math.max(lookups.most, ++lookups.now)
       await Promise.resolve()
-      looking.now--
+      lookups.now--
       return super.get(key)
     }
     override write(changes: readonly Change[]): Promise<void> {
@@ -134,11 +135,11 @@ test('group commits are bounded in bytes, and concurrent lookups in number', asy
   expect(Math.max(...written)).toBeLessThanOrEqual(MAX_GROUP_COMMIT_BYTES)
   expect(written.length).toBeLessThan(10)
   await versions.merge(entries)
-  expect(looking.most).toBeLessThanOrEqual(16)
+  expect(lookups.most).toBeLessThanOrEqual(16)
 })
 
 test('lookups are batched, and fall back to single gets if a batch fails', async () => {
-  const asked: number[] = []
+  const batchSizes: number[] = []
   let [isDamaged, gets] = [false, 0]
   class Watched extends MemoryStorage {
     override get(key: Uint8Array): Promise<Uint8Array | undefined> {
@@ -148,7 +149,7 @@ test('lookups are batched, and fall back to single gets if a batch fails', async
 
     override getEach(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
       if (isDamaged) return Promise.reject(new Error('a damaged block'))
-      asked.push(keys.length)
+      batchSizes.push(keys.length)
       return super.getEach(keys)
     }
   }
@@ -157,16 +158,18 @@ test('lookups are batched, and fall back to single gets if a batch fails', async
   const rows = (count: number, value: Uint8Array): Entry[] =>
     Array.from({ length: count }, (_, n) => ({ key: Uint8Array.of(n), value }))
   await versions.merge(rows(200, Uint8Array.of(1)))
-  expect(asked.splice(0)).toEqual([16, 32, 64, 88])
+  expect(batchSizes.splice(0)).toEqual([16, 32, 64, 88])
   // Large rows keep lookup batches small, to bound memory.
   await versions.merge(rows(48, new Uint8Array(64 * 1024).fill(2)))
-  expect(asked.splice(0)).toEqual([16, 32])
+  expect(batchSizes.splice(0)).toEqual([16, 32])
   await versions.merge(rows(48, Uint8Array.of(1)))
-  expect(asked.splice(0)).toEqual([16, 16, 16])
+  expect(batchSizes.splice(0)).toEqual([16, 16, 16])
   ;[isDamaged, gets] = [true, 0]
   await versions.merge(rows(50, Uint8Array.of(3)))
-  expect([asked.length, gets]).toEqual([0, 50])
-  expect([...(await contents(storage)).values()].filter((value) => value === '3')).toHaveLength(50)
+  expect([batchSizes.length, gets]).toEqual([0, 50])
+  expect([...(await readContents(storage)).values()].filter((value) => value === '3')).toHaveLength(
+    50,
+  )
 })
 
 test('streaming waits for one batch of client writes to other ranges, not the whole queue', async () => {
@@ -182,7 +185,7 @@ test('streaming waits for one batch of client writes to other ranges, not the wh
   const rows = Array.from({ length: 80 }, (_, n) => ({ key: Uint8Array.of(1, n), value }))
   const done = rows.map((entry) => versions.put(entry, 'client'))
   const span = { from: Uint8Array.of(2), to: Uint8Array.of(3) }
-  await versions.bind([span], (held) => ({ ...held, promise: 1 }))
+  await versions.bind([span], (stored) => ({ ...stored, promise: 1 }))
   await versions.mergeRun([{ key: Uint8Array.of(2, 1), value }])
   // The batch in flight, the watermarks, one more client batch, and the streamed rows.
   expect(written.length).toBeLessThanOrEqual(4)
@@ -231,7 +234,7 @@ test('a lost row that was overwritten is repaired if it becomes corrupt again', 
     return 'mended'
   }
   await versions.put({ key, value: Uint8Array.of(3) })
-  expect(await contents(storage)).toEqual(new Map([['2', '5']]))
+  expect(await readContents(storage)).toEqual(new Map([['2', '5']]))
 })
 
 test('corrupt watermarks are discarded only once, so newer ones survive', async () => {

@@ -27,18 +27,18 @@ function row(millis: number, text: string | null, more: Partial<Version> = {}): 
 }
 
 /** Creates a replica with write barrier 20 and purge watermark 10. */
-async function replica(
-  held?: Entry,
+async function createReplica(
+  stored?: Entry,
 ): Promise<{ versions: VersionedStore; storage: MemoryStorage }> {
   const storage = new MemoryStorage()
   const versions = new VersionedStore(storage)
-  if (held !== undefined) await versions.put(held)
+  if (stored !== undefined) await versions.put(stored)
   await versions.bind([ALL], raiseWatermarksTo({ promise: 20, floor: 10 }))
   return { versions, storage }
 }
 
 test('client writes must be above the write barrier, and replicated rows above the purge watermark', async () => {
-  const { versions, storage } = await replica()
+  const { versions, storage } = await createReplica()
   const { key } = row(0, null)
   expect(await versions.put(row(20, 'new'), 'client')).toEqual({ kind: 'late', upTo: 20 })
   expect(await versions.put(row(10, 'old'))).toEqual({ kind: 'gone' })
@@ -53,7 +53,7 @@ test('client writes must be above the write barrier, and replicated rows above t
 })
 
 test('an old write is acknowledged if the replica already has that version or a newer one', async () => {
-  const { versions } = await replica(row(5, 'held'))
+  const { versions } = await createReplica(row(5, 'held'))
   expect(await versions.put(row(5, 'held'), 'client')).toEqual({ kind: 'written' })
   const instead = row(5, 'held').value
   expect(await versions.put(row(4, 'older'), 'client')).toEqual({ kind: 'written', instead })
@@ -61,42 +61,45 @@ test('an old write is acknowledged if the replica already has that version or a 
 })
 
 test('a replicated row below the purge watermark is accepted if an older version is stored', async () => {
-  const { versions, storage } = await replica(row(5, 'held'))
+  const { versions, storage } = await createReplica(row(5, 'held'))
   expect(await versions.put(row(6, 'came late elsewhere'))).toEqual({ kind: 'written' })
   expect(await storage.get(row(0, null).key)).toEqual(row(6, 'came late elsewhere').value)
 })
 
 test('a tombstone below the purge watermark deletes older versions and is not stored', async () => {
-  const { versions, storage } = await replica(row(5, 'held'))
+  const { versions, storage } = await createReplica(row(5, 'held'))
   expect(await versions.put(row(6, null))).toEqual({ kind: 'written' })
   expect(await storage.get(row(0, null).key)).toBeUndefined()
-  const other = await replica(row(7, 'newer'))
+  const other = await createReplica(row(7, 'newer'))
   await other.versions.put(row(6, null))
   expect(await other.storage.get(row(0, null).key)).toEqual(row(7, 'newer').value)
 })
 
 test('a tombstone is kept until the purge watermark reaches it', () => {
-  const mark = assertDefined(row(5, null).value, 'a mark')
-  for (const floor of [0, 4]) expect(purgeIfBelowWatermark(mark, floor)).toBe(mark)
-  expect(purgeIfBelowWatermark(mark, 5)).toBeNull()
+  const tombstone = assertDefined(row(5, null).value, 'a mark')
+  for (const floor of [0, 4]) expect(purgeIfBelowWatermark(tombstone, floor)).toBe(tombstone)
+  expect(purgeIfBelowWatermark(tombstone, 5)).toBeNull()
 })
 
 test('a guarded row is exempt from both watermarks, and its tombstone is kept', async () => {
   const guard = { lock: LOCK, token: 3, own: true, free: false }
-  const { versions, storage } = await replica()
-  const mark = row(5, null, { guard: { ...guard, free: true } })
+  const { versions, storage } = await createReplica()
+  const tombstone = row(5, null, { guard: { ...guard, free: true } })
   expect(await versions.put(row(4, 'kept', { guard }))).toEqual({ kind: 'written' })
-  expect(await versions.put(mark, 'client')).toEqual({ kind: 'written' })
-  expect(await storage.get(mark.key)).toEqual(mark.value)
-  expect(purgeIfBelowWatermark(mark.value, 10)).toBe(mark.value)
+  expect(await versions.put(tombstone, 'client')).toEqual({ kind: 'written' })
+  expect(await storage.get(tombstone.key)).toEqual(tombstone.value)
+  expect(purgeIfBelowWatermark(tombstone.value, 10)).toBe(tombstone.value)
   // The kept tombstone supersedes a write from a paused former lock holder.
   const paused = row(30, 'stale', { guard: { ...guard, token: 2 } })
-  expect(await versions.put(paused, 'client')).toEqual({ kind: 'written', instead: mark.value })
+  expect(await versions.put(paused, 'client')).toEqual({
+    kind: 'written',
+    instead: tombstone.value,
+  })
 })
 
 test('a purged row is dropped but its fencing token is kept', async () => {
   const bid = { lock: LOCK, token: 3, stamp: { millis: 5, counter: 0, hostId: HOST } }
-  const { versions, storage } = await replica()
+  const { versions, storage } = await createReplica()
   const { key, value } = row(4, 'old', { bid })
   expect(await versions.put({ key, value })).toEqual({ kind: 'gone' })
   const alone = await storage.get(key)
@@ -106,7 +109,7 @@ test('a purged row is dropped but its fencing token is kept', async () => {
 })
 
 test('watermarks survive a restart until they are cleared', async () => {
-  const { versions, storage } = await replica()
+  const { versions, storage } = await createReplica()
   expect(await new VersionedStore(storage).put(row(10, 'old'))).toEqual({ kind: 'gone' })
   await versions.bind([ALL], () => NO_WATERMARKS)
   expect(await new VersionedStore(storage).put(row(10, 'old'))).toEqual({ kind: 'written' })
@@ -127,13 +130,13 @@ test('a write in flight completes before a new write barrier takes effect', asyn
 test('after a failed watermark write, the cached watermarks match the disk', async () => {
   let answers = true
   /** Applies a write but can then report a failure. */
-  class Cut extends MemoryStorage {
+  class LostAckStorage extends MemoryStorage {
     override async write(changes: readonly Change[]): Promise<void> {
       await super.write(changes)
       if (!answers) throw new Error('the connection broke')
     }
   }
-  const storage = new Cut()
+  const storage = new LostAckStorage()
   const versions = new VersionedStore(storage)
   const part = { from: Uint8Array.of(0x40), to: Uint8Array.of(0x50) }
   await versions.bind([ALL], raiseWatermarksTo({ promise: 20 }))
@@ -141,14 +144,14 @@ test('after a failed watermark write, the cached watermarks match the disk', asy
   await expect(versions.bind([part], raiseWatermarksTo({ promise: 30 }))).rejects.toThrow('broke')
   answers = true
   await versions.bind([{ ...part, to: null }], raiseWatermarksTo({ promise: 25 }))
-  const held = await versions.boundsNow()
-  expect(held.within(ALL)).toEqual((await new VersionedStore(storage).boundsNow()).within(ALL))
-  expect(held.at(part.from).promise).toBe(30)
+  const stored = await versions.boundsNow()
+  expect(stored.within(ALL)).toEqual((await new VersionedStore(storage).boundsNow()).within(ALL))
+  expect(stored.at(part.from).promise).toBe(30)
 })
 
 test('a purged tombstone counts as stored once its fencing token is, so streaming can finish', async () => {
   const bid = { lock: LOCK, token: 3, stamp: { millis: 30, counter: 0, hostId: HOST } }
-  const { versions } = await replica()
+  const { versions } = await createReplica()
   await versions.mergeRun([row(5, null, { bid })])
   expect(await versions.holds([row(5, null, { bid })])).toBe(true)
   expect(await versions.holds([row(5, null)])).toBe(true)
@@ -165,9 +168,9 @@ test('a merged row always counts as stored, whatever the replica had before', as
     ),
   )
   const lacking: (Version | undefined)[] = []
-  for (const held of [undefined, ...rows])
+  for (const stored of [undefined, ...rows])
     for (const copy of rows) {
-      const { versions } = await replica(held)
+      const { versions } = await createReplica(stored)
       await versions.mergeRun([copy])
       if (!(await versions.holds([copy]))) lacking.push(decodeRowVersion(copy.value))
     }
@@ -176,9 +179,10 @@ test('a merged row always counts as stored, whatever the replica had before', as
 
 test("a row counts as stored if a competing lock's token won, so streaming can finish", async () => {
   const stamp = { millis: 30, counter: 0, hostId: HOST }
-  const bidBy = (lock: string): Entry => row(25, 'apple', { bid: { lock, token: 3, stamp } })
+  const rowWithTokenOf = (lock: string): Entry =>
+    row(25, 'apple', { bid: { lock, token: 3, stamp } })
   // 'till' wins by name, but 'stock' sorts higher when encoded because it is longer.
-  const { versions } = await replica(bidBy('till'))
-  await versions.mergeRun([bidBy('stock')])
-  expect(await versions.holds([bidBy('stock')])).toBe(true)
+  const { versions } = await createReplica(rowWithTokenOf('till'))
+  await versions.mergeRun([rowWithTokenOf('stock')])
+  expect(await versions.holds([rowWithTokenOf('stock')])).toBe(true)
 })

@@ -1,11 +1,11 @@
 /** Tests which faults the ring swarm may combine in one generated scenario. */
 import { expect, test } from '@jest/globals'
-import { drawRing } from '../../simulations/data/draw-ring.js'
+import { drawRingScenario } from '../../simulations/data/draw-ring.js'
 
 const SEEDS = 400
 
 test('row corruption or loss is never combined with a permanently lost disk', () => {
-  const runs = Array.from({ length: SEEDS }, (_, seed) => drawRing(seed))
+  const runs = Array.from({ length: SEEDS }, (_, seed) => drawRingScenario(seed))
   const losing = runs.filter(({ steps }) =>
     steps.some(
       ({ act }) =>

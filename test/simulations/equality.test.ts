@@ -3,28 +3,30 @@
  * rows.
  */
 import { expect, test } from '@jest/globals'
-import { leftBehind } from '../../simulations/data/equality.js'
+import { findRowsAtFormerReplicas } from '../../simulations/data/replica-convergence.js'
 import { RowStore } from '../../simulations/data/row-store.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { getReplicaPlan } from '../../src/cluster/plan/replica-plan.js'
 import { decodeRowLocation, encodeRowEntry } from '../../src/rows/row.js'
-import { founders, idOf, withKeyspace } from '../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
 
 test('a former replica is reported until it has dropped its rows', () => {
-  const { record } = withKeyspace(founders('n1', 'n2', 'n3'), 2)
-  const stamp = { millis: 1, counter: 0, hostId: idOf('n1') }
+  const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 2)
+  const stamp = { millis: 1, counter: 0, hostId: hostIdFor('n1') }
   const key = encodeUtf8('cart')
   const row = encodeRowEntry({ keyspace: 'shop@2', key, value: encodeUtf8('milk'), stamp })
   const live = record.members.map(({ hostId }) => hostId)
   const stores = new Map(live.map((hostId) => [hostId, new RowStore()]))
   const rowsOf = (hostId: string) => assertDefined(stores.get(hostId), 'its store')
   for (const rows of stores.values()) rows.merge(row)
-  expect(leftBehind(record, { live, rowsOf })).toEqual(['a former replica has cart'])
-  const keepers = getReplicaPlan(record, assertDefined(decodeRowLocation(row.key), 'its place'))
+  expect(findRowsAtFormerReplicas(record, { live, getRowStore: rowsOf })).toEqual([
+    'a former replica has cart',
+  ])
+  const replicas = getReplicaPlan(record, assertDefined(decodeRowLocation(row.key), 'its place'))
     ?.reads.members
-  const former = live.filter((hostId) => keepers?.every(({ id }) => id !== hostId))
+  const former = live.filter((hostId) => replicas?.every(({ id }) => id !== hostId))
   for (const hostId of former) rowsOf(hostId).drop([row])
   expect(former).toHaveLength(1)
-  expect(leftBehind(record, { live, rowsOf })).toEqual([])
+  expect(findRowsAtFormerReplicas(record, { live, getRowStore: rowsOf })).toEqual([])
 })

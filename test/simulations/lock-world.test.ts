@@ -1,12 +1,12 @@
 /** How the lock simulator delivers ring records. */
 import { expect, test } from '@jest/globals'
-import { disturb } from '../../simulations/disturbance.js'
-import { Stage } from '../cluster/locks/stage.js'
+import { injectDisturbance } from '../../simulations/disturbance.js'
+import { LockCluster } from '../cluster/locks/lock-cluster.js'
 
 test.each([0.1, 0.3, 0.5, 0.7, 0.9])(
   'a paused agent ends up with the newer of two ring records, %d ms apart',
   (gap) => {
-    const stage = new Stage(3, 1)
+    const stage = new LockCluster(3, 1)
     const { world } = stage
     const paused = stage.host('n3')
     world.stall(paused, 10.05)
@@ -21,8 +21,12 @@ test.each([0.1, 0.3, 0.5, 0.7, 0.9])(
 )
 
 test('a partition holds back a ring record from the minority until it heals', () => {
-  const { world } = new Stage(5, 3)
-  disturb(world, { kind: 'partition', sides: [['n1', 'n2']], span: 5000 }, () => undefined)
+  const { world } = new LockCluster(5, 3)
+  injectDisturbance(
+    world,
+    { kind: 'partition', sides: [['n1', 'n2']], span: 5000 },
+    () => undefined,
+  )
   world.configurations.reconfigure(world.getHostIds(['n3', 'n4', 'n5']))
   world.broadcastRecord()
   const records = (): number[] => world.hosts.map((host) => world.recordIndex(host))

@@ -1,7 +1,7 @@
 /** Tests the simulated operators that repair rings in the swarm. */
 import { expect, test } from '@jest/globals'
-import { Advised } from '../../simulations/data/advised.js'
-import { isSalvageable } from '../../simulations/data/operator.js'
+import { AdviceFollower } from '../../simulations/data/advice-follower.js'
+import { isSalvageable } from '../../simulations/data/operator-cleanup.js'
 import { World } from '../../simulations/world.js'
 import { assertDefined } from '../../src/base/assert.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
@@ -16,13 +16,13 @@ import { nth } from '../world/cluster-helpers.js'
 test('a live joining node counts towards the quorum of the ranges already read from it', () => {
   const { world, hosts } = bootstrapCluster(3, { seed: 1 })
   createShopKeyspace(world, hosts, 3)
-  const newcomer = startJoiningHost(world, 'n4')
+  const joiningNode = startJoiningHost(world, 'n4')
   let reading: RingRecord | undefined
   const isJoining = (): boolean => {
     const record = getRingRecord(nth(hosts, 0))
     const moves = record.moves.map((move) => ({ ...move, stage: 'read-new' as const }))
     if (moves.length > 0) reading = { ...record, moves }
-    return reading !== undefined && newcomer.node?.record !== undefined
+    return reading !== undefined && joiningNode.node?.record !== undefined
   }
   world.until(isJoining, 60_000)
   const record = assertDefined(reading, 'a record with the join')
@@ -37,7 +37,7 @@ test('the operator bootstraps a ring if the doctor advises it', async () => {
   const hosts = world.boot(2)
   world.run(10_000)
   expect(hosts.map(({ node }) => node?.record)).toEqual([undefined, undefined])
-  await new Advised(world, () => undefined).follow()
+  await new AdviceFollower(world, () => undefined).followNextFinding()
   world.run(20_000)
   expect(hosts.map((host) => getRingRecord(host).members.length)).toEqual([2, 2])
 })

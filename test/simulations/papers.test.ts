@@ -8,23 +8,23 @@ import { MeasuredRun } from '../../simulations/measures/measured.js'
 import type { Summary } from '../../simulations/measures/summary.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { runCli as command } from '../../src/cli/run.js'
-import { FakeWorld } from '../cli/fake-world.js'
+import { FakeContext } from '../cli/fake-context.js'
 
-const named = (name: string) =>
+const findPaper = (name: string) =>
   assertDefined(
     papers.find((each) => each.name === name),
     'a paper',
   )
 
-function measured(name: string, run: number): Summary {
-  const { scenario, seed } = assertDefined(named(name).runs[run], 'a run')
+function runExperiment(name: string, run: number): Summary {
+  const { scenario, seed } = assertDefined(findPaper(name).runs[run], 'a run')
   const measuring = new MeasuredRun(scenario, seed, { checked: false })
   while (measuring.step(Infinity)) continue
   return measuring.measured.summary
 }
 
 test('a higher phi threshold makes fewer mistakes, and detection times up to 8 match the paper', () => {
-  const { rows } = named('phi-accrual').table([])
+  const { rows } = findPaper('phi-accrual').table([])
   const mistakes = rows.map(([, rate]) => Number(rate))
   expect(mistakes).toEqual([...mistakes].sort((a, b) => b - a))
   for (const [, , , ours = '', published = ''] of rows.filter(([phi]) => Number(phi) <= 8))
@@ -32,22 +32,22 @@ test('a higher phi threshold makes fewer mistakes, and detection times up to 8 m
 })
 
 test('SWIM detects a crash within a few periods', () => {
-  const { runs, table } = named('swim')
-  const one = measured('swim', 0)
+  const { runs, table } = findPaper('swim')
+  const one = runExperiment('swim', 0)
   const [row] = table(runs.map(() => one)).rows
   expect(Number(row?.[1])).toBeGreaterThan(0)
   expect(Number(row?.[1])).toBeLessThan(12)
 })
 
 test('help and completion offer every experiment', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   await command(['simulate', 'paper', '--help'], world)
   const offered = [...world.out.text.matchAll(/"([\w-]+)"/g)].map(([, name]) => name)
   expect(offered).toEqual(papers.map(({ name }) => name))
 })
 
 test('an undetected crash is an error, not a fast detection', () => {
-  const { runs, table } = named('swim')
+  const { runs, table } = findPaper('swim')
   expect(() => table(runs.map(() => ({ detectionFirstMs: null })))).toThrow('no node detected')
 })
 

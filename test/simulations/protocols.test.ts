@@ -1,11 +1,11 @@
 /** Checks that the simulator's models of other protocols behave as their sources describe. */
 import { describe, expect, test } from '@jest/globals'
 import type { Fault } from '../../simulations/fault.js'
-import { OwnRun } from '../../simulations/own/own-run.js'
+import { CustomProtocolRun } from '../../simulations/own/custom-run.js'
 import { conflictRate } from '../../simulations/papers/rapid-conflicts.js'
-import type { BuiltIn } from '../../simulations/protocols/built-in.js'
+import type { BuiltInProtocol } from '../../simulations/protocols/built-in.js'
 import { cassandra } from '../../simulations/protocols/cassandra.js'
-import { builtIns } from '../../simulations/protocols/catalogue.js'
+import { builtInProtocols } from '../../simulations/protocols/catalogue.js'
 import { normalDeviations, phiAccrual } from '../../simulations/protocols/phi-accrual.js'
 import { CutDetector } from '../../simulations/protocols/rapid/cut-detector.js'
 import { FastPaxos } from '../../simulations/protocols/rapid/fast-paxos.js'
@@ -13,21 +13,26 @@ import type { ConsensusMessage } from '../../simulations/protocols/rapid/message
 import { rapid } from '../../simulations/protocols/rapid/rapid.js'
 import { Rings } from '../../simulations/protocols/rapid/rings.js'
 import type { Scenario } from '../../simulations/scenario.js'
-import { nodesOf, scenarioOf } from '../../simulations/scenarios/cluster.js'
+import { createNodes, createScenario } from '../../simulations/scenarios/cluster.js'
 import { at } from '../../src/base/assert.js'
 import { Random } from '../../src/base/random.js'
 
 type Steps = readonly (readonly [at: number, fault: Fault])[]
 
-function run(protocol: BuiltIn, steps: Steps, more: Partial<Scenario> = {}, settings = {}) {
-  const scenario = scenarioOf('test', {
-    nodes: nodesOf(6),
+function runProtocol(
+  protocol: BuiltInProtocol,
+  steps: Steps,
+  more: Partial<Scenario> = {},
+  settings = {},
+) {
+  const scenario = createScenario('test', {
+    nodes: createNodes(6),
     steps: steps.map(([time, fault]) => ({ at: time, fault })),
     trouble: steps.at(-1)?.[0] ?? 0,
     calm: 30_000,
     ...more,
   })
-  const running = new OwnRun(scenario, 1, { protocol, settings })
+  const running = new CustomProtocolRun(scenario, 1, { protocol, settings })
   while (running.step(Infinity)) continue
   return running.measured.summary
 }
@@ -35,13 +40,13 @@ function run(protocol: BuiltIn, steps: Steps, more: Partial<Scenario> = {}, sett
 const crash = (...nodes: string[]): Fault => ({ kind: 'crash', nodes })
 const process = (id: number) => ({ id, name: `n${id}`, address: `${id}`, started: 0 })
 
-describe.each(builtIns)('$name', (protocol) => {
+describe.each(builtInProtocols)('$name', (protocol) => {
   test('forms a cluster, detects a crash, and readmits the restarted node', () => {
     const steps: Steps = [
       [15_000, crash('n1')],
       [45_000, { kind: 'start', nodes: ['n1'] }],
     ]
-    const summary = run(protocol, steps, { settled: false, calm: 10_000 })
+    const summary = runProtocol(protocol, steps, { settled: false, calm: 10_000 })
     expect(summary).toMatchObject({ detectionMissed: 0, arrivalMissed: 0 })
     expect(summary['detectionLastMs']).toBeGreaterThan(0)
     expect(summary['wholeMs']).toBeGreaterThan(0)
@@ -52,7 +57,7 @@ describe.each(builtIns)('$name', (protocol) => {
     (nodes) => {
       const steps = nodes.map((name, i) => [i + 1, { kind: 'readdress', nodes: [name] }] as const)
       const cut: Fault = { kind: 'link', link: { loss: 1 }, span: 100 }
-      const summary = run(protocol, [[0, cut], ...steps], { settled: false, calm: 10_000 })
+      const summary = runProtocol(protocol, [[0, cut], ...steps], { settled: false, calm: 10_000 })
       expect(summary['wholeMs']).toBeGreaterThan(0)
     },
   )
@@ -63,7 +68,7 @@ describe.each(builtIns)('$name', (protocol) => {
       ['n3', 'n4', 'n5', 'n6'],
     ]
     const steps: Steps = [[1000, { kind: 'partition', sides, span: 40_000 }]]
-    const summary = run(protocol, steps, { trouble: 41_000, calm: 10_000 })
+    const summary = runProtocol(protocol, steps, { trouble: 41_000, calm: 10_000 })
     expect(summary['troubledCalledDown']).toBeGreaterThanOrEqual(8)
     expect(summary['agreedMs']).toBeGreaterThan(0)
   })
@@ -86,15 +91,17 @@ describe('phi-accrual', () => {
       calm: 5000,
       links: [{ link: { delay: { kind: 'constant', of: 1 } } }],
     } as const
-    expect(run(phiAccrual, steps, steady)['falseAlarms']).toBe(6 * 5)
-    expect(run(phiAccrual, steps, steady, { minStdDeviation: 200 })['falseAlarms']).toBe(0)
+    expect(runProtocol(phiAccrual, steps, steady)['falseAlarms']).toBe(6 * 5)
+    expect(runProtocol(phiAccrual, steps, steady, { minStdDeviation: 200 })['falseAlarms']).toBe(0)
   })
 })
 
 describe('cassandra', () => {
   test.each([5, 8])('convicts after %i times ln 10 mean intervals', (phi) => {
-    const two = { nodes: nodesOf(2) }
-    const summary = run(cassandra, [[100_000, crash('n2')]], two, { phi_convict_threshold: phi })
+    const two = { nodes: createNodes(2) }
+    const summary = runProtocol(cassandra, [[100_000, crash('n2')]], two, {
+      phi_convict_threshold: phi,
+    })
     // The last heartbeat arrives up to a round before the crash, and the check runs up to a round
     // late.
     expect(Math.abs(Number(summary['detectionLastMs']) - phi * 2302.6)).toBeLessThan(1300)
@@ -102,10 +109,10 @@ describe('cassandra', () => {
 
   test('a node with inbound loss convicts its peers, but a paused node does not', () => {
     const stall: Fault = { kind: 'stall', nodes: ['n6'], span: 40_000 }
-    const deaf: Fault = { kind: 'lossy', nodes: ['n6'], way: 'in', share: 1, span: 40_000 }
+    const inboundLoss: Fault = { kind: 'lossy', nodes: ['n6'], way: 'in', share: 1, span: 40_000 }
     const alarms = (fault: Fault) =>
-      run(cassandra, [[10_000, fault]], { calm: 45_000 })['falseAlarms']
-    expect([alarms(deaf), alarms(stall)]).toEqual([5, 0])
+      runProtocol(cassandra, [[10_000, fault]], { calm: 45_000 })['falseAlarms']
+    expect([alarms(inboundLoss), alarms(stall)]).toEqual([5, 0])
   })
 
   test('disseminates metadata, and announces a shutdown immediately', () => {
@@ -113,26 +120,26 @@ describe('cassandra', () => {
       [1000, { kind: 'publish', node: 'n1', key: 'load', value: '7' }],
       [9000, { kind: 'leave', nodes: ['n6'] }],
     ]
-    const summary = run(cassandra, steps, { calm: 3000 })
+    const summary = runProtocol(cassandra, steps, { calm: 3000 })
     expect(summary).toMatchObject({ factMissed: 0, departureMissed: 0 })
     expect(summary['departureLastMs']).toBeLessThan(10)
   })
 
   test('drops oversized metadata without failing the run', () => {
     const long: Fault = { kind: 'publish', node: 'n1', key: 'load', value: '7'.repeat(70_000) }
-    expect(run(cassandra, [[1000, long]], { calm: 3000 })['factMissed']).toBeGreaterThan(0)
+    expect(runProtocol(cassandra, [[1000, long]], { calm: 3000 })['factMissed']).toBeGreaterThan(0)
   })
 })
 
 describe('rapid', () => {
   test('removes nodes that crash together in one step', () => {
-    const more = { nodes: nodesOf(20), calm: 8000 }
-    const summary = run(rapid, [[1000, crash('n3', 'n9', 'n14', 'n20')]], more)
+    const more = { nodes: createNodes(20), calm: 8000 }
+    const summary = runProtocol(rapid, [[1000, crash('n3', 'n9', 'n14', 'n20')]], more)
     expect(summary).toMatchObject({ viewSizes: 1, detectionMissed: 0, falseAlarms: 0 })
   })
 
   test('removes no node without a majority', () => {
-    expect(run(rapid, [[1000, crash('n4', 'n5', 'n6')]])['detectionMissed']).toBe(3 * 3)
+    expect(runProtocol(rapid, [[1000, crash('n4', 'n5', 'n6')]])['detectionMissed']).toBe(3 * 3)
   })
 
   test("does not count removing a restarted node's old instance as a false alarm", () => {
@@ -140,7 +147,10 @@ describe('rapid', () => {
       [1000, crash('n6')],
       [4000, { kind: 'start', nodes: ['n6'] }],
     ]
-    expect(run(rapid, steps, { calm: 15_000 })).toMatchObject({ falseAlarms: 0, arrivalMissed: 0 })
+    expect(runProtocol(rapid, steps, { calm: 15_000 })).toMatchObject({
+      falseAlarms: 0,
+      arrivalMissed: 0,
+    })
   })
 
   test('has the conflict rates of Figure 11 of the paper', () => {
@@ -149,16 +159,17 @@ describe('rapid', () => {
   })
 
   test('delays the cut for an unstable subject until an alert is implied or reinforced', () => {
-    const [a, b, well] = [process(1), process(2), process(3)]
+    const [a, b, healthy] = [process(1), process(2), process(3)]
     const alerts = [
       { subject: a, rings: [0, 1, 2] },
       { subject: b, rings: [0, 1] },
     ]
-    const observed = (third: typeof a) => new CutDetector({ H: 3, L: 2 }, () => [well, well, third])
+    const observed = (third: typeof a) =>
+      new CutDetector({ H: 3, L: 2 }, () => [healthy, healthy, third])
     expect(observed(a).add(alerts, 0)).toEqual([a, b])
-    const waiting = observed(well)
+    const waiting = observed(healthy)
     expect(waiting.add(alerts, 0)).toBeUndefined()
-    expect([9, 10, 11].map((now) => waiting.overdue(10, now))).toEqual([[], [b], []])
+    expect([9, 10, 11].map((now) => waiting.takeOverdue(10, now))).toEqual([[], [b], []])
   })
 
   test('never decides two values, despite lost, delayed and duplicated messages', () => {
@@ -166,21 +177,21 @@ describe('rapid', () => {
     for (let seed = 1; seed <= 200; seed++) {
       const random = Random.from(seed)
       const rings = new Rings(1, [0, 1, 2, 3, 4].map(process), 3)
-      const flying: { from: number; to: number; message: ConsensusMessage }[] = []
+      const inFlight: { from: number; to: number; message: ConsensusMessage }[] = []
       const members = rings.members.map(
         ({ id: from }) =>
           new FastPaxos(rings, from, (one, message) => {
             for (const to of one === undefined ? rings.addresses : [one])
-              flying.push({ from, to: Number(to), message })
+              inFlight.push({ from, to: Number(to), message })
           }),
       )
       for (const member of members) member.propose([process(random.int(4) === 0 ? 8 : 9)])
       const decisions = new Set<number>()
       for (let step = 0; step < 250; step++) {
-        if (flying.length === 0 || random.int(30) === 0) random.pick(members).recover()
-        const next = random.int(flying.length)
-        const { from, to, message } = at(flying, next)
-        if (random.int(10) > 0) flying.splice(next, 1)
+        if (inFlight.length === 0 || random.int(30) === 0) random.pick(members).startClassicRound()
+        const next = random.int(inFlight.length)
+        const { from, to, message } = at(inFlight, next)
+        if (random.int(10) > 0) inFlight.splice(next, 1)
         const cut = random.int(10) > 0 ? at(members, to).receive(`${from}`, message) : undefined
         if (cut !== undefined) decisions.add(at(cut, 0).id)
       }

@@ -1,17 +1,17 @@
 import { expect, test } from '@jest/globals'
-import { frameBytes } from '../../simulations/data/frames.js'
+import { encodeStoreFrame } from '../../simulations/data/frames.js'
 import { VirtualRpc } from '../../simulations/data/virtual-rpc.js'
-import { HostLegend, messageLine } from '../../simulations/transcript.js'
+import { HostLegend, formatMessageLine } from '../../simulations/transcript.js'
 
 test('the transcript shows an RPC between stores with its method name', () => {
   const sent: Uint8Array[] = []
   const time = { now: () => 0, after: () => () => undefined, sleep: () => Promise.resolve() }
   const rpc = new VirtualRpc(time, 0, (_, bytes) => {
-    sent.push(frameBytes({ kind: 'rpc', id: 0, bytes }))
+    sent.push(encodeStoreFrame({ kind: 'rpc', id: 0, bytes }))
   })
   void rpc.ask('10.0.0.1:7946', 'rows/read', Buffer.from('shop'), { timeout: 1000 })
   const [bytes = new Uint8Array()] = sent
-  const line = messageLine(
+  const line = formatMessageLine(
     { at: 1500, from: 'n1', to: 'n2', via: 'stream', bytes },
     new HostLegend(() => []),
   )

@@ -6,9 +6,9 @@ import { compareBytes } from '../../src/base/byte-order.js'
 import { encodeUtf8 } from '../../src/base/utf8.js'
 import { encodeRowEntry } from '../../src/rows/row.js'
 import { DamagedRow, type Entry } from '../../src/rows/storage.js'
-import { idOf } from '../cluster/fixture.js'
+import { hostIdFor } from '../cluster/fixture.js'
 
-const stamp = { millis: 1000, counter: 0, hostId: idOf('n1') }
+const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
 const rows = 'abcdefgh'
   .split('')
   .map(encodeUtf8)
@@ -19,9 +19,13 @@ test('a scan never returns a corrupt row, even if the row is repaired during the
   const store = new RowStore()
   // The first row written is corrupted, so write in reverse to make it the last row scanned.
   store.write([...rows].reverse())
-  store.rot(rows.length)
+  store.corruptRows(rows.length)
   const turn = (): Promise<void> => Promise.resolve()
-  const watch = { count: () => undefined, onProved: () => undefined, onScanned: () => undefined }
+  const watch = {
+    count: () => undefined,
+    onWatermarkRaised: () => undefined,
+    onScanned: () => undefined,
+  }
   const storage = new VirtualStorage(store, { read: turn, write: turn }, watch)
   const read: Entry[] = []
   const scan = async (): Promise<void> => {

@@ -3,21 +3,27 @@
  * is not.
  */
 import { expect, test } from '@jest/globals'
-import { WorkBudget } from '../../simulations/data/work.js'
+import { WorkBudget } from '../../simulations/data/work-budget.js'
 import { World } from '../../simulations/world.js'
 
-/** @returns the reports for a node that starts `count` ballots, one every `pause` milliseconds */
-function reported(count: number, pause: number, epochOf: (ballot: number) => number): string[] {
+/** @returns the reports for a node that starts `count` ballots, one every `intervalMs` milliseconds */
+function collectReports(
+  count: number,
+  intervalMs: number,
+  epochOf: (ballot: number) => number,
+): string[] {
   const work = new WorkBudget()
   const host = new World({ seed: 1 }).add('n1')
   return Array.from(
     { length: count },
-    (_, i) => work.begins(host, epochOf(i), i * pause) ?? '',
+    (_, i) => work.recordBallot(host, epochOf(i), i * intervalMs) ?? '',
   ).filter((what) => what !== '')
 }
 
 test('rapid ballots for one epoch are reported, but slow or progressing ones are not', () => {
-  expect(reported(300, 40, () => 7)).toEqual(['begins 60 ballots after epoch 7 within 60000 ms'])
-  expect(reported(300, 2000, () => 7)).toEqual([])
-  expect(reported(300, 40, (ballot) => Math.floor(ballot / 10))).toEqual([])
+  expect(collectReports(300, 40, () => 7)).toEqual([
+    'begins 60 ballots after epoch 7 within 60000 ms',
+  ])
+  expect(collectReports(300, 2000, () => 7)).toEqual([])
+  expect(collectReports(300, 40, (ballot) => Math.floor(ballot / 10))).toEqual([])
 })

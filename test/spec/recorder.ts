@@ -14,7 +14,7 @@ import { LockAcceptor } from '../../src/cluster/locks/acceptor.js'
 import { majority, type LockVoters } from '../../src/cluster/record/record.js'
 import type { HostId } from '../../src/gossip/identity.js'
 import type { Violation } from '../../simulations/checks/check.js'
-import { microsOf } from '../../simulations/clock.js'
+import { toMicros } from '../../simulations/clock.js'
 import { VoterConfigurations } from '../../simulations/locks/voter-configurations.js'
 import { generateLockScenario } from '../../simulations/locks/generate-lock-scenario.js'
 import { runLockScenario } from '../../simulations/locks/lock-run.js'
@@ -128,7 +128,7 @@ class Recording {
 
   /** A paused process has not noticed yet that its lease has expired. Returns whether it has. */
   endLeaseIfExpired({ node, clock, hostId }: VirtualLockHost): boolean {
-    const now = clock.at(microsOf(assertDefined(this.world, 'a started world').now))
+    const now = clock.at(toMicros(assertDefined(this.world, 'a started world').now))
     const isExpired = node?.locks['proposer']['lease'].hasExpired(now) === true
     if (isExpired) this.endLease(this.getAgent(hostId), false)
     return isExpired

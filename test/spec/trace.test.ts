@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { sample } from '../soak.js'
-import { plant } from '../swarm/bundle.js'
-import type { Planted } from '../swarm/planted.js'
+import { createBugPlugin } from '../swarm/bundle.js'
+import type { PlantedBug } from '../swarm/planted.js'
 import type { recordTrace } from './recorder.js'
 import { testWithSpin, Verifier } from './spin.js'
 import { encodeSteps, OPERATIONS, TRACE_DEFINES, type Operation, type Step } from './steps.js'
@@ -30,10 +30,10 @@ afterAll(() => {
 let bundles = 0
 
 /** Loads the recorder with its own copy of the implementation, optionally with a bug in it. */
-async function loadRecorder(bug?: Planted): Promise<typeof recordTrace> {
+async function loadRecorder(bug?: PlantedBug): Promise<typeof recordTrace> {
   const outfile = join(directory, `recorder-${++bundles}.mjs`)
   const entryPoints = [join(import.meta.dirname, 'recorder.ts')]
-  const plugins = bug === undefined ? [] : [plant(bug)]
+  const plugins = bug === undefined ? [] : [createBugPlugin(bug)]
   await build({ entryPoints, outfile, plugins, bundle: true, platform: 'node', format: 'esm' })
   const bundle = (await import(pathToFileURL(outfile).href)) as { recordTrace: typeof recordTrace }
   return bundle.recordTrace
@@ -71,7 +71,7 @@ testWithSpin(
 )
 
 /** `seed` is where the search starts. It moves on if a change of the protocol alters that run. */
-const BUGS: readonly (Planted & { readonly seed: number; readonly rejects: Operation })[] = [
+const BUGS: readonly (PlantedBug & { readonly seed: number; readonly rejects: Operation })[] = [
   {
     bug: 'state is transferred from one acceptor instead of a quorum',
     file: 'cluster/locks/acceptor.ts',

@@ -6,22 +6,22 @@ import { build, type Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { Change, Planted } from './planted.js'
+import type { SourceChange, PlantedBug } from './planted.js'
 
 /**
  * Bundles the regular swarm worker.
  * @returns the URL of the bundle
  */
 export function bundleWorker(folder: string, name: string): Promise<URL> {
-  return bundled('simulations/laboratory/swarm/worker.ts', join(folder, `${name}.mjs`), [])
+  return bundleEntry('simulations/laboratory/swarm/worker.ts', join(folder, `${name}.mjs`), [])
 }
 
 /** Bundles the worker for mutation tests, with the bugs that `plugin` plants. */
 export function bundleThread(folder: string, name: string, plugin: Plugin): Promise<URL> {
-  return bundled('test/swarm/thread.ts', join(folder, `${name}.mjs`), [plugin])
+  return bundleEntry('test/swarm/thread.ts', join(folder, `${name}.mjs`), [plugin])
 }
 
-async function bundled(entry: string, outfile: string, plugins: Plugin[]): Promise<URL> {
+async function bundleEntry(entry: string, outfile: string, plugins: Plugin[]): Promise<URL> {
   await build({
     entryPoints: [entry],
     outfile,
@@ -35,29 +35,32 @@ async function bundled(entry: string, outfile: string, plugins: Plugin[]): Promi
   return pathToFileURL(outfile)
 }
 
-export function plant(planted: Planted): Plugin {
-  const changes = changesOf(planted)
+export function createBugPlugin(planted: PlantedBug): Plugin {
+  const changes = listSourceChanges(planted)
   return {
     name: planted.bug,
     setup: (bundle) => {
-      for (const file of new Set(changes.map((change) => pathOf(change))))
+      for (const file of new Set(changes.map((change) => getSourcePath(change))))
         bundle.onLoad({ filter: new RegExp(`src/${file}$`) }, ({ path }) => {
-          const here = changes.filter((change) => pathOf(change) === file)
-          return { contents: here.reduce(changed, readFileSync(path, 'utf8')), loader: 'ts' }
+          const here = changes.filter((change) => getSourcePath(change) === file)
+          return {
+            contents: here.reduce(applySourceChange, readFileSync(path, 'utf8')),
+            loader: 'ts',
+          }
         })
     },
   }
 }
 
-export function changesOf({ also = [], ...first }: Planted): readonly Change[] {
+export function listSourceChanges({ also = [], ...first }: PlantedBug): readonly SourceChange[] {
   return [first, ...also]
 }
 
-export function pathOf({ file }: Change): string {
+export function getSourcePath({ file }: SourceChange): string {
   return file.includes('/') ? file : `gossip/${file}`
 }
 
-export function changed(text: string, { file, right, wrong }: Change): string {
+export function applySourceChange(text: string, { file, right, wrong }: SourceChange): string {
   const parts = text.split(right)
   if (parts.length !== 2) throw new Error(`${parts.length - 1} places in ${file}: ${right}`)
   return parts.join(wrong)

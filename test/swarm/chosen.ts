@@ -12,23 +12,23 @@ import {
   decodeRecord,
   type EncodedRecord,
 } from '../../src/cluster/record/record-codec.js'
-import { founders } from '../cluster/fixture.js'
-import { NONE, type PlantedTask } from './planted-task.js'
+import { bootstrapRing } from '../cluster/fixture.js'
+import { NO_BUG, type PlantedTask } from './planted-task.js'
 
 /** More records than the cache holds. */
-const OTHERS = 200
-const { record } = founders('n1')
-const others = Array.from({ length: OTHERS }, (_, attempt) =>
+const EVICTION_RECORD_COUNT = 200
+const { record } = bootstrapRing('n1')
+const evictionRecords = Array.from({ length: EVICTION_RECORD_COUNT }, (_, attempt) =>
   assertDefined(encodeRecord({ ...record, attempt }), 'a record that fits'),
 )
-let before = forget()
+let before = flushRecordCache()
 
 /** @public The index of the active bug. The code that switches.ts generates reads it. */
-export let chosen = NONE
+export let chosen = NO_BUG
 
 parentPort?.on('message', ({ bug }: PlantedTask) => {
-  chosen = NONE
-  const now = forget()
+  chosen = NO_BUG
+  const now = flushRecordCache()
   assert(now !== before, 'the record cache was flushed')
   before = now
   chosen = bug
@@ -38,8 +38,8 @@ parentPort?.on('message', ({ bug }: PlantedTask) => {
  * Evicts the cache by decoding unrelated records.
  * @returns the first of them, newly decoded
  */
-function forget(): EncodedRecord {
-  const read = others.map(({ bytes }) =>
+function flushRecordCache(): EncodedRecord {
+  const read = evictionRecords.map(({ bytes }) =>
     assertDefined(decodeRecord(bytes), 'a record that can be read'),
   )
   return assertDefined(read[0], 'the first')

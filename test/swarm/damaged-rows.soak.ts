@@ -16,6 +16,6 @@ afterEach(() => {
 test('the swarm detects that corrupt rows are served', async () => {
   const seed = 12
   expect((await tryRingSeed(seed)).violation).toBeNull()
-  jest.spyOn(RowStore.prototype, 'isRotten').mockReturnValue(false)
+  jest.spyOn(RowStore.prototype, 'isCorrupt').mockReturnValue(false)
   expect((await tryRingSeed(seed)).violation).not.toBeNull()
 })

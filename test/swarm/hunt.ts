@@ -13,99 +13,123 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { assertDefined } from '../../src/base/assert.js'
 import type { Violation } from '../../simulations/checks/check.js'
-import { Pool } from '../../simulations/laboratory/pool.js'
-import type { Swarm } from '../../simulations/laboratory/swarm/task.js'
+import { WorkerPool as Pool } from '../../simulations/laboratory/worker-pool.js'
+import type { SwarmKind } from '../../simulations/laboratory/swarm/task.js'
 import { sample, soaking } from '../soak.js'
-import { bundleThread, changed, changesOf, pathOf, plant } from './bundle.js'
-import { fileOf, keep, KEPT, keptFor } from './kept.js'
-import type { Planted } from './planted.js'
-import { RUNS } from './runs.js'
-import { NONE, type PlantedTask } from './planted-task.js'
-import { drawn, firstFailure, runsFor, smaller, type Attempt } from './search.js'
-import { isSwitchable, switches } from './switches.js'
+import {
+  bundleThread,
+  applySourceChange,
+  listSourceChanges,
+  getSourcePath,
+  createBugPlugin,
+} from './bundle.js'
+import { getScenarioPath, saveRun, SAVED_SCENARIOS_DIR, loadSavedRun } from './kept.js'
+import type { PlantedBug } from './planted.js'
+import { SEEDS_PER_SWARM } from './runs.js'
+import { NO_BUG, type PlantedTask } from './planted-task.js'
+import {
+  drawRun,
+  findFirstFailure,
+  generateCandidateRuns,
+  shrinkRun,
+  type RunExecutor,
+} from './search.js'
+import { isSwitchable, createSwitchPlugin } from './switches.js'
 
 /** One thread is enough if the recorded seed still detects the bug. */
 const THREADS = sample(2, 1)
 
-type Threads = Pool<PlantedTask, Violation | null>
+type WorkerPool = Pool<PlantedTask, Violation | null>
 
-export interface Quarry {
+export interface BugGroup {
   /** The swarm whose scenarios detect these bugs. */
-  readonly swarm: Swarm
-  readonly bugs: readonly Planted[]
+  readonly swarm: SwarmKind
+  readonly bugs: readonly PlantedBug[]
   /** The maximum number of seeds to search. */
   readonly seeds: number
 }
 
-export function hunt(...quarries: readonly Quarry[]): void {
-  const all = quarries.flatMap(({ bugs, ...how }) => bugs.map((bug) => ({ ...bug, ...how })))
+export function defineMutationTests(...groups: readonly BugGroup[]): void {
+  const all = groups.flatMap(({ bugs, ...how }) => bugs.map((bug) => ({ ...bug, ...how })))
   const bugs = sample(
     all,
     all.filter(({ quick }) => quick),
   )
   let folder = ''
-  let switched: Threads | undefined
-  const moved: string[] = []
+  let switched: WorkerPool | undefined
+  const relocated: string[] = []
   /** Serialized runs that are known to pass without a bug. */
   const passed = new Set<string>()
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'murmur-planted-'))
-    switched = new Pool(await bundleThread(folder, 'switches', switches(bugs)), THREADS)
+    switched = new Pool(await bundleThread(folder, 'switches', createSwitchPlugin(bugs)), THREADS)
   })
   afterAll(async () => {
-    if (moved.length > 0)
+    if (relocated.length > 0)
       console.log(
-        `Found by other runs than before, which the soak writes to ${KEPT}:\n${moved.join('\n')}`,
+        `Found by other runs than before, which the soak writes to ${SAVED_SCENARIOS_DIR}:\n${relocated.join('\n')}`,
       )
     await switched?.close()
     rmSync(folder, { recursive: true })
   })
 
   test('every planted bug matches the current source once and still compiles', async () => {
-    const planted = all.flatMap(changesOf).map((change) => {
-      const text = changed(readFileSync(join('src', pathOf(change)), 'utf8'), change)
+    const planted = all.flatMap(listSourceChanges).map((change) => {
+      const text = applySourceChange(
+        readFileSync(join('src', getSourcePath(change)), 'utf8'),
+        change,
+      )
       return transform(text, { loader: 'ts', sourcefile: change.file })
     })
     await Promise.all(planted)
   })
 
   test('every planted bug has a seed or a readable scenario, and every saved scenario has one bug', async () => {
-    for (const bug of all) expect(bug.seed ?? (await keptFor(bug))?.seed).toBeGreaterThan(0)
-    for (const file of readdirSync(KEPT))
-      expect(all.filter((bug) => fileOf(bug) === `${KEPT}/${file}`)).toHaveLength(1)
+    for (const bug of all) expect(bug.seed ?? (await loadSavedRun(bug))?.seed).toBeGreaterThan(0)
+    for (const file of readdirSync(SAVED_SCENARIOS_DIR))
+      expect(
+        all.filter((bug) => getScenarioPath(bug) === `${SAVED_SCENARIOS_DIR}/${file}`),
+      ).toHaveLength(1)
   })
 
   test.each(bugs)(
     'the swarm detects the planted bug: $bug',
     async (bug) => {
       const shared = assertDefined(switched, 'the threads')
-      const place = bugs.indexOf(bug)
+      const bugIndex = bugs.indexOf(bug)
       // A bug in code that runs at module load cannot be switched on, so it needs its own bundle.
-      const own: Threads | undefined = isSwitchable(bug)
+      const own: WorkerPool | undefined = isSwitchable(bug)
         ? undefined
-        : new Pool(await bundleThread(folder, `bug-${place}`, plant(bug)), THREADS)
-      const wrong: Attempt = (run) => (own ?? shared).ask({ ...run, bug: place })
-      const right: Attempt = (run) => shared.ask({ ...run, bug: NONE })
-      await find(bug, wrong, right).finally(() => own?.close())
+        : new Pool(await bundleThread(folder, `bug-${bugIndex}`, createBugPlugin(bug)), THREADS)
+      const runWithBug: RunExecutor = (run) => (own ?? shared).run({ ...run, bug: bugIndex })
+      const runWithoutBug: RunExecutor = (run) => shared.run({ ...run, bug: NO_BUG })
+      await find(bug, runWithBug, runWithoutBug).finally(() => own?.close())
     },
     900_000,
   )
 
-  async function find(bug: (typeof bugs)[number], wrong: Attempt, right: Attempt): Promise<void> {
+  async function find(
+    bug: (typeof bugs)[number],
+    runWithBug: RunExecutor,
+    runWithoutBug: RunExecutor,
+  ): Promise<void> {
     const { swarm, seeds } = bug
-    const kept = await keptFor(bug)
-    const last = kept ?? drawn(swarm, assertDefined(bug.seed, 'a seed'))
-    const isLast = (await wrong(last)) !== null
-    const found = isLast ? last : await firstFailure(runsFor(bug, last, seeds), wrong, THREADS)
+    const savedRun = await loadSavedRun(bug)
+    const last = savedRun ?? drawRun(swarm, assertDefined(bug.seed, 'a seed'))
+    const isLast = (await runWithBug(last)) !== null
+    const found = isLast
+      ? last
+      : await findFirstFailure(generateCandidateRuns(bug, last, seeds), runWithBug, THREADS)
     const run = assertDefined(found, 'a run that finds the bug')
     // The run must pass without the bug. For the seeds that the regular suite runs, seeds.test.ts
     // already checks that.
     const text = JSON.stringify(run)
-    const isShown = !soaking && isLast && kept === undefined && run.seed <= RUNS[swarm]
-    if (!isShown && !passed.has(text)) expect(await right(run)).toBeNull()
+    const isCoveredBySuite =
+      !soaking && isLast && savedRun === undefined && run.seed <= SEEDS_PER_SWARM[swarm]
+    if (!isCoveredBySuite && !passed.has(text)) expect(await runWithoutBug(run)).toBeNull()
     passed.add(text)
     if (isLast) return
-    moved.push(`${bug.bug}: ${run.scenario.name}, seed ${run.seed}`)
-    if (soaking) keep(bug, await smaller(run, wrong, right))
+    relocated.push(`${bug.bug}: ${run.scenario.name}, seed ${run.seed}`)
+    if (soaking) saveRun(bug, await shrinkRun(run, runWithBug, runWithoutBug))
   }
 }

@@ -2,10 +2,10 @@
  * Bugs for mutation tests of replica repair. Each removes one rule of the repair protocol. They are
  * applied only to test bundles.
  */
-import type { Planted } from './planted.js'
-import { comesLate, movesBetweenRounds, returnsAmidRound } from './stories.js'
+import type { PlantedBug } from './planted.js'
+import { hasDelayedWrites, movesDuringRepair, restoresDiskDuringRepair } from './stories.js'
 
-export const plantedInCopies: readonly Planted[] = [
+export const replicaRepairBugs: readonly PlantedBug[] = [
   {
     bug: 'a mark is dropped by its age',
     file: 'rows/store/write-rules.ts',
@@ -57,21 +57,21 @@ export const plantedInCopies: readonly Planted[] = [
   },
   {
     bug: 'a proof is taken while a former replica has still to hand over',
-    story: movesBetweenRounds,
+    story: movesDuringRepair,
     file: 'rows/repair/round.ts',
     right: `!this.allParticipating || !mayRaise()`,
     wrong: `!this.allParticipating`,
   },
   {
     bug: 'whoever has handed over under an earlier record is believed to hold nothing under this one',
-    story: movesBetweenRounds,
+    story: movesDuringRepair,
     file: 'rows/repair/cleanup-metadata.ts',
     right: `decodeNumberMetadata(cleanedEpochs.get(hostId)) < record.epoch`,
     wrong: `decodeNumberMetadata(cleanedEpochs.get(hostId)) === 0`,
   },
   {
     bug: 'rows are compared before the promise is made',
-    story: comesLate,
+    story: hasDelayedWrites,
     file: 'rows/repair/repair-replica.ts',
     right: `    await this.updateWatermarks(round, (current) => {
       before.push(current)
@@ -91,14 +91,14 @@ export const plantedInCopies: readonly Planted[] = [
   {
     bug: 'a round goes on with a replica that was started anew',
     seed: 419,
-    story: returnsAmidRound,
+    story: restoresDiskDuringRepair,
     file: 'rows/repair/round-admission.ts',
     right: `life !== 0 && life !== localSessionId`,
     wrong: `life < 0`,
   },
   {
     bug: 'late writes are refused only once the floor has risen',
-    story: comesLate,
+    story: hasDelayedWrites,
     file: 'rows/store/write-rules.ts',
     right: `origin === 'copy' ? watermarks.floor : watermarks.promise`,
     wrong: `watermarks.floor`,

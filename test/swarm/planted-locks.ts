@@ -2,9 +2,9 @@
  * Bugs for mutation tests of locks. Each removes one rule of the lock protocol. They are applied
  * only to test bundles.
  */
-import type { Planted } from './planted.js'
+import type { PlantedBug } from './planted.js'
 
-export const plantedInLocks: readonly Planted[] = [
+export const lockBugs: readonly PlantedBug[] = [
   {
     bug: 'a voter says that it has closed a session, and answers its renewals later',
     seed: 107,

@@ -2,10 +2,10 @@
  * Bugs for mutation tests of reads and writes under full disks, wrong clocks and slow replicas.
  * They are applied only to test bundles.
  */
-import type { Planted } from './planted.js'
-import { hangs, staysDead } from './stories.js'
+import type { PlantedBug } from './planted.js'
+import { hasHangingDisk, hasPermanentlyDeadNode } from './stories.js'
 
-export const plantedInRows: readonly Planted[] = [
+export const rowRequestBugs: readonly PlantedBug[] = [
   {
     bug: 'a write that the disk refused is acknowledged',
     seed: 17,
@@ -30,7 +30,7 @@ export const plantedInRows: readonly Planted[] = [
   },
   {
     bug: 'rows that cannot be given hold up those behind them',
-    story: staysDead,
+    story: hasPermanentlyDeadNode,
     file: 'rows/repair/hint-replayer.ts',
     right: `      this.deliveredRows += succeeded.filter(Boolean).length`,
     wrong: `      this.deliveredRows += succeeded.filter(Boolean).length
@@ -47,7 +47,7 @@ export const plantedInRows: readonly Planted[] = [
   {
     bug: 'a read waits for the replicas that it asked first, however long',
     seed: 67,
-    story: hangs,
+    story: hasHangingDisk,
     file: 'rows/requests/coordinator.ts',
     right: `const hedgeAt = now + HEDGE_DELAY_MS`,
     wrong: `const hedgeAt = now + HEDGE_DELAY_MS * 100`,

@@ -2,10 +2,10 @@
  * Bugs for mutation tests of the support for external stores. Each removes a check that the agent
  * makes before it relies on such a store. They are applied only to test bundles.
  */
-import type { Planted } from './planted.js'
-import { storesEnd, storesMove } from './stories.js'
+import type { PlantedBug } from './planted.js'
+import { crashesExternalStores, movesExternalStore } from './stories.js'
 
-export const plantedInStores: readonly Planted[] = [
+export const externalStoreBugs: readonly PlantedBug[] = [
   {
     bug: 'copies are called equal though a store did not reach all others',
     seed: 443,
@@ -15,14 +15,14 @@ export const plantedInStores: readonly Planted[] = [
   },
   {
     bug: 'a store that has compared with nobody is called up to date',
-    story: storesEnd,
+    story: crashesExternalStores,
     file: 'rows/repair/store-replica.ts',
     right: `if (isEnough(reached)) this.raiseWatermarks`,
     wrong: `if (isEnough(replicas)) this.raiseWatermarks`,
   },
   {
     bug: 'a store that comes back is believed to have what it had compared before',
-    story: storesEnd,
+    story: crashesExternalStores,
     file: 'rows/repair/store-replica.ts',
     right: `    this.bounds = WatermarkMap.fromEntries([])
     this.cleaned = 0`,
@@ -31,7 +31,7 @@ export const plantedInStores: readonly Planted[] = [
   {
     bug: 'coordinators are told of the old replicas alone while a range moves',
     seed: 3054,
-    story: storesMove,
+    story: movesExternalStore,
     file: 'cluster/reports/served-ranges.ts',
     right: `return {
     writes: writes.map(getIds),
@@ -43,7 +43,7 @@ export const plantedInStores: readonly Planted[] = [
   },
   {
     bug: 'barriers wait for agents, not for the stores beside them',
-    story: storesMove,
+    story: movesExternalStore,
     file: 'cluster/peers.ts',
     right: `Math.min(ringState?.epoch ?? 0, served ?? Infinity)`,
     wrong: `Math.min(ringState?.epoch ?? 0, Infinity)`,

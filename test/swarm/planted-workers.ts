@@ -2,17 +2,17 @@
  * Bugs for mutation tests of the versioned store and of the workers that stream and delete ranges.
  * The simulator runs these production classes. The bugs are applied only to test bundles.
  */
-import type { Planted } from './planted.js'
+import type { PlantedBug } from './planted.js'
 import {
-  copiesAlone,
-  copiesMany,
-  fills,
-  fillsWhileCopying,
+  hasSingleReplica,
+  hasManyRows,
+  fillsDisk,
+  fillsDiskWhileStreaming,
   hasLongKeys,
   scansSlowly,
 } from './stories.js'
 
-export const plantedInWorkers: readonly Planted[] = [
+export const storageWorkerBugs: readonly PlantedBug[] = [
   {
     bug: 'a write is judged by what is held while another one is on its way to the disk',
     file: 'rows/store/versioned-store.ts',
@@ -23,7 +23,7 @@ export const plantedInWorkers: readonly Planted[] = [
     bug: 'a batch that the disk refused counts as stored',
     seed: 18,
     quick: true,
-    story: fills,
+    story: fillsDisk,
     file: 'rows/store/versioned-store.ts',
     right: `      for (const { reject } of tasks) reject(error)`,
     wrong: `      for (const { resolve } of tasks) resolve()`,
@@ -39,7 +39,7 @@ export const plantedInWorkers: readonly Planted[] = [
   {
     bug: 'a copy that broke off counts as whole',
     seed: 237,
-    story: copiesAlone,
+    story: hasSingleReplica,
     file: 'rows/copying/range-streamer.ts',
     right: `        this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_SOURCE_TIMEOUT_MS)
       return false`,
@@ -84,7 +84,7 @@ export const plantedInWorkers: readonly Planted[] = [
   {
     bug: 'a copy is compared with its source for as long as the movement lasts',
     seed: 385,
-    story: copiesMany,
+    story: hasManyRows,
     file: 'rows/copying/range-streamer.ts',
     right: `  await verifyDigests(from, request, deps)
   await`,
@@ -104,7 +104,7 @@ export const plantedInWorkers: readonly Planted[] = [
   {
     bug: 'rows that the disk has no room for are sent again and again, with hardly a pause',
     seed: 109,
-    story: fillsWhileCopying,
+    story: fillsDiskWhileStreaming,
     file: 'rows/copying/range-streamer.ts',
     right: `this.retryDelayMs = Math.min(retryDelayMs * 2, MAX_RETRY_DELAY_MS)`,
     wrong: `this.retryDelayMs = Math.min(retryDelayMs, 50)`,

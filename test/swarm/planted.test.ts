@@ -2,19 +2,24 @@
  * Mutation tests of the simulator's checks: each bug planted in a copy of the code must be detected
  * by a randomly generated scenario, not by a test written for it.
  */
-import { hunt } from './hunt.js'
-import { plantedInCopies } from './planted-copies.js'
-import { plantedInLocks } from './planted-locks.js'
-import { plantedInRing } from './planted-ring.js'
-import { plantedInRows } from './planted-rows.js'
-import { plantedInStores } from './planted-stores.js'
-import { plantedInWorkers } from './planted-workers.js'
-import { planted } from './planted.js'
+import { defineMutationTests } from './hunt.js'
+import { replicaRepairBugs } from './planted-copies.js'
+import { lockBugs } from './planted-locks.js'
+import { ringBugs } from './planted-ring.js'
+import { rowRequestBugs } from './planted-rows.js'
+import { externalStoreBugs } from './planted-stores.js'
+import { storageWorkerBugs } from './planted-workers.js'
+import { gossipBugs } from './planted.js'
 
-const inRows = [...plantedInRows, ...plantedInCopies, ...plantedInStores, ...plantedInWorkers]
+const dataPlaneBugs = [
+  ...rowRequestBugs,
+  ...replicaRepairBugs,
+  ...externalStoreBugs,
+  ...storageWorkerBugs,
+]
 
-hunt(
-  { swarm: 'gossip', bugs: planted, seeds: 400 },
-  { swarm: 'ring', bugs: [...plantedInRing, ...inRows], seeds: 4000 },
-  { swarm: 'locks', bugs: plantedInLocks, seeds: 20_000 },
+defineMutationTests(
+  { swarm: 'gossip', bugs: gossipBugs, seeds: 400 },
+  { swarm: 'ring', bugs: [...ringBugs, ...dataPlaneBugs], seeds: 4000 },
+  { swarm: 'locks', bugs: lockBugs, seeds: 20_000 },
 )

@@ -2,9 +2,9 @@
  * The types for planted bugs, and the bugs for mutation tests of the gossip protocol. They are
  * applied only to test bundles, one at a time.
  */
-import type { Story } from './stories.js'
+import type { ScenarioFilter } from './stories.js'
 
-export interface Planted extends Change {
+export interface PlantedBug extends SourceChange {
   /** A description of the faulty behaviour. */
   readonly bug: string
   /** A seed that detects the bug. Omitted if the bug has a saved scenario in `kept/`. */
@@ -15,12 +15,12 @@ export interface Planted extends Change {
    */
   readonly quick?: true
   /** Selects the scenarios that can trigger the bug. Other seeds are skipped. */
-  readonly story?: Story
+  readonly story?: ScenarioFilter
   /** Further changes, for when redundant safeguards must all be removed. */
-  readonly also?: readonly Change[]
+  readonly also?: readonly SourceChange[]
 }
 
-export interface Change {
+export interface SourceChange {
   /** A path relative to src. A bare file name is relative to src/gossip. */
   readonly file: string
   /** The source text to replace. It must occur exactly once in the file. */
@@ -28,7 +28,7 @@ export interface Change {
   readonly wrong: string
 }
 
-export const planted: readonly Planted[] = [
+export const gossipBugs: readonly PlantedBug[] = [
   {
     bug: 'an accusation is heard and not refuted',
     seed: 2,

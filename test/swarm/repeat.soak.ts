@@ -8,10 +8,10 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { assertDefined } from '../../src/base/assert.js'
-import { readRing } from '../../simulations/laboratory/ring-file.js'
+import { parseRingScenario } from '../../simulations/laboratory/ring-file.js'
 import { bundleOptions } from '../../scripts/bundle.mjs'
-import { plant } from './bundle.js'
-import { plantedInRing } from './planted-ring.js'
+import { createBugPlugin } from './bundle.js'
+import { ringBugs } from './planted-ring.js'
 
 let folder = ''
 beforeAll(() => {
@@ -21,38 +21,46 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true }))
 
 /** Runs the copy of the CLI that has the bug. */
-function murmur(words: string): { readonly status: number | null; readonly stdout: string } {
-  const args = [join(folder, 'murmur.js'), ...words.split(' ')]
+function runMurmur(commandLine: string): {
+  readonly status: number | null
+  readonly stdout: string
+} {
+  const args = [join(folder, 'murmur.js'), ...commandLine.split(' ')]
   return spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
 }
 
 test('a planted bug is found, shrunk, and reproduced by the printed command', async () => {
   const bug = assertDefined(
-    plantedInRing.find((each) => each.bug.startsWith('reads go to the new')),
+    ringBugs.find((each) => each.bug.startsWith('reads go to the new')),
     'the bug',
   )
   const { plugins = [], ...options } = bundleOptions('src/cli/main.ts', {
     'swarm-worker': 'simulations/laboratory/swarm/worker.ts',
   })
-  await build({ ...options, plugins: [plant(bug), ...plugins], outdir: folder, write: true })
+  await build({
+    ...options,
+    plugins: [createBugPlugin(bug), ...plugins],
+    outdir: folder,
+    write: true,
+  })
 
   // Run one seed at a time, because every failure is shrunk and one is enough.
-  const tried = (from: number): ReturnType<typeof murmur> =>
-    murmur(`simulate swarm --ring --runs 1 --seed ${from}`)
+  const runSwarmSeed = (from: number): ReturnType<typeof runMurmur> =>
+    runMurmur(`simulate swarm --ring --runs 1 --seed ${from}`)
   const first = assertDefined(bug.seed, 'its seed')
   let next = first
-  let swarm = tried(next)
-  while (swarm.status === 0 && next < first + 20) swarm = tried(++next)
+  let swarm = runSwarmSeed(next)
+  while (swarm.status === 0 && next < first + 20) swarm = runSwarmSeed(++next)
   expect(swarm.status).toBe(1)
   const [, file = '', seed = ''] =
     /reduced to: {2}murmur simulate (ring-\d+\.json) --seed (\d+)/.exec(swarm.stdout) ?? []
-  const read = readRing(JSON.parse(readFileSync(join(folder, file), 'utf8')), 'small')
+  const read = parseRingScenario(JSON.parse(readFileSync(join(folder, file), 'utf8')), 'small')
   expect(read).toMatchObject({ kind: 'ring', ring: { name: `ring-${seed}` } })
 
-  const again = murmur(`simulate ${file} --seed ${seed} --show messages`)
+  const again = runMurmur(`simulate ${file} --seed ${seed} --show messages`)
   expect(again.status).toBe(1)
-  const told = new RegExp(`(\\w+) {2}seed ${seed}, \\d+ nodes, at ([\\d.]+) s`)
-  const [, check = 'nobody'] = told.exec(swarm.stdout) ?? []
+  const failurePattern = new RegExp(`(\\w+) {2}seed ${seed}, \\d+ nodes, at ([\\d.]+) s`)
+  const [, check = 'nobody'] = failurePattern.exec(swarm.stdout) ?? []
   expect(again.stdout).toMatch(new RegExp(`^${check} {2}at [\\d.]+ s: n\\d `, 'm'))
   expect(again.stdout).toContain('FAILED')
   // The output includes the messages before the failure, in the format of the golden scripts.

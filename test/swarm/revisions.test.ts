@@ -1,12 +1,12 @@
 /** A request never overrides a later one, whichever agents received the two. */
 import { expect, test } from '@jest/globals'
-import { drawRevisions, REVISION_STORIES } from '../../simulations/data/draw-revisions.js'
+import { drawRevisions, REVISION_SCENARIOS } from '../../simulations/data/draw-revisions.js'
 import { runRing } from '../../simulations/data/ring-run.js'
 import { sample } from '../soak.js'
 
 const SEEDS = Array.from({ length: sample(20, 1) }, (_, i) => i + 1)
 
-test.each(REVISION_STORIES)('the ring swarm finds no violation after %s', async (story) => {
+test.each(REVISION_SCENARIOS)('the ring swarm finds no violation after %s', async (story) => {
   for (const seed of SEEDS) {
     const { violations } = await runRing(drawRevisions(seed, story), seed, true)
     expect(violations).toEqual([])

@@ -5,7 +5,7 @@
 import { expect, test } from '@jest/globals'
 import { RingRun, runRing } from '../../simulations/data/ring-run.js'
 import type { RingScenario } from '../../simulations/data/ring-scenario.js'
-import { inflict } from '../../simulations/fault.js'
+import { injectFault } from '../../simulations/fault.js'
 import { seeds } from '../soak.js'
 
 const node = (name: string) => ({ name, dc: 'dc1', rack: 'rack1', startAt: 0 })
@@ -65,7 +65,7 @@ test('a rollback does not skip a partitioned joining node that is the only read 
     onTold(told)
     if (isCutOff || told.by !== 'n5' || told.event.kind !== 'ring.changed' || !isReadFrom()) return
     isCutOff = true
-    inflict(world, { kind: 'partition', sides: [['n5']], span: 15_000 })
+    injectFault(world, { kind: 'partition', sides: [['n5']], span: 15_000 })
   }
   const { violations, counts } = await run.run(false)
   expect(violations).toEqual([])
@@ -115,7 +115,7 @@ test.each([
 )
 
 /** Shrunk from seed 353167: at RF 1, a paused node is removed with data loss accepted. */
-const givenUpAlive: RingScenario = {
+const removedWhileAlive: RingScenario = {
   ...{ ...founders, name: 'given up alive', founders: 3, tokens: 2, copies: 1, disk: 400 },
   ...{ nodes: ['n1', 'n2', 'n3'].map(node), writes: 0, trouble: 14_500 },
   load: { clients: 3, keys: 40, pause: 100 },
@@ -131,7 +131,7 @@ const givenUpAlive: RingScenario = {
 }
 
 test('writes acknowledged by a node that is unaware of its removal may be lost, seed 353167', async () => {
-  const { violations, counts } = await runRing(givenUpAlive, 353_167)
+  const { violations, counts } = await runRing(removedWhileAlive, 353_167)
   expect(counts['data given up']).toBe(1)
   expect(violations).toEqual([])
 })
@@ -140,8 +140,8 @@ test('writes acknowledged by a node that is unaware of its removal may be lost, 
  * Shrunk from seed 354025: a joining node whose movement is rolled back is down and gets a stale
  * disk.
  */
-const downWithAnOldDisk: RingScenario = {
-  ...{ ...givenUpAlive, name: 'down with an old disk', writes: 200, trouble: 25_471 },
+const downWithStaleDisk: RingScenario = {
+  ...{ ...removedWhileAlive, name: 'down with an old disk', writes: 200, trouble: 25_471 },
   ...{ nodes: ['n1', 'n2', 'n3', 'n4'].map(node), load: { clients: 2, keys: 4, pause: 250 } },
   steps: [
     { at: 2999, act: { kind: 'start', nodes: ['n4'] } },
@@ -162,13 +162,18 @@ const downWithAnOldDisk: RingScenario = {
 }
 
 test('a stale disk restored on a down node during the rollback of its join causes no violation, seed 354025', async () => {
-  const { violations, counts } = await runRing(downWithAnOldDisk, 354_025)
+  const { violations, counts } = await runRing(downWithStaleDisk, 354_025)
   expect(counts['old disks restored']).toBe(1)
   expect(violations).toEqual([])
 })
 
 /** Counters that must be non-zero for a run to be meaningful. */
-const TELLING = ['marks forgotten', 'replicas in doubt', 'rows recalled', 'rows lost'] as const
+const REQUIRED_COUNTERS = [
+  'marks forgotten',
+  'replicas in doubt',
+  'rows recalled',
+  'rows lost',
+] as const
 
 /**
  * Repair runs while a range moves, a disk is full and a node is down. No deleted row may reappear,
@@ -195,7 +200,7 @@ test.each(seeds(4, 5, 6))(
     }
     const { violations, counts } = await runRing(scenario, seed, true)
     expect(violations).toEqual([])
-    expect(TELLING.filter((what) => counts[what] === 0)).toEqual([])
+    expect(REQUIRED_COUNTERS.filter((what) => counts[what] === 0)).toEqual([])
   },
 )
 

@@ -4,7 +4,7 @@
  */
 import { sample } from '../soak.js'
 
-export const RUNS = {
+export const SEEDS_PER_SWARM = {
   gossip: sample(5000, 6),
   ring: sample(5000, 3),
   locks: sample(100_000, 12),

@@ -1,24 +1,24 @@
 /** Searches for a run that detects a planted bug, and shrinks it. */
 import type { Violation } from '../../simulations/checks/check.js'
-import { drawRing } from '../../simulations/data/draw-ring.js'
-import type { Swarm } from '../../simulations/laboratory/swarm/task.js'
+import { drawRingScenario } from '../../simulations/data/draw-ring.js'
+import type { SwarmKind } from '../../simulations/laboratory/swarm/task.js'
 import { generateLockScenario } from '../../simulations/locks/generate-lock-scenario.js'
 import { drawScenario } from '../../simulations/swarm/draw.js'
 import { shrinkSteps } from '../../simulations/swarm/shrink.js'
-import type { Run } from './planted-task.js'
-import type { Planted } from './planted.js'
+import type { SwarmRun } from './planted-task.js'
+import type { PlantedBug } from './planted.js'
 
 /** Executes a run and returns its first violation, or null if it passes. */
-export type Attempt = (run: Run) => Promise<Violation | null>
+export type RunExecutor = (run: SwarmRun) => Promise<Violation | null>
 
 /** How many other seeds are tried with a scenario that used to detect a bug. */
-const AGAIN = 300
+const MAX_RESEEDS = 300
 /** Bounds the search for one bug, in case no generated scenario matches its filter any more. */
-const DRAWN = 200_000
-const SHRINKING_RUNS = 100
+const MAX_DRAWN_SCENARIOS = 200_000
+const MAX_SHRINK_RUNS = 100
 
-export function drawn(swarm: Swarm, seed: number): Run {
-  if (swarm === 'ring') return { swarm, seed, scenario: drawRing(seed) }
+export function drawRun(swarm: SwarmKind, seed: number): SwarmRun {
+  if (swarm === 'ring') return { swarm, seed, scenario: drawRingScenario(seed) }
   if (swarm === 'locks') return { swarm, seed, scenario: generateLockScenario(seed) }
   return { swarm, seed, scenario: drawScenario(seed) }
 }
@@ -30,21 +30,25 @@ export function drawn(swarm: Swarm, seed: number): Run {
  *
  * @param count the number of new scenarios, counting only those that match the bug's filter
  */
-export function* runsFor({ story }: Planted, last: Run, count: number): Generator<Run> {
-  for (let seed = 1, tried = 0; tried < count && seed <= DRAWN; seed++) {
-    const run = drawn(last.swarm, seed)
+export function* generateCandidateRuns(
+  { story }: PlantedBug,
+  last: SwarmRun,
+  count: number,
+): Generator<SwarmRun> {
+  for (let seed = 1, tried = 0; tried < count && seed <= MAX_DRAWN_SCENARIOS; seed++) {
+    const run = drawRun(last.swarm, seed)
     if (run.swarm === 'ring' && story?.(run.scenario) === false) continue
-    if (++tried <= AGAIN) yield { ...last, seed: tried }
+    if (++tried <= MAX_RESEEDS) yield { ...last, seed: tried }
     yield run
   }
 }
 
-export async function firstFailure(
-  runs: Generator<Run>,
-  attempt: Attempt,
+export async function findFirstFailure(
+  runs: Generator<SwarmRun>,
+  attempt: RunExecutor,
   threads: number,
-): Promise<Run | undefined> {
-  let found: Run | undefined
+): Promise<SwarmRun | undefined> {
+  let found: SwarmRun | undefined
   const work = async (): Promise<void> => {
     for (const run of runs) {
       if ((await attempt(run)) !== null) found ??= run
@@ -56,10 +60,16 @@ export async function firstFailure(
 }
 
 /** Removes steps as long as the run still fails with the bug and passes without it. */
-export async function smaller(run: Run, wrong: Attempt, right: Attempt): Promise<Run> {
-  const having = (scenario: Run['scenario']): Run => ({ ...run, scenario }) as Run
-  const shows = async (scenario: Run['scenario']): Promise<boolean> =>
-    (await wrong(having(scenario))) !== null && (await right(having(scenario))) === null
-  const same = (scenario: Run['scenario']) => Promise.resolve(scenario)
-  return having(await shrinkSteps(run.scenario, shows, SHRINKING_RUNS, same))
+export async function shrinkRun(
+  run: SwarmRun,
+  runWithBug: RunExecutor,
+  runWithoutBug: RunExecutor,
+): Promise<SwarmRun> {
+  const withScenario = (scenario: SwarmRun['scenario']): SwarmRun =>
+    ({ ...run, scenario }) as SwarmRun
+  const detectsBug = async (scenario: SwarmRun['scenario']): Promise<boolean> =>
+    (await runWithBug(withScenario(scenario))) !== null &&
+    (await runWithoutBug(withScenario(scenario))) === null
+  const same = (scenario: SwarmRun['scenario']) => Promise.resolve(scenario)
+  return withScenario(await shrinkSteps(run.scenario, detectsBug, MAX_SHRINK_RUNS, same))
 }

@@ -14,21 +14,21 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { assertDefined } from '../../src/base/assert.js'
-import { Pool } from '../../simulations/laboratory/pool.js'
-import type { SwarmAnswer, SwarmTask } from '../../simulations/laboratory/swarm/task.js'
-import { survey } from '../../simulations/laboratory/swarm/survey.js'
+import { WorkerPool } from '../../simulations/laboratory/worker-pool.js'
+import type { SwarmResponse, SwarmTask } from '../../simulations/laboratory/swarm/task.js'
+import { surveySeeds } from '../../simulations/laboratory/swarm/survey.js'
 import { sample, soaking } from '../soak.js'
 import { bundleWorker } from './bundle.js'
-import { RUNS } from './runs.js'
+import { SEEDS_PER_SWARM } from './runs.js'
 
 /** The regular suite leaves the second core to other test files. */
 const THREADS = sample(2, 1)
 
 let folder = ''
-let pool: Pool<SwarmTask, SwarmAnswer> | undefined
+let pool: WorkerPool<SwarmTask, SwarmResponse> | undefined
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'murmur-swarm-'))
-  pool = new Pool<SwarmTask, SwarmAnswer>(await bundleWorker(folder, 'worker'), THREADS)
+  pool = new WorkerPool<SwarmTask, SwarmResponse>(await bundleWorker(folder, 'worker'), THREADS)
 })
 afterAll(async () => {
   await pool?.close()
@@ -38,9 +38,9 @@ afterAll(async () => {
 test.each(['gossip', 'ring', 'locks'] as const)(
   'all seeds of the %s swarm pass, and the soak covers every kind of event',
   async (swarm) => {
-    const runs = RUNS[swarm]
+    const runs = SEEDS_PER_SWARM[swarm]
     const what = { swarm, first: 1, runs, threads: THREADS }
-    const found = await survey(assertDefined(pool, 'the threads'), what)
+    const found = await surveySeeds(assertDefined(pool, 'the threads'), what)
     expect(found.failures).toEqual([])
     // A few seeds cannot be expected to cover rare events.
     if (soaking) expect(found.idle).toEqual([])

@@ -7,69 +7,69 @@ import type { Plugin } from 'esbuild'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import ts from 'typescript'
-import { changed, changesOf, pathOf } from './bundle.js'
-import type { Change, Planted } from './planted.js'
+import { applySourceChange, listSourceChanges, getSourcePath } from './bundle.js'
+import type { SourceChange, PlantedBug } from './planted.js'
 
-interface Switched {
+interface SwitchedChange {
   /** The index in the list of bugs. */
   readonly bug: number
-  readonly change: Change
+  readonly change: SourceChange
 }
 
 /**
  * Whether all changes of a bug are inside function bodies. Code that runs at module load cannot be
  * switched.
  */
-export function isSwitchable(bug: Planted): boolean {
-  return changesOf(bug).every((change) => {
-    const tree = treeOf(pathOf(change))
-    return bodyAround(tree, tree.text, change) !== undefined
+export function isSwitchable(bug: PlantedBug): boolean {
+  return listSourceChanges(bug).every((change) => {
+    const tree = getSyntaxTree(getSourcePath(change))
+    return findEnclosingBody(tree, tree.text, change) !== undefined
   })
 }
 
 /** Caches syntax trees by path under src, because one file often has many bugs. */
 const trees = new Map<string, ts.SourceFile>()
 
-function treeOf(path: string): ts.SourceFile {
-  const tree = trees.get(path) ?? parsed(readFileSync(join('src', path), 'utf8'))
+function getSyntaxTree(path: string): ts.SourceFile {
+  const tree = trees.get(path) ?? parseSource(readFileSync(join('src', path), 'utf8'))
   trees.set(path, tree)
   return tree
 }
 
-export function switches(bugs: readonly Planted[]): Plugin {
+export function createSwitchPlugin(bugs: readonly PlantedBug[]): Plugin {
   const all = bugs.flatMap((planted, bug) =>
-    isSwitchable(planted) ? changesOf(planted).map((change) => ({ bug, change })) : [],
+    isSwitchable(planted) ? listSourceChanges(planted).map((change) => ({ bug, change })) : [],
   )
   return {
     name: 'switches',
     setup: (bundle) => {
-      for (const file of new Set(all.map(({ change }) => pathOf(change))))
+      for (const file of new Set(all.map(({ change }) => getSourcePath(change))))
         bundle.onLoad({ filter: new RegExp(`src/${file}$`) }, ({ path }) => {
-          const here = all.filter(({ change }) => pathOf(change) === file)
-          return { contents: switched(readFileSync(path, 'utf8'), here), loader: 'ts' }
+          const here = all.filter(({ change }) => getSourcePath(change) === file)
+          return { contents: insertSwitches(readFileSync(path, 'utf8'), here), loader: 'ts' }
         })
     },
   }
 }
 
-function switched(text: string, all: readonly Switched[]): string {
-  const tree = parsed(text)
-  const bodies = new Map<ts.Node, Switched[]>()
+function insertSwitches(text: string, all: readonly SwitchedChange[]): string {
+  const tree = parseSource(text)
+  const bodies = new Map<ts.Node, SwitchedChange[]>()
   for (const one of all) {
-    const body = bodyAround(tree, text, one.change)
+    const body = findEnclosingBody(tree, text, one.change)
     if (body !== undefined) bodies.set(body, [...(bodies.get(body) ?? []), one])
   }
   // Rewrite from the end of the file, so that earlier offsets stay valid.
-  const made = [...bodies].sort(([a], [b]) => b.pos - a.pos).reduce(withSwitch, text)
-  return `import { chosen } from '${resolve('test/swarm/chosen.ts')}'\n${made}`
+  const rewritten = [...bodies].sort(([a], [b]) => b.pos - a.pos).reduce(withSwitch, text)
+  return `import { chosen } from '${resolve('test/swarm/chosen.ts')}'\n${rewritten}`
 }
 
-function withSwitch(text: string, [body, here]: [ts.Node, readonly Switched[]]): string {
+function withSwitch(text: string, [body, here]: [ts.Node, readonly SwitchedChange[]]): string {
   const [from, to] = [body.getStart(), body.getEnd()]
   const right = text.slice(from, to)
   const both = [...new Set(here.map(({ bug }) => bug))].reduce((otherwise, bug) => {
     const changes = here.filter((one) => one.bug === bug).map(({ change }) => change)
-    const wrong = changes.reduce(changed, right)
+    const wrong = changes.reduce(applySourceChange, right)
     return ts.isBlock(body)
       ? `{ if (chosen === ${bug}) ${wrong} else ${otherwise} }`
       : `(chosen === ${bug} ? (${wrong}) : (${otherwise}))`
@@ -78,7 +78,11 @@ function withSwitch(text: string, [body, here]: [ts.Node, readonly Switched[]]):
 }
 
 /** The body of the outermost function that holds the whole change. */
-function bodyAround(tree: ts.SourceFile, text: string, change: Change): ts.Node | undefined {
+function findEnclosingBody(
+  tree: ts.SourceFile,
+  text: string,
+  change: SourceChange,
+): ts.Node | undefined {
   const from = text.indexOf(change.right)
   const to = from + change.right.length
   const within = (node: ts.Node): ts.Node | undefined => {
@@ -95,6 +99,6 @@ function isNode(value: unknown): value is ts.Node {
   return typeof value === 'object' && value !== null && 'kind' in value
 }
 
-function parsed(text: string): ts.SourceFile {
+function parseSource(text: string): ts.SourceFile {
   return ts.createSourceFile('planted.ts', text, ts.ScriptTarget.ES2023, true)
 }

@@ -6,18 +6,18 @@ import './chosen.js'
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../src/agent/system/entropy.js'
 import { setSha256Implementation } from '../../src/cluster/record/digest.js'
-import { tryRing } from '../../simulations/data/ring-trial.js'
+import { tryRingScenario } from '../../simulations/data/ring-trial.js'
 import { runLockTrial } from '../../simulations/locks/lock-trial.js'
 import { tryScenario, type SeedTrial } from '../../simulations/swarm/trial.js'
-import type { Run } from './planted-task.js'
+import type { SwarmRun } from './planted-task.js'
 
 setSha256Implementation(sha256)
 
-parentPort?.on('message', (run: Run) => {
-  void tried(run).then(({ violation }) => parentPort?.postMessage(violation))
+parentPort?.on('message', (run: SwarmRun) => {
+  void runScenario(run).then(({ violation }) => parentPort?.postMessage(violation))
 })
 
-async function tried({ swarm, scenario, seed }: Run): Promise<SeedTrial> {
-  if (swarm === 'ring') return await tryRing(scenario, seed)
+async function runScenario({ swarm, scenario, seed }: SwarmRun): Promise<SeedTrial> {
+  if (swarm === 'ring') return await tryRingScenario(scenario, seed)
   return swarm === 'locks' ? runLockTrial(scenario, seed) : tryScenario(scenario, seed)
 }

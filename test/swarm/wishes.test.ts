@@ -3,15 +3,15 @@
  * pending.
  */
 import { expect, test } from '@jest/globals'
-import { drawWishes, STORIES } from '../../simulations/data/draw-wishes.js'
+import { drawRequestScenario, REQUEST_SCENARIOS } from '../../simulations/data/draw-requests.js'
 import { runRing } from '../../simulations/data/ring-run.js'
 import { sample } from '../soak.js'
 
 const SEEDS = Array.from({ length: sample(20, 1) }, (_, i) => i + 1)
 
-test.each(STORIES)('the latest request wins in the scenario: %s', async (story) => {
+test.each(REQUEST_SCENARIOS)('the latest request wins in the scenario: %s', async (story) => {
   for (const seed of SEEDS) {
-    const { violations } = await runRing(drawWishes(seed, story), seed, true)
+    const { violations } = await runRing(drawRequestScenario(seed, story), seed, true)
     expect(violations).toEqual([])
   }
 })

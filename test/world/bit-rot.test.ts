@@ -42,7 +42,7 @@ test('clients never read corrupt data while stored rows are being corrupted', as
 })
 
 test('with checksums disabled, the history checker detects the corruption', async () => {
-  jest.spyOn(RowStore.prototype, 'isRotten').mockReturnValue(false)
+  jest.spyOn(RowStore.prototype, 'isCorrupt').mockReturnValue(false)
   const { violations } = await runRing(scenario, 1)
   expect(violations.map(({ check }) => check)).toContain('history')
 })

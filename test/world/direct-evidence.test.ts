@@ -3,7 +3,7 @@
  * direct evidence against the member. It must not worsen the prober's local health.
  */
 import { describe, expect, test } from '@jest/globals'
-import { inflict } from '../../simulations/fault.js'
+import { injectFault } from '../../simulations/fault.js'
 import { sumCounter, formCluster, nth, listObservedStates, findEvents } from './cluster-helpers.js'
 
 describe('hosts that restart with empty disks (seed 1)', () => {
@@ -11,7 +11,7 @@ describe('hosts that restart with empty disks (seed 1)', () => {
   const since = world.now
   const restarted = hosts.slice(4, 10)
   const former = restarted.map(({ hostId }) => hostId)
-  inflict(world, { kind: 'restart', nodes: restarted.map(({ name }) => name), disk: 'lost' })
+  injectFault(world, { kind: 'restart', nodes: restarted.map(({ name }) => name), disk: 'lost' })
   world.run(10_000)
 
   test('get their former instances marked down by answering probes meant for them', () => {
@@ -28,7 +28,7 @@ describe('hosts that restart with empty disks (seed 1)', () => {
 test("a crash of most of the cluster does not affect the survivors' local health (seed 2)", () => {
   const { world, hosts } = formCluster(12, { seed: 2 })
   const since = world.now
-  inflict(world, { kind: 'crash', nodes: hosts.slice(2).map(({ name }) => name) })
+  injectFault(world, { kind: 'crash', nodes: hosts.slice(2).map(({ name }) => name) })
   world.run(20_000)
   expect(findEvents(world, 'health.changed', since)).toEqual([])
   for (const dead of hosts.slice(2))
@@ -38,7 +38,11 @@ test("a crash of most of the cluster does not affect the survivors' local health
 test('an isolated node eventually marks all its peers down (seed 3)', () => {
   const { world, hosts } = formCluster(24, { seed: 3 })
   const names = hosts.map(({ name }) => name)
-  inflict(world, { kind: 'partition', sides: [names.slice(0, 1), names.slice(1)], span: 200_000 })
+  injectFault(world, {
+    kind: 'partition',
+    sides: [names.slice(0, 1), names.slice(1)],
+    span: 200_000,
+  })
   world.run(150_000)
   const alone = nth(hosts, 0)
   expect(

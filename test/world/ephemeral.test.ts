@@ -15,7 +15,7 @@ import { serializeNode } from '../../src/cluster/node-snapshot.js'
 import type { RingRecord } from '../../src/cluster/record/record.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import { Replayer } from '../../simulations/replay/replayer.js'
-import { reportOf } from '../../simulations/replay/report.js'
+import { createReplayReport } from '../../simulations/replay/report.js'
 import { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
 import {
@@ -73,7 +73,7 @@ function replayedHostId(node: Node, hostId: string, now: Millis): string {
     getVersion(),
   )
   const replayer = new Replayer(recording)
-  return reportOf('n3.rec', recording, replayer, replayer.run({ kind: 'end' })).hostId
+  return createReplayReport('n3.rec', recording, replayer, replayer.run({ kind: 'end' })).hostId
 }
 
 /**

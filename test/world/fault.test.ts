@@ -1,7 +1,7 @@
 /** Tests the simulator's fault injection: each fault has the specified effect and duration. */
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { inflict, plan, type Fault, type FaultStep } from '../../simulations/fault.js'
+import { injectFault, scheduleFaults, type Fault, type FaultStep } from '../../simulations/fault.js'
 import {
   formCluster,
   nth,
@@ -15,7 +15,7 @@ import {
 
 function runWithFault(seed: number, fault: Fault, span: number, count = 6): FormedCluster {
   const cluster = formCluster(count, { seed })
-  inflict(cluster.world, fault)
+  injectFault(cluster.world, fault)
   cluster.world.run(span)
   return cluster
 }
@@ -23,7 +23,7 @@ function runWithFault(seed: number, fault: Fault, span: number, count = 6): Form
 test('a crash fault stops a host, and a start fault starts only stopped hosts (seed 1)', () => {
   const { world, hosts } = runWithFault(1, { kind: 'crash', nodes: ['n2'] }, 8000)
   expect(new Set(listObservedStates(world, world.live, nth(hosts, 1)))).toEqual(new Set(['down']))
-  inflict(world, { kind: 'start', nodes: ['n2', 'n3'] })
+  injectFault(world, { kind: 'start', nodes: ['n2', 'n3'] })
   expect(nth(hosts, 1).life).toBe(2)
   expect(nth(hosts, 2).life).toBe(1)
   expect(world.until(() => hasGossipConverged(world), 8000)).toBeDefined()
@@ -43,7 +43,7 @@ test.each([
     if (peer === address) endings.push(why)
     return closed(peer, why, now)
   }
-  inflict(world, { kind, nodes: ['n2'] })
+  injectFault(world, { kind, nodes: ['n2'] })
   world.run(8000)
   expect(getObservedState(world, nth(hosts, 0), nth(hosts, 1))).toBe('down')
   expect([...new Set(endings)].sort()).toEqual(told)
@@ -59,7 +59,7 @@ describe('a restart fault', () => {
   test('without its disk gives the node a new host ID (seed 3)', () => {
     const cluster = formCluster(6, { seed: 3 })
     const { hostId } = nth(cluster.hosts, 1)
-    inflict(cluster.world, { kind: 'restart', nodes: ['n2'], disk: 'lost' })
+    injectFault(cluster.world, { kind: 'restart', nodes: ['n2'], disk: 'lost' })
     cluster.world.run(8000)
     expect(nth(cluster.hosts, 1).hostId).not.toBe(hostId)
     const known = getGossipView(cluster.world, nth(cluster.hosts, 0)).members
@@ -70,11 +70,11 @@ describe('a restart fault', () => {
   test('with an old disk loses the writes made since (seed 4)', () => {
     const { world, hosts } = formCluster(6, { seed: 4 })
     const host = nth(hosts, 1)
-    inflict(world, { kind: 'restart', nodes: ['n2'], disk: 'kept' })
+    injectFault(world, { kind: 'restart', nodes: ['n2'], disk: 'kept' })
     world.run(5000)
     const kept = host.disk.size
     host.write('later', new Uint8Array(1))
-    inflict(world, { kind: 'restart', nodes: ['n2'], disk: 'old' })
+    injectFault(world, { kind: 'restart', nodes: ['n2'], disk: 'old' })
     expect(host.disk.has('later')).toBe(false)
     expect(host.disk.size).toBe(kept)
     expect(world.until(() => hasGossipConverged(world), 8000)).toBeDefined()
@@ -84,9 +84,9 @@ describe('a restart fault', () => {
     const { world, hosts } = formCluster(6, { seed: 16 })
     const host = nth(hosts, 1)
     const { hostId, disk } = host
-    inflict(world, { kind: 'restart', nodes: ['n2'], disk: 'lost' })
+    injectFault(world, { kind: 'restart', nodes: ['n2'], disk: 'lost' })
     world.run(8000)
-    inflict(world, { kind: 'restart', nodes: ['n2'], disk: 'found' })
+    injectFault(world, { kind: 'restart', nodes: ['n2'], disk: 'found' })
     expect(host.hostId).toBe(hostId)
     expect(host.disk).toBe(disk)
     world.run(8000)
@@ -104,9 +104,9 @@ test('a readdress fault moves a node, and peers learn the new address (seed 5)',
 
 test('publish, leave and ban faults apply to the named nodes (seed 6)', () => {
   const { world, hosts } = formCluster(6, { seed: 6 })
-  inflict(world, { kind: 'publish', node: 'n1', key: 'role', value: 'é' })
-  inflict(world, { kind: 'leave', nodes: ['n2'] })
-  inflict(world, { kind: 'ban', node: 'n3', as: 'removed', by: 'n1' })
+  injectFault(world, { kind: 'publish', node: 'n1', key: 'role', value: 'é' })
+  injectFault(world, { kind: 'leave', nodes: ['n2'] })
+  injectFault(world, { kind: 'ban', node: 'n3', as: 'removed', by: 'n1' })
   world.run(5000)
   const [teller, left, banned, other] = [nth(hosts, 0), nth(hosts, 1), nth(hosts, 2), nth(hosts, 5)]
   expect(getObservedState(world, other, left)).toBe('left')
@@ -150,7 +150,7 @@ describe('network faults', () => {
       off: 1000,
       span: 20_000,
     }
-    inflict(world, fault)
+    injectFault(world, fault)
     const count = (at: number): number =>
       world.network.barriers.loss(nth(hosts, 2).index, nth(hosts, 0).index, at * 1000)
     for (let at = since; at < since + 20_000; at += 100) arrived += 1 - count(at)
@@ -176,7 +176,7 @@ describe('network faults', () => {
       world.until(() => heard > 0, 2000, 1)
       return heard
     }
-    inflict(world, { kind: 'lag', from: ['n1'], to: ['n2'], by: 500, span: 1000 })
+    injectFault(world, { kind: 'lag', from: ['n1'], to: ['n2'], by: 500, span: 1000 })
     expect(measureLatency('n1', 'n2')).toBeGreaterThan(500)
     expect(measureLatency('n2', 'n1')).toBeLessThan(100)
   })
@@ -189,7 +189,7 @@ describe('network faults', () => {
       if (via === 'stream') received.push(bytes[0] ?? 0)
       return []
     }
-    inflict(world, { kind: 'echo', nodes: ['n2'], share: 0.5, late: 200, span: 1000 })
+    injectFault(world, { kind: 'echo', nodes: ['n2'], share: 0.5, late: 200, span: 1000 })
     for (let value = 0; value < 40; value++)
       world.drive(one, () => [{ kind: 'stream', to: other.address, bytes: Uint8Array.of(value) }])
     world.run(1000)
@@ -208,7 +208,7 @@ describe('network faults', () => {
 
   test("lossy drops a fraction of one host's outgoing traffic (seed 11)", () => {
     const { world, hosts } = formCluster(6, { seed: 11 })
-    inflict(world, { kind: 'lossy', nodes: ['n2'], way: 'out', share: 0.8, span: 5000 })
+    injectFault(world, { kind: 'lossy', nodes: ['n2'], way: 'out', share: 0.8, span: 5000 })
     const { barriers } = world.network
     const micros = world.now * 1000
     expect(barriers.loss(nth(hosts, 1).index, 0, micros)).toBeCloseTo(0.8)
@@ -221,7 +221,7 @@ describe('network faults', () => {
     const { world } = formCluster(3, { seed: 12 })
     const { links } = world.network
     const link = { delay: { kind: 'constant', of: 50 } } as const
-    inflict(world, { kind: 'link', between: ['dc1', 'dc2'], link, span: 1000 })
+    injectFault(world, { kind: 'link', between: ['dc1', 'dc2'], link, span: 1000 })
     expect(links.between('dc2', 'dc1').delay).toEqual(link.delay)
     expect(links.between('dc1', 'dc1').delay.kind).toBe('uniform')
     world.run(1000)
@@ -235,7 +235,7 @@ describe('network faults', () => {
     const losses = (): number[] =>
       [links.from(one, two), links.from(two, one), links.from(one, three)].map(({ loss }) => loss)
     const ends = { from: [one.name], to: [two.name] }
-    inflict(world, { kind: 'link', ...ends, link: { loss: 0.3 }, span: 1000 })
+    injectFault(world, { kind: 'link', ...ends, link: { loss: 0.3 }, span: 1000 })
     expect(losses()).toEqual([0.3, 0, 0])
     world.run(1000)
     expect(losses()).toEqual([0, 0, 0])
@@ -244,8 +244,8 @@ describe('network faults', () => {
 
 test('a disk fault fails writes for the given span (seed 13)', () => {
   const { world } = formCluster(4, { seed: 13 })
-  inflict(world, { kind: 'disk', nodes: ['n2'], storing: 'fails', span: 2000 })
-  inflict(world, { kind: 'rejoin', nodes: ['n2'] })
+  injectFault(world, { kind: 'disk', nodes: ['n2'], storing: 'fails', span: 2000 })
+  injectFault(world, { kind: 'rejoin', nodes: ['n2'] })
   world.run(3000)
   expect(findEvents(world, 'store.failed').map(({ by }) => by)).toContain('n2')
   expect(world.host('n2').storing).toBe('works')
@@ -254,7 +254,7 @@ test('a disk fault fails writes for the given span (seed 13)', () => {
 test('a slow disk keeps writes in order, and a crash loses pending writes (seed 15)', () => {
   const { world } = formCluster(2, { seed: 15 })
   const host = world.host('n2')
-  inflict(world, { kind: 'writes', nodes: ['n2'], most: 500, span: 1000 })
+  injectFault(world, { kind: 'writes', nodes: ['n2'], most: 500, span: 1000 })
   const written: string[] = []
   const write = host.write.bind(host)
   host.write = (key, bytes) => {
@@ -270,7 +270,7 @@ test('a slow disk keeps writes in order, and a crash loses pending writes (seed 
   expect(written).toEqual(['0', '1', '2', '3', '4'])
   expect(host.writes).toBe(0)
   store(5)
-  inflict(world, { kind: 'crash', nodes: ['n2'] })
+  injectFault(world, { kind: 'crash', nodes: ['n2'] })
   world.run(1000)
   expect(written).toHaveLength(5)
 })
@@ -283,7 +283,7 @@ test('a fault script applies its steps at their scheduled times (seed 14)', () =
     { at: from + 2000, fault: { kind: 'start', nodes: ['n2'] } },
     { at: from + 2000, fault: { kind: 'crash', nodes: ['n3'] } },
   ]
-  plan(world, steps)
+  scheduleFaults(world, steps)
   const formatLiveness = (): string =>
     hosts.map(({ node }) => (node === undefined ? '-' : '+')).join('')
   const seenAt = [500, 1000, 1000].map((span) => {

@@ -3,21 +3,21 @@
  */
 import { expect, test } from '@jest/globals'
 import fc from 'fast-check'
-import { Heap } from '../../simulations/heap.js'
+import { EventHeap } from '../../simulations/heap.js'
 
 test('entries are popped by time, and in insertion order for equal times', () => {
   const turn = fc.oneof(fc.nat(9), fc.constant(null))
   fc.assert(
     fc.property(fc.array(turn, { maxLength: 400 }), (turns) => {
-      const heap = new Heap<string>()
+      const heap = new EventHeap<string>()
       const waiting: { time: number; order: number }[] = []
       const take = (): void => {
         waiting.sort((a, b) => a.time - b.time || a.order - b.order)
         const first = waiting.shift()
         if (first === undefined) return
         expect(heap.next).toBe(first.time)
-        heap.take()
-        expect([heap.time, heap.kind, heap.a, heap.b, heap.what]).toEqual([
+        heap.pop()
+        expect([heap.time, heap.kind, heap.a, heap.b, heap.payload]).toEqual([
           first.time,
           first.order % 7,
           first.order,
@@ -38,11 +38,11 @@ test('entries are popped by time, and in insertion order for equal times', () =>
 })
 
 test('the heap grows beyond its initial capacity and stays sorted', () => {
-  const heap = new Heap<undefined>()
+  const heap = new EventHeap<undefined>()
   for (let i = 0; i < 5000; i++) heap.push((i * 7919) % 5003, 1, i, 0, undefined)
   const times: number[] = []
   while (heap.size > 0) {
-    heap.take()
+    heap.pop()
     times.push(heap.time)
   }
   expect(times).toHaveLength(5000)
@@ -50,5 +50,5 @@ test('the heap grows beyond its initial capacity and stays sorted', () => {
 })
 
 test('a time that is not a whole number of microseconds throws', () => {
-  expect(() => new Heap<undefined>().push(0.5, 0, 0, 0, undefined)).toThrow('is whole')
+  expect(() => new EventHeap<undefined>().push(0.5, 0, 0, 0, undefined)).toThrow('is whole')
 })

@@ -3,7 +3,7 @@
  * See docs/benchmarks.md for 1,000 nodes.
  */
 import { expect, test } from '@jest/globals'
-import { ringed } from '../../simulations/ringed.js'
+import { createWorldWithRing } from '../../simulations/preloaded-ring.js'
 import { sample } from '../soak.js'
 import { nth } from './cluster-helpers.js'
 import { getRingRecord, waitForRingRecord, listRecordedReasons } from './ring-helpers.js'
@@ -11,7 +11,7 @@ import { getRingRecord, waitForRingRecord, listRecordedReasons } from './ring-he
 const nodes = sample(100, 52)
 
 test('a join into a large ring completes within 8 s, in three records', () => {
-  const world = ringed({ nodes })
+  const world = createWorldWithRing({ nodes })
   world.run(5000)
   world.start(world.add('late', { rack: 'rack1' }), world.seedsOf(nth(world.hosts, nodes - 1)))
   const took = waitForRingRecord(world, world.hosts, ({ members }) => members.length === nodes + 1)
@@ -24,7 +24,7 @@ test('a join into a large ring completes within 8 s, in three records', () => {
 })
 
 test('a dead committee member is replaced even if no other change is pending', () => {
-  const world = ringed({ nodes })
+  const world = createWorldWithRing({ nodes })
   world.run(5000)
   const { committee } = getRingRecord(nth(world.hosts, 0))
   const committeeMember = nth(committee, 0)
@@ -46,7 +46,7 @@ test('with autoReplace, nodes of one rack that crash together are removed in one
     { name: 'autoReplaceAfter', value: '300' },
   ]
   const few = sample(nodes, 18)
-  const world = ringed({ nodes: few, tokens: 4, config })
+  const world = createWorldWithRing({ nodes: few, tokens: 4, config })
   world.run(5000)
   const ofOneRack = world.hosts.filter(({ rack }) => rack === 'rack0').slice(0, 10)
   for (const host of ofOneRack) world.crash(host)

@@ -3,7 +3,7 @@
  * connection failures cause no false positives.
  */
 import { describe, expect, test } from '@jest/globals'
-import { inflict, type Fault } from '../../simulations/fault.js'
+import { injectFault, type Fault } from '../../simulations/fault.js'
 import { World } from '../../simulations/world.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
 import { MAX_RECEIVED_FRAME_BYTES } from '../../src/gossip/dissemination/message-sender.js'
@@ -71,7 +71,7 @@ describe('a crash is detected by all nodes', () => {
   test('only after a suspicion if the machine fails without closing connections (seed 10)', () => {
     const { world } = formCluster(12, { seed: 10 })
     const since = world.now
-    inflict(world, { kind: 'outage', nodes: ['n5'] })
+    injectFault(world, { kind: 'outage', nodes: ['n5'] })
     world.run(8000)
     expect(sumCounter(world, 'lines.ended')).toBe(0)
     expect(findEvents(world, 'member.down', since)[0]?.at).toBeGreaterThan(since + 1400)
@@ -112,7 +112,7 @@ describe('no node is marked down', () => {
   test.each(Object.entries(faults))('%s (from seed 1 on)', (_, fault) => {
     for (let seed = 1; seed <= SEED_COUNT; seed++) {
       const { world } = formCluster(8, { seed })
-      inflict(world, fault)
+      injectFault(world, fault)
       world.run(12_000)
       expect(listMarkedDown(world)).toEqual([])
       expect(hasGossipConverged(world)).toBe(true)

@@ -1,7 +1,7 @@
 /** Tests locks on complete nodes in the simulated network. */
 import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
-import { inflict } from '../../simulations/fault.js'
+import { injectFault } from '../../simulations/fault.js'
 import { bootstrapCluster, healPartition, partitionHosts } from './ring-helpers.js'
 import { LockClients } from './lock-clients.js'
 import { nth } from './cluster-helpers.js'
@@ -41,7 +41,7 @@ test('a lock is granted by voters whose disks are slow', () => {
   world.start(third)
   world.run(5000)
   const nodes = hosts.map(({ name }) => name)
-  inflict(world, { kind: 'writes', nodes, most: 5000, span: 60_000 })
+  injectFault(world, { kind: 'writes', nodes, most: 5000, span: 60_000 })
   const claims = Array.from({ length: 20 }, (_, i) => clients.acquire(first, `slow ${i}`))
   for (const claim of claims) clients.waitForGrant(claim)
 })

@@ -2,7 +2,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
 import { decodeGossipMessage } from '../../src/gossip/wire/codec.js'
-import type { Sent } from '../../simulations/network.js'
+import type { SentMessage } from '../../simulations/network.js'
 import type { VirtualHost } from '../../simulations/host.js'
 import type { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
@@ -86,7 +86,7 @@ describe.each(seeds(1, 2, 3))('a flood of malformed messages (seed %i)', (seed) 
 test('single-bit errors cause no lasting damage (seed 4)', () => {
   const { world } = formCluster(4, { seed: 4 })
   const random = Random.from(4).fork('flips')
-  const sent: Sent[] = []
+  const sent: SentMessage[] = []
   world.network.onSent = (message) => void sent.push(message)
   world.run(4000)
   world.network.onSent = () => undefined
@@ -104,9 +104,9 @@ test('single-bit errors cause no lasting damage (seed 4)', () => {
 })
 
 /** Records all messages of a run with a refutation, a crash, a leave, a restart and a join. */
-function recordEventfulRun(seed: number): { world: World; sent: Sent[] } {
+function recordEventfulRun(seed: number): { world: World; sent: SentMessage[] } {
   const { world, hosts } = formCluster(7, { seed })
-  const sent: Sent[] = []
+  const sent: SentMessage[] = []
   world.network.onSent = (message) => void sent.push(message)
   world.tell(nth(hosts, 0), { kind: 'publish', key: 'load', value: new Uint8Array([1]) })
   world.stall(nth(hosts, 1), 1800)

@@ -5,7 +5,7 @@ import { MAX_RECEIVED_FRAME_BYTES } from '../../src/gossip/dissemination/message
 import type { GossipSettings } from '../../src/gossip/settings.js'
 import { lifeguardParts, plainSwim } from '../../simulations/variants.js'
 import type { VirtualHost } from '../../simulations/host.js'
-import { inflict } from '../../simulations/fault.js'
+import { injectFault } from '../../simulations/fault.js'
 import { World } from '../../simulations/world.js'
 import { assertDefined } from '../../src/base/assert.js'
 import { sample } from '../soak.js'
@@ -41,7 +41,7 @@ function runOutage(count: number, victims: number, settings: Variant, seed: numb
   }
   const since = world.now
   const dead = hosts.slice(2, 2 + victims)
-  inflict(world, { kind: 'outage', nodes: dead.map(({ name }) => name) })
+  injectFault(world, { kind: 'outage', nodes: dead.map(({ name }) => name) })
   world.run(30_000)
   return { world, hosts, sent, since, took: measureDetectionTime(world, dead, world.live, since) }
 }
@@ -111,7 +111,7 @@ test('without phiAccuses, failure detection on the wan profile is slower', () =>
       world.run(30_000)
       const since = world.now
       const dead = hosts.slice(2, 3)
-      inflict(world, { kind: 'outage', nodes: ['n3'] })
+      injectFault(world, { kind: 'outage', nodes: ['n3'] })
       world.run(14_000)
       sum += measureDetectionTime(world, dead, world.live, since) ?? Infinity
     }

@@ -1,6 +1,6 @@
 /** Tests the scenario runner: determinism, invariant checks and counters. */
 import { expect, test } from '@jest/globals'
-import { Run, run } from '../../simulations/run.js'
+import { GossipRun, runScenario } from '../../simulations/run.js'
 import type { Scenario } from '../../simulations/scenario.js'
 
 const nodes = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6'].map((name, index) => {
@@ -24,7 +24,7 @@ const scenario: Scenario = {
 }
 
 test('a scenario with faults passes, and its counters reflect the faults', () => {
-  const { violations, passed, counts, measures } = run(scenario, 1)
+  const { violations, passed, counts, measures } = runScenario(scenario, 1)
   expect(violations).toEqual([])
   expect(passed).toBe(true)
   const { suspicions, verdicts, heals, facts } = counts
@@ -35,14 +35,18 @@ test('a scenario with faults passes, and its counters reflect the faults', () =>
 })
 
 test('the same seed gives the same hash, another seed another', () => {
-  const [first, second, third] = [run(scenario, 1), run(scenario, 1), run(scenario, 2)]
+  const [first, second, third] = [
+    runScenario(scenario, 1),
+    runScenario(scenario, 1),
+    runScenario(scenario, 2),
+  ]
   expect(second).toEqual(first)
   expect(third.traceHash).not.toBe(first.traceHash)
 })
 
 test('running a scenario in small slices gives the same outcome', () => {
-  const uninterrupted = run(scenario, 3)
-  const sliced = new Run(scenario, 3, {})
+  const uninterrupted = runScenario(scenario, 3)
+  const sliced = new GossipRun(scenario, 3, {})
   let slices = 1
   while (sliced.step(2000, 7)) slices++
   expect(sliced.outcome()).toEqual(uninterrupted)
@@ -50,7 +54,7 @@ test('running a scenario in small slices gives the same outcome', () => {
 })
 
 test('with the hasty option, a run ends early once the cluster has converged', () => {
-  const { measures, passed } = run(scenario, 1, { hasty: true })
+  const { measures, passed } = runScenario(scenario, 1, { stopEarly: true })
   expect(passed).toBe(true)
   expect(measures.seconds).toBeLessThan(50)
 })

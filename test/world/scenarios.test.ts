@@ -4,16 +4,16 @@
  */
 import { describe, expect, test } from '@jest/globals'
 import { Random } from '../../src/base/random.js'
-import { configurations } from '../../simulations/configurations.js'
+import { protocolVariants } from '../../simulations/configurations.js'
 import { MeasuredRun } from '../../simulations/measures/measured.js'
-import { catalogue } from '../../simulations/scenarios/catalogue.js'
+import { namedScenarios } from '../../simulations/scenarios/catalogue.js'
 import type { Scenario } from '../../simulations/scenario.js'
 import { sample } from '../soak.js'
 
 type ScenarioOptions = Readonly<Record<string, number | string>>
 
 function buildScenario(name: string, options: ScenarioOptions, seed: number): Scenario {
-  const built = catalogue.find((each) => each.name === name)?.build(options, Random.from(seed))
+  const built = namedScenarios.find((each) => each.name === name)?.build(options, Random.from(seed))
   if (built?.kind !== 'scenario') throw new Error(`${name}: ${JSON.stringify(built)}`)
   return built.scenario
 }
@@ -25,7 +25,7 @@ function runMeasured(
   configuration = 'murmur',
 ) {
   const scenario = buildScenario(name, options, seed)
-  const chosen = configurations.find((each) => each.name === configuration)
+  const chosen = protocolVariants.find((each) => each.name === configuration)
   const settings = { ...scenario.settings, ...chosen?.settings }
   const checked = configuration === 'murmur'
   const run = new MeasuredRun({ ...scenario, settings }, seed, { checked })
@@ -47,11 +47,11 @@ const LARGE_NODE_COUNT = sample(40, 24)
 
 /** Scenarios that are run again, with the same seed and with another, to check determinism. */
 const REPEATED_SCENARIOS = sample<readonly string[]>(
-  catalogue.map(({ name }) => name),
+  namedScenarios.map(({ name }) => name),
   ['churn'],
 )
 
-describe.each(catalogue.map(({ name }) => name))('%s', (name) => {
+describe.each(namedScenarios.map(({ name }) => name))('%s', (name) => {
   const options = SMALL_OPTIONS[name] ?? { nodes: sample(15, 9) }
 
   const first = runMeasured(name, options, 3)
@@ -91,7 +91,7 @@ test('under heavy loss, plain SWIM has false positives and the default protocol 
 })
 
 test('invalid scenario options are rejected with their range, and unknown ones with a suggestion', () => {
-  const stall = catalogue.find(({ name }) => name === 'stall')
+  const stall = namedScenarios.find(({ name }) => name === 'stall')
   const built = stall?.build({ nodes: 1, stoped: 3 }, Random.from(1))
   expect(built).toMatchObject({ kind: 'refused' })
   const says = built?.kind === 'refused' ? built.problems.map((problem) => problem.says) : []

@@ -3,8 +3,8 @@
  * drift.
  */
 import { describe, expect, test } from '@jest/globals'
-import { inflict } from '../../simulations/fault.js'
-import { CALM, Links } from '../../simulations/links.js'
+import { injectFault } from '../../simulations/fault.js'
+import { FAULT_FREE_LINK, Links } from '../../simulations/links.js'
 import { Kernel } from '../../simulations/kernel.js'
 import { NEVER, type Effect, type Machine, type Millis } from '../../src/base/machine.js'
 import { Random } from '../../src/base/random.js'
@@ -73,7 +73,7 @@ function addTickerHost(kernel: Kernel<Ticker, never, Beat>) {
 describe('a bandwidth-limited link', () => {
   const stations = [0, 1, 2].map((index) => ({ index, name: `n${index}`, dc: 'dc1' }))
   const [one, two, three] = [nth(stations, 0), nth(stations, 1), nth(stations, 2)]
-  const link = { ...CALM, capacity: 10_000 }
+  const link = { ...FAULT_FREE_LINK, capacity: 10_000 }
 
   test('sends packets sequentially at its capacity', () => {
     const links = new Links(Random.from(1), link)
@@ -114,7 +114,7 @@ describe('a slow host', () => {
 
   test("recovers after the fault's span and is not marked down (seed 22)", () => {
     const { world, hosts } = formCluster(6, { seed: 22 })
-    inflict(world, { kind: 'slow', nodes: ['n2'], perInput: 30, span: 5000 })
+    injectFault(world, { kind: 'slow', nodes: ['n2'], perInput: 30, span: 5000 })
     expect(nth(hosts, 1).perInput).toBe(30_000)
     world.run(5000)
     expect(nth(hosts, 1).perInput).toBe(0)
@@ -135,7 +135,7 @@ describe('a clock', () => {
 
   test('that jumps is detected by the node as a process pause (seed 23)', () => {
     const { world } = formCluster(6, { seed: 23 })
-    inflict(world, { kind: 'clock', nodes: ['n3'], jump: 30_000 })
+    injectFault(world, { kind: 'clock', nodes: ['n3'], jump: 30_000 })
     world.run(10_000)
     expect(findEvents(world, 'node.stalled').map(({ by }) => by)).toEqual(['n3'])
     expect(listMarkedDown(world)).toEqual([])
@@ -157,7 +157,7 @@ describe('a clock', () => {
     const { world, hosts } = formCluster(6, { seed: 24 })
     const { clock } = nth(hosts, 1)
     const ahead = (): number => clock.at(world.now * 1000) - world.now
-    inflict(world, { kind: 'drift', nodes: ['n2'], rate: 1.05, span: 10_000 })
+    injectFault(world, { kind: 'drift', nodes: ['n2'], rate: 1.05, span: 10_000 })
     world.run(10_000)
     expect(ahead()).toBeCloseTo(500, 3)
     world.run(10_000)

@@ -10,7 +10,7 @@ import { nodeClasses, deserializeNode, serializeNode } from '../../src/cluster/n
 import type { VirtualHost } from '../../simulations/host.js'
 import { World } from '../../simulations/world.js'
 import { sample } from '../soak.js'
-import { sourcesUnder } from '../sources.js'
+import { readSources } from '../sources.js'
 import { bootstrapCluster } from './ring-helpers.js'
 import { findEvents } from './cluster-helpers.js'
 
@@ -132,7 +132,7 @@ test('every class in src/gossip and src/cluster is registered for snapshots', ()
   // Planner objects live only for the duration of a call. The decode cache and the record of what
   // listeners were sent belong to the process, not to a node.
   const excludedPaths = ['src/cluster/plan/', 'src/gossip/wire/decode-cache.ts']
-  const sources = sourcesUnder('src/gossip', 'src/cluster').filter(
+  const sources = readSources('src/gossip', 'src/cluster').filter(
     ({ path }) => !excludedPaths.some((each) => path.startsWith(each)),
   )
   const classes = /^ *(?:export )?(?:abstract )?class (\w+)/gm

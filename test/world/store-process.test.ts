@@ -3,21 +3,21 @@ import { expect, test } from '@jest/globals'
 import { StoreProcess } from '../../simulations/data/store-process.js'
 import { StoreRing } from '../../simulations/data/store-ring.js'
 import { RowStore } from '../../simulations/data/row-store.js'
-import { Schedule } from '../../simulations/data/schedule.js'
+import { TimerQueue } from '../../simulations/data/schedule.js'
 import { Random } from '../../src/base/random.js'
 import type { RangeStreamTask } from '../../src/cluster/ring-event.js'
-import { idOf } from '../cluster/fixture.js'
+import { hostIdFor } from '../cluster/fixture.js'
 import { token } from '../ring/arbitrary.js'
 
 const RANGES = 40
 const MINUTE = 60_000
 
 test('a slow external store finishes streaming despite repeated interruptions', () => {
-  const schedule = new Schedule()
+  const schedule = new TimerQueue()
   let now = 0
   let breaks = 0
   const acknowledged: number[] = []
-  const others = ['n1', 'n2', 'n3', 'n4'].map(idOf)
+  const others = ['n1', 'n2', 'n3', 'n4'].map(hostIdFor)
   const tasks = Array.from({ length: RANGES }, (_, i): RangeStreamTask => {
     const range = { left: token(i), right: token(i + 1) }
     const quorums = [{ of: others, needed: others.length }]
@@ -34,12 +34,12 @@ test('a slow external store finishes streaming despite repeated interruptions', 
           listener({ kind: 'copy', copy: { move: 'm', epoch: 3, tasks } })
         return () => undefined
       },
-      copied: () => acknowledged.push(now),
+      applyReplicaWrite: () => acknowledged.push(now),
       dropped: () => undefined,
       compared: () => undefined,
     },
     rows: new RowStore(),
-    storeRing: new StoreRing(idOf('n5'), { dc: 'dc1', isPresent: () => true }),
+    storeRing: new StoreRing(hostIdFor('n5'), { dc: 'dc1', isPresent: () => true }),
     ringChanged: () => undefined,
     random: Random.from(1),
     breaks: () => 1500,
@@ -54,7 +54,7 @@ test('a slow external store finishes streaming despite repeated interruptions', 
   })
   while (acknowledged.length === 0 && now < 2 * MINUTE) {
     now = schedule.next
-    for (const act of schedule.take(now)) act([], now)
+    for (const act of schedule.takeDue(now)) act([], now)
   }
   expect(breaks).toBeGreaterThan(2)
   expect(acknowledged).toHaveLength(1)

@@ -3,7 +3,7 @@
  * Each comment describes the original failure.
  */
 import { expect, test } from '@jest/globals'
-import { run } from '../../simulations/run.js'
+import { runScenario } from '../../simulations/run.js'
 import type { Scenario } from '../../simulations/scenario.js'
 
 interface Regression {
@@ -254,5 +254,5 @@ function createLosslessScenario(
 }
 
 test.each(regressions)('$story (seed $seed)', ({ scenario, seed }) => {
-  expect(run(scenario, seed).violations).toEqual([])
+  expect(runScenario(scenario, seed).violations).toEqual([])
 })

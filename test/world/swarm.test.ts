@@ -3,7 +3,7 @@
  * test/swarm/seeds.test.ts checks that the generated scenarios pass.
  */
 import { expect, test } from '@jest/globals'
-import { run } from '../../simulations/run.js'
+import { runScenario } from '../../simulations/run.js'
 import { drawScenario } from '../../simulations/swarm/draw.js'
 import { shrink } from '../../simulations/swarm/shrink.js'
 
@@ -11,7 +11,9 @@ test('generated scenarios and their outcomes are determined by the seed', () => 
   expect(drawScenario(7)).toEqual(drawScenario(7))
   const seeds = Array.from({ length: 8 }, (_, index) => index + 1)
   expect(new Set(seeds.map((seed) => JSON.stringify(drawScenario(seed)))).size).toBe(8)
-  const [once, again] = [3, 3].map((seed) => run(drawScenario(seed), seed, { hasty: true }))
+  const [once, again] = [3, 3].map((seed) =>
+    runScenario(drawScenario(seed), seed, { stopEarly: true }),
+  )
   expect(once?.violations).toEqual([])
   expect(again).toEqual(once)
 })

@@ -5,7 +5,7 @@
 import { describe, expect, test } from '@jest/globals'
 import { assertDefined } from '../../src/base/assert.js'
 import { GOSSIP_STORAGE_KEYS, encodeStoredNumber } from '../../src/gossip/table/persisted-state.js'
-import { inflict } from '../../simulations/fault.js'
+import { injectFault } from '../../simulations/fault.js'
 import type { World } from '../../simulations/world.js'
 import { seeds } from '../soak.js'
 import {
@@ -157,7 +157,7 @@ describe('a node that missed a leave and restarts in a partition (seed 9)', () =
   world.tell(leaver, { kind: 'leave' })
   world.run(MIN_AGE_MS / 2)
   const names = world.live.map(({ name }) => name)
-  inflict(world, { kind: 'partition', sides: [[staleNode.name], names], span: MIN_AGE_MS })
+  injectFault(world, { kind: 'partition', sides: [[staleNode.name], names], span: MIN_AGE_MS })
   world.start(staleNode)
   world.run(MIN_AGE_MS)
   const kept = listObservedStates(world, world.live, leaver)

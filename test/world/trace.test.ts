@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals'
 import type { Channel, Effect, Machine } from '../../src/base/machine.js'
 import type { Random } from '../../src/base/random.js'
-import { inflict } from '../../simulations/fault.js'
+import { injectFault } from '../../simulations/fault.js'
 import { Kernel } from '../../simulations/kernel.js'
 import { World } from '../../simulations/world.js'
 
@@ -20,12 +20,12 @@ function runWithFaults(seed: number): string {
     ],
   })
   for (let i = 1; i <= 10; i++) world.add(`n${i}`, { dc: i % 2 === 0 ? 'a' : 'b' })
-  inflict(world, { kind: 'start', nodes: world.hosts.map(({ name }) => name) })
+  injectFault(world, { kind: 'start', nodes: world.hosts.map(({ name }) => name) })
   world.run(4000)
-  inflict(world, { kind: 'crash', nodes: ['n4'] })
-  inflict(world, { kind: 'drift', nodes: ['n5'], rate: 1.01, span: 3000 })
-  inflict(world, { kind: 'stall', nodes: ['n6'], span: 2000 })
-  inflict(world, { kind: 'partition', sides: [['n1', 'n2']], span: 3000 })
+  injectFault(world, { kind: 'crash', nodes: ['n4'] })
+  injectFault(world, { kind: 'drift', nodes: ['n5'], rate: 1.01, span: 3000 })
+  injectFault(world, { kind: 'stall', nodes: ['n6'], span: 2000 })
+  injectFault(world, { kind: 'partition', sides: [['n1', 'n2']], span: 3000 })
   world.run(6000)
   return world.traceHash
 }

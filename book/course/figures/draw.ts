@@ -2,8 +2,8 @@
 import type { Millis } from '../../../src/base/machine.js'
 import { svgRect, svgElement, svgText } from '../../../src/ring/svg.js'
 import {
-  plot,
-  sheet,
+  renderLessonPlot,
+  renderSvgFrame,
   type Axis,
   type Plot,
   type Series,
@@ -81,7 +81,7 @@ export function lanes({ title, states, lanes: all, to, axis, marks = [] }: Lanes
         ]
       : axis.map((name, i) => svgText(x(i + 0.5), bottom + 14, name, MIDDLE))
   const height = bottom + (typeof axis === 'string' ? 40 : 20)
-  return sheet(title, WIDTH, height, [...keys, ...bands, ...uprights, ...below])
+  return renderSvgFrame(title, WIDTH, height, [...keys, ...bands, ...uprights, ...below])
 }
 
 /** From 0, with at most six round steps. */
@@ -106,7 +106,7 @@ export function curves(
   const points = series.flatMap((each) => each.points).filter(([, y]) => y < Infinity)
   const x = axisTo(across, Math.max(0, ...points.map(([at]) => at)))
   const y = axisTo(up, Math.max(0, ...points.map(([, value]) => value)))
-  return plot({ title, x, y, series, marks })
+  return renderLessonPlot({ title, x, y, series, marks })
 }
 
 /** How many of these times have come, second by second. */

@@ -4,7 +4,7 @@
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { readUtf8 } from '../../../src/base/utf8.js'
-import { disturb, type Disturbance } from '../../../simulations/disturbance.js'
+import { injectDisturbance, type Disturbance } from '../../../simulations/disturbance.js'
 import type { VirtualHost } from '../../../simulations/host.js'
 import { Kernel, type KernelEvent as Heard } from '../../../simulations/kernel.js'
 import type { Link } from '../../../simulations/links.js'
@@ -115,7 +115,7 @@ export function clusterOf(partsOf: (start: Start) => Parts): MakeCluster {
       told: kernel.told,
       messages,
       addressOf: (name) => kernel.host(name).address,
-      fault: (fault) => disturb(kernel, fault, (host) => kernel.begin(host, [['start']])),
+      fault: (fault) => injectDisturbance(kernel, fault, (host) => kernel.begin(host, [['start']])),
       ask: (name, ...words) => {
         const host = kernel.host(name)
         if (host.node !== undefined) kernel.tell(host, words)

@@ -1,5 +1,5 @@
 /** The shipped node behind the same door, so that the checks judge it as they judge the reader's. */
-import { disturb } from '../../../simulations/disturbance.js'
+import { injectDisturbance } from '../../../simulations/disturbance.js'
 import type { KernelEvent as Heard } from '../../../simulations/kernel.js'
 import { World } from '../../../simulations/world.js'
 import type { NodeEvent } from '../../../src/cluster/node.js'
@@ -24,7 +24,8 @@ export const shipped: MakeCluster = (count, seed, { link = {}, place } = {}) => 
     run: (span) => {
       world.run(span)
     },
-    fault: (fault) => disturb(world, fault, (host) => world.start(host, world.seedsOf(host))),
+    fault: (fault) =>
+      injectDisturbance(world, fault, (host) => world.start(host, world.seedsOf(host))),
     ask: () => undefined,
     has: () => false,
     reports: () => [],

@@ -2,7 +2,7 @@
  * A page can end its worker at any time, but a worker that runs out of memory takes the page with it. So
  * what fills the memory within seconds is counted: turns of the reader's loops, and events that wait.
  */
-import { Heap } from '../../../simulations/heap.js'
+import { EventHeap } from '../../../simulations/heap.js'
 
 /** Turns while the simulated clock stands still, and events in the simulator's queue. */
 const MOST = 1_000_000
@@ -25,11 +25,11 @@ function giveUp(why: string): never {
 export function bound(stop: (why: string) => void): void {
   tell = stop
   // oxlint-disable-next-line typescript/unbound-method -- it is called with its heap
-  const { take } = Heap.prototype
-  Heap.prototype.take = function () {
+  const { pop } = EventHeap.prototype
+  EventHeap.prototype.pop = function () {
     turns = 0
     if (this.size > MOST) giveUp(FLOOD)
-    take.call(this)
+    pop.call(this)
   }
 }
 

@@ -1,18 +1,18 @@
 /** Plots false alarms by protocol variant, which shows what each feature contributes. */
 import * as Plot from '@observablehq/plot'
-import type { Arm } from '../rehearsal.js'
-import { draw, ink, type Drawing } from './drawing.js'
+import type { VariantResult } from '../run-plan.js'
+import { renderPlot, palette, type Drawing } from './drawing.js'
 
-export function alarmsDrawing(arms: readonly Arm[]): Drawing | undefined {
-  const bars = arms.map(({ configuration, measured }) => {
+export function plotFalseAlarms(results: readonly VariantResult[]): Drawing | undefined {
+  const bars = results.map(({ configuration, measured }) => {
     const { falseAlarms, falseAtHealthy } = measured.recorded.alarms
     return { name: configuration.name, all: falseAlarms, healthy: falseAtHealthy }
   })
   const most = Math.max(...bars.map(({ all }) => all))
-  if (arms.length < 2 || most === 0) return undefined
+  if (results.length < 2 || most === 0) return undefined
   const names = bars.map(({ name }) => name)
-  const colour = ({ name }: { name: string }): string => inkOf(name)
-  const svg = draw(
+  const colour = ({ name }: { name: string }): string => getVariantColour(name)
+  const svg = renderPlot(
     { label: 'False alarms by protocol', height: 70 + 30 * bars.length },
     {
       marginLeft: 150,
@@ -34,10 +34,10 @@ export function alarmsDrawing(arms: readonly Arm[]): Drawing | undefined {
           text: ({ all }: { all: number }) => String(all),
           textAnchor: 'start',
           dx: 6,
-          fill: ink.text,
+          fill: palette.text,
           fontVariant: 'tabular-nums',
         }),
-        Plot.ruleX([0], { stroke: ink.muted }),
+        Plot.ruleX([0], { stroke: palette.muted }),
       ],
     },
   )
@@ -58,7 +58,7 @@ export function alarmsDrawing(arms: readonly Arm[]): Drawing | undefined {
 /**
  * Distinguishes the default protocol, its variants with a feature disabled, and other protocols.
  */
-export function inkOf(name: string): string {
-  if (name === 'murmur') return ink.ours
-  return name.startsWith('no-') ? ink.ablated : ink.other
+export function getVariantColour(name: string): string {
+  if (name === 'murmur') return palette.ours
+  return name.startsWith('no-') ? palette.ablated : palette.other
 }

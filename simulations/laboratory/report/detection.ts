@@ -1,11 +1,11 @@
 /** Plots how long each survivor took to detect a crash, by protocol variant. */
 import * as Plot from '@observablehq/plot'
-import type { Arm } from '../rehearsal.js'
-import { inkOf } from './alarms.js'
-import { draw, ink, type Drawing } from './drawing.js'
+import type { VariantResult } from '../run-plan.js'
+import { getVariantColour } from './alarms.js'
+import { renderPlot, palette, type Drawing } from './drawing.js'
 
 /** More ticks would merge into a solid bar. */
-const TICKS_MAX = 120
+const MAX_TICKS_PER_ROW = 120
 
 interface Row {
   readonly name: string
@@ -18,12 +18,12 @@ interface Mark {
   readonly seconds: number
 }
 
-export function detectionDrawing(arms: readonly Arm[]): Drawing | undefined {
-  const rows = arms.map(rowOf)
+export function plotDetectionTimes(results: readonly VariantResult[]): Drawing | undefined {
+  const rows = results.map(toRow)
   const known = rows.filter(({ took }) => took.length > 0)
   if (known.length === 0) return undefined
   const longest = known.reduce((most, { took }) => Math.max(most, took.at(-1) ?? 0), 0)
-  const svg = draw(
+  const svg = renderPlot(
     { label: 'Crash detection time by protocol', height: 70 + 34 * rows.length },
     {
       marginLeft: 150,
@@ -40,7 +40,7 @@ export function detectionDrawing(arms: readonly Arm[]): Drawing | undefined {
         labelArrow: 'none',
         tickSize: 0,
       },
-      marks: marksOf(known),
+      marks: createMarks(known),
     },
   )
   return {
@@ -53,19 +53,19 @@ export function detectionDrawing(arms: readonly Arm[]): Drawing | undefined {
   }
 }
 
-function rowOf({ configuration, measured }: Arm): Row {
-  const falls = measured.recorded.spreads.filter(({ news }) => news === 'fall')
-  const took = falls.flatMap((spread) => spread.took.map((ms) => ms / 1000))
+function toRow({ configuration, measured }: VariantResult): Row {
+  const crashes = measured.recorded.spreads.filter(({ news }) => news === 'fall')
+  const took = crashes.flatMap((spread) => spread.took.map((ms) => ms / 1000))
   return { name: configuration.name, took: took.sort((a, b) => a - b) }
 }
 
-function marksOf(rows: readonly Row[]): Plot.Markish[] {
+function createMarks(rows: readonly Row[]): Plot.Markish[] {
   const pick = (at: (took: readonly number[]) => number | undefined): Mark[] =>
     rows.map(({ name, took }) => ({ name, seconds: at(took) ?? 0 }))
   const ticks = rows.flatMap(({ name, took }) =>
-    thinned(took).map((seconds): Mark => ({ name, seconds })),
+    downsample(took).map((seconds): Mark => ({ name, seconds })),
   )
-  const colour = ({ name }: Mark): string => inkOf(name)
+  const colour = ({ name }: Mark): string => getVariantColour(name)
   const place = { x: 'seconds', y: 'name' } as const
   return [
     Plot.tickX(ticks, { ...place, stroke: colour, strokeOpacity: 0.35, inset: 6 }),
@@ -85,17 +85,17 @@ function marksOf(rows: readonly Row[]): Plot.Markish[] {
         text: ({ seconds }: Mark) => `${seconds.toFixed(1)} s`,
         textAnchor: 'start',
         dx: 8,
-        fill: ink.text,
+        fill: palette.text,
       },
     ),
   ]
 }
 
-/** Picks at most `TICKS_MAX` evenly spaced values, including the first and the last. */
-function thinned(sorted: readonly number[]): number[] {
-  if (sorted.length <= TICKS_MAX) return [...sorted]
+/** Picks at most `MAX_TICKS_PER_ROW` evenly spaced values, including the first and the last. */
+function downsample(sorted: readonly number[]): number[] {
+  if (sorted.length <= MAX_TICKS_PER_ROW) return [...sorted]
   return Array.from(
-    { length: TICKS_MAX },
-    (_, i) => sorted[Math.round((i * (sorted.length - 1)) / (TICKS_MAX - 1))] ?? 0,
+    { length: MAX_TICKS_PER_ROW },
+    (_, i) => sorted[Math.round((i * (sorted.length - 1)) / (MAX_TICKS_PER_ROW - 1))] ?? 0,
   )
 }

@@ -17,13 +17,13 @@ export interface Drawing {
 
 export type Datum = Readonly<Record<string, string | number | null>>
 
-export const WIDTH = 760
+export const PLOT_WIDTH_PX = 760
 
 /** The mean width of a letter in a label, in pixels. */
-export const LETTER = 7
+export const LETTER_WIDTH_PX = 7
 
 /** The role of each theme colour in a plot. */
-export const ink = {
+export const palette = {
   text: 'var(--ink)',
   muted: 'var(--soft)',
   grid: 'var(--line)',
@@ -45,21 +45,21 @@ interface Frame {
 }
 
 /** @returns an SVG element */
-export function draw(frame: Frame, options: Plot.PlotOptions): string {
+export function renderPlot(frame: Frame, options: Plot.PlotOptions): string {
   // The Node.js sources are compiled without DOM types, hence `unknown` and `Reflect`.
   const window: unknown = parseHTML('<!doctype html><html><body></body></html>')
   const document: unknown = Reflect.get(Object(window), 'document')
   const { label, height = 280 } = frame
   const drawn: unknown = Plot.plot({
     document,
-    width: WIDTH,
+    width: PLOT_WIDTH_PX,
     height,
     marginLeft: 56,
     marginBottom: 42,
     ariaLabel: label,
     style: {
       background: 'transparent',
-      color: ink.text,
+      color: palette.text,
       fontFamily: 'Inter, system-ui, sans-serif',
       fontSize: '13px',
     },

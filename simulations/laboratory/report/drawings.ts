@@ -1,31 +1,31 @@
 /** Creates all non-empty plots of a simulation. */
-import type { Figure } from '../../scenarios/named.js'
-import type { RehearsalPlan } from '../plan.js'
-import type { Arm } from '../rehearsal.js'
-import { alarmsDrawing } from './alarms.js'
-import { detectionDrawing } from './detection.js'
+import type { PlotKind } from '../../scenarios/named.js'
+import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
+import { plotFalseAlarms } from './alarms.js'
+import { plotDetectionTimes } from './detection.js'
 import type { Drawing } from './drawing.js'
-import { infectionDrawing } from './infection.js'
-import { phiDrawing } from './phi.js'
-import { tablesDrawing } from './tables.js'
-import { trafficDrawing } from './traffic.js'
+import { plotPropagation } from './infection.js'
+import { plotPhi } from './phi.js'
+import { plotDistinctTables } from './tables.js'
+import { plotTraffic } from './traffic.js'
 
 /** @returns undefined if there is nothing to show */
-type Draw = (plan: RehearsalPlan, arms: readonly Arm[]) => Drawing | undefined
+type PlotFunction = (plan: SimulationPlan, results: readonly VariantResult[]) => Drawing | undefined
 
 /** In the order of the report. */
-const byFigure: Readonly<Record<Figure, Draw>> = {
-  infection: infectionDrawing,
-  detection: (_, arms) => detectionDrawing(arms),
-  alarms: (_, arms) => alarmsDrawing(arms),
-  tables: tablesDrawing,
-  phi: phiDrawing,
-  traffic: trafficDrawing,
+const plotByFigure: Readonly<Record<PlotKind, PlotFunction>> = {
+  infection: plotPropagation,
+  detection: (_, results) => plotDetectionTimes(results),
+  alarms: (_, results) => plotFalseAlarms(results),
+  tables: plotDistinctTables,
+  phi: plotPhi,
+  traffic: plotTraffic,
 }
 
 /** The scenario's main plot comes first. */
-export function drawingsOf(plan: RehearsalPlan, arms: readonly Arm[]): Drawing[] {
-  const others = Object.entries(byFigure).filter(([figure]) => figure !== plan.figure)
-  const draws = [byFigure[plan.figure], ...others.map(([, draw]) => draw)]
-  return draws.flatMap((draw) => draw(plan, arms) ?? [])
+export function createPlots(plan: SimulationPlan, results: readonly VariantResult[]): Drawing[] {
+  const others = Object.entries(plotByFigure).filter(([figure]) => figure !== plan.figure)
+  const draws = [plotByFigure[plan.figure], ...others.map(([, draw]) => draw)]
+  return draws.flatMap((draw) => draw(plan, results) ?? [])
 }

@@ -18,30 +18,31 @@ export async function writeFigure(
   context: CommandContext,
 ): Promise<void> {
   if (drawing === undefined) throw new CommandFailure('there is nothing to draw yet.')
-  const svg = svgFile(drawing.svg, drawing.title, command)
+  const svg = createSvgFile(drawing.svg, drawing.title, command)
   if (!/\.pdf$/i.test(file)) return writeReport(file, svg, context)
-  const { pdfOf } = await import('./pdf.js')
-  return writeReport(file, await pdfOf(svg, drawing.title, command), context)
+  const { renderPdf } = await import('./pdf.js')
+  return writeReport(file, await renderPdf(svg, drawing.title, command), context)
 }
 
 /**
  * Turns a plot into a standalone SVG with colours and a title. The command that produced it becomes
  * the description.
  */
-export function svgFile(svg: string, title: string, made: string): string {
+export function createSvgFile(svg: string, title: string, command: string): string {
   const style = `<style>${themeVariablesCss('svg')}</style>`
-  const words = `<title>${escapeXml(title)}</title><desc>${escapeXml(made)}</desc>`
+  const metadata = `<title>${escapeXml(title)}</title><desc>${escapeXml(command)}</desc>`
   const heading = `<text y="-12" text-anchor="start" font-size="16" font-weight="600">${escapeXml(title)}</text>`
-  return `${svg.replace(/^<svg[^>]*>/, (tag) => `${withHeading(tag)}${words}${style}${heading}`)}\n`
+  return `${svg.replace(/^<svg[^>]*>/, (tag) => `${addHeadingSpace(tag)}${metadata}${style}${heading}`)}\n`
 }
 
-export const HEADING = 32
+export const HEADING_HEIGHT_PX = 32
 
-function withHeading(tag: string): string {
+function addHeadingSpace(tag: string): string {
   return tag
-    .replace(/ height="(\d+)"/, (_, height) => ` height="${Number(height) + HEADING}"`)
+    .replace(/ height="(\d+)"/, (_, height) => ` height="${Number(height) + HEADING_HEIGHT_PX}"`)
     .replace(
       / viewBox="0 0 (\d+) (\d+)"/,
-      (_, width, height) => ` viewBox="0 -${HEADING} ${width} ${Number(height) + HEADING}"`,
+      (_, width, height) =>
+        ` viewBox="0 -${HEADING_HEIGHT_PX} ${width} ${Number(height) + HEADING_HEIGHT_PX}"`,
     )
 }

@@ -1,9 +1,9 @@
 /** HTML building blocks of a report. */
 import { renderHtmlPage, renderCard } from '../../../src/ring/html.js'
 import { escapeXml } from '../../../src/ring/svg.js'
-import { csvLine } from '../series.js'
+import { formatCsvLine } from '../series.js'
 import type { Drawing } from './drawing.js'
-import { pageScript } from './page-script.js'
+import { createPageScript } from './page-script.js'
 
 export type Tone = 'well' | 'warn' | 'bad'
 
@@ -17,7 +17,7 @@ export interface ReportHead {
 }
 
 /** Returns a self-contained page. */
-export function pageOf(
+export function renderReportHtml(
   { title, heading, asks, tone }: ReportHead,
   sections: readonly string[],
 ): string {
@@ -39,7 +39,7 @@ export function pageOf(
 <p>${escapeXml(asks.charAt(0).toUpperCase() + asks.slice(1))}</p>
 </header>
 ${sections.filter((each) => each !== '').join('\n')}
-<script>${pageScript()}</script>`
+<script>${createPageScript()}</script>`
   return renderHtmlPage(title, style, body)
 }
 
@@ -47,32 +47,37 @@ ${sections.filter((each) => each !== '').join('\n')}
  * Renders a card with a plot and its download links.
  * @param controls HTML to place above the plot
  */
-export function drawn({ title, caption, svg, data }: Drawing, controls = ''): string {
-  const words = `<figcaption>${escapeXml(caption)}</figcaption>`
-  const figure = `<figure>${controls}<div class="plot">${svg}</div>${words}${toolsOf(title, data)}</figure>`
+export function renderPlotCard({ title, caption, svg, data }: Drawing, controls = ''): string {
+  const figcaption = `<figcaption>${escapeXml(caption)}</figcaption>`
+  const figure = `<figure>${controls}<div class="plot">${svg}</div>${figcaption}${renderDownloadLinks(title, data)}</figure>`
   return renderCard(title, figure)
 }
 
-function toolsOf(title: string, data: Drawing['data']): string {
+function renderDownloadLinks(title: string, data: Drawing['data']): string {
   const [first] = data
   if (first === undefined) return ''
   const file = title.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-')
-  const table = [Object.keys(first), ...data.map((row) => Object.values(row))].map(csvLine).join('')
+  const table = [Object.keys(first), ...data.map((row) => Object.values(row))]
+    .map(formatCsvLine)
+    .join('')
   const link = `data:text/csv;charset=utf-8,${encodeURIComponent(table)}`
   return `<p class="tools"><a download="${file}.csv" href="${link}">Data (CSV)</a><button type="button" data-save="svg">Save as SVG</button><button type="button" data-save="png">Save as PNG</button></p>`
 }
 
 /** @param command the command that reproduces the run */
-export function factsList(facts: readonly (readonly [string, string])[], command: string): string {
+export function renderFactList(
+  facts: readonly (readonly [string, string])[],
+  command: string,
+): string {
   const rows = facts.map(
     ([name, value]) => `<div><dt>${escapeXml(name)}</dt><dd>${escapeXml(value)}</dd></div>`,
   )
-  const again = `<p class="soft">Reproduce with: <code>${escapeXml(command)}</code></p>`
-  return `<dl class="facts">${rows.join('')}</dl>${again}`
+  const reproduce = `<p class="soft">Reproduce with: <code>${escapeXml(command)}</code></p>`
+  return `<dl class="facts">${rows.join('')}</dl>${reproduce}`
 }
 
 /** @param head the row header, as HTML */
-export function rowOf(head: string, cells: readonly string[]): string {
+export function renderTableRow(head: string, cells: readonly string[]): string {
   const data = cells.map((cell) => `<td class="number">${escapeXml(cell)}</td>`)
   return `<tr><th scope="row">${head}</th>${data.join('')}</tr>`
 }

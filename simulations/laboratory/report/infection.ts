@@ -3,35 +3,42 @@ import * as Plot from '@observablehq/plot'
 import { log10 } from '../../../src/base/math.js'
 import { createGossipSettings } from '../../../src/gossip/settings.js'
 import type { Delay } from '../../delay.js'
-import { CALM } from '../../links.js'
-import { epidemic, logistic, type Epidemic, type KnowingShare } from '../../measures/epidemic.js'
-import { ascending, quantile } from '../../measures/figures.js'
-import type { Spread } from '../../measures/spread.js'
+import { FAULT_FREE_LINK } from '../../links.js'
+import {
+  computeEpidemicCurve,
+  computeLogisticCurve,
+  type EpidemicModel,
+  type CoverageSample,
+} from '../../measures/epidemic.js'
+import { sortAscending, quantile } from '../../measures/statistics.js'
+import type { Propagation } from '../../measures/propagation.js'
 import type { Scenario } from '../../scenario.js'
-import type { RehearsalPlan } from '../plan.js'
-import type { Arm } from '../rehearsal.js'
-import { draw, ink, type Drawing } from './drawing.js'
+import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
+import { renderPlot, palette, type Drawing } from './drawing.js'
 
 /** The plotted kinds of update: a node's join, and a metadata change. */
-const SHOWN = ['arrival', 'fact'] as const
+const PLOTTED_UPDATES = ['arrival', 'fact'] as const
 /** A logarithmic axis cannot start at 0. */
-const LEAST_MS = 0.2
+const AXIS_MIN_MS = 0.2
 
-interface Known extends KnowingShare {
+interface CoveragePoint extends CoverageSample {
   readonly news: string
 }
 
-export function infectionDrawing(
-  { scenario }: RehearsalPlan,
-  arms: readonly Arm[],
+export function plotPropagation(
+  { scenario }: SimulationPlan,
+  results: readonly VariantResult[],
 ): Drawing | undefined {
-  const spreads = arms[0]?.measured.recorded.spreads ?? []
-  const measured = SHOWN.flatMap((news) => {
+  const spreads = results[0]?.measured.recorded.spreads ?? []
+  const measured = PLOTTED_UPDATES.flatMap((news) => {
     const all = spreads.filter((each) => each.news === news && each.took.length > 1)
-    return all.length === 0 ? [] : curveOf(all).map((point): Known => ({ ...point, news }))
+    return all.length === 0
+      ? []
+      : computeCoverageCurve(all).map((point): CoveragePoint => ({ ...point, news }))
   })
   if (measured.length === 0) return undefined
-  const svg = draw(
+  const svg = renderPlot(
     { label: 'Fraction of nodes reached, by time since the update', height: 320 },
     {
       marginRight: 90,
@@ -49,7 +56,7 @@ export function infectionDrawing(
         grid: true,
         domain: [0, 100],
       },
-      marks: marksOf(measured, epidemicOf(scenario)),
+      marks: createMarks(measured, createEpidemicModel(scenario)),
     },
   )
   return {
@@ -63,18 +70,19 @@ export function infectionDrawing(
   }
 }
 
-function marksOf(measured: readonly Known[], setting: Epidemic): Plot.Markish[] {
+function createMarks(measured: readonly CoveragePoint[], setting: EpidemicModel): Plot.Markish[] {
   const place = { x: 'after', y: 'share' } as const
-  const colour = ({ news }: Known): string => (news === 'fact' ? ink.ours : ink.ablated)
+  const colour = ({ news }: CoveragePoint): string =>
+    news === 'fact' ? palette.ours : palette.ablated
   return [
-    Plot.lineY(visible(logistic(setting)), {
+    Plot.lineY(clampToAxis(computeLogisticCurve(setting)), {
       ...place,
-      stroke: ink.other,
+      stroke: palette.other,
       strokeDasharray: '2 4',
     }),
-    Plot.lineY(visible(epidemic(setting)), {
+    Plot.lineY(clampToAxis(computeEpidemicCurve(setting)), {
       ...place,
-      stroke: ink.theory,
+      stroke: palette.theory,
       strokeDasharray: '6 4',
     }),
     Plot.lineY(measured, {
@@ -100,27 +108,27 @@ function marksOf(measured: readonly Known[], setting: Epidemic): Plot.Markish[] 
 }
 
 /** The fraction of nodes reached over time, pooled over all updates of one kind. */
-function curveOf(spreads: readonly Spread[]): KnowingShare[] {
+function computeCoverageCurve(spreads: readonly Propagation[]): CoverageSample[] {
   const took = spreads.flatMap((each) => each.took).sort((a, b) => a - b)
   const audience = spreads.reduce((sum, each) => sum + each.audience, 0)
-  return visible(took.map((after, i) => ({ after, share: (i + 1) / audience })))
+  return clampToAxis(took.map((after, i) => ({ after, share: (i + 1) / audience })))
 }
 
-function visible(curve: readonly KnowingShare[]): KnowingShare[] {
-  return curve.map(({ after, share }) => ({ after: Math.max(LEAST_MS, after), share }))
+function clampToAxis(curve: readonly CoverageSample[]): CoverageSample[] {
+  return curve.map(({ after, share }) => ({ after: Math.max(AXIS_MIN_MS, after), share }))
 }
 
-function epidemicOf({ nodes, links, settings }: Scenario): Epidemic {
+function createEpidemicModel({ nodes, links, settings }: Scenario): EpidemicModel {
   const { profile, ...changed } = settings
   const { gossipFanout, gossipPeriod, retransmits } = createGossipSettings(profile, changed)
-  const delays = links.map(({ link }) => typicalDelay(link.delay ?? CALM.delay))
-  const far = delays.reduce((sum, each) => sum + each, 0) / Math.max(1, delays.length)
+  const delays = links.map(({ link }) => typicalDelay(link.delay ?? FAULT_FREE_LINK.delay))
+  const meanDelay = delays.reduce((sum, each) => sum + each, 0) / Math.max(1, delays.length)
   return {
     nodes: Math.max(2, nodes.length),
     fanout: gossipFanout,
     period: gossipPeriod,
     sends: retransmits * Math.ceil(log10(nodes.length + 1)),
-    delay: Math.max(typicalDelay(CALM.delay), far),
+    delay: Math.max(typicalDelay(FAULT_FREE_LINK.delay), meanDelay),
   }
 }
 
@@ -136,6 +144,6 @@ function typicalDelay(delay: Delay): number {
     case 'lognormal':
       return delay.median
     case 'samples':
-      return quantile(ascending(delay.of), 0.5) ?? 0
+      return quantile(sortAscending(delay.of), 0.5) ?? 0
   }
 }

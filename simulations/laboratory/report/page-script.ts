@@ -3,16 +3,16 @@
  * string because the CLI writes reports without a bundler.
  */
 import { themeVariablesCss, lightThemeCss } from '../../../src/ring/theme.js'
-import { HEADING } from './figure.js'
+import { HEADING_HEIGHT_PX } from './figure.js'
 
-export function pageScript(): string {
+export function createPageScript(): string {
   const colours = JSON.stringify({ svg: themeVariablesCss('svg'), png: lightThemeCss('svg') })
   return `(() => {
-const colours = ${colours}, heading = ${HEADING}, sharp = 3
-${SAVING}${FILM}})()`
+const colours = ${colours}, heading = ${HEADING_HEIGHT_PX}, sharp = 3
+${SAVE_PLOT_SCRIPT}${ANIMATION_SCRIPT}})()`
 }
 
-const SAVING = `
+const SAVE_PLOT_SCRIPT = `
 /** The plot with its colours and its title, as a file needs them. */
 function fileOf(figure, kind) {
   const svg = figure.querySelector('svg').cloneNode(true)
@@ -59,7 +59,7 @@ for (const button of document.querySelectorAll('[data-save]'))
   }
 `
 
-const FILM = `
+const ANIMATION_SCRIPT = `
 for (const film of document.querySelectorAll('.film')) {
   const [choice, play, slider] = film.children
   const films = JSON.parse(film.dataset.film)

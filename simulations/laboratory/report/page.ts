@@ -6,52 +6,62 @@ import type { SettingDeclarations } from '../../../src/base/settings.js'
 import { gossipSettings } from '../../../src/gossip/settings.js'
 import { renderCard } from '../../../src/ring/html.js'
 import { escapeXml } from '../../../src/ring/svg.js'
-import { comparedIn, figureText, measureWords } from '../../measures/words.js'
+import {
+  selectComparisonColumns,
+  formatMeasureValue,
+  measureLabels,
+} from '../../measures/labels.js'
 import type { SimulateJson } from '../outcome.js'
-import type { RehearsalPlan } from '../plan.js'
-import type { Arm } from '../rehearsal.js'
-import { drawingsOf } from './drawings.js'
-import { filmSection } from './film.js'
-import { drawn, factsList, pageOf, rowOf, type Tone } from './html.js'
+import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
+import { createPlots } from './drawings.js'
+import { renderAnimationSection } from './animation.js'
+import {
+  renderPlotCard,
+  renderFactList,
+  renderReportHtml,
+  renderTableRow,
+  type Tone,
+} from './html.js'
 
-export function reportPage(
-  plan: RehearsalPlan,
-  arms: readonly Arm[],
+export function renderReport(
+  plan: SimulationPlan,
+  results: readonly VariantResult[],
   outcome: SimulateJson,
 ): string {
   const { name } = plan.scenario
   const head = {
     title: `${name}, ${outcome.nodes} nodes, seed ${plan.seed}`,
-    heading: `${name}: ${verdict(outcome)}`,
+    heading: `${name}: ${formatVerdict(outcome)}`,
     asks: plan.asks,
-    tone: tone(outcome),
+    tone: chooseTone(outcome),
   }
-  return pageOf(head, [
-    circumstances(plan, arms, outcome),
-    violationList(outcome),
-    ...drawingsOf(plan, arms).map((each) => drawn(each)),
-    filmSection(plan, arms),
-    renderCard('Figures', figureTable(arms)),
-    comparison(arms),
-    settingsSection(plan),
+  return renderReportHtml(head, [
+    renderRunDetails(plan, results, outcome),
+    renderViolations(outcome),
+    ...createPlots(plan, results).map((each) => renderPlotCard(each)),
+    renderAnimationSection(plan, results),
+    renderCard('Figures', renderMeasureTable(results)),
+    renderComparison(results),
+    renderSettings(plan),
   ])
 }
 
-function verdict({ passed, violations, measures }: SimulateJson): string {
+function formatVerdict({ passed, violations, measures }: SimulateJson): string {
   if (measures['complete'] !== true) return 'interrupted'
   return passed ? 'passed' : `failed, ${violations.length} violations`
 }
 
-function tone({ passed, measures }: SimulateJson): Tone {
+function chooseTone({ passed, measures }: SimulateJson): Tone {
   return measures['complete'] !== true ? 'warn' : passed ? 'well' : 'bad'
 }
 
-function circumstances(
-  plan: RehearsalPlan,
-  arms: readonly Arm[],
+function renderRunDetails(
+  plan: SimulationPlan,
+  results: readonly VariantResult[],
   { traceHash }: SimulateJson,
 ): string {
-  const seconds = ((arms[0]?.measured.until ?? 0) / 1000).toFixed(0)
+  const seconds = ((results[0]?.measured.until ?? 0) / 1000).toFixed(0)
   const facts: (readonly [string, string])[] = [
     ...plan.options,
     ['seed', String(plan.seed)],
@@ -59,10 +69,10 @@ function circumstances(
     ['simulated time', `${seconds} s`],
     ['trace hash', traceHash],
   ]
-  return renderCard('This run', factsList(facts, plan.command))
+  return renderCard('This run', renderFactList(facts, plan.command))
 }
 
-function violationList({ violations }: SimulateJson): string {
+function renderViolations({ violations }: SimulateJson): string {
   if (violations.length === 0) return ''
   const items = violations.map(
     ({ at, check, host, what }) =>
@@ -71,39 +81,42 @@ function violationList({ violations }: SimulateJson): string {
   return renderCard('Violations', `<ul>${items.join('')}</ul>`)
 }
 
-function figureTable(arms: readonly Arm[]): string {
-  const summary = arms[0]?.measured.summary ?? {}
-  const rows = Object.entries(measureWords).flatMap(([key, { words, unit }]) =>
-    summary[key] === undefined ? [] : [rowOf(escapeXml(words), [figureText(summary[key], unit)])],
+function renderMeasureTable(results: readonly VariantResult[]): string {
+  const summary = results[0]?.measured.summary ?? {}
+  const rows = Object.entries(measureLabels).flatMap(([key, { words, unit }]) =>
+    summary[key] === undefined
+      ? []
+      : [renderTableRow(escapeXml(words), [formatMeasureValue(summary[key], unit)])],
   )
   return `<table>${rows.join('')}</table>`
 }
 
-function comparison(arms: readonly Arm[]): string {
-  if (arms.length < 2) return ''
-  const columns = comparedIn(arms.map(({ measured }) => measured.summary))
+function renderComparison(results: readonly VariantResult[]): string {
+  if (results.length < 2) return ''
+  const columns = selectComparisonColumns(results.map(({ measured }) => measured.summary))
   const head = columns
     .map(([, short]) => `<th scope="col" class="number">${escapeXml(short)}</th>`)
     .join('')
-  const rows = arms.map(({ configuration, measured }) => {
+  const rows = results.map(({ configuration, measured }) => {
     const { name, says } = configuration
     const cells = columns.map(([key]) =>
-      figureText(measured.summary[key], measureWords[key]?.unit ?? 'count'),
+      formatMeasureValue(measured.summary[key], measureLabels[key]?.unit ?? 'count'),
     )
-    return rowOf(`${escapeXml(name)}<small>${escapeXml(says)}</small>`, cells)
+    return renderTableRow(`${escapeXml(name)}<small>${escapeXml(says)}</small>`, cells)
   })
   const table = `<table><tr><th></th>${head}</tr>${rows.join('')}</table>`
   return renderCard('Comparison with other protocols', `<div class="wide">${table}</div>`)
 }
 
-function settingsSection({ scenario }: RehearsalPlan): string {
+function renderSettings({ scenario }: SimulationPlan): string {
   const { profile, ...changed } = scenario.settings
   const declarations: SettingDeclarations = gossipSettings
   const others = Object.entries(changed).map(
     ([key, value]) => `${declarations[key]?.name ?? key} ${String(value)}`,
   )
-  const said = others.length === 0 ? 'all other settings have their defaults' : others.join(', ')
+  const overrides =
+    others.length === 0 ? 'all other settings have their defaults' : others.join(', ')
   const { steps } = scenario
-  const words = `Profile ${profile}; ${escapeXml(said)}. Steps: ${steps.length}.`
+  const words = `Profile ${profile}; ${escapeXml(overrides)}. Steps: ${steps.length}.`
   return renderCard('Settings', `<p>${words} All are described in docs/settings.md.</p>`)
 }

@@ -1,10 +1,15 @@
 /** Plots a reproduced experiment: the measured column of its table next to the published one. */
 import * as Plot from '@observablehq/plot'
-import type { Comparison, Paper } from '../../papers/paper.js'
-import { draw, ink, LETTER, type Drawing } from './drawing.js'
-import { KEY, keyOf, LABEL, valueAxis } from './value-axis.js'
+import type { PaperComparison, Paper } from '../../papers/paper.js'
+import { renderPlot, palette, LETTER_WIDTH_PX, type Drawing } from './drawing.js'
+import {
+  LEGEND_OFFSET_PX,
+  createLegendMark,
+  LABEL_OFFSET_PX,
+  createValueAxis,
+} from './value-axis.js'
 
-export function paperDrawing({ plot }: Paper, { head, rows }: Comparison): Drawing {
+export function plotPaperComparison({ plot }: Paper, { head, rows }: PaperComparison): Drawing {
   const { title, unit, here, published } = plot
   const column = (index: number) =>
     rows
@@ -13,21 +18,21 @@ export function paperDrawing({ plot }: Paper, { head, rows }: Comparison): Drawi
   const [ours, theirs] = [column(here), column(published)]
   const all = [...ours, ...theirs].map(({ value }) => value)
   const labels = rows.map(([label = '']) => label)
-  const key = keyOf('Dots: measured here. Rings: published.')
-  const dot = { fill: ink.ours, r: 3.5 }
-  const ring = { stroke: ink.text, r: 6.5, strokeWidth: 1 }
-  const frame = { marginTop: 28, marginBottom: KEY }
+  const key = createLegendMark('Dots: measured here. Rings: published.')
+  const dot = { fill: palette.ours, r: 3.5 }
+  const ring = { stroke: palette.text, r: 6.5, strokeWidth: 1 }
+  const frame = { marginTop: 28, marginBottom: LEGEND_OFFSET_PX }
   const named = { label: head[0] ?? '', labelArrow: 'none' } as const
-  const curves = (): string => {
-    const { scale, marks } = valueAxis('y', unit, all, all)
+  const renderCurves = (): string => {
+    const { scale, marks } = createValueAxis('y', unit, all, all)
     const at = { x: ({ label }: { label: string }) => Number(label), y: 'value' }
-    return draw(
+    return renderPlot(
       { label: title, height: 360 },
       {
         ...frame,
         x: {
           ...named,
-          labelOffset: LABEL,
+          labelOffset: LABEL_OFFSET_PX,
           ticks: labels.map(Number),
           tickFormat: String,
           inset: 12,
@@ -35,21 +40,26 @@ export function paperDrawing({ plot }: Paper, { head, rows }: Comparison): Drawi
         y: scale,
         marks: [
           ...marks,
-          Plot.line(theirs, { ...at, stroke: ink.text, strokeWidth: 1, strokeDasharray: '4 3' }),
-          Plot.line(ours, { ...at, stroke: ink.ours }),
+          Plot.line(theirs, {
+            ...at,
+            stroke: palette.text,
+            strokeWidth: 1,
+            strokeDasharray: '4 3',
+          }),
+          Plot.line(ours, { ...at, stroke: palette.ours }),
           ...[Plot.dot(theirs, { ...at, ...ring }), Plot.dot(ours, { ...at, ...dot }), key],
         ],
       },
     )
   }
-  const cases = (): string => {
-    const { scale, marks } = valueAxis('x', unit, all, all)
+  const renderCategories = (): string => {
+    const { scale, marks } = createValueAxis('x', unit, all, all)
     const at = { x: 'value', y: 'label' }
-    return draw(
+    return renderPlot(
       { label: title, height: 104 + 24 * labels.length },
       {
         ...frame,
-        marginLeft: 44 + LETTER * Math.max(...labels.map(({ length }) => length)),
+        marginLeft: 44 + LETTER_WIDTH_PX * Math.max(...labels.map(({ length }) => length)),
         x: { ...scale, insetLeft: 8 },
         y: { ...named, domain: labels, tickSize: 0, grid: true },
         marks: [
@@ -61,6 +71,8 @@ export function paperDrawing({ plot }: Paper, { head, rows }: Comparison): Drawi
       },
     )
   }
-  const svg = labels.every((label) => !Number.isNaN(Number(label))) ? curves() : cases()
+  const svg = labels.every((label) => !Number.isNaN(Number(label)))
+    ? renderCurves()
+    : renderCategories()
   return { title, caption: '', svg, data: [] }
 }

@@ -7,15 +7,15 @@ import fonts from 'pdfmake/build/vfs_fonts.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { lightThemeCss } from '../../../src/ring/theme.js'
 
-const POINT = 0.75
+const POINTS_PER_PIXEL = 0.75
 /** Needed because the title starts at the very edge of the plot. */
-const MARGIN = 4
+const MARGIN_POINTS = 4
 
 /**
- * @param svg the output of `svgFile`
- * @param made the command that produced the plot
+ * @param svg the output of `createSvgFile`
+ * @param command the command that produced the plot
  */
-export function pdfOf(svg: string, title: string, made: string): Promise<Uint8Array> {
+export function renderPdf(svg: string, title: string, command: string): Promise<Uint8Array> {
   const font = (file: string): Buffer => Buffer.from(assertDefined(fonts[file], file), 'base64')
   pdfmake.setFonts({
     Roboto: { normal: font('Roboto-Regular.ttf'), bold: font('Roboto-Medium.ttf') },
@@ -23,20 +23,26 @@ export function pdfOf(svg: string, title: string, made: string): Promise<Uint8Ar
   pdfmake.setUrlAccessPolicy(() => false)
   pdfmake.setLocalAccessPolicy(() => false)
   const side = (name: string): number =>
-    POINT * Number(new RegExp(` ${name}="(\\d+)"`).exec(svg)?.[1])
+    POINTS_PER_PIXEL * Number(new RegExp(` ${name}="(\\d+)"`).exec(svg)?.[1])
   const size = { width: side('width'), height: side('height') }
   return pdfmake
     .createPdf({
-      pageSize: { width: size.width + 2 * MARGIN, height: size.height + 2 * MARGIN },
+      pageSize: { width: size.width + 2 * MARGIN_POINTS, height: size.height + 2 * MARGIN_POINTS },
       pageMargins: 0,
-      info: { title, subject: made, creator: 'murmur', creationDate: new Date(0) },
-      content: [{ svg: forPrint(svg), ...size, absolutePosition: { x: MARGIN, y: MARGIN } }],
+      info: { title, subject: command, creator: 'murmur', creationDate: new Date(0) },
+      content: [
+        {
+          svg: inlineLightTheme(svg),
+          ...size,
+          absolutePosition: { x: MARGIN_POINTS, y: MARGIN_POINTS },
+        },
+      ],
     })
     .getBuffer()
 }
 
 /** Replaces CSS variables, which only browsers support, with the light theme's colours. */
-function forPrint(svg: string): string {
+function inlineLightTheme(svg: string): string {
   const theme = lightThemeCss('svg')
   const colourOf = (_: string, name: string): string =>
     assertDefined(new RegExp(`--${name}:([^;}]+)`).exec(theme)?.[1], `the colour ${name}`)

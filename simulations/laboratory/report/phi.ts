@@ -4,15 +4,18 @@
  */
 import * as Plot from '@observablehq/plot'
 import { createGossipSettings } from '../../../src/gossip/settings.js'
-import { SAMPLE, type Sample } from '../../measures/recorder.js'
-import type { RehearsalPlan } from '../plan.js'
-import type { Arm } from '../rehearsal.js'
-import { draw, ink, type Drawing } from './drawing.js'
-import { secondsAxis, troubleMarks } from './timeline.js'
+import { SAMPLE_INTERVAL_MS, type Sample } from '../../measures/recorder.js'
+import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
+import { renderPlot, palette, type Drawing } from './drawing.js'
+import { secondsAxis, createFaultMarks } from './timeline.js'
 
-export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing | undefined {
+export function plotPhi(
+  plan: SimulationPlan,
+  results: readonly VariantResult[],
+): Drawing | undefined {
   // The first result is the default protocol's.
-  const recorded = arms[0]?.measured.recorded
+  const recorded = results[0]?.measured.recorded
   const edge = recorded?.edge ?? null
   if (recorded === undefined || edge === null) return undefined
   // A flat line is uninformative: the observer learned of the crash by other means.
@@ -21,15 +24,15 @@ export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing |
   const { phiThreshold } = createGossipSettings(profile, changed)
   const points = withGaps(recorded.phi)
   const highest = recorded.phi.reduce((most, { value }) => Math.max(most, value), phiThreshold)
-  const svg = draw(
+  const svg = renderPlot(
     { label: `phi of ${edge.of} as ${edge.by} sees it, over the run` },
     {
       marginTop: 28,
       x: secondsAxis(plan.scenario),
       y: { label: 'phi', labelArrow: 'none', grid: true, domain: [0, highest * 1.15] },
       marks: [
-        ...troubleMarks(plan.scenario),
-        Plot.ruleY([phiThreshold], { stroke: ink.ablated, strokeDasharray: '5 4' }),
+        ...createFaultMarks(plan.scenario),
+        Plot.ruleY([phiThreshold], { stroke: palette.ablated, strokeDasharray: '5 4' }),
         Plot.text([{ y: phiThreshold }], {
           y: 'y',
           text: () => `suspected above ${phiThreshold}`,
@@ -37,9 +40,9 @@ export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing |
           textAnchor: 'end',
           lineAnchor: 'bottom',
           dy: -4,
-          fill: ink.ablated,
+          fill: palette.ablated,
         }),
-        Plot.lineY(points, { x: 'at', y: 'value', stroke: ink.ours, strokeWidth: 2 }),
+        Plot.lineY(points, { x: 'at', y: 'value', stroke: palette.ours, strokeWidth: 2 }),
       ],
     },
   )
@@ -61,7 +64,7 @@ export function phiDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing |
 function withGaps(samples: readonly Sample[]): Sample[] {
   return samples.flatMap(({ at, value }, i) => {
     const before = samples[i - 1]?.at ?? at
-    const gap = at - before > SAMPLE ? [{ at: before / 1000, value: NaN }] : []
+    const gap = at - before > SAMPLE_INTERVAL_MS ? [{ at: before / 1000, value: NaN }] : []
     return [...gap, { at: at / 1000, value }]
   })
 }

@@ -4,16 +4,16 @@
  */
 import { renderCard } from '../../../src/ring/html.js'
 import { escapeXml } from '../../../src/ring/svg.js'
-import { figureText, measureWords } from '../../measures/words.js'
-import type { RehearsalPlan } from '../plan.js'
+import { formatMeasureValue, measureLabels } from '../../measures/labels.js'
+import type { SimulationPlan } from '../plan.js'
 import type { Sweep, SweepOutcome } from '../sweep/plan.js'
-import { labelOf, MEAN_HEADS, meanCells } from '../sweep/sweep-text.js'
+import { getGroupLabel, MEAN_HEADERS, formatMeanCells } from '../sweep/sweep-text.js'
 import type { RunGroup } from '../sweep/tally.js'
-import { drawn, factsList, pageOf, rowOf } from './html.js'
-import { sweepDrawings } from './sweep-drawings.js'
+import { renderPlotCard, renderFactList, renderReportHtml, renderTableRow } from './html.js'
+import { createSweepPlots } from './sweep-drawings.js'
 
-export function sweepPage(
-  plan: RehearsalPlan,
+export function renderSweepReport(
+  plan: SimulationPlan,
   { command, seeds }: Sweep,
   outcome: SweepOutcome,
 ): string {
@@ -21,7 +21,7 @@ export function sweepPage(
   const { name } = plan.scenario
   const head = {
     title: `${name}, seeds ${seeds.text}`,
-    heading: `${name}: ${outcomeText(outcome)}`,
+    heading: `${name}: ${formatOutcome(outcome)}`,
     asks: plan.asks,
     tone: failures.length > 0 ? 'bad' : runs < planned ? 'warn' : 'well',
   } as const
@@ -33,30 +33,32 @@ export function sweepPage(
   const failed = failures.map(
     ({ what, repeat }) => `<li>${escapeXml(what)}<br><code>${escapeXml(repeat)}</code></li>`,
   )
-  return pageOf(head, [
-    renderCard('This sweep', factsList(facts, command)),
+  return renderReportHtml(head, [
+    renderCard('This sweep', renderFactList(facts, command)),
     failed.length === 0 ? '' : renderCard('Failed runs', `<ul>${failed.join('')}</ul>`),
-    ...sweepDrawings(plan, groups).map((each) => drawn(each)),
-    renderCard('All measurements', groups.map(figuresOf).join('')),
+    ...createSweepPlots(plan, groups).map((each) => renderPlotCard(each)),
+    renderCard('All measurements', groups.map(renderGroupTable).join('')),
   ])
 }
 
-function outcomeText({ runs, planned, failures }: SweepOutcome): string {
+function formatOutcome({ runs, planned, failures }: SweepOutcome): string {
   if (runs < planned) return `stopped after ${runs} of ${planned} runs`
   return failures.length > 0 ? `some of ${runs} runs failed` : `all ${runs} runs passed`
 }
 
-function figuresOf(group: RunGroup): string {
-  const heads = [...MEAN_HEADS, 'median', 'p95', 'worst'].map(
+function renderGroupTable(group: RunGroup): string {
+  const heads = [...MEAN_HEADERS, 'median', 'p95', 'worst'].map(
     (each) => `<th scope="col" class="number">${each}</th>`,
   )
-  const rows = Object.entries(measureWords).flatMap(([name, { words, unit }]) => {
+  const rows = Object.entries(measureLabels).flatMap(([name, { words, unit }]) => {
     const spread = group.spreads[name]
     if (spread === undefined) return []
-    const cells = [spread.median, spread.p95, spread.worst].map((value) => figureText(value, unit))
-    return [rowOf(escapeXml(words), [...meanCells(spread, unit), ...cells])]
+    const cells = [spread.median, spread.p95, spread.worst].map((value) =>
+      formatMeasureValue(value, unit),
+    )
+    return [renderTableRow(escapeXml(words), [...formatMeanCells(spread, unit), ...cells])]
   })
   const table = `<table><tr><th></th>${heads.join('')}</tr>${rows.join('')}</table>`
-  const label = escapeXml(labelOf(group).join(' '))
+  const label = escapeXml(getGroupLabel(group).join(' '))
   return `<details><summary>${label}</summary>${table}</details>`
 }

@@ -1,19 +1,22 @@
 /** Plots the number of distinct member tables among the running nodes over time. */
 import * as Plot from '@observablehq/plot'
-import type { RehearsalPlan } from '../plan.js'
-import type { Arm } from '../rehearsal.js'
-import { draw, ink, type Drawing } from './drawing.js'
-import { numberedAxis, roundTicks, secondsAxis, troubleMarks } from './timeline.js'
+import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
+import { renderPlot, palette, type Drawing } from './drawing.js'
+import { numberedAxis, roundTicks, secondsAxis, createFaultMarks } from './timeline.js'
 
-export function tablesDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing | undefined {
-  const [shipped] = arms
-  const swim = arms.find(({ configuration }) => configuration.name === 'swim')
-  const points = pointsOf(shipped)
+export function plotDistinctTables(
+  plan: SimulationPlan,
+  results: readonly VariantResult[],
+): Drawing | undefined {
+  const [primary] = results
+  const swim = results.find(({ configuration }) => configuration.name === 'swim')
+  const points = toPoints(primary)
   if (points.length < 2) return undefined
-  const others = pointsOf(swim)
+  const others = toPoints(swim)
   const counts = [...points, ...others].flatMap(({ value }) => (value > 0 ? [value] : []))
   const ticks = roundTicks([1, 2, ...counts])
-  const svg = draw(
+  const svg = renderPlot(
     { label: 'Distinct member tables among the running nodes, over time' },
     {
       marginTop: 28,
@@ -28,24 +31,24 @@ export function tablesDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawin
       },
       marks: [
         numberedAxis('y', ticks),
-        ...troubleMarks(plan.scenario),
-        Plot.lineY(others, { x: 'at', y: 'value', curve: 'step-after', stroke: ink.other }),
+        ...createFaultMarks(plan.scenario),
+        Plot.lineY(others, { x: 'at', y: 'value', curve: 'step-after', stroke: palette.other }),
         Plot.lineY(points, {
           x: 'at',
           y: 'value',
           curve: 'step-after',
-          stroke: ink.ours,
+          stroke: palette.ours,
           strokeWidth: 2,
         }),
       ],
     },
   )
-  const swims = others.length > 0 ? ' Grey: plain SWIM.' : ''
+  const swimNote = others.length > 0 ? ' Grey: plain SWIM.' : ''
   return {
     title: 'Distinct member tables',
     caption:
       'The number of distinct member tables among the running nodes, sampled four times a ' +
-      `second. At 1, the cluster has converged.${swims}`,
+      `second. At 1, the cluster has converged.${swimNote}`,
     svg,
     data: [
       ...points.map(({ at, value }) => ({ protocol: 'murmur', seconds: at, tables: value })),
@@ -54,8 +57,8 @@ export function tablesDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawin
   }
 }
 
-function pointsOf(arm: Arm | undefined): { at: number; value: number }[] {
-  return (arm?.measured.recorded.tables ?? []).map(({ at, value }) => ({
+function toPoints(result: VariantResult | undefined): { at: number; value: number }[] {
+  return (result?.measured.recorded.tables ?? []).map(({ at, value }) => ({
     at: at / 1000,
     value: value > 0 ? value : NaN,
   }))

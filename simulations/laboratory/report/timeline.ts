@@ -1,10 +1,10 @@
 /** Shared parts of the time-series plots: the time axis, and markers for faults. */
 import * as Plot from '@observablehq/plot'
-import { endOfTrouble, spanOf, type Scenario } from '../../scenario.js'
-import { ink } from './drawing.js'
+import { getFaultPhaseEnd, getFaultDuration, type Scenario } from '../../scenario.js'
+import { palette } from './drawing.js'
 
 /** More bands would cover the plot. */
-const BANDS_MAX = 60
+const MAX_FAULT_BANDS = 60
 
 interface Band {
   readonly from: number
@@ -13,33 +13,33 @@ interface Band {
 }
 
 /** Returns a band for each fault with a duration, and a line for each instantaneous one. */
-export function troubleMarks(scenario: Scenario): Plot.Markish[] {
+export function createFaultMarks(scenario: Scenario): Plot.Markish[] {
   const bands = scenario.steps
     .map(({ at, fault }): Band => {
       const what = fault.kind === 'blink' ? 'repeated pauses' : fault.kind
-      return { from: at / 1000, to: (at + spanOf(fault)) / 1000, what }
+      return { from: at / 1000, to: (at + getFaultDuration(fault)) / 1000, what }
     })
-    .slice(0, BANDS_MAX)
+    .slice(0, MAX_FAULT_BANDS)
   const lasting = bands.filter(({ from, to }) => to > from)
   const instants = bands.filter(({ from, to }) => to === from)
   return [
-    Plot.rectX(lasting, { x1: 'from', x2: 'to', fill: ink.trouble, fillOpacity: 0.14 }),
-    Plot.ruleX(instants, { x: 'from', stroke: ink.trouble, strokeWidth: 1.5 }),
-    Plot.text(labelled(bands), {
+    Plot.rectX(lasting, { x1: 'from', x2: 'to', fill: palette.trouble, fillOpacity: 0.14 }),
+    Plot.ruleX(instants, { x: 'from', stroke: palette.trouble, strokeWidth: 1.5 }),
+    Plot.text(selectLabelledBands(bands), {
       x: 'from',
       text: 'what',
       frameAnchor: 'top',
       textAnchor: 'start',
       dx: 4,
       dy: -12,
-      fill: ink.muted,
+      fill: palette.muted,
       fontSize: 11,
     }),
   ]
 }
 
 /** The bands that get a label: the first of each kind, at most four, so that labels do not overlap. */
-function labelled(bands: readonly Band[]): Band[] {
+function selectLabelledBands(bands: readonly Band[]): Band[] {
   const seen = new Set<string>()
   return bands.filter(({ what }) => {
     if (seen.has(what) || seen.size >= 4) return false
@@ -50,7 +50,7 @@ function labelled(bands: readonly Band[]): Band[] {
 
 /** Spans the whole run, so that all plots line up. */
 export function secondsAxis(scenario: Scenario): Plot.ScaleOptions {
-  const end = endOfTrouble(scenario) + scenario.calm
+  const end = getFaultPhaseEnd(scenario) + scenario.calm
   return { label: 'simulated seconds', labelArrow: 'none', domain: [0, end / 1000] }
 }
 
@@ -69,12 +69,12 @@ export function numberedAxis(
   ticks: readonly number[],
   more: Plot.AxisOptions = {},
 ): Plot.Markish {
-  const text = { text: countText, labelArrow: 'none', ...more } as const
+  const text = { text: formatCount, labelArrow: 'none', ...more } as const
   return of === 'x' ? Plot.axisX(ticks, text) : Plot.axisY(ticks, text)
 }
 
 /** `500`, `2k`, `10k`, `1M`. */
-function countText(count: number): string {
+function formatCount(count: number): string {
   if (count >= 1e6) return `${count / 1e6}M`
   return count >= 1000 ? `${count / 1000}k` : String(count)
 }

@@ -1,18 +1,21 @@
 /** Plots the bytes per second that nodes send over time. */
 import * as Plot from '@observablehq/plot'
-import type { RehearsalPlan } from '../plan.js'
-import type { Arm } from '../rehearsal.js'
-import { draw, ink, type Drawing } from './drawing.js'
-import { numberedAxis, roundTicks, secondsAxis, troubleMarks } from './timeline.js'
+import type { SimulationPlan } from '../plan.js'
+import type { VariantResult } from '../run-plan.js'
+import { renderPlot, palette, type Drawing } from './drawing.js'
+import { numberedAxis, roundTicks, secondsAxis, createFaultMarks } from './timeline.js'
 
-export function trafficDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawing | undefined {
-  const [shipped] = arms
-  const swim = arms.find(({ configuration }) => configuration.name === 'swim')
-  const points = pointsOf(shipped)
-  if (shipped === undefined || points.length < 2) return undefined
-  const others = pointsOf(swim)
+export function plotTraffic(
+  plan: SimulationPlan,
+  results: readonly VariantResult[],
+): Drawing | undefined {
+  const [primary] = results
+  const swim = results.find(({ configuration }) => configuration.name === 'swim')
+  const points = toPoints(primary)
+  if (primary === undefined || points.length < 2) return undefined
+  const others = toPoints(swim)
   const ticks = roundTicks([...points, ...others].flatMap(({ mean, most }) => [mean, most]))
-  const svg = draw(
+  const svg = renderPlot(
     { label: 'Bytes per second sent by a node, over time' },
     {
       marginTop: 28,
@@ -27,25 +30,25 @@ export function trafficDrawing(plan: RehearsalPlan, arms: readonly Arm[]): Drawi
       },
       marks: [
         numberedAxis('y', ticks),
-        ...troubleMarks(plan.scenario),
+        ...createFaultMarks(plan.scenario),
         Plot.lineY(points, {
           x: 'at',
           y: 'most',
-          stroke: ink.ours,
+          stroke: palette.ours,
           strokeWidth: 1,
           strokeOpacity: 0.5,
         }),
-        Plot.lineY(others, { x: 'at', y: 'mean', stroke: ink.other, strokeWidth: 1.5 }),
-        Plot.lineY(points, { x: 'at', y: 'mean', stroke: ink.ours, strokeWidth: 2.5 }),
+        Plot.lineY(others, { x: 'at', y: 'mean', stroke: palette.other, strokeWidth: 1.5 }),
+        Plot.lineY(points, { x: 'at', y: 'mean', stroke: palette.ours, strokeWidth: 2.5 }),
       ],
     },
   )
-  const swims = others.length > 0 ? ' Grey: the mean of plain SWIM.' : ''
+  const swimNote = others.length > 0 ? ' Grey: the mean of plain SWIM.' : ''
   return {
     title: 'Traffic per node',
     caption:
       'Bytes sent per second, headers included. Thick: the mean over all nodes. Thin: the ' +
-      `busiest node.${swims}`,
+      `busiest node.${swimNote}`,
     svg,
     data: [
       ...points.map(({ at, mean, most }) => ({ protocol: 'murmur', seconds: at, mean, most })),
@@ -64,8 +67,8 @@ interface Point {
  * Converts times to seconds. Zero becomes NaN, because a logarithmic axis cannot show it; the line
  * breaks there.
  */
-function pointsOf(arm: Arm | undefined): Point[] {
-  return (arm?.measured.recorded.traffic ?? []).map(({ at, mean, most }) => ({
+function toPoints(result: VariantResult | undefined): Point[] {
+  return (result?.measured.recorded.traffic ?? []).map(({ at, mean, most }) => ({
     at: at / 1000,
     mean: mean > 0 ? mean : NaN,
     most: most > 0 ? most : NaN,

@@ -4,17 +4,17 @@
  */
 import * as Plot from '@observablehq/plot'
 import { ln, log10 } from '../../../src/base/math.js'
-import { ink } from './drawing.js'
+import { palette } from './drawing.js'
 import { numberedAxis, roundTicks } from './timeline.js'
 
 /** The axis is logarithmic if the largest value exceeds the smallest by more than this factor. */
-const FAR = 10
+const LOG_SCALE_RATIO = 10
 /** If there would be more ticks than this, only the powers of ten remain. */
-const TICKS_MAX = 8
+const MAX_TICKS = 8
 
 /** The distances from a horizontal axis to its label, and to the bottom of the legend below it. */
-export const LABEL = 38
-export const KEY = 66
+export const LABEL_OFFSET_PX = 38
+export const LEGEND_OFFSET_PX = 66
 
 export interface ValueAxis {
   readonly scale: Plot.ScaleOptions
@@ -22,46 +22,50 @@ export interface ValueAxis {
   /** The axis minimum. A confidence interval may extend below it. */
   readonly floor: number
   /** The relative position of a value on the axis, from 0 to 1. */
-  readonly shareOf: (value: number) => number
+  readonly positionOf: (value: number) => number
 }
 
 /** A legend line below the plot, so that an exported figure is self-explanatory. */
-export function keyOf(text: string): Plot.Markish {
-  return Plot.text([text], { frameAnchor: 'bottom-left', dy: KEY - 6, fill: ink.muted })
+export function createLegendMark(text: string): Plot.Markish {
+  return Plot.text([text], {
+    frameAnchor: 'bottom-left',
+    dy: LEGEND_OFFSET_PX - 6,
+    fill: palette.muted,
+  })
 }
 
 /**
  * @param typical the values that determine the kind of scale
  * @param all the values that must fit
  */
-export function valueAxis(
+export function createValueAxis(
   of: 'x' | 'y',
   unit: string,
   typical: readonly number[],
   all: readonly number[],
 ): ValueAxis {
-  const placed = of === 'x' ? { labelOffset: LABEL } : {}
+  const placed = of === 'x' ? { labelOffset: LABEL_OFFSET_PX } : {}
   const common = { labelArrow: 'none', grid: true, ...placed } as const
   const [least, most] = [Math.min(...all), Math.max(...all)]
   // A logarithmic scale cannot show 0, so the axis is then linear below 1.
   const hasZero = least <= 0
   const smallest = Math.max(Math.min(...typical), hasZero ? 1 : 0)
-  if (Math.max(...typical) <= FAR * smallest) {
+  if (Math.max(...typical) <= LOG_SCALE_RATIO * smallest) {
     const scale = { ...common, label: unit, domain: [0, most || 1], nice: true }
-    return { scale, marks: [], floor: 0, shareOf: (value) => value / (most || 1) }
+    return { scale, marks: [], floor: 0, positionOf: (value) => value / (most || 1) }
   }
   // Include a nearby power of ten, or the largest values would lie far above the last tick.
   const power = Number(`1e${Math.floor(log10(most * 2))}`)
   const [floor, top] = [hasZero ? 0 : least * 0.8, Math.max(most * 1.25, power)]
   const fine = roundTicks([hasZero ? 1 : floor, top])
-  const round = fine.length > TICKS_MAX ? fine.filter((tick) => /^[0.]*10*$/.test(`${tick}`)) : fine
+  const round = fine.length > MAX_TICKS ? fine.filter((tick) => /^[0.]*10*$/.test(`${tick}`)) : fine
   const ticks = hasZero ? [0, ...round] : round
   const label = `${unit} (logarithmic${hasZero ? ' above 1' : ''})`
-  const place = (value: number): number => ln(hasZero ? 1 + value : value / floor)
+  const scaleValue = (value: number): number => ln(hasZero ? 1 + value : value / floor)
   return {
     scale: { ...common, label, type: hasZero ? 'symlog' : 'log', domain: [floor, top], ticks },
     marks: [numberedAxis(of, ticks, placed)],
     floor,
-    shareOf: (value) => place(Math.max(value, floor)) / place(top),
+    positionOf: (value) => scaleValue(Math.max(value, floor)) / scaleValue(top),
   }
 }

@@ -3,8 +3,8 @@
  * show what was exercised.
  */
 import type { SeedTrial } from '../../swarm/trial.js'
-import type { Pool } from '../pool.js'
-import type { SwarmAnswer, Swarm, SwarmTask } from './task.js'
+import type { WorkerPool } from '../worker-pool.js'
+import type { SwarmResponse, SwarmKind, SwarmTask } from './task.js'
 
 export interface SwarmSurvey {
   readonly runs: number
@@ -19,8 +19,8 @@ export interface SwarmSurvey {
   readonly slowestAgreement: number
 }
 
-export interface Surveying {
-  readonly swarm: Swarm
+export interface SurveyOptions {
+  readonly swarm: SwarmKind
   readonly first: number
   readonly runs: number
   readonly threads: number
@@ -32,30 +32,34 @@ export interface Surveying {
 }
 
 /** A bug that causes more failures than this can be found from the first ones. */
-const FAILURES_MAX = 100
+const MAX_FAILURES = 100
 
 /** Runs seeds until all are done or `onTrial` returns false. */
-export async function survey(
-  pool: Pool<SwarmTask, SwarmAnswer>,
-  what: Surveying,
+export async function surveySeeds(
+  pool: WorkerPool<SwarmTask, SwarmResponse>,
+  options: SurveyOptions,
 ): Promise<SwarmSurvey> {
-  const sum = new Sum()
+  const aggregator = new TrialAggregator()
   let next = 0
-  let goesOn = true
+  let shouldContinue = true
   const work = async (): Promise<void> => {
-    while (goesOn && next < what.runs) {
-      const answer = await pool.ask({ kind: 'try', swarm: what.swarm, seed: what.first + next++ })
-      if (answer.kind === 'tried') sum.add(answer.trial)
-      goesOn = what.onTrial?.(sum.runs, sum.failures.length) ?? true
+    while (shouldContinue && next < options.runs) {
+      const response = await pool.run({
+        kind: 'try',
+        swarm: options.swarm,
+        seed: options.first + next++,
+      })
+      if (response.kind === 'tried') aggregator.add(response.trial)
+      shouldContinue = options.onTrial?.(aggregator.runs, aggregator.failures.length) ?? true
     }
   }
-  await Promise.all(Array.from({ length: what.threads }, work))
-  return sum.survey()
+  await Promise.all(Array.from({ length: options.threads }, work))
+  return aggregator.toSurvey()
 }
 
-class Sum {
+class TrialAggregator {
   runs = 0
-  /** Bounded by `FAILURES_MAX`. */
+  /** Bounded by `MAX_FAILURES`. */
   readonly failures: SeedTrial[] = []
   /** Bounded by the kinds that are counted. */
   private readonly counts = new Map<string, number>()
@@ -68,12 +72,12 @@ class Sum {
     this.runs++
     this.nodeHours += trial.nodeHours
     this.slowest = Math.max(this.slowest, trial.agreedAfter ?? 0)
-    addTo(this.counts, trial.counts)
-    addTo(this.excused, trial.excused)
-    if (trial.violation !== null && this.failures.length < FAILURES_MAX) this.failures.push(trial)
+    addCounts(this.counts, trial.counts)
+    addCounts(this.excused, trial.excused)
+    if (trial.violation !== null && this.failures.length < MAX_FAILURES) this.failures.push(trial)
   }
 
-  survey(): SwarmSurvey {
+  toSurvey(): SwarmSurvey {
     const idle = [...this.counts].flatMap(([name, count]) => (count === 0 ? [name] : []))
     return {
       runs: this.runs,
@@ -87,6 +91,6 @@ class Sum {
   }
 }
 
-function addTo(sums: Map<string, number>, more: Readonly<Record<string, number>>): void {
+function addCounts(sums: Map<string, number>, more: Readonly<Record<string, number>>): void {
   for (const [name, count] of Object.entries(more)) sums.set(name, (sums.get(name) ?? 0) + count)
 }

@@ -19,35 +19,37 @@ export interface FailedSeed {
 }
 
 const COLUMNS = 3
-const TOLD_MAX = 20
+const MAX_PRINTED_FAILURES = 20
 
 /** @param idle the coverage counters that unexpectedly stayed 0 */
-export function swarmText(
+export function formatSwarmResult(
   options: SwarmOptions,
-  found: SwarmSurvey,
+  survey: SwarmSurvey,
   failures: readonly FailedSeed[],
   idle: readonly string[],
   colours: Colours,
 ): string {
-  const last = options.seed + found.runs - 1
-  const hours = found.nodeHours.toFixed(1)
+  const last = options.seed + survey.runs - 1
+  const hours = survey.nodeHours.toFixed(1)
   const lines = [
-    `${colours.bold('swarm')}: ${found.runs} runs, seeds ${options.seed} to ${last}`,
+    `${colours.bold('swarm')}: ${survey.runs} runs, seeds ${options.seed} to ${last}`,
     colours.dim(
-      `${hours} simulated node-hours; slowest convergence ${seconds(found.slowestAgreement)} s`,
+      `${hours} simulated node-hours; slowest convergence ${formatSeconds(survey.slowestAgreement)} s`,
     ),
     '',
-    ...countLines(found.counts),
+    ...formatCounts(survey.counts),
     '',
-    ...excuseLines(found.excused),
-    ...failures.slice(0, TOLD_MAX).flatMap((failure) => failureLines(failure, colours)),
+    ...formatExemptions(survey.excused),
+    ...failures
+      .slice(0, MAX_PRINTED_FAILURES)
+      .flatMap((failure) => formatFailure(failure, colours)),
     ...(idle.length === 0 ? [] : [`${colours.yellow('not covered')}: ${idle.join(', ')}`]),
-    verdict(failures.length, found.runs === options.runs && idle.length === 0, colours),
+    formatVerdict(failures.length, survey.runs === options.runs && idle.length === 0, colours),
   ]
   return lines.map((line) => `${line.trimEnd()}\n`).join('')
 }
 
-export function countLines(counts: Readonly<Record<string, number>>): string[] {
+export function formatCounts(counts: Readonly<Record<string, number>>): string[] {
   const cells = Object.entries(counts)
   const height = Math.ceil(cells.length / COLUMNS)
   const rows = Array.from({ length: height }, (_, row) =>
@@ -61,31 +63,31 @@ export function countLines(counts: Readonly<Record<string, number>>): string[] {
 /**
  * Lists how often each exemption applied. A high count means that it may be hiding a class of bugs.
  */
-function excuseLines(excused: Readonly<Record<string, number>>): string[] {
+function formatExemptions(excused: Readonly<Record<string, number>>): string[] {
   const rows = Object.entries(excused).map(([why, count]) => [String(count), why])
   return rows.length === 0
     ? []
     : ['excused:', ...formatPaddedTable(rows).map((line) => `  ${line}`), '']
 }
 
-function failureLines({ seed, nodes, violation, repeat, file }: FailedSeed, c: Colours): string[] {
+function formatFailure({ seed, nodes, violation, repeat, file }: FailedSeed, c: Colours): string[] {
   const where = `seed ${seed}, ${nodes} nodes`
   if (violation === null) return [`${c.red('failed')}  ${where}`]
   const { check, at, host, what } = violation
   return [
-    `${c.red(check)}  ${where}, at ${seconds(at)} s: ${host} ${what}`,
+    `${c.red(check)}  ${where}, at ${formatSeconds(at)} s: ${host} ${what}`,
     `  repeat with: ${repeat}`,
     ...(file === null ? [] : [`  reduced to:  murmur simulate ${file} --seed ${seed}`]),
   ]
 }
 
-function verdict(failed: number, whole: boolean, c: Colours): string {
+function formatVerdict(failed: number, isConclusive: boolean, c: Colours): string {
   if (failed > 0) return `${c.red('FAILED')} in ${failed} run${failed === 1 ? '' : 's'}`
-  return whole
+  return isConclusive
     ? c.green('PASSED')
     : `${c.yellow('NOT PROVED')}: no run failed, but the runs were cut short or missed some cases`
 }
 
-function seconds(millis: number): string {
+function formatSeconds(millis: number): string {
   return (millis / 1000).toFixed(1)
 }

@@ -5,26 +5,26 @@ import { CommandFailure } from '../../../src/cli/failure.js'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { withProgress } from '../progress.js'
 import { writeReport } from '../options.js'
-import { saidText, shownOf } from '../show.js'
-import { Pool } from '../pool.js'
-import { survey, type SwarmSurvey } from './survey.js'
+import { formatTranscript, toTranscriptFilter } from '../show.js'
+import { WorkerPool } from '../worker-pool.js'
+import { surveySeeds, type SwarmSurvey } from './survey.js'
 import type { SwarmOptions } from './options.js'
-import { swarmText, type FailedSeed } from './swarm-text.js'
-import type { SwarmAnswer, Swarm, SwarmTask } from './task.js'
+import { formatSwarmResult, type FailedSeed } from './swarm-text.js'
+import type { SwarmResponse, SwarmKind, SwarmTask } from './task.js'
 
 /** Shrinking is slow, and further failures usually have the same cause. */
-const SHRUNK_MAX = 3
+const MAX_SHRUNK_FAILURES = 3
 
 /**
  * From this many runs on, a coverage count of 0 fails the swarm. Fewer runs may miss rare cases:
  * only four in a thousand ring changes are replacements, for example.
  */
-const TELLING_RUNS = { gossip: 200, ring: 5000, locks: 2000 } as const
+const MIN_RUNS_FOR_COVERAGE = { gossip: 200, ring: 5000, locks: 2000 } as const
 /** The name prefixes of files with shrunk scenarios. */
-const FILES = { gossip: 'swarm', ring: 'ring', locks: 'locks' } as const
+const FILE_PREFIXES = { gossip: 'swarm', ring: 'ring', locks: 'locks' } as const
 
 /** In the bundle, this code is in a chunk one directory below the worker's file. */
-const WORKER = new URL(
+const WORKER_URL = new URL(
   import.meta.url.endsWith('.ts') ? './worker.ts' : '../swarm-worker.js',
   import.meta.url,
 )
@@ -32,16 +32,16 @@ const WORKER = new URL(
 /** @throws {CommandFailure} if a run fails or the swarm is interrupted */
 export async function runSwarm(options: SwarmOptions, context: CommandContext): Promise<void> {
   const threads = Math.min(options.workers ?? availableParallelism(), options.runs)
-  const pool = new Pool<SwarmTask, SwarmAnswer>(WORKER, threads)
+  const pool = new WorkerPool<SwarmTask, SwarmResponse>(WORKER_URL, threads)
   try {
     const found = await surveyWithProgress(pool, options, threads, context)
-    const failures = await shrunk(pool, found.failures, swarmOf(options), context)
+    const failures = await shrinkFailures(pool, found.failures, getSwarmKind(options), context)
     const complete = found.runs === options.runs
-    const idle = found.runs >= TELLING_RUNS[swarmOf(options)] ? found.idle : []
+    const idle = found.runs >= MIN_RUNS_FOR_COVERAGE[getSwarmKind(options)] ? found.idle : []
     const passed = complete && failures.length === 0 && idle.length === 0
     const json = { ...found, passed, complete, seed: options.seed, failures }
-    const text = swarmText(options, found, failures, idle, createColours(context))
-    context.out.write(await messagesOf(pool, found, options))
+    const text = formatSwarmResult(options, found, failures, idle, createColours(context))
+    context.out.write(await collectTranscript(pool, found, options))
     context.out.write(options.json ? `${JSON.stringify(json)}\n` : text)
     if (!complete) throw new CommandFailure('interrupted.')
     if (!passed) throw new CommandFailure('the swarm failed.')
@@ -50,20 +50,20 @@ export async function runSwarm(options: SwarmOptions, context: CommandContext): 
   }
 }
 
-function swarmOf({ ring, locks }: SwarmOptions): Swarm {
+function getSwarmKind({ ring, locks }: SwarmOptions): SwarmKind {
   return ring === true ? 'ring' : locks === true ? 'locks' : 'gossip'
 }
 
 async function surveyWithProgress(
-  pool: Pool<SwarmTask, SwarmAnswer>,
+  pool: WorkerPool<SwarmTask, SwarmResponse>,
   options: SwarmOptions,
   threads: number,
   context: CommandContext,
 ): Promise<SwarmSurvey> {
   const { runs, seed } = options
   return withProgress(context, (progress, stopped) =>
-    survey(pool, {
-      swarm: swarmOf(options),
+    surveySeeds(pool, {
+      swarm: getSwarmKind(options),
       first: seed,
       runs,
       threads,
@@ -76,37 +76,37 @@ async function surveyWithProgress(
 }
 
 /** Returns the messages requested by `--show`, from the first failed run or the only run. */
-async function messagesOf(
-  pool: Pool<SwarmTask, SwarmAnswer>,
+async function collectTranscript(
+  pool: WorkerPool<SwarmTask, SwarmResponse>,
   { runs, failures }: SwarmSurvey,
   options: SwarmOptions,
 ): Promise<string> {
-  const shown = shownOf(options)
+  const shown = toTranscriptFilter(options)
   const seed = failures[0]?.seed ?? (runs === 1 ? options.seed : undefined)
   if (shown === undefined || seed === undefined) return ''
-  const answer = await pool.ask({ kind: 'show', swarm: swarmOf(options), seed, shown })
-  return answer.kind === 'shown' ? saidText(answer.lines) : ''
+  const response = await pool.run({ kind: 'show', swarm: getSwarmKind(options), seed, shown })
+  return response.kind === 'shown' ? formatTranscript(response.lines) : ''
 }
 
 /**
  * Adds a reproduction command to each failure. The first few are also shrunk and saved as scenario
  * files.
  */
-async function shrunk(
-  pool: Pool<SwarmTask, SwarmAnswer>,
+async function shrinkFailures(
+  pool: WorkerPool<SwarmTask, SwarmResponse>,
   trials: readonly SeedTrial[],
-  swarm: Swarm,
+  swarm: SwarmKind,
   context: CommandContext,
 ): Promise<FailedSeed[]> {
   return Promise.all(
     trials.map(async ({ seed, nodes, violation }, index): Promise<FailedSeed> => {
       const flag = swarm === 'gossip' ? '' : ` --${swarm}`
       const repeat = `murmur simulate swarm${flag} --runs 1 --seed ${seed}`
-      if (index >= SHRUNK_MAX) return { seed, nodes, violation, repeat, file: null }
-      const answer = await pool.ask({ kind: 'shrink', swarm, seed })
-      if (answer.kind !== 'shrunk') return { seed, nodes, violation, repeat, file: null }
-      const file = `${FILES[swarm]}-${seed}.json`
-      const json = JSON.stringify(answer.shrunk.scenario, null, 2)
+      if (index >= MAX_SHRUNK_FAILURES) return { seed, nodes, violation, repeat, file: null }
+      const response = await pool.run({ kind: 'shrink', swarm, seed })
+      if (response.kind !== 'shrunk') return { seed, nodes, violation, repeat, file: null }
+      const file = `${FILE_PREFIXES[swarm]}-${seed}.json`
+      const json = JSON.stringify(response.shrunk.scenario, null, 2)
       await writeReport(file, `${json}\n`, context)
       return { seed, nodes, violation, repeat, file }
     }),

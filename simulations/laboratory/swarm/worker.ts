@@ -6,21 +6,21 @@ import { shrinkRingSeed, tryRingSeed } from '../../data/ring-trial.js'
 import { shrinkLockSeed, runLockSeed } from '../../locks/lock-trial.js'
 import { shrinkSeed, trySeed } from '../../swarm/trial.js'
 import { Transcript } from '../../transcript.js'
-import type { SwarmAnswer, Swarm, SwarmTask } from './task.js'
+import type { SwarmResponse, SwarmKind, SwarmTask } from './task.js'
 
 const swarms = {
   gossip: { attempt: trySeed, shrink: shrinkSeed },
   ring: { attempt: tryRingSeed, shrink: shrinkRingSeed },
   locks: { attempt: runLockSeed, shrink: shrinkLockSeed },
-} satisfies Record<Swarm, unknown>
+} satisfies Record<SwarmKind, unknown>
 
 setSha256Implementation(sha256)
 
 parentPort?.on('message', (task: SwarmTask) => {
-  void answerTo(task).then((answer) => parentPort?.postMessage(answer))
+  void handleTask(task).then((response) => parentPort?.postMessage(response))
 })
 
-async function answerTo(task: SwarmTask): Promise<SwarmAnswer> {
+async function handleTask(task: SwarmTask): Promise<SwarmResponse> {
   const { seed } = task
   const { attempt, shrink } = swarms[task.swarm]
   switch (task.kind) {

@@ -19,7 +19,7 @@ interface Axis {
 }
 
 /** More combinations than this are probably a typing mistake. */
-const COMBINATIONS_MAX = 10_000
+const MAX_COMBINATIONS = 10_000
 
 /**
  * Returns all combinations of the given values; just one if nothing has several values.
@@ -28,27 +28,27 @@ const COMBINATIONS_MAX = 10_000
  * @param given their values
  * @param set the values of `--set`
  */
-export function combinationsOf(
+export function expandCombinations(
   options: SettingDeclarations,
   given: Readonly<Record<string, unknown>>,
   set: readonly string[],
 ): readonly Combination[] {
   const settings = set.map((text): Axis => {
     const [name = '', ...rest] = text.split('=')
-    return { kind: 'setting', name, values: valuesIn(rest.join('=')) }
+    return { kind: 'setting', name, values: splitValues(rest.join('=')) }
   })
   const axes = Object.entries(given).flatMap(([name, value]): Axis[] => {
     const kind = options[name]?.kind
     const isList = typeof value === 'string' && (kind === 'number' || kind === 'choice')
-    return isList ? [{ kind: 'option', name, values: valuesIn(value) }] : []
+    return isList ? [{ kind: 'option', name, values: splitValues(value) }] : []
   })
-  const several = [...axes, ...settings].filter(({ values }) => values.length > 1)
-  const count = several.reduce((product, { values }) => product * values.length, 1)
-  if (count > COMBINATIONS_MAX)
-    throw usageError(`${count} combinations of values exceed the limit of ${COMBINATIONS_MAX}.`)
+  const varying = [...axes, ...settings].filter(({ values }) => values.length > 1)
+  const count = varying.reduce((product, { values }) => product * values.length, 1)
+  if (count > MAX_COMBINATIONS)
+    throw usageError(`${count} combinations of values exceed the limit of ${MAX_COMBINATIONS}.`)
   const fixed = set.filter((_, i) => settings[i]?.values.length === 1)
   let combinations: readonly Combination[] = [{ given, set: fixed, varied: {} }]
-  for (const axis of several)
+  for (const axis of varying)
     combinations = combinations.flatMap((combination) =>
       axis.values.map((value) => withValue(combination, axis, value)),
     )
@@ -67,6 +67,6 @@ function withValue(
   }
 }
 
-function valuesIn(text: string): string[] {
+function splitValues(text: string): string[] {
   return text.split(',').map((value) => value.trim())
 }

@@ -10,16 +10,16 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { errorCodes } from '../../../src/base/error-details.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
-import { csvLine, SERIES, type SeriesLine } from '../series.js'
-import { statisticsOf, type RunGroup } from './tally.js'
+import { formatCsvLine, SERIES_COLUMNS, type SeriesLine } from '../series.js'
+import { toStatisticsColumns, type RunGroup } from './tally.js'
 
 /** The data of one run; all runs of a sweep have the same columns. */
 export type RunRow = Readonly<Record<string, string | number | boolean | null>>
 
 /** In write order, so a run is complete once its line is in the last file. */
-const FILES = ['series.csv', 'runs.csv', 'runs.jsonl'] as const
+const DATA_FILES = ['series.csv', 'runs.csv', 'runs.jsonl'] as const
 
-const BASIS = 'basis.txt'
+const INPUT_DIGEST_FILE = 'basis.txt'
 
 export class DataFolder {
   private readonly path: string
@@ -46,8 +46,8 @@ export class DataFolder {
     onRow: (row: RunRow) => void,
   ): Promise<DataFolder> {
     await mkdir(path, { recursive: true })
-    const named = join(path, 'command.txt')
-    const before = await readFile(named, 'utf8').catch((thrown: unknown) => {
+    const commandFile = join(path, 'command.txt')
+    const before = await readFile(commandFile, 'utf8').catch((thrown: unknown) => {
       if (errorCodes(thrown).includes('ENOENT')) return undefined
       throw thrown
     })
@@ -57,16 +57,16 @@ export class DataFolder {
       )
     const folder = new DataFolder(path)
     if (before === undefined) {
-      await writeFile(join(path, 'series.csv'), csvLine(['run', ...SERIES]))
-      await writeFile(join(path, 'runs.csv'), csvLine(columns))
+      await writeFile(join(path, 'series.csv'), formatCsvLine(['run', ...SERIES_COLUMNS]))
+      await writeFile(join(path, 'runs.csv'), formatCsvLine(columns))
       await writeFile(join(path, 'runs.jsonl'), '')
-      await writeFile(join(path, BASIS), basis)
-      await writeFile(named, `${command}\n`)
+      await writeFile(join(path, INPUT_DIGEST_FILE), basis)
+      await writeFile(commandFile, `${command}\n`)
       return folder
     }
     // Folders written by older releases lack this file.
-    const then = await readFile(join(path, BASIS), 'utf8').catch(() => basis)
-    folder.isOutdated = then !== basis
+    const storedBasis = await readFile(join(path, INPUT_DIGEST_FILE), 'utf8').catch(() => basis)
+    folder.isOutdated = storedBasis !== basis
     await folder.resume(onRow)
     return folder
   }
@@ -74,11 +74,12 @@ export class DataFolder {
   /** Writes the data of the next run. */
   async add(row: RunRow, series: readonly SeriesLine[]): Promise<void> {
     const texts = [
-      series.map((line) => csvLine([row['run'] ?? null, ...line])).join(''),
-      csvLine(Object.values(row)),
+      series.map((line) => formatCsvLine([row['run'] ?? null, ...line])).join(''),
+      formatCsvLine(Object.values(row)),
       `${JSON.stringify(row)}\n`,
     ]
-    for (const [i, file] of FILES.entries()) await appendFile(join(this.path, file), texts[i] ?? '')
+    for (const [i, file] of DATA_FILES.entries())
+      await appendFile(join(this.path, file), texts[i] ?? '')
   }
 
   /** Writes `summary.csv`, with one line per measure and group of runs. */
@@ -88,19 +89,19 @@ export class DataFolder {
         ...varied,
         protocol,
         figure,
-        ...statisticsOf(spread),
+        ...toStatisticsColumns(spread),
       })),
     )
     const [first] = rows
     if (first === undefined) return
     const lines = [Object.keys(first), ...rows.map((row) => Object.values(row))]
-    await writeFile(join(this.path, 'summary.csv'), lines.map(csvLine).join(''))
+    await writeFile(join(this.path, 'summary.csv'), lines.map(formatCsvLine).join(''))
   }
 
   /** Loads the complete runs, and removes the lines of a partially written one. */
   private async resume(onRow: (row: RunRow) => void): Promise<void> {
     let done = 0
-    await this.keep('runs.jsonl', (line) => {
+    await this.truncateAtFirstInvalid('runs.jsonl', (line) => {
       const row: unknown = line.endsWith('}') ? JSON.parse(line) : undefined
       if (!isRow(row) || row['run'] !== done + 1) return false
       done++
@@ -108,11 +109,17 @@ export class DataFolder {
       return true
     })
     for (const file of ['series.csv', 'runs.csv'])
-      await this.keep(file, (line) => line.startsWith('run,') || Number.parseInt(line) <= done)
+      await this.truncateAtFirstInvalid(
+        file,
+        (line) => line.startsWith('run,') || Number.parseInt(line) <= done,
+      )
   }
 
   /** Truncates a file at the first line that is incomplete or fails the predicate. */
-  private async keep(file: string, isKept: (line: string) => boolean): Promise<void> {
+  private async truncateAtFirstInvalid(
+    file: string,
+    isValid: (line: string) => boolean,
+  ): Promise<void> {
     const path = join(this.path, file)
     const { size } = await stat(path)
     let bytes = 0
@@ -120,7 +127,7 @@ export class DataFolder {
     for await (const line of lines) {
       const end = bytes + Buffer.byteLength(line) + 1
       // A line without its newline may be cut anywhere: "1" may be the start of run 12.
-      if (end > size || !isKept(line)) break
+      if (end > size || !isValid(line)) break
       bytes = end
     }
     await truncate(path, bytes)

@@ -1,6 +1,6 @@
 /** A sweep and its outcome. */
 import type { ProtocolVariant } from '../../configurations.js'
-import type { RehearsalPlan } from '../plan.js'
+import type { SimulationPlan } from '../plan.js'
 import type { Combination } from './combinations.js'
 import type { SeedSeries } from './seeds.js'
 import type { RunGroup } from './tally.js'
@@ -10,7 +10,7 @@ export interface Sweep {
   readonly combinations: readonly Combination[]
   readonly seeds: SeedSeries
   readonly configurations: readonly ProtocolVariant[]
-  readonly planOf: (combination: Combination, seed: number) => RehearsalPlan
+  readonly buildPlan: (combination: Combination, seed: number) => SimulationPlan
   /** The command that reproduces the sweep. */
   readonly command: string
 }

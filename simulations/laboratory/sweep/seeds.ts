@@ -10,10 +10,10 @@ export interface SeedSeries {
 }
 
 /** Limits memory: a sweep retains 8 bytes for each measure of each run. */
-const SEEDS_MAX = 10_000_000
+const MAX_SEEDS = 10_000_000
 
 /** For a sweep that varies only values. */
-export function onlySeed(seed: number): SeedSeries {
+export function singleSeed(seed: number): SeedSeries {
   return { count: 1, at: () => seed, text: String(seed) }
 }
 
@@ -21,7 +21,7 @@ export function onlySeed(seed: number): SeedSeries {
  * Parses seeds such as `7`, `1-100` or `1-10,50-59`.
  * @returns undefined if the text is invalid or has too many seeds
  */
-export function seedsIn(text: string): SeedSeries | undefined {
+export function parseSeeds(text: string): SeedSeries | undefined {
   const ranges: { from: number; count: number }[] = []
   for (const part of text.split(',')) {
     const [, first, last = first] = /^(\d{1,16})(?:-(\d{1,16}))?$/.exec(part.trim()) ?? []
@@ -30,7 +30,7 @@ export function seedsIn(text: string): SeedSeries | undefined {
     ranges.push({ from, count: to - from + 1 })
   }
   const count = ranges.reduce((sum, range) => sum + range.count, 0)
-  if (count > SEEDS_MAX) return undefined
+  if (count > MAX_SEEDS) return undefined
   const at = (index: number): number => {
     let before = 0
     for (const range of ranges) {

@@ -8,31 +8,36 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { getVersion } from '../../../src/agent/system/release.js'
 import { at } from '../../../src/base/assert.js'
-import { measureWords } from '../../measures/words.js'
-import { SHIPPED, type ProtocolVariant } from '../../configurations.js'
+import { measureLabels } from '../../measures/labels.js'
+import { DEFAULT_VARIANT, type ProtocolVariant } from '../../configurations.js'
 import type { Summary } from '../../measures/summary.js'
 import { createColours, type CommandContext } from '../../../src/cli/command-context.js'
 import { CommandFailure } from '../../../src/cli/failure.js'
-import { fitSideBySide, largestOf, refuseTooLarge } from '../memory.js'
+import { maxConcurrentRuns, getWorstCaseCluster, assertFitsInMemory } from '../memory.js'
 import { writeReport, type SimulateOptions } from '../options.js'
-import type { RehearsalPlan } from '../plan.js'
-import { csvLine, type SeriesLine } from '../series.js'
+import type { SimulationPlan } from '../plan.js'
+import { formatCsvLine, type SeriesLine } from '../series.js'
 import { DataFolder, type RunRow } from './data-folder.js'
-import { sweepText } from './sweep-text.js'
+import { formatSweepResult } from './sweep-text.js'
 import type { Sweep, SweepOutcome } from './plan.js'
 import { GroupTally } from './tally.js'
-import type { SweepAnswer, SweepTask } from './task.js'
+import type { SweepResult, SweepTask } from './task.js'
 import { runInThreads } from './threads.js'
 
 /** Further failures usually have the same cause. */
-const FAILURES_MAX = 10
+const MAX_REPORTED_FAILURES = 10
 
 /**
  * Hashes the release, the scenarios, and the custom protocol files, but not what those files
  * import.
  */
-async function basisOf({ combinations, configurations, planOf, seeds }: Sweep): Promise<string> {
-  const plans = combinations.map((combination) => planOf(combination, seeds.at(0)))
+async function computeInputDigest({
+  combinations,
+  configurations,
+  buildPlan,
+  seeds,
+}: Sweep): Promise<string> {
+  const plans = combinations.map((combination) => buildPlan(combination, seeds.at(0)))
   const hash = createHash('sha256').update(JSON.stringify([getVersion(), plans]))
   for (const { own } of configurations)
     if (own !== undefined && 'url' in own) hash.update(await readFile(new URL(own.url)))
@@ -50,30 +55,33 @@ export async function runSweep(
   context: CommandContext,
 ): Promise<void> {
   const { combinations, configurations, seeds } = sweep
-  let sideBySide = Infinity
+  let maxConcurrent = Infinity
   for (const combination of combinations) {
-    const cluster = largestOf(sweep.planOf(combination, seeds.at(0)).scenario, configurations)
-    refuseTooLarge(cluster)
-    sideBySide = Math.min(sideBySide, fitSideBySide(cluster))
+    const cluster = getWorstCaseCluster(
+      sweep.buildPlan(combination, seeds.at(0)).scenario,
+      configurations,
+    )
+    assertFitsInMemory(cluster)
+    maxConcurrent = Math.min(maxConcurrent, maxConcurrentRuns(cluster))
   }
   const tallies = combinations.flatMap(({ varied }) =>
     configurations.map(({ name }) => new GroupTally(name, varied)),
   )
   const planned = tallies.length * seeds.count
-  const first = sweep.planOf(at(combinations, 0), seeds.at(0))
-  const columns = columnsOf(first)
+  const first = sweep.buildPlan(at(combinations, 0), seeds.at(0))
+  const columns = listColumns(first)
   const failures: { what: string; repeat: string }[] = []
   let runs = 0
-  const print = (cells: Parameters<typeof csvLine>[0]): void => {
-    if (options.csv) context.out.write(csvLine(cells))
+  const print = (cells: Parameters<typeof formatCsvLine>[0]): void => {
+    if (options.csv) context.out.write(formatCsvLine(cells))
   }
   const count = (row: RunRow): void => {
     // The header is printed lazily, so that a folder of another sweep is rejected before any
     // output.
     if (runs === 0) print(columns)
     print(columns.map((column) => row[column] ?? null))
-    tallies[Math.floor(runs++ / seeds.count)]?.add(summaryIn(row))
-    if (row['violation'] === null || failures.length >= FAILURES_MAX) return
+    tallies[Math.floor(runs++ / seeds.count)]?.add(extractSummary(row))
+    if (row['violation'] === null || failures.length >= MAX_REPORTED_FAILURES) return
     failures.push({ what: String(row['violation']), repeat: String(row['repeat']) })
   }
   const folder =
@@ -82,7 +90,7 @@ export async function runSweep(
       : await DataFolder.open(
           resolve(context.cwd, options.data),
           sweep.command,
-          await basisOf(sweep),
+          await computeInputDigest(sweep),
           columns,
           count,
         )
@@ -99,11 +107,11 @@ export async function runSweep(
     {
       from: runs,
       runs: planned,
-      sideBySide,
-      taskOf: (run) => taskOf(sweep, run, folder !== undefined),
-      take: async (run, answer) => {
-        const { plan, configuration } = runAt(sweep, run)
-        await add(rowOf(run + 1, plan, configuration, answer), answer.series)
+      sideBySide: maxConcurrent,
+      createTask: (run) => createTask(sweep, run, folder !== undefined),
+      onResult: async (run, result) => {
+        const { plan, configuration } = resolveRun(sweep, run)
+        await add(toRunRow(run + 1, plan, configuration, result), result.series)
       },
     },
     context,
@@ -117,7 +125,7 @@ export async function runSweep(
 }
 
 async function writeOutcome(
-  plan: RehearsalPlan,
+  plan: SimulationPlan,
   sweep: Sweep,
   outcome: SweepOutcome,
   { report, figure, json, csv }: SimulateOptions,
@@ -125,52 +133,54 @@ async function writeOutcome(
 ): Promise<void> {
   const { command } = sweep
   if (report !== undefined) {
-    const { sweepPage } = await import('../report/sweep-page.js')
-    await writeReport(report, sweepPage(plan, sweep, outcome), context)
+    const { renderSweepReport } = await import('../report/sweep-page.js')
+    await writeReport(report, renderSweepReport(plan, sweep, outcome), context)
   }
   if (figure !== undefined) {
-    const [{ sweepDrawings }, { writeFigure }] = await Promise.all([
+    const [{ createSweepPlots }, { writeFigure }] = await Promise.all([
       import('../report/sweep-drawings.js'),
       import('../report/figure.js'),
     ])
-    await writeFigure(figure, sweepDrawings(plan, outcome.groups), command, context)
+    await writeFigure(figure, createSweepPlots(plan, outcome.groups), command, context)
   }
   if (json) context.out.write(`${JSON.stringify({ command, ...outcome })}\n`)
-  else if (!csv) context.out.write(sweepText(plan, sweep, outcome, createColours(context)))
+  else if (!csv) context.out.write(formatSweepResult(plan, sweep, outcome, createColours(context)))
 }
 
-function taskOf(sweep: Sweep, run: number, series: boolean): SweepTask {
-  const { plan, configuration } = runAt(sweep, run)
+function createTask(sweep: Sweep, run: number, series: boolean): SweepTask {
+  const { plan, configuration } = resolveRun(sweep, run)
   const settings = { ...plan.scenario.settings, ...configuration.settings }
   const scenario = { ...plan.scenario, settings }
   const { own } = configuration
-  return { scenario, seed: plan.seed, checked: configuration === SHIPPED, own, series }
+  return { scenario, seed: plan.seed, checked: configuration === DEFAULT_VARIANT, own, series }
 }
 
 /**
  * Maps a run number to its plan and variant. The seed varies fastest, then the variant, then the
  * combination.
  */
-function runAt(
-  { combinations, configurations, seeds, planOf }: Sweep,
+function resolveRun(
+  { combinations, configurations, seeds, buildPlan }: Sweep,
   run: number,
-): { plan: RehearsalPlan; configuration: ProtocolVariant } {
+): { plan: SimulationPlan; configuration: ProtocolVariant } {
   const group = Math.floor(run / seeds.count)
   const combination = at(combinations, Math.floor(group / configurations.length))
   const configuration = at(configurations, group % configurations.length)
-  return { plan: planOf(combination, seeds.at(run % seeds.count)), configuration }
+  return { plan: buildPlan(combination, seeds.at(run % seeds.count)), configuration }
 }
 
 /** All runs have the same columns, so a dummy run suffices. */
-function columnsOf(plan: RehearsalPlan): string[] {
-  return Object.keys(rowOf(0, plan, SHIPPED, { summary: {}, traceHash: '', violation: null }))
+function listColumns(plan: SimulationPlan): string[] {
+  return Object.keys(
+    toRunRow(0, plan, DEFAULT_VARIANT, { summary: {}, traceHash: '', violation: null }),
+  )
 }
 
-function rowOf(
+function toRunRow(
   run: number,
-  plan: RehearsalPlan,
+  plan: SimulationPlan,
   { name }: ProtocolVariant,
-  { summary, traceHash, violation }: Omit<SweepAnswer, 'series'>,
+  { summary, traceHash, violation }: Omit<SweepResult, 'series'>,
 ): RunRow {
   const { scenario, options, profile, seed, settings, command } = plan
   return {
@@ -178,10 +188,10 @@ function rowOf(
     scenario: scenario.name,
     protocol: name,
     seed,
-    ...Object.fromEntries(options.map(asData)),
+    ...Object.fromEntries(options.map(toTypedEntry)),
     profile,
-    ...Object.fromEntries(Object.entries(settings).map(asData)),
-    ...Object.fromEntries(Object.keys(measureWords).map((key) => [key, summary[key] ?? null])),
+    ...Object.fromEntries(Object.entries(settings).map(toTypedEntry)),
+    ...Object.fromEntries(Object.keys(measureLabels).map((key) => [key, summary[key] ?? null])),
     traceHash,
     violation,
     repeat: command,
@@ -189,13 +199,13 @@ function rowOf(
 }
 
 /** Converts numeric strings to numbers, so that they are unquoted in JSON. */
-function asData([name, text]: readonly [string, string]): [string, string | number] {
+function toTypedEntry([name, text]: readonly [string, string]): [string, string | number] {
   return [name, text === '' || Number.isNaN(Number(text)) ? text : Number(text)]
 }
 
 /** Extracts the measures from a row, which may have been read from a file. */
-function summaryIn(row: RunRow): Summary {
-  const figures = Object.keys(measureWords).flatMap((key): [string, number][] => {
+function extractSummary(row: RunRow): Summary {
+  const figures = Object.keys(measureLabels).flatMap((key): [string, number][] => {
     const value = row[key]
     return typeof value === 'number' ? [[key, value]] : []
   })

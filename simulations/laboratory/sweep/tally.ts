@@ -2,8 +2,8 @@
  * The distribution of each measure over all seeds, for one combination of values and one protocol.
  * All values are retained, at 8 bytes each, so that the quantiles are exact.
  */
-import { ascending, mean, quantile } from '../../measures/figures.js'
-import { intervalOf, type MeanInterval } from '../../measures/interval.js'
+import { sortAscending, mean, quantile } from '../../measures/statistics.js'
+import { computeMeanInterval, type MeanInterval } from '../../measures/interval.js'
 import type { Summary } from '../../measures/summary.js'
 
 export interface Distribution extends MeanInterval {
@@ -35,7 +35,7 @@ export class GroupTally {
   readonly varied: Readonly<Record<string, string>>
   private runs = 0
   /** The values of each measure; bounded by the runs of the sweep. */
-  private readonly figures = new Map<string, number[]>()
+  private readonly samples = new Map<string, number[]>()
 
   constructor(protocol: string, varied: Readonly<Record<string, string>>) {
     this.protocol = protocol
@@ -46,40 +46,40 @@ export class GroupTally {
     this.runs++
     for (const [name, value] of Object.entries(summary)) {
       if (value === null) continue
-      const figures = this.figures.get(name)
-      if (figures === undefined) this.figures.set(name, [value])
-      else figures.push(value)
+      const samples = this.samples.get(name)
+      if (samples === undefined) this.samples.set(name, [value])
+      else samples.push(value)
     }
   }
 
   get group(): RunGroup {
     const { protocol, varied, runs } = this
-    const spreads = [...this.figures].map(([name, figures]): [string, Distribution] => [
+    const spreads = [...this.samples].map(([name, samples]): [string, Distribution] => [
       name,
-      spreadOf(figures),
+      computeDistribution(samples),
     ])
     return { protocol, varied, runs, spreads: Object.fromEntries(spreads) }
   }
 }
 
-const HUNDREDTHS = Array.from({ length: 101 }, (_, i) => i / 100)
+const PERCENTILE_RANKS = Array.from({ length: 101 }, (_, i) => i / 100)
 
-function spreadOf(figures: readonly number[]): Distribution {
-  const sorted = ascending(figures)
+function computeDistribution(samples: readonly number[]): Distribution {
+  const sorted = sortAscending(samples)
   const at = (share: number): number => quantile(sorted, share) ?? 0
   const quantiles = { least: at(0), median: at(0.5), p95: at(0.95), worst: at(1) }
-  const percentiles = sorted.length > 100 ? HUNDREDTHS.map(at) : sorted
+  const percentiles = sorted.length > 100 ? PERCENTILE_RANKS.map(at) : sorted
   return {
     ...quantiles,
     mean: mean(sorted) ?? 0,
     runs: sorted.length,
     percentiles,
-    ...intervalOf(sorted),
+    ...computeMeanInterval(sorted),
   }
 }
 
 /** A distribution as columns of data. */
-export function statisticsOf(spread: Distribution): Omit<Distribution, 'percentiles'> {
-  const { runs, least, median, mean, p95, worst, deviation, meanLow, meanHigh } = spread
+export function toStatisticsColumns(distribution: Distribution): Omit<Distribution, 'percentiles'> {
+  const { runs, least, median, mean, p95, worst, deviation, meanLow, meanHigh } = distribution
   return { runs, least, median, mean, p95, worst, deviation, meanLow, meanHigh }
 }

@@ -2,27 +2,27 @@
 import { parentPort } from 'node:worker_threads'
 import { sha256 } from '../../../src/agent/system/entropy.js'
 import { setSha256Implementation } from '../../../src/cluster/record/digest.js'
-import { ProtocolError } from '../../own/own-node.js'
-import { seriesOf } from '../series.js'
+import { ProtocolError } from '../../own/custom-node.js'
+import { toSeriesLines } from '../series.js'
 import { startRun } from '../start-run.js'
-import type { SweepAnswer, SweepTask } from './task.js'
+import type { SweepResult, SweepTask } from './task.js'
 
 setSha256Implementation(sha256)
 
 parentPort?.on('message', (task: SweepTask) => {
   // An error in a custom protocol is reported to its author as a message instead of crashing the
   // thread.
-  const refusal = (thrown: unknown): string => {
+  const toErrorMessage = (thrown: unknown): string => {
     if (thrown instanceof ProtocolError) return thrown.message
     throw thrown
   }
-  void answerTo(task)
-    .catch(refusal)
-    .then((answer) => parentPort?.postMessage(answer))
+  void handleTask(task)
+    .catch(toErrorMessage)
+    .then((result) => parentPort?.postMessage(result))
 })
 
-async function answerTo({ series, ...started }: SweepTask): Promise<SweepAnswer> {
-  const run = await startRun(started)
+async function handleTask({ series, ...spec }: SweepTask): Promise<SweepResult> {
+  const run = await startRun(spec)
   while (run.step(Infinity)) continue
   const { outcome, traceHash, recorded, summary } = run.measured
   const [violation] = outcome?.violations ?? []
@@ -30,6 +30,6 @@ async function answerTo({ series, ...started }: SweepTask): Promise<SweepAnswer>
     summary,
     traceHash,
     violation: violation ? `${violation.host}: ${violation.what}` : null,
-    series: series ? seriesOf(recorded) : [],
+    series: series ? toSeriesLines(recorded) : [],
   }
 }

@@ -4,20 +4,20 @@
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
-import { Toy, type Birth, type Words } from './toy.js'
+import { Toy, type ToyContext, type Words } from './toy.js'
 
-interface Silence {
+interface NoEvent {
   readonly kind: 'silence'
 }
 
 // ANCHOR: digester
-export class Digester extends Toy<Silence> {
+export class Digester extends Toy<NoEvent> {
   private readonly self: Address
   private readonly random: Random
   /** The latest heartbeat counter of each member; bounded by the members. */
   private readonly heartbeats = new Map<Address, number>()
 
-  constructor({ self, peers, random, now }: Birth) {
+  constructor({ self, peers, random, now }: ToyContext) {
     super()
     this.self = self
     this.random = random
@@ -32,7 +32,7 @@ export class Digester extends Toy<Silence> {
     for (const peer of this.random.sample(others, 1)) this.send(peer, 'digest', ...this.digest())
   }
 
-  protected hear(from: Address, [word, ...entries]: Words): void {
+  protected onMessage(from: Address, [word, ...entries]: Words): void {
     for (const entry of entries) {
       const [member = '', beat] = entry.split('=')
       this.heartbeats.set(member, Math.max(Number(beat), this.heartbeats.get(member) ?? 0))

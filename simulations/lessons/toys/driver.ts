@@ -4,11 +4,11 @@
  */
 import { at } from '../../../src/base/assert.js'
 import type { Address, Millis } from '../../../src/base/machine.js'
-import { Toy, type Birth, type Words } from './toy.js'
+import { Toy, type ToyContext, type Words } from './toy.js'
 
-export interface Decided {
+export interface PlacementEvent {
   /**
-   * `decides`: a driver evaluates the loads for the first time. `moved`: a store gave a range away.
+   * `hasDecided`: a driver evaluates the loads for the first time. `moved`: a store gave a range away.
    */
   readonly kind: 'decides' | 'moved'
 }
@@ -21,41 +21,41 @@ export interface DriverSettings {
 }
 
 // ANCHOR: driver
-export class Driver extends Toy<Decided> {
+export class PlacementDriver extends Toy<PlacementEvent> {
   private readonly settings: DriverSettings
   /**
    * The set of stores is known from a log, but their loads must be reported. Bounded by the stores.
    */
   private readonly loads = new Map<Address, number>()
   /** Bounded by the stores. */
-  private readonly heard = new Set<Address>()
-  private decides = false
+  private readonly reported = new Set<Address>()
+  private hasDecided = false
 
-  constructor(settings: DriverSettings, { peers, now }: Birth) {
+  constructor(settings: DriverSettings, { peers, now }: ToyContext) {
     super()
     this.settings = settings
     for (const store of peers) this.loads.set(store, 0)
     this.wakeAt = now + settings.pace
   }
 
-  protected hear(store: Address, [word, load]: Words): void {
+  protected onMessage(store: Address, [word, load]: Words): void {
     if (word !== 'load') return
     this.loads.set(store, Number(load))
-    this.heard.add(store)
+    this.reported.add(store)
   }
 
   protected due(now: Millis): void {
     this.wakeAt = now + this.settings.pace
-    if (this.heard.size < this.settings.wait * this.loads.size) return
-    if (!this.decides) this.say({ kind: 'decides' })
-    this.decides = true
+    if (this.reported.size < this.settings.wait * this.loads.size) return
+    if (!this.hasDecided) this.emit({ kind: 'decides' })
+    this.hasDecided = true
     this.balance()
   }
 
   /** Lets each store that holds more than the mean give one range to the emptiest. */
   private balance(): void {
     const mean = [...this.loads.values()].reduce((sum, load) => sum + load, 0) / this.loads.size
-    for (const store of this.heard) {
+    for (const store of this.reported) {
       const [emptiest, least] = at(
         [...this.loads].sort(([, a], [, b]) => a - b),
         0,
@@ -70,29 +70,29 @@ export class Driver extends Toy<Decided> {
 }
 // ANCHOR_END: driver
 
-export class DrivenStore extends Toy<Decided> {
+export class DrivenStore extends Toy<PlacementEvent> {
   load: number
   private readonly driver: Address
-  private readonly news: Millis
+  private readonly reportInterval: Millis
 
-  constructor(load: number, news: Millis, { peers, random, now }: Birth) {
+  constructor(load: number, reportInterval: Millis, { peers, random, now }: ToyContext) {
     super()
     this.load = load
-    this.news = news
+    this.reportInterval = reportInterval
     this.driver = at(peers, 0)
-    this.wakeAt = now + random.between(0, news)
+    this.wakeAt = now + random.between(0, reportInterval)
   }
 
-  protected hear(_from: Address, [word, to]: Words): void {
+  protected onMessage(_from: Address, [word, to]: Words): void {
     if (word === 'range') this.load++
     if (word !== 'give' || to === undefined || this.load === 0) return
     this.load--
     this.send(to, 'range')
-    this.say({ kind: 'moved' })
+    this.emit({ kind: 'moved' })
   }
 
   protected due(now: Millis): void {
     this.send(this.driver, 'load', this.load)
-    this.wakeAt = now + this.news
+    this.wakeAt = now + this.reportInterval
   }
 }

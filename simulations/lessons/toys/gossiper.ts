@@ -4,7 +4,7 @@
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
-import { Toy, type Birth, type Words } from './toy.js'
+import { Toy, type ToyContext, type Words } from './toy.js'
 
 export interface Infected {
   readonly kind: 'infected'
@@ -25,9 +25,9 @@ export class Gossiper extends Toy<Infected> {
   /** All other nodes; bounded by the cluster. */
   private readonly peers: readonly Address[]
   private readonly random: Random
-  private told = 0
+  private roundsPushed = 0
 
-  constructor(settings: RumorSettings, { peers, random, now }: Birth) {
+  constructor(settings: RumorSettings, { peers, random, now }: ToyContext) {
     super()
     this.settings = settings
     this.peers = peers
@@ -35,11 +35,11 @@ export class Gossiper extends Toy<Infected> {
     this.wakeAt = now + random.between(0, settings.period)
   }
 
-  protected override asked([word]: Words): void {
+  protected override onCommand([word]: Words): void {
     if (word === 'learn') this.learn()
   }
 
-  protected hear(from: Address, [word]: Words): void {
+  protected onMessage(from: Address, [word]: Words): void {
     if (word === 'rumor') this.learn()
     if (word === 'any?' && this.knows) this.send(from, 'rumor')
   }
@@ -50,20 +50,20 @@ export class Gossiper extends Toy<Infected> {
     const pushes = this.knows && way !== 'pull' && this.isFresh()
     const pulls = !this.knows && way !== 'push'
     if (!pushes && !pulls) return
-    if (pushes) this.told++
+    if (pushes) this.roundsPushed++
     for (const peer of this.random.sample(this.peers, fanOut)) {
       this.send(peer, pushes ? 'rumor' : 'any?')
     }
   }
 
   private isFresh(): boolean {
-    return this.settings.rounds === 0 || this.told < this.settings.rounds
+    return this.settings.rounds === 0 || this.roundsPushed < this.settings.rounds
   }
 
   private learn(): void {
     if (this.knows) return
     this.knows = true
-    this.say({ kind: 'infected' })
+    this.emit({ kind: 'infected' })
   }
 }
 // ANCHOR_END: gossiper

@@ -3,7 +3,7 @@
  * as down until its next heartbeat.
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
-import { Toy, type Birth, type Words } from './toy.js'
+import { Toy, type ToyContext, type Words } from './toy.js'
 
 export interface Opinion {
   readonly kind: 'up' | 'down'
@@ -24,7 +24,7 @@ export class Heartbeater extends Toy<Opinion> {
   private readonly down = new Set<Address>()
   private nextBeat: Millis
 
-  constructor(settings: HeartbeatSettings, { peers, random, now }: Birth) {
+  constructor(settings: HeartbeatSettings, { peers, random, now }: ToyContext) {
     super()
     this.settings = settings
     for (const peer of peers) this.heard.set(peer, now)
@@ -32,9 +32,9 @@ export class Heartbeater extends Toy<Opinion> {
     this.wakeAt = this.nextBeat
   }
 
-  protected hear(from: Address, _words: Words, now: Millis): void {
+  protected onMessage(from: Address, _words: Words, now: Millis): void {
     this.heard.set(from, now)
-    if (this.down.delete(from)) this.say({ kind: 'up', peer: from })
+    if (this.down.delete(from)) this.emit({ kind: 'up', peer: from })
   }
 
   protected due(now: Millis): void {
@@ -43,15 +43,16 @@ export class Heartbeater extends Toy<Opinion> {
       this.nextBeat += this.settings.period
     }
     this.wakeAt = this.nextBeat
-    for (const [peer, last] of this.heard) this.judge(peer, last + this.settings.timeout, now)
+    for (const [peer, last] of this.heard)
+      this.checkDeadline(peer, last + this.settings.timeout, now)
   }
 
-  private judge(peer: Address, deadline: Millis, now: Millis): void {
+  private checkDeadline(peer: Address, deadline: Millis, now: Millis): void {
     if (this.down.has(peer)) return
     if (now < deadline) this.wakeAt = Math.min(this.wakeAt, deadline)
     else {
       this.down.add(peer)
-      this.say({ kind: 'down', peer })
+      this.emit({ kind: 'down', peer })
     }
   }
 }

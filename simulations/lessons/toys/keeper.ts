@@ -3,7 +3,7 @@
  * takes the newest of the first R responses. The class plays both roles.
  */
 import { NEVER, type Address, type Millis } from '../../../src/base/machine.js'
-import { Toy, type Birth, type Words } from './toy.js'
+import { Toy, type ToyContext, type Words } from './toy.js'
 
 export interface Read {
   readonly kind: 'read'
@@ -20,43 +20,43 @@ export interface QuorumSettings {
 }
 
 // ANCHOR: keeper
-export class Keeper extends Toy<Read> {
+export class QuorumNode extends Toy<Read> {
   private readonly settings: QuorumSettings
   /** The replicas, for a client; bounded by the cluster. */
   private readonly peers: readonly Address[]
   private version = 0
   private phase: 'idle' | 'writes' | 'reads' = 'idle'
-  private answers = 0
-  private best = 0
-  private askedAt: Millis = 0
+  private responses = 0
+  private newestRead = 0
+  private readStartedAt: Millis = 0
 
-  constructor(settings: QuorumSettings, { peers }: Birth) {
+  constructor(settings: QuorumSettings, { peers }: ToyContext) {
     super()
     this.settings = settings
     this.peers = peers
   }
 
-  protected override asked([word]: Words): void {
+  protected override onCommand([word]: Words): void {
     if (word !== 'write') return
     this.version++
     this.phase = 'writes'
-    this.answers = 0
+    this.responses = 0
     for (const peer of this.peers) this.send(peer, 'put', this.version)
   }
 
-  protected hear(from: Address, [word, first, second]: Words, now: Millis): void {
+  protected onMessage(from: Address, [word, first, second]: Words, now: Millis): void {
     const [version, round] = [Number(first), Number(second)]
     if (word === 'put') {
       this.version = Math.max(this.version, version)
       this.send(from, 'ok', version)
     }
     if (word === 'get') this.send(from, 'has', this.version, version)
-    if (word === 'ok' && version === this.version) this.acknowledge(now)
-    if (word === 'has' && round === this.version) this.believe(version, now)
+    if (word === 'ok' && version === this.version) this.handleWriteAck(now)
+    if (word === 'has' && round === this.version) this.handleReadReply(version, now)
   }
 
-  private acknowledge(now: Millis): void {
-    if (this.phase !== 'writes' || ++this.answers < this.settings.write) return
+  private handleWriteAck(now: Millis): void {
+    if (this.phase !== 'writes' || ++this.responses < this.settings.write) return
     this.phase = 'idle'
     this.wakeAt = now + this.settings.gap
   }
@@ -64,17 +64,21 @@ export class Keeper extends Toy<Read> {
   protected due(now: Millis): void {
     this.wakeAt = NEVER
     this.phase = 'reads'
-    this.answers = 0
-    this.best = 0
-    this.askedAt = now
+    this.responses = 0
+    this.newestRead = 0
+    this.readStartedAt = now
     for (const peer of this.peers) this.send(peer, 'get', this.version)
   }
 
-  private believe(version: number, now: Millis): void {
+  private handleReadReply(version: number, now: Millis): void {
     if (this.phase !== 'reads') return
-    this.best = Math.max(this.best, version)
-    if (++this.answers < this.settings.read) return
-    this.say({ kind: 'read', stale: this.best < this.version, took: now - this.askedAt })
+    this.newestRead = Math.max(this.newestRead, version)
+    if (++this.responses < this.settings.read) return
+    this.emit({
+      kind: 'read',
+      stale: this.newestRead < this.version,
+      took: now - this.readStartedAt,
+    })
     this.phase = 'idle'
   }
 }

@@ -5,7 +5,7 @@
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import { Gossiper, type RumorSettings } from './gossiper.js'
-import { Toy, type Birth, type Words } from './toy.js'
+import { Toy, type ToyContext, type Words } from './toy.js'
 
 /** A node stored or rejected a write, or learned of the new ring. */
 export interface RingEvent {
@@ -30,32 +30,32 @@ export class RingMember extends Toy<RingEvent> {
   /** Gossips the new ring. */
   private readonly rumor: Gossiper
 
-  constructor(settings: RingSettings, birth: Birth) {
+  constructor(settings: RingSettings, birth: ToyContext) {
     super()
     this.settings = settings
     this.rumor = new Gossiper(settings.gossip, birth)
     this.wakeAt = this.rumor.wakeAt
   }
 
-  protected hear(from: Address, words: Words, now: Millis): void {
+  protected onMessage(from: Address, words: Words, now: Millis): void {
     const [word, key = '', ring = ''] = words
     if (word === 'write' && this.settings.fence && this.knows && ring === 'old') {
       this.send(from, 'stale', key)
-      this.say({ kind: 'refused', key, ring })
-    } else if (word === 'write') this.say({ kind: 'kept', key, ring })
+      this.emit({ kind: 'refused', key, ring })
+    } else if (word === 'write') this.emit({ kind: 'kept', key, ring })
     else if (word === 'stale') {
       this.learn(now)
       this.write(key)
     } else if (word === 'rumor') this.learn(now)
   }
 
-  protected override asked([word, key = '']: Words, now: Millis): void {
+  protected override onCommand([word, key = '']: Words, now: Millis): void {
     if (word === 'learn') this.learn(now)
     if (word === 'write') this.write(key)
   }
 
   protected due(now: Millis): void {
-    this.pass(this.rumor.wake(now))
+    this.forwardRumor(this.rumor.wake(now))
     this.wakeAt = this.rumor.wakeAt
   }
 
@@ -68,12 +68,12 @@ export class RingMember extends Toy<RingEvent> {
   private learn(now: Millis): void {
     if (this.knows) return
     this.knows = true
-    this.pass(this.rumor.command(['learn'], now))
-    this.say({ kind: 'learnt', key: '', ring: 'new' })
+    this.forwardRumor(this.rumor.command(['learn'], now))
+    this.emit({ kind: 'learnt', key: '', ring: 'new' })
   }
 
   /** Sends the messages of the rumor, but drops its events. */
-  private pass(effects: ReturnType<Gossiper['wake']>): void {
+  private forwardRumor(effects: ReturnType<Gossiper['wake']>): void {
     for (const effect of effects) if (effect.kind === 'send') this.send(effect.to, 'rumor')
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
-import { Toy, type Birth, type Words } from './toy.js'
+import { Toy, type ToyContext, type Words } from './toy.js'
 
 export interface Moved {
   readonly kind: 'moved'
@@ -30,43 +30,43 @@ export class Store extends Toy<Moved> {
   private readonly random: Random
   /** The last load that each peer has sent; bounded by the peers. */
   private readonly loads = new Map<Address, number>()
-  private nextNews: Millis
-  private nextLook: Millis
+  private nextReport: Millis
+  private nextDecision: Millis
 
-  constructor(settings: StoreSettings, { peers, random, now }: Birth) {
+  constructor(settings: StoreSettings, { peers, random, now }: ToyContext) {
     super()
     this.settings = settings
     this.random = random
     this.load = settings.load
     for (const peer of peers) this.loads.set(peer, settings.load)
-    this.nextNews = now + random.between(0, settings.news)
-    this.nextLook = now + random.between(0, settings.pace)
-    this.wakeAt = Math.min(this.nextNews, this.nextLook)
+    this.nextReport = now + random.between(0, settings.news)
+    this.nextDecision = now + random.between(0, settings.pace)
+    this.wakeAt = Math.min(this.nextReport, this.nextDecision)
   }
 
-  protected hear(from: Address, [word, load]: Words): void {
+  protected onMessage(from: Address, [word, load]: Words): void {
     if (word === 'load') this.loads.set(from, Number(load))
     if (word === 'range') this.load++
   }
 
-  protected override asked([word, load]: Words): void {
+  protected override onCommand([word, load]: Words): void {
     if (word === 'hold') this.load = Number(load)
   }
 
   protected due(now: Millis): void {
-    if (now >= this.nextNews) {
+    if (now >= this.nextReport) {
       for (const peer of this.loads.keys()) this.send(peer, 'load', this.load)
-      this.nextNews = now + this.settings.news
+      this.nextReport = now + this.settings.news
     }
-    if (now >= this.nextLook) {
-      this.give()
-      this.nextLook = now + this.settings.pace
+    if (now >= this.nextDecision) {
+      this.giveRange()
+      this.nextDecision = now + this.settings.pace
     }
-    this.wakeAt = Math.min(this.nextNews, this.nextLook)
+    this.wakeAt = Math.min(this.nextReport, this.nextDecision)
   }
 
   /** Gives one range away, if this store has more than the mean of the loads that it knows. */
-  private give(): void {
+  private giveRange(): void {
     const known = [...this.loads.values(), this.load]
     const mean = known.reduce((sum, load) => sum + load, 0) / known.length
     if (this.load <= mean * (1 + this.settings.slack)) return
@@ -75,7 +75,7 @@ export class Store extends Toy<Moved> {
     if (chosen === undefined) return
     this.load--
     this.send(chosen[0], 'range')
-    this.say({ kind: 'moved', to: chosen[0] })
+    this.emit({ kind: 'moved', to: chosen[0] })
   }
 }
 // ANCHOR_END: store

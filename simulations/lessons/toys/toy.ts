@@ -6,13 +6,13 @@ import { NEVER } from '../../../src/base/machine.js'
 import type { Address, Channel, Effect, Machine, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
 import { encodeUtf8, readUtf8 } from '../../../src/base/utf8.js'
-import { disturb, type Disturbance } from '../../disturbance.js'
-import { Kernel, type Telling } from '../../kernel.js'
+import { injectDisturbance, type Disturbance } from '../../disturbance.js'
+import { Kernel, type MachineEvent } from '../../kernel.js'
 import type { Link } from '../../links.js'
 
 export type Words = readonly string[]
 
-export abstract class Toy<Event extends Telling> implements Machine<Words, Event> {
+export abstract class Toy<Event extends MachineEvent> implements Machine<Words, Event> {
   /** Emptied at the end of every call, and so bounded. */
   private outbox: Effect<Event>[] = []
 
@@ -21,7 +21,7 @@ export abstract class Toy<Event extends Telling> implements Machine<Words, Event
   wakeAt: Millis = NEVER
 
   /** Called when a message arrives. */
-  protected abstract hear(from: Address, words: Words, now: Millis): void
+  protected abstract onMessage(from: Address, words: Words, now: Millis): void
 
   /** Called at `wakeAt`. */
   protected abstract due(now: Millis): void
@@ -32,29 +32,29 @@ export abstract class Toy<Event extends Telling> implements Machine<Words, Event
   }
 
   /** Reports an event. The simulator records it with the time and the node. */
-  protected say(event: Event): void {
+  protected emit(event: Event): void {
     this.outbox.push({ kind: 'event', event })
   }
   // ANCHOR_END: toy
 
   /** Called when the lesson sends this node a command. */
-  protected asked(_words: Words, _now: Millis): void {
+  protected onCommand(_words: Words, _now: Millis): void {
     // Most toys have no commands.
   }
 
   receive(from: Address, bytes: Uint8Array, _via: Channel, now: Millis): Effect<Event>[] {
-    this.hear(from, (readUtf8(bytes) ?? '').split(' '), now)
-    return this.emptied()
+    this.onMessage(from, (readUtf8(bytes) ?? '').split(' '), now)
+    return this.drainOutbox()
   }
 
   wake(now: Millis): Effect<Event>[] {
     if (now >= this.wakeAt) this.due(now)
-    return this.emptied()
+    return this.drainOutbox()
   }
 
   command(words: Words, now: Millis): Effect<Event>[] {
-    this.asked(words, now)
-    return this.emptied()
+    this.onCommand(words, now)
+    return this.drainOutbox()
   }
 
   /** Toys have no disk and no streams. */
@@ -66,7 +66,7 @@ export abstract class Toy<Event extends Telling> implements Machine<Words, Event
     return []
   }
 
-  private emptied(): Effect<Event>[] {
+  private drainOutbox(): Effect<Event>[] {
     const all = this.outbox
     this.outbox = []
     return all
@@ -75,7 +75,7 @@ export abstract class Toy<Event extends Telling> implements Machine<Words, Event
 
 // ANCHOR: birth
 /** What a toy receives when it starts. */
-export interface Birth {
+export interface ToyContext {
   readonly self: Address
   /** All other nodes. */
   readonly peers: readonly Address[]
@@ -87,15 +87,15 @@ export interface Birth {
 /** A no-op first command, after which the simulator reads `wakeAt`. */
 const START: Words = ['start']
 
-export type ToyCluster<M extends Toy<E>, E extends Telling> = Kernel<M, Words, E>
+export type ToyCluster<M extends Toy<E>, E extends MachineEvent> = Kernel<M, Words, E>
 
 /**
  * Creates a simulated cluster of `count` toys, named n1, n2 and so on, which all start at time 0.
  */
-export function toyCluster<M extends Toy<E>, E extends Telling>(
+export function toyCluster<M extends Toy<E>, E extends MachineEvent>(
   count: number,
   world: { readonly seed: number; readonly link?: Partial<Link> },
-  make: (birth: Birth) => M & Toy<E>,
+  make: (birth: ToyContext) => M & Toy<E>,
 ): ToyCluster<M, E> {
   const kernel: ToyCluster<M, E> = new Kernel<M, Words, E>({
     ...world,
@@ -110,10 +110,12 @@ export function toyCluster<M extends Toy<E>, E extends Telling>(
   return kernel
 }
 
-export function faultAfter<M extends Toy<E>, E extends Telling>(
+export function scheduleFault<M extends Toy<E>, E extends MachineEvent>(
   kernel: ToyCluster<M, E>,
   after: Millis,
   fault: Disturbance,
 ): void {
-  kernel.after(after, () => disturb(kernel, fault, (host) => void kernel.begin(host, [START])))
+  kernel.after(after, () =>
+    injectDisturbance(kernel, fault, (host) => void kernel.begin(host, [START])),
+  )
 }

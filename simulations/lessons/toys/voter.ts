@@ -5,7 +5,7 @@
  */
 import type { Address, Millis } from '../../../src/base/machine.js'
 import type { Random } from '../../../src/base/random.js'
-import { Toy, type Birth, type Words } from './toy.js'
+import { Toy, type ToyContext, type Words } from './toy.js'
 
 export interface Elected {
   readonly kind: 'leads' | 'stands'
@@ -30,67 +30,67 @@ export class Voter extends Toy<Elected> {
   private votedFor: Address | undefined
   private votes = 0
 
-  constructor(settings: VoterSettings, { peers, random, now }: Birth) {
+  constructor(settings: VoterSettings, { peers, random, now }: ToyContext) {
     super()
     this.settings = settings
     this.peers = peers
     this.random = random
-    this.wakeAt = this.patience(now)
+    this.wakeAt = this.nextTimeout(now)
   }
 
-  protected hear(from: Address, [word, number]: Words, now: Millis): void {
+  protected onMessage(from: Address, [word, number]: Words, now: Millis): void {
     const term = Number(number)
-    if (term > this.term) this.follow(term, now)
-    if (word === 'vote?') this.consider(from, term, now)
-    if (word === 'yes' && term === this.term && this.role === 'stands') this.count(now)
-    if (word === 'leader' && term === this.term) this.follow(term, now)
+    if (term > this.term) this.becomeFollower(term, now)
+    if (word === 'vote?') this.handleVoteRequest(from, term, now)
+    if (word === 'yes' && term === this.term && this.role === 'stands') this.countVote(now)
+    if (word === 'leader' && term === this.term) this.becomeFollower(term, now)
   }
 
   protected due(now: Millis): void {
-    if (this.role === 'leads') this.lead(now)
-    else this.stand(now)
+    if (this.role === 'leads') this.sendHeartbeats(now)
+    else this.startElection(now)
   }
 
-  private patience(now: Millis): Millis {
+  private nextTimeout(now: Millis): Millis {
     const { wait, spread } = this.settings
     return now + wait + this.random.between(0, spread)
   }
 
-  private follow(term: number, now: Millis): void {
+  private becomeFollower(term: number, now: Millis): void {
     if (term > this.term) this.votedFor = undefined
     this.term = term
     this.role = 'follows'
-    this.wakeAt = this.patience(now)
+    this.wakeAt = this.nextTimeout(now)
   }
 
   /** Votes for the first candidate that asks in a term. */
-  private consider(candidate: Address, term: number, now: Millis): void {
+  private handleVoteRequest(candidate: Address, term: number, now: Millis): void {
     const free = this.votedFor === undefined || this.votedFor === candidate
     if (term < this.term || this.role !== 'follows' || !free) return
     this.votedFor = candidate
-    this.wakeAt = this.patience(now)
+    this.wakeAt = this.nextTimeout(now)
     this.send(candidate, 'yes', term)
   }
 
-  private stand(now: Millis): void {
+  private startElection(now: Millis): void {
     this.term++
     this.role = 'stands'
     this.votedFor = undefined
     this.votes = 1
-    this.wakeAt = this.patience(now)
-    this.say({ kind: 'stands', term: this.term })
+    this.wakeAt = this.nextTimeout(now)
+    this.emit({ kind: 'stands', term: this.term })
     for (const peer of this.peers) this.send(peer, 'vote?', this.term)
   }
 
-  private count(now: Millis): void {
+  private countVote(now: Millis): void {
     this.votes++
     if (2 * this.votes <= this.peers.length + 1) return
     this.role = 'leads'
-    this.say({ kind: 'leads', term: this.term })
-    this.lead(now)
+    this.emit({ kind: 'leads', term: this.term })
+    this.sendHeartbeats(now)
   }
 
-  private lead(now: Millis): void {
+  private sendHeartbeats(now: Millis): void {
     for (const peer of this.peers) this.send(peer, 'leader', this.term)
     this.wakeAt = now + this.settings.heartbeat
   }

@@ -2,7 +2,7 @@
 import { at } from '../../../src/base/assert.js'
 
 /** The node that owns a token, and its rack. */
-export interface Place {
+export interface TokenOwner {
   readonly node: string
   readonly rack: string
 }
@@ -12,8 +12,12 @@ export interface Place {
  * Walks clockwise from the key's range, taking each node at most once, and repeating a rack only if
  * there are too few.
  */
-export function replicasOf(ring: readonly Place[], range: number, copies: number): Place[] {
-  const taken: Place[] = []
+export function replicasOf(
+  ring: readonly TokenOwner[],
+  range: number,
+  copies: number,
+): TokenOwner[] {
+  const taken: TokenOwner[] = []
   let repeats = copies - new Set(ring.map(({ rack }) => rack)).size
   for (let i = range; taken.length < copies; i++) {
     const next = at(ring, i % ring.length)

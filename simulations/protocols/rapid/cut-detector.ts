@@ -19,15 +19,15 @@ interface Watermarks {
 }
 
 export class CutDetector {
-  private readonly marks: Watermarks
+  private readonly watermarks: Watermarks
   private readonly observersOf: (subject: RapidProcess) => readonly RapidProcess[]
   /** By the id of the subject; bounded by the members and the joiners of one configuration. */
   private readonly tallies = new Map<number, Tally>()
   private readonly stable = new Set<Tally>() // bounded by the tallies
   private readonly unstable = new Set<Tally>() // bounded by the tallies
 
-  constructor(marks: Watermarks, observersOf: CutDetector['observersOf']) {
-    this.marks = marks
+  constructor(watermarks: Watermarks, observersOf: CutDetector['observersOf']) {
+    this.watermarks = watermarks
     this.observersOf = observersOf
   }
 
@@ -36,29 +36,30 @@ export class CutDetector {
     for (const { subject, rings } of alerts) {
       const tally = this.tallies.get(subject.id) ?? { subject, rings: new Set(), since: now }
       this.tallies.set(subject.id, tally)
-      for (const ring of rings) this.count(tally, ring, now)
+      for (const ring of rings) this.countAlert(tally, ring, now)
     }
     // An observer that has L alerts itself may never report, so its alert is implicit.
     for (const tally of this.unstable)
       for (const [ring, { id }] of this.observersOf(tally.subject).entries())
-        if ((this.tallies.get(id)?.rings.size ?? 0) >= this.marks.L) this.count(tally, ring, now)
+        if ((this.tallies.get(id)?.rings.size ?? 0) >= this.watermarks.L)
+          this.countAlert(tally, ring, now)
     if (this.unstable.size > 0 || this.stable.size === 0) return undefined
     return [...this.stable].map(({ subject }) => subject).sort((a, b) => a.id - b.id)
   }
 
   /** Returns the subjects that have been unstable for `span`, and restarts their timers. */
-  overdue(span: Millis, now: Millis): RapidProcess[] {
+  takeOverdue(span: Millis, now: Millis): RapidProcess[] {
     const late = [...this.unstable].filter(({ since }) => now - since >= span)
     for (const tally of late) tally.since = now
     return late.map(({ subject }) => subject)
   }
 
-  private count(tally: Tally, ring: number, now: Millis): void {
+  private countAlert(tally: Tally, ring: number, now: Millis): void {
     const { size } = tally.rings.add(ring)
-    if (size >= this.marks.H) {
+    if (size >= this.watermarks.H) {
       this.unstable.delete(tally)
       this.stable.add(tally)
-    } else if (size >= this.marks.L && !this.unstable.has(tally)) {
+    } else if (size >= this.watermarks.L && !this.unstable.has(tally)) {
       this.unstable.add(tally)
       tally.since = now
     }

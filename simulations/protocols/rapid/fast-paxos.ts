@@ -9,10 +9,10 @@ import type { Rings } from './rings.js'
 
 /** @param to undefined broadcasts to all members, including the sender */
 type Send = (to: Address | undefined, message: ConsensusMessage) => void
-type Promised = Extract<ConsensusMessage, { kind: 'promise' }>
+type PromiseMessage = Extract<ConsensusMessage, { kind: 'promise' }>
 
 /** Classic rounds have higher ranks, which are unique per member. */
-const FAST = 1
+const FAST_ROUND_RANK = 1
 
 export class FastPaxos {
   private readonly rings: Rings
@@ -20,10 +20,10 @@ export class FastPaxos {
   private readonly send: Send
   private proposal: RapidCut = [] // bounded by the members and the joiners
   private promised = 0
-  private voted: Pick<Promised, 'votedIn' | 'cut'> = { votedIn: 0, cut: [] }
+  private voted: Pick<PromiseMessage, 'votedIn' | 'cut'> = { votedIn: 0, cut: [] }
   /** The rank of the round that this process leads, until it sends `accept`. */
   private leading: number | undefined
-  private readonly promises = new Map<number, Promised>() // bounded by the members
+  private readonly promises = new Map<number, PromiseMessage>() // bounded by the members
   /** The voters by rank and cut; bounded by the members and the rounds. */
   private readonly votes = new Map<string, Set<number>>()
 
@@ -40,18 +40,18 @@ export class FastPaxos {
 
   propose(cut: RapidCut): void {
     this.proposal = cut
-    if (this.promised >= FAST) return
-    this.promised = FAST
-    this.voted = { votedIn: FAST, cut }
+    if (this.promised >= FAST_ROUND_RANK) return
+    this.promised = FAST_ROUND_RANK
+    this.voted = { votedIn: FAST_ROUND_RANK, cut }
     this.send(undefined, { kind: 'vote', of: this.rings.id, by: this.self, cut })
   }
 
   /** Starts a classic round with a rank above all those seen. */
-  recover(): void {
+  startClassicRound(): void {
     const { members, id: of } = this.rings
-    const place = members.filter(({ id }) => id < this.self).length
+    const index = members.filter(({ id }) => id < this.self).length
     const round = Math.floor(Math.max(this.promised, this.leading ?? 0) / members.length) + 2
-    this.leading = round * members.length + place
+    this.leading = round * members.length + index
     this.promises.clear()
     this.send(undefined, { kind: 'prepare', of, rank: this.leading })
   }
@@ -62,9 +62,9 @@ export class FastPaxos {
     const size = this.rings.members.length
     switch (message.kind) {
       case 'vote':
-        return this.tally(FAST, message) > (3 * size) / 4 ? message.cut : undefined
+        return this.countVote(FAST_ROUND_RANK, message) > (3 * size) / 4 ? message.cut : undefined
       case 'accepted':
-        return this.tally(message.rank, message) > size / 2 ? message.cut : undefined
+        return this.countVote(message.rank, message) > size / 2 ? message.cut : undefined
       case 'prepare':
         if (message.rank <= this.promised) break
         this.promised = message.rank
@@ -74,7 +74,7 @@ export class FastPaxos {
         if (message.rank !== this.leading) break
         if (this.promises.set(message.by, message).size <= size / 2) break
         this.leading = undefined
-        this.send(undefined, { kind: 'accept', of, rank: message.rank, cut: this.safeCut() })
+        this.send(undefined, { kind: 'accept', of, rank: message.rank, cut: this.chooseSafeCut() })
         break
       case 'accept':
         if (message.rank < this.promised) break
@@ -85,8 +85,8 @@ export class FastPaxos {
     return undefined
   }
 
-  private tally(rank: number, { by, cut }: { by: number; cut: RapidCut }): number {
-    const key = `${rank} ${keyOf(cut)}`
+  private countVote(rank: number, { by, cut }: { by: number; cut: RapidCut }): number {
+    const key = `${rank} ${cutToKey(cut)}`
     const voters = this.votes.get(key) ?? new Set()
     this.votes.set(key, voters)
     return voters.add(by).size
@@ -96,20 +96,20 @@ export class FastPaxos {
    * Picks the most frequent vote of the latest round. A value with three quarters of the votes is
    * the most frequent in every majority.
    */
-  private safeCut(): RapidCut {
+  private chooseSafeCut(): RapidCut {
     const promises = [...this.promises.values()]
-    const latest = Math.max(FAST, ...promises.map(({ votedIn }) => votedIn))
+    const latest = Math.max(FAST_ROUND_RANK, ...promises.map(({ votedIn }) => votedIn))
     const counts = new Map<string, number>()
     let best = { cut: this.proposal, count: 0 }
     for (const { cut } of promises.filter(({ votedIn }) => votedIn === latest)) {
-      const count = (counts.get(keyOf(cut)) ?? 0) + 1
-      counts.set(keyOf(cut), count)
+      const count = (counts.get(cutToKey(cut)) ?? 0) + 1
+      counts.set(cutToKey(cut), count)
       if (count > best.count) best = { cut, count }
     }
     return best.cut
   }
 }
 
-function keyOf(cut: RapidCut): string {
+function cutToKey(cut: RapidCut): string {
   return cut.map(({ id }) => id).join()
 }

@@ -1,12 +1,12 @@
 /** The messages of the Rapid protocol. */
 import { list, struct, u32, union, varint, type Infer } from '../../../src/base/codec.js'
-import { ITEMS_MAX, word } from '../built-in.js'
+import { MAX_LIST_ITEMS, shortText } from '../built-in.js'
 
 /** A process has a new `id` each time that it joins. */
-const Process = struct({ id: varint, name: word, address: word, started: varint })
+const Process = struct({ id: varint, name: shortText, address: shortText, started: varint })
 export type RapidProcess = Infer<typeof Process>
 
-const Cut = list(Process, ITEMS_MAX)
+const Cut = list(Process, MAX_LIST_ITEMS)
 /** Processes ordered by ID. Those that are members are removed, and the others are added. */
 export type RapidCut = Infer<typeof Cut>
 
@@ -27,10 +27,10 @@ export const RapidMessage = union({
   ...consensus,
   probe: { subject: varint, epoch: varint, round: varint },
   answer: { subject: varint, round: varint },
-  alerts: { of: u32, alerts: list(Alert, ITEMS_MAX) },
+  alerts: { of: u32, alerts: list(Alert, MAX_LIST_ITEMS) },
   /** Sent to a seed, which responds with the joiner's observers. */
   prejoin: { joiner: Process },
-  observers: { of: u32, addresses: list(word, 64) },
+  observers: { of: u32, addresses: list(shortText, 64) },
   join: { of: u32, joiner: Process },
   /** Asks the joiner to retry, because the configuration has changed since the seed responded. */
   again: { of: u32 },

@@ -24,48 +24,48 @@ import type {
   SimulatedMember,
   SimulatedNode,
 } from '../../../src/base/simulated-protocol.js'
-import { builtIn, StepEffects } from '../built-in.js'
+import { defineBuiltIn, StepEffects } from '../built-in.js'
 import { CutDetector } from './cut-detector.js'
 import { FastPaxos } from './fast-paxos.js'
 import { RapidMessage, type EdgeAlert, type RapidProcess } from './messages.js'
 import { Rings } from './rings.js'
 
-const count = { kind: 'number', min: 1, max: 64 } as const
-const time = { kind: 'number', unit: 'ms', min: 10, max: 600_000 } as const
+const countSetting = { kind: 'number', min: 1, max: 64 } as const
+const durationSetting = { kind: 'number', unit: 'ms', min: 10, max: 600_000 } as const
 
-const declared = {
-  K: { ...count, unit: 'rings', default: 10, why: 'Number of observers of each process.' },
+const rapidSettings = {
+  K: { ...countSetting, unit: 'rings', default: 10, why: 'Number of observers of each process.' },
   H: {
-    ...count,
+    ...countSetting,
     unit: 'alerts',
     default: 9,
     why: 'High watermark: with this many alerts, a subject is in the cut.',
   },
   L: {
-    ...count,
+    ...countSetting,
     unit: 'alerts',
     default: 3,
     why: 'Low watermark: with this many alerts, the cut waits for the subject.',
   },
   failures: {
-    ...count,
+    ...countSetting,
     unit: 'probes',
     default: 4,
     max: 10,
     why: 'An edge is faulty if this many of its last ten probes failed.',
   },
   failureDetectorIntervalInMs: {
-    ...time,
+    ...durationSetting,
     default: 1000,
     why: 'Interval between probes of an edge, and the timeout of each.',
   },
   batchingWindowInMs: {
-    ...time,
+    ...durationSetting,
     default: 100,
     why: 'Alerts are batched until no new one has come for this long.',
   },
   reinforcementTimeout: {
-    ...time,
+    ...durationSetting,
     default: 10_000,
     why:
       'All observers echo the alerts for a subject that is unstable this long; the paper ' +
@@ -73,12 +73,12 @@ const declared = {
   },
 } as const satisfies SettingDeclarations
 
-type Settings = SettingValues<typeof declared>
+type Settings = SettingValues<typeof rapidSettings>
 
-export const rapid = builtIn({
+export const rapid = defineBuiltIn({
   name: 'rapid',
   says: 'K observers per node, cut detection and consensus on each view (Suresh et al., 2018)',
-  settings: declared,
+  settings: rapidSettings,
   conflicts: ({ K, H, L }): SettingProblem[] =>
     L <= H && H <= K
       ? []
@@ -87,11 +87,11 @@ export const rapid = builtIn({
 })
 
 /** The number of recent probes of an edge that are considered. */
-const PROBES = 10
+const PROBE_WINDOW = 10
 /** These three timeouts are those of the authors' library. The fast round's is a minimum. */
-const SEED_WAIT: Millis = 1000
-const JOIN_WAIT: Millis = 5000
-const FAST_WAIT: Millis = 1000
+const SEED_TIMEOUT_MS: Millis = 1000
+const JOIN_TIMEOUT_MS: Millis = 5000
+const FAST_ROUND_TIMEOUT_MS: Millis = 1000
 
 interface Edge {
   readonly subject: RapidProcess
@@ -121,7 +121,7 @@ class Rapid implements SimulatedMachine {
   private readonly settings: Settings
   private readonly out = new StepEffects<RapidMessage>(RapidMessage, 'stream')
   /** Messages to this process itself; bounded by one step. */
-  private readonly own: RapidMessage[] = []
+  private readonly loopback: RapidMessage[] = []
   private self: RapidProcess
   /** The latest known configuration, whether or not it includes this process. */
   private latest: Rings
@@ -131,26 +131,30 @@ class Rapid implements SimulatedMachine {
   /** The configuration that this process has requested to join. */
   private joining: number | undefined
   /** The number of attempts since a seed last responded. */
-  private asked = 0
+  private seedAttempts = 0
   private round = 0
 
   constructor(node: SimulatedNode, settings: Settings) {
     const { members, now } = node
     this.node = node
     this.settings = settings
-    this.self = processOf(node, Math.floor(now))
-    const others = members.map((member) => processOf(member, 0))
-    const isSettled = others.length > 0
-    this.latest = new Rings(isSettled ? 1 : 0, isSettled ? [this.self, ...others] : [], settings.K)
+    this.self = createProcess(node, Math.floor(now))
+    const others = members.map((member) => createProcess(member, 0))
+    const isPreloaded = others.length > 0
+    this.latest = new Rings(
+      isPreloaded ? 1 : 0,
+      isPreloaded ? [this.self, ...others] : [],
+      settings.K,
+    )
     this.wakeAt = this.joinAt = now
-    if (isSettled) this.membership = this.membershipIn(this.latest, now)
+    if (isPreloaded) this.membership = this.createMembership(this.latest, now)
   }
 
   wake(now: Millis): SimulatedEffect[] {
     const { membership: state } = this
     if (state === undefined) {
-      if (now >= this.joinAt) this.ask(now)
-      return this.done(now)
+      if (now >= this.joinAt) this.requestJoin(now)
+      return this.finishStep(now)
     }
     if (now >= state.probeAt) this.probe(state, now)
     if (now >= state.batchAt) {
@@ -159,15 +163,15 @@ class Rapid implements SimulatedMachine {
       this.send(state.rings.addresses, { kind: 'alerts', of: state.rings.id, alerts })
     }
     if (now >= state.recoverAt) {
-      state.paxos.recover()
+      state.paxos.startClassicRound()
       this.awaitDecision(state, now)
     }
-    return this.done(now)
+    return this.finishStep(now)
   }
 
   receive(from: Address, bytes: Uint8Array, now: Millis): SimulatedEffect[] {
-    this.take(from, this.out.read(bytes), now)
-    return this.done(now)
+    this.handleMessage(from, this.out.decode(bytes), now)
+    return this.finishStep(now)
   }
 
   leave(): SimulatedEffect[] {
@@ -176,34 +180,41 @@ class Rapid implements SimulatedMachine {
       kind: 'leave',
       subject: this.self,
     })
-    return this.out.take()
+    return this.out.drain()
   }
 
   publish(): SimulatedEffect[] {
     return []
   }
 
-  private take(from: Address, message: RapidMessage, now: Millis): void {
+  private handleMessage(from: Address, message: RapidMessage, now: Millis): void {
     const { membership: state, latest } = this
     if (message.kind === 'probe') {
       const { subject, round, epoch } = message
       if (subject === this.self.id) this.send([from], { kind: 'answer', subject, round })
-      if (epoch < latest.epoch) this.show([from])
+      if (epoch < latest.epoch) this.sendConfiguration([from])
     } else if (message.kind === 'configuration') {
       // A joiner installs only a configuration that includes it, so that it emits no events for the
       // others.
-      const isMeant = state !== undefined || message.members.some(({ id }) => id === this.self.id)
-      if (isMeant && message.epoch > latest.epoch) this.install(message.epoch, message.members, now)
-    } else if (state !== undefined) this.asMember(state, from, message, now)
+      const isRelevant =
+        state !== undefined || message.members.some(({ id }) => id === this.self.id)
+      if (isRelevant && message.epoch > latest.epoch)
+        this.install(message.epoch, message.members, now)
+    } else if (state !== undefined) this.handleAsMember(state, from, message, now)
     else if (message.kind === 'observers') {
-      this.asked = 0
+      this.seedAttempts = 0
       this.joining = message.of
-      this.joinAt = now + JOIN_WAIT
+      this.joinAt = now + JOIN_TIMEOUT_MS
       this.send(message.addresses, { kind: 'join', of: message.of, joiner: this.self })
-    } else if (message.kind === 'again' && message.of === this.joining) this.ask(now)
+    } else if (message.kind === 'again' && message.of === this.joining) this.requestJoin(now)
   }
 
-  private asMember(state: Membership, from: Address, message: RapidMessage, now: Millis): void {
+  private handleAsMember(
+    state: Membership,
+    from: Address,
+    message: RapidMessage,
+    now: Millis,
+  ): void {
     const { rings, paxos } = state
     switch (message.kind) {
       case 'answer': {
@@ -212,12 +223,12 @@ class Rapid implements SimulatedMachine {
         return
       }
       case 'prejoin': {
-        if (rings.has(message.joiner)) return this.show([from])
+        if (rings.has(message.joiner)) return this.sendConfiguration([from])
         const addresses = new Set(rings.observersOf(message.joiner).map(({ address }) => address))
         return this.send([from], { kind: 'observers', of: rings.id, addresses: [...addresses] })
       }
       case 'join':
-        if (rings.has(message.joiner)) return this.show([from])
+        if (rings.has(message.joiner)) return this.sendConfiguration([from])
         if (message.of !== rings.id) return this.send([from], { kind: 'again', of: message.of })
         state.joiners.set(message.joiner.id, message.joiner)
         return this.alert(state, message.joiner, now)
@@ -237,7 +248,7 @@ class Rapid implements SimulatedMachine {
       case 'accept':
       case 'accepted': {
         const cut = message.of === rings.id ? paxos.receive(from, message) : undefined
-        if (cut !== undefined) this.install(rings.epoch + 1, rings.after(cut), now)
+        if (cut !== undefined) this.install(rings.epoch + 1, rings.applyCut(cut), now)
         return
       }
       default:
@@ -249,17 +260,18 @@ class Rapid implements SimulatedMachine {
    * Contacts the seeds, or a random known address. The first node bootstraps the cluster if no seed
    * responds as a member.
    */
-  private ask(now: Millis): void {
+  private requestJoin(now: Millis): void {
     const { seeds, isFirst = false, random } = this.node
     // A removed node must not bootstrap again, unless the cut left no members.
-    const isFree = isFirst && this.latest.members.length === 0
-    if (isFree && this.asked > 0) return this.install(this.latest.epoch + 1, [this.self], now)
+    const mayBootstrap = isFirst && this.latest.members.length === 0
+    if (mayBootstrap && this.seedAttempts > 0)
+      return this.install(this.latest.epoch + 1, [this.self], now)
     const known = [...new Set([...seeds, ...this.latest.addresses])]
-    const inTurn = this.latest.members.length === 0 ? seeds : [random.pick(known)]
-    this.asked++
+    const targets = this.latest.members.length === 0 ? seeds : [random.pick(known)]
+    this.seedAttempts++
     this.joining = undefined
-    this.joinAt = now + SEED_WAIT
-    this.send(inTurn, { kind: 'prejoin', joiner: this.self })
+    this.joinAt = now + SEED_TIMEOUT_MS
+    this.send(targets, { kind: 'prejoin', joiner: this.self })
   }
 
   private probe(state: Membership, now: Millis): void {
@@ -270,13 +282,13 @@ class Rapid implements SimulatedMachine {
       const { subject, failed } = edge
       if (!edge.isFaulty && failed.filter(Boolean).length >= failures) {
         edge.isFaulty = true
-        this.out.tell('suspect', subject)
+        this.out.emit('suspect', subject)
         this.alert(state, subject, now)
       }
-      if (failed.push(true) > PROBES) failed.shift()
+      if (failed.push(true) > PROBE_WINDOW) failed.shift()
       this.send([subject.address], { kind: 'probe', subject: subject.id, epoch, round })
     }
-    for (const subject of state.detector.overdue(reinforcementTimeout, now))
+    for (const subject of state.detector.takeOverdue(reinforcementTimeout, now))
       this.alert(state, subject, now)
   }
 
@@ -295,21 +307,21 @@ class Rapid implements SimulatedMachine {
    */
   private awaitDecision(state: Membership, now: Millis): void {
     const jitter = -ln(1 - this.node.random.between(0, 1)) * 1000 * state.rings.members.length
-    state.recoverAt = now + FAST_WAIT + jitter
+    state.recoverAt = now + FAST_ROUND_TIMEOUT_MS + jitter
   }
 
   private install(epoch: number, members: readonly RapidProcess[], now: Millis): void {
     const { latest: former, membership: state, node } = this
     const rings = new Rings(epoch, members, this.settings.K)
     this.latest = rings
-    this.tellChanges(former, rings)
+    this.emitChanges(former, rings)
     for (const joiner of state?.joiners.values() ?? [])
-      if (rings.has(joiner)) this.show([joiner.address])
+      if (rings.has(joiner)) this.sendConfiguration([joiner.address])
       else this.send([joiner.address], { kind: 'again', of: former.id })
-    this.membership = rings.has(this.self) ? this.membershipIn(rings, now) : undefined
+    this.membership = rings.has(this.self) ? this.createMembership(rings, now) : undefined
     if (this.membership !== undefined) return
     this.self = { ...this.self, id: node.random.bits() * 2 ** 20 + node.random.int(2 ** 20) }
-    this.asked = 0
+    this.seedAttempts = 0
     this.joinAt = now
   }
 
@@ -317,19 +329,19 @@ class Rapid implements SimulatedMachine {
    * A restarted node may be a member twice for a while. It counts as up as long as its latest
    * process is.
    */
-  private tellChanges(former: Rings, rings: Rings): void {
+  private emitChanges(former: Rings, rings: Rings): void {
     const latestOf = ({ members }: Rings): Map<string, RapidProcess> => {
       const inOrder = members.toSorted((a, b) => a.started - b.started)
       const others = inOrder.filter(({ name }) => name !== this.self.name)
       return new Map(others.map((each) => [each.name, each]))
     }
     const [before, after] = [latestOf(former), latestOf(rings)]
-    for (const each of before.values()) if (!rings.has(each)) this.out.tell('down', each)
+    for (const each of before.values()) if (!rings.has(each)) this.out.emit('down', each)
     for (const each of after.values())
-      if (before.get(each.name)?.id !== each.id) this.out.tell('up', each)
+      if (before.get(each.name)?.id !== each.id) this.out.emit('up', each)
   }
 
-  private membershipIn(rings: Rings, now: Millis): Membership {
+  private createMembership(rings: Rings, now: Millis): Membership {
     const edges = rings
       .subjectsOf(this.self)
       .map((subject): [number, Edge] => [subject.id, { subject, failed: [], isFaulty: false }])
@@ -348,7 +360,7 @@ class Rapid implements SimulatedMachine {
     }
   }
 
-  private show(to: readonly Address[]): void {
+  private sendConfiguration(to: readonly Address[]): void {
     const { epoch, members } = this.latest
     this.send(to, { kind: 'configuration', epoch, members })
   }
@@ -356,17 +368,17 @@ class Rapid implements SimulatedMachine {
   private send(to: Iterable<Address>, message: RapidMessage): void {
     const all = [...to]
     const others = all.filter((address) => address !== this.self.address)
-    if (others.length < all.length) this.own.push(message)
+    if (others.length < all.length) this.loopback.push(message)
     this.out.send(others, message)
   }
 
   /** Handles the messages that this process sent to itself, and returns the step's effects. */
-  private done(now: Millis): SimulatedEffect[] {
-    for (let next = this.own.shift(); next !== undefined; next = this.own.shift())
-      this.take(this.self.address, next, now)
+  private finishStep(now: Millis): SimulatedEffect[] {
+    for (let next = this.loopback.shift(); next !== undefined; next = this.loopback.shift())
+      this.handleMessage(this.self.address, next, now)
     const { membership: state } = this
     this.wakeAt = state ? Math.min(state.probeAt, state.batchAt, state.recoverAt) : this.joinAt
-    return this.out.take()
+    return this.out.drain()
   }
 }
 
@@ -374,7 +386,7 @@ class Rapid implements SimulatedMachine {
  * The initial ID is derived from the name and start time, so that preloaded nodes can compute each
  * other's.
  */
-function processOf({ name, address }: SimulatedMember, started: Millis): RapidProcess {
+function createProcess({ name, address }: SimulatedMember, started: Millis): RapidProcess {
   const hash = (seed: number): number => {
     let sum = scramble(seed, started)
     for (let i = 0; i < name.length; i++) sum = scramble(sum, name.charCodeAt(i))

@@ -14,16 +14,16 @@ export class Rings {
   /** Bounded by the nodes, each of which may also appear under a former ID. */
   readonly members: readonly RapidProcess[]
   private readonly ids: ReadonlySet<number> // bounded like the members
-  private readonly count: number
+  private readonly ringCount: number
   /** By the id of a subject; bounded by the members and the joiners. */
   private readonly observers = new Map<number, readonly RapidProcess[]>()
 
   constructor(epoch: number, members: readonly RapidProcess[], K: number) {
     this.epoch = epoch
     this.members = members
-    this.count = K
+    this.ringCount = K
     this.ids = new Set(members.map(({ id }) => id))
-    this.id = members.reduce((sum, { id }) => (sum ^ placeOf(id, epoch)) >>> 0, 0)
+    this.id = members.reduce((sum, { id }) => (sum ^ positionInRing(id, epoch)) >>> 0, 0)
   }
 
   has({ id }: RapidProcess): boolean {
@@ -35,7 +35,7 @@ export class Rings {
   }
 
   /** Returns the members after a cut. */
-  after(cut: RapidCut): RapidProcess[] {
+  applyCut(cut: RapidCut): RapidProcess[] {
     const named = new Set(cut.map(({ id }) => id))
     const kept = this.members.filter(({ id }) => !named.has(id))
     return [...kept, ...cut.filter((each) => !this.has(each))]
@@ -56,16 +56,18 @@ export class Rings {
    * The nearest other member in each ring. A linear search is cheaper than building K sorted lists
    * per node and configuration.
    */
-  private neighbours({ id }: RapidProcess, way: 1 | -1): RapidProcess[] {
+  private neighbours({ id }: RapidProcess, direction: 1 | -1): RapidProcess[] {
     const others = this.members.filter((member) => member.id !== id)
-    return Array.from({ length: others.length === 0 ? 0 : this.count }, (_, ring) => {
-      const here = placeOf(id, ring)
-      const distances = others.map((other) => (way * (placeOf(other.id, ring) - here)) >>> 0)
+    return Array.from({ length: others.length === 0 ? 0 : this.ringCount }, (_, ring) => {
+      const here = positionInRing(id, ring)
+      const distances = others.map(
+        (other) => (direction * (positionInRing(other.id, ring) - here)) >>> 0,
+      )
       return at(others, distances.indexOf(Math.min(...distances)))
     })
   }
 }
 
-function placeOf(id: number, ring: number): number {
+function positionInRing(id: number, ring: number): number {
   return scramble(scramble(id % 2 ** 32, ring), Math.floor(id / 2 ** 32))
 }

@@ -15,7 +15,7 @@ import type { Announcement } from '../../../src/agent/events/event-types.js'
 import { apiHeaders } from '../../../src/agent/api/user-token.js'
 import type { Agent } from '../../../src/agent/running-agent.js'
 import { runCli } from '../../../src/cli/run.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'
 
 const ROLES = ['read', 'rows', 'operate'] as const
@@ -169,7 +169,7 @@ test('operator changes are logged with the name of the token', async () => {
 })
 
 test('murmur access new creates a token that the CLI and applications can use', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   const path = join(base, 'home', 'token')
   world.env = { MURMUR_TOKEN_FILE: path }
   process.env['MURMUR_TOKEN_FILE'] = path

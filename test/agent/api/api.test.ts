@@ -34,7 +34,7 @@ import type { NodeCommand } from '../../../src/cluster/node.js'
 import type { RingView } from '../../../src/cluster/reports/ring-view.js'
 import { createClusterStatus } from '../../../src/cluster/reports/status.js'
 import type { MetadataEntryView, GossipView, MemberView } from '../../../src/gossip/view.js'
-import { founders, idOf, withKeyspace } from '../../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 import { FakeVoters } from '../locks/fake-voters.js'
 import { until } from '../../until.js'
 import { REQUEST_STATE_TEXTS } from '../../../src/cluster/changes/request-texts.js'
@@ -294,13 +294,13 @@ test('/v1/explain finds a node by name, host ID or address and returns the evide
 })
 
 test('/v1/explain reports a ring member unknown to gossip as down', async () => {
-  record = founders('n7')
-  for (const called of ['n7', idOf('n7'), '10.0.0.7:7946'])
+  record = bootstrapRing('n7')
+  for (const called of ['n7', hostIdFor('n7'), '10.0.0.7:7946'])
     expect(await sendRequest(`/v1/explain/${encodeURIComponent(called)}`)).toMatchObject({
       status: 200,
       body: {
         node: 'n7',
-        hostId: idOf('n7'),
+        hostId: hostIdFor('n7'),
         verdict: 'down',
         since: null,
         evidence: [{ by: '' }],
@@ -727,11 +727,16 @@ describe('API for an external data plane', () => {
   const from = { name: 'n2', address: createMember(2, 'n2').address, liveness: 'down' }
   const told = { ...pending, tasks: [{ keyspace: 'shop', range: bounds, source: from }] }
 
-  const { record } = withKeyspace(founders('n1', 'n2'), 2)
+  const { record } = withKeyspace(bootstrapRing('n1', 'n2'), 2)
 
   function createStoreReplica(cleaned: number[]): StoreReplica {
     return new StoreReplica({
-      sight: { self: idOf('n1'), dc: 'dc1', record: { ...record, features: 2 }, trusted: true },
+      sight: {
+        self: hostIdFor('n1'),
+        dc: 'dc1',
+        record: { ...record, features: 2 },
+        trusted: true,
+      },
       ...{ onSessionChange: () => undefined, onCompared: () => undefined },
       onCleaned: (epoch) => cleaned.push(epoch),
       ...{ wall: () => START_TIME_MS, after: () => () => undefined },
@@ -858,7 +863,7 @@ describe('API for an external data plane', () => {
   })
 
   test('an external store can take part in repair and acknowledge dropped ranges', async () => {
-    const [piece] = computeRepairSegments({ ...record, features: 2 }, idOf('n1'), 1)
+    const [piece] = computeRepairSegments({ ...record, features: 2 }, hostIdFor('n1'), 1)
     const { keyspace, range } = assertDefined(piece, 'a repair segment')
     const cleaned: number[] = []
     const door = createStoreReplica(cleaned)
@@ -871,7 +876,7 @@ describe('API for an external data plane', () => {
       upTo: START_TIME_MS,
       floor: 0,
     }
-    const asked = { ...round, by: idOf('n2'), to: idOf('n1'), life: 0 }
+    const asked = { ...round, by: hostIdFor('n2'), to: hostIdFor('n1'), life: 0 }
     ring = { ...noRing, drop: { epoch: 9, spares: [], keyspaces: ['shop'] } }
     let reply: Promise<unknown> | undefined
     const text = await readEventStream('/v1/moves/events?repair=true', {}, 2, () => {
@@ -880,7 +885,7 @@ describe('API for an external data plane', () => {
     })
     const told: unknown = JSON.parse(/^event: promise\ndata: (.*)$/m.exec(text)?.[1] ?? '{}')
     const upTo = new Date(START_TIME_MS).toISOString()
-    expect(told).toMatchObject({ keyspace, upTo, replicas: [{ hostId: idOf('n2') }] })
+    expect(told).toMatchObject({ keyspace, upTo, replicas: [{ hostId: hostIdFor('n2') }] })
     // The round ends because the event stream was closed.
     expect(await reply).toBe(undefined)
     const late = { method: 'POST', body: '{ "reached": [] }' }

@@ -20,7 +20,7 @@ import { deferred } from '../../../src/agent/system/deferred.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { browserPath } from '../../browser.js'
 import { buildCommand, freeBasePort, LiveCluster } from '../../cli/live-cluster.js'
-import { PATIENCE, until } from '../../until.js'
+import { TEST_TIMEOUT_MS, until } from '../../until.js'
 import { createLargeRingSources } from '../large-ring.js'
 
 /** Size budget of the page after compression. */
@@ -45,9 +45,13 @@ describeWithBrowser(
       const { code, err } = await cluster.murmur('local', ...up)
       expect({ code, err }).toEqual({ code: 0, err: '' })
       const create = ['create', 'shop', '--replication', 'dc1=3', '--wait', '--api', 'n1']
-      expect((await cluster.ask('keyspace', ...create)).code).toBe(0)
+      expect((await cluster.runInProcess('keyspace', ...create)).code).toBe(0)
       const executablePath = assertDefined(browserPath, 'a browser')
-      browser = await chromium.launch({ executablePath, args: ['--no-sandbox'], timeout: PATIENCE })
+      browser = await chromium.launch({
+        executablePath,
+        args: ['--no-sandbox'],
+        timeout: TEST_TIMEOUT_MS,
+      })
       page = await openPage(cluster.url('n1'))
       page.on('request', (request) => requestedUrls.push(request.url()))
       await page.reload()
@@ -63,7 +67,7 @@ describeWithBrowser(
       contextOptions: BrowserContextOptions = {},
     ): Promise<Page> {
       const opened = await browser.newPage(contextOptions)
-      opened.setDefaultTimeout(PATIENCE)
+      opened.setDefaultTimeout(TEST_TIMEOUT_MS)
       await opened.goto(url)
       return opened
     }
@@ -108,9 +112,9 @@ describeWithBrowser(
     })
 
     test('lists registered services with their state and the reason for it', async () => {
-      expect((await cluster.ask('service', 'add', 'web:9', '--api', 'n2')).err).toBe('')
+      expect((await cluster.runInProcess('service', 'add', 'web:9', '--api', 'n2')).err).toBe('')
       await page.getByRole('row', { name: /^web starting .* n2 .*port 9$/ }).waitFor()
-      await cluster.ask('service', 'remove', 'web:9', '--api', 'n2')
+      await cluster.runInProcess('service', 'remove', 'web:9', '--api', 'n2')
       // Events are shown as readable text, not as event codes.
       await page.locator('.events').getByText('Ring changed').first().waitFor()
     })
@@ -139,9 +143,11 @@ describeWithBrowser(
 
     test('edits a multi-line setting without corrupting it', async () => {
       const value = async (): Promise<unknown> =>
-        JSON.parse((await cluster.ask('config', 'get', 'app.flags', '--json', '--api', 'n1')).out)
+        JSON.parse(
+          (await cluster.runInProcess('config', 'get', 'app.flags', '--json', '--api', 'n1')).out,
+        )
       const flags = '{\n  "beta": true, "who": "👩‍🚀"\n}'
-      await cluster.ask('config', 'set', 'app.flags', flags, '--wait', '--api', 'n1')
+      await cluster.runInProcess('config', 'set', 'app.flags', flags, '--wait', '--api', 'n1')
       const tab = await openPage(cluster.url('n1'))
       await tab.getByText('Cluster settings', { exact: true }).click()
       await tab.getByRole('rowheader', { name: 'app.flags' }).waitFor()
@@ -308,7 +314,7 @@ describeWithBrowser(
       const key = await findKeyReplicatedOn('n3')
       await page.getByRole('searchbox', { name: 'Key' }).fill(key)
       await clickButton('Find')
-      await cluster.ask('local', 'kill', 'n3')
+      await cluster.runInProcess('local', 'kill', 'n3')
       await page.getByRole('heading', { name: 'n3 is down.' }).waitFor()
       await waitForText(new RegExp(`^Replicas of ${key}: .*n3 \\(down\\)`))
       await waitForFigure('Under-replicated ranges', /^[1-9]\d* of 80$/)
@@ -443,13 +449,13 @@ describeWithBrowser(
       await page.getByText('Other agents').click()
       const others = page.getByRole('banner').getByRole('link')
       expect(await others.allTextContents()).toEqual(['n2', 'n3', 'n4'])
-      for (const name of ['n2', 'n3', 'n4']) await cluster.ask('local', 'kill', name)
+      for (const name of ['n2', 'n3', 'n4']) await cluster.runInProcess('local', 'kill', name)
       await waitForFigure('Unavailable ranges', /^[1-9]\d* of \d+$/)
       await waitForCanStop(page, 'no', 1)
       await clickButton('n3')
       await waitForText(/^n3 has been unavailable since/)
       expect(await page.getByRole('button', { name: /^Remove/ }).count()).toBe(0)
-      await cluster.ask('local', 'kill', 'n1')
+      await cluster.runInProcess('local', 'kill', 'n1')
       await page.getByRole('heading', { name: /^n1 has not responded since/ }).waitFor()
     })
 

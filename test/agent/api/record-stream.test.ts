@@ -11,17 +11,19 @@ import { streamText } from '../../../src/client/response-stream.js'
 import { recoverRing } from '../../../src/cluster/changes/recovery.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { after, founders, idOf, withKeyspace } from '../../cluster/fixture.js'
+import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 
 function withNewKeyspace(record: EncodedRecord, name: string): EncodedRecord {
-  return after(record, [{ kind: 'create', name, replication: networkTopologyStrategy({ dc1: 1 }) }])
+  return applyChanges(record, [
+    { kind: 'create', name, replication: networkTopologyStrategy({ dc1: 1 }) },
+  ])
 }
 
 // Three of five nodes reached epoch 5 and were lost. The other two were at epoch 3, and recovery
 // gives them a new epoch 4.
-const second = withKeyspace(founders('n1', 'n2', 'n3', 'n4', 'n5'))
+const second = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
 const third = withNewKeyspace(second, 'a')
-const recovery = recoverRing(third, ['n1', 'n2'].map(idOf))
+const recovery = recoverRing(third, ['n1', 'n2'].map(hostIdFor))
 const fourth = assertDefined(
   recovery.kind === 'recovered' ? recovery.sealed : undefined,
   'a recovered record',
@@ -35,7 +37,7 @@ const lostHistory = [
 
 let history: readonly EncodedRecord[] = []
 let recalls = false
-const journal = new Journal({ name: 'n1', hostId: idOf('n1') }, () => 0)
+const journal = new Journal({ name: 'n1', hostId: hostIdFor('n1') }, () => 0)
 const stream = new RecordStream(journal, () => ({ history, recalls }))
 let server: Server
 let url = ''

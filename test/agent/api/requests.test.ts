@@ -15,7 +15,7 @@ import type { ApiSources } from '../../../src/agent/api/sources.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { Journal } from '../../../src/agent/events/journal.js'
 
-import { founders, withKeyspace } from '../../cluster/fixture.js'
+import { bootstrapRing, withKeyspace } from '../../cluster/fixture.js'
 
 let api: Api
 /** The actions that reached the fake agent. */
@@ -362,7 +362,7 @@ test('error responses truncate long input', async () => {
 describe('keyspace validation', () => {
   const routes = ['endpoints?key=a&', 'status?', 'ring?']
   test.each(routes)('/v1/%s rejects a keyspace that is not in the ring record', async (route) => {
-    currentRecord = withKeyspace(founders('n1', 'n2', 'n3'))
+    currentRecord = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
     const response = await send('GET', `/v1/${route}keyspace=shap`)
     expect(response).toMatchObject({
       status: 400,
@@ -370,12 +370,12 @@ describe('keyspace validation', () => {
     })
     const asked = [`keyspace=shop`, `keyspace=shap&replication=2`]
     for (const each of asked) expect((await send('GET', `/v1/${route}${each}`)).status).toBe(200)
-    currentRecord = founders('n1', 'n2', 'n3')
+    currentRecord = bootstrapRing('n1', 'n2', 'n3')
     expect((await send('GET', `/v1/${route}keyspace=shap`)).status).toBe(200)
   })
 
   test.each(['create', 'alter'])('%s rejects transient replicas', async (kind) => {
-    currentRecord = withKeyspace(founders('n1', 'n2', 'n3'))
+    currentRecord = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
     for (const replication of [{ dc1: '3/1' }, { replication_factor: '3/1' }]) {
       const change = JSON.stringify({ kind, keyspace: 'shop', replication })
       const response = await send('POST', '/v1/changes', change)
@@ -463,7 +463,7 @@ test.each([
   ['POST', '/v1/changes', '{"kind":"configure","name":"app.place","value":"caf\xe9"}'],
   ['PUT', '/v1/settings/logLevel', 'caf\xe9'],
 ])('%s %s rejects a body that is not UTF-8', async (method, path, text) => {
-  currentRecord = withKeyspace(founders('n1', 'n2', 'n3'))
+  currentRecord = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
   const response = await send(method, path, Buffer.from(text, 'latin1'))
   expect(response).toMatchObject({ status: 400, text: expect.stringContaining('UTF-8') })
   expect([actions, values]).toEqual([[], []])

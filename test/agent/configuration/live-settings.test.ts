@@ -9,7 +9,7 @@ import { configurationOf } from '../../../src/agent/configuration/configuration.
 import { openLog } from '../../../src/agent/events/agent-log.js'
 import type { Agent } from '../../../src/agent/running-agent.js'
 import { runCli as run } from '../../../src/cli/run.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'
 
 let base = ''
@@ -36,7 +36,7 @@ afterAll(async () => {
 })
 
 async function runCli(line: string): Promise<string> {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.env = { MURMUR_API: agent.api }
   await run(line.split(' '), world)
   return world.out.text + world.err.text

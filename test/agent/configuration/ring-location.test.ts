@@ -12,7 +12,7 @@ import { weightToTokenCount } from '../../../src/cluster/record/record.js'
 import { NodeSight } from '../../../src/rows/cluster-view.js'
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import type { ClusterStatus } from '../../../src/cluster/reports/status.js'
-import { founders, idOf } from '../../cluster/fixture.js'
+import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
 import { until } from '../../until.js'
 
 type Json = Readonly<Record<string, unknown>>
@@ -100,7 +100,7 @@ test("a member whose settings already differed at upgrade uses the ring's values
 })
 
 test("an agent with another host's data directory is warned, and not advised to adopt its rack", () => {
-  const encoded = founders('n1', 'n2')
+  const encoded = bootstrapRing('n1', 'n2')
   const members = encoded.record.members.map((each, i) => ({ ...each, rack: `r${i + 1}` }))
   const [one, two] = [assertDefined(members[0], 'n1'), assertDefined(members[1], 'n2')]
   const place = { dc: one.dc, rack: one.rack, tokens: weightToTokenCount(one.weight) }
@@ -124,9 +124,9 @@ test("an agent with another host's data directory is warned, and not advised to 
 test("a member's local datacenter comes from the ring, not from its settings", () => {
   const around = { trusted: true, isPresent: () => true, addressOf: () => undefined }
   const createView = (records: readonly EncodedRecord[]): NodeSight =>
-    new NodeSight({ ...around, records, time: (now) => now }, idOf('n1'), 'dc2')
-  expect(createView([founders('n1')]).dc).toBe('dc1')
-  expect(createView([founders('n2')]).dc).toBe('dc2')
+    new NodeSight({ ...around, records, time: (now) => now }, hostIdFor('n1'), 'dc2')
+  expect(createView([bootstrapRing('n1')]).dc).toBe('dc1')
+  expect(createView([bootstrapRing('n2')]).dc).toBe('dc2')
 })
 
 test('a node outside any ring may change its datacenter and token count', async () => {

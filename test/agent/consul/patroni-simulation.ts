@@ -13,7 +13,7 @@ import type { ServiceClock } from '../../../src/base/timers.js'
 import type { ValueCommand } from '../../../src/cluster/locks/lock-event.js'
 import { noServices } from '../services/no-services.js'
 import { VirtualPromises } from '../../../simulations/data/virtual-promises.js'
-import { disturb, type Disturbance } from '../../../simulations/disturbance.js'
+import { injectDisturbance, type Disturbance } from '../../../simulations/disturbance.js'
 import { LockWorld, type VirtualLockHost } from '../../../simulations/locks/lock-world.js'
 
 /** The TTL that Patroni requests. As in Consul, a session lasts twice as long after a renewal. */
@@ -64,7 +64,7 @@ class PatroniSimulation implements PatroniOutcome {
     const calm = { ttl: 2000, link: {}, isWild: false, news: 20 }
     const world = new LockWorld({ ...calm, seed, agents, voters: 3 })
     this.world = world
-    world.promises = () => this.promises.settle()
+    world.promises = () => this.promises.drain()
     world.onTold = ({ by, event }) => {
       if (event.kind !== 'lock.text' && event.kind !== 'lock.unanswered') return
       this.pendingQueries.get(event.query)?.(event)
@@ -78,7 +78,7 @@ class PatroniSimulation implements PatroniOutcome {
     const { world, random } = this
     while (world.now < span && this.violations.length === 0) {
       await world.flow(random.between(1000, 20_000))
-      disturb(world, this.pickFault(), (host) => this.start(host))
+      injectDisturbance(world, this.pickFault(), (host) => this.start(host))
     }
   }
 
@@ -163,7 +163,7 @@ class PatroniSimulation implements PatroniOutcome {
   }
 
   private schedulePromises(name: string): void {
-    this.promises.stir(name, () => undefined)
+    this.promises.markRunnable(name, () => undefined)
   }
 
   /** Keeps a session alive and tries to acquire the leader key with it. */

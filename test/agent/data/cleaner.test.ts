@@ -28,7 +28,7 @@ import {
   mustExist,
 } from './streaming-fixtures.js'
 import { until } from '../../until.js'
-import { idOf } from '../../cluster/fixture.js'
+import { hostIdFor } from '../../cluster/fixture.js'
 
 let stage = new StreamingTestCluster()
 
@@ -73,7 +73,7 @@ test('writes that were in flight when the range moved are cleaned up too', async
   const old = await stage.add('c')
   await stage.add('a')
   await stage.add('b')
-  const bid = { lock: 'till', token: 1, stamp: { millis: 1, counter: 0, hostId: idOf('n1') } }
+  const bid = { lock: 'till', token: 1, stamp: { millis: 1, counter: 0, hostId: hostIdFor('n1') } }
   // The store handles fencing tokens one at a time, so these writes take many event-loop ticks.
   const writes = createRows(20).flatMap((entry) => [
     old.versions.bid(entry.key, bid),

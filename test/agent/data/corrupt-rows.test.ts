@@ -42,7 +42,7 @@ import {
 import type { EncodedRecord } from '../../../src/cluster/record/record-codec.js'
 import { diagnose } from '../../../src/cluster/reports/doctor.js'
 import { MIN_TOKEN } from '../../../src/ring/token.js'
-import { founders, idOf, withKeyspace } from '../../cluster/fixture.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../../cluster/fixture.js'
 import { bootstrapCluster, getRingView } from '../../world/ring-helpers.js'
 import { nth, getGossipView } from '../../world/cluster-helpers.js'
 import { MemoryWal, TEST_MOVE_ID, mustExist } from './streaming-fixtures.js'
@@ -94,13 +94,14 @@ function createReplica(name: Name, record: EncodedRecord): Replica {
     records: [record],
     trusted: true,
     time: (now: number) => now + Date.now() - performance.now(),
-    isPresent: (hostId: string) => !NAMES.some((each) => idOf(each) === hostId && down.has(each)),
-    addressOf: (hostId: string) => NAMES.find((each) => idOf(each) === hostId),
+    isPresent: (hostId: string) =>
+      !NAMES.some((each) => hostIdFor(each) === hostId && down.has(each)),
+    addressOf: (hostId: string) => NAMES.find((each) => hostIdFor(each) === hostId),
   }
   const storage = new CorruptibleStorage()
   const said: string[] = []
   const versions = new VersionedStore(storage)
-  const sight = new NodeSight(node, idOf(name), 'dc1')
+  const sight = new NodeSight(node, hostIdFor(name), 'dc1')
   const keyValue = new KeyValue({
     time: machineClock,
     storage,
@@ -129,7 +130,7 @@ function getReplica(name: string): Replica {
 
 function createCluster(copies: number): void {
   for (const name of NAMES)
-    replicas.set(name, createReplica(name, withKeyspace(founders(...NAMES), copies)))
+    replicas.set(name, createReplica(name, withKeyspace(bootstrapRing(...NAMES), copies)))
 }
 
 beforeEach(() => {
@@ -160,12 +161,12 @@ const get = (name: Name, level = 'QUORUM'): Promise<HttpResponse> =>
  * row.
  */
 function encodeFencedWrite(to: Name, follows: boolean): Uint8Array {
-  const stamp = { millis: Date.now() + 1000, counter: 0, hostId: idOf('n2') }
+  const stamp = { millis: Date.now() + 1000, counter: 0, hostId: hostIdFor('n2') }
   const guard = { lock: 'nightly', token: 1, own: true, free: false }
   const value = encodeRowVersion({ stamp, value: encodeUtf8('green'), guard })
   const ask = { kind: 'write', entry: { key, value }, ...(follows && { follows }) } as const
-  const { epoch } = withKeyspace(founders(...NAMES)).record
-  return encodeReplicaRequest({ epoch, by: idOf('n2'), to: idOf(to), ask })
+  const { epoch } = withKeyspace(bootstrapRing(...NAMES)).record
+  return encodeReplicaRequest({ epoch, by: hostIdFor('n2'), to: hostIdFor(to), ask })
 }
 
 test('a snapshot does not discard a corrupt watermark boundary as an unneeded row', async () => {
@@ -210,7 +211,7 @@ describe('a corrupt row', () => {
 
   test('is restored before an older version is merged, so the newer value survives', async () => {
     await put('n1', 'red', 'ALL')
-    const stamp = { millis: 1, counter: 0, hostId: idOf('n1') }
+    const stamp = { millis: 1, counter: 0, hostId: hostIdFor('n1') }
     const older = encodeRowEntry({
       keyspace: 'shop@2',
       key: encodeUtf8('apple'),
@@ -358,12 +359,13 @@ describe('streaming that is blocked by a corrupt row', () => {
   })
 
   const createClusterView = (self: string) => ({
-    ...{ self: idOf(self), epoch: 2, trusted: true },
+    ...{ self: hostIdFor(self), epoch: 2, trusted: true },
     ...{ isUnderWay: () => true, isKept: () => true, objectionToRows: () => undefined },
-    isDown: (hostId: string) => NAMES.some((name) => idOf(name) === hostId && down.has(name)),
-    givesRows: (hostId: string) => NAMES.some((name) => idOf(name) === hostId && !down.has(name)),
-    addressOf: (hostId: string) => NAMES.find((name) => idOf(name) === hostId),
-    nameOf: (hostId: string) => NAMES.find((name) => idOf(name) === hostId) ?? '',
+    isDown: (hostId: string) => NAMES.some((name) => hostIdFor(name) === hostId && down.has(name)),
+    givesRows: (hostId: string) =>
+      NAMES.some((name) => hostIdFor(name) === hostId && !down.has(name)),
+    addressOf: (hostId: string) => NAMES.find((name) => hostIdFor(name) === hostId),
+    nameOf: (hostId: string) => NAMES.find((name) => hostIdFor(name) === hostId) ?? '',
   })
 
   /** Creates the source side of streaming for a node. */
@@ -443,7 +445,7 @@ describe('streaming that is blocked by a corrupt row', () => {
     await put('n1', 'red', 'ALL')
     getReplica('n1').storage.corrupt(key)
     down.add('n2')
-    const all = NAMES.map(idOf)
+    const all = NAMES.map(hostIdFor)
     const mover = await createJoiningStreamer(copied)
     const [source = '', ...others] = all
     const range = { left: MIN_TOKEN, right: MIN_TOKEN }

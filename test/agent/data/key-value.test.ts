@@ -29,11 +29,18 @@ import { RpcError, type Rpc } from '../../../src/base/rpc.js'
 import { getKeyspaceLabel } from '../../../src/cluster/record/record.js'
 import { createFirstRecord } from '../../../src/cluster/plan/first-record.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
-import { after, finished, founders, idOf, newcomer, withKeyspace } from '../../cluster/fixture.js'
+import {
+  applyChanges,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  withKeyspace,
+} from '../../cluster/fixture.js'
 import { mustExist } from './streaming-fixtures.js'
 
 const NAMES = ['n1', 'n2', 'n3'] as const
-const initialRecord = withKeyspace(founders(...NAMES))
+const initialRecord = withKeyspace(bootstrapRing(...NAMES))
 
 interface WriteResponse {
   readonly stamp: string
@@ -86,12 +93,13 @@ function createService(name: string, records = [initialRecord], startupGraceMs =
     records,
     trusted: true,
     time: () => Date.now(),
-    isPresent: (hostId: string) => !NAMES.some((each) => idOf(each) === hostId && dead.has(each)),
-    addressOf: (hostId: string) => NAMES.find((each) => idOf(each) === hostId),
+    isPresent: (hostId: string) =>
+      !NAMES.some((each) => hostIdFor(each) === hostId && dead.has(each)),
+    addressOf: (hostId: string) => NAMES.find((each) => hostIdFor(each) === hostId),
   }
   const storage = new MemoryStorage()
   stores.set(name, storage)
-  const sight = new NodeSight(node, idOf(name), 'dc1')
+  const sight = new NodeSight(node, hostIdFor(name), 'dc1')
   const deps = { storage, versions: new VersionedStore(storage), rpc: createFakeRpc(), sight }
   const misses = {
     missedWhileDown: (hostId: string, keyspace: string) => void behind.add(`${hostId} ${keyspace}`),
@@ -201,7 +209,11 @@ describe('reading and writing rows', () => {
   ])(
     'a row timestamped a year ahead %s is readable, and later writes and deletes win',
     async (_, on) => {
-      const stamp = { millis: Date.now() + 365 * 86_400_000, counter: 65_535, hostId: idOf('n9') }
+      const stamp = {
+        millis: Date.now() + 365 * 86_400_000,
+        counter: 65_535,
+        hostId: hostIdFor('n9'),
+      }
       const keyspace = getKeyspaceLabel(mustExist(initialRecord.record.keyspaces[0]))
       const row = encodeRowEntry({
         keyspace,
@@ -229,7 +241,7 @@ describe('reading and writing rows', () => {
   test('a write wins over an earlier one whose clock was minutes ahead, also after a restart', async () => {
     const level3 = withKeyspace(
       createFirstRecord(
-        NAMES.map((name) => newcomer(name, 8, 3)),
+        NAMES.map((name) => createJoiningNode(name, 8, 3)),
         0,
       ),
     )
@@ -275,7 +287,7 @@ describe('reading and writing rows', () => {
 describe('batch writes', () => {
   const level3Record = withKeyspace(
     createFirstRecord(
-      NAMES.map((name) => newcomer(name, 8, 3)),
+      NAMES.map((name) => createJoiningNode(name, 8, 3)),
       0,
     ),
   )
@@ -345,7 +357,7 @@ describe('batch writes', () => {
     unreachable.add('n3')
     expect(await write()).toMatchObject({ results: written.map(({ key }) => ({ key })) })
     expect(await countRows('n2')).toBe(pairs.length)
-    expect([...behind]).toEqual([expect.stringContaining(idOf('n3'))])
+    expect([...behind]).toEqual([expect.stringContaining(hostIdFor('n3'))])
   })
 
   test('do not undo a later write when a replica fails', async () => {
@@ -361,14 +373,18 @@ describe('batch writes', () => {
   })
 
   test('do not undo a later write when the ring changes during the write', async () => {
-    const change = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4', 8, 3) } as const
+    const change = {
+      kind: 'replace',
+      hostId: hostIdFor('n3'),
+      by: createJoiningNode('n4', 8, 3),
+    } as const
     const records = [level3Record]
     for (const name of NAMES) services.set(name, createService(name, records))
     const store = mustExist(stores.get('n1'))
     const originalWrite = store.write.bind(store)
     jest.spyOn(store, 'write').mockImplementationOnce(async (changes) => {
       await originalWrite(changes)
-      records.push(after(level3Record, [{ ...change, loseData: false }]))
+      records.push(applyChanges(level3Record, [{ ...change, loseData: false }]))
     })
     await expectNotUndone()
   })
@@ -395,14 +411,19 @@ describe('batch writes', () => {
   })
 
   test('count a replica as missed if its range changes during the write', async () => {
-    const change = { kind: 'replace', hostId: idOf('n3'), by: newcomer('n4', 8, 3) } as const
+    const change = {
+      kind: 'replace',
+      hostId: hostIdFor('n3'),
+      by: createJoiningNode('n4', 8, 3),
+    } as const
     const records = [level3Record]
     services.set('n2', createService('n2', records))
     const store = mustExist(stores.get('n2'))
     const originalWrite = store.write.bind(store)
     jest.spyOn(store, 'write').mockImplementation(async (changes) => {
       await originalWrite(changes)
-      if (records.length === 1) records.push(after(level3Record, [{ ...change, loseData: false }]))
+      if (records.length === 1)
+        records.push(applyChanges(level3Record, [{ ...change, loseData: false }]))
     })
     const missed = written.map(({ key }) => ({ key, missed: ['n2'] }))
     expect(await write()).toMatchObject({ results: missed })
@@ -411,7 +432,7 @@ describe('batch writes', () => {
 
 describe('fenced rows', () => {
   const fencedQuery = (fence: string): RowQuery => createQuery({ fence, level: 'ONE' })
-  const founding = NAMES.map((name) => newcomer(name, 8, 2))
+  const founding = NAMES.map((name) => createJoiningNode(name, 8, 2))
   const level2Record = withKeyspace(createFirstRecord(founding, 0))
   beforeEach(() => {
     for (const name of NAMES) services.set(name, createService(name, [level2Record]))
@@ -458,7 +479,7 @@ describe('fenced rows', () => {
   })
 
   test('require feature level 2 and a well-formed fencing token', async () => {
-    const old = withKeyspace(founders('n1'), 1)
+    const old = withKeyspace(bootstrapRing('n1'), 1)
     services.set('n1', createService('n1', [old]))
     const answer = await putRow(kv('n1'), fencedQuery('till:1'), 'apple', apple)
     expect(answer).toMatchObject({ status: 409, body: { error: { code: 'kv.level' } } })
@@ -532,7 +553,7 @@ test('a keyspace that is dropped and recreated is empty', async () => {
   const records = [initialRecord]
   for (const name of NAMES) services.set(name, createService(name, records))
   await putRow(kv('n1'), createQuery(), 'apple', apple)
-  const dropped = after(initialRecord, [{ kind: 'drop', name: 'shop' }])
+  const dropped = applyChanges(initialRecord, [{ kind: 'drop', name: 'shop' }])
   records.push(dropped)
   expect(await getRow(kv('n1'), createQuery(), 'apple')).toMatchObject({ status: 404 })
   records.push(withKeyspace(dropped))
@@ -552,7 +573,7 @@ describe('failed requests', () => {
   })
 
   test('an EACH_QUORUM error names only datacenters that lack replicas', async () => {
-    const ring = after(founders('n1', 'n3@dc2/rack1'), [
+    const ring = applyChanges(bootstrapRing('n1', 'n3@dc2/rack1'), [
       { kind: 'create', name: 'both', replication: networkTopologyStrategy({ dc1: 1, dc2: 1 }) },
     ])
     dead.add('n3')
@@ -570,11 +591,13 @@ describe('failed requests', () => {
   ])(
     'keyspace %s with too few replicas for %s advises keyspace alter',
     async (keyspace, level, why) => {
-      const ring = after(founders('n1', 'n4@dc2/rack1'), [
+      const ring = applyChanges(bootstrapRing('n1', 'n4@dc2/rack1'), [
         { kind: 'create', name: 'eu', replication: networkTopologyStrategy({ dc2: 1 }) },
       ])
-      const left = finished(after(ring, [{ kind: 'leave', hostId: idOf('n4'), force: true }]))
-      const both = after(left, [
+      const left = finishMoves(
+        applyChanges(ring, [{ kind: 'leave', hostId: hostIdFor('n4'), force: true }]),
+      )
+      const both = applyChanges(left, [
         { kind: 'create', name: 'one', replication: networkTopologyStrategy({ dc1: 1 }) },
       ])
       const { body } = await getRow(
@@ -655,11 +678,11 @@ describe('failed requests', () => {
   test('a write times out if the replicas are at a later epoch', async () => {
     const change = {
       kind: 'replace',
-      hostId: idOf('n3'),
-      by: newcomer('n4'),
+      hostId: hostIdFor('n3'),
+      by: createJoiningNode('n4'),
       loseData: false,
     } as const
-    const later = after(initialRecord, [change])
+    const later = applyChanges(initialRecord, [change])
     for (const name of ['n2', 'n3']) services.set(name, createService(name, [initialRecord, later]))
     const wrote = await putRow(kv('n1'), createQuery({ timeout: '200' }), 'apple', apple)
     expect(wrote).toMatchObject({ status: 504, body: { error: { code: 'kv.timeout' } } })
@@ -686,27 +709,27 @@ describe('failed requests', () => {
 test('only replicas that are down, unreachable or rejecting are recorded as missing a write', async () => {
   const [label] = initialRecord.record.keyspaces.map(({ name, born }) => `${name}@${born}`)
   expect((await putRow(kv('n1'), createQuery({ level: 'ALL' }), 'apple', apple)).status).toBe(200)
-  expect([behind.size, [...acknowledged].sort()]).toEqual([0, NAMES.map(idOf)])
+  expect([behind.size, [...acknowledged].sort()]).toEqual([0, NAMES.map(hostIdFor)])
   for (const gone of [dead, unreachable]) {
     behind.clear()
     gone.add('n3')
     expect((await putRow(kv('n1'), createQuery(), 'apple', apple)).status).toBe(200)
     await getRow(kv('n1'), createQuery(), 'apple')
-    expect([...behind]).toEqual([`${idOf('n3')} ${mustExist(label)}`])
+    expect([...behind]).toEqual([`${hostIdFor('n3')} ${mustExist(label)}`])
     gone.clear()
   }
   behind.clear()
   // n3 is at a later epoch and rejects the write. The other two form a quorum.
   const change = {
     kind: 'replace',
-    hostId: idOf('n3'),
-    by: newcomer('n4'),
+    hostId: hostIdFor('n3'),
+    by: createJoiningNode('n4'),
     loseData: false,
   } as const
-  services.set('n3', createService('n3', [initialRecord, after(initialRecord, [change])]))
+  services.set('n3', createService('n3', [initialRecord, applyChanges(initialRecord, [change])]))
   expect((await putRow(kv('n1'), createQuery(), 'apple', apple)).status).toBe(200)
   await getRow(kv('n1'), createQuery(), 'apple')
-  expect([...behind]).toEqual([`${idOf('n3')} ${mustExist(label)}`])
+  expect([...behind]).toEqual([`${hostIdFor('n3')} ${mustExist(label)}`])
   behind.clear()
   for (const each of ['n2', 'n3']) dead.add(each)
   // The write was never sent, so no replica missed it.
@@ -751,7 +774,7 @@ test('the backlog for a hung replica is limited to a few MiB, and the rest is re
   for (const { status } of await Promise.all(wrote)) expect(status).toBe(200)
   expect(stuck.get('n3')).toBeGreaterThan(0)
   expect(stuck.get('n3')).toBeLessThan(5 * 1024 * 1024)
-  expect([...behind]).toEqual([expect.stringContaining(idOf('n3'))])
+  expect([...behind]).toEqual([expect.stringContaining(hostIdFor('n3'))])
 })
 
 test('the last value of a duplicate key wins, also in a batch with a fixed timestamp', async () => {

@@ -18,8 +18,8 @@ import { walContract } from '../../../src/rows/contract/wal-contract.js'
 import { MAX_SCAN_BATCH_BYTES, StorageError } from '../../../src/rows/storage.js'
 import type { Change, Storage } from '../../../src/rows/storage.js'
 import type { Wal } from '../../../src/rows/wal.js'
-import { bundled } from '../../bundled.js'
-import { coming, until } from '../../until.js'
+import { bundleTestProgram } from '../../bundled.js'
+import { awaitWithTimeout, until } from '../../until.js'
 import type { writeBatches } from './write-batches.js'
 
 const SEED = 20261126
@@ -198,7 +198,7 @@ test('a store low on disk space rejects writes, serves reads, and recovers when 
   await storage.close()
 })
 
-const program = await bundled('test/agent/data/write-batches.ts')
+const program = await bundleTestProgram('test/agent/data/write-batches.ts')
 
 function spawnWriter(limit = ''): ChildProcess {
   const args: Parameters<typeof writeBatches> = [directory]
@@ -243,7 +243,7 @@ test('a disk that fills up during a batch is reported, and acknowledged batches 
   const lines = captureLines(child)
   let stderr = ''
   child.stderr?.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
-  await coming(once(child, 'exit'), 'the third time that there is no room')
+  await awaitWithTimeout(once(child, 'exit'), 'the third time that there is no room')
   expect(stderr).toBe('')
   const first = lastAcknowledgedBatch(lines().slice(0, lines().indexOf('full')))
   const acknowledged = lastAcknowledgedBatch(lines())

@@ -28,9 +28,9 @@ import {
   StreamingTestCluster,
   mustExist,
 } from './streaming-fixtures.js'
-import { bundled } from '../../bundled.js'
+import { bundleTestProgram } from '../../bundled.js'
 import { sample } from '../../soak.js'
-import { coming, until } from '../../until.js'
+import { awaitWithTimeout, until } from '../../until.js'
 
 let stage = new StreamingTestCluster()
 
@@ -250,7 +250,7 @@ test('streaming resumes from a checkpoint after kill -9 and loses no row', async
   const source = await stage.add('c')
   const all = createRows(killPlan.count, 1000)
   await source.writeRows(all)
-  const program = await bundled('test/agent/data/stream-until-killed.ts')
+  const program = await bundleTestProgram('test/agent/data/stream-until-killed.ts')
   const begin = (rate: number): ChildProcess => {
     const args: Parameters<typeof copyAndDie> = [directory, source.address, TEST_MOVE_ID, rate]
     const call = `await copyAndDie(...${JSON.stringify(args)})`
@@ -266,13 +266,13 @@ test('streaming resumes from a checkpoint after kill -9 and loses no row', async
       output += piece.length
       if (output >= batches) child.kill('SIGKILL')
     })
-    const [, signal] = await coming<unknown[]>(exited, `${batches} batches`)
+    const [, signal] = await awaitWithTimeout<unknown[]>(exited, `${batches} batches`)
     expect(signal).toBe('SIGKILL')
   }
   const last = begin(0)
   let output = ''
   last.stdout?.on('data', (piece: Buffer) => (output += piece.toString()))
-  await coming(once(last, 'exit'), 'a whole copy')
+  await awaitWithTimeout(once(last, 'exit'), 'a whole copy')
   expect(Number(output.split('\n').at(-2))).toBeLessThan(totalBytes(all) - 7e6)
   const storage = await LevelStorage.open(join(directory, 'rows'))
   const everything = { from: new Uint8Array(), to: null }

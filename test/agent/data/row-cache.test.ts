@@ -7,7 +7,7 @@ import { LevelFile } from '../../../src/agent/disk/level-file.js'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Unsynced } from '../../rows/unsynced.js'
+import { FullDiskStorage } from '../../rows/full-disk-storage.js'
 
 const createChanges = (count: number, text: string): Change[] =>
   Array.from({ length: count }, (_, i) => ({ key: Buffer.from(`k${i}`), value: Buffer.from(text) }))
@@ -34,7 +34,7 @@ test('a bulk write updates cached rows but adds no new ones', async () => {
 })
 
 test('a failed write that later reaches the disk is not hidden by the cache', async () => {
-  const engine = new Unsynced()
+  const engine = new FullDiskStorage()
   const storage = new ChecksummedStorage(engine)
   const value = async (): Promise<string> =>
     Buffer.from((await storage.get(Buffer.from('k0'))) ?? '').toString()

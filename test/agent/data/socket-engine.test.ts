@@ -14,7 +14,7 @@ import {
   encodeEngineMessage,
 } from '../../../src/agent/data/socket-engine.js'
 import { SocketEngine } from '../../../src/agent/data/socket-engine.js'
-import { coming, until } from '../../until.js'
+import { awaitWithTimeout, until } from '../../until.js'
 
 let directory = ''
 let server: Server
@@ -65,7 +65,7 @@ test('closing does not wait for an engine that hangs', async () => {
   const pending = engine.get(Buffer.from('a')).catch(() => 'ended')
   await until(() => requestsHex.length > 0)
   await engine.close()
-  expect(await coming(pending, 'the end of the connection')).toBe('ended')
+  expect(await awaitWithTimeout(pending, 'the end of the connection')).toBe('ended')
   for (const socket of accepted) socket.destroy()
 })
 

@@ -13,7 +13,7 @@ import { VersionedStore } from '../../../src/rows/store/versioned-store.js'
 import { ALL_ROWS } from '../../../src/rows/row.js'
 import type { StreamChunk, Rpc } from '../../../src/base/rpc.js'
 import { StorageError } from '../../../src/rows/storage.js'
-import { idOf } from '../../cluster/fixture.js'
+import { hostIdFor } from '../../cluster/fixture.js'
 import { MemoryWal, createRow } from './streaming-fixtures.js'
 
 const IDLE_TICKS = 20
@@ -74,7 +74,7 @@ test("old local rows below the source's purge watermark are deleted", async () =
   const versions = new VersionedStore(storage)
   await versions.merge([...deleted, written])
   const fenced = createRow('guarded', 5, 'long ago')
-  const stamp = { millis: 6, counter: 0, hostId: idOf('n1') }
+  const stamp = { millis: 6, counter: 0, hostId: hostIdFor('n1') }
   const bid = { lock: 'a', token: 2, stamp }
   await versions.merge([fenced])
   await versions.bid(fenced.key, bid)

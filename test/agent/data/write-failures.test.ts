@@ -21,7 +21,7 @@ import { MemoryStorage } from '../../../src/rows/memory-storage.js'
 import { ALL_ROWS } from '../../../src/rows/row.js'
 import { NO_OP_CHANGE } from '../../../src/rows/storage.js'
 import { raiseWatermarksTo } from '../../../src/rows/store/repair-watermarks.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'
 import { createRow, createRows, StreamingTestCluster } from './streaming-fixtures.js'
 
@@ -203,7 +203,7 @@ test('a full disk is reported by the CLI, the doctor, the log and the metrics', 
     },
   )
   const murmur = async (...args: readonly string[]): Promise<string> => {
-    const world = new FakeWorld()
+    const world = new FakeContext()
     await runCli([...args, '--api', agent.api], world)
     return world.out.text + world.err.text
   }

@@ -24,7 +24,7 @@ import {
   encodeNodeHeader,
   encodeStoredNumber,
 } from '../../../src/gossip/table/persisted-state.js'
-import { newcomer } from '../../cluster/fixture.js'
+import { createJoiningNode } from '../../cluster/fixture.js'
 
 const HOST_ID = '01234567-89ab-4cde-8f01-23456789abcd'
 
@@ -161,7 +161,7 @@ test('a directory with a newer format is rejected', async () => {
 
 test('a ring at an unsupported feature level is rejected', async () => {
   await simulateRun(1)
-  const { record } = createFirstRecord([newcomer('n1')], 0)
+  const { record } = createFirstRecord([createJoiningNode('n1')], 0)
   const sealed = assertDefined(
     encodeRecord({ ...record, features: MAX_FEATURE_LEVEL + 1 }),
     'a record that fits',

@@ -15,12 +15,12 @@ import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import type { LevelDatabase } from '../../../src/agent/disk/level-file.js'
 import { StateDatabase } from '../../../src/agent/disk/state-database.js'
 import { StateStore } from '../../../src/agent/disk/state-store.js'
-import { bundled } from '../../bundled.js'
-import { coming } from '../../until.js'
+import { bundleTestProgram } from '../../bundled.js'
+import { awaitWithTimeout } from '../../until.js'
 import type { writeOnFullDisk } from './full-disk.js'
 import { tornState, writeTornState } from './torn-state.js'
 
-const program = await bundled('test/agent/disk/full-disk.ts')
+const program = await bundleTestProgram('test/agent/disk/full-disk.ts')
 
 let directory = ''
 
@@ -52,11 +52,11 @@ test('the state database loses only the failed writes when the disk is briefly f
   const options = ['--input-type=module', '--eval', code]
   const child = spawn(process.execPath, options, { stdio: ['pipe', 'pipe', 'inherit'] })
   const exited = once(child, 'exit')
-  const [output] = await coming<unknown[]>(once(child.stdout, 'data'), 'what was stored')
+  const [output] = await awaitWithTimeout<unknown[]>(once(child.stdout, 'data'), 'what was stored')
   expect(JSON.parse(String(output))).toEqual(['before', 'after', 'later'])
   await expectLockedLogUntouched(join(directory, 'full/LOCK'))
   child.stdin.end()
-  await coming(exited, 'the end of the writer')
+  await awaitWithTimeout(exited, 'the end of the writer')
   const { database, stored } = await StateDatabase.open(join(directory, 'full'))
   await database.close()
   expect([...stored.keys()]).toEqual(['after', 'before', 'later'])

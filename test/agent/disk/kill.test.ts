@@ -6,12 +6,12 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
-import { bundled } from '../../bundled.js'
+import { bundleTestProgram } from '../../bundled.js'
 import { until } from '../../until.js'
 import type { writeForever } from './write-forever.js'
 
 const HOST_ID = '01234567-89ab-4cde-8f01-23456789abcd'
-const program = await bundled('test/agent/disk/write-forever.ts')
+const program = await bundleTestProgram('test/agent/disk/write-forever.ts')
 
 /**
  * Kills the writer after it has printed `count` generations, and returns the last one that it

@@ -27,11 +27,11 @@ import {
   encodeNodeHeader,
   encodeStoredNumber,
 } from '../../../src/gossip/table/persisted-state.js'
-import { founders, idOf } from '../../cluster/fixture.js'
+import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
 import { soaking } from '../../soak.js'
 
 const CLUSTER = 'blue'
-const HOST_ID = idOf('n1')
+const HOST_ID = hostIdFor('n1')
 const base = mkdtempSync(join(tmpdir(), 'murmur-tail-'))
 const original = join(base, 'original')
 const copy = join(base, 'copy')
@@ -55,7 +55,7 @@ beforeAll(async () => {
   await first.database.write([
     { key: GOSSIP_STORAGE_KEYS.node, bytes: encodeNodeHeader(CLUSTER, HOST_ID) },
     { key: GOSSIP_STORAGE_KEYS.generation, bytes: encodeStoredNumber(1) },
-    { key: ringKeys.record, bytes: founders('n1', 'n2', 'n3').bytes },
+    { key: ringKeys.record, bytes: bootstrapRing('n1', 'n2', 'n3').bytes },
   ])
   await first.database.close()
   const { database } = await openDataDirectory(original, CLUSTER)

@@ -11,7 +11,7 @@ import { openDataDirectory } from '../../../src/agent/disk/data-directory.js'
 import { readNodeManifest, writeNodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeRecord } from '../../../src/cluster/record/record-codec.js'
-import { after } from '../../cluster/fixture.js'
+import { applyChanges } from '../../cluster/fixture.js'
 
 let directory = ''
 
@@ -31,7 +31,9 @@ test('a data directory of da68b56 opens, and new ring records keep its format', 
   const encoded = assertDefined(opened.restoredRing.record ?? undefined, 'a record')
   expect(encoded.record).toMatchObject({ features: 1, locks: null })
   expect(encodeRecord(encoded.record)).toEqual(encoded)
-  const next = after(encoded, [{ kind: 'configure', name: 'autoReplaceAfter', value: '1801' }])
+  const next = applyChanges(encoded, [
+    { kind: 'configure', name: 'autoReplaceAfter', value: '1801' },
+  ])
   expect([encoded.bytes[0], next.bytes[0]]).toEqual([3, 3])
 })
 

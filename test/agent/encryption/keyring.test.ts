@@ -17,7 +17,7 @@ import { KeyringWatch, openKeyring } from '../../../src/agent/encryption/keyring
 import { parseKeyring } from '../../../src/agent/keys/keyring.js'
 import { ensureKeyring } from '../../../src/cli/key/keyring-commands.js'
 import { runCli as run } from '../../../src/cli/run.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'
 
 let directory = ''
@@ -33,7 +33,7 @@ afterEach(() => {
 })
 
 async function runCli(...args: string[]): Promise<{ code: number; out: string; err: string }> {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   const code = await run(args, world)
   return { code, out: world.out.text, err: world.err.text }
 }

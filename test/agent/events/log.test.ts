@@ -14,7 +14,7 @@ import type { Log } from '../../../src/agent/events/log.js'
 import { openLog } from '../../../src/agent/events/agent-log.js'
 import type { Announcement } from '../../../src/agent/events/event-types.js'
 import { buildCommand, freeBasePort } from '../../cli/live-cluster.js'
-import { coming, until } from '../../until.js'
+import { awaitWithTimeout, until } from '../../until.js'
 
 let directory = ''
 let openFds: number[] = []
@@ -195,7 +195,7 @@ test('an agent keeps running if its log pipe is closed or its log disk is full',
   const agents = await Promise.all([spawnReadyAgent('pipe', 'pipe'), spawnReadyAgent(full, full)])
   const codes = agents.map(async (agent) => {
     agent.kill('SIGTERM')
-    return coming<unknown[]>(once(agent, 'exit'), 'the end of an agent')
+    return awaitWithTimeout<unknown[]>(once(agent, 'exit'), 'the end of an agent')
   })
   expect(await Promise.all(codes)).toEqual([
     [0, null],

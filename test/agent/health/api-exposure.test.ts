@@ -17,7 +17,7 @@ import { getExitCode } from '../../../src/agent/process/exit-codes.js'
 import type { Agent } from '../../../src/agent/running-agent.js'
 import { collectSelfReportedFindings } from '../../../src/cluster/reports/findings-metadata.js'
 import { runCli } from '../../../src/cli/run.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 import { until } from '../../until.js'
 
 const ALL_INTERFACES = '0.0.0.0:0'
@@ -128,7 +128,7 @@ test('the CLI works over a Unix socket with mode 660', async () => {
   const path = join(base, 'api.sock')
   expect((await startAgent({ api: `unix:${path}` })).api).toBe(`unix:${path}`)
   expect(((await stat(path)).mode & 0o777).toString(8)).toBe('660')
-  const world = new FakeWorld()
+  const world = new FakeContext()
   expect(await runCli(['status', '--json', '--api', `unix:${path}`], world)).toBe(0)
   expect(JSON.parse(world.out.text)).toMatchObject({ nodes: [{ name: 'a' }] })
   expect(await runCli(['tag', 'set', 'role=db', '--api', `unix:${path}`], world)).toBe(0)
@@ -140,7 +140,7 @@ test('murmur lock works over a Unix socket', async () => {
   const path = join(base, 'api.sock')
   const started = await startAgent({ api: `unix:${path}`, expect: 1 })
   await until(() => started.node.status(started.now()).epoch !== null)
-  const world = new FakeWorld()
+  const world = new FakeContext()
   world.env = { PATH: process.env['PATH'] ?? '', MURMUR_API: `unix:${path}` }
   world.cwd = base
   expect(

@@ -7,7 +7,7 @@ import { stopVotingAfterLoss, writeStateLossMarker } from '../../../src/agent/di
 import type { Database, StateEntry } from '../../../src/agent/disk/state-store.js'
 import type { NodeManifest } from '../../../src/agent/disk/node-manifest.js'
 import { NOTHING_RESTORED } from '../../../src/cluster/durable-ring.js'
-import { Stage } from '../../cluster/locks/stage.js'
+import { LockCluster } from '../../cluster/locks/lock-cluster.js'
 
 /** Returns what an agent stores after a loss, if no record on its disk makes it a lock voter. */
 async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {
@@ -25,7 +25,7 @@ async function storeLoss(hostId: string): Promise<Map<string, Uint8Array>> {
 }
 
 test('after a loss of state, a node stays out of a configuration that it learns again', async () => {
-  const stage = new Stage(4, 1)
+  const stage = new LockCluster(4, 1)
   const { world } = stage
   world.configurations.reconfigure(world.getHostIds(['n1', 'n2', 'n3']))
   world.deliverRecordToAll()
@@ -38,7 +38,7 @@ test('after a loss of state, a node stays out of a configuration that it learns 
 })
 
 test('after a loss of state, a node that was no lock voter can become one', async () => {
-  const stage = new Stage(4, 1)
+  const stage = new LockCluster(4, 1)
   const { world } = stage
   const voterStatus = () => stage.host('n2').node?.locks.voterStatus
   stage.restart('n2', { disk: await storeLoss(stage.host('n2').hostId), record: 0 })

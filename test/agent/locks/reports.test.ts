@@ -5,7 +5,7 @@ import { createLockReportHandlers, MAX_WATCHED_LOCKS } from '../../../src/agent/
 import type { RouteRequest } from '../../../src/agent/api/route-handler.js'
 import type { ApiSources } from '../../../src/agent/api/sources.js'
 import { until } from '../../until.js'
-import { founders, idOf } from '../../cluster/fixture.js'
+import { bootstrapRing, hostIdFor } from '../../cluster/fixture.js'
 
 /** Fakes the lock listing. `held` maps each lock name to the number of the node that holds it. */
 function createFakeLocks(held: Map<string, number>) {
@@ -14,13 +14,13 @@ function createFakeLocks(held: Map<string, number>) {
     calls.times++
     const names = [...held.keys()].sort().filter((name) => name > after)
     const locks = names.slice(0, limit).map((name) => {
-      const session = { host: idOf(`n${held.get(name) ?? 0}`) }
+      const session = { host: hostIdFor(`n${held.get(name) ?? 0}`) }
       return { name, token: 1, holder: { session, since: 0, note: '' }, waiting: 0 }
     })
     const next = names.length > limit ? (locks.at(-1)?.name ?? null) : null
     return Promise.resolve({ kind: 'lock.listed', locks, next })
   }
-  const { record } = founders('n1', 'n2')
+  const { record } = bootstrapRing('n1', 'n2')
   return {
     asked: calls,
     locks: { list, host: { record: () => record } } as unknown as ApiSources['locks'],

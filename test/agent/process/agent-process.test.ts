@@ -10,7 +10,7 @@ import { PassThrough } from 'node:stream'
 import { createGrant } from '../../../src/agent/api/grants.js'
 import { runAgentProcess } from '../../../src/agent/process/agent-process.js'
 import { configurationOf } from '../../../src/agent/configuration/configuration.js'
-import { STANDSTILL, until } from '../../until.js'
+import { PROCESS_PAUSE_EVENTS, until } from '../../until.js'
 
 let base = ''
 
@@ -41,7 +41,7 @@ class FakeProcess extends EventEmitter {
 
   events(): readonly string[] {
     const events = [...this.out.matchAll(/"event":"([^"]+)"/g)].map((found) => found[1] ?? '')
-    return events.filter((event) => !STANDSTILL.includes(event))
+    return events.filter((event) => !PROCESS_PAUSE_EVENTS.includes(event))
   }
 }
 
@@ -71,7 +71,9 @@ test.each([
     'agent.stopped',
   ])
   for (const line of host.out.trim().split('\n')) {
-    const level = STANDSTILL.some((event) => line.includes(event)) ? expect.anything() : 'info'
+    const level = PROCESS_PAUSE_EVENTS.some((event) => line.includes(event))
+      ? expect.anything()
+      : 'info'
     expect(JSON.parse(line)).toMatchObject({ node: 'n1', agent: 'n1', level })
   }
   expect(host.err).toBe('')

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { at } from '../../../src/base/assert.js'
 import { errorMessage } from '../../../src/base/error-details.js'
-import { bundled } from '../../bundled.js'
+import { bundleTestProgram } from '../../bundled.js'
 import { freeBasePort } from '../../cli/live-cluster.js'
 
 const INSTANCES = [0, 1, 2]
@@ -16,7 +16,7 @@ const REDEPLOY_COUNT = 3
 const CLIENT_COUNT = 20
 const REQUEST_INTERVAL_MS = 100
 
-const program = fileURLToPath(await bundled('test/agent/process/http-instance.ts'))
+const program = fileURLToPath(await bundleTestProgram('test/agent/process/http-instance.ts'))
 
 async function startInstance(base: number, number: number): Promise<ChildProcess> {
   const seeds = INSTANCES.map((each) => `127.0.0.1:${base + 3 + each}`)

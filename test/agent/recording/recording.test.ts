@@ -12,7 +12,11 @@ import { deflateSync } from 'node:zlib'
 import { listSegmentNumbers, RecordingFiles } from '../../../src/agent/recording/files.js'
 import { isNodeCommand } from '../../../src/agent/recording/node-command.js'
 import { Recording } from '../../../src/agent/recording/recording.js'
-import { Replayer, type Replay, type Until } from '../../../simulations/replay/replayer.js'
+import {
+  Replayer,
+  type ReplayResult,
+  type StopCondition,
+} from '../../../simulations/replay/replayer.js'
 import { encodeSegmentHeader, MAX_SNAPSHOT_BYTES } from '../../../src/agent/recording/segment.js'
 import { openRecorder } from '../../../src/agent/recording/recorder.js'
 import { getVersion } from '../../../src/agent/system/release.js'
@@ -24,7 +28,7 @@ import { serializeNode } from '../../../src/cluster/node-snapshot.js'
 import { until } from '../../until.js'
 import { RecordedPair } from './recorded-pair.js'
 
-const UNTIL_END: Until = { kind: 'end' }
+const UNTIL_END: StopCondition = { kind: 'end' }
 
 let folder = ''
 let path = ''
@@ -65,7 +69,10 @@ async function recordScenario(
   return pair
 }
 
-function replayBytes(bytes: Uint8Array, until = UNTIL_END): { replay: Replay; replayer: Replayer } {
+function replayBytes(
+  bytes: Uint8Array,
+  until = UNTIL_END,
+): { replay: ReplayResult; replayer: Replayer } {
   const replayer = new Replayer(Recording.open(bytes, 'n1.rec', getVersion()))
   return { replayer, replay: replayer.run(until) }
 }
@@ -118,7 +125,7 @@ describe('a recording', () => {
     const seen = (replayer: Replayer, now: number): unknown =>
       replayer.node.view(now).members.map(({ name, liveness }) => `${name} ${liveness}`)
     expect(seen(down.replayer, down.replay.now)).toEqual(['n1 up', 'n2 down'])
-    const wall = down.replayer.wall(down.replay.now)
+    const wall = down.replayer.toWallTime(down.replay.now)
     const before = replayBytes(bytes, { kind: 'time', wall: wall - 1 })
     expect(before.replay.stop).toEqual({ kind: 'time' })
     expect(seen(before.replayer, before.replay.now)).toEqual(['n1 up', 'n2 suspect'])

@@ -1,7 +1,7 @@
 /**
  * Explores every execution of a script of requests to one row. Each round trip may reach any subset
  * of the replicas. Between any two round trips the range movement may advance and disks may lose
- * the row. All nodes use the same ring record here; `../model.test.ts` covers differing epochs.
+ * the row. All nodes use the same ring record here; `../range-movement-model.test.ts` covers differing epochs.
  */
 import { at } from '../../../src/base/assert.js'
 import { readUtf8 } from '../../../src/base/utf8.js'
@@ -12,7 +12,7 @@ import type {
 } from '../../../src/rows/requests/coordinator.js'
 import { mergeVersions } from '../../../src/rows/store/row-fence.js'
 import { decodeRowVersion } from '../../../src/rows/version.js'
-import { idOf } from '../fixture.js'
+import { hostIdFor } from '../fixture.js'
 import { EMPTY_DISK, Replicas, type Disk } from './replicas.js'
 import { COORDINATOR, getWrittenValue, internVersion, RequestStep } from './requests.js'
 import type { ClientRequest } from './requests.js'
@@ -89,7 +89,7 @@ class Model {
     this.timeline = timeline
     this.flawlessRequests = flawlessRequests
     this.requests = script.flatMap((all, group) => all.map((request) => ({ ...request, group })))
-    this.corrupts = corrupts.map(idOf)
+    this.corrupts = corrupts.map(hostIdFor)
     this.reachableSets = phases.map((phase) => {
       const members = phase.record.members.map(({ hostId }) => hostId)
       return listSubsets(members.filter((hostId) => !phase.down.includes(hostId)))

@@ -11,7 +11,7 @@ import type {
 } from '../../../src/rows/requests/coordinator.js'
 import { createTarget, readRowSteps, writeRowSteps } from '../../../src/rows/requests/steps.js'
 import { encodeRowVersion } from '../../../src/rows/version.js'
-import { idOf } from '../fixture.js'
+import { hostIdFor } from '../fixture.js'
 
 export interface ClientRequest {
   readonly kind: 'write' | 'delete' | 'read'
@@ -21,7 +21,7 @@ export interface ClientRequest {
   readonly dc: string
 }
 
-export const COORDINATOR = idOf('n99')
+export const COORDINATOR = hostIdFor('n99')
 /** The client's deadline. The longest request without a retry takes five round trips. */
 const MAX_ROUND_TRIPS = 6
 
@@ -83,7 +83,7 @@ function replay(
   const text = getWrittenValue(request, index)
   const value = text === null ? null : encodeUtf8(text)
   const guard = fence && { ...fence, own: true, free: value === null }
-  let clock = { millis: index + 1, counter: 0, hostId: idOf(`n${index}`) }
+  let clock = { millis: index + 1, counter: 0, hostId: hostIdFor(`n${index}`) }
   const next = () => (clock = { ...clock, counter: clock.counter + 1 })
   const stamped = ({ millis, counter }: HlcTime) => {
     if (millis >= clock.millis) clock = { ...clock, millis, counter }

@@ -10,7 +10,7 @@ import type { HostId } from '../../../src/gossip/identity.js'
 import { rangeContains } from '../../../src/ring/range.js'
 import { networkTopologyStrategy } from '../../../src/ring/replication.js'
 import { encodeRowKey, decodeRowLocation } from '../../../src/rows/row.js'
-import { after, allAcks, idOf, newcomer } from '../fixture.js'
+import { applyChanges, createAllAcks, hostIdFor, createJoiningNode } from '../fixture.js'
 
 export interface Topology {
   /** The datacenter of each node, n1 first. */
@@ -40,8 +40,8 @@ export interface Timeline {
 
 export function buildTimeline(topology: Topology, featureLevel: number): Timeline {
   const { nodes, change, destroyed = [], replication = countByDatacenter(nodes) } = topology
-  const founders = nodes.map((dc, i) => newcomer(`n${i + 1}@${dc}/rack1`, 1, featureLevel))
-  let ring = after(createFirstRecord(founders, 0), [
+  const founders = nodes.map((dc, i) => createJoiningNode(`n${i + 1}@${dc}/rack1`, 1, featureLevel))
+  let ring = applyChanges(createFirstRecord(founders, 0), [
     { kind: 'create', name: 'shop', replication: networkTopologyStrategy(replication) },
   ])
   const key = encodeRowKey(
@@ -52,8 +52,8 @@ export function buildTimeline(topology: Topology, featureLevel: number): Timelin
   const phases: Phase[] = [{ record: ring.record, down: [] }]
 
   if (change !== undefined) {
-    const down = destroyed.map(idOf)
-    ring = after(ring, [change(featureLevel)])
+    const down = destroyed.map(hostIdFor)
+    ring = applyChanges(ring, [change(featureLevel)])
     const { record } = ring
     const move = assertDefined(record.moves[0], 'a movement')
     for (const { hostId: target } of record.members)
@@ -63,7 +63,7 @@ export function buildTimeline(topology: Topology, featureLevel: number): Timelin
     assert(phases.length > 1, 'the movement streams the row')
     phases.push({ record, down })
     while (ring.record.moves.length > 0) {
-      ring = after(ring, [], allAcks(ring))
+      ring = applyChanges(ring, [], createAllAcks(ring))
       phases.push({ record: ring.record, down })
     }
   }

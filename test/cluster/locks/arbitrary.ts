@@ -22,18 +22,18 @@ export const value: fc.Arbitrary<LockValue> = fc.oneof(
   fc.record({ token: count, holder: fc.option(holder) }),
   fc.record({ token: count, holder: fc.constant(null), kept }),
 )
-const sight = fc.record({
+const voterReport = fc.record({
   ...{ voter: hostId, value, silence: fc.option(count), waiting: fc.array(hostId) },
 })
 
-const ask = fc.oneof(
+const request = fc.oneof(
   fc.record({ kind: fc.constant('prepare' as const), name, ballot: count, insists: flag }),
   fc.record({ kind: fc.constant('accept' as const), name, ballot: count, value }),
   fc.record({ kind: fc.constant('wait' as const), name, token: count, session }),
   fc.record({ kind: fc.constant('leave' as const), name }),
 )
 const state = { name, ballot: count, promised: flag, top: count, at: count, value, closed: flag }
-const answer = fc.oneof(
+const reply = fc.oneof(
   fc.record({ kind: fc.constant('state' as const), ...state }),
   fc.record({ kind: fc.constant('accepted' as const), name, ballot: count, wanted: flag }),
   fc.record({ kind: fc.constant('outranked' as const), name, ballot: count, top: count }),
@@ -47,8 +47,8 @@ const bodies: Readonly<Record<LockBody['kind'], fc.Arbitrary<LockBody>>> = {
     wanted: fc.array(fc.record({ name, token: count })),
   }),
   end: fc.record({ kind: fc.constant('end'), session }),
-  asks: fc.record({ kind: fc.constant('asks'), life: count, asks: fc.array(ask) }),
-  answers: fc.record({ kind: fc.constant('answers'), life: count, answers: fc.array(answer) }),
+  asks: fc.record({ kind: fc.constant('asks'), life: count, asks: fc.array(request) }),
+  answers: fc.record({ kind: fc.constant('answers'), life: count, answers: fc.array(reply) }),
   silent: fc.record({ kind: fc.constant('silent'), session, close: flag }),
   silence: fc.record({ kind: fc.constant('silence'), session, close: flag, left: count }),
   free: fc.record({
@@ -68,7 +68,7 @@ const bodies: Readonly<Record<LockBody['kind'], fc.Arbitrary<LockBody>>> = {
     locks: fc.array(fc.record({ name, token: count, holder, waiting: count })),
   }),
   look: fc.record({ kind: fc.constant('look'), query: count, name }),
-  looked: fc.record({ kind: fc.constant('looked'), query: count, sight }),
+  looked: fc.record({ kind: fc.constant('looked'), query: count, sight: voterReport }),
   read: fc.record({
     ...{ kind: fc.constant('read'), life: count, query: count, name, seen: count, waits: flag },
   }),

@@ -7,14 +7,14 @@ import { VALUE_REGISTER_PREFIX } from '../../../src/cluster/locks/lock.js'
 import { LockRegisters } from '../../../src/cluster/locks/acceptor.js'
 import { sample } from '../../soak.js'
 import { lockMessage } from './arbitrary.js'
-import { Stage } from './stage.js'
+import { LockCluster } from './lock-cluster.js'
 
 const AGENTS = ['n1', 'n2', 'n3', 'n4']
 const TEXT = `${VALUE_REGISTER_PREFIX}doc`
 const MESSAGES = fc.sample(lockMessage, { seed: 1, numRuns: 300 })
 
 /** Replaces the fields of an arbitrary message with values that the cluster is likely to use. */
-function makePlausible(message: LockMessage, stage: Stage, random: Random): LockMessage {
+function makePlausible(message: LockMessage, stage: LockCluster, random: Random): LockMessage {
   const replace = (key: string, value: unknown): unknown => {
     if (key === 'cluster' || key === 'writes') return 0
     if (key === 'since') return stage.world.configurations.newest.since
@@ -30,7 +30,7 @@ test('well-formed but false messages and stale disks trigger no assertion', () =
   let grants = 0
   for (let seed = 1; seed <= sample(2000, 15); seed++) {
     const random = Random.from(seed)
-    const stage = new Stage(4, 3, { seed, ttl: 2000 })
+    const stage = new LockCluster(4, 3, { seed, ttl: 2000 })
     const { world } = stage
     const backups = new Map(AGENTS.map((name) => [name, stage.backUp(name)]))
     for (let step = 1; step <= 150; step++) {
@@ -39,7 +39,7 @@ test('well-formed but false messages and stale disks trigger no assertion', () =
       const bytes = encodeLockMessage(makePlausible(random.pick(MESSAGES), stage, random))
       if (bytes !== undefined) world.inject(host.address, host.address, bytes)
       const action = random.int(100)
-      if (action < 10) stage.ask(name, 'doc')
+      if (action < 10) stage.acquire(name, 'doc')
       else if (action < 20) stage.release(name, random.int(10))
       else if (action < 30)
         world.tell(host, { kind: 'lock.write', query: step, name: TEXT, after: 0, text: name })

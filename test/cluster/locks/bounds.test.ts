@@ -4,74 +4,78 @@
  */
 import { expect, test } from '@jest/globals'
 import { sample } from '../../soak.js'
-import { Stage, TTL } from './stage.js'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 
 /** Counts the entries of all collections reachable from a value. */
-function weigh(value: unknown, seen = new Set<unknown>()): number {
+function countEntries(value: unknown, seen = new Set<unknown>()): number {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return 0
   if (seen.has(value)) return 0
   seen.add(value)
-  if (value instanceof Map) return value.size + sum([...value.keys(), ...value.values()], seen)
+  if (value instanceof Map)
+    return value.size + sumEntries([...value.keys(), ...value.values()], seen)
   if (value instanceof Set || Array.isArray(value)) {
     const all: unknown[] = [...value]
-    return all.length + sum(all, seen)
+    return all.length + sumEntries(all, seen)
   }
-  return sum(Object.values(value), seen)
+  return sumEntries(Object.values(value), seen)
 }
 
-function sum(values: readonly unknown[], seen: Set<unknown>): number {
-  return values.reduce<number>((total, each) => total + weigh(each, seen), 0)
+function sumEntries(values: readonly unknown[], seen: Set<unknown>): number {
+  return values.reduce<number>((total, each) => total + countEntries(each, seen), 0)
 }
 
 /** Counts only the lock state of a node, excluding the simulator's own state. */
-function weight(stage: Stage, name: string): number {
-  return weigh(stage.host(name).node?.locks)
+function countLockEntries(stage: LockCluster, name: string): number {
+  return countEntries(stage.host(name).node?.locks)
 }
 
 test('lock names that are used once do not accumulate in memory or on disk', () => {
-  const together = 1000
+  const locksPerRound = 1000
   const rounds = sample(1000, 15)
-  const stage = new Stage(2, 1)
+  const stage = new LockCluster(2, 1)
   const { world } = stage
-  const weights: number[] = []
+  const entryCounts: number[] = []
   let free = 0
   world.onTold = ({ event }) => {
     if (event.kind === 'lock.released') free++
   }
   for (let round = 0; round < rounds; round++) {
-    const claims = Array.from({ length: together }, (_, i) => {
-      const claim = round * together + i + 1
+    const claims = Array.from({ length: locksPerRound }, (_, i) => {
+      const claim = round * locksPerRound + i + 1
       return { claim, name: `job ${claim}`, note: '' }
     })
     world.tell(stage.host('n2'), { kind: 'lock.acquire', claims })
     world.run(50)
     world.tell(stage.host('n2'), { kind: 'lock.release', claims: claims.map(({ claim }) => claim) })
     world.run(50)
-    if (round % 5 === 4) weights.push(weight(stage, 'n1') + weight(stage, 'n2'))
+    if (round % 5 === 4)
+      entryCounts.push(countLockEntries(stage, 'n1') + countLockEntries(stage, 'n2'))
   }
-  expect(free).toBe(rounds * together)
+  expect(free).toBe(rounds * locksPerRound)
   // The last registers are deleted with the next write, or after a second.
   world.run(2000)
   expect(stage.host('n1').disk.size).toBeLessThan(10)
   // Memory grows at first, because up to a few thousand free registers are cached.
-  expect(weights.at(-1)).toBeLessThan(1.1 * (weights[1] ?? 0))
-  expect(weights.at(-1)).toBeLessThan(20_000)
+  expect(entryCounts.at(-1)).toBeLessThan(1.1 * (entryCounts[1] ?? 0))
+  expect(entryCounts.at(-1)).toBeLessThan(20_000)
 })
 
 test('lock requests above the per-agent limit are rejected, and leaked locks are freed when the agent crashes', () => {
-  const stage = new Stage(4, 3)
+  const stage = new LockCluster(4, 3)
   const { world } = stage
-  const taken = Array.from({ length: sample(5000, 1000) }, (_, i) => stage.ask('n4', `leak ${i}`))
+  const taken = Array.from({ length: sample(5000, 1000) }, (_, i) =>
+    stage.acquire('n4', `leak ${i}`),
+  )
   world.run(5000)
   const granted = world.told.filter(({ event }) => event.kind === 'lock.granted')
   expect(granted).toHaveLength(taken.length)
   const more = Array.from({ length: 200_000 }, (_, i) => ({ claim: -i, name: 'more', note: '' }))
   const why = stage.host('n4').node?.locks.command({ kind: 'lock.acquire', claims: more }, 0)
   expect(why).toMatch(/200000/)
-  const waits = stage.ask('n2', 'leak 0')
-  world.run(3 * TTL)
-  expect(stage.told('lock.granted', waits)).toEqual([])
+  const waits = stage.acquire('n2', 'leak 0')
+  world.run(3 * LEASE_TTL_MS)
+  expect(stage.eventsFor('lock.granted', waits)).toEqual([])
   world.crash(stage.host('n4'))
-  stage.granted(waits, 2 * TTL)
-  stage.granted(stage.ask('n1', 'leak 1'), TTL)
+  stage.waitForGrant(waits, 2 * LEASE_TTL_MS)
+  stage.waitForGrant(stage.acquire('n1', 'leak 1'), LEASE_TTL_MS)
 })

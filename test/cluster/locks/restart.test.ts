@@ -1,16 +1,16 @@
 /** Tests locks across restarts of agents and voters. */
 import { expect, test } from '@jest/globals'
-import { disturb } from '../../../simulations/disturbance.js'
+import { injectDisturbance } from '../../../simulations/disturbance.js'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeLockMessage, decodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import { FEATURE_LEVELS } from '../../../src/cluster/record/features.js'
-import { Stage, TTL } from './stage.js'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 
 test('once the startup grace period of a restarted voter ends, another voter can stop without delaying grants', () => {
-  const stage = new Stage(4, 3)
+  const stage = new LockCluster(4, 3)
   const { world } = stage
   const [n1, n2] = [stage.host('n1'), stage.host('n2')]
-  stage.granted(stage.ask('n4', 'before'))
+  stage.waitForGrant(stage.acquire('n4', 'before'))
   const isQuiet = (): boolean => n1.node?.locks.isInStartupGrace(world.now) === true
   expect(isQuiet()).toBe(false)
   world.crash(n1)
@@ -18,21 +18,21 @@ test('once the startup grace period of a restarted voter ends, another voter can
   expect(isQuiet()).toBe(true)
   expect(world.until(() => !isQuiet(), 5000, 10)).toBeDefined()
   world.crash(n2)
-  const asked = world.now
-  expect(stage.granted(stage.ask('n4', 'after')).at - asked).toBeLessThan(100)
+  const requestedAt = world.now
+  expect(stage.waitForGrant(stage.acquire('n4', 'after')).at - requestedAt).toBeLessThan(100)
 })
 
 test.each([1500, 1650, 1800])(
   'a stale disk is detected from the renewals of a holder with the older 10 s TTL, at an offset of %i ms',
   (offset) => {
-    const stage = new Stage(5, 3, { ttl: 5000, ttls: { n4: 10_000 } })
+    const stage = new LockCluster(5, 3, { ttl: 5000, ttls: { n4: 10_000 } })
     const { world } = stage
     const [n1, n2, n3] = [stage.host('n1'), stage.host('n2'), stage.host('n3')]
     world.run(5000)
     const old = new Map(n1.disk)
     world.crash(n3)
-    const held = stage.ask('n4', 'doc')
-    stage.granted(held)
+    const held = stage.acquire('n4', 'doc')
+    stage.waitForGrant(held)
     world.run(3000)
     world.start(n3)
     world.run(4000 + offset)
@@ -42,15 +42,15 @@ test.each([1500, 1650, 1800])(
     for (const [key, bytes] of old) n1.disk.set(key, bytes)
     world.start(n1)
     world.run(1700)
-    const next = stage.ask('n5', 'doc')
+    const next = stage.acquire('n5', 'doc')
     world.run(3000)
-    expect(stage.told('lock.lost', held)).toEqual([])
-    expect(stage.told('lock.granted', next)).toEqual([])
+    expect(stage.eventsFor('lock.lost', held)).toEqual([])
+    expect(stage.eventsFor('lock.granted', next)).toEqual([])
   },
 )
 
 test('a restarted agent is not promised a ballot that it used before the restart', () => {
-  const stage = new Stage(4, 3)
+  const stage = new LockCluster(4, 3)
   const { world } = stage
   const { network } = world
   // All voters promise the first ballot, and only n1 receives the accept request.
@@ -59,61 +59,65 @@ test('a restarted agent is not promised a ballot that it used before the restart
     if (body?.kind === 'asks' && body.asks[0]?.kind === 'accept')
       network.passes = (sender, to) => sender !== from || to.name === 'n1'
   }
-  stage.ask('n4', 'doc')
+  stage.acquire('n4', 'doc')
   world.run(50)
   world.crash(stage.host('n4'))
   network.onSent = undefined
   network.passes = (from, to) => from.name !== 'n1' && to.name !== 'n1'
   world.start(stage.host('n4'))
-  const held = stage.ask('n4', 'doc')
-  stage.granted(held, 5000)
+  const held = stage.acquire('n4', 'doc')
+  stage.waitForGrant(held, 5000)
   network.passes = () => true
-  const other = stage.ask('n1', 'doc')
+  const other = stage.acquire('n1', 'doc')
   world.run(3000)
-  expect(stage.told('lock.lost', held)).toEqual([])
-  expect(stage.told('lock.granted', other)).toEqual([])
+  expect(stage.eventsFor('lock.lost', held)).toEqual([])
+  expect(stage.eventsFor('lock.granted', other)).toEqual([])
 })
 
 test('a voter keeps a revoked session revoked after a late message about an earlier session and a restart', () => {
-  const stage = new Stage(5, 3)
+  const stage = new LockCluster(5, 3)
   const { world } = stage
   const { network } = world
   const [holder, waiter] = [stage.host('n4'), stage.host('n5')]
-  const lastWords = assertDefined(holder.node, 'the first life').locks.createExitMessages()
+  const releaseMessages = assertDefined(holder.node, 'the first life').locks.createExitMessages()
   world.crash(holder)
   world.start(holder)
-  const held = stage.ask('n4', 'doc')
-  stage.granted(held, 5000)
+  const held = stage.acquire('n4', 'doc')
+  stage.waitForGrant(held, 5000)
   // Capture a request that makes a single voter revoke a session. Older agents send these, as does
   // any agent whose replies are delayed.
-  let closing: Uint8Array | undefined
+  let revokeRequest: Uint8Array | undefined
   network.onSent = ({ bytes }) => {
     const { head, body } = decodeLockMessage(bytes) ?? {}
     if (head !== undefined && body?.kind === 'silent')
-      closing ??= encodeLockMessage({
+      revokeRequest ??= encodeLockMessage({
         head: { ...head, writes: 0 },
         body: { ...body, close: true },
       })
   }
-  const closeAt = (voter: string): void => {
+  const revokeAt = (voter: string): void => {
     network.passes = (from, to) => from !== holder || to.name !== voter
-    world.run(1.2 * TTL)
-    world.inject(stage.host(voter).address, waiter.address, assertDefined(closing, 'a question'))
+    world.run(1.2 * LEASE_TTL_MS)
+    world.inject(
+      stage.host(voter).address,
+      waiter.address,
+      assertDefined(revokeRequest, 'a question'),
+    )
     world.run(100)
   }
-  const other = stage.ask('n5', 'doc')
-  closeAt('n1')
-  for (const { to, bytes } of lastWords) world.inject(to, holder.address, bytes)
+  const other = stage.acquire('n5', 'doc')
+  revokeAt('n1')
+  for (const { to, bytes } of releaseMessages) world.inject(to, holder.address, bytes)
   world.run(100)
   world.crash(stage.host('n1'))
   world.start(stage.host('n1'))
-  closeAt('n2')
-  const { at } = stage.granted(other, TTL)
-  expect(stage.told('lock.lost', held).filter((lost) => lost.at < at)).toHaveLength(1)
+  revokeAt('n2')
+  const { at } = stage.waitForGrant(other, LEASE_TTL_MS)
+  expect(stage.eventsFor('lock.lost', held).filter((lost) => lost.at < at)).toHaveLength(1)
 })
 
 test('at an older feature level, tokens after the first recovery stay in the range that older voters reserve for it', () => {
-  const stage = new Stage(1, 1)
+  const stage = new LockCluster(1, 1)
   const { world } = stage
   world.configurations.reset(world.getHostIds(['n1']))
   world.drive(stage.host('n1'), ({ locks }, now) => {
@@ -121,16 +125,16 @@ test('at an older feature level, tokens after the first recovery stay in the ran
     return locks.step(now)
   })
   world.run(60_000)
-  const { token } = stage.granted(stage.ask('n1', 'doc'))
+  const { token } = stage.waitForGrant(stage.acquire('n1', 'doc'))
   expect(Math.floor(token / 2 ** 40)).toBe(1)
 })
 
 test('a released lock can be acquired quickly if one voter missed the release and the others have restarted since', () => {
-  const stage = new Stage(5, 3)
+  const stage = new LockCluster(5, 3)
   const { world } = stage
-  stage.granted(stage.ask('n4', 'leader'))
-  const held = stage.ask('n4', 'doc')
-  stage.granted(held)
+  stage.waitForGrant(stage.acquire('n4', 'leader'))
+  const held = stage.acquire('n4', 'doc')
+  stage.waitForGrant(held)
   world.run(100)
   world.crash(stage.host('n3'))
   stage.release('n4', held)
@@ -138,28 +142,30 @@ test('a released lock can be acquired quickly if one voter missed the release an
   for (const name of ['n3', 'n1', 'n2']) {
     world.crash(stage.host(name))
     world.start(stage.host(name))
-    world.run(TTL / 2)
+    world.run(LEASE_TTL_MS / 2)
   }
   // The waiter sees the former holder in its own voter's reply, while the former holder gets the
   // other two replies first.
-  const lag = { kind: 'lag', from: ['n3'], to: ['n4'], by: 20, span: 10 * TTL } as const
-  disturb(world, lag, (host) => world.start(host))
-  const asked = world.now
-  expect(stage.granted(stage.ask('n3', 'doc'), 5 * TTL).at - asked).toBeLessThan(TTL / 4)
+  const lag = { kind: 'lag', from: ['n3'], to: ['n4'], by: 20, span: 10 * LEASE_TTL_MS } as const
+  injectDisturbance(world, lag, (host) => world.start(host))
+  const requestedAt = world.now
+  expect(
+    stage.waitForGrant(stage.acquire('n3', 'doc'), 5 * LEASE_TTL_MS).at - requestedAt,
+  ).toBeLessThan(LEASE_TTL_MS / 4)
 })
 
 test.each(['n6', 'n7'])(
   'a released lock can be acquired quickly if two voters missed the releases of different grants, the later one to %s',
   (later) => {
-    const stage = new Stage(7, 5)
+    const stage = new LockCluster(7, 5)
     const { world } = stage
-    for (const by of ['n6', 'n7']) stage.granted(stage.ask(by, `leader ${by}`))
+    for (const by of ['n6', 'n7']) stage.waitForGrant(stage.acquire(by, `leader ${by}`))
     for (const [by, away] of [
       ['n6', 'n4'],
       [later, 'n5'],
     ] as const) {
-      const held = stage.ask(by, 'doc')
-      stage.granted(held)
+      const held = stage.acquire(by, 'doc')
+      stage.waitForGrant(held)
       world.run(100)
       world.crash(stage.host(away))
       stage.release(by, held)
@@ -168,7 +174,7 @@ test.each(['n6', 'n7'])(
     for (const name of ['n4', 'n5', 'n1', 'n2', 'n3']) {
       world.crash(stage.host(name))
       world.start(stage.host(name))
-      world.run(TTL / 2)
+      world.run(LEASE_TTL_MS / 2)
     }
     // The waiter sees the earlier grant first, and each former holder first sees the grant that it
     // was not queried about.
@@ -177,16 +183,20 @@ test.each(['n6', 'n7'])(
       [['n2', 'n3', 'n4'], ['n6'], 20],
       [['n2', 'n3'], ['n7'], 20],
     ] as const)
-      disturb(world, { kind: 'lag', from, to, by, span: 10 * TTL }, (host) => world.start(host))
-    const asked = world.now
-    expect(stage.granted(stage.ask('n4', 'doc'), 5 * TTL).at - asked).toBeLessThan(TTL / 4)
+      injectDisturbance(world, { kind: 'lag', from, to, by, span: 10 * LEASE_TTL_MS }, (host) =>
+        world.start(host),
+      )
+    const requestedAt = world.now
+    expect(
+      stage.waitForGrant(stage.acquire('n4', 'doc'), 5 * LEASE_TTL_MS).at - requestedAt,
+    ).toBeLessThan(LEASE_TTL_MS / 4)
   },
 )
 
 test('a re-bootstrapped ephemeral ring waits for old leases, even at a voter that starts in the second voter set', () => {
-  const stage = new Stage(5, 3)
+  const stage = new LockCluster(5, 3)
   const { world } = stage
-  const { token } = stage.granted(stage.ask('n5', 'doc'))
+  const { token } = stage.waitForGrant(stage.acquire('n5', 'doc'))
   const founders = world.hosts.slice(0, 4)
   for (const host of founders) world.crash(host)
   world.bootstrapNewRing(founders, 3)
@@ -196,7 +206,7 @@ test('a re-bootstrapped ephemeral ring waits for old leases, even at a voter tha
   world.run(100)
   world.crash(stage.host('n3'))
   world.start(stage.host('n3'))
-  const next = stage.granted(stage.ask('n4', 'doc'), 2 * TTL)
-  expect(stage.told('lock.lost', 1)[0]?.at).toBeLessThan(next.at)
+  const next = stage.waitForGrant(stage.acquire('n4', 'doc'), 2 * LEASE_TTL_MS)
+  expect(stage.eventsFor('lock.lost', 1)[0]?.at).toBeLessThan(next.at)
   expect(next.token).toBeGreaterThan(token)
 })

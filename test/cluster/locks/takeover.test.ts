@@ -3,22 +3,22 @@ import { expect, test } from '@jest/globals'
 import { assertDefined } from '../../../src/base/assert.js'
 import { encodeLockMessage, decodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
 import type { LockMessage } from '../../../src/cluster/locks/lock-message.js'
-import { Stage } from './stage.js'
+import { LockCluster } from './lock-cluster.js'
 
 const TTL_MS = 2000
 /** Longer than an acceptor waits before it may revoke a silent lease. */
 const EXPIRY_MS = 3000
 
 test('revocations that straddle a reconfiguration do not give a lock a second holder', () => {
-  const stage = new Stage(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
+  const stage = new LockCluster(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
   const { world } = stage
   const { network } = world
   const [holder, waiter] = ['n5', 'n6']
-  const held = stage.ask(holder, 'doc')
-  stage.granted(held)
+  const held = stage.acquire(holder, 'doc')
+  stage.waitForGrant(held)
 
   // The waiter's ballots time out for a while, which raises its ballot timeout to about 10 s.
-  const waiting = stage.ask(waiter, 'doc')
+  const waiting = stage.acquire(waiter, 'doc')
   let prepare: Uint8Array | undefined
   let leaseQuery: LockMessage | undefined
   network.onSent = ({ from, bytes }) => {
@@ -70,10 +70,10 @@ test('revocations that straddle a reconfiguration do not give a lock a second ho
 })
 
 test('a takeover from a dead holder needs one prepare after its lease is revoked', () => {
-  const stage = new Stage(5, 3, { ttl: TTL_MS })
+  const stage = new LockCluster(5, 3, { ttl: TTL_MS })
   const { world } = stage
-  stage.granted(stage.ask('n4', 'doc'))
-  const waiting = stage.ask('n5', 'doc')
+  stage.waitForGrant(stage.acquire('n4', 'doc'))
+  const waiting = stage.acquire('n5', 'doc')
   world.crash(stage.host('n4'))
   const forcedBallots = new Set<number>()
   world.network.onSent = ({ bytes }) => {
@@ -81,16 +81,16 @@ test('a takeover from a dead holder needs one prepare after its lease is revoked
     for (const request of body?.kind === 'asks' ? body.asks : [])
       if (request.kind === 'prepare' && request.insists) forcedBallots.add(request.ballot)
   }
-  const { token } = stage.granted(waiting, 2 * EXPIRY_MS)
+  const { token } = stage.waitForGrant(waiting, 2 * EXPIRY_MS)
   expect([...forcedBallots]).toEqual([token])
 })
 
 test('a waiter takes over from a second holder whose whole lease passed while the waiter was partitioned', () => {
-  const stage = new Stage(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
+  const stage = new LockCluster(6, 3, { ttl: TTL_MS, ttls: { n6: 60_000 } })
   const { world } = stage
   const [first, second, waiter] = ['n4', 'n5', 'n6']
-  stage.granted(stage.ask(first, 'doc'))
-  const waiting = stage.ask(waiter, 'doc')
+  stage.waitForGrant(stage.acquire(first, 'doc'))
+  const waiting = stage.acquire(waiter, 'doc')
   world.crash(stage.host(first))
 
   // The waiter learns that the first lease is revoked, and is cut off before its takeover.
@@ -107,10 +107,10 @@ test('a waiter takes over from a second holder whose whole lease passed while th
   world.until(() => isTakingOver, 2 * EXPIRY_MS)
 
   // The second holder restarts, which ends its lease while the register still names it.
-  stage.granted(stage.ask(second, 'doc'))
+  stage.waitForGrant(stage.acquire(second, 'doc'))
   world.crash(stage.host(second))
   world.start(stage.host(second))
-  stage.granted(stage.ask(second, 'other'), 5 * EXPIRY_MS)
+  stage.waitForGrant(stage.acquire(second, 'other'), 5 * EXPIRY_MS)
 
   stage.heal()
   world.run(5 * EXPIRY_MS)

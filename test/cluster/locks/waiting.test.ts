@@ -5,40 +5,40 @@
 import { expect, test } from '@jest/globals'
 import { MAX_LOCK_NAME_BYTES } from '../../../src/cluster/locks/lock.js'
 import { MAX_DATAGRAM_BYTES } from '../../../src/gossip/dissemination/message-sender.js'
-import { Stage, TTL } from './stage.js'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
 
 test.each([0, 2, 3, 7])('a released lock skips %i dead waiters quickly', (dead) => {
-  const stage = new Stage(dead + 5, 3)
-  const held = stage.ask('n1', 'doc')
-  stage.granted(held)
+  const stage = new LockCluster(dead + 5, 3)
+  const held = stage.acquire('n1', 'doc')
+  stage.waitForGrant(held)
   const gone = Array.from({ length: dead }, (_, index) => `n${index + 4}`)
   for (const name of gone) {
-    stage.ask(name, 'doc')
+    stage.acquire(name, 'doc')
     stage.world.run(200)
   }
-  const last = stage.ask(`n${dead + 4}`, 'doc')
+  const last = stage.acquire(`n${dead + 4}`, 'doc')
   stage.world.run(1000)
   for (const name of gone) stage.world.crash(stage.host(name))
   stage.world.run(5000)
   const at = stage.world.now
   stage.release('n1', held)
-  expect(stage.granted(last, 60_000).at - at).toBeLessThan(50 + Math.floor(dead / 3) * 220)
+  expect(stage.waitForGrant(last, 60_000).at - at).toBeLessThan(50 + Math.floor(dead / 3) * 220)
   // The dead waiters do not delay the next handover.
-  const next = stage.ask(`n${dead + 5}`, 'doc')
+  const next = stage.acquire(`n${dead + 5}`, 'doc')
   stage.world.run(1000)
   const then = stage.world.now
   stage.release(`n${dead + 4}`, last)
-  expect(stage.granted(next, 60_000).at - then).toBeLessThan(50)
+  expect(stage.waitForGrant(next, 60_000).at - then).toBeLessThan(50)
 })
 
 test('a waiter that crashed is dropped from the queue within three TTLs', () => {
-  const stage = new Stage(5, 3)
+  const stage = new LockCluster(5, 3)
   const { world } = stage
-  stage.granted(stage.ask('n1', 'doc'))
-  for (const name of ['n4', 'n5']) stage.ask(name, 'doc')
+  stage.waitForGrant(stage.acquire('n1', 'doc'))
+  for (const name of ['n4', 'n5']) stage.acquire(name, 'doc')
   world.run(100)
   world.crash(stage.host('n5'))
-  world.run(3 * TTL)
+  world.run(3 * LEASE_TTL_MS)
   world.tell(stage.host('n2'), { kind: 'lock.list', query: 1, after: '', prefix: '', most: 10 })
   world.run(100)
   expect(world.told.at(-1)?.event).toMatchObject({ locks: [{ waiting: 1 }] })
@@ -49,35 +49,35 @@ test('a waiter that crashed is dropped from the queue within three TTLs', () => 
 })
 
 test('existing and new waiters are notified when the voters lose their majority', () => {
-  const stage = new Stage(5, 3)
+  const stage = new LockCluster(5, 3)
   const { world } = stage
-  const reasons = (claim: number) => stage.told('lock.waiting', claim).map(({ why }) => why)
-  stage.granted(stage.ask('n4', 'doc'))
-  const first = stage.ask('n5', 'doc')
+  const reasons = (claim: number) => stage.eventsFor('lock.waiting', claim).map(({ why }) => why)
+  stage.waitForGrant(stage.acquire('n4', 'doc'))
+  const first = stage.acquire('n5', 'doc')
   world.run(100)
   for (const name of ['n1', 'n2']) world.crash(stage.host(name))
-  world.run(2 * TTL)
+  world.run(2 * LEASE_TTL_MS)
   expect(reasons(first)).toEqual(['held', 'majority'])
-  expect(reasons(stage.ask('n5', 'doc'))).toEqual(['majority'])
+  expect(reasons(stage.acquire('n5', 'doc'))).toEqual(['majority'])
 })
 
 test('a voter that missed the renewals of a live holder accepts them again, even with waiters queued', () => {
-  const stage = new Stage(3, 3)
+  const stage = new LockCluster(3, 3)
   const { world } = stage
-  const held = stage.ask('n1', 'doc')
-  stage.granted(held)
-  stage.ask('n2', 'doc')
+  const held = stage.acquire('n1', 'doc')
+  stage.waitForGrant(held)
+  stage.acquire('n2', 'doc')
   world.network.passes = (from, to) => from.name !== 'n1' || to.name !== 'n3'
-  world.run(3 * TTL)
+  world.run(3 * LEASE_TTL_MS)
   world.network.passes = () => true
-  world.run(TTL)
+  world.run(LEASE_TTL_MS)
   world.crash(stage.host('n2'))
-  world.run(2 * TTL)
-  expect(stage.told('lock.lost', held)).toEqual([])
+  world.run(2 * LEASE_TTL_MS)
+  expect(stage.eventsFor('lock.lost', held)).toEqual([])
 })
 
 test('a renewal reply fits into a datagram, even if many contended locks have long names', () => {
-  const stage = new Stage(5, 3)
+  const stage = new LockCluster(5, 3)
   let longest = 0
   stage.world.network.onSent = ({ bytes, via }) => {
     if (via === 'datagram') longest = Math.max(longest, bytes.length)
@@ -85,30 +85,30 @@ test('a renewal reply fits into a datagram, even if many contended locks have lo
   const names = Array.from({ length: 16 }, (_, index) =>
     `${index}`.padEnd(MAX_LOCK_NAME_BYTES, 'x'),
   )
-  for (const name of names) stage.granted(stage.ask('n4', name))
-  for (const name of names) stage.ask('n5', name)
-  stage.world.run(TTL)
+  for (const name of names) stage.waitForGrant(stage.acquire('n4', name))
+  for (const name of names) stage.acquire('n5', name)
+  stage.world.run(LEASE_TTL_MS)
   expect(longest).toBeGreaterThan(MAX_LOCK_NAME_BYTES)
   expect(longest).toBeLessThanOrEqual(MAX_DATAGRAM_BYTES)
 })
 
 test('an agent that has ended its session acquires no lock for its remaining waiters', () => {
-  const stage = new Stage(4, 3)
+  const stage = new LockCluster(4, 3)
   const { world } = stage
-  const held = stage.ask('n4', 'doc')
-  stage.granted(held)
-  const next = stage.ask('n4', 'doc')
+  const held = stage.acquire('n4', 'doc')
+  stage.waitForGrant(held)
+  const next = stage.acquire('n4', 'doc')
   stage.release('n4', held)
   // The end message is delayed, and would otherwise close the session of the next holder.
   world.network.passes = (from) => from.name !== 'n4'
   world.tell(stage.host('n4'), { kind: 'lock.end' })
   world.network.passes = () => true
-  world.run(TTL)
-  expect(stage.told('lock.granted', next)).toEqual([])
+  world.run(LEASE_TTL_MS)
+  expect(stage.eventsFor('lock.granted', next)).toEqual([])
 })
 
 test('a grant stores the note of the new holder, not that of a request withdrawn during the accept phase', () => {
-  const stage = new Stage(4, 3)
+  const stage = new LockCluster(4, 3)
   const { world } = stage
   for (const host of world.hosts) host.writes = 100
   const claims = ['gives up', 'gets it'].map((note, claim) => ({ claim, name: 'doc', note }))
@@ -119,17 +119,17 @@ test('a grant stores the note of the new holder, not that of a request withdrawn
   }
   world.until(() => isProposed, 1000, 1)
   stage.release('n4', 0)
-  const { token } = stage.granted(1)
+  const { token } = stage.waitForGrant(1)
   world.tell(stage.host('n1'), { kind: 'lock.look', query: 1, name: 'doc' })
   world.run(100)
   expect(world.told.at(-1)?.event).toMatchObject({ value: { token, holder: { note: 'gets it' } } })
 })
 
 test('a release seen only by the last voter to reply lets the next agent acquire the lock without a retry storm', () => {
-  const stage = new Stage(5, 3, { link: { delay: { kind: 'uniform', from: 1, to: 1 } } })
+  const stage = new LockCluster(5, 3, { link: { delay: { kind: 'uniform', from: 1, to: 1 } } })
   const { world } = stage
-  const held = stage.ask('n4', 'doc')
-  stage.granted(held)
+  const held = stage.acquire('n4', 'doc')
+  stage.waitForGrant(held)
   world.network.passes = (from, to) => from.name !== 'n4' || to.name === 'n3'
   stage.release('n4', held)
   world.run(10)
@@ -138,6 +138,6 @@ test('a release seen only by the last voter to reply lets the next agent acquire
   world.network.onSent = () => {
     sent++
   }
-  stage.granted(stage.ask('n5', 'doc'), 2 * TTL)
+  stage.waitForGrant(stage.acquire('n5', 'doc'), 2 * LEASE_TTL_MS)
   expect(sent).toBeLessThan(100)
 })

@@ -1,5 +1,5 @@
 /** Drops traffic in one direction for some seconds. Example: `cut a -> b for 3`. */
-import { inflict } from '../../../simulations/fault.js'
+import { injectFault } from '../../../simulations/fault.js'
 import { parseSecondsAsMillis, splitArguments, type Command } from '../command.js'
 
 export const cut: Command = {
@@ -9,7 +9,7 @@ export const cut: Command = {
   run(scene, words) {
     const [before, [span]] = splitArguments(words, 'for')
     const [from, to] = splitArguments(before, '->')
-    inflict(scene.world, { kind: 'cut', from, to, span: parseSecondsAsMillis(span) })
+    injectFault(scene.world, { kind: 'cut', from, to, span: parseSecondsAsMillis(span) })
     return scene.takeOutput()
   },
 }

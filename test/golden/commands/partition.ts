@@ -1,5 +1,5 @@
 /** Partitions the network for some seconds. Example: `partition a b / c d for 20`. */
-import { inflict } from '../../../simulations/fault.js'
+import { injectFault } from '../../../simulations/fault.js'
 import { parseSecondsAsMillis, splitArguments, type Command } from '../command.js'
 
 export const partition: Command = {
@@ -8,7 +8,7 @@ export const partition: Command = {
   does: 'neither side hears the other',
   run(scene, words) {
     const [before, [span]] = splitArguments(words, 'for')
-    inflict(scene.world, {
+    injectFault(scene.world, {
       kind: 'partition',
       sides: splitArguments(before, '/'),
       span: parseSecondsAsMillis(span),

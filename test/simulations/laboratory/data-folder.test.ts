@@ -20,7 +20,7 @@ afterEach(() => rm(path, { recursive: true }))
  * Adds the runs that the folder lacks.
  * @returns the contents of its files
  */
-async function goOn(): Promise<string[]> {
+async function resumeSweep(): Promise<string[]> {
   let done = 0
   const folder = await DataFolder.open(path, 'a command', 'basis', ['run', 'seed'], () => done++)
   for (let run = done + 1; run <= RUNS; run++)
@@ -32,16 +32,16 @@ test.each([
   ['at the end of its line', 'runs.jsonl', '\n'],
   ['within its number', 'series.csv', '2,tables,,12,1\n'],
 ])('a run truncated %s is rewritten on resume', async (_, file, lost) => {
-  const whole = await goOn()
+  const complete = await resumeSweep()
   const cut = FILES.indexOf(file)
   for (const [i, name] of FILES.entries()) {
-    const text = whole[i] ?? ''
+    const text = complete[i] ?? ''
     // The files are written in this order, so those after the truncated one lack the last run.
     const rest =
       i > cut ? text.replace(/.*\n$/, '') : i === cut ? text.slice(0, -lost.length) : text
     await writeFile(join(path, name), rest)
   }
-  expect(await goOn()).toEqual(whole)
+  expect(await resumeSweep()).toEqual(complete)
 })
 
 test('a folder is outdated if its basis differs, but not if it has no basis file', async () => {

@@ -1,10 +1,10 @@
 /** Tests progress output if stderr is not a terminal. */
 import { expect, test } from '@jest/globals'
 import { withProgress } from '../../../simulations/laboratory/progress.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 
 test('without a terminal, progress prints one line every ten seconds', async () => {
-  const world = new FakeWorld()
+  const world = new FakeContext()
   let seconds = 0
   world.wall = () => seconds * 1000
   await withProgress(world, (progress) => {

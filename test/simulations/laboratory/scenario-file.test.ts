@@ -9,18 +9,21 @@ import * as v from 'valibot'
 import { parse } from 'yaml'
 import { assertDefined } from '../../../src/base/assert.js'
 import { runCli } from '../../../src/cli/run.js'
-import { delays } from '../../../simulations/laboratory/common-shape.js'
-import { readScenario, strangePlaces } from '../../../simulations/laboratory/scenario-file.js'
-import { happenings } from '../../../simulations/laboratory/scenario-shape.js'
+import { delays } from '../../../simulations/laboratory/common-schema.js'
+import {
+  parseGossipScenario,
+  listDatacenterWarnings,
+} from '../../../simulations/laboratory/scenario-file.js'
+import { stepSchemas } from '../../../simulations/laboratory/scenario-schema.js'
 import { scenarioSchema } from '../../../simulations/laboratory/schema.js'
 import type { Scenario } from '../../../simulations/scenario.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 
 const root = new URL('../../../', import.meta.url).pathname
 const page = readFileSync(`${root}docs/scenarios.md`, 'utf8')
 
-function scenario(file: object, seed = 1): Scenario {
-  const read = readScenario(file, 'mine')
+function parseScenario(file: object, seed = 1): Scenario {
+  const read = parseGossipScenario(file, 'mine')
   if (read.kind === 'broken') throw new Error(JSON.stringify(read.problems))
   return read.scenarioOf(seed)
 }
@@ -42,12 +45,12 @@ describe('the scenario schema', () => {
     ['a node without a name', { nodes: [{ dc: 'dc1' }] }],
   ])('rejects %s, as the parser does', (_, file) => {
     expect(check(file)).toBe(false)
-    expect(readScenario(file, 'mine').kind).toBe('broken')
+    expect(parseGossipScenario(file, 'mine').kind).toBe('broken')
   })
 })
 
 test('docs/scenarios.md lists every fault and delay with its declared description', () => {
-  for (const each of [...happenings, ...delays]) {
+  for (const each of [...stepSchemas, ...delays]) {
     const fields = Object.keys(each.entries).filter((key) => key !== 'kind')
     const shape = [`kind: ${each.entries.kind.literal}`, ...fields].join(', ')
     expect(page).toContain(`| \`{ ${shape} }\` | ${assertDefined(v.getDescription(each), shape)} |`)
@@ -56,7 +59,7 @@ test('docs/scenarios.md lists every fault and delay with its declared descriptio
 
 test('the example built in docs/scenarios.md parses, with nodes spread over racks', () => {
   const parts = [...page.matchAll(/^ {7}(?!murmur)(.*)$/gm)].map(([, line]) => line)
-  const { nodes, links } = scenario(v.parse(v.looseObject({}), parse(parts.join('\n'))))
+  const { nodes, links } = parseScenario(v.parse(v.looseObject({}), parse(parts.join('\n'))))
   expect(nodes).toHaveLength(40)
   expect(new Set(nodes.map(({ dc, rack }) => `${dc} ${rack}`)).size).toBe(4)
   expect(links).toHaveLength(1)
@@ -68,19 +71,19 @@ describe('churn', () => {
   const file = { nodes: 50, steps: [{ at: '15 s', fault }, crash] }
 
   test('crashes nodes at the given rate, skips nodes used by other steps, and restarts them all', () => {
-    const { steps } = scenario(file)
+    const { steps } = parseScenario(file)
     const names = (kind: string): string[] =>
       steps.flatMap((step) =>
         step.fault.kind === kind && 'nodes' in step.fault ? step.fault.nodes : [],
       )
-    const ends = names('crash').filter((name) => name !== 'n7')
+    const crashed = names('crash').filter((name) => name !== 'n7')
     // A Poisson process with a mean of 300 should be within four standard deviations.
-    expect(Math.abs(ends.length - 300)).toBeLessThan(4 * Math.sqrt(300))
-    expect(names('restart').sort()).toEqual(ends.sort())
+    expect(Math.abs(crashed.length - 300)).toBeLessThan(4 * Math.sqrt(300))
+    expect(names('restart').sort()).toEqual(crashed.sort())
   })
 
   test('differs between seeds but has the same duration', () => {
-    const [one, same, other] = [scenario(file), scenario(file), scenario(file, 2)]
+    const [one, same, other] = [parseScenario(file), parseScenario(file), parseScenario(file, 2)]
     expect(same).toEqual(one)
     expect(other.steps).not.toEqual(one.steps)
     expect(other.trouble).toBe(one.trouble)
@@ -88,18 +91,23 @@ describe('churn', () => {
 })
 
 test('an unknown node in a link is rejected', () => {
-  const read = readScenario({ nodes: 3, links: [{ from: ['n4'], link: { loss: 1 } }] }, 'mine')
+  const read = parseGossipScenario(
+    { nodes: 3, links: [{ from: ['n4'], link: { loss: 1 } }] },
+    'mine',
+  )
   expect(read).toMatchObject({ kind: 'broken', problems: [{ path: 'links.0.from.0' }] })
 })
 
 test('an unknown datacenter in a link is only a warning, since earlier releases accepted it', () => {
   const links = [{ between: ['east', 'wesst'], link: { loss: 0.1 } }]
-  const found = strangePlaces(scenario({ nodes: { count: 4, dcs: ['east', 'west'] }, links }))
+  const found = listDatacenterWarnings(
+    parseScenario({ nodes: { count: 4, dcs: ['east', 'west'] }, links }),
+  )
   expect(found).toEqual([expect.stringMatching(/^links.0.between: .* wesst, did you mean west\?$/)])
 })
 
 test('--dry-run prints the plan and runs nothing', async () => {
-  const context = new FakeWorld()
+  const context = new FakeContext()
   context.cwd = root
   const words = 'simulate examples/scenarios/bad-day.yaml --dry-run --seeds 1-50 --compare swim'
   expect(await runCli(words.split(' '), context)).toBe(0)

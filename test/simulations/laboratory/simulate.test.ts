@@ -9,13 +9,13 @@ import { join } from 'node:path'
 import { Script } from 'node:vm'
 import * as v from 'valibot'
 import { runCli } from '../../../src/cli/run.js'
-import { fitSideBySide, refuseTooLarge } from '../../../simulations/laboratory/memory.js'
-import { readRing } from '../../../simulations/laboratory/ring-file.js'
-import { readScenario } from '../../../simulations/laboratory/scenario-file.js'
-import { drawRing } from '../../../simulations/data/draw-ring.js'
-import { catalogue } from '../../../simulations/scenarios/catalogue.js'
+import { maxConcurrentRuns, assertFitsInMemory } from '../../../simulations/laboratory/memory.js'
+import { parseRingScenario } from '../../../simulations/laboratory/ring-file.js'
+import { parseGossipScenario } from '../../../simulations/laboratory/scenario-file.js'
+import { drawRingScenario } from '../../../simulations/data/draw-ring.js'
+import { namedScenarios } from '../../../simulations/scenarios/catalogue.js'
 import { until } from '../../until.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 
 const root = new URL('../../../', import.meta.url).pathname
 
@@ -31,37 +31,37 @@ const Outcome = v.strictObject({
   measures: v.looseObject({ complete: v.boolean(), comparison: v.record(v.string(), v.unknown()) }),
 })
 
-async function outcome(words: string): Promise<v.InferOutput<typeof Outcome>> {
-  const context = new FakeWorld()
+async function simulateAsJson(words: string): Promise<v.InferOutput<typeof Outcome>> {
+  const context = new FakeContext()
   await runCli(['simulate', ...words.split(' '), '--json'], context)
   return v.parse(Outcome, JSON.parse(context.out.text))
 }
 
-async function complaint(words: string, context = new FakeWorld()): Promise<string> {
+async function runExpectingUsageError(words: string, context = new FakeContext()): Promise<string> {
   expect(await runCli(['simulate', ...words.split(' ')], context)).toBe(2)
   return context.err.text
 }
 
 test('--json has the documented shape, and the trace hash depends on the seed', async () => {
-  const first = await outcome('convergence --nodes 12 --seed 7 --compare swim')
+  const first = await simulateAsJson('convergence --nodes 12 --seed 7 --compare swim')
   expect(first).toMatchObject({ scenario: 'convergence', nodes: 12, seed: 7, passed: true })
   expect(Object.keys(first.measures.comparison)).toEqual(['swim'])
-  expect(await outcome('convergence --nodes 12 --seed 7 --compare swim')).toEqual(first)
-  const other = await outcome('convergence --nodes 12 --seed 8 --compare none')
+  expect(await simulateAsJson('convergence --nodes 12 --seed 7 --compare swim')).toEqual(first)
+  const other = await simulateAsJson('convergence --nodes 12 --seed 8 --compare none')
   expect(other.traceHash).not.toBe(first.traceHash)
 })
 
 test('simulate without arguments lists the scenarios', async () => {
-  const context = new FakeWorld()
+  const context = new FakeContext()
   expect(await runCli(['simulate'], context)).toBe(0)
-  for (const { name, asks } of catalogue) {
+  for (const { name, asks } of namedScenarios) {
     expect(context.out.text).toContain(`  ${name} `)
     expect(context.out.text.replaceAll(/\s+/g, ' ')).toContain(asks)
   }
 })
 
 test('the output includes the trace hash and the command that reproduces it', async () => {
-  const context = new FakeWorld()
+  const context = new FakeContext()
   const words = ['simulate', 'small', '--nodes', '2', '--seed', '3', '--compare', 'none']
   expect(await runCli(words, context)).toBe(0)
   expect(context.out.text).toMatch(/PASSED {2}trace [0-9a-f]{16}/)
@@ -72,15 +72,15 @@ test('the output includes the trace hash and the command that reproduces it', as
 describe('--show messages', () => {
   const words = ['simulate', 'small', '--nodes', '3', '--seed', '3', '--compare', 'none']
 
-  async function said(...more: string[]): Promise<string[]> {
-    const context = new FakeWorld()
+  async function listMessageLines(...more: string[]): Promise<string[]> {
+    const context = new FakeContext()
     expect(await runCli([...words, ...more], context)).toBe(0)
     const [lines = ''] = context.out.text.split('\n\n')
     return lines.split('\n')
   }
 
   test('prints the last 200 messages and the number omitted', async () => {
-    const [before, ...lines] = await said('--show', 'messages')
+    const [before, ...lines] = await listMessageLines('--show', 'messages')
     expect(before).toMatch(/^\d+ earlier messages omitted$/)
     expect(lines).toHaveLength(200)
     for (const line of lines) expect(line).toMatch(/^ +\d+\.\d{3} {2}n\d [-=]> n\d {2}\w/)
@@ -90,28 +90,32 @@ describe('--show messages', () => {
   })
 
   test('filters by node with --of and by time with --during', async () => {
-    const lines = await said('--of', 'n2', '--during', '3-5')
+    const lines = await listMessageLines('--of', 'n2', '--during', '3-5')
     expect(lines.length).toBeGreaterThan(2)
     for (const line of lines) {
       expect(line).toMatch(/ n2 [-=]> |> n2 /)
       expect(Number(line.slice(0, 8))).toBeGreaterThanOrEqual(3)
       expect(Number(line.slice(0, 8))).toBeLessThanOrEqual(5)
     }
-    expect(await said('--of', 'n7')).toContain('unknown node n7; the nodes include n1, n2, n3')
+    expect(await listMessageLines('--of', 'n7')).toContain(
+      'unknown node n7; the nodes include n1, n2, n3',
+    )
   })
 
   test('rejects an invalid time range, and --json or --csv', async () => {
-    expect(await complaint('small --during 5-3')).toContain('such as 12-14.5')
-    expect(await complaint('small --show messages --json')).toContain('cannot be used with')
-    expect(await complaint('small --of n1 --csv')).toContain('cannot be used with')
+    expect(await runExpectingUsageError('small --during 5-3')).toContain('such as 12-14.5')
+    expect(await runExpectingUsageError('small --show messages --json')).toContain(
+      'cannot be used with',
+    )
+    expect(await runExpectingUsageError('small --of n1 --csv')).toContain('cannot be used with')
   })
 })
 
 test('Ctrl-C prints the measurements so far, marked as incomplete', async () => {
-  const context = new FakeWorld()
+  const context = new FakeContext()
   const running = runCli(['simulate', 'churn', '--nodes', '30', '--json'], context)
   // Once it listens for Ctrl-C, the command yields to the event loop regularly.
-  await until(() => context.heeds)
+  await until(() => context.hasStopListener)
   context.interrupt()
   expect(await running).toBe(1)
   const { passed, measures } = v.parse(Outcome, JSON.parse(context.out.text))
@@ -122,37 +126,43 @@ test('Ctrl-C prints the measurements so far, marked as incomplete', async () => 
 
 describe('simulate input validation', () => {
   test('suggests the nearest name for an unknown scenario, option, protocol or setting', async () => {
-    expect(await complaint('convergance')).toContain('did you mean convergence?')
-    expect(await complaint('detection --crush one')).toContain('did you mean --crash?')
-    expect(await complaint('detection --compare swin')).toContain('did you mean swim?')
-    expect(await complaint('detection --set relay=2')).toContain('did you mean indirectProbes?')
+    expect(await runExpectingUsageError('convergance')).toContain('did you mean convergence?')
+    expect(await runExpectingUsageError('detection --crush one')).toContain('did you mean --crash?')
+    expect(await runExpectingUsageError('detection --compare swin')).toContain('did you mean swim?')
+    expect(await runExpectingUsageError('detection --set relay=2')).toContain(
+      'did you mean indirectProbes?',
+    )
   })
 
   test('prints the valid range for an out-of-range value', async () => {
-    expect(await complaint('detection --nodes 1')).toContain('2 to 20000 nodes')
-    expect(await complaint('detection --crash two')).toContain('one of one, tenth, rack')
-    expect(await complaint('detection --seed -1')).toContain('0 to 9007199254740991')
+    expect(await runExpectingUsageError('detection --nodes 1')).toContain('2 to 20000 nodes')
+    expect(await runExpectingUsageError('detection --crash two')).toContain(
+      'one of one, tenth, rack',
+    )
+    expect(await runExpectingUsageError('detection --seed -1')).toContain('0 to 9007199254740991')
   })
 
   test('rejects a cluster too large for memory, and names the size that would fit', () => {
     const told = /20000 nodes need about .* GB .* at most \d+/
-    expect(() => refuseTooLarge(clusterOf(20_000, true), 2e9)).toThrow(told)
-    expect(() => refuseTooLarge(clusterOf(10_000, true), 4e9)).not.toThrow()
+    expect(() => assertFitsInMemory(createClusterSpec(20_000, true), 2e9)).toThrow(told)
+    expect(() => assertFitsInMemory(createClusterSpec(10_000, true), 4e9)).not.toThrow()
   })
 
   test('runs as many simulations in parallel as fit in memory, and at least one', () => {
-    expect(fitSideBySide(clusterOf(10_000, true), 8e9)).toBe(3)
-    expect(fitSideBySide(clusterOf(10_000, true), 1e9)).toBe(1)
+    expect(maxConcurrentRuns(createClusterSpec(10_000, true), 8e9)).toBe(3)
+    expect(maxConcurrentRuns(createClusterSpec(10_000, true), 1e9)).toBe(1)
   })
 
   test('estimates far more memory for a forming cluster than for a converged one', () => {
-    expect(() => refuseTooLarge(clusterOf(2000, false), 12e9)).toThrow(/at most 1\d\d\d nodes/)
-    expect(() => refuseTooLarge(clusterOf(2000, true), 1e9)).not.toThrow()
-    expect(() => refuseTooLarge(clusterOf(200, false), 1e9)).not.toThrow()
+    expect(() => assertFitsInMemory(createClusterSpec(2000, false), 12e9)).toThrow(
+      /at most 1\d\d\d nodes/,
+    )
+    expect(() => assertFitsInMemory(createClusterSpec(2000, true), 1e9)).not.toThrow()
+    expect(() => assertFitsInMemory(createClusterSpec(200, false), 1e9)).not.toThrow()
   })
 })
 
-function clusterOf(count: number, settled: boolean) {
+function createClusterSpec(count: number, settled: boolean) {
   const node = { name: 'n', dc: 'dc1', rack: 'r1', startAt: 0 }
   return { nodes: Array.from({ length: count }, () => node), settled }
 }
@@ -165,7 +175,7 @@ describe('a scenario file', () => {
   afterAll(() => rmSync(folder, { recursive: true }))
 
   test('from the examples runs successfully', async () => {
-    const context = new FakeWorld()
+    const context = new FakeContext()
     context.cwd = root
     const words = ['simulate', 'examples/scenarios/bad-day.yaml', '--compare', 'none']
     expect(await runCli(words, context)).toBe(0)
@@ -173,7 +183,7 @@ describe('a scenario file', () => {
   })
 
   test('has all its problems reported with their paths', () => {
-    const read = readScenario(
+    const read = parseGossipScenario(
       {
         nodes: [{ name: 'n1' }, { name: 'n1' }, { name: 'n2', rak: 'r' }],
         settings: { profile: 'lan' },
@@ -196,7 +206,7 @@ describe('a scenario file', () => {
   })
 
   test('has unknown node names and settings reported', () => {
-    const read = readScenario(
+    const read = parseGossipScenario(
       {
         nodes: 3,
         settings: { profile: 'lam', relais: 3 },
@@ -213,8 +223,8 @@ describe('a scenario file', () => {
 
   test('generated by the ring swarm round-trips through JSON', () => {
     for (let seed = 1; seed <= 60; seed++) {
-      const drawn = drawRing(seed)
-      expect(readRing(JSON.parse(JSON.stringify(drawn)), 'mine')).toEqual({
+      const drawn = drawRingScenario(seed)
+      expect(parseRingScenario(JSON.parse(JSON.stringify(drawn)), 'mine')).toEqual({
         kind: 'ring',
         ring: drawn,
       })
@@ -231,17 +241,24 @@ describe('a scenario file', () => {
       steps: [{ at: '1 s', act: { kind: 'ask', by: 'n1', request: { kind: 'rebalance' } } }],
       trouble: '2 s',
     }
-    const wrong = (change: object): unknown => {
-      const read = readRing({ ...ring, ...change }, 'mine')
+    const findProblemPaths = (change: object): unknown => {
+      const read = parseRingScenario({ ...ring, ...change }, 'mine')
       return read.kind === 'broken' ? read.problems.map(({ path }) => path) : read
     }
-    const steps = (act: object): unknown => wrong({ steps: [{ at: 1, act }] })
-    expect(wrong({ founders: 0, copies: 1.5, speed: 1 })).toEqual(['founders', 'copies', 'speed'])
-    expect(wrong({ founders: 3 })).toEqual(['founders'])
+    const steps = (act: object): unknown => findProblemPaths({ steps: [{ at: 1, act }] })
+    expect(findProblemPaths({ founders: 0, copies: 1.5, speed: 1 })).toEqual([
+      'founders',
+      'copies',
+      'speed',
+    ])
+    expect(findProblemPaths({ founders: 3 })).toEqual(['founders'])
     expect(steps({ kind: 'ask', by: 'n1', request: { kind: 'pray' } })).toEqual([
       'steps.0.act.request.kind',
     ])
-    const mistyped = readRing({ ...ring, steps: [{ at: 1, act: { kind: 'trapp' } }] }, 'mine')
+    const mistyped = parseRingScenario(
+      { ...ring, steps: [{ at: 1, act: { kind: 'trapp' } }] },
+      'mine',
+    )
     expect(mistyped.kind === 'broken' ? mistyped.problems : mistyped).toEqual([
       { path: 'steps.0.act.kind', says: 'unknown fault "trapp", did you mean trap?' },
     ])
@@ -255,26 +272,30 @@ describe('a scenario file', () => {
       ['steps.0.act.request.node'],
     )
 
-    const context = new FakeWorld()
+    const context = new FakeContext()
     context.cwd = folder
     writeFileSync(join(folder, 'ring.json'), JSON.stringify(ring))
     expect(await runCli(['simulate', 'ring.json', '--seed', '5', '--json'], context)).toBe(0)
     const told: unknown = JSON.parse(context.out.text)
     expect(told).toMatchObject({ scenario: 'ring', seed: 5, nodes: 2, passed: true })
-    expect(await complaint('ring.json --csv', context)).toContain('--csv does not apply')
+    expect(await runExpectingUsageError('ring.json --csv', context)).toContain(
+      '--csv does not apply',
+    )
   })
 
   test('that is not valid YAML is rejected with the line number', async () => {
     const file = join(folder, 'broken.yaml')
     writeFileSync(file, 'nodes: [1, 2\nsteps: }')
-    expect(await complaint(file)).toMatch(/broken.yaml is neither YAML nor JSON: .*line/)
-    expect(await complaint(join(folder, 'nowhere.yaml'))).toContain('ENOENT')
+    expect(await runExpectingUsageError(file)).toMatch(
+      /broken.yaml is neither YAML nor JSON: .*line/,
+    )
+    expect(await runExpectingUsageError(join(folder, 'nowhere.yaml'))).toContain('ENOENT')
   })
 })
 
 test('reports and figures are self-contained and include their command', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-report-'))
-  const context = new FakeWorld()
+  const context = new FakeContext()
   context.cwd = folder
   const files = ['--report', 'r.html', '--figure', 'f.svg']
   const words = ['simulate', 'small', '--nodes', '3', '--compare', 'swim', ...files]
@@ -302,7 +323,7 @@ test('reports and figures are self-contained and include their command', async (
 
 test('every scenario has a section and a figure in docs/simulations.md', () => {
   const page = readFileSync(join(root, 'docs/simulations.md'), 'utf8')
-  for (const { name, options } of catalogue) {
+  for (const { name, options } of namedScenarios) {
     expect(page).toContain(`## ${name}`)
     expect(page).toContain(`](figures/${name}.svg)`)
     expect(existsSync(join(root, `docs/figures/${name}.svg`))).toBe(true)

@@ -1,18 +1,18 @@
 /** Tests the heading of a sweep's HTML report. */
 import { expect, test } from '@jest/globals'
 import { Random } from '../../../src/base/random.js'
-import { sweepPage } from '../../../simulations/laboratory/report/sweep-page.js'
-import type { RehearsalPlan } from '../../../simulations/laboratory/plan.js'
-import { onlySeed } from '../../../simulations/laboratory/sweep/seeds.js'
-import { detection } from '../../../simulations/scenarios/detection.js'
+import { renderSweepReport } from '../../../simulations/laboratory/report/sweep-page.js'
+import type { SimulationPlan } from '../../../simulations/laboratory/plan.js'
+import { singleSeed } from '../../../simulations/laboratory/sweep/seeds.js'
+import { detectionScenario } from '../../../simulations/scenarios/detection.js'
 
-function plan(): RehearsalPlan {
-  const built = detection.build({ nodes: 3 }, Random.from(1))
+function plan(): SimulationPlan {
+  const built = detectionScenario.build({ nodes: 3 }, Random.from(1))
   if (built.kind === 'refused') throw new RangeError('the size is valid')
   return {
     scenario: { ...built.scenario, name: 'stall' },
-    asks: detection.asks,
-    figure: detection.figure,
+    asks: detectionScenario.asks,
+    figure: detectionScenario.figure,
     seed: 1,
     options: [],
     settings: {},
@@ -29,8 +29,8 @@ test.each([
   ['failed', 40, [failure], 'stall: some of 40 runs failed'],
   ['whole', 40, [], 'stall: all 40 runs passed'],
 ])('the report heading gives the outcome of a sweep: %s', (_, runs, failures, heading) => {
-  const sweep = { combinations: [], seeds: onlySeed(1), configurations: [], planOf: plan }
+  const sweep = { combinations: [], seeds: singleSeed(1), configurations: [], buildPlan: plan }
   const outcome = { groups: [], runs, planned: 40, failures }
-  const page = sweepPage(plan(), { ...sweep, command: '' }, outcome)
+  const page = renderSweepReport(plan(), { ...sweep, command: '' }, outcome)
   expect(/<h1>(.*)<\/h1>/.exec(page)?.[1]).toBe(heading)
 })

@@ -8,12 +8,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCli } from '../../../src/cli/run.js'
-import { combinationsOf } from '../../../simulations/laboratory/sweep/combinations.js'
-import { seedsIn } from '../../../simulations/laboratory/sweep/seeds.js'
-import { configurationsFor } from '../../../simulations/laboratory/plan.js'
-import { detection } from '../../../simulations/scenarios/detection.js'
+import { expandCombinations } from '../../../simulations/laboratory/sweep/combinations.js'
+import { parseSeeds } from '../../../simulations/laboratory/sweep/seeds.js'
+import { selectVariants } from '../../../simulations/laboratory/plan.js'
+import { detectionScenario } from '../../../simulations/scenarios/detection.js'
 import { buildCommand } from '../../built.js'
-import { FakeWorld } from '../../cli/fake-world.js'
+import { FakeContext } from '../../cli/fake-context.js'
 
 let folder = ''
 const command = new URL('../../../dist/murmur.js', import.meta.url).pathname
@@ -23,14 +23,14 @@ beforeAll(async () => {
 }, 120_000)
 afterAll(() => rmSync(folder, { recursive: true }))
 
-async function simulate(words: string): Promise<FakeWorld & { code: number }> {
-  const context = new FakeWorld()
+async function simulate(words: string): Promise<FakeContext & { code: number }> {
+  const context = new FakeContext()
   context.cwd = folder
   const code = await runCli(['simulate', ...words.split(' ')], context)
   return Object.assign(context, { code })
 }
 
-function sweep(words: string): { code: number | null; out: string; err: string } {
+function runBuiltSimulate(words: string): { code: number | null; out: string; err: string } {
   const args = [command, 'simulate', ...words.split(' ')]
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: folder })
   return { code: status, out: stdout.toString(), err: stderr.toString() }
@@ -39,15 +39,16 @@ function sweep(words: string): { code: number | null; out: string; err: string }
 const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
 
 test('seed lists accept ranges and single seeds without expanding them', () => {
-  const seeds = seedsIn('5,10-12, 20-9000000')
+  const seeds = parseSeeds('5,10-12, 20-9000000')
   expect(seeds?.count).toBe(8_999_985)
   expect([0, 1, 3, 4, 5].map((i) => seeds?.at(i))).toEqual([5, 10, 12, 20, 21])
-  for (const wrong of ['', '3-1', 'a', '1-', '1-99999999']) expect(seedsIn(wrong)).toBeUndefined()
+  for (const wrong of ['', '3-1', 'a', '1-', '1-99999999'])
+    expect(parseSeeds(wrong)).toBeUndefined()
 })
 
 test('combinations form the cross product, labelled only by the values that vary', () => {
   const given = { nodes: '10,20', crash: 'one' }
-  const combinations = combinationsOf(detection.options, given, [
+  const combinations = expandCombinations(detectionScenario.options, given, [
     'relays=2',
     'gossipPeriod=100,200',
   ])
@@ -62,8 +63,8 @@ test('combinations form the cross product, labelled only by the values that vary
 
 describe('--compare with per-protocol settings', () => {
   test('accepts setting names from memberlist, the papers and murmur', () => {
-    const asked = 'swim:suspicionMult=4,probeInterval=500,lifeguard:k=1,murmur:relays=2'
-    const [, swim, lifeguard, ours] = configurationsFor(asked, 10)
+    const spec = 'swim:suspicionMult=4,probeInterval=500,lifeguard:k=1,murmur:relays=2'
+    const [, swim, lifeguard, ours] = selectVariants(spec, 10)
     expect(swim?.settings).toMatchObject({ probePeriod: 500, suspicionFactor: 2, ackCap: 500 })
     expect(lifeguard).toMatchObject({
       name: 'lifeguard:k=1',
@@ -73,7 +74,7 @@ describe('--compare with per-protocol settings', () => {
   })
 
   test('runs third-party protocols such as rapid only if they are named', () => {
-    const names = (asked: string) => configurationsFor(asked, 10).map(({ name }) => name)
+    const names = (spec: string) => selectVariants(spec, 10).map(({ name }) => name)
     expect(names('all,rapid:K=12,H=11')).toEqual([...names('all'), 'rapid:K=12,H=11'])
     expect(names('all')).not.toContain('rapid')
     expect(names('all,swim')).toEqual(names('all'))
@@ -88,8 +89,8 @@ describe('--compare with per-protocol settings', () => {
     ['rapid:H=11', 'L <= H <= K, got 3, 11 and 10'],
     ['phi-accrual:treshold=3', 'threshold'],
     ['swim:k', 'NAME:KEY=VALUE'],
-  ])('rejects %s', async (asked, why) => {
-    const { code, err } = await simulate(`small --compare ${asked}`)
+  ])('rejects %s', async (spec, why) => {
+    const { code, err } = await simulate(`small --compare ${spec}`)
     expect(code).toBe(2)
     expect(err.text).toContain(why)
   })
@@ -104,7 +105,9 @@ describe('a sweep', () => {
   const words = 'small --nodes 2,3 --seeds 1-2 --compare swim'
 
   test('prints distributions and writes one data row per run', () => {
-    const { code, out } = sweep(`${words} --data whole --report sweep.html --figure sweep.pdf`)
+    const { code, out } = runBuiltSimulate(
+      `${words} --data whole --report sweep.html --figure sweep.pdf`,
+    )
     expect(code).toBe(0)
     expect(out).toMatch(
       /crash known to the last node\n +nodes +protocol +mean +95 % interval +median +p95 +worst/,
@@ -132,21 +135,21 @@ describe('a sweep', () => {
 
   test('resumes after the last complete run', () => {
     const files = ['runs.csv', 'runs.jsonl', 'series.csv']
-    const whole = files.map((file) => read(`whole/${file}`))
+    const complete = files.map((file) => read(`whole/${file}`))
     for (const [i, file] of files.entries()) {
       // Truncate the file as if the sweep had stopped while writing the fifth run.
-      const text = whole[i] ?? ''
+      const text = complete[i] ?? ''
       const fifth = text.search(file === 'runs.jsonl' ? /^\{"run":5,/m : /^5,/m)
       writeFileSync(join(folder, 'whole', file), text.slice(0, fifth + 9))
     }
-    const { code, out } = sweep(`${words} --data whole --csv`)
+    const { code, out } = runBuiltSimulate(`${words} --data whole --csv`)
     expect(code).toBe(0)
-    expect(out).toBe(whole[0])
-    expect(files.map((file) => read(`whole/${file}`))).toEqual(whole)
+    expect(out).toBe(complete[0])
+    expect(files.map((file) => read(`whole/${file}`))).toEqual(complete)
   })
 
   test('rejects a data folder that belongs to another sweep', () => {
-    const { code, err } = sweep('small --seeds 1-3 --data whole')
+    const { code, err } = runBuiltSimulate('small --seeds 1-3 --data whole')
     expect(code).toBe(1)
     expect(err).toContain('another sweep')
   })

@@ -1,0 +1,39 @@
+/**
+ * Checks that only live nodes become members or recover from `down`. Neither stale gossip nor a
+ * stale disk may add a node whose process has ended.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import { SELF } from '../../src/gossip/table/members.js'
+import { isPresent } from '../../src/gossip/precedence.js'
+import { formatMemberEntry, type Check, type MemberChange } from './check.js'
+import type { CheckContext } from './check-context.js'
+import { computeLongestPause } from './longest-pause.js'
+
+/** A message may be in flight for this long, so it can describe a node that has since ended. */
+const MAX_MESSAGE_DELAY_MS: Millis = 6000
+
+export class LivenessCheck implements Check {
+  readonly name = 'only the living'
+  private readonly context: CheckContext
+  private readonly grace: Millis
+
+  constructor(context: CheckContext) {
+    this.context = context
+    this.grace = MAX_MESSAGE_DELAY_MS + computeLongestPause(context.scenario)
+  }
+
+  changed({ host, change: { row, before, after }, now }: MemberChange): void {
+    if (row === SELF || after === null || !isPresent(after.state)) return
+    const wasPresent = before !== null && isPresent(before.state)
+    if (wasPresent && before.identity.tag === after.identity.tag) return
+    const { truth } = this.context
+    const instance = truth.findInstance(after.identity.tag)
+    const gone = instance === undefined ? null : truth.getEndTime(instance)
+    if (gone === null || now - gone <= this.grace) return
+    const ago = `gone for ${Math.round(now - gone)} ms`
+    this.context.report(
+      host,
+      `${formatMemberEntry(after)} came from ${formatMemberEntry(before)}, but it is ${ago}`,
+    )
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Checks that no member is declared down too early. A live node must have had at least the minimum
+ * suspicion timeout to refute, counted from the first suspicion by any node. An exited process may
+ * be declared down sooner, but not before a quick restart could have completed.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import type { InstanceId } from '../../src/gossip/identity.js'
+import { SELF } from '../../src/gossip/table/members.js'
+import { isPresent } from '../../src/gossip/precedence.js'
+import type { VirtualHost } from '../host.js'
+import { formatMemberEntry, type Check, type MemberChange } from './check.js'
+import type { CheckContext } from './check-context.js'
+import type { NodeInstance } from './ground-truth.js'
+
+export class SuspicionTimeoutCheck implements Check {
+  readonly name = 'patience'
+  private readonly context: CheckContext
+  private readonly minSuspicionMs: Millis
+  private readonly minCrashWaitMs: Millis
+  /** Hosts whose clocks jump forward, so that their suspicions end early; bounded by the hosts. */
+  private readonly jumped: ReadonlySet<string>
+  /**
+   * Incarnations that hosts with a clock jump declared down, which other nodes then adopt; bounded
+   * by the refutations.
+   */
+  private readonly prematureDowns = new Map<InstanceId, Set<number>>()
+  /** When each incarnation was first suspected; bounded by the refutations. */
+  private readonly suspectedAt = new Map<InstanceId, Map<number, Millis>>()
+
+  constructor(context: CheckContext) {
+    this.context = context
+    const rates = context.scenario.steps.map(({ fault }) =>
+      fault.kind === 'drift' ? fault.rate : 1,
+    )
+    const fastest = rates.reduce((most, rate) => Math.max(most, rate), 1)
+    this.minSuspicionMs = (context.settings.suspicionFactor * 1000) / fastest
+    // If a proxy closed a stream, the crash wait may have started before the process exited.
+    const breaks = context.scenario.steps.some(
+      ({ fault }) => fault.kind === 'refuse' && fault.breaks,
+    )
+    this.minCrashWaitMs = breaks ? 0 : context.settings.crashWait / fastest
+    const jumps = context.scenario.steps.flatMap(({ fault }) =>
+      fault.kind === 'clock' && fault.jump > 0 ? fault.nodes : [],
+    )
+    this.jumped = new Set(jumps)
+  }
+
+  changed({ host, change: { row, before, after }, now }: MemberChange): void {
+    if (row === SELF || after === null) return
+    const { tag } = after.identity
+    if (after.state === 'suspect') return this.recordSuspicion(tag, after.incarnation, now)
+    if (after.state !== 'down' || before?.identity.tag !== tag) return
+    if (!isPresent(before.state)) return
+    if (this.jumped.has(host.name)) return this.recordPrematureDown(tag, after.incarnation)
+    if (this.prematureDowns.get(tag)?.has(after.incarnation) === true) return
+    const since = this.suspectedAt.get(tag)?.get(after.incarnation)
+    const instance = this.context.truth.findInstance(tag)
+    const drained = (instance?.endedAt ?? null) !== null
+    // A node sends nothing until it has stored its next generation. Behind a firewall that refuses
+    // connections, it is then indistinguishable from an exited process.
+    const isAwaitingGeneration = instance?.host.node?.running === false
+    const hasTimedOut = since !== undefined && now - since >= this.minSuspicionMs - 1
+    const { excuses } = this.context
+    if (
+      drained ||
+      hasTimedOut ||
+      this.isDead(instance, now) ||
+      (isAwaitingGeneration &&
+        excuses.allow('a node that has not stored its generation yet looks dead')) ||
+      (this.isCutOffFromOnlyPeer(host, now) && excuses.allow('two nodes cannot ask a third'))
+    )
+      return
+    const late = since === undefined ? 'without a suspicion' : `${Math.round(now - since)} ms`
+    this.context.report(host, `${formatMemberEntry(after)} after ${late}`)
+  }
+
+  /**
+   * Whether a node with a single peer is cut off by a proxy that refuses all traffic. The peer then
+   * appears to have exited, and there is no third member for an indirect probe.
+   */
+  private isCutOffFromOnlyPeer(host: VirtualHost, now: Millis): boolean {
+    if ((host.node?.table.present ?? 0) > 1) return false
+    return this.context.scenario.steps.some(
+      ({ at, fault }) =>
+        fault.kind === 'refuse' &&
+        fault.breaks &&
+        fault.datagrams &&
+        fault.from.includes(host.name) &&
+        at <= now &&
+        now <= at + fault.span,
+    )
+  }
+
+  private isDead(instance: NodeInstance | undefined, now: Millis): boolean {
+    if (instance === undefined || this.context.truth.isAlive(instance)) return false
+    const { host, life, lastAt } = instance
+    return now - (host.life === life ? host.diedAt : lastAt) >= this.minCrashWaitMs - 1
+  }
+
+  /** A forward clock jump ends suspicions early, and other nodes adopt the result. */
+  private recordPrematureDown(tag: InstanceId, incarnation: number): void {
+    this.context.excuses.allow('a clock that has jumped ends suspicions early')
+    this.prematureDowns.set(tag, (this.prematureDowns.get(tag) ?? new Set()).add(incarnation))
+  }
+
+  private recordSuspicion(tag: InstanceId, incarnation: number, now: Millis): void {
+    const first = this.suspectedAt.get(tag) ?? new Map<number, Millis>()
+    this.suspectedAt.set(tag, first)
+    if (!first.has(incarnation)) first.set(incarnation, now)
+  }
+}

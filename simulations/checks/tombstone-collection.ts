@@ -1,0 +1,50 @@
+/**
+ * Checks that a node drops a tombstone only once all members have it. Otherwise a member without
+ * it, even one that is currently down, could resurrect the dead member.
+ */
+import type { InstanceId } from '../../src/gossip/identity.js'
+import { restoreGossipState } from '../../src/gossip/table/persisted-state.js'
+import { SELF, type ReadonlyMemberTable } from '../../src/gossip/table/members.js'
+import { isGone } from '../../src/gossip/precedence.js'
+import type { VirtualHost } from '../host.js'
+import type { Check, MemberChange } from './check.js'
+import type { CheckContext } from './check-context.js'
+
+export class TombstoneCollectionCheck implements Check {
+  readonly name = 'collection'
+  private readonly context: CheckContext
+
+  constructor(context: CheckContext) {
+    this.context = context
+  }
+
+  changed({ host, change: { before, after } }: MemberChange): void {
+    if (after !== null || before === null || host.node === undefined) return
+    const { tag, name } = before.identity
+    const { table } = host.node
+    for (let row = SELF + 1; row < table.end; row++) {
+      if (!table.has(row) || isGone(table.state(row))) continue
+      const other = this.context.truth.findInstance(table.identity(row).tag)
+      if (other === undefined || !this.lacksTombstone(other.host, other.life, tag)) continue
+      this.context.report(host, `dropped the tombstone of ${name}, which ${other.host.name} lacks`)
+    }
+  }
+
+  /**
+   * Whether a host (or its disk, if the host is down) still lists the member without a tombstone.
+   */
+  private lacksTombstone(host: VirtualHost, life: number, tag: InstanceId): boolean {
+    if (host.life !== life) return false
+    if (host.node !== undefined) return hasNonTombstoneEntry(host.node.table, tag)
+    const found = restoreGossipState(host.disk, host.cluster ?? this.context.cluster)
+    if (found.kind !== 'restored') return false
+    return found.restored.members.some(
+      (member) => member.identity.tag === tag && !isGone(member.state),
+    )
+  }
+}
+
+function hasNonTombstoneEntry(table: ReadonlyMemberTable, tag: InstanceId): boolean {
+  const row = table.rowOfTag(tag)
+  return row > SELF && !isGone(table.state(row))
+}

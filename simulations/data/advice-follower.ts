@@ -1,0 +1,141 @@
+/**
+ * Drives a simulated operator who knows only the doctor's findings at one agent, and follows them
+ * one at a time.
+ */
+import { AUTO_REBALANCE_MAX_IMBALANCE } from '../../src/cluster/changes/rules.js'
+import { diagnose } from '../../src/cluster/reports/doctor.js'
+import type { Finding } from '../../src/cluster/reports/finding.js'
+import type { RingChange } from '../../src/cluster/change-request.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import type { VirtualHost } from '../host.js'
+import type { World } from '../world.js'
+import { SimulatedOperator } from './advised-operator.js'
+
+export class AdviceFollower {
+  private readonly world: World
+  private readonly onFollowed: () => void
+  private operator: SimulatedOperator | undefined
+  /** Bounded by the run. */
+  private readonly followedAdvice = new Set<string>()
+
+  constructor(world: World, onFollowed: () => void) {
+    this.world = world
+    this.onFollowed = onFollowed
+  }
+
+  /** The findings that still require action, critical ones first. */
+  get openFindings(): readonly Finding<string>[] {
+    const { world } = this
+    const { node } = this.operator?.at ?? {}
+    if (node === undefined) return []
+    const found = diagnose(node.view(world.now), node.ringView(), node.time(world.now))
+    const left = found.filter(
+      ({ code, steps }) => code !== TOO_FEW_NODES_CODE && steps.some(isActionable),
+    )
+    return left.sort((a, b) => Number(b.grave) - Number(a.grave))
+  }
+
+  /**
+   * Follows the most severe finding whose advice has not been tried. Once all have been tried,
+   * starts over.
+   */
+  async followNextFinding(): Promise<void> {
+    const { world, followedAdvice } = this
+    const asked = world.live.find(({ node }) => node?.record !== undefined) ?? world.live[0]
+    if (asked === undefined) return
+    if (this.operator?.at.node === undefined)
+      this.operator = new SimulatedOperator(
+        { world, hosts: world.hosts, mend: () => resetClocks(world) },
+        asked,
+        (at, argv) => Promise.resolve(runCommand(world, at, argv)),
+      )
+    const first = this.openFindings.find(({ next }) => !followedAdvice.has(next))
+    if (first === undefined) {
+      followedAdvice.clear()
+      return
+    }
+    followedAdvice.add(first.next)
+    this.onFollowed()
+    await this.operator.followSteps(first.steps)
+  }
+}
+
+/** This finding is ignored, because resolving it needs more machines than the operator has. */
+const TOO_FEW_NODES_CODE = 'keyspace.few-nodes'
+
+/** Steps that apply only after a long wait never become due in a run of a few minutes. */
+function isActionable({ do: action, when }: Finding['steps'][number]): boolean {
+  return action !== 'wait' && action !== 'keep' && when !== 'late'
+}
+
+/** The only manual fix needed after the fault phase is to correct the clocks. */
+function resetClocks(world: World): void {
+  for (const host of world.hosts) if (host.life > 0) world.setClock(host, 0)
+}
+
+/**
+ * Submits the request that corresponds to a CLI command.
+ * @returns '' if the command is accepted, else the reason
+ */
+function runCommand(world: World, at: VirtualHost, argv: readonly string[]): string {
+  const [, command, nameOrId = ''] = argv
+  if (command === 'forget') {
+    const members = at.node?.view(world.now).members ?? []
+    const dead = members.find(({ name, liveness }) => name === nameOrId && liveness === 'down')
+    const hostId = dead?.hostId ?? nameOrId
+    world.tell(at, { kind: 'ban', hostId, as: 'left' })
+    return ''
+  }
+  if (command === 'cluster' && nameOrId === 'bootstrap') {
+    world.tell(at, { kind: 'found' })
+    return ''
+  }
+  const change = parseChangeCommand(world, at, argv.slice(1))
+  if (typeof change === 'string') return change
+  if (change !== undefined) world.tell(at, { kind: 'intend', wish: change })
+  return ''
+}
+
+function parseChangeCommand(
+  world: World,
+  { node }: VirtualHost,
+  [command = '', ...args]: readonly string[],
+): RingChange | string | undefined {
+  const members = node?.record?.record.members ?? []
+  const idOf = (nameOrId: string): HostId =>
+    members.find(({ name, hostId }) => name === nameOrId || hostId === nameOrId)?.hostId ?? nameOrId
+  const loseData = args.includes('--accept-data-loss')
+  const [first = ''] = args
+  switch (command) {
+    case 'remove': {
+      const names = args.filter((word) => !word.startsWith('--'))
+      return { kind: 'remove', hostIds: names.map(idOf).sort(), loseData }
+    }
+    case 'cancel':
+      return { kind: 'cancel', move: first }
+    case 'replace': {
+      const hostId = idOf(first)
+      const replacement = world.live.findLast(
+        ({ replaces }) => replaces && idOf(replaces) === hostId,
+      )
+      const seen = node?.view(world.now).members.find((each) => each.hostId === replacement?.hostId)
+      // A fault may have kept this node from discovering the replacement.
+      if (seen === undefined || node?.record === undefined) return undefined
+      const { name, address, dc, rack, tokenCount: tokens } = seen
+      const { features } = node.record.record
+      const by = { hostId: seen.hostId, name, address, dc, rack, tokens, features }
+      return { kind: 'replace', hostId, by, loseData }
+    }
+    case 'rebalance':
+      return { kind: 'rebalance', bar: AUTO_REBALANCE_MAX_IMBALANCE }
+    case 'config':
+      return { kind: 'upgrade', features: MAX_FEATURE_LEVEL }
+    case 'doctor':
+    case 'status':
+    case 'repair':
+      return undefined
+    default:
+      return `no operator of the swarm knows murmur ${command}`
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * Adds the permanent loss of a node during a ring change: either a streaming node or a member that
+ * the change depends on. The operator then only removes that node, and the change must terminate.
+ */
+import type { Random } from '../../src/base/random.js'
+import type { PlannedNode } from '../scenario.js'
+import type { RingAction, RingScenario, RingStep } from './ring-scenario.js'
+
+const ONE_IN_SCENARIOS = 6
+/** One in this many lost-node scenarios also creates a keyspace. */
+const KEYSPACE_CREATION_ONE_IN = 4
+/**
+ * Scenarios with a heavier client load are skipped, because they would take too long to simulate.
+ */
+const MIN_CLIENT_PAUSE_MS = 100
+/** After this time all nodes know that a node is down. */
+const FAILURE_DETECTION_MS = 20_000
+
+export function withLostNode(drawn: RingScenario, random: Random): RingScenario {
+  const names = drawn.nodes.map(({ name }) => name)
+  const founders = names.slice(0, drawn.founders)
+  if (
+    random.int(ONE_IN_SCENARIOS) > 0 ||
+    drawn.load.pause < MIN_CLIENT_PAUSE_MS ||
+    founders.length < 4
+  )
+    return drawn
+  const isDeadBefore = random.int(2) === 0
+  const at =
+    Math.round(random.between(200, drawn.trouble / 2)) + (isDeadBefore ? FAILURE_DETECTION_MS : 0)
+  const [lost = '', other = '', by = ''] = random.sample(founders, 3)
+  const replacement = findReplacement(drawn.nodes, drawn.founders, other)
+  const change = random.pick<RingAction>([
+    { kind: 'start', nodes: names.slice(-1) },
+    { kind: 'ask', by, request: { kind: 'decommission', node: other, force: true } },
+    { kind: 'ask', by, request: { kind: 'alter', copies: random.pick([2, 3]) } },
+    { kind: 'ask', by, request: { kind: 'rebalance' } },
+    replacement === undefined
+      ? { kind: 'ask', by, request: { kind: 'remove', node: other, loseData: false } }
+      : { kind: 'replace', node: other, by: replacement },
+  ])
+  const targetsDeadNode = change.kind === 'replace' || isRemoval(change)
+  const span = random.pick([2000, 20_000])
+  const lossStep: RingStep = isDeadBefore
+    ? { at: at - FAILURE_DETECTION_MS, act: { kind: 'restart', nodes: [lost], disk: 'lost' } }
+    : { at, act: loseDiskOnStreaming(random.pick([0, 5, 50, 400, 1500]), span) }
+  const steps: RingStep[] = [
+    ...drawn.steps,
+    ...(targetsDeadNode
+      ? [{ at: at - 8000, act: { kind: 'crash', nodes: [other] } } as const]
+      : []),
+    lossStep,
+    { at: at + 1, act: change },
+    ...drawKeyspaceCreation(random.fork('later'), at, by),
+  ]
+  const begun = steps.map((step) => ({ ...step, at: Math.max(0, step.at) }))
+  return {
+    ...drawn,
+    steps: begun.sort((a, b) => a.at - b.at),
+    trouble: Math.max(drawn.trouble, at + 15_000),
+  }
+}
+
+/** Sometimes creates a keyspace, which may then have dead replicas, and which the next change has to move too. */
+function drawKeyspaceCreation(random: Random, at: number, by: string): RingStep[] {
+  if (random.int(KEYSPACE_CREATION_ONE_IN) > 0) return []
+  const copies = random.pick([1, 2, 3])
+  const request = { kind: 'create', keyspace: 'later', copies } as const
+  return [{ at: Math.round(at + random.between(0, 4000)), act: { kind: 'ask', by, request } }]
+}
+
+function isRemoval(act: RingAction): boolean {
+  return act.kind === 'ask' && act.request.kind === 'remove'
+}
+
+/** Makes the next node that streams rows lose its disk. */
+function loseDiskOnStreaming(wait: number, span: number): RingAction {
+  return { kind: 'trap', on: 'copy', wait, what: 'lost disk', span, to: [] }
+}
+
+/** A node of the same rack that has not joined yet. */
+function findReplacement(
+  nodes: readonly PlannedNode[],
+  founders: number,
+  name: string,
+): string | undefined {
+  const old = nodes.find((node) => node.name === name)
+  const isAlike = ({ dc, rack }: PlannedNode): boolean => dc === old?.dc && rack === old.rack
+  return nodes.slice(founders).findLast(isAlike)?.name
+}

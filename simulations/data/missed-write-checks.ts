@@ -1,0 +1,147 @@
+/**
+ * Checks that missed writes are reported: if a replica was sent an acknowledged write and does not
+ * have it, the cluster must list that replica as possibly missing rows.
+ */
+import {
+  includesReplica,
+  getReplicaPlan,
+  type ReplicaPlan,
+} from '../../src/cluster/plan/replica-plan.js'
+import { decodeRowLocation, encodeRowKey } from '../../src/rows/row.js'
+import { assertDefined } from '../../src/base/assert.js'
+import { getKeyspaceLabel, majority, type RingRecord } from '../../src/cluster/record/record.js'
+import { compareBytes } from '../../src/base/byte-order.js'
+import { encodeUtf8 } from '../../src/base/utf8.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import { KEYSPACE } from './keyspace.js'
+import type { RowStore } from './row-store.js'
+
+interface AckedWrite {
+  readonly key: string
+  readonly version: Uint8Array
+  readonly by: HostId
+  readonly record: RingRecord
+}
+
+export interface RunningDisks {
+  readonly live: readonly HostId[]
+  readonly getRowStore: (hostId: HostId) => RowStore
+}
+
+export class MissedWriteChecks {
+  /** Bounded by the run. */
+  private readonly written: AckedWrite[] = []
+
+  add(write: AckedWrite): void {
+    this.written.push(write)
+  }
+
+  /** Describes the acknowledged rows that are still corrupt at one of their replicas. */
+  findCorruptRows(record: RingRecord, { live, getRowStore }: RunningDisks): string[] {
+    const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
+    if (keyspace === undefined) return []
+    return [...new Set(this.written.map(({ key }) => key))].flatMap((name) => {
+      const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
+      const places = getReplicaPlan(
+        record,
+        assertDefined(decodeRowLocation(key), 'the place of a key'),
+      )
+      return live
+        .filter(
+          (id) =>
+            places !== undefined &&
+            includesReplica(places.reads, id) &&
+            getRowStore(id).isCorrupt(key),
+        )
+        .map((id) => `${name} is corrupt at ${id} though it was read from all`)
+    })
+  }
+
+  /**
+   * Describes the replicas that miss acknowledged writes although no node reports it.
+   * @param record the latest ring record
+   */
+  findUnreportedMisses(record: RingRecord, disks: RunningDisks): string[] {
+    const reported = new Set(
+      disks.live.flatMap((hostId) => disks.getRowStore(hostId).missedWrites.reportedReplicas),
+    )
+    const isUnknown = (id: HostId): boolean => !reported.has(id)
+    return this.findMisses(record, disks, isUnknown).map(
+      (what) => `${what}, and no node reports it`,
+    )
+  }
+
+  /**
+   * Describes the replicas that still miss writes although a majority of the row's replicas is
+   * alive.
+   */
+  findOverdueMisses(record: RingRecord, disks: RunningDisks): string[] {
+    const { live } = disks
+    return this.findMisses(record, disks, (id, replicas) => {
+      const liveReplicas = replicas.filter((replica) => live.includes(replica))
+      return liveReplicas.includes(id) && liveReplicas.length >= majority(replicas.length)
+    })
+  }
+
+  /** @param isRequired whether a replica must have the row, given all replicas of that row */
+  private findMisses(
+    record: RingRecord,
+    disks: RunningDisks,
+    isRequired: (id: HostId, replicas: readonly HostId[]) => boolean,
+  ): string[] {
+    const keyspace = record.keyspaces.find(({ name }) => name === KEYSPACE)
+    if (keyspace === undefined) return []
+    const { live } = disks
+    const found = new Set<string>()
+    for (const { key: name, version, by, record: then } of this.written) {
+      const key = encodeRowKey(getKeyspaceLabel(keyspace), encodeUtf8(name))
+      const place = assertDefined(decodeRowLocation(key), 'the place of a key')
+      const writeSets = getReplicaPlan(then, place)?.writes ?? []
+      const replicas = getReplicaPlan(record, place)?.reads.members ?? []
+      const { unrecorded, isRolledBack } = disks.getRowStore(by).missedWrites
+      if (!live.includes(by) || isRolledBack) continue
+      // A former replica hands a row over to the current replicas before deleting it.
+      const formerReplicas = live.filter((hostId) => replicas.every(({ id }) => id !== hostId))
+      const isHandoverPending = formerReplicas.some((hostId) => {
+        const stored = disks.getRowStore(hostId).get(key)
+        return stored !== null && compareBytes(stored, version) >= 0
+      })
+      if (isHandoverPending || isLost(key, version, getReplicaPlan(then, place), disks)) continue
+      const ids = replicas.map(({ id }) => id)
+      for (const id of ids) {
+        const store = disks.getRowStore(id)
+        // A replica that streamed the range after the write has only what its sources had.
+        const isOwn = then.epoch >= store.streamedAtEpoch && !store.hasDropped(key)
+        const wasSentWrite = isOwn && writeSets.some((copies) => includesReplica(copies, id))
+        if (!wasSentWrite || unrecorded.has(id) || !isRequired(id, ids) || store.isCorrupt(key))
+          continue
+        if (!store.hasSeenVersion(key, version))
+          found.add(`${id} lacks a write of ${name} that ${by} acknowledged`)
+      }
+    }
+    return [...found]
+  }
+}
+
+/**
+ * Whether a version was on a single replica (enough for a write at ONE) whose disk has corrupted
+ * it. A pending replica is ignored: it was not consulted when the corrupt row was restored, and may
+ * have handed the version back since.
+ * @param then the row's replicas at the time of the write
+ */
+function isLost(
+  key: Uint8Array,
+  version: Uint8Array,
+  then: ReplicaPlan | undefined,
+  { live, getRowStore }: RunningDisks,
+): boolean {
+  const isNew = (id: HostId): boolean =>
+    then !== undefined &&
+    !includesReplica(then.reads, id) &&
+    then.writes.some((copies) => includesReplica(copies, id))
+  const had = live.filter((hostId) => getRowStore(hostId).hasCorrupted(key, version))
+  const others = live.filter((hostId) => !had.includes(hostId) && !isNew(hostId))
+  return (
+    had.length > 0 && others.every((hostId) => !getRowStore(hostId).hasSeenVersion(key, version))
+  )
+}

@@ -1,0 +1,108 @@
+/**
+ * Tracks a host's missed-write log (the replicas that may lack writes) across restarts, for the
+ * checks.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import { REPLICA_REQUEST_METHOD } from '../../src/rows/requests/key-value.js'
+import { MissedLog, type StoredMisses } from '../../src/rows/requests/missed-log.js'
+import type { ServiceClock } from '../../src/base/timers.js'
+import type { NodeSight } from '../../src/rows/cluster-view.js'
+import { decodeReplicaRequest } from '../../src/rows/requests/request-codec.js'
+import type { Rpc } from '../../src/base/rpc.js'
+import type { NodeCommand } from '../../src/cluster/node.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import type { ObservedDataPlane } from './watched-plane.js'
+import { decodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
+
+interface TrackedHost {
+  /** The clock and the timers of the host. */
+  readonly process: { readonly now: Millis; readonly time: Pick<ServiceClock, 'after'> }
+  readonly sight: Pick<NodeSight, 'self' | 'time'>
+  readonly plane: Pick<ObservedDataPlane, 'waits'>
+  readonly command: (command: NodeCommand) => void
+}
+
+export class MissedWriteTracker {
+  /** The log as stored on disk. */
+  stored: StoredMisses = { missed: [] }
+  /** The log as published in gossip. */
+  gossiped: Uint8Array | null = null
+  /**
+   * Replicas whose missed writes a crash of this host may have left unrecorded: a response was
+   * outstanding, or the entry was not yet on disk; bounded by the hosts.
+   */
+  readonly unrecorded = new Set<HostId>()
+  /** Whether the disk was replaced by a stale one, which loses log entries. */
+  isRolledBack = false
+  /** The number of writes in flight to each replica; bounded by the hosts. */
+  private readonly pendingWrites = new Map<HostId, number>()
+
+  private lastProcess: Pick<TrackedHost, 'plane' | 'sight'> | undefined
+
+  /**
+   * Opens the log after the host starts.
+   * @param write resolves when the disk has accepted the file
+   */
+  openLog(host: TrackedHost, write: () => Promise<void>): MissedLog {
+    const { process, sight, command } = host
+    this.handleRestart()
+    this.lastProcess = host
+    const log = new MissedLog(this.stored, {
+      write: async (stored) => {
+        await write()
+        this.stored = stored
+      },
+      after: process.time.after,
+      wall: () => sight.time(process.now),
+    })
+    log.connect((nodeCommand) => {
+      if (nodeCommand.kind === 'publish') this.gossiped = nodeCommand.value
+      command(nodeCommand)
+    })
+    return log
+  }
+
+  private handleRestart(): void {
+    // The local replica was deferring requests, possibly including local writes, until it had
+    // validated its disk and had a ring record.
+    if (this.lastProcess?.plane.waits === true) this.unrecorded.add(this.lastProcess.sight.self)
+    for (const [hostId, count] of this.pendingWrites) if (count > 0) this.unrecorded.add(hostId)
+    const stored = new Set(this.stored.missed.map(({ hostId }) => hostId))
+    for (const hostId of this.reportedReplicas) if (!stored.has(hostId)) this.unrecorded.add(hostId)
+    this.pendingWrites.clear()
+    this.gossiped = null
+  }
+
+  /** The replicas that the node reports as possibly missing rows. */
+  get reportedReplicas(): readonly HostId[] {
+    return this.gossiped === null
+      ? []
+      : decodeMissedWrites(this.gossiped).map(({ hostId }) => hostId)
+  }
+
+  get hasPendingWrites(): boolean {
+    return [...this.pendingWrites.values()].some((count) => count > 0)
+  }
+
+  /** Sends an RPC to a replica, and tracks it while in flight if it is a write. */
+  call(rpc: Rpc, ...args: Parameters<Rpc['ask']>): Promise<Uint8Array> {
+    const [, method, body] = args
+    const request = method === REPLICA_REQUEST_METHOD ? decodeReplicaRequest(body) : undefined
+    const response = rpc.ask(...args)
+    return request?.ask.kind === 'write' ? this.trackWrite(request.to, response) : response
+  }
+
+  /**
+   * Counts a write to a replica as in flight.
+   * @param response settles when the replica responds or the call fails
+   */
+  async trackWrite<T>(hostId: HostId, response: Promise<T>): Promise<T> {
+    const { pendingWrites } = this
+    pendingWrites.set(hostId, (pendingWrites.get(hostId) ?? 0) + 1)
+    try {
+      return await response
+    } finally {
+      pendingWrites.set(hostId, (pendingWrites.get(hostId) ?? 0) - 1)
+    }
+  }
+}

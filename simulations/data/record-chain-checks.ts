@@ -1,0 +1,394 @@
+/**
+ * Checks the chain of ring records whenever a node adopts a new one:
+ *
+ * - I1: each epoch has one record.
+ * - I4: a new replica is read only once its streamed data is on disk.
+ * - I5: no range is in two movements.
+ * - I7: a majority of the voters accepted each record.
+ * - I8: banned members never return.
+ * - I10: the ring changes only on request.
+ *
+ * In addition, no movement may start that would wait for a dead node.
+ */
+import type { Millis } from '../../src/base/machine.js'
+import { restoreRing, ringKeys, type RestoredRing } from '../../src/cluster/durable-ring.js'
+import { createVoterRollback } from '../../src/cluster/changes/requests.js'
+import { parseClusterSettings } from '../../src/cluster/cluster-settings.js'
+import { getTokenRing } from '../../src/cluster/plan/layout.js'
+import {
+  getAffectedReplicas,
+  getMovePlacements,
+  computeMoveTransfers,
+} from '../../src/cluster/plan/affected-ranges.js'
+import type { EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import {
+  getKeyspaceLabel,
+  majority,
+  getRingVoters,
+  type Move,
+  type RingRecord,
+} from '../../src/cluster/record/record.js'
+import { Placement } from '../../src/ring/placement.js'
+import { diffPlacements } from '../../src/ring/transfer.js'
+import type { Token } from '../../src/ring/token.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import type { Exemptions } from '../checks/exemptions.js'
+import type { VirtualHost } from '../host.js'
+import type { RingCheckName } from './ring-counts.js'
+
+interface ChainObserver {
+  readonly excuses: Exemptions
+  now(): Millis
+  count(what: string): void
+  reportViolation(check: RingCheckName, host: VirtualHost, what: string): void
+  /**
+   * Called when a new record appears.
+   * @returns the violations found in its removals
+   */
+  onRecordCommitted(encoded: EncodedRecord, parent: EncodedRecord): readonly string[]
+}
+
+export class RecordChainChecks {
+  private readonly hosts: () => readonly VirtualHost[]
+  private readonly listener: ChainObserver
+  /** All agreed records, oldest first; bounded by the run. */
+  readonly records: RingRecord[] = []
+  readonly agreed: EncodedRecord[] = [] // bounded by the run
+  /** The last record seen at each host; bounded by the hosts. */
+  private readonly last = new Map<VirtualHost, { life: number; held: EncodedRecord }>()
+  /**
+   * Host IDs whose disks were lost or rolled back, with the latest epoch at that time; bounded by
+   * the faults.
+   */
+  private readonly lostDisks = new Map<string, number>()
+  private recordLost = false
+  /** Bounded by the nodes of the run. */
+  private readonly lastStepAt = new Map<string, Millis>()
+  /** The last vote seen on each disk; bounded by the nodes of the run. */
+  private readonly votes = new Map<string, Uint8Array | undefined>()
+  /** When the first voter accepted a record, by its bytes; bounded by the ballots of one epoch. */
+  private readonly accepted = new Map<string, Millis>()
+  /** When the last record was agreed on. */
+  private changedAt: Millis = 0
+  /** The IDs of the operators' requests; bounded by the scenario. */
+  private readonly operatorRequests = new Set<string>()
+
+  constructor(hosts: () => readonly VirtualHost[], listener: ChainObserver) {
+    this.hosts = hosts
+    this.listener = listener
+  }
+
+  /** Registers a record that was written to all disks directly, without consensus. */
+  preloadRecord(held: EncodedRecord): void {
+    this.agreed.push(held)
+    this.records.push(held.record)
+  }
+
+  /** Records that a disk was lost or rolled back, so that its votes can no longer be checked. */
+  recordDiskLoss(hostId: string): void {
+    this.lostDisks.set(hostId, this.records.length)
+  }
+
+  /**
+   * Whether the latest record is lost: a majority of its voters have lost their disks, and no live
+   * node has it. No protocol can keep its guarantees then, so all further checks are skipped.
+   */
+  get isLatestRecordLost(): boolean {
+    this.recordLost ||= this.detectRecordLoss()
+    return this.recordLost
+  }
+
+  private detectRecordLoss(): boolean {
+    const newest = this.agreed.at(-1)
+    if (newest === undefined) return false
+    const { epoch } = newest.record
+    const voters = getRingVoters(newest.record)
+    const forgot = voters.filter(({ hostId }) => (this.lostDisks.get(hostId) ?? 0) >= epoch)
+    const holds = ({ node }: VirtualHost): boolean => node?.record?.digest === newest.digest
+    return forgot.length >= majority(voters.length) && !this.hosts().some(holds)
+  }
+
+  // ANCHOR: look
+  afterStep(host: VirtualHost): void {
+    this.lastStepAt.set(host.hostId, this.listener.now())
+    this.trackAcceptedValue(host)
+    const encoded = host.node?.record
+    const before = this.last.get(host)
+    if (encoded === undefined || (before?.held === encoded && before.life === host.life)) return
+    if (this.isLatestRecordLost) return
+    this.last.set(host, { life: host.life, held: encoded })
+    const { epoch } = encoded.record
+    if (before?.life === host.life && before.held.record.epoch >= epoch)
+      this.report(host, `went back from epoch ${before.held.record.epoch}`)
+    const agreed = this.agreed[epoch - 1]
+    if (agreed === undefined) this.checkNewRecord(host, encoded)
+    else if (agreed.digest !== encoded.digest) this.report(host, `two records of epoch ${epoch}`)
+  }
+  // ANCHOR_END: look
+
+  private trackAcceptedValue({ hostId, disk }: VirtualHost): void {
+    const vote = disk.get(ringKeys.vote)
+    if (vote === this.votes.get(hostId)) return
+    this.votes.set(hostId, vote)
+    const value = restoreRingKeys(disk, 'vote')?.vote.accepted?.value
+    if (value === undefined || this.accepted.has(String(value))) return
+    this.accepted.set(String(value), this.listener.now())
+  }
+
+  private checkNewRecord(host: VirtualHost, encoded: EncodedRecord): void {
+    const { record } = encoded
+    const parent = this.agreed.at(-1)
+    if ((parent?.record.epoch ?? 0) + 1 !== record.epoch)
+      return this.report(host, `epoch ${record.epoch} was never seen to be agreed on`)
+    this.agreed.push(encoded)
+    this.records.push(record)
+    if (parent === undefined) return
+    for (const what of this.listener.onRecordCommitted(encoded, parent))
+      this.listener.reportViolation('giving up', host, what)
+    if (parent.digest !== record.parent)
+      this.report(host, `epoch ${record.epoch} has another parent`)
+    for (const what of findSuccessorViolations(parent.record, record)) this.report(host, what)
+    const voters = getRingVoters(parent.record).map(({ hostId }) => hostId)
+    const acceptors = voters.filter((hostId) => this.hasAccepted(hostId, encoded))
+    if (acceptors.length < majority(voters.length))
+      this.report(host, `epoch ${record.epoch} has ${acceptors.length} of ${voters.length} voters`)
+    for (const what of [
+      ...this.findUnrequestedChanges(parent.record, record),
+      ...this.findPrematureReads(parent, record),
+    ])
+      this.report(host, what)
+    for (const what of this.findMovementsToDeadNodes(encoded))
+      this.listener.reportViolation('liveness', host, what)
+    this.accepted.clear()
+    this.changedAt = this.listener.now()
+    for (const move of record.moves)
+      if (move.since === record.epoch) this.listener.count(`${move.kind} ${move.stage}`)
+    for (const { id, stage } of parent.record.moves)
+      if (record.moves.every((move) => move.id !== id))
+        this.listener.count(END_COUNT_BY_STAGE[stage])
+  }
+
+  recordOperatorRequest(id: string): void {
+    this.operatorRequests.add(id)
+  }
+
+  /**
+   * Describes changes that have no request behind them. Besides operators, there are legitimate
+   * automatic sources: joining and upgraded nodes, voters that roll back a movement blocked by a
+   * dead node, and the removal and rebalancing policies.
+   */
+  private findUnrequestedChanges(parent: RingRecord, record: RingRecord): string[] {
+    const known = new Set([...parent.moves, ...parent.settled].map(({ id }) => id))
+    const begun = [...record.moves, ...record.settled.filter(({ outcome }) => outcome === 'done')]
+    const ids = new Set(begun.map(({ id }) => id).filter((id) => !known.has(id)))
+    const rollbackIds = new Set(parent.moves.map(({ id }) => createVoterRollback(id).id))
+    const unrequested = [...ids].filter(
+      (id) => !this.operatorRequests.has(id) && !rollbackIds.has(id),
+    )
+    const featureLevels = new Map(parent.members.map((member) => [member.hostId, member.features]))
+    const news = record.members.filter(
+      (member) => featureLevels.get(member.hostId) !== member.features,
+    )
+    // A node that takes over from an unfinished joiner also requests the cancellation of that join.
+    // If the joiner is already being read from, its join is rolled back first.
+    const cancelled = [
+      ...record.banned.filter(({ as, epoch }) => as === 'cancelled' && epoch === record.epoch),
+      ...record.moves.filter(({ stage, since }) => stage === 'back' && since === record.epoch),
+    ]
+    const due = this.listPolicyChanges(parent, record)
+    if (unrequested.length <= news.length + cancelled.length + due.length) return []
+    return [`no node requested some of ${unrequested.join(', ')} of epoch ${record.epoch}`]
+  }
+
+  /** Returns the changes in `record` that the automatic policies justify. */
+  private listPolicyChanges(parent: RingRecord, record: RingRecord): readonly unknown[] {
+    const { autoReplace, autoReplaceAfter, autoRebalance, rebalancePause } = parseClusterSettings(
+      parent.config,
+    )
+    const isLongAgo = (time: Millis, seconds: number): boolean =>
+      this.listener.now() - time >= seconds * 1000 - MAX_OBSERVATION_SKEW_MS
+    const isDead = (hostId: HostId): boolean =>
+      isLongAgo(this.lastStepAt.get(hostId) ?? 0, autoReplaceAfter)
+    const begun = record.moves.filter(({ since }) => since === record.epoch)
+    const removed = [
+      ...begun.flatMap(({ kind, nodes }) => (kind === 'remove' ? [nodes] : [])),
+      ...record.banned.flatMap(({ hostId, as, epoch }) =>
+        as === 'removed' && epoch === record.epoch ? [[hostId]] : [],
+      ),
+    ]
+    const mayRebalance = autoRebalance && isLongAgo(this.changedAt, rebalancePause)
+    return [
+      ...(autoReplace ? removed.filter((nodes) => nodes.every(isDead)) : []),
+      ...removed.filter((nodes) => nodes.every((hostId) => this.isDeadEphemeral(hostId))),
+      ...(mayRebalance ? begun.filter(({ kind }) => kind === 'rebalance') : []),
+    ]
+  }
+
+  private isDeadEphemeral(hostId: HostId): boolean {
+    const isAlive = this.hosts().some((host) => host.hostId === hostId && host.node !== undefined)
+    return !isAlive && this.hosts().some(({ node }) => node?.isForgetful() === true)
+  }
+
+  /** Describes the nodes that a record makes readable before their streamed data is on disk. */
+  private findPrematureReads(parent: EncodedRecord, record: RingRecord): string[] {
+    return record.moves
+      .filter(({ since, stage }) => since === record.epoch && stage === 'read-new')
+      .flatMap((move) =>
+        getAffectedReplicas(parent.record, move)
+          .targets.filter((hostId) => !this.hasStreamed(hostId, move.id))
+          .map((hostId) => `${hostId} is read from before the streamed rows are on its disk`),
+      )
+  }
+
+  /**
+   * Describes movements whose streaming target was already dead when the first voter accepted them.
+   * A later death is no violation, because from then on Paxos may be forced to choose this record.
+   */
+  private findMovementsToDeadNodes({ record, bytes }: EncodedRecord): string[] {
+    const acceptedAt = this.accepted.get(String(bytes)) ?? this.listener.now()
+    const isDead = (hostId: string): boolean =>
+      acceptedAt - (this.lastStepAt.get(hostId) ?? 0) > FAILURE_DETECTION_MS
+    const begun = record.moves.filter(
+      ({ since, stage }) => since === record.epoch && stage === 'prepare',
+    )
+    return begun.flatMap((move) =>
+      getAffectedReplicas(record, move)
+        .targets.filter(isDead)
+        .map((hostId) => `epoch ${record.epoch} begins to wait for ${hostId}, which is dead`),
+    )
+  }
+
+  private hasStreamed(hostId: string, move: string): boolean {
+    const host = this.hosts().find((other) => other.hostId === hostId)
+    const isOnDisk = restoreRingKeys(host?.disk, 'copied')?.copied.includes(move) === true
+    return isOnDisk || this.hasLostDisk(hostId)
+  }
+
+  /** Whether the disk of a voter shows that it has accepted a record, or has this or a later one. */
+  private hasAccepted(hostId: string, encoded: EncodedRecord): boolean {
+    const host = this.hosts().find((other) => other.hostId === hostId)
+    const stored = restoreRingKeys(host?.disk, 'vote', 'record')
+    if (stored === undefined) return this.hasLostDisk(hostId)
+    const { vote, record } = stored
+    const value = vote.epoch === encoded.record.epoch ? vote.accepted?.value : undefined
+    const same = value !== undefined && String(value) === String(encoded.bytes)
+    return same || (record?.record.epoch ?? 0) >= encoded.record.epoch || this.hasLostDisk(hostId)
+  }
+
+  private hasLostDisk(hostId: string): boolean {
+    return (
+      this.lostDisks.has(hostId) && this.listener.excuses.allow('the disk that showed it is lost')
+    )
+  }
+
+  private report(host: VirtualHost, what: string): void {
+    this.listener.reportViolation('chain', host, what)
+  }
+}
+
+/**
+ * Restores only the named keys from a disk, because a full restore would be slow; undefined if the
+ * state is corrupt.
+ */
+function restoreRingKeys(
+  disk: ReadonlyMap<string, Uint8Array> | undefined,
+  ...names: readonly (keyof typeof ringKeys)[]
+): RestoredRing | undefined {
+  const keys = names.map((name) => ringKeys[name])
+  const entries = keys.flatMap((key) => {
+    const bytes = disk?.get(key)
+    return bytes === undefined ? [] : [[key, bytes] as const]
+  })
+  const stored = restoreRing(new Map(entries))
+  return stored.kind === 'restored' ? stored.ring : undefined
+}
+
+/** Nodes may notice the same failure or record this far apart. */
+const MAX_OBSERVATION_SKEW_MS: Millis = 60_000
+/** After this time all nodes know that a node is dead. */
+const FAILURE_DETECTION_MS: Millis = 15_000
+
+const END_COUNT_BY_STAGE = {
+  prepare: 'aborts from prepare',
+  'read-new': 'movements done',
+  back: 'aborts from read-new',
+} as const
+
+function findSuccessorViolations(before: RingRecord, after: RingRecord): string[] {
+  const banned = new Set(after.banned.map(({ hostId }) => hostId))
+  return [
+    ...before.banned
+      .filter(({ hostId }) => !banned.has(hostId))
+      .map(({ name }) => `${name} unbanned`),
+    ...after.members
+      .filter(({ hostId }) => banned.has(hostId))
+      .map(({ name }) => `${name} is back`),
+    ...before.moves.flatMap((move) => checkStageTransition(move, after)),
+    ...findUnstreamedReplicas(before, after),
+    ...findOverlappingMovements(after),
+  ]
+}
+
+/** Checks that a movement only advances to a permitted stage. */
+function checkStageTransition(move: Move, after: RingRecord): string[] {
+  const next = after.moves.find(({ id }) => id === move.id)?.stage ?? 'gone'
+  const allowed = {
+    prepare: ['prepare', 'read-new', 'gone'],
+    'read-new': ['read-new', 'back', 'gone'],
+    back: ['back', 'gone'],
+  }
+  return allowed[move.stage].includes(next) ? [] : [`a movement from ${move.stage} to ${next}`]
+}
+
+/** Describes the new replicas in a record to which no movement has streamed the range. */
+function findUnstreamedReplicas(before: RingRecord, after: RingRecord): string[] {
+  const done = before.moves.filter(
+    ({ id, stage }) => stage === 'read-new' && after.moves.every((move) => move.id !== id),
+  )
+  return before.keyspaces.flatMap((keyspace) => {
+    const { name } = keyspace
+    const then = after.keyspaces.find(
+      (each) => getKeyspaceLabel(each) === getKeyspaceLabel(keyspace),
+    )
+    if (then === undefined) return []
+    const copied = done.flatMap((move) =>
+      computeMoveTransfers(before, move, keyspace).map(({ target }) => target.id),
+    )
+    const old = new Placement(getTokenRing(before), keyspace.replication)
+    const changed = [...diffPlacements(old, new Placement(getTokenRing(after), then.replication))]
+    return changed.flatMap(({ replicas: { oldReplicas, newReplicas } }) =>
+      newReplicas
+        .filter(({ id }) => oldReplicas.every((member) => member.id !== id) && !copied.includes(id))
+        .map(({ id }) => `${id} is read from in ${name} without having streamed the range`),
+    )
+  })
+}
+
+/**
+ * Describes ranges that are in two movements, by brute force: it compares all movements at all
+ * tokens.
+ */
+function findOverlappingMovements(record: RingRecord): string[] {
+  if (record.moves.length < 2) return []
+  return record.keyspaces.flatMap((keyspace) => {
+    const pairs = record.moves.map((move) => getMovePlacements(record, move, keyspace))
+    const tokens = pairs
+      .flat()
+      .flatMap(({ ring }) => Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)))
+    const isShared = tokens.some((token) => {
+      const moved = pairs.filter(
+        ([old, next]) => formatReplicaSet(old, token) !== formatReplicaSet(next, token),
+      )
+      return moved.length > 1
+    })
+    return isShared ? [`two movements share a range of ${keyspace.name}`] : []
+  })
+}
+
+function formatReplicaSet(placement: Placement, token: Token): string {
+  return placement
+    .replicasOf(token)
+    .map(({ id }) => id)
+    .sort()
+    .join()
+}

@@ -1,0 +1,32 @@
+/**
+ * Takes a cluster snapshot at a simulated node, as `murmur snapshot save` does, so that its rows
+ * can be checked.
+ */
+import { readUtf8 } from '../../src/base/utf8.js'
+import type { Snapshots } from '../../src/rows/copying/snapshots.js'
+import { decodeRowEntry } from '../../src/rows/row.js'
+import type { RingRecord } from '../../src/cluster/record/record.js'
+import { KEYSPACE } from './keyspace.js'
+
+/** The stored versions by client key; undefined if the snapshot failed. */
+export type SnapshotRows = ReadonlyMap<string, Uint8Array> | undefined
+
+/** Resolves to undefined if too few nodes are available, or if one fails midway. */
+export async function collectSnapshotRows(
+  snapshots: Snapshots,
+  record: RingRecord,
+): Promise<SnapshotRows> {
+  const { there, short } = snapshots.checkCoverage(record, false)
+  if (short.length > 0) return undefined
+  const saved = new Map<string, Uint8Array>()
+  try {
+    for await (const entry of snapshots.mergeRows(there)) {
+      const row = decodeRowEntry(entry)
+      const key = row?.keyspace.startsWith(`${KEYSPACE}@`) === true ? readUtf8(row.key) : undefined
+      if (key !== undefined) saved.set(key, entry.value)
+    }
+    return saved
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,49 @@
+/** Loads custom protocols from the modules named in `--compare ./mine.mjs`. */
+import { basename, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { errorMessage } from '../../src/base/error-details.js'
+import type { SimulatedProtocol } from '../../src/base/simulated-protocol.js'
+import { configureCustomProtocol } from '../protocol-names.js'
+import { usageError } from '../../src/cli/failure.js'
+import { parseComparedProtocols, type ComparedProtocol, type ProtocolModules } from './plan.js'
+
+/**
+ * Loads the entries of `--compare` that are files.
+ * @throws {CommandFailure} if one cannot be loaded
+ */
+export async function loadComparedModules(
+  compare: string | undefined,
+  cwd: string,
+): Promise<ProtocolModules> {
+  const names = compare === undefined ? [] : parseComparedProtocols(compare).map(({ name }) => name)
+  const files = names.filter((name) => /\.m?js$/.test(name))
+  const modules = files.map(async (file) => {
+    const { href } = pathToFileURL(resolve(cwd, file))
+    const protocol = await importProtocol(href).catch((thrown: unknown) => {
+      throw usageError(`--compare ${file} cannot be loaded: ${errorMessage(thrown)}.`)
+    })
+    const described = {
+      name: basename(file).replace(/\.m?js$/, ''),
+      says: `the protocol in ${file}`,
+      settings: protocol.settings ?? {},
+      conflicts: () => [],
+    }
+    const tune = (given: ComparedProtocol['settings']) =>
+      configureCustomProtocol(described, { url: href }, given)
+    return [file, tune] as const
+  })
+  return new Map(await Promise.all(modules))
+}
+
+/** @throws {Error} if the module is missing or exports no protocol */
+export async function importProtocol(url: string): Promise<SimulatedProtocol> {
+  const found: unknown = await import(url)
+  if (isProtocol(found)) return found
+  throw new Error('it does not `export function start(node) { ... }`, see docs/scenarios.md')
+}
+
+function isProtocol(value: unknown): value is SimulatedProtocol {
+  return (
+    typeof value === 'object' && value !== null && typeof Reflect.get(value, 'start') === 'function'
+  )
+}

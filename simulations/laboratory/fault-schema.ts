@@ -1,0 +1,167 @@
+/**
+ * Schemas of the faults in scenario files. Editors and docs/scenarios.md show these descriptions.
+ */
+import * as v from 'valibot'
+import {
+  describedVariant,
+  name,
+  names,
+  override,
+  rate,
+  share,
+  span,
+  integerInRange,
+} from './common-schema.js'
+
+const disk = v.picklist(['kept', 'lost', 'old', 'found'], 'must be kept, lost, old or found')
+const way = v.picklist(['in', 'out', 'both'], 'must be in, out or both')
+const storing = v.picklist(['works', 'fails', 'hangs'], 'must be works, fails or hangs')
+const banKind = v.picklist(['removed', 'replaced'], 'must be removed or replaced')
+const pauseScope = v.picklist(['process', 'sockets'], 'must be process or sockets')
+const sides = v.pipe(
+  v.array(names, 'must be a list of sides'),
+  v.minLength(1, 'must have at least one side'),
+)
+const text = v.string('must be a string')
+const flag = v.boolean('must be true or false')
+const nodes = names
+const directedSpan = { from: names, to: names, span }
+
+const lifecycleFaults = [
+  describedVariant('start', 'the nodes start for the first time', { nodes }),
+  describedVariant('crash', 'the process crashes; its disk is kept', { nodes }),
+  describedVariant(
+    'outage',
+    'the host goes down, so connections time out instead of being refused; its disk is kept',
+    { nodes },
+  ),
+  describedVariant(
+    'restart',
+    'the nodes (re)start; `disk` is `kept`, `lost`, `old` (restored from an earlier state) ' +
+      'or `found` (the lost disk returns)',
+    { nodes, disk: v.optional(disk, 'kept') },
+  ),
+  describedVariant('readdress', 'the nodes get a new address at their next start', { nodes }),
+] as const
+
+const processFaults = [
+  describedVariant('stall', 'the process pauses', { nodes, span }),
+  describedVariant(
+    'blink',
+    'pauses for `stop` and runs for `run`, repeatedly; `what` is `process` or `sockets`',
+    { nodes, stop: span, run: span, span, what: v.exactOptional(pauseScope) },
+  ),
+  describedVariant('slow', 'processing each message takes `perInput`', {
+    nodes,
+    perInput: span,
+    span,
+  }),
+  describedVariant(
+    'crowd',
+    'the nodes share `cores` CPU cores, and each step occupies one for `step` while input ' +
+      'queues up. Without `span`, this lasts until the run ends',
+    { nodes, cores: integerInRange(1, 1024), step: span, span: v.exactOptional(span) },
+  ),
+  describedVariant('clock', 'the clock jumps by `jump` milliseconds', {
+    nodes,
+    jump: v.number('must be a number'),
+  }),
+  describedVariant('drift', 'the clock runs at this rate', { nodes, rate, span }),
+] as const
+
+const networkFaults = [
+  describedVariant('cut', 'all traffic in this direction is dropped', directedSpan),
+  describedVariant(
+    'flipflop',
+    'traffic in this direction is dropped for `on` and passes for `off`, repeatedly',
+    {
+      ...directedSpan,
+      on: span,
+      off: span,
+    },
+  ),
+  describedVariant(
+    'partition',
+    'all traffic between the sides is dropped; unlisted nodes form another side',
+    { sides, span },
+  ),
+  describedVariant(
+    'lossy',
+    'the nodes lose a fraction of their packets; `way` is `in`, `out` or `both`',
+    {
+      nodes,
+      way: v.optional(way, 'both'),
+      share,
+      span,
+    },
+  ),
+  describedVariant('link', 'temporarily overrides link properties, selected as in `links`', {
+    ...override,
+    span,
+  }),
+  describedVariant('lag', 'adds latency in this direction', { ...directedSpan, by: span }),
+  describedVariant(
+    'refuse',
+    'connections in this direction are refused although the process is alive, as by a ' +
+      'firewall or a restarting proxy. `breaks` also closes open connections; `datagrams` ' +
+      'also drops datagrams',
+    { ...directedSpan, breaks: v.optional(flag, false), datagrams: v.optional(flag, true) },
+  ),
+  describedVariant(
+    'echo',
+    'a fraction of the stream messages to these nodes is duplicated, up to `late` later',
+    { nodes, share, late: span, span },
+  ),
+] as const
+
+const diskFaults = [
+  describedVariant('disk', 'the disk `works`, `fails` or `hangs`', { nodes, storing, span }),
+  describedVariant(
+    'writes',
+    'disk writes take up to `most`; a crash loses those that have not completed',
+    {
+      nodes,
+      most: span,
+      span,
+    },
+  ),
+] as const
+
+/**
+ * Faults available in every kind of scenario, because they are independent of the state machine
+ * that a host runs.
+ */
+export const disturbances = [
+  ...lifecycleFaults,
+  ...processFaults,
+  ...networkFaults,
+  ...diskFaults,
+] as const
+
+const commandSteps = [
+  describedVariant('leave', 'an operator makes the nodes leave gossip', { nodes }),
+  describedVariant('drain', 'the nodes announce a temporary shutdown, then stop', { nodes }),
+  describedVariant('rejoin', 'an operator makes the nodes rejoin after a `leave`', { nodes }),
+  describedVariant('ban', '`by` bans `node`, `as: removed` or `replaced`', {
+    node: name,
+    as: v.optional(banKind, 'removed'),
+    by: name,
+  }),
+  describedVariant('publish', 'the node publishes a metadata value', {
+    node: name,
+    key: text,
+    value: text,
+  }),
+  describedVariant(
+    'wall',
+    'the wall clock is `off` milliseconds ahead from now on, even after a restart; 0 ' +
+      'corrects it',
+    { nodes, off: v.number('must be a number') },
+  ),
+] as const
+
+/** The faults of gossip and ring-change scenarios. */
+export const faults = [...disturbances, ...commandSteps] as const
+
+/** Used to suggest a correction for a mistyped kind. */
+export const FAULT_KIND_NAMES: readonly string[] = faults.map(({ entries }) => entries.kind.literal)

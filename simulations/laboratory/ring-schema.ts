@@ -1,0 +1,167 @@
+/** The schema of a ring-change scenario file, such as the swarm writes for a failure. */
+import * as v from 'valibot'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { links, name, names, span, integerInRange } from './common-schema.js'
+import { faults, FAULT_KIND_NAMES } from './fault-schema.js'
+import { nodeList } from './scenario-schema.js'
+
+const flag = v.boolean('must be true or false')
+const YEAR_MS = 365 * 86_400_000
+const copies = integerInRange(1, 16)
+const dc = v.exactOptional(name)
+
+const requests = [
+  v.strictObject({ kind: v.literal('create'), keyspace: name, copies, dc }),
+  v.strictObject({ kind: v.literal('drop keyspace'), keyspace: name }),
+  v.strictObject({ kind: v.literal('alter'), keyspace: v.exactOptional(name), copies, dc }),
+  v.strictObject({ kind: v.literal('decommission'), node: name, force: v.optional(flag, false) }),
+  v.strictObject({ kind: v.literal('remove'), node: name, loseData: v.optional(flag, false) }),
+  v.strictObject({ kind: v.literal('rebalance') }),
+  v.strictObject({ kind: v.literal('cancel') }),
+  v.strictObject({ kind: v.literal('cancel intent') }),
+  v.strictObject({ kind: v.literal('cancel join'), node: name }),
+  v.strictObject({ kind: v.literal('configure'), name, value: v.string('must be a string') }),
+] as const
+
+const REQUEST_KINDS = requests.map(({ entries: { kind } }) => kind.literal)
+
+const trapTrigger = v.picklist(['proposed', 'changed', 'copy'], 'must be proposed, changed or copy')
+const trapEffect = v.picklist(
+  ['crash', 'stall', 'cut off', 'late', 'slow disk', 'lost disk'],
+  'must be crash, stall, cut off, late, slow disk or lost disk',
+)
+/** Further nodes that a `trap` or `return` affects; usually empty. */
+const others = v.array(name, 'must be a list of names')
+const request = v.variant('kind', requests, `must have a kind: ${REQUEST_KINDS.join(', ')}`)
+
+const rowFaults = [
+  v.strictObject({ kind: v.literal('rot'), node: name, oneIn: integerInRange(1, 10_000) }),
+  v.strictObject({ kind: v.literal('lose'), node: name, oneIn: integerInRange(1, 10_000) }),
+  v.strictObject({ kind: v.literal('recall'), node: name }),
+  v.strictObject({ kind: v.literal('full'), nodes: names, span }),
+  v.strictObject({ kind: v.literal('hang'), nodes: names, span }),
+  v.strictObject({
+    kind: v.literal('ahead'),
+    nodes: names,
+    oneIn: integerInRange(1, 10_000),
+    // Not a `span`, whose limit is too low: a clock may be years ahead.
+    by: v.pipe(v.number('must be a number'), v.minValue(0, 'cannot be negative')),
+  }),
+] as const
+
+const ringActions = [
+  ...rowFaults,
+  v.strictObject({ kind: v.literal('ask'), by: name, request }),
+  v.strictObject({ kind: v.literal('ambush'), nodes: names, by: name }),
+  v.strictObject({
+    kind: v.literal('trap'),
+    on: trapTrigger,
+    wait: span,
+    what: trapEffect,
+    span,
+    to: v.optional(others, []),
+  }),
+  v.strictObject({
+    kind: v.literal('return'),
+    node: name,
+    late: span,
+    to: v.optional(others, []),
+    after: span,
+    span,
+  }),
+  v.strictObject({ kind: v.literal('replace'), node: name, by: name }),
+  v.strictObject({
+    kind: v.literal('settings'),
+    node: name,
+    rack: v.exactOptional(name),
+    replaces: v.exactOptional(name),
+  }),
+] as const
+
+/** Used to suggest a correction for a mistyped kind. */
+export const RING_ACTION_KINDS: readonly string[] = [
+  ...FAULT_KIND_NAMES,
+  ...ringActions.map(({ entries }) => entries.kind.literal),
+]
+
+export const ringScenarioSchema = v.strictObject({
+  name: v.optional(name),
+  /** The number of nodes, from the start of the list, that bootstrap the ring. */
+  founders: integerInRange(1, 64),
+  nodes: nodeList,
+  links: v.optional(links, []),
+  tokens: integerInRange(1, 1024),
+  copies,
+  load: v.strictObject({
+    clients: integerInRange(0, 1000),
+    keys: integerInRange(1, 10_000),
+    pause: span,
+    guards: v.optional(v.boolean(), false),
+    deletions: v.exactOptional(integerInRange(1, 1000)),
+    atOne: v.exactOptional(v.boolean()),
+    batches: v.exactOptional(v.boolean()),
+    longKeys: v.exactOptional(v.boolean()),
+    isServed: v.exactOptional(v.boolean()),
+  }),
+  /** The maximum disk latency for a row. */
+  disk: v.optional(span, 0),
+  /** The maximum disk latency for node state. */
+  writes: v.optional(span, 0),
+  /** Limits of the storage engine: the maximum key length, and the scan time per row. */
+  engine: v.exactOptional(
+    v.strictObject({
+      keyBytes: v.exactOptional(integerInRange(75, 65_536)),
+      perRow: v.exactOptional(span),
+    }),
+  ),
+  /** What happens to the ring before clients and faults start. */
+  past: v.exactOptional(
+    v.strictObject({
+      settings: v.exactOptional(integerInRange(0, 4096)),
+      death: v.exactOptional(v.strictObject({ node: name, ago: span })),
+      moved: v.exactOptional(names),
+      shutdown: v.exactOptional(
+        v.strictObject({
+          how: v.picklist(['drain', 'outage'], 'must be drain or outage'),
+          // Not a `span`, which is bounded because it costs time to simulate.
+          downtime: integerInRange(0, YEAR_MS),
+          staysDown: v.exactOptional(name),
+        }),
+      ),
+    }),
+  ),
+  features: v.exactOptional(integerInRange(1, MAX_FEATURE_LEVEL)),
+  /** No operator intervenes after the faults, and the automatic policies must finish in time. */
+  policies: v.exactOptional(
+    v.strictObject({
+      settings: v.record(v.string(), v.string('must be text'), 'must be a map of settings'),
+      joinerTimeout: span,
+      ephemeral: v.optional(flag, false),
+      within: span,
+    }),
+  ),
+  steps: v.optional(
+    v.array(
+      v.strictObject({ at: span, act: v.variant('kind', [...faults, ...ringActions]) }),
+      'must be a list of steps',
+    ),
+    [],
+  ),
+  trouble: span,
+  /** The mean interval between the repair rounds that a node leads. */
+  repairs: v.exactOptional(span),
+  outside: v.exactOptional(span),
+  /**
+   * A node that stays dead after the fault phase, and the deadline for all work that does not need
+   * it.
+   */
+  absent: v.exactOptional(v.strictObject({ node: name, within: span })),
+  advised: v.exactOptional(flag),
+  afterwards: v.exactOptional(v.array(v.variant('kind', rowFaults), 'must be a list of acts')),
+  /** Nodes that start on an older build, and when each is upgraded. */
+  released: v.exactOptional(
+    v.array(v.strictObject({ name, until: span }), 'must be a list of nodes'),
+  ),
+})
+
+export type RingScenarioFile = v.InferOutput<typeof ringScenarioSchema>

@@ -1,0 +1,103 @@
+/**
+ * A pool of worker threads that each run one task at a time. A run depends only on its seed, so any
+ * thread may take it.
+ */
+import { setFlagsFromString } from 'node:v8'
+import { Worker } from 'node:worker_threads'
+import { assertDefined } from '../../src/base/assert.js'
+
+/**
+ * Each thread compiles the protocol separately, and by default 40% of the CPU time of twenty runs
+ * goes into optimizing functions that rarely run afterwards. With this interrupt budget, a function
+ * must run six times as long before V8 optimizes it. Simulations also allocate many short-lived
+ * objects, so larger semi-spaces save garbage collections.
+ */
+const V8_FLAGS = [
+  '--interrupt-budget=400000',
+  '--min-semi-space-size=16',
+  '--max-semi-space-size=32',
+]
+
+interface PendingTask<Task, Answer> {
+  readonly task: Task
+  readonly resolve: (result: Answer) => void
+  readonly reject: (error: Error) => void
+}
+
+/** @typeParam Task the message sent to a worker. @typeParam Answer the worker's response */
+export class WorkerPool<Task, Answer> {
+  private readonly file: URL
+  private readonly threads: number
+  /** Bounded by `threads`. */
+  private readonly workers = new Set<Worker>()
+  /** Bounded by the workers. */
+  private readonly idle: Worker[] = []
+  /** The current task of each busy worker; bounded by the workers. */
+  private readonly busy = new Map<Worker, PendingTask<Task, Answer>>()
+  /** Tasks waiting for a worker; bounded by the pending calls of `run`. */
+  private readonly waiting: PendingTask<Task, Answer>[] = []
+
+  /**
+   * @param file the module that runs in each thread
+   * @param threads the maximum number of threads, which are started on demand
+   */
+  constructor(file: URL, threads: number) {
+    this.file = file
+    this.threads = threads
+    for (const flag of V8_FLAGS) setFlagsFromString(flag)
+  }
+
+  /** Runs a task. Rejects if its worker dies; a new worker is started in its place. */
+  run(task: Task): Promise<Answer> {
+    return new Promise((done, failed) => {
+      this.waiting.push({ task, resolve: done, reject: failed })
+      this.assign()
+    })
+  }
+
+  async close(): Promise<void> {
+    const workers = [...this.workers]
+    this.workers.clear()
+    await Promise.all(workers.map((worker) => worker.terminate()))
+  }
+
+  private assign(): void {
+    while (this.waiting.length > 0) {
+      const worker = this.idle.pop() ?? this.startWorker()
+      if (worker === undefined) return
+      const pending = assertDefined(this.waiting.shift(), 'a task that waits')
+      this.busy.set(worker, pending)
+      worker.postMessage(pending.task)
+    }
+  }
+
+  private startWorker(): Worker | undefined {
+    if (this.workers.size === this.threads) return undefined
+    const worker = new Worker(this.file)
+    this.workers.add(worker)
+    worker.on('message', (result: Answer) => {
+      const pending = this.busy.get(worker)
+      this.busy.delete(worker)
+      this.idle.push(worker)
+      pending?.resolve(result)
+      this.assign()
+    })
+    worker.on('error', (error) => {
+      this.removeWorker(worker, error instanceof Error ? error : new Error(String(error)))
+    })
+    worker.on('exit', (code) =>
+      this.removeWorker(worker, new Error(`a worker thread exited with ${code}`)),
+    )
+    return worker
+  }
+
+  /** Removes a dead worker. Idempotent, because it is called for both `error` and `exit`. */
+  private removeWorker(worker: Worker, error: Error): void {
+    if (!this.workers.delete(worker)) return
+    const index = this.idle.indexOf(worker)
+    if (index >= 0) this.idle.splice(index, 1)
+    this.busy.get(worker)?.reject(error)
+    this.busy.delete(worker)
+    this.assign()
+  }
+}

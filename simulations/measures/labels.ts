@@ -1,0 +1,89 @@
+/** The printed labels and units of a run's measures. */
+import type { Summary } from './summary.js'
+
+export type MeasureUnit = 'ms' | 'bytes/s' | 'count'
+
+export interface MeasureLabel {
+  readonly words: string
+  readonly unit: MeasureUnit
+}
+
+const UPDATE_LABELS = {
+  detection: 'crash',
+  departure: 'departure',
+  arrival: 'join',
+  fact: 'metadata update',
+} as const
+
+function createPropagationLabels(name: keyof typeof UPDATE_LABELS): Record<string, MeasureLabel> {
+  const known = `${UPDATE_LABELS[name]} known to`
+  return {
+    [`${name}FirstMs`]: { words: `${known} the first node`, unit: 'ms' },
+    [`${name}MedianMs`]: { words: `${known} half of the nodes`, unit: 'ms' },
+    [`${name}P99Ms`]: { words: `${known} 99 % of the nodes`, unit: 'ms' },
+    [`${name}LastMs`]: { words: `${known} the last node`, unit: 'ms' },
+    [`${name}Missed`]: {
+      words: `nodes that never learned of the ${UPDATE_LABELS[name]}`,
+      unit: 'count',
+    },
+  }
+}
+
+/** By summary key, in print order. */
+export const measureLabels: Readonly<Record<string, MeasureLabel>> = {
+  ...createPropagationLabels('detection'),
+  ...createPropagationLabels('departure'),
+  ...createPropagationLabels('arrival'),
+  ...createPropagationLabels('fact'),
+  wholeMs: { words: 'time until every node sees all others', unit: 'ms' },
+  agreedMs: { words: 'convergence after the last fault', unit: 'ms' },
+  falseAlarms: { words: 'false alarms: healthy nodes marked down', unit: 'count' },
+  falseAlarmsAtHealthy: { words: 'of these, raised by healthy nodes', unit: 'count' },
+  troubledCalledDown: { words: 'impaired nodes marked down', unit: 'count' },
+  suspicions: { words: 'suspicions', unit: 'count' },
+  refutations: { words: 'refutations', unit: 'count' },
+  viewSizes: { words: 'cluster sizes reported to applications', unit: 'count' },
+  mostTables: { words: 'peak number of distinct member tables', unit: 'count' },
+  steadyBytesPerSecond: { words: 'traffic per node, median', unit: 'bytes/s' },
+  bytesPerSecond: { words: 'traffic per node, mean', unit: 'bytes/s' },
+  mostBytesPerSecond: { words: 'traffic per node, peak', unit: 'bytes/s' },
+}
+
+/** The measures in a comparison of protocols, with short column headers. */
+const COMPARISON_COLUMNS: readonly (readonly [key: string, short: string])[] = [
+  ['detectionMedianMs', 'detect p50'],
+  ['detectionLastMs', 'detect max'],
+  ['detectionMissed', 'missed'],
+  ['arrivalLastMs', 'join'],
+  ['factLastMs', 'metadata'],
+  ['wholeMs', 'formed'],
+  ['agreedMs', 'converged'],
+  ['falseAlarms', 'false alarms'],
+  ['falseAlarmsAtHealthy', 'by healthy'],
+  ['troubledCalledDown', 'impaired down'],
+  ['steadyBytesPerSecond', 'traffic'],
+]
+
+/** Returns the columns that have a non-zero value in at least one run. */
+export function selectComparisonColumns(
+  summaries: readonly Summary[],
+): (readonly [string, string])[] {
+  return COMPARISON_COLUMNS.filter(([key]) =>
+    summaries.some(
+      (summary) => summary[key] !== undefined && summary[key] !== null && summary[key] !== 0,
+    ),
+  ).map(([key, short]) => [key, short])
+}
+
+/** Formats a value with its unit, as in `3.67 s`, `203 ms` or `17`; a dash if there is no value. */
+export function formatMeasureValue(value: number | null | undefined, unit: MeasureUnit): string {
+  if (value === null || value === undefined) return '-'
+  switch (unit) {
+    case 'ms':
+      return value < 1000 ? `${value} ms` : `${(value / 1000).toFixed(2)} s`
+    case 'bytes/s':
+      return value < 10_000 ? `${value} B/s` : `${(value / 1000).toFixed(1)} KB/s`
+    case 'count':
+      return String(value)
+  }
+}

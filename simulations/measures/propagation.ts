@@ -1,0 +1,74 @@
+/**
+ * Records how an update propagates: how long each node took to receive it. Nodes are excluded if
+ * they stop before receiving it, or still lack it when a newer update supersedes it.
+ */
+import type { Millis } from '../../src/base/machine.js'
+
+/**
+ * `fall`: a crash or drain; `departure`: a leave; `arrival`: a start; `fact`: a metadata update.
+ */
+export type UpdateKind = 'fall' | 'departure' | 'arrival' | 'fact'
+
+/** The propagation of one update, as plain data. */
+export interface Propagation {
+  readonly news: UpdateKind
+  /** The name of the node that the update is about. */
+  readonly about: string
+  readonly since: Millis
+  /** The number of nodes that should receive the update. */
+  readonly audience: number
+  /** The delay of each node that received the update, ascending. */
+  readonly took: readonly Millis[]
+  /** The names of the receiving nodes, in the order of `took`. */
+  readonly who: readonly string[]
+}
+
+export class PropagationTracker {
+  readonly news: UpdateKind
+  readonly about: string
+  readonly since: Millis
+  /** Whether a newer update about the same node has superseded this one. */
+  private isSuperseded = false
+  /** Names of the nodes that have not received the update; bounded by the nodes of the world. */
+  private readonly waiting: Set<string>
+  /** Bounded by the nodes of the world. */
+  private readonly took: Millis[] = []
+  /** The node of each delay; bounded by the nodes of the world. */
+  private readonly who: string[] = []
+
+  constructor(news: UpdateKind, about: string, since: Millis, audience: readonly string[]) {
+    this.news = news
+    this.about = about
+    this.since = since
+    this.waiting = new Set(audience)
+    this.waiting.delete(about)
+  }
+
+  /**
+   * Records that a node received the update.
+   * @returns whether all nodes have it now
+   */
+  recordReceipt(name: string, now: Millis): boolean {
+    if (!this.isSuperseded && this.waiting.delete(name)) {
+      this.took.push(now - this.since)
+      this.who.push(name)
+    }
+    return this.waiting.size === 0
+  }
+
+  /** Excludes a node that has stopped, and so will never receive the update. */
+  removeNode(name: string): void {
+    this.waiting.delete(name)
+  }
+
+  /** Stops tracking, because a newer update has superseded this one. */
+  supersede(): void {
+    this.isSuperseded = true
+    this.waiting.clear()
+  }
+
+  get result(): Propagation {
+    const { news, about, since, took, who, waiting } = this
+    return { news, about, since, audience: took.length + waiting.size, took, who }
+  }
+}

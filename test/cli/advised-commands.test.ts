@@ -1,0 +1,226 @@
+/**
+ * Commands suggested in an agent's advice get the user's `--api` flag, so that they reach the same
+ * agent instead of the default one.
+ */
+import { describe, expect, test } from '@jest/globals'
+import type { Command } from 'commander'
+import {
+  findApiFlag,
+  renderReceivedAdvice,
+  createCommandStyle,
+} from '../../src/cli/client/command-style.js'
+import { createAdvice, formatSteps, toApiStep } from '../../src/base/advice.js'
+import { resolveTargetUrl } from '../../src/cli/local/target.js'
+import { buildProgram } from '../../src/cli/program.js'
+import { runCli } from '../../src/cli/run.js'
+import { until } from '../until.js'
+import {
+  clusterStatus,
+  FakeContext,
+  makeHostId,
+  sendJson,
+  nodeStatus,
+  withServer,
+} from './fake-context.js'
+
+const renderAdvice = (text: string, api?: string): string =>
+  renderReceivedAdvice(text, createCommandStyle(api))
+
+/** Lists all leaf commands, each with whether it accepts `--api`. */
+function listLeafCommands(
+  command: Command,
+  path: readonly string[] = [],
+): (readonly [string, boolean])[] {
+  const own = command
+    .createHelp()
+    .visibleCommands(command)
+    .flatMap((each) => listLeafCommands(each, [...path, each.name()]))
+  const takesApiFlag = command.options.some(({ long }) => long === '--api')
+  return own.length > 0 ? own : [[path.join(' '), takesApiFlag]]
+}
+
+test.each(listLeafCommands(buildProgram(new FakeContext())))(
+  'advice for murmur %s gets --api only if the command contacts an agent (%s)',
+  (name, takesApiFlag) => {
+    expect(renderAdvice(`Run \`murmur ${name}\`.`, '10.0.0.1:7980').includes('--api')).toBe(
+      takesApiFlag && name !== 'agent',
+    )
+  },
+)
+
+test('commands meant for another host get no --api', () => {
+  const { steps } = createAdvice(
+    { do: 'run', argv: ['murmur', 'remove', 'n3'] },
+    { do: 'run', argv: ['murmur', 'doctor'], on: 'n3' },
+    { do: 'restart', node: 'n3' },
+    { do: 'reconnect', nodes: ['n3'] },
+    'Restart it once `murmur drain --check` on its host says that it may stop',
+    'See `murmur moves`',
+  )
+  const text = renderAdvice(formatSteps(steps), 'n1')
+  expect(text.match(/`[^`]*`/g)).toEqual([
+    '`murmur remove n3 --api n1`',
+    '`murmur doctor`',
+    '`murmur drain --check`',
+    '`murmur info`',
+    '`murmur drain --check`',
+    '`murmur moves --api n1`',
+  ])
+})
+
+test("commands that already have --api, or need the keyring's host, are unchanged", () => {
+  for (const text of [
+    'with the CODE that `murmur cluster code` shows on another host.',
+    'Start it again: `murmur cluster code` shows the CODE on another host.',
+    'It needs a new one: `murmur cluster code` shows it on those hosts.',
+    'Run `murmur status --api n2`.',
+    'See `murmur --help`.',
+  ])
+    expect(renderAdvice(text, 'n1')).toBe(text)
+  expect(renderAdvice('Run `murmur remove n3`: data is lost.', undefined)).not.toContain('--api')
+})
+
+test('the --api value is extracted from the arguments, ignoring those after --', () => {
+  expect(findApiFlag(['doctor', '--api', 'n2'])).toBe('n2')
+  expect(findApiFlag(['doctor', '--api=n2'])).toBe('n2')
+  // The last --api wins, so that a user can override one set by a shell alias.
+  expect(findApiFlag(['doctor', '--api', 'n1', '--api', 'n2'])).toBe('n2')
+  expect(findApiFlag(['doctor', '--api', 'n1', '--api=n2'])).toBe('n2')
+  expect(findApiFlag(['lock', 'a', '--', 'curl', '--api', 'n2'])).toBeUndefined()
+})
+
+test('an empty --api falls back to MURMUR_API', () => {
+  const world = new FakeContext()
+  world.env = { MURMUR_API: '10.0.0.1:7980' }
+  expect(resolveTargetUrl('', world)).toBe('http://10.0.0.1:7980')
+  expect(renderAdvice('See `murmur moves`.', '')).toBe('See `murmur moves`.')
+})
+
+describe('--api in command output', () => {
+  const advice = createAdvice(
+    { do: 'run', argv: ['murmur', 'remove', 'n3'] },
+    { do: 'run', argv: ['murmur', 'info'], on: 'n3' },
+  )
+  const adviceFields = { next: advice.next, steps: advice.steps.map(toApiStep) }
+  const finding = { code: 'node.down', grave: false, what: 'n3 is down', ...adviceFields }
+  const event = { time: '2026-03-01T12:00:00Z', event: 'command.refused', reason: advice.next }
+  const own = 'see `murmur ring`'
+  const changed = { ...event, event: 'ring.changed', reason: undefined, why: [own] }
+  const holder = { name: 'n1', hostId: makeHostId('1') }
+  const lock = { name: 'a', holder, token: 1, since: event.time, waiting: 0, note: own }
+  const row = {
+    found: true,
+    value: advice.next,
+    level: 'QUORUM',
+    encoding: 'utf8',
+    stamp: null,
+    keyspace: 'shop',
+    key: 'a',
+    seen: '1',
+  }
+  const answers: Readonly<Record<string, unknown>> = {
+    '/v1/status': { ...clusterStatus([nodeStatus(1, { tags: { help: own } })]), grave: 1 },
+    '/v1/doctor': { well: true, findings: [finding], mayFail: null, needed: [] },
+    '/v1/moves': { epoch: 7, frozen: false, moves: [], intents: [] },
+    '/v1/locks': { locks: [], next: null },
+    '/v1/locks?prefix=a': { locks: [lock], next: null },
+    '/v1/services?name=web': { services: [] },
+    '/v1/kv/shop/a?level=QUORUM': row,
+    '/v1/repair': { told: ['n1'], silent: [] },
+  }
+
+  /**
+   * Runs a command and returns the commands quoted in its output, with the address replaced by API.
+   * @param columns terminal width, or 0 for a pipe
+   */
+  async function collectAdvisedCommands(words: string, columns: number): Promise<string[]> {
+    const world = new FakeContext()
+    Object.assign(world.out, { terminal: columns > 0, columns })
+    await withServer(
+      ({ url = '' }, response) => {
+        const sentEvent = words === 'events --all' ? changed : event
+        const dataLine = words.startsWith('events') ? `data: ${JSON.stringify(sentEvent)}\n` : ''
+        if (url === '/v1/events')
+          return void response.writeHead(200).write(`id: 1-1\n${dataLine}\n`)
+        if (url !== '/v1/changes')
+          return sendJson(response, answers[url], url === '/v1/repair' ? 202 : 200)
+        if (!words.endsWith('--dry-run'))
+          return sendJson(response, { accepted: true, ...adviceFields }, 202)
+        const why = words.startsWith('config') ? own : 'n3 is down'
+        return sendJson(response, { verdict: 'waits', why, plan: null, ...adviceFields })
+      },
+      async (api) => {
+        const exitCode = runCli([...words.split(' '), '--api', api], world)
+        await until(() => world.out.text.includes('`'), 'the advice')
+        world.interrupt()
+        expect(await exitCode).toBe(0)
+      },
+    )
+    const text = world.out.text.replace(/(\u001b\[[\d;?]*\w|\s)+/g, ' ')
+    return [...new Set(text.replace(/127\.0\.0\.1:\d+/g, 'API').match(/`[^`]*`/g))]
+  }
+
+  const both = ['`murmur remove n3 --api API`', '`murmur info`']
+
+  const inTop = ['`murmur remove n3 --api API`', '`murmur doctor --api API`']
+
+  test.each([
+    ['top', 0, inTop],
+    ['top', 80, inTop],
+    ['status', 0, ['`murmur doctor --api API`']],
+    ['status --watch', 80, ['`murmur doctor --api API`']],
+    ['doctor', 0, both],
+    ['events', 0, both],
+    ['services web', 0, ['`murmur services --api API`']],
+    ['events --json', 0, ['`murmur remove n3`', '`murmur info`']],
+    ['kv get shop a', 0, ['`murmur remove n3`', '`murmur info`']],
+    ['tag list', 0, ['`murmur ring`']],
+    ['locks --prefix a', 0, ['`murmur ring`']],
+    ['events --all', 0, ['`murmur ring`']],
+    ['config set app.help x --dry-run', 0, ['`murmur ring`', ...both]],
+    ['repair now', 0, ['`murmur repair status --api API`']],
+    ['rebalance --dry-run', 0, both],
+    ['rebalance', 0, ['`murmur moves --api API`', ...both]],
+  ])(
+    'is added to advice but not to user data by murmur %s at %i columns',
+    async (words, columns, commands) => {
+      expect(await collectAdvisedCommands(words, columns)).toEqual(commands)
+    },
+  )
+
+  test('is added by murmur doctor wherever the line wraps', async () => {
+    for (let columns = 30; columns < 70; columns += 4)
+      expect(await collectAdvisedCommands('doctor', columns)).toEqual(both)
+  })
+})
+
+test.each([
+  'config set logLevel debug --node n2',
+  'config reset logLevel --node n2',
+  'config get --node n2',
+])(
+  "murmur %s suggests the full command for the target's host if its API is unreachable",
+  (words) => {
+    const member = {
+      ...{ hostId: makeHostId('2'), name: 'n2', address: '10.0.0.2:7946', dc: 'dc1', rack: 'r1' },
+      ...{ liveness: 'up', gone: null, generation: 1, incarnation: 0, phi: null, version: 1 },
+      ...{ ring: null, self: false, facts: [] },
+    }
+    const explanation = {
+      node: 'n2',
+      hostId: makeHostId('2'),
+      verdict: 'up',
+      since: null,
+      evidence: [],
+    }
+    return withServer(
+      ({ url }, response) =>
+        sendJson(response, url === '/v1/gossip' ? { members: [member] } : explanation),
+      async (api) => {
+        const world = new FakeContext()
+        expect(await runCli([...words.split(' '), '--api', api], world)).toBe(1)
+        expect(world.err.text).toContain(`Run \`murmur ${words}\` on its host`)
+      },
+    )
+  },
+)

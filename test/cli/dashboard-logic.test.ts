@@ -1,0 +1,429 @@
+/**
+ * Tests the dashboard's logic without a browser: summary texts, the history timeline, and the
+ * requests and command lines of its forms.
+ */
+import { describe, expect, test } from '@jest/globals'
+import { text } from 'node:stream/consumers'
+import type { DoctorResponse } from '../../src/client/change-schemas.js'
+import { findOutages, findUpSince } from '../../src/dashboard/panels/outages.js'
+import type { DisplayEvent } from '../../src/cli/layout/event-text.js'
+import { EvidenceLog } from '../../src/gossip/table/evidence.js'
+import { WallTime } from '../../src/gossip/table/wall-time.js'
+import { runCli } from '../../src/cli/run.js'
+import * as drafts from '../../src/dashboard/changes/draft.js'
+import { deleteRowDraft, writeRowDraft } from '../../src/dashboard/changes/row-drafts.js'
+import {
+  createHeadline,
+  formatRestartSafety,
+  formatToleranceWithHint,
+} from '../../src/cli/layout/headline.js'
+import { isForgetSuggested, findSuggestedDraft } from '../../src/dashboard/changes/steps.js'
+import {
+  appendEvents,
+  buildHistory,
+  getNodesAt,
+  findUnavailableIntervals,
+} from '../../src/dashboard/past/history.js'
+import { groupByRack, layOutSectors } from '../../src/dashboard/ring/sectors.js'
+import { abbreviateNames } from '../../src/dashboard/ring/short-names.js'
+import { computeTicks, createTimeline } from '../../src/dashboard/past/timeline.js'
+import {
+  describeReplication,
+  networkTopologyStrategy,
+  parseReplication,
+  simpleStrategy,
+} from '../../src/ring/replication.js'
+import { FakeContext, sendJson, withServer } from './fake-context.js'
+
+const finding = (code: string, what: string, grave = false): DoctorResponse['findings'][number] => {
+  return { code, grave, what, next: 'Do it.' }
+}
+const doctor = (overrides: Partial<DoctorResponse>): DoctorResponse => {
+  return { well: true, findings: [], mayFail: 1, needed: [], ...overrides }
+}
+
+describe('ring diagram layout', () => {
+  test.each([1, 2, 60, 300])(
+    'gives every node a positive arc with %i single-node racks',
+    (count) => {
+      const nodes = Array.from({ length: count }, (_, i) => {
+        const place = { dc: `dc${i % 2}`, rack: `host${i}` }
+        return {
+          hostId: `h${i}`,
+          name: `n${i}`,
+          ...place,
+          liveness: 'up',
+          state: 'normal',
+        } as const
+      })
+      const seats = layOutSectors(groupByRack(nodes), new Map())
+      const taken = seats.map(({ from, to }) => to - from)
+      expect(Math.min(...taken)).toBeGreaterThan(0)
+      expect(taken.reduce((a, b) => a + b, 0)).toBeGreaterThan(0.7)
+      expect(seats.at(-1)?.to).toBeLessThanOrEqual(1 + 1e-9)
+    },
+  )
+})
+
+describe('dashboard headline', () => {
+  const thin = finding('ranges.degraded', 'Keyspace shop: 9 of 80 ranges miss a copy')
+  const frozen = finding('ring.frozen', 'ring frozen at epoch 3', true)
+  const [n2, n3] = ['n2', 'n3'].map((node) => ({
+    ...finding('node.down', `${node} is down`),
+    node,
+  }))
+
+  test.each([
+    ['nothing', [], 'No problems found.'],
+    ['one finding', [thin], 'Keyspace shop: 9 of 80 ranges miss a copy.'],
+    ['an effect and its cause', [thin, n3], 'n3 is down.'],
+    ['two causes', [thin, n3, n2], 'n2 and n3 are down.'],
+    ['a critical finding before others', [thin, n3, frozen], 'ring frozen at epoch 3.'],
+  ])('summarizes %s', (_, findings, says) => {
+    const given = findings.filter((each) => each !== undefined)
+    expect(createHeadline(doctor({ findings: given }), { moves: [] }).says).toBe(says)
+  })
+
+  test('does not advise restarting a node that is being replaced', () => {
+    const moves = [n2, n3].map((_, i) => {
+      const by = `n${i + 7}`
+      const replaces = [`n${i + 2}`]
+      return {
+        id: by,
+        what: '',
+        replaces,
+        by,
+        stage: 'prepare',
+        since: 4,
+        share: 0,
+        waitsFor: null,
+        copies: [],
+      }
+    })
+    const headlineFor = (findings: readonly (typeof thin | undefined)[], under = moves) =>
+      createHeadline(doctor({ findings: findings.filter((each) => each !== undefined) }), {
+        moves: under,
+      })
+    expect(headlineFor([thin, n3])).toMatchObject({
+      says: 'n3 is down, and n8 is replacing it.',
+      next: expect.stringContaining('No action is needed'),
+    })
+    expect(headlineFor([n2, n3]).says).toBe('n2 and n3 are down, and n7 and n8 are replacing them.')
+    // The usual advice returns if a down node has no replacement, streaming is stalled, or the move
+    // is rolled back.
+    const copy = finding('copy.waits', 'n8 copies rows, and waits')
+    const back = moves.map((move) => ({ ...move, stage: 'back' }))
+    for (const said of [
+      headlineFor([n2, n3], moves.slice(1)),
+      headlineFor([n2, n3, copy]),
+      headlineFor([n2, n3], back),
+    ])
+      expect(said).toMatchObject({ says: 'n2 and n3 are down.', next: 'Do it.' })
+  })
+
+  test('is followed by the failure tolerance and the nodes that must not be stopped', () => {
+    const needed = ['n10', 'n2'].map((name) => {
+      return { name, hostId: name, reasons: [{ code: 'ring.frozen', what: 'it would freeze' }] }
+    })
+    expect(formatToleranceWithHint(doctor({ mayFail: 2 }), 5)).toMatch(
+      /tolerate 2 more node failures\.$/,
+    )
+    expect(formatRestartSafety(doctor({ mayFail: 0, needed }), 5)).toBe(
+      'Do not stop n2 or n10: it would freeze.',
+    )
+    expect(formatRestartSafety(doctor({ mayFail: 0, needed }), 2)).toMatch(/^Do not stop any node/)
+    // The two sentences must not contradict each other or the advice to restart a down node.
+    expect(formatToleranceWithHint(doctor({ mayFail: 1, needed }), 5)).toContain('not every node')
+    const down = doctor({ mayFail: 0, needed, findings: [finding('node.down', 'n3 is down')] })
+    expect(formatRestartSafety(down, 2)).toMatch(/^Do not stop another node/)
+    // A single-node cluster gets a hint on adding nodes instead of a warning.
+    const alone = doctor({ mayFail: 0 })
+    expect([formatToleranceWithHint(alone, 1), formatRestartSafety(alone, 1)]).toEqual([
+      expect.stringContaining('`murmur cluster join-token`'),
+      '',
+    ])
+  })
+})
+
+test.each([
+  [
+    'a Helm chart',
+    ['murmur-rack1-0', 'murmur-rack1-1', 'murmur-rack2-0'],
+    'rack1-0 rack1-1 rack2-0',
+  ],
+  ['a domain', ['n1.example.com', 'n2.example.com'], 'n1 n2'],
+  ['no word in common', ['frankfurt-1', 'frankfurt', 'paris-2'], 'fr…rt-1 fr…furt paris-2'],
+  ['one node', ['murmur-rack1-0'], 'mu…k1-0'],
+  ['names that already fit', ['n-1', 'n-2'], 'n-1 n-2'],
+  ['emoji', ['a🐦🐦🐦🐦🐦🐦🐦'], 'a🐦…🐦🐦🐦🐦'],
+])('shortened node names stay distinct: %s', (_, names, short) => {
+  expect([...abbreviateNames(names).values()].join(' ')).toBe(short)
+})
+
+test('the timeline draws intervals in proportion to their duration', () => {
+  const at = (clock: string): number => Date.parse(`2026-03-01T${clock}Z`)
+  const said = (event: string, clock: string): DisplayEvent => {
+    return { time: `2026-03-01T${clock}Z`, event, node: 'n3', hostId: 'n3', id: clock }
+  }
+  const moments = buildHistory([
+    said('member.up', '12:00:00.000'),
+    said('member.suspect', '15:00:00.000'),
+    said('member.down', '15:00:00.500'),
+    said('member.up', '15:03:00.500'),
+  ])
+  const now = at('15:05:00.000')
+  const runs = findUnavailableIntervals(moments, 'n3', now)
+  expect(runs.map(({ liveness, from, to }) => [liveness, to - from])).toEqual([
+    ['suspect', 500],
+    ['down', 180_000],
+  ])
+  // The last change is recent, so the window is ten minutes. It widens to include the selected
+  // event.
+  const line = createTimeline(moments, now, undefined, undefined)
+  expect(line.from).toBe(at('14:55:00.000'))
+  expect(line.toPosition(at('15:00:00.000'))).toBe(0.5)
+  expect(createTimeline(moments, now, undefined, moments[0]).from).toBe(at('12:00:00.000'))
+  // A tick at 15:04 would overlap the label "now".
+  const ticks = computeTicks(line, now)
+  expect(ticks.map(({ time }) => time - at('15:00:00.000'))).toEqual([
+    -240_000, -120_000, 0, 120_000,
+  ])
+})
+
+test.each([
+  ['2026-03-26T12:00Z', '2026-04-01T12:00Z'],
+  ['2026-10-22T12:00Z', '2026-10-28T12:00Z'],
+])('the timeline from %s to %s has one tick per midnight across a DST change', (first, last) => {
+  const zone = process.env['TZ']
+  process.env['TZ'] = 'Europe/Berlin'
+  try {
+    const [from, now] = [Date.parse(first), Date.parse(last)]
+    const placeOf = (time: number): number => (time - from) / (now - from)
+    const ticks = computeTicks({ span: now - from, from, toPosition: placeOf }, now)
+    expect(ticks.map(({ time }) => new Date(time).getHours())).toEqual([0, 0, 0, 0, 0])
+    expect(new Set(ticks.map(({ label }) => label)).size).toBe(5)
+  } finally {
+    if (zone === undefined) delete process.env['TZ']
+    else process.env['TZ'] = zone
+  }
+})
+
+test('the history survives an agent restart, but resets if another agent takes the address', () => {
+  const said = (agent: string, id: string): DisplayEvent => {
+    return { time: '2026-03-01T15:00:00.000Z', event: 'member.up', agent, id }
+  }
+  const [first, second, other] = [said('n1', '1-1'), said('n1', '2-1'), said('n2', '1-1')]
+  // The second event is from n1 after a restart.
+  expect(appendEvents([first], [second])).toEqual([first, second])
+  expect(appendEvents([first, second], [other])).toEqual([other])
+})
+
+test('the history records epoch and liveness per event, and merges repeated events', () => {
+  const said = (event: string, node: string, more = {}): DisplayEvent => {
+    return { time: '2026-03-01T15:00:00.000Z', event, node, hostId: node, id: event, ...more }
+  }
+  const moments = buildHistory([
+    said('ring.changed', 'n1', { epoch: 4 }),
+    said('member.down', 'n3'),
+    said('node.stalled', 'n1', { id: 'first' }),
+    said('node.stalled', 'n1', { id: 'second' }),
+    said('member.up', 'n3'),
+  ])
+  // The page selects a history entry by ID, so merging a repeated event must keep the first ID.
+  expect(moments[2]?.id).toBe('first')
+  expect(moments.map(({ event, times, epoch }) => [event, times, epoch])).toEqual([
+    ['ring.changed', 1, 4],
+    ['member.down', 1, 4],
+    ['node.stalled', 2, 4],
+    ['member.up', 1, 4],
+  ])
+  expect(moments.map(({ livenesses }) => livenesses.get('n3'))).toEqual([
+    ...['up', 'down', 'down', 'up'],
+  ])
+})
+
+test.each([
+  ['comes back', 'member.up', 0],
+  ['is removed', 'member.removed', 0],
+  ['has left without giving its ranges up', 'member.left', 1],
+])(
+  'the past view shows a replica as down before it %s, and omits later joiners',
+  (_, event, at) => {
+    const time = '2026-03-01T15:00:00.000Z'
+    const moment = buildHistory([
+      { time, event: 'agent.ready' },
+      { time, event, hostId: 'n3' },
+      { time, event: 'member.up', hostId: 'n4' },
+    ])[at]
+    const nodes = ['n3', 'n4'].map((name) => {
+      return { hostId: name, name, dc: 'dc1', rack: '', liveness: 'up', state: 'normal' } as const
+    })
+    const then = moment && getNodesAt(moment, { epoch: 2, nodes: nodes.slice(0, 1) }, nodes)
+    expect(then).toEqual([{ ...nodes[0], liveness: 'down' }])
+  },
+)
+
+test('forget is offered for a node outside the ring, but not for a joining member', () => {
+  const steps = [{ do: 'run', argv: ['murmur', 'forget', 'n4'], says: '' }]
+  const findings = [{ ...finding('node.outside', 'n4 is down and not in the ring'), steps }]
+  const nodes = ['n4', 'n5'].map((name) => ({ name, hostId: `id of ${name}` }))
+  expect(nodes.map((node) => isForgetSuggested(node, findings))).toEqual([true, false])
+})
+
+test('an absence lasts from the first down event until the node is up again', () => {
+  const line = (time: number, kind: string) => ({ time, kind, by: 'n1', phi: null, detail: kind })
+  const kinds = ['up', 'suspect', 'down', 'down', 'up', 'suspect', 'refuted', 'left']
+  expect(findOutages(kinds.map((kind, time) => line(time, kind)))).toEqual([
+    { from: 2, to: 4, why: 'down' },
+    { from: 7, to: null, why: 'left' },
+  ])
+})
+
+test('if suspicions evict older evidence, uptime is claimed only since the oldest entry', () => {
+  const log = new EvidenceLog(new WallTime(0, 0))
+  const recordEvidence = (kind: string, time: number): void =>
+    log.append('n3', { kind, by: 'n1', phi: null, detail: '' }, time)
+  const evidence = () => log.getEntries('n3').map((entry) => ({ ...entry }))
+  recordEvidence('up', 1)
+  expect(findUpSince(evidence())).toBeUndefined()
+  recordEvidence('down', 2)
+  recordEvidence('up', 3)
+  for (let time = 4; time < 35; time++) recordEvidence(time % 2 === 0 ? 'suspect' : 'refuted', time)
+  expect(findOutages(evidence())).toEqual([])
+  expect(findUpSince(evidence())).toBe(3)
+  recordEvidence('refuted', 35)
+  recordEvidence('suspect', 36)
+  expect(findUpSince(evidence())).toBe(5)
+})
+
+describe('cancel button for a blocked change', () => {
+  const move = { what: 'n4 joins', since: 4, share: 0.2, waitsFor: 'n3', copies: [] }
+  const moves = {
+    epoch: 4,
+    frozen: false,
+    moves: [
+      { ...move, id: 'a1', stage: 'back' },
+      { ...move, id: 'b2', stage: 'prepare' },
+    ],
+    intents: [{ id: 'c3', what: 'remove n5', why: 'no majority' }],
+  }
+  const named = (code: string, id: string) => ({
+    ...finding(code, `the change ${id} waits`),
+    steps: [{ do: 'run', argv: ['murmur', 'cancel', id], says: '' }],
+  })
+  test.each([
+    ['a change request', named('intent.waits', 'c3'), 'Cancel: remove n5'],
+    ['a movement', named('movement.waits', 'b2'), 'Cancel: n4 joins'],
+    ['a movement that is already rolling back', finding('movement.waits', 'a1 waits'), undefined],
+    ['a movement that has finished', named('movement.waits', 'd4'), undefined],
+  ])('is offered only for a cancellable change: %s', (_, said, title) => {
+    expect(findSuggestedDraft(said, moves)?.title).toBe(title)
+  })
+})
+
+test('a generated command uses the host ID if two nodes share a name', () => {
+  const old = { hostId: 'f00', name: 'n3', hasDuplicateName: true }
+  const input = { values: { by: 'n9' }, isRisked: false }
+  const all = [
+    drafts.decommissionDraft(old),
+    drafts.removeDraft([old]),
+    drafts.replaceDraft(old, []),
+  ]
+  for (const draft of [...all, drafts.forgetDraft(old)])
+    expect(draft.request(input).command.split(' ')[2]).toBe('f00')
+})
+
+describe('a dashboard form sends the same request as its CLI command', () => {
+  const n3 = { hostId: 'n3', name: 'n3' }
+  const buildRequest = (
+    draft: drafts.ChangeDraft,
+    values: Record<string, string>,
+    isRisked = false,
+  ) => draft.request({ values, isRisked })
+  test.each([
+    buildRequest(drafts.bootstrapDraft, {}),
+    buildRequest(drafts.decommissionDraft(n3), {}),
+    buildRequest(drafts.decommissionDraft(n3), {}, true),
+    buildRequest(drafts.removeDraft([n3, { hostId: 'n4', name: 'n4' }]), {}),
+    buildRequest(drafts.replaceDraft(n3, ['n9']), { by: 'n9' }),
+    buildRequest(drafts.forgetDraft(n3), {}),
+    buildRequest(drafts.cancelDraft('5f1c09a7b2e4d863', ''), {}),
+    buildRequest(drafts.rebalanceDraft, { bar: '1.1' }),
+    buildRequest(drafts.keyspaceDraft('create', '', ''), {
+      name: 'cart',
+      replication: 'dc1=3,dc2=2',
+    }),
+    buildRequest(drafts.keyspaceDraft('alter', 'cart', ''), { replication: 'simple:2' }),
+    buildRequest(drafts.dropKeyspaceDraft('cart'), {}),
+    buildRequest(drafts.configureDraft('autoReplace', ''), { value: 'true' }),
+    buildRequest(drafts.configureDraft('autoReplace', ''), { value: '' }),
+    buildRequest(drafts.configureDraft('app.java', ''), { value: '-Xmx2g' }),
+    buildRequest(drafts.upgradeDraft, {}),
+    buildRequest(drafts.repairDraft('cart'), {}),
+    buildRequest(drafts.repairDraft(''), {}),
+  ])('$command', async ({ command, build }) => {
+    const { path, body } = build(false)
+    let received: unknown
+    await withServer(
+      (request, response) =>
+        void text(request).then((sent) => {
+          received = { path: request.url, body: JSON.parse(sent) as unknown }
+          sendJson(response, { accepted: true, told: [], silent: [] }, 202)
+        }),
+      async (api) => {
+        const words = command.split(' ').slice(1)
+        const end = words.includes('--') ? words.indexOf('--') : words.length
+        const code = await runCli(words.toSpliced(end, 0, '--api', api), new FakeContext())
+        expect(code).toBe(0)
+      },
+    )
+    expect(received).toEqual({ path, body: JSON.parse(String(body)) as unknown })
+  })
+
+  test.each([simpleStrategy(3), networkTopologyStrategy({ dc1: 3, 'New York': 2 })])(
+    'the alter-keyspace form is prefilled with the current replication',
+    (replication) => {
+      const { fields = [], request } = drafts.keyspaceDraft(
+        'alter',
+        'cart',
+        drafts.toReplicationFlag(describeReplication(replication)),
+      )
+      const values = Object.fromEntries(fields.map(({ name, value }) => [name, value]))
+      const { body } = request({ values, isRisked: false }).build(false)
+      const strategy = replication.kind === 'simple' ? 'SimpleStrategy' : 'NetworkTopologyStrategy'
+      const sent = (JSON.parse(String(body)) as { replication: Record<string, string> }).replication
+      expect(parseReplication(strategy, sent)).toEqual({ kind: 'replication', replication })
+    },
+  )
+
+  test.each([
+    buildRequest(writeRowDraft({ keyspace: 'shop', key: 'a/b' }, null), { value: '0.80' }),
+    buildRequest(writeRowDraft({ keyspace: 'shop', key: 'owed' }, '3'), { value: '-5' }),
+    buildRequest(deleteRowDraft({ keyspace: 'shop', key: 'a/b' }, '0.80'), {}),
+  ])('$command', async ({ command, build }) => {
+    const { method, path, body = '' } = build(false)
+    let received: unknown
+    const answer = { keyspace: 'shop', key: '', level: 'QUORUM', stamp: '', seen: '', missed: [] }
+    await withServer(
+      (request, response) =>
+        void text(request).then((sent) => {
+          received = [request.method, request.url, sent]
+          sendJson(response, answer)
+        }),
+      async (api) => {
+        const [, kv = '', verb = '', ...words] = command.split(' ')
+        const code = await runCli([kv, verb, '--api', api, ...words], new FakeContext())
+        expect(code).toBe(0)
+      },
+    )
+    expect(received).toEqual([method, `${path}?level=QUORUM`, body])
+  })
+})
+
+test("the keyspace form rejects invalid replication with the CLI's error message", () => {
+  const problemOf = (replication: string): string | undefined =>
+    drafts.keyspaceDraft('alter', 'shop', '').request({ values: { replication }, isRisked: false })
+      .problem
+  for (const wrong of ['3', 'dc1=3=4', '']) expect(problemOf(wrong)).toMatch(/dc1=3,dc2=2/)
+  for (const right of ['SIMPLE:3', ' dc1 = 3, dc2=2']) expect(problemOf(right)).toBeUndefined()
+})

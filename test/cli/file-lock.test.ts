@@ -1,0 +1,110 @@
+/** Tests the lock file that serializes commands which read, modify and write a file. */
+import { afterEach, beforeEach, expect, test } from '@jest/globals'
+import { spawnSync } from 'node:child_process'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
+import { readFile, writeFile } from 'node:fs/promises'
+import { hostname, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { withFileLock } from '../../src/cli/file-lock.js'
+import { findFreeBasePort } from '../../src/cli/local/ports.js'
+import { readLocalState } from '../../src/cli/local/state.js'
+import { runCli } from '../../src/cli/run.js'
+import { FakeContext } from './fake-context.js'
+
+let dir = ''
+let file = ''
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), 'murmur-alone-'))
+  file = join(dir, 'file')
+  writeFileSync(file, '0')
+})
+afterEach(() => rmSync(dir, { recursive: true }))
+
+const addOne = async (): Promise<void> => {
+  const current = Number(await readFile(file, 'utf8'))
+  await writeFile(file, String(current + 1))
+}
+
+test('concurrent updates lose no write and leave no lock file', async () => {
+  const failing = withFileLock(file, () => Promise.reject(new Error('its own')))
+  await Promise.all([
+    expect(failing).rejects.toThrow('its own'),
+    ...Array.from({ length: 20 }, () => withFileLock(file, addOne)),
+  ])
+  expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual(['20', ['file']])
+})
+
+test.each([
+  ['of a process that has ended', () => `${spawnSync('true').pid} ${hostname()}`, 0],
+  ['of an earlier process with the same PID', () => `${process.pid} ${hostname()} former`, 0],
+  ['whose PID was reused by another process', () => `${process.ppid} ${hostname()} former`, 61_000],
+  ['of another host, from long ago', () => '1 elsewhere', 61_000],
+])('a stale lock file %s is removed and does not block', async (_, text, age) => {
+  writeFileSync(`${file}.murmur-lock`, text())
+  const then = new Date(Date.now() - age)
+  utimesSync(`${file}.murmur-lock`, then, then)
+  await Promise.all(Array.from({ length: 5 }, () => withFileLock(file, addOne)))
+  expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual(['5', ['file']])
+})
+
+test.each<[string, (path: string) => void]>([
+  ['a file of another program', (path) => writeFileSync(path, '# of a package manager\n')],
+  ['a folder', (path) => mkdirSync(path)],
+])('%s at the lock path is left in place and does not block', async (_, make) => {
+  make(`${file}.murmur-lock`)
+  utimesSync(`${file}.murmur-lock`, 0, 0)
+  await withFileLock(file, addOne)
+  expect([readFileSync(file, 'utf8'), readdirSync(dir)]).toEqual([
+    '1',
+    ['file', 'file.murmur-lock'],
+  ])
+})
+
+test("a script's flock file is left in place and does not block", async () => {
+  writeFileSync(`${file}.lock`, '')
+  await withFileLock(file, addOne)
+  expect(readdirSync(dir)).toEqual(['file', 'file.lock'])
+})
+
+test('concurrent `key new` commands produce one valid keyring', async () => {
+  const keyring = join(dir, 'keyring')
+  const make = () => runCli(['key', 'new', keyring], new FakeContext())
+  expect(await Promise.all(Array.from({ length: 5 }, make))).toEqual([0, 0, 0, 0, 0])
+  const world = new FakeContext()
+  expect([await runCli(['key', 'check', keyring, '--json'], world), world.err.text]).toEqual([
+    0,
+    '',
+  ])
+  expect(JSON.parse(world.out.text)).toMatchObject({ keys: [1, 2, 3, 4, 5].map((id) => ({ id })) })
+})
+
+const CREATE_DATA_DIR_SCRIPT =
+  "require('fs').mkdirSync(process.argv[process.argv.indexOf('--data-dir') + 1])"
+
+test.each([
+  ['concurrently are all recorded', 4, CREATE_DATA_DIR_SCRIPT, ['n1', 'n2', 'n3', 'n4', 'n5']],
+  ['with flags that prevent startup are not recorded', 1, '', ['n1']],
+])('local add: agents added %s', async (_, count, agent, names) => {
+  const { argv } = process
+  const script = join(dir, 'ends-at-once.cjs')
+  writeFileSync(script, agent)
+  process.argv = [process.execPath, script]
+  const local = (...words: string[]) =>
+    runCli(['local', ...words, '--dir', join(dir, 'l')], new FakeContext())
+  try {
+    const base = String(await findFreeBasePort(20_000, 5))
+    await local('up', '-n', '1', '--base-port', base, '--detach')
+    await Promise.all(Array.from({ length: count }, () => local('add')))
+  } finally {
+    process.argv = argv
+  }
+  expect(readLocalState(join(dir, 'l'))?.agents.map(({ name }) => name)).toEqual(names)
+})

@@ -1,0 +1,190 @@
+/**
+ * Checks the nodes and replica sets that a range movement affects against a brute-force comparison
+ * of every range before and after the movement.
+ */
+import { expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { at, assertDefined } from '../../src/base/assert.js'
+import { getAffectedReplicas } from '../../src/cluster/plan/affected-ranges.js'
+import {
+  majority,
+  type RecordKeyspace,
+  type Move,
+  type RecordMember,
+  type RingRecord,
+} from '../../src/cluster/record/record.js'
+import type { TokenAssignment } from '../../src/ring/member.js'
+import { Placement, getEffectiveLocation } from '../../src/ring/placement.js'
+import { Ring } from '../../src/ring/ring.js'
+import { sameToken, type Token } from '../../src/ring/token.js'
+import { anyClaims, anyReplication, anyToken } from '../ring/arbitrary.js'
+import { sample } from '../soak.js'
+import { bootstrapRing } from './fixture.js'
+
+interface Case {
+  readonly record: RingRecord
+  readonly move: Move
+  /** The token assignments after the movement. */
+  readonly claimsAfter: readonly TokenAssignment[]
+}
+
+const KINDS = ['join', 'leave', 'remove', 'replace', 'rebalance', 'alter'] as const
+
+/** The first member is the one that joins, leaves, is replaced or gets new tokens. */
+const anyCase: fc.Arbitrary<Case> = fc
+  .record({
+    claims: anyClaims({ min: 3, max: 9 }),
+    kind: fc.constantFrom(...KINDS),
+    replications: fc.array(anyReplication, { maxLength: 3 }),
+    altered: anyReplication,
+    tokens: fc.array(anyToken, { minLength: 1, maxLength: 5 }),
+  })
+  .map(({ claims, kind, replications, altered, tokens }) => {
+    const [one, other, ...rest] = removeDuplicateTokens([...claims, { ...at(claims, 0), tokens }])
+    const [first, second] = [assertDefined(one, 'a member'), assertDefined(other, 'another')]
+    const others = rest.slice(0, -1)
+    const fresh = { ...first, tokens: assertDefined(rest.at(-1), 'other tokens').tokens }
+    const keyspaces = replications.map((replication, i) => ({
+      name: `k${i}`,
+      replication,
+      born: 1,
+    }))
+    const alters = keyspaces[0] ?? { name: 'gone', replication: altered, born: 1 }
+    const move: Move = {
+      ...{ id: 'm', kind, nodes: [first.id], by: '', tokens: [], alters: null, loseData: false },
+      ...{ stage: 'prepare', since: 2 },
+      ...(kind === 'replace' ? { by: second.id } : {}),
+      ...(kind === 'join' || kind === 'rebalance'
+        ? { tokens: [{ hostId: first.id, tokens: fresh.tokens }] }
+        : {}),
+      ...(kind === 'alter' ? { nodes: [], alters: { ...alters, replication: altered } } : {}),
+    }
+    const idle = kind === 'join' ? first : kind === 'replace' ? second : undefined
+    const now = [first, second, ...others].map((claim) => createMember(claim, claim === idle))
+    const then = {
+      join: [fresh, second, ...others],
+      leave: [second, ...others],
+      remove: [second, ...others],
+      replace: [{ ...second, tokens: first.tokens }, ...others],
+      rebalance: [fresh, second, ...others],
+      alter: [first, second, ...others],
+    }[kind]
+    const members = now.sort((a, b) => (a.hostId < b.hostId ? -1 : 1))
+    return {
+      record: { ...bootstrapRing('n1').record, members, keyspaces, moves: [move] },
+      move,
+      claimsAfter: then,
+    }
+  })
+
+/** Removes tokens that an earlier entry already has. */
+function removeDuplicateTokens(claims: readonly TokenAssignment[]): TokenAssignment[] {
+  const taken: Token[] = []
+  return claims.map((claim) => {
+    const tokens = claim.tokens.filter((token) => {
+      const isFree = taken.every((each) => !sameToken(each, token))
+      if (isFree) taken.push(token)
+      return isFree
+    })
+    return { ...claim, tokens }
+  })
+}
+
+function createMember({ id, dc, rack, tokens }: TokenAssignment, joins: boolean): RecordMember {
+  const state = joins ? 'joining' : 'normal'
+  const identity = { hostId: id, name: id, address: '10.0.0.1:7946', features: 1 }
+  return { ...identity, dc, rack, weight: 1000, state, tokens: joins ? [] : tokens }
+}
+
+interface ExpectedFootprint {
+  readonly targets: Set<string>
+  readonly olds: Set<string>
+  readonly news: Set<string>
+}
+
+/** Compares the replicas range by range. Every range ends at a token of the old or the new ring. */
+function computeByBruteForce({ record, move, claimsAfter }: Case): ExpectedFootprint {
+  const settled = record.members.filter(({ state }) => state !== 'joining')
+  const rings = [
+    Ring.of(settled.map((each) => ({ ...each, id: each.hostId }))),
+    Ring.of(claimsAfter),
+  ]
+  const ends = rings.flatMap((ring) => Array.from({ length: ring.size }, (_, i) => ring.tokenAt(i)))
+  const found: ExpectedFootprint = { targets: new Set(), olds: new Set(), news: new Set() }
+  for (const keyspace of record.keyspaces) {
+    const before = new Placement(at(rings, 0), keyspace.replication)
+    const after = new Placement(at(rings, 1), getReplicationAfter(move, keyspace))
+    for (const end of ends) addRangeDifference(before, after, end, found)
+  }
+  return found
+}
+
+function getReplicationAfter(
+  { alters }: Move,
+  { name, replication }: RecordKeyspace,
+): RecordKeyspace['replication'] {
+  return alters?.name === name ? alters.replication : replication
+}
+
+function addRangeDifference(
+  before: Placement,
+  after: Placement,
+  end: Token,
+  found: ExpectedFootprint,
+): void {
+  const [olds, news] = [groupReplicas(before, end), groupReplicas(after, end)]
+  const [all, then] = [before, after].map((each) => each.replicasOf(end).map(({ id }) => id))
+  const [oldReplicas, newReplicas] = [assertDefined(all, 'before'), assertDefined(then, 'after')]
+  if (oldReplicas.join() === newReplicas.join()) return
+  for (const id of newReplicas) if (!oldReplicas.includes(id)) found.targets.add(id)
+  const isSameStrategy = before.replication.kind === after.replication.kind
+  const isThinned =
+    canMissNewQuorum(oldReplicas.length, newReplicas.length) ||
+    (isSameStrategy && [...olds.keys()].some((dc) => !news.has(dc))) ||
+    [...news].some(([dc, group]) =>
+      canMissNewQuorum(
+        isSameStrategy ? (olds.get(dc)?.length ?? 0) : (olds.get(dc) ?? oldReplicas).length,
+        group.length,
+      ),
+    )
+  if (isThinned) for (const id of newReplicas) found.targets.add(id)
+  if ([...oldReplicas].sort().join() === [...newReplicas].sort().join()) return
+  for (const group of olds.values()) found.olds.add(group.sort().join())
+  for (const group of news.values()) found.news.add(group.sort().join())
+}
+
+/**
+ * Whether a majority of the old replicas, less the replicas that are dropped, can fall short of a
+ * majority of the new ones.
+ */
+function canMissNewQuorum(olds: number, news: number): boolean {
+  return olds > news && majority(olds) - (olds - news) < majority(news)
+}
+
+function groupReplicas(placement: Placement, end: Token): Map<string, string[]> {
+  const groups = new Map<string, string[]>()
+  for (const member of placement.replicasOf(end)) {
+    const { dc } = getEffectiveLocation(member, placement.replication)
+    groups.set(dc, [...(groups.get(dc) ?? []), member.id])
+  }
+  return groups
+}
+
+test('the computed footprint of a movement matches a range-by-range comparison of replicas', () => {
+  const run = fc.property(anyCase, (drawn) => {
+    const { targets, participants, oldGroups, newGroups } = getAffectedReplicas(
+      drawn.record,
+      drawn.move,
+    )
+    const expected = computeByBruteForce(drawn)
+    expect(targets).toEqual([...expected.targets].sort())
+    const sets = [oldGroups, newGroups].map((groups) => groups.map((group) => group.join()).sort())
+    expect(sets).toEqual([[...expected.olds].sort(), [...expected.news].sort()])
+    const all = [
+      ...expected.targets,
+      ...[...expected.olds, ...expected.news].flatMap((set) => set.split(',')),
+    ]
+    expect(participants).toEqual([...new Set(all)].sort())
+  })
+  fc.assert(run, { numRuns: sample(20_000, 150) })
+})

@@ -1,0 +1,366 @@
+/**
+ * A ring record remembers only the last 256 decided change requests. These tests check the features
+ * that look up requests in that history while older entries are evicted.
+ */
+import { describe, expect, test } from '@jest/globals'
+import { assertDefined } from '../../src/base/assert.js'
+import { withDefaults } from '../../src/base/settings.js'
+import { Random } from '../../src/base/random.js'
+import { RingConsensus } from '../../src/cluster/changes/ring-consensus.js'
+import { NOTHING_RESTORED, ringKeys } from '../../src/cluster/durable-ring.js'
+import {
+  createChangeRequest,
+  encodeChangeRequests,
+  decodeChangeRequests,
+  NO_AUTHOR,
+} from '../../src/cluster/change-request.js'
+import type { ChangeRequest, RingChange } from '../../src/cluster/change-request.js'
+import {
+  createVoterRollback,
+  isExemptFromAutoReplace,
+  createAutoReplaceExemption,
+  ChangeRequests,
+} from '../../src/cluster/changes/requests.js'
+import { EMPTY_PLANNER_INPUTS, computePlan } from '../../src/cluster/plan/plan.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { MAX_RECORDED_DECISIONS, type RingRecord } from '../../src/cluster/record/record.js'
+import { RingOutbox, type RingTask } from '../../src/cluster/ring-outbox.js'
+import { ringSettings } from '../../src/cluster/ring-settings.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import {
+  applyChanges,
+  createAllAcks,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  createPeers,
+  withKeyspace,
+} from './fixture.js'
+
+const n1 = hostIdFor('n1')
+const n4 = hostIdFor('n4')
+
+/** Returns the ring at the given feature level, with its history of decided requests full. */
+function withFullHistory(parent: EncodedRecord, features: number): EncodedRecord {
+  const { epoch } = parent.record
+  const settled = Array.from({ length: MAX_RECORDED_DECISIONS }, (_, i) => {
+    return { id: `old ${i}`, epoch: epoch + i + 1, outcome: 'done' } as const
+  })
+  const chained = { parent: parent.digest, clusterId: parent.digest }
+  const record = {
+    ...parent.record,
+    ...chained,
+    features,
+    epoch: epoch + MAX_RECORDED_DECISIONS,
+    settled,
+  }
+  return assertDefined(encodeRecord(record), 'a record that fits')
+}
+
+function decide(parent: EncodedRecord, ...intents: readonly ChangeRequest[]): EncodedRecord {
+  const result = computePlan(parent, { ...EMPTY_PLANNER_INPUTS, intents })
+  if (result.kind === 'nothing') throw new Error('nothing follows')
+  return assertDefined(encodeRecord(result.record), 'a record that fits')
+}
+
+/** Commits the given number of setting changes, one per record. */
+function applyUnrelatedChanges(parent: EncodedRecord, changes: number): EncodedRecord {
+  let current = parent
+  for (let i = 0; i < changes; i++)
+    current = applyChanges(current, [
+      { kind: 'configure', name: 'rebalancePause', value: String(i + 1) },
+    ])
+  return current
+}
+
+describe('a node whose automatic removal was cancelled is exempt from autoReplace', () => {
+  const four = bootstrapRing('n1', 'n2', 'n3', 'n4')
+  const ring = applyUnrelatedChanges(
+    withFullHistory(four, FEATURE_LEVELS.lastingReplaceExemption),
+    3,
+  )
+
+  test('until 256 further requests are decided, and again after the exemption is renewed', () => {
+    const exemption = createAutoReplaceExemption(ring.record, n4, 1)
+    expect(decodeChangeRequests(encodeChangeRequests([exemption]))).toEqual([exemption])
+    // Another request is decided before the exemption.
+    const exempted = decide(applyUnrelatedChanges(ring, 1), exemption)
+    expect(isExemptFromAutoReplace(exempted.record, n4, 1)).toBe(true)
+    expect(isExemptFromAutoReplace(exempted.record, n4, 2)).toBe(false)
+    const last = applyUnrelatedChanges(exempted, MAX_RECORDED_DECISIONS - 1)
+    expect(isExemptFromAutoReplace(last.record, n4, 1)).toBe(true)
+    const forgotten = applyUnrelatedChanges(last, 1)
+    expect(isExemptFromAutoReplace(forgotten.record, n4, 1)).toBe(false)
+    expect(
+      isExemptFromAutoReplace(
+        decide(forgotten, createAutoReplaceExemption(forgotten.record, n4, 1)).record,
+        n4,
+        1,
+      ),
+    ).toBe(true)
+  })
+
+  test('together with another node of the same removal', () => {
+    const { record } = decide(
+      ring,
+      createAutoReplaceExemption(ring.record, hostIdFor('n3'), 1),
+      createAutoReplaceExemption(ring.record, n4, 1),
+    )
+    expect(
+      [hostIdFor('n3'), n4].map((hostId) => isExemptFromAutoReplace(record, hostId, 1)),
+    ).toEqual([true, true])
+  })
+
+  test('also by an exemption in the old format, which expires with the horizon only below the required feature level', () => {
+    const change = { kind: 'cancel', move: `of ${n4} by autoReplace` } as const
+    expect(createAutoReplaceExemption(four.record, n4, 1)).toEqual(
+      createChangeRequest(NO_AUTHOR, 0, 1, change),
+    )
+    const marked = decide(four, createAutoReplaceExemption(four.record, n4, 1))
+    const later: RingRecord = { ...marked.record, horizon: 9 }
+    expect(isExemptFromAutoReplace(marked.record, n4, 1)).toBe(true)
+    expect(isExemptFromAutoReplace(later, n4, 1)).toBe(false)
+    expect(
+      isExemptFromAutoReplace(
+        { ...later, features: FEATURE_LEVELS.lastingReplaceExemption },
+        n4,
+        1,
+      ),
+    ).toBe(true)
+  })
+})
+
+/** Starts the ring state machine of n1 with this record and these requests on disk. */
+function restartChain(record: EncodedRecord, intents: readonly ChangeRequest[]) {
+  const outbox = new RingOutbox()
+  const memory = new VoterHighWaterMarks(outbox, [])
+  const gossipPeriod = 1000
+  const { features } = record.record
+  const own = { self: n1, bootstrapExpect: 0, hasNoStore: true, replaces: '', features, lockTtl: 0 }
+  const restored = { ...NOTHING_RESTORED, record, intents }
+  const settings = withDefaults(ringSettings, {})
+  const options = { ...own, settings, gossipPeriod, restored, memory, random: Random.from(1) }
+  const chain = new RingConsensus(options, outbox, createPeers())
+  chain.start()
+  return { chain, outbox }
+}
+
+describe('a decommission that was rolled back for a removal is resubmitted', () => {
+  const five = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'))
+
+  const removal = { kind: 'remove', hostIds: [n4], loseData: false } as const
+
+  /** Creates the request tracker of n1, with the requests that were persisted before a restart. */
+  function createAgent(
+    { record }: EncodedRecord,
+    stored: readonly ChangeRequest[] = [],
+    up: readonly HostId[] = [],
+  ) {
+    const outbox = new RingOutbox()
+    const requests = new ChangeRequests(n1, { outbox, peers: createPeers(up) }, stored)
+    requests.tick(record, [], 0)
+    const learn = (next: EncodedRecord): void => requests.applyRecord(next.record, 0)
+    const tasks = (): readonly RingTask[] => outbox.drain()
+    return {
+      requests,
+      learn,
+      tasks,
+      asked: () => requests.localPending.map(({ wish: change }) => change),
+    }
+  }
+
+  /**
+   * Submits a change on n1, by default the decommission of n4, and commits the record that starts
+   * its movement.
+   */
+  function startMovement(
+    features: number,
+    change: RingChange = { kind: 'leave', hostId: n4, force: false },
+  ) {
+    const ring = applyUnrelatedChanges(withFullHistory(five, features), 1)
+    const leave = createChangeRequest(n1, ring.record.epoch, 7, change)
+    const { requests, ...asked } = createAgent(ring)
+    requests.add(leave, 0)
+    const moving = decide(ring, leave)
+    expect(moving.record.moves.map(({ id }) => id)).toEqual([leave.id])
+    return { moving, leave, ...asked }
+  }
+
+  /** Returns the requests that are on disk after these tasks. */
+  function decodePersistedRequests(tasks: readonly RingTask[]): readonly ChangeRequest[] {
+    const writes = tasks.flatMap((task) =>
+      task.kind === 'persist' && task.key === ringKeys.intents ? [task.bytes] : [],
+    )
+    const last = writes.at(-1) ?? null
+    return last === null ? [] : assertDefined(decodeChangeRequests(last), 'intents')
+  }
+
+  test.each([2, 3])('at feature level %i', (features) => {
+    const { moving, leave, learn, asked } = startMovement(features)
+    learn(moving)
+    learn(decide(applyUnrelatedChanges(moving, 1), createVoterRollback(leave.id)))
+    expect(asked()).toEqual([leave.wish])
+  })
+
+  test('even if the requesting agent missed the intermediate records', () => {
+    const { moving, leave, learn, asked } = startMovement(3)
+    learn(decide(moving, createVoterRollback(leave.id)))
+    expect(asked()).toEqual([leave.wish])
+  })
+
+  test('even if the cancellation is evicted from the history before the rollback completes', () => {
+    const { moving, leave, learn, asked } = startMovement(3)
+    learn(moving)
+    const read = applyChanges(moving, [], createAllAcks(moving))
+    const going = decide(read, createVoterRollback(leave.id))
+    expect(going.record.moves.map(({ stage }) => stage)).toEqual(['back'])
+    learn(going)
+    expect(asked()).toEqual([])
+    const later = applyUnrelatedChanges(going, MAX_RECORDED_DECISIONS)
+    learn(applyChanges(later, [], createAllAcks(later)))
+    expect(asked()).toEqual([leave.wish])
+  })
+
+  test.each<RingChange>([
+    { kind: 'leave', hostId: n4, force: false },
+    removal,
+    { kind: 'alter', name: 'shop', replication: networkTopologyStrategy({ dc1: 4 }) },
+  ])('even if the agent was restarted meanwhile: $kind', (change) => {
+    const { moving, leave, learn, tasks } = startMovement(3, change)
+    learn(moving)
+    const later = createAgent(moving, decodePersistedRequests(tasks()))
+    expect(later.asked()).toEqual([])
+    expect(decodePersistedRequests(later.tasks())).toEqual([leave])
+    later.learn(decide(moving, createVoterRollback(leave.id)))
+    expect(later.asked()).toEqual([change])
+  })
+
+  test('even if the agent crashed after persisting the last record and before acting on it', () => {
+    const { moving, leave } = startMovement(3)
+    const back = decide(moving, createVoterRollback(leave.id))
+    const { chain } = restartChain(back, [leave])
+    chain.tick(0)
+    expect(chain.requests.localPending.map(({ wish: change }) => change)).toContainEqual(leave.wish)
+  })
+
+  test('and stays persisted if the agent receives another change right after startup', () => {
+    const { moving, leave } = startMovement(3)
+    const { chain, outbox } = restartChain(moving, [leave])
+    const change = { kind: 'configure', name: 'autoReplace', value: 'true' } as const
+    expect(chain.requestChange(change, 8, 0)).toMatchObject({ intents: [{ wish: change }] })
+    expect(decodePersistedRequests(outbox.drain())).toContainEqual(leave)
+  })
+
+  test('except for the removal of a node that is up again', () => {
+    const { moving, leave, learn, tasks } = startMovement(3, removal)
+    learn(moving)
+    const later = createAgent(moving, decodePersistedRequests(tasks()), [n4])
+    later.learn(decide(moving, createVoterRollback(leave.id)))
+    expect(later.asked()).toEqual([])
+    const event = {
+      kind: 'ring.withdrawn',
+      code: 'rolled-back-node-up',
+      reason: expect.stringContaining('n4'),
+    }
+    expect(later.tasks()).toContainEqual({ kind: 'event', event: expect.objectContaining(event) })
+  })
+
+  test('and is deleted from disk once the movement has finished', () => {
+    const { moving, leave, learn, tasks } = startMovement(3)
+    learn(moving)
+    expect(decodePersistedRequests(tasks())).toEqual([leave])
+    learn(finishMoves(moving))
+    expect(tasks()).toMatchObject([{ kind: 'persist', key: ringKeys.intents, bytes: null }])
+  })
+
+  test('unless an operator cancelled it at the same time', () => {
+    const { moving, leave, learn, asked } = startMovement(3)
+    learn(moving)
+    const cancel = { kind: 'cancel', move: leave.id } as const
+    const operatorCancel = createChangeRequest(hostIdFor('n2'), moving.record.epoch, 8, cancel)
+    learn(decide(moving, operatorCancel, createVoterRollback(leave.id)))
+    expect(asked()).toEqual([])
+  })
+})
+
+describe('a change request that is pending while more than 256 others are decided', () => {
+  const ring = applyUnrelatedChanges(
+    withFullHistory(withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5')), 3),
+    1,
+  )
+  const leave = { kind: 'leave', hostId: n4, force: false } as const
+
+  /** Submits a change on n1 and exposes the withdrawal events that n1 emits. */
+  function asked(change: RingChange) {
+    const outbox = new RingOutbox()
+    const requests = new ChangeRequests(n1, { outbox, peers: createPeers() }, [])
+    const intent = createChangeRequest(n1, ring.record.epoch, 7, change)
+    const learn = ({ record }: EncodedRecord): void => requests.applyRecord(record, 0)
+    learn(ring)
+    requests.add(intent, 0)
+    const told = (): string[] =>
+      outbox
+        .drain()
+        .flatMap((task) =>
+          task.kind === 'event' && task.event.kind === 'ring.withdrawn' ? [task.event.code] : [],
+        )
+    return { intent, learn, told, isPending: () => requests.localPending.length > 0 }
+  }
+
+  test('is withdrawn as expired', () => {
+    const { learn, told, isPending } = asked(leave)
+    const last = applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS)
+    learn(last)
+    expect([isPending(), told()]).toEqual([true, []])
+    learn(applyUnrelatedChanges(last, 1))
+    const reason = 'expired'
+    expect([isPending(), told()]).toEqual([false, [reason]])
+  })
+
+  test('is withdrawn with an unknown outcome if the agent missed records that may have decided it', () => {
+    const { intent, learn, told } = asked(leave)
+    const left = decide(ring, intent)
+    const reason = 'outcome-unknown'
+    learn(applyUnrelatedChanges(left, 2 * MAX_RECORDED_DECISIONS))
+    // The movement is still in the record, which proves that the request was decided.
+    expect(told()).toEqual([])
+    const late = asked(leave)
+    late.learn(applyUnrelatedChanges(ring, 2 * MAX_RECORDED_DECISIONS))
+    expect(late.told()).toEqual([reason])
+  })
+
+  test('emits no event if it was decided, or if it is a join that the node retries itself', () => {
+    const decided = asked({ kind: 'configure', name: 'autoReplace', value: 'true' })
+    decided.learn(decide(ring, decided.intent))
+    const joining = asked({ kind: 'join', who: createJoiningNode('n1') })
+    joining.learn(applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS + 1))
+    expect([decided, joining].map(({ isPending }) => isPending())).toEqual([false, false])
+    expect([decided, joining].flatMap(({ told }) => told())).toEqual([])
+  })
+
+  test('is reported as expired, if it is a cancellation, only while its movement exists', () => {
+    const moving = asked(leave)
+    const obsolete = asked({ kind: 'cancel', move: moving.intent.id })
+    obsolete.learn(applyUnrelatedChanges(ring, MAX_RECORDED_DECISIONS + 1))
+    expect(obsolete.told()).toEqual([])
+    const late = asked({ kind: 'cancel', move: moving.intent.id })
+    const begun = decide(ring, moving.intent)
+    late.learn(begun)
+    late.learn(applyUnrelatedChanges(begun, MAX_RECORDED_DECISIONS))
+    expect(late.told()).toEqual(['expired'])
+  })
+})
+
+test('vote counts are retained for members and evicted for former nodes', () => {
+  const memory = new VoterHighWaterMarks(new RingOutbox(), [])
+  const passing = Array.from({ length: 2000 }, (_, i) => `gone ${i}`)
+  for (const hostId of [n1, ...passing]) memory.observe(hostId, { epoch: 5, ballots: 5 })
+  memory.persistIfDue(bootstrapRing('n1', 'n2').record, 0)
+  const isKnown = (hostId: HostId) =>
+    memory.detectRollback(hostId, { epoch: 1, ballots: 0 }) !== undefined
+  expect([n1, ...passing].filter(isKnown)).toEqual([n1])
+})

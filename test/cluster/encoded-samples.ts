@@ -1,0 +1,163 @@
+/**
+ * One encoded sample of each kind of gossip metadata, data-plane message and stored value. Ring
+ * records, ballots and lock messages are not included.
+ */
+import * as copies from '../../src/rows/copying/streaming-codec.js'
+import { encodeJournalRecord } from '../../src/rows/copying/streaming-journal.js'
+import { encodeRpcHandshake } from '../../src/agent/data/rpc-handshake.js'
+import { encodeShareRequest, encodeShareReply } from '../../src/agent/locks/share-messages.js'
+import { encodeCaughtUpGeneration } from '../../src/cluster/reports/caught-up-metadata.js'
+import { encodeReplicaReply, encodeReplicaRequest } from '../../src/rows/requests/request-codec.js'
+import { encodeRowVersion } from '../../src/rows/version.js'
+import { encodeGroupMemberships } from '../../src/cluster/locks/shard-assignment.js'
+import { encodeStreamProgress } from '../../src/cluster/changes/streaming-metadata.js'
+import { encodeLoad } from '../../src/cluster/changes/load-metadata.js'
+import { encodeNumberMetadata } from '../../src/rows/repair/cleanup-metadata.js'
+import { encodeHintTotals } from '../../src/rows/repair/hint-codec.js'
+import { encodeRepairRequest, encodeRepairResponse } from '../../src/rows/repair/repair-messages.js'
+import { encodeRepairMetadata } from '../../src/cluster/reports/repair-metadata.js'
+import { encodeFindings } from '../../src/cluster/reports/findings-metadata.js'
+import { encodeMissedWrites } from '../../src/cluster/reports/missed-writes-metadata.js'
+import * as facts from '../../src/cluster/ring-metadata.js'
+
+const hostA = '11111111-2222-4333-8444-555555555555'
+const hostB = 'aaaaaaaa-bbbb-4ccc-8ddd-eeeeeeeeeeee'
+const digest = '0123456789abcdef'.repeat(4)
+const key = Uint8Array.of(115, 0, 1, 2, 3)
+const value = Uint8Array.of(1, 2, 3, 250)
+const entry = { key, value }
+const range = { left: { hi: -5, lo: 7 }, right: { hi: 9, lo: 4_000_000_000 } }
+const stamp = { millis: 1_790_000_000_123, counter: 517, hostId: hostA }
+const guard = { lock: 'nächtlich', token: 2 ** 51 + 9, own: true, free: false }
+const bid = { lock: 'nightly', token: 77, stamp }
+const span = { from: key, to: null }
+const epoch = 300
+const time = 1_790_000_000_000
+
+const round = {
+  ...{ epoch, by: hostA, to: hostB, life: 3, keyspace: 'shop@2', range },
+  ...{ promise: time, upTo: time - 5, floor: time - 99_999 },
+}
+const repairRequests = [
+  { kind: 'promise', parts: 64 },
+  { kind: 'filter', ranges: [range], cells: 900 },
+  { kind: 'outline', ranges: [range, range] },
+  { kind: 'fetch', keys: [key] },
+  { kind: 'give', entries: [entry] },
+  { kind: 'raise' },
+] as const
+const repairResponses = [
+  {
+    kind: 'sketches',
+    life: 3,
+    sketches: [
+      { entries: 0, hash: { hi: 0, lo: 0 } },
+      { entries: 200, hash: { hi: -1, lo: 5 } },
+    ],
+  },
+  { kind: 'filter', filter: value },
+  { kind: 'outlines', outlines: [{ key, rank: value, hash: new Uint8Array(8).fill(7) }] },
+  { kind: 'rows', entries: [entry, entry] },
+  { kind: 'taken', gone: [key] },
+  { kind: 'raised' },
+] as const
+const rowRequests = [
+  { kind: 'write', entry },
+  { kind: 'read', key },
+  { kind: 'write', entry, repairs: true },
+  { kind: 'bid', key, bid },
+] as const
+const rowResponses = [
+  { kind: 'written' },
+  { kind: 'row', value },
+  { kind: 'row', value: null },
+  { kind: 'stale', epoch },
+  { kind: 'refused', why: 'zu voll' },
+  { kind: 'guarded', guard },
+  { kind: 'late', upTo: time },
+  { kind: 'gone' },
+] as const
+
+const progress = {
+  ...{ move: '5f1c09a7b2e4d863', ranges: 20, rangesDone: 3, fraction: 0.1234, bytes: 70_000 },
+  ...{ bytesLeft: 500, secondsLeft: null, waitsFor: ['no room on its disk'] },
+}
+const proof = { keyspace: 'shop@2', marks: 12, waitsFor: [hostB] }
+
+export const encodedSamples: Readonly<Record<string, Uint8Array | null | undefined>> = {
+  ring: facts.encodeRingState({
+    ...{ clusterId: digest, epoch, digest, intents: 0xfedcba98, votes: true, ballots: 1000 },
+  }),
+  copied: facts.encodeStreamedMoves(['5f1c09a7b2e4d863', 'locks@7']),
+  found: facts.encodeBootstrapOffer({ expect: 3, features: 2 }),
+  cleaned: encodeNumberMetadata(epoch),
+  ownStore: encodeNumberMetadata(12_345),
+  load: encodeLoad(5_000_000_000),
+  current: encodeCaughtUpGeneration(1_790_000_000),
+  repair: encodeRepairMetadata({
+    proofs: [
+      { ...proof, upTo: time, since: 0 },
+      { ...proof, upTo: null, since: time },
+    ],
+    hints: [{ hostId: hostA, count: 5, more: time }],
+  }),
+  copying: encodeStreamProgress([progress]),
+  missed: encodeMissedWrites([
+    { hostId: hostA, keyspace: 'shop', epoch, from: time, away: 1500.4, since: 0, hinted: false },
+  ]),
+  findings: encodeFindings([
+    { code: 'disk.failing', grave: true, what: 'its disk fails', next: 'Exchange it.' },
+  ]),
+  shares: encodeGroupMemberships([
+    { group: 'workers', parts: 64, since: time },
+    { group: 'andere', parts: 2, since: time },
+  ]),
+  ...Object.fromEntries(
+    repairRequests.map((request) => [request.kind, encodeRepairRequest({ ...round, request })]),
+  ),
+  ...Object.fromEntries(
+    repairResponses.map((each) => [`said ${each.kind}`, encodeRepairResponse(each)]),
+  ),
+  ...Object.fromEntries(
+    rowRequests.map((ask, i) => [
+      `ask ${i}`,
+      encodeReplicaRequest({ epoch, by: hostA, to: hostB, ask }),
+    ]),
+  ),
+  ...Object.fromEntries(
+    rowResponses.map((answer, i) => [`answer ${i}`, encodeReplicaReply({ answer, moment: stamp })]),
+  ),
+  version: encodeRowVersion({ stamp, value }),
+  'deleted version': encodeRowVersion({ stamp, value: null }),
+  'guarded version': encodeRowVersion({ stamp, value, guard, bid }),
+  'freed version': encodeRowVersion({ stamp, value: null, guard: { ...guard, free: true } }),
+  hints: encodeHintTotals({ hostId: hostA, count: 5, bytes: 900, more: time }).value,
+  'copy request': copies.encodeStreamingRequest({
+    of: hostB,
+    move: '5f1c09a7b2e4d863',
+    epoch,
+    ...span,
+  }),
+  addressed: copies.encodeAddressedRequest({ of: hostB, body: value }),
+  handed: copies.encodeHandover({ epoch, by: hostA, rows: value }),
+  span: copies.encodeDigestRequest({ from: key, to: value }),
+  digest: copies.encodeSpanDigest({ entries: 300, bytes: 70_000, hash: 'c0ffee' }),
+  bounds: copies.encodeWatermarkSpans([{ ...span, bounds: { promise: time, floor: 0 } }]),
+  introduction: encodeRpcHandshake({
+    cluster: 'blue',
+    clusterId: digest,
+    address: '10.0.0.1:7946',
+  }),
+  'note end': encodeJournalRecord({ kind: 'end', move: 'm', part: 'shop (1, 2]', source: hostA }),
+  'note key': encodeJournalRecord({
+    kind: 'key',
+    key,
+    move: 'm',
+    part: 'shop (1, 2]',
+    source: hostA,
+  }),
+  'note over': encodeJournalRecord({ kind: 'over', move: 'm' }),
+  'share ask': encodeShareRequest({ group: 'workers', key: 'k', patience: 2000, bytes: value }),
+  'share answered': encodeShareReply({ kind: 'answered', bytes: value }),
+  'share elsewhere': encodeShareReply({ kind: 'elsewhere', owner: hostA }),
+}

@@ -1,0 +1,58 @@
+/** Tests a lock with many waiters on one agent. */
+import { expect, test } from '@jest/globals'
+import { NOTIFIED_QUEUE_HEAD_LENGTH } from '../../../src/cluster/locks/proposer.js'
+import { LockCluster } from './lock-cluster.js'
+
+/**
+ * Queues `waiting` requests for one lock on one agent, and returns the number of events emitted at
+ * each of four handovers.
+ */
+function countEventsPerHandover(waiting: number): number[] {
+  const stage = new LockCluster(1, 1)
+  const { world } = stage
+  const claims = Array.from({ length: waiting }, (_, i) => ({ claim: i + 1, name: 'a', note: '' }))
+  world.tell(stage.host('n1'), { kind: 'lock.acquire', claims })
+  let last = stage.waitForGrant(1)
+  return [2, 3, 4, 5].map((claim) => {
+    const before = world.told.length
+    stage.release('n1', claim - 1)
+    const next = stage.waitForGrant(claim)
+    expect(next.token).toBeGreaterThan(last.token)
+    last = next
+    world.run(100)
+    return world.told.length - before
+  })
+}
+
+test('a handover goes to the next waiter, and emits as many events with 1,000 waiters as with 100', () => {
+  const few = countEventsPerHandover(100)
+  expect(countEventsPerHandover(1000)).toEqual(few)
+  // Only the old holder, the new holder and the waiters near the head of the queue are notified.
+  expect(Math.max(...few)).toBeLessThanOrEqual(NOTIFIED_QUEUE_HEAD_LENGTH + 1)
+})
+
+test('a waiter gets lock.waiting when it queues, and again only when it nears the head of the queue', () => {
+  const stage = new LockCluster(1, 1)
+  const claims = Array.from({ length: 3 * NOTIFIED_QUEUE_HEAD_LENGTH }, () =>
+    stage.acquire('n1', 'a'),
+  )
+  const [first = 0, second = 0] = claims
+  const last = claims.at(-1) ?? 0
+  const held = stage.waitForGrant(first)
+  expect(stage.eventsFor('lock.waiting', last)).toMatchObject([{ value: { token: held.token } }])
+  stage.release('n1', first)
+  const next = stage.waitForGrant(second)
+  expect(stage.eventsFor('lock.waiting', claims[2] ?? 0)).toMatchObject([
+    { value: { token: held.token } },
+    { value: { token: next.token } },
+  ])
+  expect(stage.eventsFor('lock.waiting', last)).toHaveLength(1)
+  for (const claim of claims.slice(1, -2)) {
+    stage.waitForGrant(claim)
+    stage.release('n1', claim)
+  }
+  const before = stage.waitForGrant(claims.at(-2) ?? 0)
+  expect(stage.eventsFor('lock.waiting', last).at(-1)).toMatchObject({
+    value: { token: before.token },
+  })
+})

@@ -1,0 +1,134 @@
+/** Tests the transfer of lock registers from the previous voters to a new voter. */
+import { expect, test } from '@jest/globals'
+import { assertDefined } from '../../../src/base/assert.js'
+import { encodeLockMessage } from '../../../src/cluster/locks/lock-message.js'
+import { LockOutbox } from '../../../src/cluster/locks/lock-outbox.js'
+import {
+  MAX_IDLE_REGISTERS,
+  EMPTY_LOCK_STATE,
+  LockAcceptor,
+  type RestoredLocks,
+} from '../../../src/cluster/locks/acceptor.js'
+import { MAX_FEATURE_LEVEL } from '../../../src/cluster/record/features.js'
+import { hostIdFor } from '../fixture.js'
+import { LockCluster, LEASE_TTL_MS } from './lock-cluster.js'
+
+const LOCK_COUNT = 12_000
+const [A, B, C, D] = [hostIdFor('n1'), hostIdFor('n2'), hostIdFor('n3'), hostIdFor('n4')]
+
+function createStateWithLocks(): RestoredLocks {
+  const session = { host: A, generation: 5, number: 1, ttl: 10_000 }
+  const value = { token: 5, holder: { session, since: 1, note: '' } }
+  const held = Array.from({ length: LOCK_COUNT }, (_, i) => {
+    return { name: `lock ${String(i).padStart(6, '0')}`, promised: 5, at: 5, value }
+  })
+  const status = { since: 1, resets: 0, ceiling: 2 ** 20, writes: 9, votes: true, muted: false }
+  return { status, held, refused: [] }
+}
+
+test.each([20, 100, 700])(
+  'state transfer sends each page once if a disk write takes %i ms',
+  (writeMs) => {
+    const members = { time: (now: number) => now, isForgetful: () => false }
+    const voters = new Map(
+      [A, B, C, D].map((self) => {
+        const outbox = new LockOutbox()
+        const restored = self === D ? EMPTY_LOCK_STATE : createStateWithLocks()
+        return [
+          self,
+          {
+            outbox,
+            voter: new LockAcceptor(
+              { self, members, restored, isNew: self === D, lostRingLeaseMs: 0 },
+              outbox,
+              0,
+              0,
+            ),
+          },
+        ]
+      }),
+    )
+    const newVoter = assertDefined(voters.get(D), 'the new voter').voter
+    const tasks: { readonly at: number; readonly act: () => void }[] = []
+    let now = 0
+    const schedule = (delayMs: number, act: () => void): void =>
+      void tasks.push({ at: now + delayMs, act })
+    const sentPages: string[] = []
+    const step = (self: string): void => {
+      const { outbox, voter } = assertDefined(voters.get(self), self)
+      voter.tick(now)
+      const { envelopes, effects } = outbox.drain()
+      const tickets = effects.flatMap((each) => (each.kind === 'persist' ? [each.ticket] : []))
+      if (tickets.length > 0)
+        schedule(writeMs, () => {
+          for (const ticket of tickets) voter.handleWriteResult(ticket, true, now)
+          step(self)
+        })
+      for (const { to, body } of envelopes) {
+        if (body.kind === 'copied') sentPages.push(`${self} after ${body.after}`)
+        const head = { sender: self, cluster: 0, since: 2, writes: 0 }
+        schedule(1, () => {
+          voters.get(to)?.voter.handleMessage({ head, body }, 'stream', now)
+          step(to)
+        })
+      }
+    }
+    const seats = { since: 2, voters: [D], before: [A, B, C], began: 1, resets: 0 }
+    for (const [self, { voter }] of voters) {
+      voter.reconfigure(seats, MAX_FEATURE_LEVEL, 0)
+      step(self)
+    }
+    while (!newVoter.isVoting) {
+      tasks.sort((a, b) => a.at - b.at)
+      if (newVoter.wakeAt < (tasks[0]?.at ?? Infinity)) {
+        now = Math.max(now, newVoter.wakeAt)
+        step(D)
+      } else {
+        const next = assertDefined(tasks.shift(), 'something to come')
+        now = next.at
+        next.act()
+      }
+    }
+    expect(sentPages.length).toBeGreaterThan(0)
+    expect(new Set(sentPages).size).toBe(sentPages.length)
+  },
+)
+
+test('fencing tokens keep rising if a voter evicted a free lock and then copies it from a voter that missed its grants', () => {
+  const stage = new LockCluster(5, 3)
+  const { world } = stage
+  const { network } = world
+  const first = stage.acquire('n4', 'doc')
+  stage.waitForGrant(first)
+  world.run(100)
+  network.passes = (from, to) => from.name !== 'n3' && to.name !== 'n3'
+  stage.release('n4', first)
+  let token = 0
+  for (let i = 0; i < 20; i++) {
+    const claim = stage.acquire('n4', 'doc')
+    token = stage.waitForGrant(claim).token
+    stage.release('n4', claim)
+  }
+  world.run(100)
+  // Request enough other locks to evict this one from the memory of n1.
+  const { hostId: sender, address } = stage.host('n4')
+  const asks = Array.from({ length: MAX_IDLE_REGISTERS }, (_, i) => {
+    return { kind: 'prepare', name: `other ${i}`, ballot: token + 3, insists: false } as const
+  })
+  const head = { sender, cluster: 0, since: 1, writes: 0 }
+  const bytes = assertDefined(
+    encodeLockMessage({ head, body: { kind: 'asks', life: 0, asks } }),
+    'a message',
+  )
+  world.inject(stage.host('n1').address, address, bytes, 'stream')
+  world.run(100)
+  world.crash(stage.host('n4'))
+  world.crash(stage.host('n2'))
+  network.passes = () => true
+  world.configurations.reconfigure(world.getHostIds(['n1']))
+  world.broadcastRecord()
+  world.run(1000)
+  expect(stage.waitForGrant(stage.acquire('n5', 'doc'), 2 * LEASE_TTL_MS).token).toBeGreaterThan(
+    token,
+  )
+})

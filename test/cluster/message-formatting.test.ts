@@ -1,0 +1,53 @@
+/** Tests the human-readable form of ring and lock messages in replays and simulation traces. */
+import { expect, test } from '@jest/globals'
+import { assertDefined } from '../../src/base/assert.js'
+import { encodeRingMessage, type RingMessageBody } from '../../src/cluster/changes/message.js'
+import { encodeLockMessage, type LockBody } from '../../src/cluster/locks/lock-message.js'
+import { formatWireMessage } from '../../src/cluster/message-format.js'
+import { bootstrapRing, hostIdFor } from './fixture.js'
+
+const names = new Map(['n1', 'n2', 'n3'].map((name) => [hostIdFor(name), name]))
+const legend = { tag: String, sequence: String, host: (hostId: string) => names.get(hostId) }
+const first = bootstrapRing('n1', 'n2', 'n3')
+
+function formatRingMessage(body: RingMessageBody): string {
+  const head = { sender: hostIdFor('n1'), clusterId: first.digest, epoch: 1, digest: first.digest }
+  const bytes = encodeRingMessage({ head: { ...head, ballots: 7 }, body })
+  return formatWireMessage(assertDefined(bytes, 'a message that fits'), legend)
+}
+
+function formatLockMessage(body: LockBody): string {
+  const head = { sender: hostIdFor('n1'), cluster: 5, since: 4, writes: 9 }
+  return formatWireMessage(
+    assertDefined(encodeLockMessage({ head, body }), 'a message that fits'),
+    legend,
+  )
+}
+
+test("a ring message shows the sender's epoch, ballots with their proposer, and records by epoch", () => {
+  const ballot = { round: 2, by: hostIdFor('n3') }
+  expect(formatRingMessage({ kind: 'prepare', ballot })).toBe(
+    'ring: prepare { sender epoch 1; ballot (round 2, by n3) }',
+  )
+  expect(formatRingMessage({ kind: 'accept', ballot, value: first.bytes, inputs: null })).toBe(
+    'ring: accept { sender epoch 1; ballot (round 2, by n3); value record 1 }',
+  )
+  expect(formatRingMessage({ kind: 'records', records: [] })).toBe(
+    'ring: records { sender epoch 1 }',
+  )
+})
+
+test('a lock message shows the voter set and at most four of its requests', () => {
+  const ask = { kind: 'prepare', name: 'report', ballot: 6, insists: false } as const
+  expect(formatLockMessage({ kind: 'asks', life: 3, asks: [ask] })).toBe(
+    'locks: asks { voter set of epoch 4; life 3; asks [prepare { name report; ballot 6 }] }',
+  )
+  const many = Array.from({ length: 9 }, () => ({ kind: 'leave', name: 'a' }) as const)
+  expect(formatLockMessage({ kind: 'asks', life: 3, asks: many })).toContain(
+    'leave { name a }, 5 more]',
+  )
+})
+
+test('an unknown message is shown as undecodable, with the reason', () => {
+  expect(formatWireMessage(Uint8Array.of(0x52, 9), legend)).toMatch(/^undecodable \(\w+\)$/)
+})

@@ -1,0 +1,275 @@
+/**
+ * Tests the size limit of the ring record: a bootstrap or change that would exceed it is rejected
+ * with advice.
+ */
+import { describe, expect, test } from '@jest/globals'
+import { assertDefined } from '../../src/base/assert.js'
+import { Random } from '../../src/base/random.js'
+import { RingEvidence } from '../../src/cluster/changes/ring-evidence.js'
+import { RingBootstrap } from '../../src/cluster/changes/bootstrap.js'
+import { proposalFitsInFrame } from '../../src/cluster/changes/message.js'
+import { createChangeRequest } from '../../src/cluster/change-request.js'
+import { collectAcksWithinLimit } from '../../src/cluster/changes/acks.js'
+import { Peers, type Membership } from '../../src/cluster/peers.js'
+import { isWorthRebalancing } from '../../src/cluster/changes/rules.js'
+import { encodeRecord, type EncodedRecord } from '../../src/cluster/record/record-codec.js'
+import { MAX_BANNED_NODES } from '../../src/cluster/plan/stages.js'
+import { FEATURE_LEVELS } from '../../src/cluster/record/features.js'
+import type { RecordMember, RingRecord } from '../../src/cluster/record/record.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { compareTokens } from '../../src/ring/token.js'
+import { BOOTSTRAP_METADATA_KEY, encodeBootstrapOffer } from '../../src/cluster/ring-metadata.js'
+import { RingOutbox } from '../../src/cluster/ring-outbox.js'
+import { VoterHighWaterMarks } from '../../src/cluster/changes/ring-acceptor.js'
+import { createIdentity, type Identity } from '../../src/gossip/identity.js'
+import {
+  applyChanges,
+  createAllAcks,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  planOutcome,
+  withKeyspace,
+} from './fixture.js'
+
+const NODE_COUNT = 122
+/** The advice to start nodes with fewer tokens. */
+const fewerTokensAdvice = [{ parts: expect.arrayContaining([{ setting: 'tokens' }]) }]
+
+function nodeName(index: number): string {
+  return `n${index + 1}`
+}
+
+/** Sets up the bootstrap on n1, with all expected nodes alive. */
+function setUpBootstrap(tokens: number) {
+  const identities = new Map<string, Identity>()
+  const restart = (count: number): void => {
+    for (let index = 0; index < NODE_COUNT; index++) {
+      const who = createJoiningNode(nodeName(index))
+      const born = { generation: count, tokenCount: count, tokenDigest: 0 }
+      identities.set(who.hostId, createIdentity({ ...who, ...born }))
+    }
+  }
+  restart(tokens)
+  const membership: Membership = {
+    member: (hostId) => {
+      const identity = identities.get(hostId)
+      return identity && { identity, state: 'alive', since: 0 }
+    },
+    state: () => 'alive',
+    getMetadata: () => [
+      {
+        key: BOOTSTRAP_METADATA_KEY,
+        version: 1,
+        value: encodeBootstrapOffer({ expect: NODE_COUNT, features: 1 }),
+      },
+    ],
+    presentMembers: () => identities.values(),
+  }
+  const outbox = new RingOutbox()
+  const peers = new Peers(membership, new VoterHighWaterMarks(outbox, []))
+  for (const hostId of identities.keys()) peers.refreshPeer(hostId)
+  const times = { debounce: 100, rankDelay: 0, timeout: 1000 }
+  const restored = { value: null, refused: [], attempt: 0 }
+  const evidence = new RingEvidence(hostIdFor('n1'), { outbox, peers })
+  const founding = new RingBootstrap(
+    hostIdFor('n1'),
+    { outbox, peers, evidence },
+    times,
+    NODE_COUNT,
+    restored,
+  )
+  return { founding, outbox, restart }
+}
+
+test('a bootstrap of 122 nodes with 1,024 tokens each is rejected, and starts once they use fewer', () => {
+  const { founding, outbox, restart } = setUpBootstrap(1024)
+  for (const now of [0, 100, 5000]) founding.tick(now)
+  const reason = { code: 'record.full-for-tokens', nodes: NODE_COUNT, tokens: NODE_COUNT * 1024 }
+  const event = {
+    kind: 'ring.refused',
+    wish: 'found',
+    reason: founding.obstacle?.why,
+    steps: fewerTokensAdvice,
+  }
+  expect(outbox.drain()).toMatchObject([{ kind: 'event', event }])
+  expect(founding.obstacle).toMatchObject({ kind: 'refused', reason, steps: fewerTokensAdvice })
+  expect(founding.force()).toEqual(founding.obstacle)
+  restart(1)
+  for (const now of [6000, 6100]) founding.tick(now)
+  expect(founding.obstacle).toBeUndefined()
+  expect(outbox.drain().filter(({ kind }) => kind === 'say')).toHaveLength(NODE_COUNT)
+})
+
+/**
+ * 120 nodes with 1,024 tokens each. Ownership is even, except that the first node is 20% off its
+ * fair share.
+ */
+function fullRing(): EncodedRecord {
+  const { record } = bootstrapRing(...Array.from({ length: 120 }, (_, index) => nodeName(index)))
+  const step = 2 ** 32 / (120 * 1024)
+  const members = record.members.map((member, index) => {
+    const from = index === 0 ? 0.6 : index
+    const tokens = Array.from({ length: 1024 }, (_, i) => {
+      return { hi: Math.floor((i * 120 + from) * step) - 2 ** 31, lo: 0 }
+    })
+    return { ...member, tokens }
+  })
+  return assertDefined(encodeRecord({ ...record, members }), 'a record that fits')
+}
+
+test('a nearly full ring rejects a joining node with 1,024 tokens and accepts one with 16', () => {
+  const full = fullRing()
+  const join = (tokens: number) =>
+    planOutcome(full, { kind: 'join', who: createJoiningNode('n121', tokens) })
+  const reason = { code: 'record.full-for-tokens', nodes: 121, tokens: 121 * 1024 }
+  expect(join(1024)).toMatchObject({ kind: 'refused', reason, steps: fewerTokensAdvice })
+  expect(join(16).kind).toBe('done')
+})
+
+test('a nearly full ring can be rebalanced only while it has no keyspace', () => {
+  const empty = fullRing()
+  const level = { kind: 'rebalance', bar: 1150 } as const
+  expect(planOutcome(empty, level).kind).toBe('done')
+  expect(isWorthRebalancing(empty.record)).toBe(true)
+  const full = withKeyspace(empty)
+  const reason = { code: 'record.full-for-rebalance' }
+  expect(planOutcome(full, level)).toMatchObject({
+    kind: 'refused',
+    reason,
+    steps: fewerTokensAdvice,
+  })
+  expect(isWorthRebalancing(full.record)).toBe(false)
+})
+
+/** Returns ban entries for `count` departed nodes, at consecutive epochs from 2. */
+function createBans(count: number): RingRecord['banned'] {
+  return Array.from({ length: count }, (_, i) => {
+    return {
+      hostId: hostIdFor(nodeName(i + 100_000)),
+      name: 'web',
+      as: 'left',
+      epoch: i + 2,
+    } as const
+  })
+}
+
+function createRingWith(more: Partial<RingRecord>): EncodedRecord {
+  const { record, digest } = bootstrapRing('n1', 'n2', 'n3')
+  const chained = { epoch: 30_000, parent: digest, clusterId: digest }
+  return assertDefined(encodeRecord({ ...record, ...chained, ...more }), 'a record that fits')
+}
+
+describe('after very many nodes have left', () => {
+  const leave = { kind: 'leave', hostId: hostIdFor('n3'), force: false } as const
+
+  test('the ban list is pruned to the latest entries', () => {
+    const full = createRingWith({ features: FEATURE_LEVELS.banPruning, banned: createBans(20_000) })
+    const left = finishLeave(applyChanges(full, [leave]))
+    expect(left.record.banned).toHaveLength(MAX_BANNED_NODES)
+    expect(left.record.banned).toContainEqual(expect.objectContaining({ hostId: hostIdFor('n3') }))
+    expect(Math.min(...left.record.banned.map(({ epoch }) => epoch))).toBe(
+      20_003 - MAX_BANNED_NODES,
+    )
+    expect(left.bytes.length).toBeLessThan(full.bytes.length / 10)
+  })
+
+  test('below the ban pruning feature level, a leave is rejected with the advice to upgrade', () => {
+    const full = createRingWith({ banned: createBans(20_000) })
+    expect(planOutcome(full, leave)).toMatchObject({
+      kind: 'refused',
+      reason: { code: 'record.list-full', list: 'banned' },
+      steps: [{ do: 'run', argv: ['murmur', 'config', 'upgrade'] }],
+    })
+    expect(planOutcome(full, { kind: 'configure', name: 'autoReplace', value: 'true' }).kind).toBe(
+      'done',
+    )
+  })
+
+  /** With locks enabled, a leave takes a second record even without data. */
+  function finishLeave(begun: EncodedRecord): EncodedRecord {
+    return begun.record.moves.length === 0 ? begun : applyChanges(begun, [], createAllAcks(begun))
+  }
+})
+
+test.each([1024, 1025])(
+  'a removal of %i nodes is accepted only within the limit of 1,024 hosts',
+  (count) => {
+    const hostIds = Array.from({ length: count }, (_, i) => hostIdFor(nodeName(i + 10_000)))
+    const gone = {
+      kind: 'remove',
+      hostIds: [hostIdFor('n2'), ...hostIds.slice(1)],
+      loseData: false,
+    } as const
+    const outcome = planOutcome(bootstrapRing('n1', 'n2', 'n3'), gone)
+    if (count === 1024) expect(outcome.kind).toBe('done')
+    else
+      expect(outcome).toMatchObject({
+        reason: { code: 'request.too-large' },
+        next: expect.stringContaining('1024'),
+      })
+  },
+)
+
+/** Creates a ring of `count` nodes with 16 tokens each and a keyspace at RF 2. */
+function largeRing(count: number, features: number): EncodedRecord {
+  const random = Random.from(1)
+  const members = Array.from({ length: count }, (_, i): RecordMember => {
+    const tokens = Array.from({ length: 16 }, () => ({ hi: random.bits() | 0, lo: random.bits() }))
+    const named = {
+      hostId: hostIdFor(nodeName(i + 10_000)),
+      name: nodeName(i + 10_000),
+      dc: 'dc1',
+      rack: `r${i % 9}`,
+    }
+    const address = `10.1.${i >> 8}.${i & 255}:7946`
+    return {
+      ...named,
+      address,
+      weight: 1000,
+      state: 'normal',
+      features,
+      tokens: tokens.sort(compareTokens),
+    }
+  })
+  const keyspaces = [{ name: 'shop', replication: networkTopologyStrategy({ dc1: 2 }), born: 1 }]
+  return createRingWith({ features, members, keyspaces })
+}
+
+test('a change starts only if the record and all its acknowledgements fit into one message', () => {
+  const alter = {
+    kind: 'alter',
+    name: 'shop',
+    replication: networkTopologyStrategy({ dc1: 3 }),
+  } as const
+  const outcome = planOutcome(largeRing(4600, FEATURE_LEVELS.ackSizeCheck), alter)
+  expect(outcome).toMatchObject({
+    reason: { code: 'record.full-for-acks', nodes: 4600 },
+  })
+  const begun = applyChanges(largeRing(1000, FEATURE_LEVELS.ackSizeCheck), [alter])
+  const acks = createAllAcks(begun)
+  const next = applyChanges(begun, [], acks)
+  expect(proposalFitsInFrame(next.bytes, { ...acks, intents: [] })).toBe(true)
+})
+
+test('a change started at an older feature level whose acknowledgements do not fit can still be cancelled', () => {
+  const alter = {
+    kind: 'alter',
+    name: 'shop',
+    replication: networkTopologyStrategy({ dc1: 3 }),
+  } as const
+  const begun = applyChanges(largeRing(4600, FEATURE_LEVELS.ackSizeCheck - 1), [alter])
+  const { epoch, clusterId, moves } = begun.record
+  const [move] = moves
+  const outcome = { ring: { clusterId }, applied: epoch, copied: moves.map(({ id }) => id) }
+  const peers = { get: () => outcome } as unknown as Peers
+  const own = { hostId: hostIdFor('n10000'), clusterId, epoch, copied: outcome.copied }
+  const { acks, without } = collectAcksWithinLimit(begun, peers, own)
+  expect(without).toEqual([move])
+  const cancel = { kind: 'cancel', move: move?.id ?? '' } as const
+  const next = applyChanges(begun, [cancel], acks)
+  expect(next.record.moves).toEqual([])
+  const intents = [createChangeRequest(hostIdFor('n10000'), epoch, 0, cancel)]
+  expect(proposalFitsInFrame(next.bytes, { ...acks, intents })).toBe(true)
+  expect(proposalFitsInFrame(next.bytes, { ...createAllAcks(begun), intents })).toBe(false)
+})

@@ -1,0 +1,64 @@
+/**
+ * Tests that handling a membership event does not scan all members. docs/benchmarks.md has the
+ * timings.
+ */
+import { afterEach, expect, jest, test } from '@jest/globals'
+import type { VirtualHost } from '../../simulations/host.js'
+import { createInitialRecord } from '../../simulations/preloaded-ring.js'
+import { World } from '../../simulations/world.js'
+import { at, assertDefined } from '../../src/base/assert.js'
+import { ringKeys } from '../../src/cluster/durable-ring.js'
+import { Peers } from '../../src/cluster/peers.js'
+import { MAX_FEATURE_LEVEL } from '../../src/cluster/record/features.js'
+import { getRingVoters } from '../../src/cluster/record/record.js'
+import { MemberTable } from '../../src/gossip/table/members.js'
+
+const NODES = 120
+
+afterEach(() => void jest.restoreAllMocks())
+
+function createWorld(): World {
+  const world = new World({ seed: 1, tokens: 1 })
+  for (let i = 0; i < NODES; i++) world.add(`n${i}`)
+  return world
+}
+
+function toJoiningNode({ name, hostId, address, dc, rack }: VirtualHost) {
+  return { hostId, name, address, dc, rack, tokens: 1, features: MAX_FEATURE_LEVEL }
+}
+
+test('a voter looks up only a few members when one leaves', () => {
+  const world = createWorld()
+  const { record, bytes } = createInitialRecord(world.hosts.map(toJoiningNode))
+  const voters = getRingVoters(record).map(({ name }) => name)
+  const voter = world.host(at(voters, 0))
+  voter.disk.set(ringKeys.record, bytes)
+  world.settle(world.hosts)
+  const others = world.hosts.filter(({ name }) => !voters.includes(name))
+  const forget = (index: number): void =>
+    world.tell(voter, { kind: 'ban', hostId: at(others, index).hostId, as: 'left' })
+  forget(0)
+  const lookups = jest.spyOn(MemberTable.prototype, 'rowOfHost')
+  forget(1)
+  const count = lookups.mock.calls.length
+  expect(assertDefined(voter.node, 'the voter').table.present).toBe(NODES - 2)
+  expect(count).toBeLessThan(NODES / 2)
+})
+
+test('a node without a ring does not iterate over all members when one leaves', () => {
+  const world = createWorld()
+  world.settle(world.hosts)
+  const walks = jest.spyOn(Peers.prototype, 'all')
+  world.tell(world.host('n0'), { kind: 'ban', hostId: world.host('n1').hostId, as: 'left' })
+  expect(world.host('n0').node?.table.present).toBe(NODES - 1)
+  expect(walks).not.toHaveBeenCalled()
+})
+
+test('a node never counts itself as unavailable, even if gossip reports all members down', () => {
+  const hosts = createWorld().hosts.slice(0, 2)
+  const { record } = createInitialRecord(hosts.map(toJoiningNode))
+  const nobody = { member: () => undefined, getMetadata: () => [], presentMembers: () => [] }
+  const peers = new Peers({ ...nobody, state: () => 'down' }, { observe: () => undefined })
+  const away = peers.listAbsentMembers(record, at(hosts, 0).hostId)
+  expect(away.map(({ name }) => name)).toEqual(['n1'])
+})

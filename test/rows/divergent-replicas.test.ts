@@ -1,0 +1,219 @@
+/**
+ * Checks that clients get consistent results when replicas differ in their purge watermarks, write
+ * barriers or stored data.
+ */
+import { expect, test } from '@jest/globals'
+import { encodeUtf8, readUtf8 } from '../../src/base/utf8.js'
+import { networkTopologyStrategy } from '../../src/ring/replication.js'
+import { MAX_CLOCK_AHEAD_MS, MAX_HLC_TIME } from '../../src/rows/hybrid-clock.js'
+import { ALL_ROWS } from '../../src/rows/row.js'
+import { DamagedRow } from '../../src/rows/storage.js'
+import { raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
+import { TIMESTAMP_BOUND_KEY } from '../../src/rows/store/latest-timestamp.js'
+import { isUnderLock, decodeRowVersion, encodeRowVersion } from '../../src/rows/version.js'
+import { applyChanges, bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+import { NOON, createThreeReplicas, row } from './three-replicas.js'
+
+const fence = { lock: 'till', token: 7 }
+
+test.each([
+  ['both other replicas have purged its tombstone', false],
+  ['another replica still has its tombstone', true],
+])(
+  'a fenced read does not return a deleted row from a stale disk if %s',
+  async (_, hasTombstone) => {
+    const { a, b, c, get } = createThreeReplicas()
+    await c.versions.put(row(NOON - 9000, 'deleted'))
+    if (hasTombstone) await b.versions.put(row(NOON - 8000, null))
+    const proved = raiseWatermarksTo({ promise: NOON - 5000, floor: NOON - 5000 })
+    for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], proved)
+    expect([await get({ fence }), await get()]).toEqual([null, null])
+  },
+)
+
+test('a fenced read returns a partial write stored only on the replica that is read last', async () => {
+  const { c, get } = createThreeReplicas()
+  await c.versions.put(row(NOON - 9000, 'half done'))
+  expect([await get({ fence }), await get()]).toEqual(['half done', 'half done'])
+})
+
+test.each([
+  ['all are up', false],
+  ['another one is down', true],
+])(
+  'writes succeed when two replicas have write barriers far in the future and %s',
+  async (_, isDown) => {
+    const { a, b, down, put, get } = createThreeReplicas()
+    const promised = raiseWatermarksTo({ promise: NOON + 24 * MAX_CLOCK_AHEAD_MS })
+    for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
+    if (isDown) down.add(b.id)
+    expect([await put('0.80'), await put('0.95'), await get()]).toEqual([
+      'written',
+      'written',
+      '0.95',
+    ])
+  },
+)
+
+test.each([
+  ['succeeds if all stores know their latest timestamp', true, ['written', '0.95']],
+  ['is rejected if a store does not know its latest timestamp', false, ['refused', '0.80']],
+])(
+  'a write over a corrupt row that may have a later timestamp %s',
+  async (_, isKnown, expected) => {
+    const { a, b, c, down, put, get } = createThreeReplicas()
+    if (!isKnown) c.versions.moment = () => MAX_HLC_TIME
+    for (const { versions } of [a, b])
+      await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
+    await a.versions.moment()
+    a.storage.isDamaged = true
+    down.add(b.id)
+    await put('0.90')
+    const wrote = await put('0.95')
+    down.clear()
+    expect([wrote, await get()]).toEqual(expected)
+    expect([await put('0.99'), await get()]).toEqual(['written', '0.99'])
+  },
+)
+
+test('no timestamp bound is persisted at feature level 3, which allows a downgrade', async () => {
+  const { a, b, down, put } = createThreeReplicas({ features: 3 })
+  await put('0.80')
+  a.storage.isDamaged = true
+  down.add(b.id)
+  await put('0.90')
+  expect([await put('0.95'), await a.storage.get(TIMESTAMP_BOUND_KEY)]).toEqual([
+    'written',
+    undefined,
+  ])
+})
+
+test('a rejected write of another lock is not stored on a replica that has just started', async () => {
+  const { c, down, put, get } = createThreeReplicas()
+  down.add(c.id)
+  expect(await put('0.80', { fence })).toBe('written')
+  down.clear()
+  c.node.trusted = false
+  expect(await put('0.95', { fence: { lock: 'other', token: 9 } })).toBe('guarded')
+  c.node.trusted = true
+  expect(await get({ level: 'ALL' })).toBe('0.80')
+})
+
+test('a coordinator that has just started stores a fenced write before acknowledging it', async () => {
+  const { a, down, put } = createThreeReplicas()
+  down.add(a.id)
+  await put('0.80', { fence })
+  down.clear()
+  a.node.trusted = false
+  expect(await put('0.95', { fence })).toBe('written')
+  const stored = await a.storage.get(row(0, null).key)
+  expect(stored && decodeRowVersion(stored)?.value).toEqual(encodeUtf8('0.95'))
+})
+
+test('a late response to one step does not count for the next step', async () => {
+  const { c, get } = createThreeReplicas({
+    delay: (to, ask) => {
+      if (ask.kind !== 'write') return undefined
+      if (isUnderLock(ask.entry.value)) return 1000
+      return to === hostIdFor('n3') ? 30 : undefined
+    },
+  })
+  await c.versions.put(row(NOON - 9000, 'half done'))
+  expect(await get({ fence })).toBe('timeout')
+})
+
+test('at feature level 3, writes succeed when two replicas have write barriers minutes ahead', async () => {
+  const { a, b, put, get } = createThreeReplicas({ features: 3 })
+  const promised = raiseWatermarksTo({ promise: NOON + MAX_CLOCK_AHEAD_MS / 2 })
+  for (const { versions } of [a, b]) await versions.bind([ALL_ROWS], promised)
+  expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
+})
+
+test('a write supersedes a future timestamp that is readable only on a slow replica', async () => {
+  const { a, b, c, put, get } = createThreeReplicas({
+    delay: (to) => (to === hostIdFor('n3') ? 20 : undefined),
+  })
+  for (const { versions } of [a, b, c]) {
+    await versions.put(row(NOON + 24 * MAX_CLOCK_AHEAD_MS, '0.80'))
+    await versions.moment()
+  }
+  a.storage.isDamaged = b.storage.isDamaged = true
+  expect([await put('0.95'), await get({ level: 'ALL' })]).toEqual(['written', '0.95'])
+})
+
+test('a read with a new token succeeds although the previous token has a timestamp far in the future', async () => {
+  const { a, b, put, get } = createThreeReplicas()
+  await put('0.80')
+  const stamp = { millis: NOON + 24 * MAX_CLOCK_AHEAD_MS, counter: 0, hostId: a.id }
+  for (const { versions } of [a, b]) await versions.bid(row(0, null).key, { ...fence, stamp })
+  expect(await get({ fence: { ...fence, token: 8 } })).toBe('0.80')
+})
+
+test.each([
+  ['is done', 2, ['written', '0.95']],
+  ['does not arrive', 1000, ['timeout', 'refused']],
+])(
+  'a fencing token alone does not replace a lost row when its write %s',
+  async (_, millis, expected) => {
+    const { a, b, c, put, get } = createThreeReplicas({
+      features: 3,
+      delay: (_to, ask) => (ask.kind === 'write' && ask.repairs !== true ? millis : undefined),
+    })
+    await a.versions.put(row(NOON - 9000, 'deleted'))
+    for (const { versions, storage } of [b, c]) {
+      await versions.put(row(NOON - 8000, null))
+      storage.isDamaged = true
+    }
+    if (millis > 2) a.versions.put = () => new Promise(() => undefined)
+    expect([await put('0.95', { fence }), await get()]).toEqual(expected)
+  },
+)
+
+test('a read keeps a row that a majority has, even if only one of them stored a fencing token', async () => {
+  const { a, b, c, get } = createThreeReplicas()
+  const kept = row(NOON - 9000, 'kept')
+  for (const { versions } of [a, b]) await versions.put(kept)
+  await a.versions.bid(kept.key, { ...fence, stamp: { millis: NOON, counter: 0, hostId: a.id } })
+  await c.versions.bind([ALL_ROWS], raiseWatermarksTo({ promise: NOON - 5000, floor: NOON - 5000 }))
+  expect([await get({ level: 'ALL' }), await get()]).toEqual(['refused', 'kept'])
+})
+
+test.each([
+  ['slow', false, 'guarded'],
+  ['down', true, 'refused'],
+])(
+  "a datacenter's only replica does not lose its token to corruption while the other up-to-date replica is %s",
+  async (_, isDown, expected) => {
+    const replication = networkTopologyStrategy({ dc1: 2, dc2: 1 })
+    const layout = applyChanges(bootstrapRing('n1', 'n2', 'n3@dc2/r'), [
+      { kind: 'create', name: 'shop', replication },
+    ])
+    const delay = (to: string) => (to === hostIdFor('n2') ? 10 : undefined)
+    const { b, c, down, put, get } = createThreeReplicas({ layout, delay })
+    await put('0.70', { fence })
+    // The next lock holder's write reaches a majority.
+    const stamp = { millis: NOON + 100, counter: 0, hostId: b.id }
+    const guard = { ...fence, token: 9, own: true, free: false }
+    const value = encodeRowVersion({ stamp, guard, value: encodeUtf8('0.90') })
+    for (const { versions } of [b, c]) await versions.put({ ...row(0, null), value })
+    c.storage.isDamaged = true
+    if (isDown) down.add(b.id)
+    expect(await put('former holder', { fence })).toBe(expected)
+    down.clear()
+    expect(await get()).toBe('0.90')
+  },
+)
+
+test('a write replaces a corrupt row on its only replica, even if the guarded-rows flag is corrupt too', async () => {
+  const { a, b, c, put, get } = createThreeReplicas({
+    layout: withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 1),
+  })
+  await put('0.70')
+  for (const { storage } of [a, b, c]) {
+    const read = storage.get.bind(storage)
+    storage.isDamaged = true
+    storage.get = (key) =>
+      readUtf8(key) === '!g' ? Promise.reject(new DamagedRow(key, 'wrong')) : read(key)
+  }
+  expect([await put('0.80'), await get()]).toEqual(['written', '0.80'])
+})

@@ -1,0 +1,140 @@
+/**
+ * Tests failed storage writes: their effect on other rows in the same batch, and writes that reach
+ * the disk despite the error.
+ */
+import { expect, test } from '@jest/globals'
+import { encodeUtf8 } from '../../src/base/utf8.js'
+import { MemoryStorage } from '../../src/rows/memory-storage.js'
+import { Hints } from '../../src/rows/repair/hints.js'
+import { encodeRowEntry, encodeRowKey, getKeyspaceSpan } from '../../src/rows/row.js'
+import { DamagedRow, type Change, type Entry } from '../../src/rows/storage.js'
+import { NO_WATERMARKS, raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
+import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { hostIdFor } from '../cluster/fixture.js'
+import { FullDiskStorage } from './full-disk-storage.js'
+
+const SHOP = 'shop@2'
+const MAX_KEY_BYTES = 255
+const immediateOptions = { pause: () => Promise.resolve(), time: () => 1000 }
+
+/** An engine that rejects keys longer than `MAX_KEY_BYTES`, as the storage contract allows. */
+class ShortKeys extends MemoryStorage {
+  rejections = 0
+
+  override write(changes: readonly Change[]): Promise<void> {
+    if (changes.every(({ key }) => key.length <= MAX_KEY_BYTES)) return super.write(changes)
+    this.rejections++
+    return Promise.reject(new Error('Data too long for column key'))
+  }
+}
+
+function createRow(key: string): Entry {
+  const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
+  return encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('v'), stamp })
+}
+
+test('a row whose key is too long for the engine fails without affecting other rows', async () => {
+  const storage = new ShortKeys()
+  const versions = new VersionedStore(storage)
+  const rows = Array.from({ length: 500 }, (_, i) =>
+    createRow(i % 100 === 7 ? `${i}`.repeat(150) : `${i}`),
+  )
+  const done = await Promise.allSettled(rows.map((row) => versions.put(row, 'client')))
+  const refused = done.flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))
+  expect(refused).toEqual([107, 207, 307, 407])
+})
+
+test('a store that fails every write is not retried row by row', async () => {
+  class Broken extends ShortKeys {
+    override write(): Promise<void> {
+      this.rejections++
+      return Promise.reject(new Error('the server is gone'))
+    }
+  }
+  const storage = new Broken()
+  const versions = new VersionedStore(storage)
+  const rows = Array.from({ length: 1000 }, (_, i) => createRow(`${i}`))
+  const done = await Promise.allSettled(rows.map((row) => versions.put(row, 'client')))
+  expect(done.every(({ status }) => status === 'rejected')).toBe(true)
+  expect(storage.rejections).toBeLessThan(50)
+})
+
+test("hints for long row keys fit within the engine's key limit", async () => {
+  const storage = new ShortKeys()
+  const hints = await Hints.open(storage, immediateOptions)
+  const keys = [100, 200, MAX_KEY_BYTES - 15, 5000].map((length) =>
+    encodeRowKey(SHOP, encodeUtf8('x'.repeat(length))),
+  )
+  for (let i = 0; i < 50; i++) keys.push(encodeRowKey(SHOP, encodeUtf8(`row ${i}`)))
+  for (const key of keys) hints.add(hostIdFor('n2'), key)
+  await hints.close()
+  expect(hints.getPending(hostIdFor('n2'))).toEqual({ count: keys.length, more: 0 })
+  const again = await Hints.open(storage, immediateOptions)
+  const found = await again.readBatch(hostIdFor('n2'))
+  expect(found.map(String).sort()).toEqual(keys.map(String).sort())
+  await again.markDelivered(hostIdFor('n2'), found)
+  expect(again.getPending(hostIdFor('n2'))).toEqual({ count: 0, more: 0 })
+  expect(await storage.digest({ from: new Uint8Array(), to: null })).toMatchObject({ entries: 0 })
+})
+
+test('a corrupt hint whose row key is lost is dropped, and the replica is marked for repair', async () => {
+  class CorruptStorage extends ShortKeys {
+    bad: Uint8Array | undefined
+    override async *scan(
+      ...span: Parameters<MemoryStorage['scan']>
+    ): AsyncIterable<readonly Entry[]> {
+      for await (const batch of super.scan(...span))
+        for (const entry of batch) {
+          if (entry.key.join() === this.bad?.join())
+            throw new DamagedRow(entry.key, 'A row is damaged.')
+          yield [entry]
+        }
+    }
+  }
+  const storage = new CorruptStorage()
+  const hints = await Hints.open(storage, immediateOptions)
+  for (const name of ['a', 'b'])
+    hints.add(hostIdFor('n2'), encodeRowKey(SHOP, encodeUtf8(name.repeat(100))))
+  await hints.close()
+  for await (const [entry] of storage.scan({ from: Uint8Array.of(0x21, 0x68), to: null })) {
+    storage.bad = entry?.key
+    break
+  }
+  expect(await hints.readBatch(hostIdFor('n2'))).toHaveLength(1)
+  expect(hints.getPending(hostIdFor('n2'))).toEqual({ count: 1, more: 1000 })
+})
+
+test('a purge watermark that persisted despite a write error is removed with its range', async () => {
+  const disk = new FullDiskStorage()
+  const versions = new VersionedStore(disk)
+  const span = getKeyspaceSpan(SHOP)
+  const row = createRow('apple')
+  await versions.merge([row])
+  disk.isFull = true
+  await expect(
+    versions.bind([span], raiseWatermarksTo({ promise: 5000, floor: 5000 })),
+  ).rejects.toThrow('space')
+  await versions.boundsNow()
+  // Disk space is free again and the movement is cancelled, so the range is deleted: first its
+  // watermarks, then its rows.
+  disk.isFull = false
+  await versions.bind([span], () => NO_WATERMARKS)
+  await versions.remove([row], () => true)
+  // The agent restarts and the range is streamed back.
+  const next = new VersionedStore(disk)
+  await next.mergeRun([row])
+  expect(await disk.get(row.key)).toEqual(row.value)
+})
+
+test('hints that persisted despite a write error are counted', async () => {
+  const disk = new FullDiskStorage()
+  const hints = await Hints.open(disk, immediateOptions)
+  disk.isFull = true
+  hints.add(hostIdFor('n2'), encodeRowKey(SHOP, encodeUtf8('a')))
+  await hints.close()
+  disk.isFull = false
+  hints.add(hostIdFor('n2'), encodeRowKey(SHOP, encodeUtf8('b')))
+  await hints.close()
+  expect(hints.getPending(hostIdFor('n2')).count).toBe(2)
+  expect(await hints.readBatch(hostIdFor('n2'))).toHaveLength(2)
+})

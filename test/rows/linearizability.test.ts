@@ -1,0 +1,104 @@
+/**
+ * Checks that a row at QUORUM is a linearizable multi-writer register, under clock skew and
+ * restarts of coordinators and replicas.
+ */
+import { expect, test } from '@jest/globals'
+import { Random } from '../../src/base/random.js'
+import { sample } from '../soak.js'
+import { bootstrapRing, withKeyspace } from '../cluster/fixture.js'
+import { LossyCluster, type ClientOperation } from './lossy-cluster.js'
+import type { RowTimestamp } from '../../src/rows/version.js'
+
+// With five nodes and three replicas, two nodes only coordinate.
+const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3', 'n4', 'n5'), 3)
+const RUNS = sample(3000, 150)
+
+/**
+ * Summarizes the operations on one version: the earliest completion (`end`) and the latest start
+ * (`begin`).
+ */
+interface Zone {
+  end: number
+  begin: number
+}
+
+/**
+ * Returns a linearizability violation, or undefined. Operations are grouped by their version's
+ * unique timestamp. The history is invalid if two groups must each precede the other (Gibbons and
+ * Korach, "Testing shared memories", 1997).
+ */
+function findLinearizabilityViolation(told: readonly ClientOperation[]): string | undefined {
+  const zones = new Map<string, Zone>([['none', { end: -1, begin: -1 }]])
+  for (const { stamp, startedAt, completedAt = Infinity, put } of told) {
+    if (stamp === undefined || (put === undefined && completedAt === Infinity)) continue
+    const zone = zones.get(stamp) ?? { end: Infinity, begin: -1 }
+    zones.set(stamp, {
+      end: Math.min(zone.end, completedAt),
+      begin: Math.max(zone.begin, startedAt),
+    })
+  }
+  const all = [...zones]
+  for (const [one, a] of all)
+    for (const [other, b] of all)
+      if (one !== other && a.end < b.begin && b.end < a.begin) return `${one} and ${other}`
+  return undefined
+}
+
+function runRandomWorkload(seed: number, features: number): readonly ClientOperation[] {
+  const random = Random.from(seed).fork('clients')
+  const apart = random.pick([1, 40, 5000])
+  const cluster = new LossyCluster(
+    seed,
+    { ...record, features },
+    { maxClockSkew: apart, lossOneIn: random.pick([12, 1000]) },
+  )
+  let values = 0
+  for (let steps = 0; steps < 300; steps++) {
+    if (random.int(8) === 0) {
+      const value = random.int(6) === 0 ? null : `v${++values}`
+      if (random.int(2) === 0) cluster.submit(undefined)
+      else cluster.submit(undefined, value)
+    }
+    if (random.int(100) === 0) cluster.restart(random.int(2) === 0)
+    cluster.step()
+  }
+  cluster.runUntilIdle()
+  cluster.submit(undefined)
+  cluster.runUntilIdle()
+  return cluster.operations
+}
+
+test.each([3, 4])('random histories are linearizable at feature level %i', (features) => {
+  let answered = 0
+  for (let seed = 1; seed <= RUNS; seed++) {
+    const told = runRandomWorkload(seed, features)
+    expect([seed, findLinearizabilityViolation(told)]).toEqual([seed, undefined])
+    answered += told.filter(({ completedAt }) => completedAt !== undefined).length
+  }
+  expect(answered).toBeGreaterThan(10 * RUNS)
+})
+
+test.each([3, 4])(
+  'retrying a write with its original timestamp does not undo a later write at feature level %i',
+  (features) => {
+    const cluster = new LossyCluster(1, { ...record, features }, { lossOneIn: 2 ** 30 })
+    const told = (put?: string, again?: RowTimestamp): ClientOperation => {
+      const one = cluster.submit(undefined, put, again)
+      cluster.runUntilIdle()
+      return one
+    }
+    const { stamp = '' } = told('first')
+    cluster.now += 90_000
+    told('second')
+    const again = JSON.parse(stamp) as RowTimestamp
+    expect(told('first', again).outcome?.kind).toBe('written')
+    expect(told().got).toBe('second')
+  },
+)
+
+test('the checker detects a stale read', () => {
+  const one = { token: 0, put: 'a', startedAt: 0, completedAt: 1, stamp: '1' }
+  const other = { token: 0, put: 'b', startedAt: 2, completedAt: 3, stamp: '2' }
+  const read = { token: 0, got: 'a', startedAt: 4, completedAt: 5, stamp: '1' }
+  expect(findLinearizabilityViolation([one, other, read])).toBe('1 and 2')
+})

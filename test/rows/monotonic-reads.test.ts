@@ -1,0 +1,205 @@
+/**
+ * Tests monotonic reads: at quorum levels, a read never returns an older version than a previous
+ * read. This must hold at every stage of a range movement, with unresponsive replicas and failed
+ * read repairs.
+ */
+import { describe, expect, test } from '@jest/globals'
+import fc from 'fast-check'
+import { compareBytes } from '../../src/base/byte-order.js'
+import { encodeUtf8 } from '../../src/base/utf8.js'
+import {
+  Coordinator,
+  type CoordinatorEffect,
+  type RowOperationOutcome,
+} from '../../src/rows/requests/coordinator.js'
+import type { ConsistencyLevel } from '../../src/base/consistency-level.js'
+import type { ReplicaResponse, ReplicaCommand } from '../../src/rows/requests/request.js'
+import { encodeRowKey } from '../../src/rows/row.js'
+import {
+  applyChanges,
+  createAllAcks,
+  finishMoves,
+  bootstrapRing,
+  hostIdFor,
+  createJoiningNode,
+  withKeyspace,
+} from '../cluster/fixture.js'
+import { sample } from '../soak.js'
+
+const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
+type Name = (typeof NAMES)[number]
+
+/** n4 replaces n3 in a three-node ring in which every node replicates every key. */
+const first = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+const change = {
+  kind: 'replace',
+  hostId: hostIdFor('n3'),
+  by: createJoiningNode('n4'),
+  loseData: false,
+} as const
+const prepared = applyChanges(first, [change])
+const readNew = applyChanges(prepared, [], createAllAcks(prepared))
+const records = { before: first, prepared, readNew, done: finishMoves(readNew) }
+type Stage = keyof typeof records
+
+const key = encodeRowKey('shop@2', encodeUtf8('a key'))
+
+function version(n: number): Uint8Array {
+  return Uint8Array.of(1, n)
+}
+
+/** Whether a replica responds to all requests, only to reads, or not at all. */
+type ReplicaBehavior = 'well' | 'reads only' | 'silent'
+
+class Replicas {
+  readonly rows = new Map<string, Uint8Array>()
+  readonly behaviors = new Map<string, ReplicaBehavior>()
+  /** Requests sent so far, in order, formatted like `n2 write`. */
+  requests: string[] = []
+
+  withVersions(rows: Partial<Record<Name, number>>): this {
+    for (const name of NAMES) {
+      const stored = rows[name]
+      if (stored !== undefined) this.rows.set(hostIdFor(name), version(stored))
+    }
+    return this
+  }
+
+  withBehaviors(manners: Partial<Record<Name, ReplicaBehavior>>): this {
+    for (const name of NAMES) this.behaviors.set(hostIdFor(name), manners[name] ?? 'well')
+    return this
+  }
+
+  /**
+   * Runs a read coordinated by n1. Replicas respond in request order; time then advances to the
+   * hedged request and the deadline.
+   */
+  read(stage: Stage, level: ConsistencyLevel): RowOperationOutcome | undefined {
+    const { record } = records[stage]
+    const outlook = { self: hostIdFor('n1'), dc: 'dc1', record, isPresent: () => true }
+    const coordinator = new Coordinator({ level, ask: { kind: 'read', key } }, outlook, 1000)
+    let effects = coordinator.begin(0)
+    for (const now of [1, 60, 1000]) {
+      const waiting: CoordinatorEffect[] = [...effects]
+      for (let effect = waiting.shift(); effect !== undefined; effect = waiting.shift()) {
+        if (effect.kind === 'done') return effect.outcome
+        if (effect.kind !== 'call') continue
+        const { attempt, request } = effect
+        const { to } = request
+        this.requests.push(`n${Number(to.slice(-3))} ${request.ask.kind}`)
+        const answer = this.respond(to, request.ask)
+        if (answer !== undefined)
+          waiting.push(...coordinator.handleResponse(to, attempt, answer, now))
+      }
+      effects = coordinator.tick(now === 1 ? 60 : 1000)
+    }
+    return undefined
+  }
+
+  private respond(to: string, ask: ReplicaCommand): ReplicaResponse | undefined {
+    const manner = this.behaviors.get(to) ?? 'well'
+    const stored = this.rows.get(to)
+    if (manner === 'silent') return undefined
+    if (ask.kind === 'read') return { kind: 'row', value: stored ?? null }
+    if (manner === 'reads only' || ask.kind !== 'write') return undefined
+    const { value } = ask.entry
+    if (stored === undefined || compareBytes(value, stored) > 0) this.rows.set(to, value)
+    return { kind: 'written' }
+  }
+}
+
+describe('a partially written version', () => {
+  const holds = { n1: 5, n2: 4, n3: 5, n4: 4 }
+  const readOnlyReplicas = { n2: 'reads only', n4: 'reads only' } as const
+
+  test('is repaired onto a majority of both the old and new replicas before it is returned', () => {
+    const replicas = new Replicas().withVersions(holds).withBehaviors({ n2: 'silent' })
+    expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ kind: 'row', value: version(5) })
+    expect(replicas.rows.get(hostIdFor('n4'))).toEqual(version(5))
+    replicas.withBehaviors({ n1: 'silent' })
+    expect(replicas.read('readNew', 'QUORUM')).toMatchObject({ value: version(5) })
+  })
+
+  test('is not returned if that repair fails, and the error names the missing replicas', () => {
+    const replicas = new Replicas().withVersions(holds).withBehaviors(readOnlyReplicas)
+    expect(replicas.read('prepared', 'QUORUM')).toMatchObject({
+      kind: 'failed',
+      trouble: 'timeout',
+      short: expect.arrayContaining([
+        expect.objectContaining({ got: 1, missing: [hostIdFor('n2'), hostIdFor('n4')] }),
+      ]),
+    })
+  })
+
+  test('is returned at ONE, which does not guarantee monotonic reads', () => {
+    const replicas = new Replicas().withVersions(holds).withBehaviors(readOnlyReplicas)
+    expect(replicas.read('prepared', 'ONE')).toMatchObject({ kind: 'row', attempts: 1 })
+    expect(replicas.requests.length).toBe(1)
+  })
+})
+
+test('reading an absent row does not need the joining replica', () => {
+  const replicas = new Replicas().withBehaviors({ n4: 'silent' })
+  expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ kind: 'row', value: null })
+})
+
+test('while a range moves, a read prefers the remaining replicas and writes nothing if they agree', () => {
+  const replicas = new Replicas().withVersions({ n1: 5, n2: 5, n3: 5 })
+  expect(replicas.read('prepared', 'QUORUM')).toMatchObject({ value: version(5) })
+  expect(replicas.requests.sort()).toEqual(['n1 read', 'n2 read'])
+})
+
+const behavior = fc.constantFrom<ReplicaBehavior>('well', 'well', 'reads only', 'silent')
+const perReplica = <T>(some: fc.Arbitrary<T>) =>
+  fc.record({ n1: some, n2: some, n3: some, n4: some })
+const level = fc.constantFrom<ConsistencyLevel>(
+  'QUORUM',
+  'LOCAL_QUORUM',
+  'EACH_QUORUM',
+  'ALL',
+  'TWO',
+)
+
+test('a read never returns an older version than the previous read, at any movement stage', () => {
+  const moving = fc.constantFrom<Stage>('prepared', 'readNew')
+  const any = fc.constantFrom<Stage>('before', 'prepared', 'readNew', 'done')
+  fc.assert(
+    fc.property(
+      fc.tuple(perReplica(fc.nat(3)), perReplica(behavior), perReplica(behavior)),
+      fc.tuple(moving, any, level, level),
+      ([stored, once, then], [stage, later, atFirst, atLast]) => {
+        const replicas = new Replicas().withVersions(stored).withBehaviors(once)
+        const read = replicas.read(stage, atFirst)
+        const again = replicas.withBehaviors(then).read(later, atLast)
+        if (read?.kind !== 'row' || again?.kind !== 'row') return
+        const [before, now] = [read.value ?? version(0), again.value ?? version(0)]
+        expect(compareBytes(now, before)).toBeGreaterThanOrEqual(0)
+      },
+    ),
+    { numRuns: sample(400, 100) },
+  )
+})
+
+test('an ack for repairing an older version does not count for a newer one', () => {
+  const { record } = first
+  const outlook = { self: hostIdFor('n1'), dc: 'dc1', record, isPresent: () => true }
+  const coordinator = new Coordinator(
+    { level: 'QUORUM', ask: { kind: 'read', key } },
+    outlook,
+    1000,
+  )
+  const row = (name: Name, stored: number): readonly CoordinatorEffect[] =>
+    coordinator.handleResponse(hostIdFor(name), 1, { kind: 'row', value: version(stored) }, 1)
+  coordinator.begin(0)
+  coordinator.tick(60)
+  row('n1', 3)
+  row('n2', 2)
+  row('n3', 4)
+  // n2 now has version 3, and only n3 has version 4.
+  const effects = coordinator.handleResponse(hostIdFor('n2'), 1, { kind: 'written' }, 2)
+  expect(effects).toMatchObject([
+    { kind: 'call', request: { to: hostIdFor('n2'), ask: { kind: 'write' } } },
+  ])
+  const ended = coordinator.handleResponse(hostIdFor('n2'), 1, { kind: 'written' }, 3)
+  expect(ended).toMatchObject([{ kind: 'done', outcome: { value: version(4) } }])
+})

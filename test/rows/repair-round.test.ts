@@ -1,0 +1,443 @@
+/**
+ * Tests repair rounds: replicas are equal afterwards, and rows are sent only to replicas that lack
+ * them.
+ */
+import { expect, jest, test } from '@jest/globals'
+import { assertDefined } from '../../src/base/assert.js'
+import { compareBytes } from '../../src/base/byte-order.js'
+import { Random } from '../../src/base/random.js'
+import { MemoryStorage } from '../../src/rows/memory-storage.js'
+import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { ALL_ROWS, encodeRowEntry, getRangeSpans, decodeRowToken } from '../../src/rows/row.js'
+import type { Entry, Span } from '../../src/rows/storage.js'
+import { decodeRowVersion } from '../../src/rows/version.js'
+import { getKeyspaceLabel, type RingRecord } from '../../src/cluster/record/record.js'
+import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
+import { RepairReplica } from '../../src/rows/repair/repair-replica.js'
+import { computeRepairSegments, type RepairSegment } from '../../src/rows/repair/segment.js'
+import type { RepairRoundRequest, RepairResponse } from '../../src/rows/repair/repair-messages.js'
+import {
+  encodeRepairRequest,
+  decodeRepairRequest,
+  decodeRepairResponse,
+  encodeRepairResponse,
+} from '../../src/rows/repair/repair-messages.js'
+import { RepairLeader, type RepairRoundResult } from '../../src/rows/repair/round.js'
+import type { HostId } from '../../src/gossip/identity.js'
+import { rangeContains } from '../../src/ring/range.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+import { sample, seeds } from '../soak.js'
+
+const NAMES = ['n1', 'n2', 'n3']
+const NOW = 1_000_000
+
+class TestReplica {
+  storage = new MemoryStorage()
+  versions = new VersionedStore(this.storage)
+  /** Set when the replica detects that its store was restored from an older backup. */
+  reportedStaleDisk = false
+  life = 1
+  time = NOW
+  /** Number of rows received through repair. */
+  rowsReceived = 0
+  pace = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
+
+  handleRequest(
+    question: RepairRoundRequest,
+    record: RingRecord,
+  ): Promise<RepairResponse | undefined> {
+    if (question.request.kind === 'give') this.rowsReceived += question.request.entries.length
+    const sight = { self: question.to, record, trusted: true, time: () => this.time }
+    const time = { now: () => 0, sleep: () => Promise.resolve() }
+    return new RepairReplica({
+      ...{ storage: this.storage, versions: this.versions, sight, time, sessionId: this.life },
+      pace: this.pace,
+      reportFinding: () => undefined,
+      onStaleDisk: () => (this.reportedStaleDisk = true),
+    }).handleRequest(question)
+  }
+
+  /** Backs up the disk. The returned function restarts the replica from that backup. */
+  async backUpDisk(): Promise<() => Promise<void>> {
+    const entries: Entry[] = []
+    for await (const batch of this.storage.scan({ from: new Uint8Array(), to: null }))
+      entries.push(...batch)
+    return async () => {
+      this.storage = new MemoryStorage()
+      this.versions = new VersionedStore(this.storage)
+      this.life++
+      await this.storage.write(entries)
+    }
+  }
+
+  async rows(): Promise<readonly string[]> {
+    const found: string[] = []
+    for await (const batch of this.storage.scan(ALL_ROWS))
+      for (const { key, value } of batch) found.push(`${key.join()} ${value.join()}`)
+    return found
+  }
+}
+
+const { record: shop } = withKeyspace(bootstrapRing(...NAMES), 3)
+const record = { ...shop, features: 2 }
+const [keyspace] = record.keyspaces
+const label = getKeyspaceLabel(assertDefined(keyspace, 'a keyspace'))
+
+/** A single segment can cover the whole ring, because all three nodes replicate every key. */
+const RING_END = { hi: 0x7fffffff, lo: 0xffffffff }
+const WHOLE_RING: RepairSegment = {
+  keyspace: label,
+  range: { left: RING_END, right: RING_END },
+  replicas: NAMES.map(hostIdFor),
+}
+
+function row(key: number, millis: number, value: string | null): Entry {
+  const stamp = { millis, counter: 0, hostId: hostIdFor('n1') }
+  const bytes = value === null ? null : new TextEncoder().encode(value)
+  return encodeRowEntry({
+    keyspace: label,
+    key: new TextEncoder().encode(`k${key}`),
+    stamp,
+    value: bytes,
+  })
+}
+
+async function runRound(
+  replicas: ReadonlyMap<HostId, TestReplica>,
+  piece: RepairSegment,
+  {
+    time = NOW,
+    floor = 0,
+    mayRaise = true,
+    answers = (_: RepairRoundRequest): boolean => true,
+    sent = (_: number): void => undefined,
+  } = {},
+): Promise<RepairRoundResult> {
+  const { keyspace: of, range } = piece
+  const round = { epoch: record.epoch, by: hostIdFor('n1'), keyspace: of, range }
+  const leader = new RepairLeader({ ...round, promise: time, upTo: time, floor }, piece)
+  const steps = leader.run(() => mayRaise)
+  let step = steps.next()
+  while (step.done !== true) {
+    const responses = step.value.map(async (asked): Promise<RepairResponse | undefined> => {
+      const bytes = assertDefined(encodeRepairRequest(asked), 'bytes')
+      const question = assertDefined(decodeRepairRequest(bytes), 'a question')
+      expect(question).toEqual(asked)
+      const answer = await assertDefined(replicas.get(question.to), 'a replica').handleRequest(
+        question,
+        record,
+      )
+      if (answer === undefined || !answers(question)) return undefined
+      const answered = assertDefined(encodeRepairResponse(answer), 'bytes')
+      if (question.to !== question.by) sent(bytes.length + answered.length)
+      return decodeRepairResponse(answered)
+    })
+    step = steps.next(await Promise.all(responses))
+  }
+  return step.value
+}
+
+function createReplicas(): Map<HostId, TestReplica> {
+  return new Map(NAMES.map((name) => [hostIdFor(name), new TestReplica()]))
+}
+
+const ROW_COUNT = sample(3000, 500)
+
+test.each(seeds(1, 2, 3, 4))('random replicas are equal after a round, seed %i', async (seed) => {
+  const random = Random.from(seed)
+  const replicas = createReplicas()
+  let lacking = 0
+  for (let key = 0; key < ROW_COUNT; key++) {
+    const old = row(key, 1 + random.int(1000), 'old')
+    const last = row(key, 2000 + random.int(1000), random.int(3) === 0 ? null : 'new')
+    for (const { versions } of replicas.values()) {
+      await versions.put(old)
+      if (random.int(50) === 0) lacking++
+      else await versions.put(last)
+    }
+  }
+  for (const piece of computeRepairSegments(record, hostIdFor('n1'), 8)) {
+    const result = await runRound(replicas, piece)
+    expect(result).toMatchObject({ equal: true, compared: piece.replicas })
+  }
+  const [first, ...others] = await Promise.all([...replicas.values()].map((each) => each.rows()))
+  expect(first).toHaveLength(ROW_COUNT)
+  for (const other of others) expect(other).toEqual(first)
+  // If all three replicas missed a row's last write, they are equal and nothing is sent.
+  const given = [...replicas.values()].reduce((sum, each) => sum + each.rowsReceived, 0)
+  expect(given).toBeLessThanOrEqual(lacking)
+  expect(given).toBeGreaterThan(lacking - 9)
+  for (const { versions } of replicas.values())
+    expect((await versions.boundsNow()).least(ALL_ROWS).floor).toBe(0)
+  const spans = computeRepairSegments(record, hostIdFor('n1'), 1).flatMap((each) =>
+    getRangeSpans(label, each.range),
+  )
+  for (const { versions } of replicas.values())
+    for (const span of spans) expect((await versions.boundsNow()).least(span).floor).toBe(NOW)
+})
+
+test('with one replica down, the others converge but the purge watermark does not rise', async () => {
+  const replicas = createReplicas()
+  const [one, two, three] = [...replicas.values()]
+  await one?.versions.put(row(1, 5, 'a'))
+  const away = hostIdFor('n3')
+  for (const piece of computeRepairSegments(record, hostIdFor('n1'), 1)) {
+    const result = await runRound(replicas, piece, { answers: ({ to }) => to !== away })
+    expect(result.compared).not.toContain(away)
+    const [span] = getRangeSpans(label, piece.range)
+    const bounds = (await assertDefined(one, 'n1').versions.boundsNow()).least(
+      assertDefined(span, 'a span'),
+    )
+    expect(bounds).toEqual({ promise: NOW, floor: 0 })
+  }
+  expect(await two?.rows()).toEqual(await one?.rows())
+  expect(await three?.rows()).toEqual([])
+})
+
+test('a replica that restarts during a round does not raise its purge watermark', async () => {
+  const replicas = createReplicas()
+  const other = assertDefined(replicas.get(hostIdFor('n2')), 'n2')
+  const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1)
+  const result = await runRound(replicas, assertDefined(piece, 'a piece'), {
+    answers: ({ request, to }) => {
+      if (request.kind === 'promise' && to === hostIdFor('n2')) other.life++
+      return true
+    },
+  })
+  // The replicas were equal, so the only later request was to raise the purge watermark.
+  expect(result.equal).toBe(true)
+  const [span] = getRangeSpans(label, assertDefined(piece, 'a piece').range)
+  expect((await other.versions.boundsNow()).least(assertDefined(span, 'a span')).floor).toBe(0)
+})
+
+test('repairing a few scattered rows transfers few bytes, whichever replica lacks them', async () => {
+  const [count, size] = [10_000, 200]
+  const written = Array.from({ length: count }, (_, key) => row(key, 2, 'n'.repeat(size)))
+  const missed = Array.from({ length: count / 100 }, (_, key) => row(key, 1, 'o'.repeat(size)))
+  const byKey = (a: Entry, b: Entry): number => compareBytes(a.key, b.key)
+  for (const away of sample(NAMES, NAMES.slice(0, 2))) {
+    const replicas = createReplicas()
+    for (const { storage } of replicas.values()) await storage.write([...written].sort(byKey))
+    await replicas.get(hostIdFor(away))?.storage.write(missed)
+    let bytes = 0
+    const { given } = await runRound(replicas, WHOLE_RING, { sent: (more) => (bytes += more) })
+    expect(given).toBe(count / 100)
+    expect(bytes).toBeLessThan(size * (2 * given + count / 100))
+  }
+})
+
+test('repair restores a row lost by one replica, and deletes a row resurrected by a stale disk', async () => {
+  const replicas = createReplicas()
+  const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1).filter(({ range }) => {
+    return rangeContains(range, assertDefined(decodeRowToken(row(1, 5, '').key), 'a token'))
+  })
+  const all = [...replicas.values()]
+  for (const { versions } of all) await versions.put(row(1, 5, 'kept'))
+  const round = (): Promise<RepairRoundResult> =>
+    runRound(replicas, assertDefined(piece, 'a piece'))
+  expect(await round()).toMatchObject({ equal: true })
+  await all[1]?.storage.write([{ key: row(1, 5, '').key, value: null }])
+  expect(await round()).toMatchObject({ equal: false })
+  expect(await round()).toMatchObject({ equal: true, given: 1 })
+  for (const each of all) expect(await each.rows()).toHaveLength(1)
+  // Simulate a deletion whose tombstone was purged everywhere, with one stale disk still holding
+  // the row.
+  for (const { storage } of all.slice(1))
+    await storage.write([{ key: row(1, 5, '').key, value: null }])
+  expect(await round()).toMatchObject({ equal: false })
+  expect(await round()).toMatchObject({ equal: true, given: 0 })
+  for (const each of all) expect(await each.rows()).toEqual([])
+})
+
+test('only a replica restored from an old backup reports a stale disk, and it receives the missing rows', async () => {
+  const replicas = createReplicas()
+  const all = [...replicas.values()]
+  const [, other] = all
+  const rounds = async (time: number, floor: number): Promise<readonly boolean[]> => {
+    for (const each of all) each.time = time
+    for (const piece of computeRepairSegments(record, hostIdFor('n1'), 4))
+      await runRound(replicas, piece, { time, floor })
+    return all.map(({ reportedStaleDisk }) => reportedStaleDisk)
+  }
+  const bare = await assertDefined(other, 'n2').backUpDisk()
+  await rounds(NOW, 0)
+  const old = await assertDefined(other, 'n2').backUpDisk()
+  for (const { versions } of all) await versions.put(row(1, NOW + 1, 'new'), 'client')
+  // Neither a plain restart nor a disk without any write barrier counts as a stale disk.
+  await assertDefined(other, 'n2')
+    .backUpDisk()
+    .then((restart) => restart())
+  expect(await rounds(NOW + 2, NOW)).toEqual([false, false, false])
+  await bare()
+  expect(await rounds(NOW + 3, NOW + 2)).toEqual([false, false, false])
+  await old()
+  expect(await rounds(NOW + 4, NOW + 3)).toEqual([false, true, false])
+  expect(await other?.rows()).toEqual(await all[0]?.rows())
+  expect(await other?.rows()).toHaveLength(1)
+})
+
+test('a disputed row is neither restored nor deleted while the third replica is down', async () => {
+  const replicas = createReplicas()
+  const all = [...replicas.values()]
+  for (const { versions } of all) await versions.put(row(1, 5, 'kept'))
+  const rounds = async (answers = (_: RepairRoundRequest): boolean => true): Promise<void> => {
+    for (const piece of computeRepairSegments(record, hostIdFor('n1'), 1))
+      await runRound(replicas, piece, { answers })
+  }
+  await rounds()
+  await all[1]?.storage.write([{ key: row(1, 5, '').key, value: null }])
+  await rounds(({ to }) => to !== hostIdFor('n3'))
+  expect(await all[0]?.rows()).toHaveLength(1)
+  expect(await all[1]?.rows()).toEqual([])
+})
+
+test('a replica rejects a write barrier that is ahead of its clock', async () => {
+  const replicas = createReplicas()
+  assertDefined(replicas.get(hostIdFor('n2')), 'n2').time = NOW - 60_001
+  const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1)
+  const { compared } = await runRound(replicas, assertDefined(piece, 'a piece'))
+  expect(compared).not.toContain(hostIdFor('n2'))
+  expect(compared).toHaveLength(2)
+})
+
+test('the purge watermark does not rise while a former owner may still hold rows', async () => {
+  const replicas = createReplicas()
+  for (const piece of computeRepairSegments(record, hostIdFor('n1'), 1)) {
+    const result = await runRound(replicas, piece, { mayRaise: false })
+    expect(result).toMatchObject({ equal: true, compared: piece.replicas })
+  }
+  const spans = computeRepairSegments(record, hostIdFor('n1'), 1).flatMap(({ range }) =>
+    getRangeSpans(label, range),
+  )
+  for (const { versions } of replicas.values())
+    for (const span of spans)
+      expect((await versions.boundsNow()).least(span)).toEqual({ promise: NOW, floor: 0 })
+})
+
+test('a replica persists its write barrier before scanning its rows', async () => {
+  const done: string[] = []
+  class Watched extends MemoryStorage {
+    override async write(...what: Parameters<MemoryStorage['write']>): Promise<void> {
+      await super.write(...what)
+      done.push('promised')
+    }
+
+    override scan(span: Span): AsyncIterable<readonly Entry[]> {
+      if (compareBytes(span.from, ALL_ROWS.from) >= 0) done.push('looked')
+      return super.scan(span)
+    }
+  }
+  const replica = new TestReplica()
+  replica.storage = new Watched()
+  replica.versions = new VersionedStore(replica.storage)
+  const [piece] = computeRepairSegments(record, hostIdFor('n1'), 1)
+  const { keyspace: of, range } = assertDefined(piece, 'a piece')
+  const head = {
+    epoch: record.epoch,
+    by: hostIdFor('n1'),
+    to: hostIdFor('n2'),
+    keyspace: of,
+    range,
+    life: 0,
+  }
+  const question = { ...head, promise: NOW, upTo: NOW, floor: 0 }
+  const answer = await replica.handleRequest(
+    { ...question, request: { kind: 'promise', parts: 4 } },
+    record,
+  )
+  expect(answer?.kind).toBe('sketches')
+  expect(done.slice(0, 2)).toEqual(['promised', 'looked'])
+})
+
+test('a row with a timestamp far in the future is sent to a replica that lacks it', async () => {
+  const replicas = createReplicas()
+  const [first, ...others] = replicas.values()
+  for (const { versions } of replicas.values()) await versions.put(row(1, 1000, 'old'))
+  const YEAR = 365 * 24 * 3_600_000
+  for (const { versions } of others)
+    await versions.merge([row(1, NOW + YEAR, null), row(2, NOW + YEAR, 'ahead')])
+  await runRound(replicas, WHOLE_RING)
+  expect(await first?.rows()).toEqual(await others[0]?.rows())
+})
+
+test('the rate limiter counts key bytes as well as value bytes', async () => {
+  const replicas = createReplicas()
+  const { storage, pace } = assertDefined(replicas.get(hostIdFor('n1')), 'a replica')
+  const take = jest.spyOn(pace, 'acquire')
+  const { key, value } = row(1e20, 1000, '')
+  await storage.write([{ key, value }])
+  await runRound(replicas, WHOLE_RING)
+  expect(take).toHaveBeenNthCalledWith(1, key.length + value.length)
+})
+
+test('a replica receives a missing row even if the leader overwrites it during the round', async () => {
+  const replicas = createReplicas()
+  const leader = assertDefined(replicas.get(hostIdFor('n1')), 'n1')
+  const lacking = assertDefined(replicas.get(hostIdFor('n3')), 'n3')
+  const acknowledged = row(0, 5, 'acknowledged')
+  const rest = Array.from({ length: 8000 }, (_, key) => row(key + 1, 5, ''))
+  rest.sort((a, b) => compareBytes(a.key, b.key))
+  for (const replica of replicas.values())
+    await replica.storage.write(replica === lacking ? rest : [...rest, acknowledged])
+  const asked = new Set<string>()
+  await runRound(replicas, WHOLE_RING, {
+    answers: ({ request, by, to }) => {
+      asked.add(request.kind)
+      if (request.kind === 'promise' && to === by)
+        void leader.storage.write([row(0, NOW + 1, 'half done')])
+      return true
+    },
+  })
+  expect([...asked]).toEqual(expect.arrayContaining(['filter', 'raise']))
+  expect(await lacking.storage.get(acknowledged.key)).toEqual(acknowledged.value)
+})
+
+test('a round keeps a row that a majority has, even if only one of them stored a fencing token', async () => {
+  const replicas = createReplicas()
+  const kept = row(1, 5, 'kept')
+  for (const { versions } of replicas.values()) await versions.put(kept)
+  await runRound(replicas, WHOLE_RING)
+  const stamp = { millis: NOW, counter: 0, hostId: hostIdFor('n1') }
+  await replicas.get(hostIdFor('n1'))?.versions.bid(kept.key, { lock: 'till', token: 7, stamp })
+  await replicas.get(hostIdFor('n3'))?.storage.write([{ key: kept.key, value: null }])
+  for (let round = 0; round < 3; round++) await runRound(replicas, WHOLE_RING)
+  for (const { storage } of replicas.values()) {
+    const stored = await storage.get(kept.key)
+    expect(stored && decodeRowVersion(stored)?.value).toEqual(new TextEncoder().encode('kept'))
+  }
+})
+
+test('a round keeps a row that one replica has lost while another has overwritten it', async () => {
+  const replicas = createReplicas()
+  const named = (name: string) => assertDefined(replicas.get(hostIdFor(name)), 'a replica')
+  const [kept, halfDone] = [row(1, 5, 'kept'), row(1, NOW + 1, 'half done')]
+  for (const { versions } of replicas.values()) await versions.put(kept)
+  await runRound(replicas, WHOLE_RING)
+  await named('n1').storage.write([{ key: kept.key, value: null }])
+  await named('n3').versions.put(halfDone)
+  expect((await runRound(replicas, WHOLE_RING)).equal).toBe(false)
+  expect(await named('n2').storage.get(kept.key)).toEqual(kept.value)
+  expect((await runRound(replicas, WHOLE_RING, { time: NOW + 1 })).equal).toBe(true)
+  for (const { storage } of replicas.values())
+    expect(await storage.get(kept.key)).toEqual(halfDone.value)
+})
+
+test.each([
+  ['does not respond', 1, false],
+  ['needs two responses to send them', 300_000, true],
+])(
+  'a round keeps rows lost by one replica if the replica that overwrote them %s',
+  async (_, size, responds) => {
+    const replicas = createReplicas()
+    const named = (name: string) => assertDefined(replicas.get(hostIdFor(name)), 'a replica')
+    const kept = [1, 2].map((key) => row(key, 5, 'kept'))
+    for (const { versions } of replicas.values()) for (const each of kept) await versions.put(each)
+    await runRound(replicas, WHOLE_RING)
+    await named('n1').storage.write(kept.map(({ key }) => ({ key, value: null })))
+    for (const key of [1, 2]) await named('n3').versions.put(row(key, NOW + 1, 'x'.repeat(size)))
+    await runRound(replicas, WHOLE_RING, {
+      answers: ({ to, request }) => responds || to !== hostIdFor('n3') || request.kind !== 'fetch',
+    })
+    for (const { key, value } of kept) expect(await named('n2').storage.get(key)).toEqual(value)
+  },
+)

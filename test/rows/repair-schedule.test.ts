@@ -1,0 +1,140 @@
+/**
+ * Tests the repair schedule. A segment is repaired by its first live replica, or by any replica
+ * that detects a mismatch.
+ */
+import { expect, test } from '@jest/globals'
+import { assertDefined } from '../../src/base/assert.js'
+import { REPAIR_INTERVAL_MS, RepairSchedule } from '../../src/rows/repair/schedule.js'
+import { rangeFraction } from '../../src/ring/range.js'
+import { nextToken } from '../../src/ring/token.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+
+const { record } = withKeyspace(bootstrapRing('n1', 'n2', 'n3'), 3)
+const MINUTE_MS = 60_000
+const CLEAN_RESULT = { allParticipated: true, isEqual: true, awaitsCleanup: false }
+
+test('a replica that detects a mismatch leads rounds until the replicas are equal', () => {
+  const self = hostIdFor('n2')
+  const schedule = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
+  schedule.updateRing(record, 1, 0)
+  const led: (readonly string[])[] = []
+  for (let piece = schedule.next(0); piece !== undefined; piece = schedule.next(0)) {
+    led.push(piece.replicas)
+    schedule.onRoundEnded(piece, CLEAN_RESULT, 0)
+  }
+  expect(led.length).toBeGreaterThan(0)
+  expect(led.every(([first]) => first === self)).toBe(true)
+  const other = assertDefined(
+    schedule.segments.find(({ replicas: [first] }) => first !== self),
+    'a piece of another',
+  )
+  schedule.dispute(other.keyspace, other.range.right)
+  expect(schedule.next(0)).toBe(other)
+  schedule.onRoundEnded(other, { ...CLEAN_RESULT, isEqual: false }, 0)
+  expect(schedule.next(MINUTE_MS - 1)).toBeUndefined()
+  expect(schedule.next(MINUTE_MS)).toBe(other)
+  schedule.onRoundEnded(other, CLEAN_RESULT, MINUTE_MS)
+  expect(schedule.next(2 * MINUTE_MS)).toBeUndefined()
+})
+
+test("a segment blocked by a former owner's rows is repaired again after their cleanup", () => {
+  const self = hostIdFor('n1')
+  const schedule = new RepairSchedule({ self, isPresent: () => true, getPurgeWatermark: () => 0 })
+  schedule.updateRing(record, 1, 0)
+  const first = assertDefined(schedule.next(0), 'a piece')
+  for (let piece = schedule.next(0); piece !== undefined; piece = schedule.next(0))
+    schedule.onRoundEnded(piece, { ...CLEAN_RESULT, awaitsCleanup: piece === first }, 0)
+  expect([schedule.awaitsCleanup, schedule.next(MINUTE_MS)]).toEqual([true, undefined])
+  schedule.onCleanupDone()
+  expect([schedule.awaitsCleanup, schedule.next(MINUTE_MS)]).toEqual([false, first])
+})
+
+test('a segment is repaired again if a replica returns during its round', () => {
+  const schedule = new RepairSchedule({
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing(record, 1, 0)
+  const piece = assertDefined(schedule.next(0), 'a piece')
+  schedule.onReplicaReturned(hostIdFor('n3'))
+  schedule.onRoundEnded(piece, { ...CLEAN_RESULT, allParticipated: false }, 0)
+  expect(schedule.next(0)).toBe(piece)
+  schedule.onRoundEnded(piece, CLEAN_RESULT, 0)
+  expect(schedule.next(0)).not.toBe(piece)
+})
+
+test('rounds are not postponed after a clock that was a year ahead is corrected', () => {
+  const YEAR = 365 * 24 * 60 * MINUTE_MS
+  let floor = 0
+  const schedule = new RepairSchedule({
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    getPurgeWatermark: () => floor,
+  })
+  const all = (now: number): number => {
+    schedule.updateRing(record, 1, now)
+    let count = 0
+    for (let piece = schedule.next(now); piece !== undefined; piece = schedule.next(now), count++)
+      schedule.onRoundEnded(piece, CLEAN_RESULT, now)
+    return count
+  }
+  const count = all(YEAR)
+  expect(count).toBeGreaterThan(0)
+  floor = YEAR
+  expect([
+    all(0),
+    all(REPAIR_INTERVAL_MS - 1),
+    all(REPAIR_INTERVAL_MS),
+    all(REPAIR_INTERVAL_MS + MINUTE_MS),
+  ]).toEqual([0, 0, count, 0])
+})
+
+test("a node with a slow clock does not repeat another node's rounds", () => {
+  const now = 10 * REPAIR_INTERVAL_MS
+  let floor = 0
+  const schedule = new RepairSchedule({
+    self: hostIdFor('n2'),
+    isPresent: () => true,
+    getPurgeWatermark: () => floor,
+  })
+  schedule.updateRing(record, 1, 0)
+  const led = schedule.segments.filter(({ replicas }) => replicas[0] === hostIdFor('n2'))
+  for (const piece of led) schedule.onRoundEnded(piece, CLEAN_RESULT, now)
+  expect(schedule.next(now)).toBeDefined()
+  floor = now + MINUTE_MS
+  expect(schedule.next(now)).toBeUndefined()
+})
+
+test.each([
+  [1, 8],
+  [16, 12],
+])('at store size %i, a failing segment is split %i times', (size, times) => {
+  const schedule = new RepairSchedule({
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing(record, 0, 0)
+  const before = schedule.segments.length
+  schedule.updateRing(record, size, 0)
+  for (let round = 0; round < 30; round++)
+    schedule.onRoundFailed(assertDefined(schedule.segments[0], 'a piece'), 0)
+  expect(schedule.segments.length - before).toBe(times)
+})
+
+test('splitting a range between adjacent tokens does not wrap around the ring', () => {
+  // The planner produces adjacent tokens when the best position is already taken.
+  const [first, second, third] = record.members
+  const tokens = [nextToken(assertDefined(first?.tokens[0], 'a token'))]
+  const members = [first, second && { ...second, tokens }, third].flatMap((each) => each ?? [])
+  const schedule = new RepairSchedule({
+    self: hostIdFor('n1'),
+    isPresent: () => true,
+    getPurgeWatermark: () => 0,
+  })
+  schedule.updateRing({ ...record, members }, 1, 0)
+  for (const piece of schedule.segments)
+    for (const now of [0, MINUTE_MS]) schedule.onRoundFailed(piece, now)
+  expect(schedule.segments.reduce((sum, { range }) => sum + rangeFraction(range), 0)).toBeCloseTo(1)
+})

@@ -1,0 +1,271 @@
+/**
+ * Tests which rows a snapshot contains: every row that a majority acknowledged, and none whose
+ * deletion was fully repaired.
+ */
+import { expect, jest, test } from '@jest/globals'
+import { serveSnapshot } from '../../src/agent/api/snapshot.js'
+import { deferred } from '../../src/agent/system/deferred.js'
+import type { ApiSources } from '../../src/agent/api/sources.js'
+import { assertDefined } from '../../src/base/assert.js'
+import type { Rpc } from '../../src/base/rpc.js'
+import { encodeUtf8 } from '../../src/base/utf8.js'
+import { getKeyspaceLabel } from '../../src/cluster/record/record.js'
+import { MIN_TOKEN } from '../../src/ring/token.js'
+import { encodeAddressedRequest, decodeRowBatch } from '../../src/rows/copying/streaming-codec.js'
+import { RangeCleaner } from '../../src/rows/copying/range-cleaner.js'
+import { Snapshots } from '../../src/rows/copying/snapshots.js'
+import { MemoryStorage } from '../../src/rows/memory-storage.js'
+import { NodeSight } from '../../src/rows/cluster-view.js'
+import { AdaptiveRateLimiter } from '../../src/rows/rate-limiter.js'
+import { encodeRowEntry, getKeyspaceSpan } from '../../src/rows/row.js'
+import { DamagedRow, type Entry, type Span } from '../../src/rows/storage.js'
+import { NO_WATERMARKS, raiseWatermarksTo } from '../../src/rows/store/repair-watermarks.js'
+import { VersionedStore } from '../../src/rows/store/versioned-store.js'
+import { bootstrapRing, hostIdFor, withKeyspace } from '../cluster/fixture.js'
+import { VirtualTime } from '../virtual-time.js'
+
+const ring = withKeyspace(bootstrapRing('n1', 'n2', 'n3'))
+const SHOP = getKeyspaceLabel(assertDefined(ring.record.keyspaces[0], 'a keyspace'))
+const ids = ['n1', 'n2', 'n3'].map(hostIdFor)
+const pace = new AdaptiveRateLimiter(0, { now: () => 0, sleep: () => Promise.resolve() })
+
+function row(key: string, millis = 1000): Entry {
+  const stamp = { millis, counter: 0, hostId: hostIdFor('n1') }
+  return encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(key), value: encodeUtf8('x'), stamp })
+}
+
+/**
+ * A store in which one row can be made corrupt, with no repair available. Scans read each row
+ * lazily, so they see concurrent changes.
+ */
+class CorruptibleStorage extends MemoryStorage {
+  readonly versions: VersionedStore = new VersionedStore(this)
+  corruptKey: Uint8Array | undefined
+  /** Called after each row. */
+  onRow: () => Promise<void> = () => Promise.resolve()
+
+  override async *scan(span: Span): AsyncIterable<readonly Entry[]> {
+    for await (const batch of super.scan(span))
+      for (const { key } of batch) {
+        if (key.join() === this.corruptKey?.join()) throw new DamagedRow(key, 'The row is damaged.')
+        const value = await this.get(key)
+        if (value === undefined) continue
+        yield [{ key, value }]
+        await this.onRow()
+      }
+  }
+}
+
+/**
+ * Creates the snapshot service of the first of three live nodes.
+ * @param released whether requests use the format of a released build
+ */
+function createSnapshotService(stores: readonly CorruptibleStorage[], released = false): Snapshots {
+  const of = (self: string, rpc: Rpc): Snapshots => {
+    const node = {
+      records: [ring],
+      trusted: true,
+      isPresent: () => true,
+      addressOf: (hostId: string) => hostId,
+      time: () => 0,
+    }
+    const storage = assertDefined(stores[ids.indexOf(self)], 'a store')
+    const sight = new NodeSight(node, self, 'dc1')
+    return new Snapshots({ storage, versions: storage.versions, rpc, pace, sight })
+  }
+  const rpc: Rpc = {
+    serve: () => undefined,
+    ask: () => Promise.reject(new Error('nothing is asked')),
+    open: (to, method, body) =>
+      of(to, rpc).stream(method, released ? createLegacyRequest(to) : body, new Uint8Array()),
+    close: () => Promise.resolve(),
+  }
+  return of(assertDefined(ids[0], 'a node'), rpc)
+}
+
+/** Encodes a snapshot request as a released build sends it. */
+const createLegacyRequest = (of: string): Uint8Array =>
+  encodeAddressedRequest({ of, body: new Uint8Array() })
+
+/** Returns the snapshot's sorted row keys, concatenated, and its trailer lines. */
+async function takeSnapshot(
+  stores: readonly CorruptibleStorage[],
+  partial = false,
+  snapshots = createSnapshotService(stores),
+): Promise<[string, string]> {
+  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
+  const answer = serveSnapshot(sources as unknown as ApiSources, partial, true)
+  let text = ''
+  for await (const piece of answer.body as AsyncIterable<Uint8Array>)
+    text += Buffer.from(piece).toString()
+  const lines = text.trim().split('\n').slice(1)
+  const end = lines.findIndex((line) => line.startsWith('{'))
+  const keys = lines.slice(0, end).map((line) => (JSON.parse(line) as string[])[1])
+  return [keys.sort().join(''), lines.slice(end).join('\n')]
+}
+
+async function createThreeStores(
+  names: string,
+): Promise<[CorruptibleStorage, CorruptibleStorage, CorruptibleStorage]> {
+  const stores: [CorruptibleStorage, CorruptibleStorage, CorruptibleStorage] = [
+    new CorruptibleStorage(),
+    new CorruptibleStorage(),
+    new CorruptibleStorage(),
+  ]
+  for (const store of stores) await store.write(names.split('').map((name) => row(name)))
+  return stores
+}
+
+test('a row that is corrupt on one node is saved from the other replicas', async () => {
+  const stores = await createThreeStores('abcd')
+  stores[2].corruptKey = row('b').key
+  expect(await takeSnapshot(stores)).toEqual(['abcd', '{"rows":4}'])
+  stores[2].corruptKey = undefined
+  stores[0].corruptKey = row('c').key
+  expect(await takeSnapshot(stores, true)).toEqual(['abcd', '{"rows":4}'])
+  expect(await takeSnapshot(stores)).toEqual(['abcd', '{"rows":4}'])
+})
+
+test('if a row is corrupt on a majority, the snapshot fails unless it is partial', async () => {
+  const stores = await createThreeStores('abcd')
+  stores[0].corruptKey = stores[2].corruptKey = row('b').key
+  const [, end] = await takeSnapshot(stores)
+  expect(end).toMatch(/"error":".*shop.* corrupt on n1, .* --partial /)
+  expect(await takeSnapshot(stores, true)).toEqual(['abcd', '{"rows":4}\n{"short":["shop"]}'])
+  stores[1].corruptKey = row('b').key
+  expect((await takeSnapshot(stores))[1]).toContain('error')
+  expect(await takeSnapshot(stores, true)).toEqual(['acd', '{"rows":3}\n{"short":["shop"]}'])
+})
+
+test('a purged row on a stale disk is not saved', async () => {
+  const stores = await createThreeStores('ab')
+  for (const store of stores.slice(0, 2)) {
+    await store.versions.bind(
+      [getKeyspaceSpan(SHOP)],
+      raiseWatermarksTo({ promise: 5000, floor: 5000 }),
+    )
+    await store.write([{ key: row('a').key, value: null }])
+  }
+  // The third store is a stale disk. Row c is above the purge watermark, so the other two may
+  // simply have missed it.
+  await stores[2].write([row('c', 6000)])
+  expect(await takeSnapshot(stores)).toEqual(['bc', '{"rows":2}'])
+  // A majority now has row a, so the second store must have lost it.
+  await stores[0].write([row('a')])
+  expect(await takeSnapshot(stores)).toEqual(['abc', '{"rows":3}'])
+})
+
+test('rows that two nodes drop during the scan are not treated as deleted', async () => {
+  const stores = await createThreeStores('abcdefgh')
+  for (const store of stores.slice(0, 2)) {
+    const { versions } = store
+    await versions.bind([getKeyspaceSpan(SHOP)], raiseWatermarksTo({ promise: 5000, floor: 5000 }))
+    store.onRow = async () => {
+      store.onRow = () => Promise.resolve()
+      await versions.bind([getKeyspaceSpan(SHOP)], () => NO_WATERMARKS)
+      await store.drop(getKeyspaceSpan(SHOP))
+    }
+  }
+  expect(await takeSnapshot(stores)).toEqual(['abcdefgh', '{"rows":8}'])
+})
+
+test('snapshots work in both directions with agents of a released build', async () => {
+  const stores = await createThreeStores('ab')
+  const asked = createLegacyRequest(assertDefined(ids[0], 'a node'))
+  const found: string[] = []
+  for await (const { bytes } of createSnapshotService(stores).stream(
+    'snapshot/rows',
+    asked,
+    new Uint8Array(),
+  ))
+    found.push(...(decodeRowBatch(bytes) ?? []).map(({ key }) => key.join()))
+  expect(found.sort()).toEqual([row('a').key.join(), row('b').key.join()].sort())
+  await stores[2].write([row('c')])
+  expect(await takeSnapshot(stores, false, createSnapshotService(stores, true))).toEqual([
+    'abc',
+    '{"rows":3}',
+  ])
+})
+
+test('cleanup of moved rows waits for a running snapshot', async () => {
+  const [storage] = await createThreeStores('abcdefgh')
+  const node = { records: [ring], trusted: true, isPresent: () => true, time: () => 0 }
+  const self = hostIdFor('n1')
+  const sight = new NodeSight({ ...node, addressOf: () => 'there' }, self, 'dc1')
+  const rpc = { ask: () => Promise.resolve(new Uint8Array()) } as Partial<Rpc> as Rpc
+  const parts = { storage, versions: storage.versions, rpc, pace, sight }
+  const snapshots = new Snapshots(parts)
+  const time = new VirtualTime()
+  const cleaner = new RangeCleaner({
+    ...parts,
+    time: time.clock(),
+    isSnapshotActive: () => snapshots.isBeingRead,
+  })
+  const { epoch } = ring.record
+  // The range moves to n2, which the snapshot read before it had any rows.
+  const range = { left: MIN_TOKEN, right: MIN_TOKEN }
+  const spares = [{ keyspace: SHOP, range, owners: [hostIdFor('n2')] }]
+  const found: Entry[] = []
+  for await (const entry of snapshots.mergeRows([self])) {
+    if (found.push(entry) > 1) continue
+    cleaner.enqueue({ kind: 'ring.drop', epoch, spares, keyspaces: [SHOP] })
+    await time.until(() => cleaner.cleanedEpoch === epoch || time.now > 20_000, 60_000)
+  }
+  expect(found).toHaveLength(8)
+  await time.until(() => cleaner.cleanedEpoch === epoch, 60_000)
+  expect(cleaner.counts.dropped).toBe(8)
+})
+
+test('the snapshot stream sends keepalives while it scans only tombstones', async () => {
+  const stamp = { millis: 1000, counter: 0, hostId: hostIdFor('n1') }
+  const stores = await createThreeStores('')
+  const tombstones = Array.from({ length: 40 }, (_, i) =>
+    encodeRowEntry({ keyspace: SHOP, key: encodeUtf8(`${i}`), value: null, stamp }),
+  )
+  await stores[0].write(tombstones)
+  let now = 0
+  stores[0].onRow = () => Promise.resolve(void (now += 3000))
+  const clock = jest.spyOn(performance, 'now').mockImplementation(() => now)
+  const snapshots = createSnapshotService(stores)
+  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
+  const { body } = serveSnapshot(sources as unknown as ApiSources, false, false)
+  let [text, lastOutputAt, longest] = ['', 0, 0]
+  for await (const piece of body as AsyncIterable<Uint8Array>) {
+    text += Buffer.from(piece).toString()
+    longest = Math.max(longest, now - lastOutputAt)
+    lastOutputAt = now
+  }
+  clock.mockRestore()
+  expect(longest).toBeLessThan(30_000)
+  const lines = text.trimEnd().split('\n')
+  expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([{}, { rows: 0 }])
+})
+
+test('the snapshot stream sends keepalives while it waits for the next row', async () => {
+  const late = deferred<undefined>()
+  const snapshots = {
+    holders: () => ({ there: [], away: [], short: [] }),
+    async *rowsOf() {
+      await late.promise
+      yield row('a')
+    },
+  }
+  const sources = { snapshots, record: () => ring, view: () => ({ cluster: 'blue' }) }
+  const { body } = serveSnapshot(sources as unknown as ApiSources, false, false)
+  let text = ''
+  const read = async (): Promise<void> => {
+    for await (const piece of body as AsyncIterable<Uint8Array>)
+      text += Buffer.from(piece).toString()
+  }
+  jest.useFakeTimers()
+  try {
+    const reading = read()
+    await jest.advanceTimersByTimeAsync(30_000)
+    expect(text).toMatch(/^\{.*\}\n +$/)
+    late.resolve(undefined)
+    await reading
+  } finally {
+    jest.useRealTimers()
+  }
+  expect(text).toMatch(/\n\{"rows":1\}\n$/)
+})

@@ -1,0 +1,183 @@
+/**
+ * Tests the steps of a write. Its timestamp must exceed those accepted by a majority of replicas,
+ * and must not change once a replica may have stored it.
+ */
+import { expect, test } from '@jest/globals'
+import { MAX_CLOCK_AHEAD_MS, type HlcTime } from '../../src/rows/hybrid-clock.js'
+import type { ReplicaOperation, RowOperationOutcome } from '../../src/rows/requests/coordinator.js'
+import {
+  writeRowSteps,
+  type TimestampSource,
+  type RequestSteps,
+} from '../../src/rows/requests/steps.js'
+import { encodeRowEntry } from '../../src/rows/row.js'
+import type { RowTimestamp } from '../../src/rows/version.js'
+import type { Entry } from '../../src/rows/storage.js'
+import { hostIdFor } from '../cluster/fixture.js'
+
+const NOON = 1_800_000_000_000
+const [own, other] = [hostIdFor('n1'), hostIdFor('n2')]
+const moment: HlcTime = { millis: NOON, counter: 3 }
+const { key } = row({ ...moment, hostId: own })
+const target = { level: 'QUORUM', key, fence: null } as const
+
+function row(stamp: RowTimestamp): Entry {
+  const bytes = Buffer.from('apple')
+  return encodeRowEntry({ keyspace: 'shop', key: bytes, value: bytes, stamp })
+}
+
+/**
+ * Creates a timestamp source that returns the successor of each lower bound, and records those
+ * bounds in `given`.
+ */
+function createTimestampSource(given: HlcTime[] = []): TimestampSource {
+  return {
+    timestampWrite: (after, isOfRow) => {
+      given.push(after)
+      if (!isOfRow && after.millis > NOON + MAX_CLOCK_AHEAD_MS) return undefined
+      return row({ millis: after.millis, counter: after.counter + 1, hostId: own })
+    },
+    next: () => ({ millis: NOON, counter: 0, hostId: own }),
+  }
+}
+
+/**
+ * Feeds step outcomes to a request.
+ * @returns the next step, or the final outcome for the client
+ */
+function runSteps(
+  steps: RequestSteps,
+  ...outcomes: readonly RowOperationOutcome[]
+): ReplicaOperation | RowOperationOutcome {
+  let next = steps.next()
+  for (const outcome of outcomes) next = steps.next(outcome)
+  return next.value
+}
+
+const timestampOutcome = (latest: HlcTime): RowOperationOutcome => ({
+  kind: 'moment',
+  latest,
+  attempts: 1,
+  epoch: 1,
+})
+const failed = { kind: 'failed', trouble: 'refused', epoch: 1, short: [], said: [] } as const
+
+test("a write reads the replicas' latest timestamp, then writes with a later one", () => {
+  expect(runSteps(writeRowSteps(target, createTimestampSource(), true))).toMatchObject({
+    ask: { kind: 'moment' },
+  })
+  const entry = row({ ...moment, counter: 4, hostId: own })
+  const write = { ask: { kind: 'write', entry } }
+  expect(
+    runSteps(writeRowSteps(target, createTimestampSource(), true), timestampOutcome(moment)),
+  ).toMatchObject(write)
+})
+
+test.each([
+  ['an older release is among the replicas', false, []],
+  [
+    'a replica has taken a stamp far in the future',
+    true,
+    [timestampOutcome({ millis: 2 * NOON, counter: 0 })],
+  ],
+])("a write reads the row's own timestamp if %s", (_, knowsMoments, before) => {
+  const readStep = runSteps(writeRowSteps(target, createTimestampSource(), knowsMoments), ...before)
+  expect(readStep).toMatchObject({ ask: { kind: 'read' }, looks: true })
+  const stored = row({ millis: 2 * NOON, counter: 0, hostId: other })
+  const found: RowOperationOutcome = {
+    kind: 'row',
+    value: stored.value,
+    repaired: [],
+    attempts: 1,
+    epoch: 1,
+  }
+  const entry = row({ millis: 2 * NOON, counter: 1, hostId: own })
+  const write = runSteps(
+    writeRowSteps(target, createTimestampSource(), knowsMoments),
+    ...before,
+    found,
+  )
+  expect(write).toMatchObject({ ask: { kind: 'write', entry } })
+})
+
+test('a write rejected by the write barrier gets a new timestamp only if no replica has it', () => {
+  const late = { ...failed, late: NOON + 5 }
+  const given: HlcTime[] = []
+  const again = runSteps(
+    writeRowSteps(target, createTimestampSource(given), true),
+    timestampOutcome(moment),
+    late,
+  )
+  expect(again).toMatchObject({ ask: { kind: 'write' } })
+  // The write barrier covers the whole millisecond, so the counter is at its maximum.
+  expect(given).toEqual([moment, { millis: NOON + 5, counter: 65_535 }])
+  const doubtful = { ...late, doubt: true } as const
+  // If a replica may have the write, the coordinator reads the row and resends it with the same
+  // timestamp.
+  const none = { kind: 'row', value: null, repaired: [], epoch: 1, attempts: 1 } as const
+  given.length = 0
+  expect(
+    runSteps(
+      writeRowSteps(target, createTimestampSource(given), true),
+      timestampOutcome(moment),
+      doubtful,
+      none,
+      late,
+    ),
+  ).toBe(late)
+  expect(given).toEqual([moment])
+})
+
+test('a late retry does not resurrect a row that may have been deleted since', () => {
+  const late = { ...failed, late: NOON + 5 }
+  const tried = row({ ...moment, hostId: own })
+  const once = { attempts: 1, epoch: 1 }
+  const again = (
+    value: Uint8Array | null,
+    ...then: RowOperationOutcome[]
+  ): ReplicaOperation | RowOperationOutcome => {
+    const found = { kind: 'row', value, repaired: [], ...once } as const
+    return runSteps(
+      writeRowSteps(target, createTimestampSource(), true, tried, true),
+      late,
+      found,
+      ...then,
+    )
+  }
+  expect(again(null)).toMatchObject({ kind: 'failed', trouble: 'forgotten' })
+  // The read reached only a majority, so the row is also written to the others or recorded as
+  // missed.
+  expect(again(tried.value)).toMatchObject({ ask: { kind: 'write', entry: tried, repairs: true } })
+  const written = { kind: 'written', version: tried.value, missed: [other], ...once } as const
+  expect(again(tried.value, written)).toEqual(written)
+  expect(again(tried.value, failed)).toEqual({ ...written, missed: [] })
+  const older = row({ millis: NOON - 1, counter: 0, hostId: other })
+  expect(again(older.value)).toMatchObject({ ask: { kind: 'write' } })
+})
+
+test("a write that may be stored under one holder's guard is not retried under a later holder's", () => {
+  const guard = { lock: 'a', token: 7, own: true, free: true }
+  const bytes = Buffer.from('apple')
+  const stamp = { ...moment, hostId: other }
+  const { value } = encodeRowEntry({ keyspace: 'shop', key: bytes, value: null, stamp, guard })
+  const stored: RowOperationOutcome = { kind: 'row', value, repaired: [], attempts: 1, epoch: 1 }
+  const before = [timestampOutcome(moment), { ...failed, guard }, stored]
+  expect(runSteps(writeRowSteps(target, createTimestampSource(), true), ...before)).toMatchObject({
+    ask: { kind: 'write' },
+  })
+  const refused = { ...failed, trouble: 'guarded', guard: { ...guard, token: 8 } } as const
+  const readStep = runSteps(
+    writeRowSteps(target, createTimestampSource(), true),
+    ...before,
+    refused,
+  )
+  expect(readStep).toMatchObject({ ask: { kind: 'read' } })
+  // A retry could resurrect a row that the later holder has deleted.
+  const doubtful = { ...refused, doubt: true } as const
+  expect(
+    runSteps(writeRowSteps(target, createTimestampSource(), true), ...before, doubtful),
+  ).toMatchObject({
+    trouble: 'refused',
+    doubt: true,
+  })
+})

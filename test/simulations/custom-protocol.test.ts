@@ -1,0 +1,86 @@
+/**
+ * Tests user-supplied protocols in the simulator: the heartbeat example behaves as documented, and
+ * mistakes in a module get clear errors.
+ */
+import { describe, expect, test } from '@jest/globals'
+import { Random } from '../../src/base/random.js'
+import type { SimulatedMachine, SimulatedProtocol } from '../../src/base/simulated-protocol.js'
+import { withDefaults } from '../../src/base/settings.js'
+import { churnScenario } from '../../simulations/scenarios/churn.js'
+import { detectionScenario } from '../../simulations/scenarios/detection.js'
+import type { NamedScenario } from '../../simulations/scenarios/named.js'
+import { smallClusterScenario } from '../../simulations/scenarios/small.js'
+import { CustomProtocolRun } from '../../simulations/own/custom-run.js'
+import * as heartbeats from '../../examples/protocols/heartbeats.mjs'
+
+function runScenario(
+  named: NamedScenario,
+  options: Readonly<Record<string, unknown>>,
+  protocol: SimulatedProtocol = heartbeats,
+  seed = 1,
+) {
+  const built = named.build(options, Random.from(seed))
+  if (built.kind === 'refused') throw new RangeError('the options are valid')
+  const settings = withDefaults(heartbeats.settings, { timeout: 3000 })
+  const run = new CustomProtocolRun(built.scenario, seed, { protocol, settings })
+  while (run.step(1000)) continue
+  return run.measured
+}
+
+describe('the heartbeat example', () => {
+  test('detects a crash one timeout after the last heartbeat, with no false alarms', () => {
+    const { summary, complete } = runScenario(detectionScenario, { nodes: 20 })
+    expect(complete).toBe(true)
+    expect(summary).toMatchObject({ detectionMissed: 0, falseAlarms: 0 })
+    expect(summary['detectionFirstMs']).toBeGreaterThan(2000)
+    // The timeout, plus up to one check interval.
+    expect(summary['detectionLastMs']).toBeLessThan(4001)
+  })
+
+  test('detects joins and leaves, and converges under churn', () => {
+    const { summary } = runScenario(smallClusterScenario, { nodes: 3 })
+    expect(summary).toMatchObject({ arrivalMissed: 0, departureMissed: 0, detectionMissed: 0 })
+    expect(summary['departureLastMs']).toBeLessThan(10)
+    const { recorded } = runScenario(churnScenario, { nodes: 12, span: 20_000 })
+    expect(recorded.tables.some(({ value }) => value > 1)).toBe(true)
+    expect(recorded.tables.at(-1)?.value).toBe(1)
+  })
+
+  test('is deterministic for a given seed', () => {
+    const hash = (seed: number): string =>
+      runScenario(detectionScenario, { nodes: 5 }, heartbeats, seed).traceHash
+    expect(hash(7)).toBe(hash(7))
+    expect(hash(8)).not.toBe(hash(7))
+  })
+})
+
+describe('a faulty protocol module', () => {
+  const machine: SimulatedMachine = { wakeAt: 1000, wake: () => [], receive: () => [] }
+  const unknownNodeEvent = { kind: 'event', event: { kind: 'up', member: 'n99' } } as const
+  test.each<[string, Partial<SimulatedMachine>, string]>([
+    ['an invalid wake time', { wakeAt: NaN }, 'wakeAt of n1 must be a time, not NaN'],
+    [
+      'an error',
+      {
+        wake: () => {
+          throw new Error('oops')
+        },
+      },
+      'wake() of n1 failed: Error: oops at ',
+    ],
+    ['an event about an unknown node', { wake: () => [unknownNodeEvent] }, 'unknown node n99'],
+  ])('gets a clear error for %s', (_, wrong, expected) => {
+    const protocol = { start: () => ({ ...machine, ...wrong }) }
+    expect(() => runScenario(detectionScenario, { nodes: 3 }, protocol)).toThrow(expected)
+  })
+
+  test('gets a clear error if it returns anything but a list of valid effects', () => {
+    const returning = (value: unknown): SimulatedProtocol => ({
+      start: () => Object.assign({ ...machine }, { wake: () => value }),
+    })
+    for (const value of [undefined, [{ kind: 'sned' }], [{ kind: 'send', to: 'n2' }]])
+      expect(() => runScenario(detectionScenario, { nodes: 3 }, returning(value))).toThrow(
+        'wake() of n1 returned',
+      )
+  })
+})
